@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -105,4 +106,38 @@ func TestOldRecordsThatTheLogShowsAreNotRepeated(t *testing.T) {
 	r.hint(offsets.Hint{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true})
 	require.Zero(t, r.lane.Next(), "a repeat may be stored again")
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
+}
+
+// In the middle of a pipeline a batch is refused and the id forgotten, so that the batch behind it is stored. The sequences show nothing of it.
+func TestGapBehindAForgottenIDIsNotSilent(t *testing.T) {
+	t.Parallel()
+	for name, more := range map[string]bool{"found by the next batch": true, "found in the log": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, firstAt(0), 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+			r.after(lingersFor)
+			r.openAt()
+			r.feed(5, made{base: 2, numbers: []int{2, 3}}, made{base: 4, numbers: []int{4}})
+			r.take(true, 2, 2, 3)
+			r.take(true, 4, 4)
+			r.fail(route.Busy)
+			r.ok(true, 2)
+			if more {
+				r.feed(6, made{base: 5, numbers: []int{5}})
+			}
+			r.hint(offsets.Hint{Known: true, Last: 4, First: -1, Timestamp: 1000, End: 3})
+			r.hint(offsets.Hint{Known: true, Last: 4, First: 4, After: 3, LastRecord: markOf(4), Timestamp: 1000, End: 3, Read: true})
+			if more {
+				r.take(true, 5, 5)
+				r.ok(true, 3)
+			}
+			told := r.events.Since(0)
+			require.Len(t, told, 1)
+			require.Equal(t, events.TargetChanged, told[0].Type)
+			require.Equal(t, events.Error, told[0].Severity, "so that it is stored before the position")
+			require.EqualValues(t, 2, *told[0].FirstOffset)
+			require.GreaterOrEqual(t, *told[0].LastOffset, route.Offset(3))
+			require.Contains(t, told[0].Reason, "2 of their records")
+		})
+	}
 }

@@ -144,6 +144,15 @@ func (r *replica) end() route.Offset {
 	return r.log[len(r.log)-1].end()
 }
 
+// behind is a follower that has left the ISR and lacks up to n of r's last batches. None stays behind for as long as an id lives.
+func (r *replica) behind(n int, now time.Time) *replica {
+	has := len(r.log)
+	for has > max(0, len(r.log)-n) && now.Sub(r.log[has-1].at) < expiration {
+		has--
+	}
+	return &replica{log: r.log[:has], hw: min(r.hw, has)}
+}
+
 func (r *replica) endAt(batches int) route.Offset {
 	if batches == 0 {
 		return 0

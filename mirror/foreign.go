@@ -11,6 +11,12 @@ import (
 // codeForeign is our name for a target partition to which somebody else writes.
 const codeForeign = "FOREIGN_WRITER"
 
+// expectedLocked is the target offset of an entry if all of ours since the checkpoint stands before it, and nothing else.
+func (l *Lane) expectedLocked(e *entry) route.Offset {
+	c := &l.pos.checkpoint
+	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq))
+}
+
 // foreignLocked notices by the target offset of entry i that something stands between what was acknowledged and it that is not ours, and tells it once
 // a lane. Where the epoch is not opened yet it may be ours, of an earlier one.
 func (l *Lane) foreignLocked(i uint64, base route.Offset) *route.Fault {
@@ -18,7 +24,7 @@ func (l *Lane) foreignLocked(i uint64, base route.Offset) *route.Fault {
 	if i < o.queue.head || l.plan.Shared || l.plan.Sieve != nil || l.pos.shifted || !c.Opened || c.TargetOffset < 0 {
 		return nil
 	}
-	expected := c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, o.queue.at(i).seq))
+	expected := l.expectedLocked(o.queue.at(i))
 	if base <= expected {
 		return nil
 	}
@@ -30,4 +36,16 @@ func (l *Lane) foreignLocked(i uint64, base route.Offset) *route.Fault {
 		l.emit(events.Of(l.plan.Source, events.ForeignWriter, events.Warning, "somebody else writes to the target partition").Range(at, at).Because(f.Error()))
 	}
 	return f
+}
+
+const messageLacking = "the target lacks records although it has later ones"
+
+// lackingLocked tells that an entry stands too early on the target for all before it to be there: a broker that forgets the id right behind a batch that
+// it has refused takes the next one (docs/adr/010). Order can't be restored any more, so the lane goes on.
+func (l *Lane) lackingLocked(e *entry, base route.Offset) {
+	c := &l.pos.checkpoint
+	if lack := l.expectedLocked(e) - base; lack > 0 && c.Opened && c.TargetOffset >= 0 && base >= 0 {
+		l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, messageLacking).Range(c.SourceOffset, e.next-1).
+			Because(fmt.Sprintf("the copy of these offsets begins at target offset %d and has no room for %d of their records", c.TargetOffset, lack)))
+	}
 }

@@ -119,7 +119,7 @@ func (l *Lane) intrudedLocked(e *entry, base route.Offset) {
 	if l.plan.Shared || l.plan.Sieve != nil || c.Opened || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {
 		return
 	}
-	if int64(base-c.TargetOffset) > offsets.Ahead(c.Sequence, e.seq) {
+	if base > l.expectedLocked(e) {
 		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
 			"something was stored at the target while a new epoch began: if that was another owner of the partition, some records are there twice").
 			Range(c.SourceOffset, c.SourceOffset))

@@ -3,6 +3,7 @@ package mirror
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -39,6 +40,7 @@ type world struct {
 	variant variant
 	calm    bool                                  // no faults any more
 	visits  int                                   // of the foreign writer
+	starts  int64                                 // of owners
 	told    map[events.Type]map[route.Offset]bool // what owners have told of offsets
 }
 
@@ -70,6 +72,9 @@ func newWorld(t testing.TB, seed uint64, v variant) *world {
 	w.grow(30 + rng.IntN(90))
 	w.visible = rng.IntN(len(w.source))
 	first := offsets.Checkpoint{Partition: route.Partition{Topic: "t"}, ProducerID: oursID, LeaderEpoch: w.source[0].epoch}
+	if seed%5 == 2 {
+		first.Sequence = math.MaxInt32 - int32(seed%97) // sequences begin again at 0 on the way
+	}
 	if seed%4 == 0 {
 		first.LeaderEpoch = -1 // all that is stored behind it is looked at
 	}
@@ -198,10 +203,12 @@ func (w *world) serve() {
 	if len(w.conns) == 0 {
 		return
 	}
-	c := w.conns[w.rng.IntN(len(w.conns))]
-	if c.busy || len(c.pending) == 0 {
-		return
+	if c := w.conns[w.rng.IntN(len(w.conns))]; !c.busy && len(c.pending) > 0 {
+		w.serveOne(c)
 	}
+}
+
+func (w *world) serveOne(c *conn) {
 	q := c.pending[0]
 	c.pending = c.pending[1:]
 	c.busy = true
@@ -230,9 +237,7 @@ func (w *world) work(o *owner) {
 			w.hint(o)
 			return
 		}
-		if c := o.take(); c != nil {
-			w.conns = append(w.conns, c)
-		}
+		w.send(o)
 	case 4:
 		for range 1 + w.rng.IntN(4) {
 			o.deliver()
@@ -242,6 +247,12 @@ func (w *world) work(o *owner) {
 			_ = o.stream.commit(w.t.Context())
 		}
 		w.ends(o)
+	}
+}
+
+func (w *world) send(o *owner) {
+	if c := o.take(); c != nil {
+		w.conns = append(w.conns, c)
 	}
 }
 
@@ -277,6 +288,9 @@ func (w *world) hint(o *owner) {
 	from := to
 	if !w.calm && w.rng.IntN(3) == 0 {
 		from = w.target.replicas[w.rng.IntN(3)]
+		if !w.target.aged && w.rng.IntN(3) == 0 {
+			from = from.behind(1+w.rng.IntN(4), w.clock)
+		}
 	}
 	if !w.calm && w.rng.IntN(10) == 0 {
 		o.hint(offsets.Hint{}, fault(route.Unreachable, "UNREACHABLE"), to)
@@ -509,9 +523,8 @@ func (w *world) drain() {
 	}
 }
 
-// run lives through one seed and returns the promise that was broken.
-func run(t testing.TB, seed uint64, v variant) (err error) {
-	t.Helper()
+// kept returns the promise that was broken in a life.
+func kept(life func()) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			broken, ok := r.(violation)
@@ -521,18 +534,27 @@ func run(t testing.TB, seed uint64, v variant) (err error) {
 			err = broken.error
 		}
 	}()
-	w := newWorld(t, seed, v)
+	life()
+	return nil
+}
+
+// run lives through one seed and returns the promise that was broken.
+func run(t testing.TB, seed uint64, v variant) error {
+	t.Helper()
+	return kept(func() { newWorld(t, seed, v).live() })
+}
+
+func (w *world) live() {
 	for range 300 + w.rng.IntN(1500) {
 		w.step()
 	}
 	w.drain()
-	if w.rng.IntN(2) == 0 && !v.renews() {
+	if w.rng.IntN(2) == 0 && !w.variant.renews() {
 		w.newEpoch()
 	}
 	for len(w.owners) > 0 {
 		w.kill(0)
 	}
-	return nil
 }
 
 // newEpoch begins the next epoch, as after a change of the handler, when nothing is in flight. Owners that start from older copies must be
@@ -588,13 +610,16 @@ func TestTargetHoldsEveryRecordOnceInOrder(t *testing.T) {
 func TestModelNoticesWrongWays(t *testing.T) {
 	t.Parallel()
 	for name, v := range map[string]variant{
-		"acks=1 taken for acks=all":         {countAcksOne: true},
-		"pipeline before certified":         {openAtOnce: true},
-		"hint about an unopened id trusted": {trustUnopened: true, from: 5700},
-		"repeat to who may have forgotten":  {forgetForgotten: true, from: 60},
-		"repeat while the first lingers":    {hasty: true},
-		"left out within an epoch":          {refusals: true, sameEpoch: true},
-		"gone on from within an epoch":      {truncates: true, sameEpoch: true},
+		"acks=1 taken for acks=all":          {countAcksOne: true},
+		"pipeline before certified":          {openAtOnce: true},
+		"hint about an unopened id trusted":  {trustUnopened: true, from: 5700},
+		"one stale hint believed":            {credulous: true},
+		"offsets counted instead of records": {countOffsets: true},
+		"a fresh id at every start":          {freshID: true},
+		"repeat to who may have forgotten":   {forgetForgotten: true, from: 60},
+		"repeat while the first lingers":     {hasty: true},
+		"left out within an epoch":           {refusals: true, sameEpoch: true},
+		"gone on from within an epoch":       {truncates: true, sameEpoch: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -341,6 +341,7 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	c := &l.pos.checkpoint
 	e := q.at(i)
 	l.intrudedLocked(e, base)
+	l.lackingLocked(e, base)
 	if o.phase == certifying {
 		l.counts.stored(offsets.Ahead(c.Sequence, o.walkTo))
 	}

@@ -24,6 +24,9 @@ type variant struct {
 	countAcksOne  bool // an answer to acks=1 is taken for one to acks=all
 	openAtOnce    bool // the lane pipelines without having certified anything
 	trustUnopened bool // the checkpoint says that the id is known to the target, though nothing was ever acknowledged
+	credulous     bool // the first answer by which the target has less than it acknowledged is believed
+	countOffsets  bool // a start takes its sequence from the source's offset, also where not each offset was forwarded
+	freshID       bool // each start takes a producer id of its own
 	// forgetForgotten: that a broker remembers nothing of the id, so that a repeat would be stored again, is not told.
 	forgetForgotten bool
 	hasty           bool // what may linger over connections that are gone is not waited for
@@ -107,6 +110,13 @@ func newOwner(w *world, cfg Config, plan Plan, at offsets.Checkpoint) *owner {
 	})
 	if w.variant.trustUnopened && !at.Opened {
 		at.Opened, at.AckedAt = true, now()
+	}
+	if w.variant.countOffsets && at.ProducerEpoch == 0 {
+		at.Sequence = offsets.Plus(w.store.history[0].Sequence, int32(at.SourceOffset))
+	}
+	if w.starts++; w.variant.freshID {
+		at.ProducerID, at.Sequence, at.Opened = foreignID+w.starts, 0, false
+		w.store.now = at
 	}
 	o.lane = o.mirror.Add(plan, at, Wakers{Source: func() {}, Sink: func() {}})
 	o.hurry()
@@ -262,7 +272,13 @@ func (o *owner) hint(h offsets.Hint, f *route.Fault, to *replica) {
 		o.broker = to
 	}
 	h.Forgotten = h.Forgotten && !o.v.forgetForgotten
+	if now := o.stream.now(); o.v.credulous {
+		o.lane.out.doubt, o.lane.out.doubted = now.Add(-doubtFor), now
+	}
 	o.lane.Hint(h, f)
+	if out := &o.lane.out; out.phase == halted && out.fault != nil && out.fault.Code == "TARGET_LOST" {
+		broken("the target, whose elections are clean, is said to have lost something: %v", out.fault)
+	}
 	if l := o.lane; o.v.openAtOnce && l.out.phase == certifying {
 		l.out.phase = open
 	}
@@ -273,6 +289,11 @@ func (o *owner) kill() {
 	o.lane.close()
 	o.cut()
 	o.mirror.Remove(o.lane)
+	for _, e := range o.events.Since(0) {
+		if e.Message == messageLacking {
+			broken("%s: %s", e.Message, e.Reason)
+		}
+	}
 	require.Zero(o.t, o.pool.Budget().Used(), "memory was not given back")
 }
 

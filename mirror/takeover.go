@@ -347,6 +347,7 @@ func (l *Lane) shownStoredLocked(last uint64) {
 	o, c := &l.out, &l.pos.checkpoint
 	q := &o.queue
 	e := q.at(last)
+	l.lackingLocked(e, o.tail.after-route.Offset(e.records))
 	l.counts.stored(offsets.Ahead(c.Sequence, o.walkTo))
 	c.SourceOffset, c.Sequence, c.LeaderEpoch, c.TargetOffset = e.next, e.end(), e.epoch, o.tail.after
 	l.movedLocked()

@@ -1,0 +1,193 @@
+package mirror
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+const (
+	twinTopic  = "modelled"
+	outOfOrder = "OUT_OF_ORDER_SEQUENCE_NUMBER"
+)
+
+// twins are a real partition and the model of broker_test.go. Each batch goes to both, and they must answer alike.
+type twins struct {
+	t       *testing.T
+	kafka   *kafkatest.Cluster
+	clients [2]*kgo.Client // taken in turn: whose connection it is must not matter
+	model   *cluster
+	sent    int
+}
+
+// send gives the answer's code, empty for none.
+func (w *twins) send(id int64, epoch int16, seq int32, records int) string {
+	w.t.Helper()
+	want, wantBase := "", route.NoOffset
+	w.model.answer = func(_ *request, base route.Offset, f *route.Fault) {
+		if wantBase = base; f != nil {
+			want = f.Code
+		}
+	}
+	w.model.produce(w.model.leader, &request{all: true, stored: stored{id: id, epoch: epoch, seq: seq, numbers: numbers(0, records)}})
+	w.model.settle()
+
+	b := made{numbers: numbers(0, records)}.bytes()
+	b.Patch(batch.Producer{ID: id, Epoch: epoch, Sequence: seq})
+	w.sent++
+	topics, err := w.admin().ListTopics(w.t.Context(), twinTopic)
+	require.NoError(w.t, err)
+	q := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: twinTopic, TopicID: topics[twinTopic].ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b}},
+	}}}
+	r, err := q.RequestWith(w.t.Context(), w.clients[w.sent%2])
+	require.NoError(w.t, err)
+	p, got := r.Topics[0].Partitions[0], ""
+	if p.ErrorCode != 0 {
+		got = kerr.TypedErrorForCode(p.ErrorCode).Message
+	}
+	require.Equal(w.t, want, got, "id %d, epoch %d, sequence %d, %d records", id, epoch, seq, records)
+	require.EqualValues(w.t, wantBase, p.BaseOffset)
+	h := w.hint(id)
+	described := w.producers()[id]
+	require.Equal(w.t, []any{h.Epoch, h.Last}, []any{described.ProducerEpoch, described.LastSequence})
+	return got
+}
+
+func (w *twins) admin() *kadm.Client { return kadm.NewClient(w.clients[0]) }
+
+func (w *twins) hint(id int64) offsets.Hint {
+	h, _ := w.model.ask(w.model.leader, offsets.Inquiry{Question: offsets.AskProducer, ProducerID: id})
+	return h
+}
+
+func (w *twins) producers() kadm.DescribedProducers {
+	w.t.Helper()
+	all, err := w.admin().DescribeProducers(w.t.Context(), kadm.TopicsSet{twinTopic: {0: {}}})
+	require.NoError(w.t, err)
+	p := all[twinTopic].Partitions[0]
+	require.NoError(w.t, p.Err)
+	return p.ActiveProducers
+}
+
+func (w *twins) connect() {
+	w.clients = [2]*kgo.Client{w.kafka.Client(w.t), w.kafka.Client(w.t)}
+	require.Eventually(w.t, func() bool {
+		ends, err := w.admin().ListEndOffsets(w.t.Context(), twinTopic)
+		return err == nil && ends.Error() == nil
+	}, time.Minute, 50*time.Millisecond)
+}
+
+// TestModelAnswersAsBrokersDo: what the model tests prove is worth as much as the model is like Kafka.
+func TestModelAnswersAsBrokersDo(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			k := kafkatest.Start(t, kafkatest.Options{Version: version, Config: map[string]string{"producer.id.expiration.check.interval.ms": "100"}})
+			k.CreateTopic(t, twinTopic, 1, map[string]string{"message.timestamp.type": "LogAppendTime"}) // the records are of 1970
+			w := &twins{t: t, kafka: k, model: newCluster(rand.New(rand.NewPCG(1, 1)), time.Now)}
+			w.connect()
+			w.rules()
+			w.atRandom()
+			w.restarted()
+			w.deleted()
+			w.expired()
+		})
+	}
+}
+
+func (w *twins) rules() {
+	for n := range int32(7) {
+		require.Empty(w.t, w.send(1, 0, 10*n, 10))
+	}
+	for _, row := range []struct {
+		name    string
+		id      int64
+		epoch   int16
+		seq     int32
+		records int
+		want    string
+	}{
+		{"the last batch again", 1, 0, 60, 10, ""},
+		{"the fifth last again", 1, 0, 20, 10, ""},
+		{"an older one again", 1, 0, 10, 10, outOfOrder},
+		{"a gap", 1, 0, 71, 10, outOfOrder},
+		{"an overlap", 1, 0, 65, 10, outOfOrder},
+		{"the last with another count", 1, 0, 60, 9, outOfOrder},
+		{"the next epoch, not from 0", 1, 1, 70, 10, outOfOrder},
+		{"the old epoch, before the next has stored anything", 1, 0, 70, 10, ""},
+		{"the next epoch from 0", 1, 1, 0, 10, ""},
+		{"the old epoch after that", 1, 0, 80, 10, codeOtherEpoch},
+		{"an unknown id, from anywhere", 2, 3, math.MaxInt32 - 14, 10, ""},
+		{"what lies before that", 2, 3, math.MaxInt32 - 24, 10, outOfOrder},
+		{"over the last sequence", 2, 3, math.MaxInt32 - 4, 10, ""},
+		{"behind that", 2, 3, 5, 10, ""},
+		{"over the last sequence again", 2, 3, math.MaxInt32 - 4, 10, ""},
+	} {
+		require.Equal(w.t, row.want, w.send(row.id, row.epoch, row.seq, row.records), row.name)
+	}
+}
+
+func (w *twins) atRandom() {
+	rng := w.model.rng
+	for range 300 {
+		id := 3 + rng.Int64N(2)
+		h := w.hint(id)
+		epoch, seq := h.Epoch, h.Last+1
+		switch n := rng.IntN(20); {
+		case n == 0:
+			epoch, seq = epoch+1, rng.Int32N(2)
+		case n == 1:
+			epoch = max(0, epoch-1)
+		case n < 10:
+			seq = max(0, seq+2-rng.Int32N(12))
+		}
+		w.send(id, epoch, seq, 1+rng.IntN(2))
+	}
+}
+
+func (w *twins) restarted() {
+	require.Empty(w.t, w.send(1, 1, 10, 10))
+	require.NoError(w.t, w.kafka.Broker(0).Stop())
+	require.NoError(w.t, w.kafka.Broker(0).Start(w.t.Context()))
+	w.connect()
+	for _, r := range w.model.replicas {
+		w.model.restart(r)
+		w.model.settle()
+	}
+	require.Equal(w.t, outOfOrder, w.send(1, 1, 0, 10), "a snapshot has one batch of an id")
+	require.Empty(w.t, w.send(1, 1, 10, 10))
+}
+
+func (w *twins) deleted() {
+	ends, err := w.admin().ListEndOffsets(w.t.Context(), twinTopic)
+	require.NoError(w.t, err)
+	gone, err := w.admin().DeleteRecords(w.t.Context(), ends.Offsets())
+	require.NoError(w.t, err)
+	require.NoError(w.t, gone.Error())
+	require.Equal(w.t, outOfOrder, w.send(1, 1, 30, 10), "what is known of an id outlasts its records")
+	require.Empty(w.t, w.send(1, 1, 20, 10))
+}
+
+func (w *twins) expired() {
+	_, err := w.admin().AlterBrokerConfigs(w.t.Context(), []kadm.AlterConfig{{Name: "producer.id.expiration.ms", Value: new("5000")}})
+	require.NoError(w.t, err)
+	require.Eventually(w.t, func() bool { return len(w.producers()) == 0 }, time.Minute, 100*time.Millisecond)
+	w.model.now = func() time.Time { return time.Now().Add(2 * expiration) }
+	before := w.model.leader.end()
+	require.Empty(w.t, w.send(1, 1, 20, 10))
+	require.Equal(w.t, before+10, w.model.leader.end(), "a repeat is stored again")
+}
