@@ -157,7 +157,10 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 		return nil
 	}
 	w.ends.Producer = producer
-	_ = w.look(ctx) // told there; what was seen last holds
+	// No partition begins during a round, and a group whose coordinator is away is asked for minutes.
+	round, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	_ = w.look(round) // told there; what was seen last holds
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -168,7 +171,7 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 	}
 	// A marker that names producer ids is needed as long as their batches are in the log.
 	if wanted := w.wanted(all, w.cfg.Alone && !w.cfg.Drop); len(wanted) > 0 {
-		_ = w.write(ctx, wanted) // told there, and tried again by the next
+		_ = w.write(round, wanted) // told there, and tried again by the next
 	}
 	return slices.Sorted(maps.Keys(w.Refused()))
 }

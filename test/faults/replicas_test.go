@@ -59,3 +59,42 @@ func TestLeaderLostWhileFollowerSleeps(t *testing.T) {
 	m.stop(t)
 	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
 }
+
+// TestUncleanElectionAtTheTarget: a replica that lacks what was acknowledged becomes the leader while two mirrors run. One halts and says so, the
+// other sends again what is lost. Only with ZooKeeper can two of three brokers die without the third.
+func TestUncleanElectionAtTheTarget(t *testing.T) {
+	t.Parallel()
+	src := kafkatest.Shared(t, kafkatest.Kafka3)
+	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3, Heap: "192m"})
+	const topic = "unclean"
+	src.CreateTopic(t, topic, 1, nil)
+	mirrors := map[string]*mirrorer{}
+	for _, policy := range []string{"halt", "resend"} {
+		dst.CreateTopic(t, topic+"."+policy, 1, map[string]string{"unclean.leader.election.enable": "true", "min.insync.replicas": "1"})
+		m := newMirrorer(t, policy, between(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}."+policy)...)
+		m.start(t, "--config", m.file(t, "route: {id: "+policy+", on: {target_lost: "+policy+"}}\n"))
+		mirrors[policy] = m
+	}
+	load(t, src, topic, 0, 100)
+	for policy, m := range mirrors {
+		m.caughtUp(t, topic)
+		dst.AwaitInSync(t, topic+"."+policy)
+	}
+	require.NoError(t, dst.Broker(1).Kill())
+	require.NoError(t, dst.Broker(2).Kill())
+	load(t, src, topic, 100, 60)
+	for _, m := range mirrors {
+		m.caughtUp(t, topic)
+	}
+	require.NoError(t, dst.Broker(0).Kill())
+	require.NoError(t, dst.Broker(1).Start(t.Context()))
+	load(t, src, topic, 160, 40)
+
+	e := mirrors["resend"].awaitTold(t, "target_changed", topic, "what the target has lost is copied again")
+	require.Equal(t, [2]int64{100, 159}, [2]int64{*e.FirstOffset, *e.LastOffset})
+	mirrors["resend"].caughtUp(t, topic)
+	require.Equal(t, ranges([2]int{0, 200}), numbers(t, dst, topic+".resend", 200))
+	mirrors["halt"].awaitTold(t, "target_changed", topic, "the target does not hold what it acknowledged")
+	mirrors["halt"].awaitEvent(t, "partition_halted", topic, 10*time.Second)
+	require.Equal(t, ranges([2]int{0, 100}), numbers(t, dst, topic+".halt", 100))
+}
