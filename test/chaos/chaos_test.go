@@ -37,12 +37,12 @@ func settings(t *testing.T) (seed uint64, lasting time.Duration) {
 // TestChaos does to a cluster what a seed says: each record arrives once, in order, but for what events name.
 func TestChaos(t *testing.T) {
 	seed, lasting := settings(t)
-	t.Logf("CHAOS_SEED=%d CHAOS_FOR=%v", seed, lasting)
+	t.Logf("CHAOS_SEED=%d CHAOS_FOR=%v %+v", seed, lasting, companyOf(seed))
 	versions := []string{kafkatest.Kafka4}
 	if lasting > time.Minute {
 		versions = []string{kafkatest.Kafka3, kafkatest.Kafka4}
 	}
-	s := newStage(t, versions...)
+	s := newStage(t, companyOf(seed), versions...)
 	subjects := everything(len(versions), len(s.workers), len(s.disks))
 	if lasting <= time.Minute {
 		for i := range subjects {

@@ -23,6 +23,7 @@ func newDisk(t *testing.T, dir string) *disk {
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", diskBytes))
 	if errors.Is(err, syscall.EPERM) {
+		t.Log("!!! only root may mount: NO DISK IS FULL IN THIS RUN !!!")
 		return nil
 	}
 	require.NoError(t, err)

@@ -34,9 +34,20 @@ const (
 	reborn    = "sessions" // made anew
 )
 
+// company is whether two workers may have one partition by intention.
+type company struct {
+	handover string
+	replicas int // of the topics to which nothing happens
+}
+
+func companyOf(seed uint64) company {
+	return []company{{"sequential", 1}, {"overlap", 1}, {"overlap", 2}}[seed%3]
+}
+
 // stage is what a schedule happens to: brokers, a ZooKeeper, controllers and workers, and feeds that write all the time.
 type stage struct {
 	t           *testing.T
+	company     company
 	clusters    []*kafkatest.Cluster // source and target, or one that is both
 	zookeeper   *kafkatest.ZooKeeper
 	controllers []*actor
@@ -50,9 +61,9 @@ func (s *stage) target() *kafkatest.Cluster { return s.clusters[len(s.clusters)-
 func (s *stage) actors() []*actor           { return append(append([]*actor{}, s.controllers...), s.workers...) }
 
 // newStage starts everything and returns when records flow.
-func newStage(t *testing.T, versions ...string) *stage {
+func newStage(t *testing.T, with company, versions ...string) *stage {
 	t.Helper()
-	s := &stage{t: t, zookeeper: kafkatest.StartZooKeeper(t), feeds: map[string]*feed{}}
+	s := &stage{t: t, company: with, zookeeper: kafkatest.StartZooKeeper(t), feeds: map[string]*feed{}}
 	for _, version := range versions {
 		s.clusters = append(s.clusters, kafkatest.Start(t, kafkatest.Options{
 			Version: version, Brokers: 3, Proxy: true, Heap: "256m", Config: map[string]string{"min.insync.replicas": "2"},
@@ -61,8 +72,7 @@ func newStage(t *testing.T, versions ...string) *stage {
 	for i := range 2 {
 		id := fmt.Sprintf("controller-%d", i+1)
 		s.controllers = append(s.controllers, newActor(t, "controller", id, s.zookeeper.Addr(), func(zookeeper, listen string) string {
-			return s.file(zookeeper, listen) + fmt.Sprintf(`controller: {id: %s, lag_interval: 1s, validate_interval: 1s, rebalance: {min_interval: 1s}}
-`, id)
+			return s.file(id, zookeeper, listen)
 		}))
 	}
 	for i := range 3 {
@@ -72,7 +82,7 @@ func newStage(t *testing.T, versions ...string) *stage {
 			s.disks = append(s.disks, d)
 		}
 		s.workers = append(s.workers, newActor(t, "worker", id, s.zookeeper.Addr(), func(zookeeper, listen string) string {
-			return s.file(zookeeper, listen) + fmt.Sprintf(`worker:
+			return s.file(id, zookeeper, listen) + fmt.Sprintf(`worker:
   {id: %s, memory: %dMiB, commit_interval: 1s, spill: {dir: %q, max_bytes: 64MiB, overflow_timeout: 500ms}}
 `, id, memory, dir)
 		}))
@@ -97,15 +107,17 @@ func newStage(t *testing.T, versions ...string) *stage {
 	return s
 }
 
-func (s *stage) file(zookeeper, listen string) string {
+func (s *stage) file(id, zookeeper, listen string) string {
 	return fmt.Sprintf(`route:
   source: {name: src, bootstrap: [%s]}
   target: {name: dst, bootstrap: [%s]}
-  topics: {rename: "{topic}.copy"}
+  topics: {rename: "{topic}.copy", overrides: {%s: {replicas: %d}, %s: {replicas: %d}}}
 coordination: {zookeeper: "%s", cluster: %s, session_timeout: %s}
-offsets: {group: %[4]s}
-server: {listen: %[6]q}
-`, strings.Join(s.source().ProxyBootstrap(), ", "), strings.Join(s.target().ProxyBootstrap(), ", "), zookeeper, group, session, listen)
+offsets: {group: %s}
+controller: {id: %s, lag_interval: 1s, validate_interval: 1s, rebalance: {min_interval: 1s, handover: %s}}
+server: {listen: %q}
+`, strings.Join(s.source().ProxyBootstrap(), ", "), strings.Join(s.target().ProxyBootstrap(), ", "), plain, s.company.replicas, transacts, s.company.replicas,
+		zookeeper, group, session, group, id, s.company.handover, listen)
 }
 
 // caughtUp waits until all that the source holds at the call is committed.

@@ -67,7 +67,7 @@ func (s *stage) verdict(t *testing.T) {
 		t.Logf("%s had at most %d MiB", a.id, a.peak>>20)
 	}
 	for _, w := range s.workers {
-		if w.peak > memory<<20*4/3 {
+		if w.peak > memory<<20 {
 			t.Errorf("%s had %d MiB of memory", w.id, w.peak>>20)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 
 const partitions = 4
 
-// TestWorkersComeAndGo hands partitions from worker to worker under load, in every way in which a worker can go.
-func TestWorkersComeAndGo(t *testing.T) {
+// TestC10WorkersComeAndGo hands partitions from worker to worker under load, in every way in which a worker can go.
+func TestC10WorkersComeAndGo(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	topic := "come-and-go"

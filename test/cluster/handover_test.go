@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -96,6 +98,15 @@ func (w *worker) amended(t *testing.T, pairs ...string) {
 	require.NoError(t, os.WriteFile(path, []byte(strings.NewReplacer(pairs...).Replace(string(text))), 0o600))
 }
 
+// transitions are the lines in which workers have logged that a partition is to begin or to end, in the order of the times that they begin with.
+func transitions(workers map[string]*worker) (lines []string) {
+	for _, w := range workers {
+		lines = append(lines, regexp.MustCompile(`.* (from|to)=ONLINE .*`).FindAllString(w.log(), -1)...)
+	}
+	slices.Sort(lines)
+	return lines
+}
+
 // TestMoveWithOverlapPausesNothing moves the partitions of a topic between two workers under load, where the old owner stays until the new one has begun.
 func TestMoveWithOverlapPausesNothing(t *testing.T) {
 	t.Parallel()
@@ -123,8 +134,10 @@ func TestMoveWithOverlapPausesNothing(t *testing.T) {
 		calm := time.Now()
 		pass(t, lasts)
 		began := time.Now()
-		for part, owner := range b.owners(t, topic) {
+		owners, before := b.owners(t, topic), len(transitions(workers))
+		for part, owner := range owners {
 			to := map[string]string{"w_1": "w_2", "w_2": "w_1"}[owner]
+			owners[part] = to
 			code, answer := b.send(t, http.MethodPost, fmt.Sprintf("/api/v1/topics/%s/partitions/%d/move", topic, part), fmt.Sprintf(`{"worker":%q}`, to))
 			require.Equal(t, http.StatusAccepted, code, answer)
 		}
@@ -139,6 +152,11 @@ func TestMoveWithOverlapPausesNothing(t *testing.T) {
 			}
 			return n == parts
 		}, upWithin, 50*time.Millisecond, "an old owner has stayed")
+		require.Eventually(t, func() bool {
+			return maps.Equal(owners, b.owners(t, topic)) && len(transitions(workers)) >= before+2*parts
+		},
+			upWithin, 50*time.Millisecond, "not all have moved")
+		require.Contains(t, transitions(workers)[before], "to=ONLINE", "an old owner was told to end before any new one was told to begin")
 	}
 	end()
 	b.caughtUp(t, topic)

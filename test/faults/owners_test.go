@@ -64,8 +64,8 @@ func TestThreeOwnersAtOnce(t *testing.T) {
 	}
 }
 
-// TestPausedOwnerWakesUp lets a second process take over from one that is not dead, and wakes that one up.
-func TestPausedOwnerWakesUp(t *testing.T) {
+// TestC10PausedOwnerWakesUp lets a second process take over from one that is not dead, and wakes that one up.
+func TestC10PausedOwnerWakesUp(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic, to = "paused", "paused.copy"

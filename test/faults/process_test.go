@@ -29,7 +29,7 @@ func lines(short string) map[string]string {
 	return all
 }
 
-func TestKilledAtRandomInstants(t *testing.T) {
+func TestC11KilledAtRandomInstants(t *testing.T) {
 	t.Parallel()
 	for name, version := range lines(kafkatest.Kafka3) {
 		t.Run(name, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestKilledAtRandomInstants(t *testing.T) {
 	}
 }
 
-func TestTerminatedUnderLoad(t *testing.T) {
+func TestC11TerminatedUnderLoad(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "terminated"

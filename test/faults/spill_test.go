@@ -93,7 +93,6 @@ func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 	}
 	for _, m := range mirrors {
 		m.purge(t, src)
-		require.Less(t, m.peak(t), 100<<20, "%s has 64 MiB of memory", m.topic)
 	}
 	require.NoError(t, dst.Broker(0).Start(t.Context()))
 	back := time.Now()
@@ -103,6 +102,8 @@ func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 		_, told := get(t, m.api(t)+"/api/v1/events")
 		require.NotContains(t, told, "range_skipped")
 		require.NotContains(t, told, "duplicates_possible")
+		t.Logf("%s had at most %d MiB", m.topic, m.peak(t)>>20)
+		require.Less(t, m.peak(t), 64<<20*4/3, "%s has 64 MiB of memory", m.topic)
 		m.stop(t)
 		d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{
 			Source: src.Bootstrap(), Target: dst.Bootstrap(), Topic: witness, ToTopic: m.to, IgnoreTimestamps: true,
