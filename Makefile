@@ -55,6 +55,7 @@ test-short: ## run the quick tests: no real brokers, little randomness
 
 test-long: kafka-if-possible ## run all tests at full length
 	CAUSEWAY_LONG=1 $(GO) test -shuffle=on -count=1 -timeout 2h -p 1 $(PKG)
+	$(if $(filter ./...,$(PKG)),CAUSEWAY_LONG=1 $(MAKE) api-fuzz)
 
 # Another run with the same seed has the same schedule; what meets what is up to the machine.
 chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), of the seed CHAOS_SEED if it is set; logs stay in bin/chaos
