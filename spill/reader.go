@@ -94,6 +94,9 @@ func (r *reader) read() (Item, error) {
 			}
 			item.Hold = r.hold
 			item.retain()
+			if len(r.items) == 0 {
+				r.drop() // the next read may have to wait for this very memory
+			}
 			return item, nil
 		}
 		r.drop()

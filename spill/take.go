@@ -150,6 +150,13 @@ func (t *Take) Drop() {
 	}
 }
 
+// Ahead says that items were read from disk with the last one and are not taken yet. Until they are, Drop can't give back the memory that they lie in.
+func (t *Take) Ahead() bool {
+	t.moving.Lock()
+	defer t.moving.Unlock()
+	return len(t.reader.items) > 0
+}
+
 // Taken is how many items were taken and neither committed nor rolled back.
 func (t *Take) Taken() int {
 	t.q.mu.Lock()

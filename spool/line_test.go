@@ -296,3 +296,34 @@ func TestNothingInMemoryIsDiskAlone(t *testing.T) {
 	require.Len(t, r.read, 50)
 	require.Equal(t, r.end, r.onDisk())
 }
+
+// Each line kept what it had read last from disk until it was given memory to read on: with enough of them none ever was.
+func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
+	t.Parallel()
+	first := newRig(t, nil)
+	var all []*rig
+	for i := range int32(24) {
+		r := *first
+		r.lane = &fakeLane{t: t, got: map[route.Offset]bool{}, meek: true}
+		var err error
+		r.line, err = r.spool.Line(route.Partition{Topic: "many", Partition: i}, "log", r.lane, func() {})
+		require.NoError(t, err)
+		r.lane.wake = r.line.Wake
+		r.join()
+		r.spilled(3) // so that what a lane has room for ends within what was written at once
+		r.spilled(40)
+		all = append(all, &r)
+	}
+	budget := first.pool.Budget()
+	taken := budget.Max() - 40*batchBytes
+	budget.Force(taken)
+	defer budget.Return(taken)
+	for _, r := range all {
+		r.lane.back()
+	}
+	first.until("some get nothing", func() bool { return !slices.ContainsFunc(all, func(r *rig) bool { return r.lane.where() == 0 }) })
+	for _, r := range all {
+		r.drained()
+		r.whole(0)
+	}
+}

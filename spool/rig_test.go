@@ -48,6 +48,7 @@ type fakeLane struct {
 	at         route.Position
 	generation uint32
 	room       int32 // 0: the target takes nothing
+	meek       bool  // it takes nothing more until what it has is acknowledged
 	acked      route.Position
 	stored     route.Offset
 	stalled    time.Time
@@ -60,6 +61,9 @@ type fakeLane struct {
 func (l *fakeLane) Want() (at route.Position, generation uint32, maxBytes int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.meek && l.at.Offset > l.acked.Offset {
+		return l.at, l.generation, 0
+	}
 	return l.at, l.generation, l.room
 }
 

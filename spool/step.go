@@ -145,7 +145,7 @@ func (l *Line) direct(lane Lane) error {
 	return l.spill(f.Acked)
 }
 
-// atOnce is how many bytes go into one transaction. A line that is drained keeps so much of what it has read and not given yet.
+// atOnce is how many bytes go into one transaction. A lane may be given so much more than it has room for.
 const atOnce = 256 << 10
 
 // write brings to disk what was fetched.
@@ -305,14 +305,15 @@ func (l *Line) committed(acked route.Offset) error {
 	return l.take.Commit(n)
 }
 
-// feed gives the lane, which stands at an offset, up to room bytes. It says whether there may be more.
+// feed gives the lane, which stands at an offset, room bytes and the rest of what was read with them: memory that lines kept between their
+// turns would be what all of them wait for. It says whether there may be more.
 func (l *Line) feed(lane Lane, at route.Offset, generation uint32, room int) (more bool, err error) {
 	var (
 		g    = gift{line: l, lane: lane, generation: generation}
 		size int
 	)
 	defer l.take.Drop() // the lane has what it keeps
-	for size < room {
+	for size < room || l.take.Ahead() {
 		item, err := l.take.Next(0)
 		var damage *spill.Corruption
 		switch {
