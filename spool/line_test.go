@@ -327,3 +327,24 @@ func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
 		r.whole(0)
 	}
 }
+
+// Damage is taken off the count of what is on disk when it is met first. At the disk's end it was not come to a second time, and nobody fetched it.
+func TestDamageAtTheEndIsFetchedAlsoForALaneThatIsReadAgain(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.spilled(100)
+	r.start = 0 // the source has it still
+	files, err := filepath.Glob(filepath.Join(r.dir, partition.String(), "*.spill"))
+	require.NoError(t, err)
+	text, err := os.ReadFile(slices.Max(files))
+	require.NoError(t, err)
+	text[len(text)-batchBytes] ^= 1
+	require.NoError(t, os.WriteFile(slices.Max(files), text, 0o600))
+	r.lane.back()
+	require.Eventually(t, func() bool { return r.line.holeEnds() == r.end }, 20*time.Second, time.Millisecond, "not come to the damage")
+	r.lane.away()
+	r.drained()
+	r.whole(0)
+	require.Empty(t, r.lane.faults)
+}

@@ -318,6 +318,7 @@ func (l *Line) feed(lane Lane, at route.Offset, generation uint32, room int) (mo
 		var damage *spill.Corruption
 		switch {
 		case errors.Is(err, spill.ErrEmpty) && g.next.Offset == 0:
+			l.missing(l.queue.Stats().Next, at) // damage at the end is told to one take alone
 			l.caughtUp(lane)
 			return false, nil
 		case errors.Is(err, spill.ErrEmpty):
