@@ -242,3 +242,28 @@ func TestOutageOfTheTargetHeedsLimitsAndPausesBeforeThereIsALane(t *testing.T) {
 	o.exact()
 	stop()
 }
+
+// remake deletes the source's topic and makes it anew. The values of its records count on.
+func (o *outage) remake() {
+	o.t.Helper()
+	adm := kadm.NewClient(o.cl)
+	_, err := adm.DeleteTopic(o.t.Context(), "orders")
+	require.NoError(o.t, err)
+	_, err = adm.CreateTopic(o.t.Context(), 1, 1, nil, "orders")
+	require.NoError(o.t, err)
+	o.cl.PurgeTopicsFromClient("orders")
+}
+
+// Where everything goes over the disk, a lane never heard of a fault of its source: it stood for ever, and was said to mirror.
+func TestRecreatedTopicIsCopiedWhereEverythingGoesOverTheDisk(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	o.produce(50)
+	c, stop := o.start(func(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
+	c.Add(parts("orders", 1)...)
+	o.exact()
+	o.remake()
+	o.produce(20)
+	o.exact()
+	stop()
+}

@@ -391,24 +391,29 @@ func (l *Line) Extent(x route.Extent) {
 	}
 }
 
-// Fail takes a failure of the source. One of a fetch for the disk comes again when the lane has been given what is on disk; then it decides. But what
-// lies behind a gap is read on to disk.
+// Fail takes a failure of the source. It comes again until the lane has come to it; then that decides. But what lies behind a gap is read on to disk.
 func (l *Line) Fail(generation uint32, f *route.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	kind, generation := generation&(1<<kinds-1), generation>>kinds
+	gap := f.Code == mirror.CodeOutOfRange && f.Extent.Start > l.next.Offset
 	switch {
-	case kind == forDisk && f.Code == mirror.CodeOutOfRange && f.Extent.Start > l.next.Offset:
+	case kind == forDisk && gap:
 		end := route.Position{Offset: f.Extent.Start, LeaderEpoch: -1}
 		l.waiting = append(l.waiting, put{first: l.next.Offset, next: end, gap: true})
 		l.next, l.withheld = end, true
 		l.generation++
 		l.spool.enqueue(l)
 	case kind == forDisk:
-		l.barred, l.withheld = time.Now().Add(l.spool.cfg.Retry), true
-		l.spool.deps.Log.Warn("the source can't be read on to disk", "topic", l.partition.Topic, "partition", l.partition.Partition,
-			"offset", int64(l.next.Offset), "err", f)
+		l.postponeLocked(f)
+		if l.always() && l.lane != nil && !l.unsentLocked() { // it never fetches for itself
+			if at, current, _ := l.lane.Want(); at.Offset == l.next.Offset {
+				l.lane.Fail(current, f)
+			}
+		}
 	case l.lane == nil:
+	case kind == forLane && f.Class == route.SourceChanged && !gap && l.unsentLocked():
+		l.postponeLocked(f)
 	case kind == forHole && !l.inHoleLocked(generation): // of what the disk has
 		l.wake()
 	case kind == forHole && f.Extent.Start > l.hole:
@@ -418,6 +423,16 @@ func (l *Line) Fail(generation uint32, f *route.Fault) {
 	default:
 		l.lane.Fail(generation, f)
 	}
+}
+
+// unsentLocked says that the disk has something that is not acknowledged. A lane that hears of another log is started anew, and would leave it behind.
+func (l *Line) unsentLocked() bool { return l.lane.Flow().Acked.Offset < l.next.Offset }
+
+// postponeLocked has a fetch that failed tried again after a while.
+func (l *Line) postponeLocked(f *route.Fault) {
+	l.barred, l.withheld = time.Now().Add(l.spool.cfg.Retry), true
+	l.spool.deps.Log.Warn("the source can't be read behind what is on disk", "topic", l.partition.Topic, "partition", l.partition.Partition,
+		"offset", int64(l.next.Offset), "err", f)
 }
 
 // Close ends the line, whose fetcher must have let go of it. What is on disk stays there, unless all of it is on the target and stored so.

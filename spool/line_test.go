@@ -348,3 +348,31 @@ func TestDamageAtTheEndIsFetchedAlsoForALaneThatIsReadAgain(t *testing.T) {
 	r.whole(0)
 	require.Empty(t, r.lane.faults)
 }
+
+// A lane that hears of another log is started anew. What it had been given from disk and had not sent was then set aside, though nobody else has it,
+// or was given once more in place of the new log.
+func TestChangedSourceIsToldOnceWhatIsOnDiskIsAcknowledged(t *testing.T) {
+	t.Parallel()
+	for name, capacity := range map[string]int{"direct again": 100, "disk alone": 0} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = capacity })
+			r.join()
+			r.spilled(20)
+			r.lane.back()
+			r.until("not all given", func() bool {
+				_, generation, _ := r.line.Want()
+				return r.lane.where() == r.end && (capacity == 0 || generation&(1<<kinds-1) == forLane)
+			})
+			fail := func() {
+				_, generation, _ := r.line.Want()
+				r.line.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: "INCONSISTENT_TOPIC_ID"})
+			}
+			fail()
+			require.Empty(t, r.lane.faults)
+			r.lane.ack()
+			fail()
+			require.Len(t, r.lane.faults, 1)
+		})
+	}
+}
