@@ -113,6 +113,9 @@ func (f *Frames) Read(b []byte) (int, error) {
 		if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && time.Now().Before(deadline) {
 			continue // it was Stop's
 		}
+		if n > 0 {
+			return n, nil //nolint:nilerr // TLS 1.2 tells of its end with the last bytes, which may complete the frame; the next read tells it again
+		}
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF // within a frame
 		}

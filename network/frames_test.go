@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -182,4 +183,36 @@ func TestStopWakesWhoAwaits(t *testing.T) {
 	}()
 	f.Stop()
 	require.ErrorIs(t, <-got, ErrStopped)
+}
+
+// parting is a connection that tells of its end together with its last bytes, as one of TLS 1.2 does when the peer's good-bye has come with them.
+type parting struct {
+	net.Conn
+
+	last io.Reader
+}
+
+func (p parting) Read(b []byte) (int, error) { return p.last.Read(b) }
+
+// The last request of a producer that wants no answer was dropped, and a broker's last answer.
+func TestLastFrameBeforeAGoodByePasses(t *testing.T) {
+	t.Parallel()
+	limits := Limits{Frame: 1 << 20, Give: limit, Take: limit}
+	to, out := framed(t, limits)
+	from, _ := framed(t, limits)
+	want := frame(bytes.Repeat([]byte{7}, 100))
+	pass := func(b []byte) error {
+		in := NewFrames(parting{from, iotest.DataErrReader(bytes.NewReader(b))}, limits)
+		var head [8]byte
+		left, err := in.Await(head[:], limit)
+		require.NoError(t, err)
+		return in.Pass(out, head[:], left)
+	}
+	require.NoError(t, pass(want))
+	got := make([]byte, len(want))
+	require.NoError(t, to.SetDeadline(time.Now().Add(limit)))
+	_, err := io.ReadFull(to, got)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+	require.ErrorIs(t, pass(want[:50]), io.ErrUnexpectedEOF)
 }
