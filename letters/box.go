@@ -347,10 +347,18 @@ const (
 	writeTries = 8
 	writeBase  = 100 * time.Millisecond
 	writeLimit = 2 * time.Second
+
+	writeTimeout = time.Minute // for all tries together
 )
 
-// write writes a batch of one record with the producer's next sequence, by which a repeat is known.
-func (w *round) write(ctx context.Context, to route.Partition, b batch.Batch) error {
+// write writes a batch of one record with the producer's next sequence, by which a repeat is known. What is begun is gone on with for a while
+// when the caller has gone: the next call has another producer id, and would store once more what was stored unheard.
+func (w *round) write(caller context.Context, to route.Partition, b batch.Batch) error {
+	if err := caller.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), writeTimeout)
+	defer cancel()
 	b.Patch(batch.Producer{ID: w.id, Epoch: w.epoch, Sequence: w.next[to]})
 	pause := backoff.New(writeBase, writeLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	for {

@@ -236,3 +236,22 @@ func TestWhatCannotBePutBackIsNamed(t *testing.T) {
 	o.bury(letterOf("orders", "of a topic that was made anew", 1))
 	o.puts(Result{PutBack: 1})
 }
+
+// The letter that was on its way when the caller went, or its time was over, was stored and not noted.
+func TestCallThatIsCutOffPutsNothingBackTwice(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t)
+	o.bury(letterOf("orders", "first", 1), letterOf("orders", "second", 1))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	o.kc.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
+		if req.Key() == int16(kmsg.Produce) {
+			cancel()
+		}
+		return nil, nil, false
+	})
+	_, err := o.PutBack(ctx, "orders", box)
+	require.ErrorIs(t, err, context.Canceled)
+	o.puts(Result{PutBack: 1})
+	require.EqualValues(t, 2, o.kc.PartitionInfo(copied, 1).HighWatermark)
+}
