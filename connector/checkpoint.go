@@ -321,7 +321,7 @@ func (c *Connector) retargeted(ctx context.Context, t *pair, at, next offsets.Ch
 		if next.SourceOffset, err = c.beginning(ctx, t, at.Partition); err != nil {
 			return at, nil, err
 		}
-		next.LeaderEpoch = -1
+		next.SourceOffset, next.LeaderEpoch = backTo(next.SourceOffset, at), -1
 		return next, func() { c.renewals.replace(at.TargetTopicID) }, c.refilled(ctx, at, next)
 	}
 	return next, func() {

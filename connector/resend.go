@@ -55,11 +55,20 @@ func (c *Connector) resent(ctx context.Context, t *pair, at, next offsets.Checkp
 	if err != nil {
 		return at, nil, c.renewals.undecide(at.Partition, what, err)
 	}
-	next.TargetOffset, next.LeaderEpoch = target.End, -1
+	next.SourceOffset, next.TargetOffset, next.LeaderEpoch = backTo(next.SourceOffset, at), target.End, -1
 	if c.renewals.news(at.Partition, what) {
 		c.tellResent(at, next.SourceOffset, why)
 	}
 	return next, func() {}, c.told(ctx)
+}
+
+// backTo keeps a position that is to go back from going ahead, where the source begins behind it. What lies between was never copied: the disk may
+// have it, and otherwise the lane finds the gap and tells it.
+func backTo(first route.Offset, at offsets.Checkpoint) route.Offset {
+	if at.SourceOffset < 0 { // it was not known yet where it would begin
+		return first
+	}
+	return min(first, at.SourceOffset)
 }
 
 // refilled tells that a target topic that was made anew gets all that the source has.
@@ -89,7 +98,7 @@ func (c *Connector) told(ctx context.Context) error {
 func (c *Connector) tellResent(at offsets.Checkpoint, first route.Offset, why string) {
 	message, end := "what the target has lost is copied again", at.SourceOffset-1
 	if first > end {
-		message, end = "the target has lost nothing of ours: it is gone on", first
+		message, end = "the source has nothing of what the target may have lost: it is gone on", first
 	}
 	c.deps.Events.Emit(events.Of(at.Partition, events.TargetChanged, events.Error, message).Range(first, end).Because(why))
 }

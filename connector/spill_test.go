@@ -18,6 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/operator"
 )
 
@@ -265,5 +268,67 @@ func TestRecreatedTopicIsCopiedWhereEverythingGoesOverTheDisk(t *testing.T) {
 	o.remake()
 	o.produce(20)
 	o.exact()
+	stop()
+}
+
+// replaced has the target back without its topic.
+func (o *outage) replaced() {
+	o.t.Helper()
+	o.away.Store(false)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(o.target.ListenAddrs()...))
+	require.NoError(o.t, err)
+	defer cl.Close()
+	_, err = kadm.NewClient(cl).DeleteTopic(o.t.Context(), "orders-copy")
+	require.NoError(o.t, err)
+}
+
+func (o *outage) awaitCopied(records int64) {
+	o.t.Helper()
+	require.Eventually(o.t, func() bool {
+		info := o.target.PartitionInfo("orders-copy", 0)
+		return info != nil && info.HighWatermark == records
+	}, 30*time.Second, 20*time.Millisecond, "not all arrived")
+}
+
+func resend(cfg *connector.Config) { cfg.On.TargetLost = mirror.Resend }
+
+// To send again, the position was set to the source's first record, also where that lay ahead: all that was on disk was removed without a word.
+func TestTargetTopicThatIsMadeAnewGetsWhatIsOnDisk(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	o.produce(50)
+	c, stop := o.start(resend)
+	c.Add(parts("orders", 1)...)
+	caughtUp(t, c, "orders")
+	o.away.Store(true)
+	o.produce(100)
+	o.awaitSpilled(100)
+	o.expire()
+	stop()
+	o.replaced()
+	c, stop = o.start(resend)
+	c.Add(parts("orders", 1)...)
+	o.awaitCopied(100)
+	stop()
+}
+
+func TestTargetTopicThatIsMadeAnewHidesNoGapOfTheSource(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	o.produce(50)
+	c, stop := o.start(resend)
+	c.Add(parts("orders", 1)...)
+	caughtUp(t, c, "orders")
+	stop()
+	o.produce(30)
+	o.expire()
+	o.produce(10)
+	o.replaced()
+	store, err := bolt.Open(o.state)
+	require.NoError(t, err)
+	c, log, stop := startWith(t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, resend)
+	c.Add(parts("orders", 1)...)
+	o.awaitCopied(10)
+	require.Contains(t, told(log, parts("orders", 1)[0]), events.RangeSkipped)
 	stop()
 }
