@@ -40,13 +40,13 @@ func (a *audit) watch(r *http.Request) (answered func(status int)) {
 			io.Closer
 		}{body, r.Body}
 	}
-	uri := r.URL.RequestURI()
+	method, uri := r.Method[:min(len(r.Method), mostLoggedPath)], r.URL.RequestURI()
 	return func(status int) {
 		untold, ok := a.takes(status)
 		if !ok {
 			return
 		}
-		args := []any{"method", r.Method, "uri", uri[:min(len(uri), mostLoggedPath)], "status", status, "client", r.RemoteAddr}
+		args := []any{"method", method, "uri", uri[:min(len(uri), mostLoggedPath)], "status", status, "client", r.RemoteAddr}
 		if by := r.Header.Get("X-Forwarded-For"); by != "" { // a standby passes on what it was asked; anybody may write it
 			args = append(args, "for", printable(by[:min(len(by), mostLoggedPath)]))
 		}

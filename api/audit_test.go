@@ -63,3 +63,13 @@ func TestWhoGuessesTokensFillsNoLog(t *testing.T) {
 		require.Contains(t, log.String(), `"refused_before":99`)
 	})
 }
+
+// On uReplicator's paths a method is any word, as long as the headers may be: a megabyte a second, without the token.
+func TestLongMethodFillsNoLog(t *testing.T) {
+	t.Parallel()
+	s, log := auditedServer(t)
+	s.deps.Fallback = http.NotFoundHandler()
+	s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), strings.Repeat("A", 100_000), "/topics", http.NoBody))
+	require.Less(t, log.Len(), 2*mostLoggedPath)
+	require.Contains(t, log.String(), `"status":401`)
+}
