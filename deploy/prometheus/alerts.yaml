@@ -170,14 +170,14 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer: if it is a worker alone, nothing is copied; in a cluster the others take over."
+          summary: "{{ $labels.instance }} does not answer: if it is a worker alone, nothing is copied; in a cluster the others take over; the clients of a gateway need another one."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydown
       - alert: CausewayAbsent
         expr: absent(causeway_build_info)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Prometheus sees no Causeway process at all: either nothing is copied, or nobody is watching."
+          summary: "Prometheus sees no process of a mirror at all: either nothing is copied, or nobody is watching."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayabsent
       - alert: CausewayDiskFull
         expr: >-
@@ -199,5 +199,5 @@ groups:
         expr: changes(process_start_time_seconds{job=~"causeway.*"}[15m]) > 2
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has been started {{ $value }} times within 15 minutes: its partitions pause each time."
+          summary: "{{ $labels.instance }} has been started {{ $value }} times within 15 minutes: what goes through it pauses each time."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayrestarts

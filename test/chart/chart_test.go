@@ -51,7 +51,7 @@ func valueSets(t *testing.T) map[string]map[string]any {
 		require.NoError(t, err)
 		sets[strings.TrimSuffix(filepath.Base(file), "-values.yaml")] = values
 	}
-	require.Len(t, sets, 3)
+	require.Len(t, sets, 4)
 	document, err := os.ReadFile("../../docs/deploy.md")
 	require.NoError(t, err)
 	_, text, ok := strings.Cut(string(document), "```yaml sjc1-dca1.yaml\n")
@@ -140,6 +140,7 @@ var kinds = map[string]func() any{
 	"v1 Pod":                                  func() any { return &core.Pod{} },
 	"v1 Service":                              func() any { return &core.Service{} },
 	"v1 ServiceAccount":                       func() any { return &core.ServiceAccount{} },
+	"apps/v1 Deployment":                      func() any { return &apps.Deployment{} },
 	"apps/v1 StatefulSet":                     func() any { return &apps.StatefulSet{} },
 	"policy/v1 PodDisruptionBudget":           func() any { return &policy.PodDisruptionBudget{} },
 	"autoscaling/v2 HorizontalPodAutoscaler":  func() any { return &autoscaling.HorizontalPodAutoscaler{} },
@@ -167,6 +168,14 @@ func objects(t *testing.T, text string) (all []any) {
 		all = append(all, into)
 	}
 	return all
+}
+
+// rendered is what one of valueSets gives.
+func rendered(t *testing.T, name string) []any {
+	t.Helper()
+	text, err := render(t, valueSets(t)[name])
+	require.NoError(t, err)
+	return objects(t, text)
 }
 
 func of[T any](all []any) (found []*T) {
@@ -205,7 +214,7 @@ func TestPodsMeanWhatTheySay(t *testing.T) {
 		config := of[core.ConfigMap](all)
 		require.NotEmpty(t, config)
 		sets := of[apps.StatefulSet](all)
-		require.NotEmpty(t, sets, name)
+		require.Equal(t, values["mode"] == "gateway", len(sets) == 0, name)
 		for _, set := range sets {
 			pod := set.Spec.Template.Spec
 			requireGuarded(t, pod)
@@ -226,6 +235,8 @@ func TestPodsMeanWhatTheySay(t *testing.T) {
 		for _, budget := range of[policy.PodDisruptionBudget](all) {
 			require.True(t, slices.ContainsFunc(sets, func(s *apps.StatefulSet) bool {
 				return matches(budget.Spec.Selector.MatchLabels, s.Spec.Template.Labels)
+			}) || slices.ContainsFunc(of[apps.Deployment](all), func(d *apps.Deployment) bool {
+				return matches(budget.Spec.Selector.MatchLabels, d.Spec.Template.Labels)
 			}))
 		}
 		for _, scaler := range of[autoscaling.HorizontalPodAutoscaler](all) {
@@ -297,6 +308,15 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"/config/route/source/bootstrap":  `config: {route: {source: {bootstrap: []}}}`,
 		"mountPath":                       `secretMounts: [{secret: a, mountPath: /etc/passwd}]`,
 		"serviceMonitor.tlsConfig: must":  `{tls: {secret: a}, serviceMonitor: {enabled: true}}`,
+		"/gateway/config/listen":          `gateway: {config: {listen: ":1"}}`,
+		"/gateway/service/type":           `gateway: {service: {type: NodePort}}`,
+		"gateway.config.upstream: must":   `mode: gateway`,
+		"gateway.config.advertise: must":  `gateway: {enabled: true, config: {upstream: ["a:1"]}, service: {type: LoadBalancer}}`,
+		"gateway.tls.secret: must":        `gateway: {enabled: true, config: {upstream: ["a:1"], broker_names: "b{id}.a"}}`,
+		"gateway.port: must":              `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 8080}`,
+		"gateway.brokerPorts: must go up": `gateway: {enabled: true, config: {upstream: ["a:1"]}, brokerPorts: {last: 9000}}`,
+		"hold neither gateway.port":       `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 9119}`,
+		"gateway.clients: must":           `{mode: gateway, gateway: {config: {upstream: ["a:1"]}}, networkPolicy: {enabled: true}}`,
 	} {
 		values, err := chartutil.ReadValues([]byte(text))
 		require.NoError(t, err)

@@ -2,8 +2,10 @@ package deploy_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os/exec"
 	"slices"
 	"strings"
@@ -11,6 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // manifest is what is looked at of one that the Helm chart renders.
@@ -29,9 +34,10 @@ type podSpec struct {
 	Template struct{ Spec *podSpec }
 }
 
-// charted is what the chart starts with one set of values: the native file, and the command lines by container.
+// charted is what the chart starts with one set of values: the native file, the gateway's, and the command lines by container.
 type charted struct {
 	config   string
+	gateway  string
 	commands map[string][]string
 }
 
@@ -50,6 +56,9 @@ func newCharted(t *testing.T, values string) charted {
 		if text := m.Data["causeway.yaml"]; text != "" {
 			c.config = text
 		}
+		if text := m.Data["gateway.yaml"]; text != "" {
+			c.gateway = text
+		}
 		pod := &m.Spec
 		if pod.Template.Spec != nil {
 			pod = pod.Template.Spec
@@ -59,7 +68,7 @@ func newCharted(t *testing.T, values string) charted {
 			c.commands[container.Name] = container.Command
 		}
 	}
-	require.NotEmpty(t, c.config)
+	require.NotEmpty(t, c.config+c.gateway)
 	return c
 }
 
@@ -103,4 +112,34 @@ func TestChartCopies(t *testing.T) {
 	start(t, "standalone", single.here(t, alone, "standalone-0", only...).command(t, single.commands["standalone"])...)
 	together.arrived(t)
 	alone.arrived(t)
+}
+
+// TestChartGatewayPassesClientsOn runs what the gateway's pods run, and writes and reads through it.
+func TestChartGatewayPassesClientsOn(t *testing.T) {
+	t.Parallel()
+	const topic = "charted-gateway"
+	c, kafka := newCharted(t, "gateway"), kafkatest.Shared(t, kafkatest.Kafka4)
+	require.Len(t, c.commands, 1)
+	require.Len(t, kafka.Bootstrap(), 1, "the range has one port here, since no more in a row are sure to be free")
+	kafka.CreateTopic(t, topic, 4, nil)
+	binary(t, "causeway") // first, or the ports might be taken while it is linked
+	ports, err := kafkad.FreePorts(3)
+	require.NoError(t, err)
+	front, page := kafkad.Loopback(ports[0]), kafkad.Loopback(ports[1])
+	text := strings.NewReplacer("kafka-b:9092", kafka.Bootstrap()[0], "gate.example.com", "127.0.0.1", ":9092", front, ":8080", page,
+		"9100-9105", fmt.Sprintf("%d-%d", ports[2], ports[2])).Replace(c.gateway)
+	h := host{files: []string{"/etc/causeway/gateway.yaml", write(t, t.TempDir(), "gateway.yaml", text)}}
+	start(t, "gateway", h.command(t, c.commands["gateway"])...)
+	eventually(t, "the probes pass", func() bool { status, _ := get(t, "http://"+page+"/healthz"); return status == http.StatusOK })
+	_, body := get(t, "http://"+page+"/metrics")
+	require.Contains(t, body, "causeway_gateway_brokers{", "an idle gateway would be called absent")
+	require.NotContains(t, body, "causeway_build_info", "it would hide that the mirror beside it is absent")
+
+	written := kafkatest.Load(t, []string{front}, kafkatest.LoadOptions{Topic: topic, Records: 200}).Committed
+	d := kafkatest.Compare(t, kafka.Bootstrap(), []string{front}, topic, topic)
+	require.True(t, d.Equal(), d.String())
+	require.Equal(t, written, d.Records)
+	_, body = get(t, "http://"+page+"/metrics")
+	require.Contains(t, body, `request="Produce"`)
+	require.Contains(t, body, `request="Fetch"`)
 }

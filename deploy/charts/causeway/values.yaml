@@ -1,6 +1,7 @@
 # One release mirrors one route. docs/deploy.md explains it; every key is checked by values.schema.json.
 
 # cluster: controllers and workers, which meet in a ZooKeeper. standalone: one process, with its positions on a volume.
+# gateway: no mirror, but the gateway by itself.
 mode: cluster
 
 nameOverride: ""
@@ -24,7 +25,7 @@ config:
   coordination: {zookeeper: "zookeeper:2181", cluster: causeway}
   log: {format: json}
 
-# How long a worker may take to drain when it is stopped. Kubernetes waits 15 seconds longer before it kills.
+# How long a worker or a gateway may take to drain when it is stopped. Kubernetes waits 15 seconds longer before it kills.
 shutdownTimeoutSeconds: 30
 
 controller:
@@ -44,6 +45,27 @@ worker: # of mode standalone as well, but for replicas
 
 standalone:
   storage: {size: 1Gi, className: ""}
+
+# One entry to a Kafka cluster: docs/gateway.md.
+gateway:
+  enabled: false # true: beside the mirror; mode gateway has it anyway
+  replicas: 2
+  resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 512Mi}}
+  # Its file. The chart itself sets listen, port_range, metrics, drain_timeout and the tls_ keys.
+  config:
+    upstream: [] # brokers to ask first; required
+    advertise: "" # the name under which clients reach the service; empty: its name within Kubernetes
+    log_format: json
+  port: 9092
+  brokerPorts: {first: 9100, last: 9119} # not used with config.broker_names, where all is on the one port
+  # TLS for clients. The secret has tls.crt and tls.key, and ca.crt if clients must show certificates.
+  tls: {secret: "", clientCertificates: false}
+  # ClusterIP or LoadBalancer. A NodePort would have other numbers than clients are told.
+  service: {type: ClusterIP, annotations: {}, loadBalancerSourceRanges: []}
+  clients: [] # with networkPolicy: peers that may reach Kafka through it, besides the release's own pods
+  # As those of the mirror below, which a pod that faces the outside is not given.
+  secretMounts: []
+  extraEnv: []
 
 # Secrets with certificates, keys and passwords for Kafka. They are mounted as files; new contents are used without a restart.
 secretMounts: []

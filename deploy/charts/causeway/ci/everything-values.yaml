@@ -46,3 +46,9 @@ nodeSelector: {kubernetes.io/arch: amd64}
 tolerations: [{key: mirrors, operator: Exists, effect: NoSchedule}]
 affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1, preference: {matchExpressions: [{key: disk, operator: In, values: [ssd]}]}}]}}
 priorityClassName: high
+gateway:
+  enabled: true
+  port: 9093
+  config: {upstream: ["kafka-a:9093"], upstream_config: /etc/causeway/upstream/client.properties, broker_names: "b{id}.kafka.example.com"}
+  tls: {secret: gateway-tls, clientCertificates: true}
+  secretMounts: [{secret: gateway-upstream, mountPath: /etc/causeway/upstream}]

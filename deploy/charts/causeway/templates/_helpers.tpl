@@ -75,6 +75,9 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- with .Values.affinity }}
 affinity: {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- end -}}
+
+{{- define "causeway.volumes" -}}
 volumes:
   - name: config
     configMap: {name: {{ include "causeway.fullname" . }}}
@@ -99,10 +102,14 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end -}}
+
+{{- /* Call it with the variables that the user adds. */ -}}
+{{- define "causeway.env" -}}
 env:
   - name: POD_NAME
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
-  {{- with .Values.extraEnv }}
+  {{- with . }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end -}}
@@ -124,6 +131,7 @@ env:
 {{- define "causeway.server" -}}
 - name: {{ .component }}
   {{- include "causeway.containerSettings" .root | nindent 2 }}
+  {{- include "causeway.env" .root.Values.extraEnv | nindent 2 }}
   command: {{ toJson .command }}
   ports:
     - {name: http, containerPort: 8080}
@@ -183,6 +191,7 @@ spec:
         {{- end }}
     spec:
       {{- include "causeway.podSettings" $root | nindent 6 }}
+      {{- include "causeway.volumes" $root | nindent 6 }}
       terminationGracePeriodSeconds: {{ add $root.Values.shutdownTimeoutSeconds 15 }}
       # Controllers and workers call each other by the names of their pods.
       dnsConfig:

@@ -1,3 +1,4 @@
+{{- if ne .Values.mode "gateway" }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -6,3 +7,4 @@ metadata:
 data:
   causeway.yaml: |
     {{- include "causeway.config" . | nindent 4 }}
+{{- end }}

@@ -1,5 +1,9 @@
-{{- if and .Values.podDisruptionBudget.enabled (eq .Values.mode "cluster") }}
-{{- range $component := list "controller" "worker" }}
+{{- if .Values.podDisruptionBudget.enabled }}
+{{- $components := ternary (list "controller" "worker") (list) (eq .Values.mode "cluster") }}
+{{- if include "causeway.gateway.on" . }}
+{{- $components = append $components "gateway" }}
+{{- end }}
+{{- range $component := $components }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

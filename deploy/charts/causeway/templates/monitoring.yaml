@@ -1,4 +1,4 @@
-{{- if .Values.serviceMonitor.enabled }}
+{{- if and .Values.serviceMonitor.enabled (ne .Values.mode "gateway") }}
 {{- if and .Values.tls.secret (not .Values.serviceMonitor.tlsConfig) }}
 {{- fail "serviceMonitor.tlsConfig: must say how the certificate of tls.secret is checked" }}
 {{- end }}
@@ -41,7 +41,11 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
+  {{- if eq .Values.mode "gateway" }}
+  {{- include "causeway.gateway.alerts" . | nindent 2 }}
+  {{- else }}
   {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+  {{- end }}
 {{- end }}
 {{- if .Values.dashboard.enabled }}
 ---

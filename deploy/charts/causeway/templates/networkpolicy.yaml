@@ -1,4 +1,4 @@
-{{- if .Values.networkPolicy.enabled }}
+{{- if and .Values.networkPolicy.enabled (ne .Values.mode "gateway") }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

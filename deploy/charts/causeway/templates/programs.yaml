@@ -5,7 +5,7 @@
 {{ include "causeway.statefulSet" (dict "root" . "component" "worker" "replicas" .Values.worker.replicas "resources" .Values.worker.resources
   "scaled" .Values.worker.autoscaling.enabled
   "command" (list "/usr/local/bin/causeway-worker" "--config" "/etc/causeway/causeway.yaml")) }}
-{{- else }}
+{{- else if eq .Values.mode "standalone" }}
 {{ include "causeway.statefulSet" (dict "root" . "component" "standalone" "replicas" 1 "resources" .Values.worker.resources
   "command" (list "/usr/local/bin/causeway" "standalone" "--config" "/etc/causeway/causeway.yaml")) }}
   volumeClaimTemplates:

@@ -1,3 +1,4 @@
+{{- if ne .Values.mode "gateway" }}
 # The API and the page: of any controller, which passes on what only the leader can do.
 apiVersion: v1
 kind: Service
@@ -29,3 +30,4 @@ spec:
   ports:
     - {name: http, port: 8080, targetPort: http}
   selector: {{- include "causeway.selector" . | nindent 4 }}
+{{- end }}

@@ -125,6 +125,274 @@ spec:
       app.kubernetes.io/instance: mirror
       app.kubernetes.io/component: worker
 ---
+# Source: causeway/templates/disruption.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: sjc1-dca1-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: causeway
+      app.kubernetes.io/instance: mirror
+      app.kubernetes.io/component: gateway
+---
+# Source: causeway/templates/gateway/deployment.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: sjc1-dca1-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+data:
+  gateway.yaml: |
+    advertise: sjc1-dca1-gateway.mirrors.svc.cluster.local
+    broker_names: b{id}.kafka.example.com
+    drain_timeout: 120s
+    listen: :9093
+    log_format: json
+    metrics: :8080
+    tls_cert: /etc/causeway/tls/tls.crt
+    tls_client_ca: /etc/causeway/tls/ca.crt
+    tls_key: /etc/causeway/tls/tls.key
+    upstream:
+    - kafka-a:9093
+    upstream_config: /etc/causeway/upstream/client.properties
+---
+# Source: causeway/templates/gateway/deployment.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: sjc1-dca1-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+spec:
+  replicas: 2
+  strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: causeway
+      app.kubernetes.io/instance: mirror
+      app.kubernetes.io/component: gateway
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: causeway
+        app.kubernetes.io/instance: mirror
+        app.kubernetes.io/version: "dev"
+        app.kubernetes.io/managed-by: Helm
+        helm.sh/chart: causeway-0.1.0
+        app.kubernetes.io/component: gateway
+        team: data
+      annotations:
+        checksum/config: d0f1cf3295a2033da135e8f828d7bf94b4c10cea55301d150929cf9150b7fa90
+        example.com/team: data
+    spec:
+      serviceAccountName: sjc1-dca1
+      automountServiceAccountToken: false
+      imagePullSecrets:
+        - name: registry
+      priorityClassName: high
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      nodeSelector:
+        kubernetes.io/arch: amd64
+      tolerations:
+        - effect: NoSchedule
+          key: mirrors
+          operator: Exists
+      affinity:
+        nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - preference:
+              matchExpressions:
+              - key: disk
+                operator: In
+                values:
+                - ssd
+            weight: 1
+      volumes:
+        - name: config
+          configMap: {name: sjc1-dca1-gateway}
+        - name: tls
+          secret: {secretName: gateway-tls, defaultMode: 0440}
+        - name: secret-0
+          secret: {secretName: gateway-upstream, defaultMode: 0440}
+      terminationGracePeriodSeconds: 135
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: causeway
+              app.kubernetes.io/instance: mirror
+              app.kubernetes.io/component: gateway
+      containers:
+        - name: gateway
+          image: "registry.example.com/causeway:1.2.3"
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+          command: ["/usr/local/bin/causeway", "gateway", "--config", "/etc/causeway/gateway.yaml"]
+          ports:
+            # Not "http": by that name the mirror's monitor would scrape it too, perhaps with TLS.
+            - {name: metrics, containerPort: 8080}
+            - {name: kafka, containerPort: 9093}
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            initialDelaySeconds: 10
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # It answers once all ports are open. Brokers that are away are so for every gateway: no reason to take this one out.
+          readinessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            limits:
+              memory: 512Mi
+            requests:
+              cpu: 500m
+              memory: 512Mi
+          volumeMounts:
+            - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: gateway.yaml, readOnly: true}
+            - {name: tls, mountPath: /etc/causeway/tls, readOnly: true}
+            - {name: secret-0, mountPath: /etc/causeway/upstream, readOnly: true}
+---
+# Source: causeway/templates/gateway/monitoring.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: sjc1-dca1-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+    release: prometheus
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: causeway
+      app.kubernetes.io/instance: mirror
+      causeway.io/scraped: gateway
+  endpoints:
+    - port: metrics
+      interval: 15s
+      relabelings:
+        # The alerts know the processes by this job and by their pods' names.
+        - {targetLabel: job, replacement: causeway}
+        - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+---
+# Source: causeway/templates/gateway/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: sjc1-dca1-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: causeway
+      app.kubernetes.io/instance: mirror
+      app.kubernetes.io/component: gateway
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - {port: 9093}
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: causeway
+              app.kubernetes.io/instance: mirror
+    - ports: [{port: metrics}]
+      from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+---
+# Source: causeway/templates/gateway/services.yaml
+# Each port has the number that it has in the pod, since that is what clients are told.
+apiVersion: v1
+kind: Service
+metadata:
+  name: sjc1-dca1-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+spec:
+  type: ClusterIP
+  ports:
+    - {name: kafka, port: 9093}
+  selector:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/component: gateway
+---
+# Source: causeway/templates/gateway/services.yaml
+# The metrics have a service of their own, so that no load balancer shows them.
+apiVersion: v1
+kind: Service
+metadata:
+  name: sjc1-dca1-gateway-metrics
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+    causeway.io/scraped: gateway
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  ports:
+    - {name: metrics, port: 8080, targetPort: metrics}
+  selector:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/component: gateway
+---
 # Source: causeway/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -343,14 +611,14 @@ spec:
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $labels.instance }} does not answer: if it is a worker alone, nothing is copied; in a cluster the others take over."
+            summary: "{{ $labels.instance }} does not answer: if it is a worker alone, nothing is copied; in a cluster the others take over; the clients of a gateway need another one."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydown
         - alert: CausewayAbsent
           expr: absent(causeway_build_info)
           for: 5m
           labels: {severity: critical}
           annotations:
-            summary: "Prometheus sees no Causeway process at all: either nothing is copied, or nobody is watching."
+            summary: "Prometheus sees no process of a mirror at all: either nothing is copied, or nobody is watching."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayabsent
         - alert: CausewayDiskFull
           expr: >-
@@ -372,7 +640,7 @@ spec:
           expr: changes(process_start_time_seconds{job=~"causeway.*"}[15m]) > 2
           labels: {severity: warning}
           annotations:
-            summary: "{{ $labels.instance }} has been started {{ $value }} times within 15 minutes: its partitions pause each time."
+            summary: "{{ $labels.instance }} has been started {{ $value }} times within 15 minutes: what goes through it pauses each time."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayrestarts
 ---
 # Source: causeway/templates/monitoring.yaml

@@ -1,3 +1,4 @@
+{{- if ne .Values.mode "gateway" }}
 # `helm test` runs the pre-flight: it connects as the mirror does, and changes nothing.
 apiVersion: v1
 kind: Pod
@@ -12,9 +13,12 @@ metadata:
 spec:
   restartPolicy: Never
   {{- include "causeway.podSettings" . | nindent 2 }}
+  {{- include "causeway.volumes" . | nindent 2 }}
   containers:
     - name: check
       {{- include "causeway.containerSettings" . | nindent 6 }}
+      {{- include "causeway.env" .Values.extraEnv | nindent 6 }}
       command: ["/usr/local/bin/causeway", "check", "--config", "/etc/causeway/causeway.yaml"]
       volumeMounts:
         {{- include "causeway.mounts" . | nindent 8 }}
+{{- end }}

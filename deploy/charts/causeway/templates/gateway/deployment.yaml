@@ -1,0 +1,88 @@
+{{- if include "causeway.gateway.on" . }}
+{{- include "causeway.gateway.validate" . }}
+{{- $g := .Values.gateway }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "causeway.fullname" . }}-gateway
+  labels:
+    {{- include "causeway.gateway.labels" . | nindent 4 }}
+data:
+  gateway.yaml: |
+    {{- include "causeway.gateway.config" . | nindent 4 }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ include "causeway.fullname" . }}-gateway
+  labels:
+    {{- include "causeway.gateway.labels" . | nindent 4 }}
+spec:
+  replicas: {{ $g.replicas }}
+  strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  selector:
+    matchLabels: {{- include "causeway.gateway.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "causeway.gateway.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      annotations:
+        checksum/config: {{ include "causeway.gateway.config" . | sha256sum }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      {{- include "causeway.podSettings" . | nindent 6 }}
+      volumes:
+        - name: config
+          configMap: {name: {{ include "causeway.fullname" . }}-gateway}
+        {{- with $g.tls.secret }}
+        - name: tls
+          secret: {secretName: {{ . }}, defaultMode: 0440}
+        {{- end }}
+        {{- range $i, $mount := $g.secretMounts }}
+        - name: secret-{{ $i }}
+          secret: {secretName: {{ $mount.secret }}, defaultMode: 0440}
+        {{- end }}
+      terminationGracePeriodSeconds: {{ add .Values.shutdownTimeoutSeconds 15 }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "causeway.gateway.selector" . | nindent 14 }}
+      containers:
+        - name: gateway
+          {{- include "causeway.containerSettings" . | nindent 10 }}
+          {{- include "causeway.env" $g.extraEnv | nindent 10 }}
+          command: ["/usr/local/bin/causeway", "gateway", "--config", "/etc/causeway/gateway.yaml"]
+          ports:
+            # Not "http": by that name the mirror's monitor would scrape it too, perhaps with TLS.
+            - {name: metrics, containerPort: 8080}
+            - {name: kafka, containerPort: {{ $g.port }}}
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            initialDelaySeconds: 10
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # It answers once all ports are open. Brokers that are away are so for every gateway: no reason to take this one out.
+          readinessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          {{- with $g.resources }}
+          resources: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          volumeMounts:
+            - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: gateway.yaml, readOnly: true}
+            {{- if $g.tls.secret }}
+            - {name: tls, mountPath: /etc/causeway/tls, readOnly: true}
+            {{- end }}
+            {{- range $i, $mount := $g.secretMounts }}
+            - {name: secret-{{ $i }}, mountPath: {{ $mount.mountPath }}, readOnly: true}
+            {{- end }}
+{{- end }}

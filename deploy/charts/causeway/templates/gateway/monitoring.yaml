@@ -1,0 +1,23 @@
+{{- if and .Values.serviceMonitor.enabled (include "causeway.gateway.on" .) }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ include "causeway.fullname" . }}-gateway
+  labels:
+    {{- include "causeway.gateway.labels" . | nindent 4 }}
+    {{- with .Values.serviceMonitor.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "causeway.selector" . | nindent 6 }}
+      causeway.io/scraped: gateway
+  endpoints:
+    - port: metrics
+      interval: {{ .Values.serviceMonitor.interval }}
+      relabelings:
+        # The alerts know the processes by this job and by their pods' names.
+        - {targetLabel: job, replacement: causeway}
+        - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+{{- end }}

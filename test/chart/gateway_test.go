@@ -1,0 +1,67 @@
+package chart_test
+
+import (
+	"slices"
+	"testing"
+
+	monitoring "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	"github.com/stretchr/testify/require"
+	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
+)
+
+func TestGatewayIsReachedAtThePortsThatItTells(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string][]int32{"gateway": {9092, 9100, 9101, 9102, 9103, 9104, 9105}, "everything": {9093}} {
+		all := rendered(t, name)
+		gateway := of[apps.Deployment](all)[0]
+		services, policies := of[core.Service](all), of[networking.NetworkPolicy](all)
+		service := services[slices.IndexFunc(services, func(s *core.Service) bool { return s.Name == gateway.Name })]
+		policy := policies[slices.IndexFunc(policies, func(p *networking.NetworkPolicy) bool { return p.Name == gateway.Name })]
+		require.True(t, matches(service.Spec.Selector, gateway.Spec.Template.Labels))
+		require.True(t, matches(policy.Spec.PodSelector.MatchLabels, gateway.Spec.Template.Labels))
+		var served, allowed []int32
+		for _, p := range service.Spec.Ports {
+			require.Zero(t, p.TargetPort)
+			served = append(served, p.Port)
+		}
+		for _, p := range policy.Spec.Ingress[0].Ports {
+			allowed = append(allowed, p.Port.IntVal)
+			for port := p.Port.IntVal + 1; p.EndPort != nil && port <= *p.EndPort; port++ {
+				allowed = append(allowed, port)
+			}
+		}
+		require.Equal(t, want, served, name)
+		require.Equal(t, want, allowed, name)
+	}
+}
+
+func TestGatewayHasNothingOfTheMirrorBesideIt(t *testing.T) {
+	t.Parallel()
+	pod := of[apps.Deployment](rendered(t, "everything"))[0].Spec.Template.Spec
+	requireGuarded(t, pod)
+	var secrets []string
+	for _, v := range pod.Volumes {
+		if v.Secret != nil {
+			secrets = append(secrets, v.Secret.SecretName)
+		}
+	}
+	require.Equal(t, []string{"gateway-tls", "gateway-upstream"}, secrets)
+	require.Len(t, pod.Containers[0].Env, 1)
+	for _, port := range pod.Containers[0].Ports {
+		require.NotEqual(t, "http", port.Name, "the mirror's monitor would scrape it with TLS, and call it down")
+	}
+}
+
+func TestGatewayByItselfMissesNoMirror(t *testing.T) {
+	t.Parallel()
+	all := rendered(t, "gateway")
+	require.Empty(t, of[core.Pod](all), "there is no route to check")
+	alerts := map[string]string{}
+	for _, rule := range of[monitoring.PrometheusRule](all)[0].Spec.Groups[0].Rules {
+		alerts[rule.Alert] = rule.Expr.String()
+	}
+	require.Len(t, alerts, 3)
+	require.Equal(t, "absent(causeway_gateway_brokers)", alerts["CausewayAbsent"])
+}

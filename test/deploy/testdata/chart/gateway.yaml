@@ -1,0 +1,304 @@
+---
+# Source: causeway/templates/disruption.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: mirror-causeway-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: causeway
+      app.kubernetes.io/instance: mirror
+      app.kubernetes.io/component: gateway
+---
+# Source: causeway/templates/gateway/deployment.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mirror-causeway-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+data:
+  gateway.yaml: |
+    advertise: gate.example.com
+    drain_timeout: 30s
+    listen: :9092
+    log_format: json
+    metrics: :8080
+    port_range: 9100-9105
+    upstream:
+    - kafka-b:9092
+---
+# Source: causeway/templates/gateway/deployment.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mirror-causeway-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+spec:
+  replicas: 2
+  strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: causeway
+      app.kubernetes.io/instance: mirror
+      app.kubernetes.io/component: gateway
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: causeway
+        app.kubernetes.io/instance: mirror
+        app.kubernetes.io/version: "dev"
+        app.kubernetes.io/managed-by: Helm
+        helm.sh/chart: causeway-0.1.0
+        app.kubernetes.io/component: gateway
+      annotations:
+        checksum/config: 0dd9738357bfbb31cd733783df7c1894a6608162dc42810d6edb67203b7b66f7
+    spec:
+      serviceAccountName: mirror-causeway
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      volumes:
+        - name: config
+          configMap: {name: mirror-causeway-gateway}
+      terminationGracePeriodSeconds: 45
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: causeway
+              app.kubernetes.io/instance: mirror
+              app.kubernetes.io/component: gateway
+      containers:
+        - name: gateway
+          image: "causeway:dev"
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+          command: ["/usr/local/bin/causeway", "gateway", "--config", "/etc/causeway/gateway.yaml"]
+          ports:
+            # Not "http": by that name the mirror's monitor would scrape it too, perhaps with TLS.
+            - {name: metrics, containerPort: 8080}
+            - {name: kafka, containerPort: 9092}
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            initialDelaySeconds: 10
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # It answers once all ports are open. Brokers that are away are so for every gateway: no reason to take this one out.
+          readinessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            limits:
+              memory: 512Mi
+            requests:
+              cpu: 500m
+              memory: 512Mi
+          volumeMounts:
+            - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: gateway.yaml, readOnly: true}
+---
+# Source: causeway/templates/gateway/monitoring.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: mirror-causeway-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: causeway
+      app.kubernetes.io/instance: mirror
+      causeway.io/scraped: gateway
+  endpoints:
+    - port: metrics
+      interval: 15s
+      relabelings:
+        # The alerts know the processes by this job and by their pods' names.
+        - {targetLabel: job, replacement: causeway}
+        - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+---
+# Source: causeway/templates/gateway/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mirror-causeway-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: causeway
+      app.kubernetes.io/instance: mirror
+      app.kubernetes.io/component: gateway
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - {port: 9092}
+        - {port: 9100, endPort: 9105}
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: causeway
+              app.kubernetes.io/instance: mirror
+        - ipBlock:
+            cidr: 192.0.2.0/24
+    - ports: [{port: metrics}]
+      from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+---
+# Source: causeway/templates/gateway/services.yaml
+# Each port has the number that it has in the pod, since that is what clients are told.
+apiVersion: v1
+kind: Service
+metadata:
+  name: mirror-causeway-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+spec:
+  type: LoadBalancer
+  # Limits of connections and the network policy go by the client's address, which a hop over another node would hide.
+  externalTrafficPolicy: Local
+  loadBalancerSourceRanges: ["192.0.2.0/24"]
+  ports:
+    - {name: kafka, port: 9092}
+    - {name: kafka-9100, port: 9100}
+    - {name: kafka-9101, port: 9101}
+    - {name: kafka-9102, port: 9102}
+    - {name: kafka-9103, port: 9103}
+    - {name: kafka-9104, port: 9104}
+    - {name: kafka-9105, port: 9105}
+  selector:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/component: gateway
+---
+# Source: causeway/templates/gateway/services.yaml
+# The metrics have a service of their own, so that no load balancer shows them.
+apiVersion: v1
+kind: Service
+metadata:
+  name: mirror-causeway-gateway-metrics
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+    causeway.io/scraped: gateway
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  ports:
+    - {name: metrics, port: 8080, targetPort: metrics}
+  selector:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/component: gateway
+---
+# Source: causeway/templates/monitoring.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: mirror-causeway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+spec:
+  groups:
+  - name: causeway-gateway
+    rules:
+    - alert: CausewayDown
+      annotations:
+        runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydown
+        summary: '{{ $labels.instance }} does not answer: if it is a worker alone, nothing
+          is copied; in a cluster the others take over; the clients of a gateway need
+          another one.'
+      expr: up{job=~"causeway.*"} == 0
+      for: 2m
+      labels:
+        severity: critical
+    - alert: CausewayAbsent
+      annotations:
+        runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayabsent
+        summary: 'Prometheus sees no gateway: either its clients are cut off, or nobody
+          is watching.'
+      expr: absent(causeway_gateway_brokers)
+      for: 5m
+      labels:
+        severity: critical
+    - alert: CausewayRestarts
+      annotations:
+        runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayrestarts
+        summary: '{{ $labels.instance }} has been started {{ $value }} times within
+          15 minutes: what goes through it pauses each time.'
+      expr: changes(process_start_time_seconds{job=~"causeway.*"}[15m]) > 2
+      labels:
+        severity: warning
+---
+# Source: causeway/templates/serviceaccount.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: mirror-causeway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+automountServiceAccountToken: false
