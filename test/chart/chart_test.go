@@ -51,7 +51,7 @@ func valueSets(t *testing.T) map[string]map[string]any {
 		require.NoError(t, err)
 		sets[strings.TrimSuffix(filepath.Base(file), "-values.yaml")] = values
 	}
-	require.Len(t, sets, 4)
+	require.Len(t, sets, 5)
 	document, err := os.ReadFile("../../docs/deploy.md")
 	require.NoError(t, err)
 	_, text, ok := strings.Cut(string(document), "```yaml sjc1-dca1.yaml\n")
@@ -308,6 +308,9 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"/config/route/source/bootstrap":  `config: {route: {source: {bootstrap: []}}}`,
 		"mountPath":                       `secretMounts: [{secret: a, mountPath: /etc/passwd}]`,
 		"serviceMonitor.tlsConfig: must":  `{tls: {secret: a}, serviceMonitor: {enabled: true}}`,
+		"max_bytes: needs a volume":       `config: {worker: {spill: {max_bytes: 1GiB}}}`,
+		"set worker.storage.size":         `config: {worker: {spill: {max_bytes: 1000000000}}}`,
+		"/config/worker/spill/dir":        `config: {worker: {spill: {dir: /tmp}}}`,
 		"/gateway/config/listen":          `gateway: {config: {listen: ":1"}}`,
 		"/gateway/service/type":           `gateway: {service: {type: NodePort}}`,
 		"gateway.config.upstream: must":   `mode: gateway`,
@@ -322,5 +325,30 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		require.NoError(t, err)
 		_, err = render(t, values)
 		require.ErrorContains(t, err, want, text)
+	}
+}
+
+func TestWorkersSpillToTheirVolumes(t *testing.T) {
+	t.Parallel()
+	all := rendered(t, "spill")
+	sets := of[apps.StatefulSet](all)
+	controller, worker := sets[0].Spec, sets[1].Spec
+	require.Empty(t, controller.VolumeClaimTemplates)
+	require.Len(t, worker.VolumeClaimTemplates, 1)
+	require.Contains(t, worker.Template.Spec.Containers[0].VolumeMounts, core.VolumeMount{Name: worker.VolumeClaimTemplates[0].Name, MountPath: "/var/lib/causeway"})
+	require.Contains(t, of[core.ConfigMap](all)[0].Data["causeway.yaml"], "dir: /var/lib/causeway/spill\n    max_bytes: 8GiB")
+}
+
+func TestNoVolumeIsDemandedInVain(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{
+		`config: {worker: {spill: {max_bytes: 0}}}`,
+		`config: {worker: {spill: {max_bytes: 0GiB}}}`,
+		`{mode: standalone, config: {worker: {spill: {max_bytes: 512MiB}}}}`,
+	} {
+		values, err := chartutil.ReadValues([]byte(text))
+		require.NoError(t, err)
+		_, err = render(t, values)
+		require.NoError(t, err, text)
 	}
 }

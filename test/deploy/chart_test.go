@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -142,4 +143,19 @@ func TestChartGatewayPassesClientsOn(t *testing.T) {
 	_, body = get(t, "http://"+page+"/metrics")
 	require.Contains(t, body, `request="Produce"`)
 	require.Contains(t, body, `request="Fetch"`)
+}
+
+// TestChartWorkerAloneNeedsTheVolume: all pods have one file, but the folder that it names for spilling is in the workers' only.
+func TestChartWorkerAloneNeedsTheVolume(t *testing.T) {
+	t.Parallel()
+	c, l, volume := newCharted(t, "spill"), newLab(t, "charted-spill"), t.TempDir()
+	pod := func(name, folder string) host {
+		return c.here(t, l, name+"-0", "- .*", "- "+l.topic, "cluster: causeway", "cluster: "+l.topic, "/var/lib/causeway", folder)
+	}
+	pod("check", "/dev/null").run(t, c.commands["check"])
+	for name, folder := range map[string]string{"controller": "/dev/null", "worker": volume} {
+		start(t, name, pod(name, folder).command(t, c.commands[name])...)
+	}
+	l.arrived(t)
+	require.DirExists(t, filepath.Join(volume, "spill"))
 }

@@ -32,9 +32,11 @@ controller:
   replicas: 2 # one leads, the others stand by
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 256Mi}}
 
-worker: # of mode standalone as well, but for replicas
+worker: # of mode standalone as well, but for replicas and storage
   replicas: 3
   resources: {requests: {cpu: "1", memory: 384Mi}, limits: {memory: 384Mi}} # more than config.worker.memory
+  # A volume for each worker to spill to, larger than config.worker.spill.max_bytes; without a size there is none. The chart sets worker.spill.dir.
+  storage: {size: "", className: ""}
   # More workers when lag grows, where an adapter serves the metric to Kubernetes.
   autoscaling:
     enabled: false
@@ -44,7 +46,7 @@ worker: # of mode standalone as well, but for replicas
     lagPerWorker: "1000000"
 
 standalone:
-  storage: {size: 1Gi, className: ""}
+  storage: {size: 1Gi, className: ""} # for positions, and for what is spilled
 
 # One entry to a Kafka cluster: docs/gateway.md.
 gateway:

@@ -44,6 +44,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- $_ := set $own "offsets" (dict "store" "file" "dir" "/var/lib/causeway/state") -}}
 {{- else -}}
 {{- $_ := set $own "controller" (dict "id" "${POD_NAME}") -}}
+{{- if .Values.worker.storage.size -}}
+{{- $_ := set $worker "spill" (dict "dir" "/var/lib/causeway/spill") -}}
+{{- else if not (regexMatch "^0+ *[A-Za-z]*$" (dig "worker" "spill" "max_bytes" 0 $config | default 0 | toString)) -}}
+{{- fail "config.worker.spill.max_bytes: needs a volume, since a worker can write nowhere else: set worker.storage.size to more than that" -}}
+{{- end -}}
 {{- end -}}
 {{- toYaml (mergeOverwrite $config $own) -}}
 {{- end -}}
@@ -127,7 +132,7 @@ env:
 {{- end }}
 {{- end -}}
 
-{{- /* A container that serves. Call it with root, component, command and resources. */ -}}
+{{- /* A container that serves. Call it with root, component, command, resources and, if it may have a volume, storage. */ -}}
 {{- define "causeway.server" -}}
 - name: {{ .component }}
   {{- include "causeway.containerSettings" .root | nindent 2 }}
@@ -151,7 +156,7 @@ env:
   {{- end }}
   volumeMounts:
     {{- include "causeway.mounts" .root | nindent 4 }}
-    {{- if eq .component "standalone" }}
+    {{- if (.storage).size }}
     - {name: state, mountPath: /var/lib/causeway}
     {{- end }}
 {{- end -}}
@@ -206,4 +211,14 @@ spec:
               app.kubernetes.io/component: {{ .component }}
       containers:
         {{- include "causeway.server" . | nindent 8 }}
+  {{- if (.storage).size }}
+  volumeClaimTemplates:
+    - metadata: {name: state}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .storage.className }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources: {requests: {storage: {{ .storage.size }}}}
+  {{- end }}
 {{- end -}}
