@@ -352,3 +352,13 @@ func TestNoVolumeIsDemandedInVain(t *testing.T) {
 		require.NoError(t, err, text)
 	}
 }
+
+// TestPageIsReachedWhileNoPodIsReady: a route in trouble makes /readyz answer 503, which left the service without endpoints (#7).
+func TestPageIsReachedWhileNoPodIsReady(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"default", "standalone"} {
+		service := of[core.Service](rendered(t, name))[0]
+		require.Equal(t, "mirror-causeway", service.Name)
+		require.True(t, service.Spec.PublishNotReadyAddresses, name)
+	}
+}

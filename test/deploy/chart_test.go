@@ -159,3 +159,20 @@ func TestChartWorkerAloneNeedsTheVolume(t *testing.T) {
 	l.arrived(t)
 	require.DirExists(t, filepath.Join(volume, "spill"))
 }
+
+// TestChartPodThatIsNotReadyServesThePage is why the chart's service leads to such pods too.
+func TestChartPodThatIsNotReadyServesThePage(t *testing.T) {
+	t.Parallel()
+	c, l := newCharted(t, "standalone"), newLab(t, "charted-unready")
+	h := c.here(t, l, "standalone-0", "kafka-b:9092", "127.0.0.1:1", "- orders", "- "+l.topic, "/var/lib/causeway", t.TempDir())
+	start(t, "standalone", h.command(t, c.commands["standalone"])...)
+	api := h.environ["CAUSEWAY_API"]
+	eventually(t, "it says that the target is away", func() bool {
+		status, body := get(t, api+"/readyz")
+		return status == http.StatusServiceUnavailable && strings.Contains(body, "127.0.0.1:1")
+	})
+	for _, path := range []string{"/healthz", "/ui/", "/api/v1/status"} {
+		status, _ := get(t, api+path)
+		require.Equal(t, http.StatusOK, status, path)
+	}
+}

@@ -10,6 +10,8 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  # A pod is not ready while its route is in trouble, which is when people need the page and the API.
+  publishNotReadyAddresses: true
   ports:
     - {name: http, port: {{ .Values.service.port }}, targetPort: http}
   selector:

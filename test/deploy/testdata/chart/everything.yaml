@@ -974,6 +974,8 @@ metadata:
     example.com/internal: "true"
 spec:
   type: LoadBalancer
+  # A pod is not ready while its route is in trouble, which is when people need the page and the API.
+  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 443, targetPort: http}
   selector:

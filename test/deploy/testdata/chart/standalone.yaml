@@ -174,6 +174,8 @@ metadata:
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
+  # A pod is not ready while its route is in trouble, which is when people need the page and the API.
+  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
   selector:
