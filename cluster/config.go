@@ -7,7 +7,7 @@ type Config struct {
 	Name string `json:"name" yaml:"name"`
 	// Bootstrap lists host:port of brokers to ask first.
 	Bootstrap []string `json:"bootstrap" yaml:"bootstrap"`
-	// ClientID is sent with each request, for the brokers' logs and quotas; empty means DefaultClientID.
+	// ClientID is sent with each request, for the brokers' logs and quotas; empty means "causeway".
 	ClientID string `json:"client_id,omitempty" yaml:"client_id,omitempty"`
 	// ClientRack lets brokers name a nearer replica to fetch from (KIP-392).
 	ClientRack string `json:"client_rack,omitempty" yaml:"client_rack,omitempty"`

@@ -25,7 +25,7 @@ type Config struct {
 	Mapping map[string]string `yaml:"mapping"`
 	// MappingFile is a file of Java properties, source=target, as uReplicator has it. Blank targets are ignored. It is read once.
 	MappingFile string `yaml:"mapping_file"`
-	// PartitionMismatch is Halt (also when empty) or Modulo.
+	// PartitionMismatch is "halt" (also when empty) or "modulo", where the target has fewer partitions.
 	PartitionMismatch string `yaml:"partition_mismatch"`
 	// Overrides is by source topic, whole name.
 	Overrides map[string]TopicConfig `yaml:"overrides"`
@@ -47,7 +47,7 @@ type FilterConfig struct {
 	Header *HeaderMatch `yaml:"header"`
 	// Key matches the key's bytes. A null key never matches.
 	Key *KeyMatch `yaml:"key"`
-	// Tombstones is KeepTombstones (also when empty) or DropTombstones.
+	// Tombstones is "keep" (also when empty) or "drop".
 	Tombstones string `yaml:"tombstones"`
 }
 
@@ -62,13 +62,13 @@ const (
 
 // HeaderMatch is a condition on a header. Matches is RE2 and may match anywhere in the value: write ^ and $ for the whole.
 type HeaderMatch struct {
-	Name    string `yaml:"name"`
-	Matches string `yaml:"matches"`
+	Name    string `yaml:"name"`    // the header's name
+	Matches string `yaml:"matches"` // RE2, anywhere in its value
 }
 
 // KeyMatch is a condition on the key. Matches is as in HeaderMatch.
 type KeyMatch struct {
-	Matches string `yaml:"matches"`
+	Matches string `yaml:"matches"` // RE2, anywhere in the key
 }
 
 // TransformConfig changes records.

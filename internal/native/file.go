@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/spill"
 )
 
-// File is everything that the programs can be told.
+// File is everything that the programs can be told. The comments of its fields, and of theirs, are the text of docs/configuration.md.
 type File struct {
 	Route        Route        `yaml:"route"`
 	Worker       Worker       `yaml:"worker"`
@@ -31,117 +31,117 @@ type File struct {
 
 // Route is what is copied from where to where.
 type Route struct {
-	ID         string            `yaml:"id"`
-	Source     cluster.Config    `yaml:"source"`
-	Target     cluster.Config    `yaml:"target"`
+	ID         string            `yaml:"id"`     // tells routes between the same clusters apart
+	Source     cluster.Config    `yaml:"source"` // the cluster that is read
+	Target     cluster.Config    `yaml:"target"` // the cluster that is written to
 	Topics     Topics            `yaml:"topics"`
-	Start      string            `yaml:"start"`
-	Isolation  string            `yaml:"isolation"`
-	Delivery   string            `yaml:"delivery"`
-	On         map[string]string `yaml:"on"`
+	Start      string            `yaml:"start"`     // where the first discovery's topics begin: earliest, latest, a time (RFC 3339) or a duration back
+	Isolation  string            `yaml:"isolation"` // read_committed, or read_uncommitted, which copies open and aborted transactions too
+	Delivery   string            `yaml:"delivery"`  // exactly-once; there is nothing else
+	On         map[string]string `yaml:"on"`        // what follows on each kind of trouble
 	DeadLetter DeadLetter        `yaml:"dead_letter"`
-	Loops      string            `yaml:"loops"`
+	Loops      string            `yaml:"loops"` // of topics that would go in a circle: refuse, or drop what the other route brought (standalone only)
 	Limits     Limits            `yaml:"limits"`
 }
 
 // DeadLetter is where records go that the target refuses, if route.on says so.
 type DeadLetter struct {
-	Topic string `yaml:"topic"` // {topic} stands for the source topic
+	Topic string `yaml:"topic"` // its name on the target; {topic} stands for the source topic
 }
 
 // Limits are what each worker takes from the source at most; 0 = no limit.
 type Limits struct {
-	RecordsPerSecond float64    `yaml:"records_per_second"`
-	BytesPerSecond   conf.Bytes `yaml:"bytes_per_second"`
+	RecordsPerSecond float64    `yaml:"records_per_second"` // records of all its partitions together
+	BytesPerSecond   conf.Bytes `yaml:"bytes_per_second"`   // bytes of all its partitions together
 }
 
 // Topics is which topics, under which names.
 type Topics struct {
-	Include          []string      `yaml:"include"`
-	Exclude          []string      `yaml:"exclude"`
-	Create           bool          `yaml:"create"`
-	DiscoverInterval conf.Duration `yaml:"discover_interval"`
+	Include          []string      `yaml:"include"`           // patterns (RE2, whole name) of the topics to copy; internal topics are left out
+	Exclude          []string      `yaml:"exclude"`           // patterns of those among them that are not copied
+	Create           bool          `yaml:"create"`            // whether topics that the target lacks are created
+	DiscoverInterval conf.Duration `yaml:"discover_interval"` // how often new topics and partitions are looked for
 
 	handler.Config `yaml:",inline"`
 }
 
 // Worker is how one process copies.
 type Worker struct {
-	ID              string        `yaml:"id"`
-	Streams         int           `yaml:"streams"`
-	Fetchers        int           `yaml:"fetchers"`
-	Memory          conf.Bytes    `yaml:"memory"`
+	ID              string        `yaml:"id"`       // name of the process; empty: the host's
+	Streams         int           `yaml:"streams"`  // how many mirror loops share the partitions
+	Fetchers        int           `yaml:"fetchers"` // fetchers per source broker
+	Memory          conf.Bytes    `yaml:"memory"`   // of the whole process; at least 64MiB
 	Spill           Spill         `yaml:"spill"`
-	InFlight        string        `yaml:"in_flight"`
-	AckWindow       int           `yaml:"ack_window"`
-	CommitInterval  conf.Duration `yaml:"commit_interval"`
-	ShutdownTimeout conf.Duration `yaml:"shutdown_timeout"`
+	InFlight        string        `yaml:"in_flight"`        // unanswered bytes per target broker: a size, or auto, which measures
+	AckWindow       int           `yaml:"ack_window"`       // batches of which only the last is sent with acks=all; 1 = each
+	CommitInterval  conf.Duration `yaml:"commit_interval"`  // how often positions are stored
+	ShutdownTimeout conf.Duration `yaml:"shutdown_timeout"` // how long draining may take at the end
 }
 
 // Spill is what may go to disk while a target takes nothing, and when it does.
 type Spill struct {
-	Dir      string     `yaml:"dir"`       // empty: spill below offsets.dir, where that keeps the positions
-	MaxBytes conf.Bytes `yaml:"max_bytes"` // of all files; 0 = nothing goes to disk
+	Dir      string     `yaml:"dir"`       // the folder; empty: spill below offsets.dir, where that keeps the positions
+	MaxBytes conf.Bytes `yaml:"max_bytes"` // of all files, at least 64MiB; 0 = nothing goes to disk
 
-	MemoryCapacity                int           `yaml:"memory_capacity"` // batches of a partition
-	ByteCapacity                  conf.Bytes    `yaml:"byte_capacity"`   // bytes of a partition; 0 = as worker.memory allows
-	ByteCapacityBufferPercentage  int           `yaml:"byte_capacity_buffer_percentage"`
-	AvgItemSize                   conf.Bytes    `yaml:"avg_item_size"`
-	OverflowCapacity              int64         `yaml:"overflow_capacity"` // batches of a partition on disk
-	OverflowTimeout               conf.Duration `yaml:"overflow_timeout"`
-	OverflowDeactivationThreshold int           `yaml:"overflow_deactivation_threshold"`
+	MemoryCapacity                int           `yaml:"memory_capacity"`                 // batches of a partition in memory; 0 = everything goes over the disk
+	ByteCapacity                  conf.Bytes    `yaml:"byte_capacity"`                   // bytes of a partition in memory; 0 = as worker.memory allows
+	ByteCapacityBufferPercentage  int           `yaml:"byte_capacity_buffer_percentage"` // percent of byte_capacity that is kept free
+	AvgItemSize                   conf.Bytes    `yaml:"avg_item_size"`                   // memory holds no more batches than fit into byte_capacity at this size
+	OverflowCapacity              int64         `yaml:"overflow_capacity"`               // batches of a partition on disk; 0 = nothing goes to disk
+	OverflowTimeout               conf.Duration `yaml:"overflow_timeout"`                // how long a target takes nothing before its partitions spill
+	OverflowDeactivationThreshold int           `yaml:"overflow_deactivation_threshold"` // percent of a partition's memory that is free before it spills no more
 }
 
 // Coordination is where workers and controllers meet.
 type Coordination struct {
-	ZooKeeper      string        `yaml:"zookeeper"` // HOST:PORT,…/chroot
-	Cluster        string        `yaml:"cluster"`   // the Helix cluster
-	SessionTimeout conf.Duration `yaml:"session_timeout"`
+	ZooKeeper      string        `yaml:"zookeeper"`       // HOST:PORT,…/chroot; required in a cluster
+	Cluster        string        `yaml:"cluster"`         // the Helix cluster; one a route
+	SessionTimeout conf.Duration `yaml:"session_timeout"` // after how long without a sign a worker or a leader is lost
 }
 
 // Offsets is where positions are kept.
 type Offsets struct {
-	Store     string `yaml:"store"`     // zookeeper or file
+	Store     string `yaml:"store"`     // zookeeper or file; causeway standalone has file
 	ZooKeeper string `yaml:"zookeeper"` // of the offsets, if not that of the coordination
-	Group     string `yaml:"group"`
-	Dir       string `yaml:"dir"` // of the file
+	Group     string `yaml:"group"`     // the name under which they are kept; empty: causeway-SOURCE-TARGET, by the clusters' names
+	Dir       string `yaml:"dir"`       // the folder, where the store is file
 }
 
 // Controller is how assignments are made.
 type Controller struct {
-	ID               string        `yaml:"id"`
+	ID               string        `yaml:"id"` // name of the process; empty: the host's
 	Rebalance        Rebalance     `yaml:"rebalance"`
-	ValidateInterval conf.Duration `yaml:"validate_interval"`
-	LagInterval      conf.Duration `yaml:"lag_interval"`
-	StandbyWorkers   int           `yaml:"standby_workers"`
+	ValidateInterval conf.Duration `yaml:"validate_interval"` // how often ideal states are compared with what workers report
+	LagInterval      conf.Duration `yaml:"lag_interval"`      // how often lag is measured
+	StandbyWorkers   int           `yaml:"standby_workers"`   // workers that hold nothing until another is lost
 	Stuck            Stuck         `yaml:"stuck"`
 	Backup           Backup        `yaml:"backup"`
 }
 
 // Rebalance is when partitions move.
 type Rebalance struct {
-	Delay       conf.Duration `yaml:"delay"`
-	MinInterval conf.Duration `yaml:"min_interval"`
-	Threshold   float64       `yaml:"threshold"`
-	Handover    string        `yaml:"handover"`
+	Delay       conf.Duration `yaml:"delay"`        // how long a lost worker's partitions wait for it, and a new worker for its share
+	MinInterval conf.Duration `yaml:"min_interval"` // between two moves for the sake of load
+	Threshold   float64       `yaml:"threshold"`    // how many times its share a worker may carry; at least 1
+	Handover    string        `yaml:"handover"`     // sequential, or overlap: the new owner begins before the old one has ended; workers need it too
 }
 
 // Stuck is what happens to partitions that do not advance.
 type Stuck struct {
-	After    conf.Duration `yaml:"after"`
-	MaxMoves int           `yaml:"max_moves"`
+	After    conf.Duration `yaml:"after"`     // for how long one makes no progress before it tries another worker
+	MaxMoves int           `yaml:"max_moves"` // how often it does; 0 = never
 }
 
 // Backup is where assignments are copied to.
 type Backup struct {
-	Dir string `yaml:"dir"`
-	Git string `yaml:"git"`
+	Dir string `yaml:"dir"` // the folder that they are written to when they change; empty: none
+	Git string `yaml:"git"` // the repository that they are pushed to, of which dir is a clone
 }
 
 // Log is how much is logged, and in which form.
 type Log struct {
-	Level  string `yaml:"level"`
-	Format string `yaml:"format"`
+	Level  string `yaml:"level"`  // trace, debug, info, warn, error or off
+	Format string `yaml:"format"` // text or json
 }
 
 // Default is what holds where a file says nothing.

@@ -18,21 +18,21 @@ import (
 
 // Server is how HTTP is served.
 type Server struct {
-	Listen                   string         `yaml:"listen"`
+	Listen                   string         `yaml:"listen"` // HOST:PORT of API, metrics and page; causeway standalone has 127.0.0.1:8080 by default
 	TLS                      ServerTLS      `yaml:"tls"`
 	Auth                     ServerAuth     `yaml:"auth"`
-	ReadOnly                 bool           `yaml:"read_only"` // nothing is changed through this API, whoever asks
-	MaxConnections           int            `yaml:"max_connections"`
-	MaxConnectionsPerAddress int            `yaml:"max_connections_per_address"`
-	MaxConnectionsOf         map[string]int `yaml:"max_connections_of"` // of single addresses, in place of it
-	IdleTimeout              conf.Duration  `yaml:"idle_timeout"`
+	ReadOnly                 bool           `yaml:"read_only"`                   // nothing is changed through this API, whoever asks
+	MaxConnections           int            `yaml:"max_connections"`             // connections that are open at once
+	MaxConnectionsPerAddress int            `yaml:"max_connections_per_address"` // those of one address
+	MaxConnectionsOf         map[string]int `yaml:"max_connections_of"`          // by IP address, in place of max_connections_per_address
+	IdleTimeout              conf.Duration  `yaml:"idle_timeout"`                // when a silent connection is closed
 }
 
 // ServerTLS is how connections are encrypted; without a certificate they are not. All files are PEM.
 type ServerTLS struct {
-	CertFile string `yaml:"cert_file"` // ours, with its chain
-	KeyFile  string `yaml:"key_file"`
-	CAFile   string `yaml:"ca_file"` // of the authorities that sign the certificates of the cluster's other processes
+	CertFile string `yaml:"cert_file"` // our certificate, with its chain
+	KeyFile  string `yaml:"key_file"`  // its private key
+	CAFile   string `yaml:"ca_file"`   // of the authorities that sign the certificates of the cluster's other processes
 }
 
 // On says that connections are encrypted.
