@@ -205,6 +205,7 @@ func (p *preflight) run(ctx context.Context) error {
 	source.reach(ctx, &p.findings)
 	target.reach(ctx, &p.findings)
 	p.checkPlaces(ctx)
+	p.checkSpill()
 	if source.answers && target.answers {
 		p.checkTopics(ctx, source, target)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/cluster"
@@ -62,7 +64,7 @@ func (l *checkedLab) note(req kmsg.Request) {
 			return
 		}
 	case *kmsg.ApiVersionsRequest, *kmsg.MetadataRequest, *kmsg.DescribeClusterRequest, *kmsg.DescribeConfigsRequest,
-		*kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest, *kmsg.ListGroupsRequest, *kmsg.DescribeGroupsRequest:
+		*kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest, *kmsg.ListGroupsRequest, *kmsg.DescribeGroupsRequest, *kmsg.ListOffsetsRequest:
 		return
 	}
 	l.mu.Lock()
@@ -228,9 +230,7 @@ func TestCheckNamesRightsThatLack(t *testing.T) {
 func TestCheckTellsWhoCantBeReached(t *testing.T) {
 	t.Parallel()
 	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
-	zookeeper, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = zookeeper.Close() })
+	zookeeper := answering(t, "Mode: follower\n")
 	file := writeFile(t, fmt.Sprintf(`
 route:
   source: {name: a, bootstrap: ["127.0.0.1:1", %q]}
@@ -256,9 +256,7 @@ offsets: {zookeeper: "127.0.0.1:1"}
 func TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand(t *testing.T) {
 	t.Parallel()
 	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
-	zookeeper, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = zookeeper.Close() })
+	zookeeper := answering(t, "Mode: follower\n")
 	file := l.file(t, "", "", fmt.Sprintf("coordination: {zookeeper: %q}\n", zookeeper.Addr()))
 	code, stdout := l.check(t, file)
 	require.Equal(t, 0, code, stdout)
@@ -267,7 +265,7 @@ func TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand(t *testing.T) {
 	require.Contains(t, stdout, "\n0 errors, 1 warning\n")
 	code, stdout = l.check(t, file, "--topics", "orders")
 	require.Equal(t, 0, code, stdout)
-	require.Contains(t, stdout, `ok       coordination.zookeeper "`+zookeeper.Addr().String()+`": takes connections`+"\n")
+	require.Contains(t, stdout, `ok       coordination.zookeeper "`+zookeeper.Addr().String()+`": answers as a ZooKeeper`+"\n")
 	require.Contains(t, stdout, "of topic orders: the target does not have it yet and would create it\n")
 }
 
@@ -289,4 +287,102 @@ func TestFindingsOfManyTopicsShareALine(t *testing.T) {
 	require.Len(t, r.found, 1)
 	require.Equal(t, `warning  target rights "none" of topics t0, t1, t2 and 4 others: why; cure`, r.found[0].String())
 	require.Len(t, r.found[0].Topics, 7)
+}
+
+// answering is a port that says text to a command of four letters.
+func answering(t *testing.T, text string) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			_, _ = io.CopyN(io.Discard, conn, 4)
+			_, _ = io.WriteString(conn, text)
+			_ = conn.Close()
+		}
+	})
+	t.Cleanup(func() {
+		_ = l.Close()
+		serving.Wait()
+	})
+	return l
+}
+
+func TestCheckTakesNotEveryOpenPortForAZooKeeper(t *testing.T) {
+	t.Parallel()
+	for said, want := range map[string]severity{
+		"Zookeeper version: 3.8.4\nMode: leader\n":                    good,
+		"srvr is not executed because it is not in the whitelist.\n":  good,
+		"This ZooKeeper instance is not currently serving requests\n": bad,
+		"Zookeeper version: 3.8.4\nMode: read-only\n":                 bad,
+		"HTTP/1.1 400 Bad Request\r\n":                                bad,
+	} {
+		var p preflight
+		p.checkZooKeeper(t.Context(), "coordination.zookeeper", answering(t, said).Addr().String())
+		require.Equal(t, want, p.found[0].Severity, said)
+	}
+}
+
+func TestCheckJudgesATopicAsItWouldBeCreated(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.BrokerConfigs(map[string]string{
+		"message.max.bytes": "1000", "min.insync.replicas": "2", "default.replication.factor": "1", "log.message.timestamp.type": "LogAppendTime",
+	})})
+	_, stdout := l.check(t, l.file(t, "include: [orders]", "", ""))
+	require.Contains(t, stdout, `warning  target max.message.bytes "1000" of topic orders: `)
+	require.Contains(t, stdout, `warning  target message.timestamp.type "LogAppendTime" of topic orders: `)
+	require.Contains(t, stdout, `warning  target default.replication.factor "1" of topic orders: min.insync.replicas is 2`)
+}
+
+func TestCheckFindsRecordsFromTheFuture(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "now", "soon", "late")},
+		[]kfake.Opt{kfake.BrokerConfigs(map[string]string{"log.message.timestamp.after.max.ms": "3600000"})})
+	writer, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...), kgo.DisableClientMetrics())
+	require.NoError(t, err)
+	t.Cleanup(writer.Close)
+	for topic, by := range map[string]time.Duration{"now": 0, "soon": 30 * time.Minute, "late": 2 * time.Hour} {
+		require.NoError(t, writer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Timestamp: time.Now().Add(by)}).FirstErr())
+	}
+	l.mu.Lock()
+	l.changes = nil
+	l.mu.Unlock()
+	_, stdout := l.check(t, l.file(t, `include: [".*"]`, "", ""))
+	require.Contains(t, stdout, `warning  source clock "ahead" of topics late and soon: `)
+	require.Contains(t, stdout, `warning  target timestamp bound "1h0m0s" of topic late: `)
+}
+
+func TestCheckWantsRoomForSpill(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, nil, nil)
+	dir := filepath.Join(t.TempDir(), "not", "yet")
+	if _, err := roomOf(t.TempDir()); err != nil {
+		t.Skip("this system does not tell the room on a disk")
+	}
+	for most, want := range map[string]string{"64MiB": "ok       ", "900000000GiB": "warning  "} {
+		_, stdout := l.check(t, l.file(t, "include: [orders]", "", "worker: {spill: {dir: "+dir+", max_bytes: "+most+"}}\n"))
+		require.Contains(t, stdout, want+`worker.spill.dir "`+dir+`": its disk has room for `)
+	}
+	require.NoDirExists(t, dir)
+}
+
+func TestCheckHoldsTheSocketBufferAgainstTheDistance(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, nil, []kfake.Opt{kfake.BrokerConfigs(map[string]string{"socket.receive.buffer.bytes": "1"})})
+	_, stdout := l.check(t, l.file(t, "include: [orders]", "", ""))
+	require.Contains(t, stdout, `ok       target socket.receive.buffer.bytes "1": the brokers are on this host`)
+
+	side, err := newCheckedSide("target", cluster.Config{Name: "b", Bootstrap: l.target.ListenAddrs()})
+	require.NoError(t, err)
+	defer side.close()
+	side.configs = map[string]string{"socket.receive.buffer.bytes": "1"}
+	var r findings
+	side.checkBuffer(t.Context(), &r, "192.0.2.1")
+	require.Equal(t, 1, r.count(warn))
+
+	require.Equal(t, good, judgeBuffer(point{Severity: good}, 102400, time.Millisecond).Severity)
+	far := judgeBuffer(point{Severity: good}, 102400, 100*time.Millisecond)
+	require.Equal(t, "at a round trip of 100ms a connection carries about 1.02 MB/s", far.Reason)
+	require.Contains(t, far.Remedy, "10485760")
 }

@@ -40,6 +40,9 @@ type checkedSide struct {
 	brokers int
 	oldest  map[kmsg.Key]int16 // by request: the newest version that all reached brokers speak
 	rights  int32              // on the cluster itself, as bits; unknownRights
+
+	configs    map[string]string // of one broker
+	configsErr error             // why there are none
 }
 
 func newCheckedSide(part string, cfg cluster.Config) (*checkedSide, error) {
@@ -217,6 +220,8 @@ func (s *checkedSide) reachBrokers(ctx context.Context, r *findings) {
 		r.add(point{good, s.part + " brokers", strconv.Itoa(s.brokers), "all reached under the addresses that they advertise", ""})
 	}
 	s.checkVersions(r)
+	s.configs, s.configsErr = s.admin.BrokerConfig(ctx)
+	s.checkBuffer(ctx, r, answer.Brokers[0].Host)
 }
 
 // asked are the requests whose versions matter here.
@@ -281,31 +286,3 @@ const unknownRights = -1 << 31
 
 // may says whether an operation is among those that a broker lists as allowed.
 func may(rights int32, op kmsg.ACLOperation) bool { return rights&(1<<int(op)) != 0 }
-
-// checkZooKeeper wants one address that takes connections; a client finds the others by itself.
-func (p *preflight) checkZooKeeper(ctx context.Context, key, text string) {
-	hosts, _, _ := strings.Cut(text, "/")
-	var failures []string
-	reached := 0
-	for host := range strings.SplitSeq(hosts, ",") {
-		host = strings.TrimSpace(host)
-		if !strings.Contains(host, ":") {
-			host += ":2181"
-		}
-		conn, err := (&net.Dialer{Timeout: answerWithin}).DialContext(ctx, "tcp", host)
-		if err != nil {
-			failures = append(failures, host+": "+cause(err))
-			continue
-		}
-		reached++
-		_ = conn.Close() // nothing was sent
-	}
-	at := point{good, key, text, "takes connections", ""}
-	if len(failures) > 0 {
-		at = point{warn, key, text, strings.Join(failures, "; "), "start it, or mend the address or the way to it"}
-	}
-	if reached == 0 {
-		at.Severity = bad
-	}
-	p.add(at)
-}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/native"
 	"github.com/causeway-mirror/causeway/loops"
+	"github.com/causeway-mirror/causeway/route"
 )
 
 // topicFacts are what a cluster says of one topic.
@@ -25,6 +28,7 @@ type topicFacts struct {
 	err        error // why it says nothing
 	partitions int32
 	leaderless int
+	leaders    map[route.Partition]int32
 	replicas   int // of its first partition
 	isr        int // the fewest of a partition
 	rights     int32
@@ -66,6 +70,7 @@ func (p *preflight) checkTopics(ctx context.Context, source, target *checkedSide
 			p.checkSource(t)
 			p.checkTarget(ctx, target, t)
 		}
+		p.checkClocks(ctx, source, target, pairs)
 		p.checkLoops(ctx, source, target, pairs)
 		p.checkIDExpiration(ctx, target)
 		p.add(point{good, "route.topics", strconv.Itoa(len(pairs)), "topics looked at", ""})
@@ -149,8 +154,10 @@ func (s *checkedSide) facts(ctx context.Context, topics []string) (map[string]*t
 		if answer.Version >= 8 { // KIP-430
 			f.rights = t.AuthorizedOperations
 		}
+		f.leaders = make(map[route.Partition]int32, len(t.Partitions))
 		for j := range t.Partitions {
 			part := &t.Partitions[j]
+			f.leaders[route.Partition{Topic: *t.Topic, Partition: part.Partition}] = part.Leader
 			if part.Leader < 0 {
 				f.leaderless++
 			}
@@ -258,10 +265,6 @@ func (p *preflight) checkTarget(ctx context.Context, target *checkedSide, t *top
 		return
 	}
 	p.checkReplicas(t)
-	if t.source.configs == nil {
-		p.add(point{warn, "source rights", "no DescribeConfigs", "limits can't be compared", "grant it on the topic while you check, or compare by hand"}, t.Source)
-		return
-	}
 	p.checkLimits(target, t)
 }
 
@@ -297,6 +300,33 @@ func (p *preflight) checkCreation(ctx context.Context, target *checkedSide, t *t
 		return
 	}
 	p.add(point{good, key, "true", "the target does not have it yet and would create it", ""}, t.Target)
+	p.checkDefaults(target, t)
+}
+
+// checkDefaults judges a topic as it would be created: the mirror leaves all but the number of partitions to the brokers.
+func (p *preflight) checkDefaults(target *checkedSide, t *topicPair) {
+	if target.configsErr != nil {
+		p.add(point{warn, "target defaults", "unknown", "what it would be created with can't be read", "grant DescribeConfigs on the cluster, or check again once it is there"}, t.Target)
+		return
+	}
+	t.target.configs = map[string]string{"max.message.bytes": target.configs["message.max.bytes"]}
+	for _, name := range []string{
+		"compression.type", "cleanup.policy", "min.insync.replicas", "message.timestamp.type",
+		"message.timestamp.before.max.ms", "message.timestamp.after.max.ms", "message.timestamp.difference.max.ms",
+	} {
+		t.target.configs[name] = cmp.Or(target.configs["log."+name], target.configs[name])
+	}
+	p.checkLimits(target, t)
+	// No more than warnings: controllers that run apart from the brokers go by a default.replication.factor of their own.
+	const key, remedy = "target default.replication.factor", "raise it, or create the topic by hand"
+	replicas, err := strconv.ParseInt(target.configs["default.replication.factor"], 10, 64)
+	switch least, _ := t.target.setting("min.insync.replicas"); {
+	case err != nil:
+	case replicas < least:
+		p.add(point{warn, key, decimal(replicas), fmt.Sprintf("min.insync.replicas is %d, so nothing could be produced with acks=all", least), remedy}, t.Target)
+	case replicas == 1 && t.source.replicas > 1 && target.brokers > 1:
+		p.add(point{warn, key, decimal(replicas), fmt.Sprintf("the source has %d replicas, and the copy would be lost with one broker", t.source.replicas), remedy}, t.Target)
+	}
 }
 
 // uncreated says why the target would not make or grow a topic.
@@ -356,6 +386,10 @@ func (p *preflight) checkReplicas(t *topicPair) {
 
 // checkLimits looks for records that the source takes and the target refuses or changes.
 func (p *preflight) checkLimits(target *checkedSide, t *topicPair) {
+	if t.source.configs == nil {
+		p.add(point{warn, "source rights", "no DescribeConfigs", "limits can't be compared", "grant it on the topic while you check, or compare by hand"}, t.Source)
+		return
+	}
 	from, to := &t.source, &t.target
 	if s, d := from.configs["compression.type"], to.configs["compression.type"]; d != "" && d != "producer" && d != s {
 		p.add(point{warn, "target compression.type", d, "its brokers compress each batch anew, at their expense", "set it to producer"}, t.Target)
@@ -371,7 +405,10 @@ func (p *preflight) checkLimits(target *checkedSide, t *topicPair) {
 	}
 	p.checkLess(t, "max.message.bytes", "larger records halt their partition (route.on.oversized)")
 	for _, bound := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms", "message.timestamp.difference.max.ms"} {
-		if to.configs["message.timestamp.type"] != "LogAppendTime" {
+		// An hour ahead is the default of Kafka 4, and room enough for sound clocks: checkClocks tells of records that need more.
+		ms, _ := to.setting(bound)
+		roomy := bound == "message.timestamp.after.max.ms" && ms >= time.Hour.Milliseconds()
+		if !roomy && to.configs["message.timestamp.type"] != "LogAppendTime" {
 			p.checkLess(t, bound, "records whose times are farther off halt their partition (route.on.refused)")
 		}
 	}
@@ -391,7 +428,7 @@ func decimal[N ~int16 | ~int32 | ~int64](n N) string { return strconv.FormatInt(
 // checkIDExpiration: a day is assumed where it can't be read.
 func (p *preflight) checkIDExpiration(ctx context.Context, target *checkedSide) {
 	const key = "target producer.id.expiration.ms"
-	_, err := target.admin.BrokerConfig(ctx)
+	err := cmp.Or(ctx.Err(), target.configsErr) // as the last to look, it tells that time has run out
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
 	case cluster.Classify(err) == cluster.Authorization:
