@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/helix"
 	"github.com/causeway-mirror/causeway/internal/graphite"
+	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/native"
 	"github.com/causeway-mirror/causeway/offsets/zk"
 	"github.com/causeway-mirror/causeway/route"
@@ -150,9 +151,7 @@ func (s *settings) validate() error {
 
 // logger writes to w.
 func (s *settings) logger(w io.Writer) hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{
-		Name: "causeway", Level: hclog.LevelFromString(s.log.Level), JSONFormat: s.log.Format == "json", Output: w,
-	})
+	return lines.NewLogger("causeway", s.log.Level, s.log.Format, w)
 }
 
 // hostName is the machine's, for lack of anything better.

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/conf"
+	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/route"
 	"github.com/causeway-mirror/causeway/spill"
 )
@@ -300,7 +301,5 @@ func (f *File) InFlight() (int64, error) {
 
 // Logger writes to w as the file says.
 func (f *File) Logger(name string, w io.Writer) hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{
-		Name: name, Level: hclog.LevelFromString(f.Log.Level), JSONFormat: f.Log.Format == "json", Output: w,
-	})
+	return lines.NewLogger(name, f.Log.Level, f.Log.Format, w)
 }

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/api"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/route"
+)
+
+func TestAQuietLogStillHasEveryWrite(t *testing.T) {
+	t.Parallel()
+	for level, want := range map[string]int{"warn": 50, "error": 50, "off": 0} {
+		var (
+			s    settings
+			text bytes.Buffer
+		)
+		s.Log.Level = level
+		log, reg := newLogger(&s, &text), prometheus.NewRegistry()
+		server, err := api.New(api.DefaultConfig(), api.Deps{
+			Log: log.Named("api"), Mirror: &shownMirror{}, Events: events.NewLog(route.Route{}, "w1", 1, log, reg), Registry: reg, Fallback: http.NotFoundHandler(),
+		})
+		require.NoError(t, err)
+		for range 50 {
+			server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/topics", http.NoBody))
+		}
+		log.Info("chatter")
+		require.Equal(t, want, strings.Count(text.String(), "causeway.api.audit: a write was asked for"), level)
+		require.NotContains(t, text.String(), "chatter")
+	}
+}
