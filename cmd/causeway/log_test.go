@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
@@ -35,4 +36,20 @@ func TestAQuietLogStillHasEveryWrite(t *testing.T) {
 		require.Equal(t, want, strings.Count(text.String(), "causeway.api.audit: a write was asked for"), level)
 		require.NotContains(t, text.String(), "chatter")
 	}
+}
+
+func TestTheLogLeavesOutRepeatedWarningsButNoEvent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { // so that no timer outlives it
+		var text bytes.Buffer
+		log := newLogger(&settings{}, &text)
+		happened := events.NewLog(route.Route{}, "w1", 1, log.Named("events"), prometheus.NewRegistry())
+		defer happened.Close()
+		for range 50 {
+			happened.Emit(events.Event{Type: events.RangeSkipped, Severity: events.Error})
+			log.Warn("again")
+		}
+		require.Equal(t, 50, strings.Count(text.String(), "range_skipped"))
+		require.Equal(t, 10, strings.Count(text.String(), "again"))
+	})
 }

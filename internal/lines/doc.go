@@ -4,5 +4,7 @@
 // terminal that was told to stop would otherwise hold up whatever logs, and so the data path. Lines keep their order. Beyond the room that there
 // is they are left out, and a line in their place says how many.
 //
+// NewLogger makes the programs' logs, in which warnings and errors don't repeat without end.
+//
 // The goroutine of Serve is owned by its caller, who ends it; one that is stuck in a write is left to the end of the process.
 package lines
