@@ -17,7 +17,6 @@ func (t *table) painted(cell string) string {
 	if !t.colours {
 		return cell
 	}
-	cell = shortened(cell)
 	colour := uncolour
 	for word := range strings.FieldsFuncSeq(cell, func(r rune) bool { return r == ' ' || r == ',' || r == ':' }) {
 		switch word {
@@ -35,3 +34,6 @@ func (t *table) painted(cell string) string {
 	}
 	return escape + colour + "m" + cell + escape + "0m"
 }
+
+// paintWidth is how much longer a painted cell is than it looks.
+const paintWidth = len(escape + uncolour + "m" + escape + "0m")

@@ -35,7 +35,7 @@ func TestColoursDoNotMoveColumns(t *testing.T) {
 		tab := newTable(&out)
 		tab.colours = colours
 		partitionRows(tab, parts)
-		require.NoError(t, tab.w.Flush())
+		require.NoError(t, tab.flush())
 		return out.String()
 	}
 	coloured := show(true)

@@ -44,6 +44,7 @@ func newDeadLettersList(stdout io.Writer) *cobra.Command {
 	}
 	c.flag(cmd)
 	out.flag(cmd)
+	watchable(cmd, &out, stdout)
 	cmd.Flags().StringVar(&filter, "filter", "", "only letters whose reason or target topic contains this text")
 	return cmd
 }

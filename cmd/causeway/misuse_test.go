@@ -55,6 +55,6 @@ func TestSeveralFaultsAreOneRow(t *testing.T) {
 	var screen bytes.Buffer
 	table := newTable(&screen)
 	table.row("state", "degraded: broker 1: refused\nbroker 2: refused")
-	require.NoError(t, table.w.Flush())
+	require.NoError(t, table.flush())
 	require.Equal(t, "state  degraded: broker 1: refused; broker 2: refused\n", screen.String())
 }

@@ -72,6 +72,7 @@ func newOffsetsShow(stdout io.Writer) *cobra.Command {
 	}
 	c.flag(cmd)
 	out.flag(cmd)
+	watchable(cmd, &out, stdout)
 	cmd.Flags().StringVar(&topic, "topic", "", "only those of this topic")
 	return cmd
 }

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,7 +73,7 @@ func (o *output) print(w io.Writer, v any, rows func(*table)) error {
 	if *o == "table" {
 		t := newTable(w)
 		rows(t)
-		return t.w.Flush()
+		return t.flush()
 	}
 	var plain bytes.Buffer
 	encoder := json.NewEncoder(&plain)
@@ -110,41 +108,6 @@ func blockStyle(n *yaml.Node) {
 	for _, c := range n.Content {
 		blockStyle(c)
 	}
-}
-
-// table aligns columns.
-type table struct {
-	w       *tabwriter.Writer
-	colours bool
-}
-
-func newTable(w io.Writer) *table {
-	return &table{w: tabwriter.NewWriter(w, 0, 4, 2, ' ', 0), colours: isTerminal(w) && os.Getenv("NO_COLOR") == ""}
-}
-
-// row writes one line. What is long is shortened, except in the last column, which widens nothing: json and yaml have all of it.
-func (t *table) row(cells ...string) {
-	shown := make([]string, len(cells))
-	for i, cell := range cells {
-		cell = strings.ReplaceAll(cell, "\n", "; ") // several faults are one reason, and one row
-		if shown[i] = cell; i < len(cells)-1 && !strings.HasPrefix(cell, escape) {
-			shown[i] = shortened(cell)
-		}
-	}
-	fmt.Fprintln(t.w, strings.Join(shown, "\t"))
-}
-
-// cellWidth is the greatest width of a column, in characters.
-const cellWidth = 64
-
-// shortened leaves out the middle: names differ at their ends, and partitions have their numbers there.
-func shortened(text string) string {
-	runes := []rune(text)
-	if len(runes) <= cellWidth {
-		return text
-	}
-	head, tail := cellWidth/2, cellWidth-cellWidth/2-1
-	return string(runes[:head]) + "…" + string(runes[len(runes)-tail:])
 }
 
 // count writes a number with thousands marked: 1,234,567; unknown numbers (-1) as a dash.

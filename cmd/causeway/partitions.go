@@ -36,6 +36,7 @@ func newPartitionsList(stdout io.Writer) *cobra.Command {
 	}
 	c.flag(list)
 	out.flag(list)
+	watchable(list, &out, stdout)
 	list.Flags().StringVar(&topic, "topic", "", "only partitions of this topic")
 	list.Flags().StringVar(&filter, "filter", "", "only partitions whose name or state contains this text")
 	return list
@@ -54,6 +55,7 @@ func partitionsOf(ctx context.Context, c *client, topic string, q url.Values) ([
 }
 
 func partitionRows(t *table, parts []api.Partition) {
+	t.spare = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "END", "RECORDS"}
 	t.row("PARTITION", "TARGET", "WORKER", t.painted("STATE"), "ACKED", "COMMITTED", "END", "LAG", "BEHIND", "RECORDS", "PATH", "REASON")
 	for i := range parts {
 		p := &parts[i]

@@ -32,6 +32,9 @@ func (s *shownMirror) Excluded() []api.Excluded {
 }
 
 func (s *shownMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int64, bool, error) {
+	if err := ctx.Err(); err != nil { // a real one has to ask the source first
+		return 0, false, err
+	}
 	if s.lag <= lag {
 		return s.lag, true, nil
 	}
@@ -88,6 +91,7 @@ func TestReads(t *testing.T) {
 		{"events after an id", []string{"events", "--since", id10(old.ID)}, []string{"topic_discovered"}, []string{"range_skipped"}},
 		{"events of the last hour", []string{"events", "--since", "1h"}, []string{"range_skipped"}, nil},
 		{"events since a time to come", []string{"events", "--since", time.Now().Add(time.Hour).Format(time.RFC3339)}, []string{"ID"}, []string{"orders"}},
+		{"wait for no time", []string{"wait", "--timeout", "0s"}, []string{"caught up"}, nil},
 		{"wait", []string{"wait", "--topic", "orders"}, []string{"caught up with what the source had at "}, []string{"behind"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -152,7 +156,7 @@ func TestWaitTimesOut(t *testing.T) {
 	code, _, stderr := command(t.Context(), "wait", "--topic", "orders", "--timeout", "50ms", "--api", base)
 	require.Equal(t, exitFailure, code)
 	require.Equal(t, "causeway: timed out after 50ms: still 7 records behind (timeout, http 408)\n", stderr)
-	code, stdout, _ := command(t.Context(), "wait", "--topic", "orders", "--lag", "7", "--timeout", "50ms", "--api", base)
+	code, stdout, _ := command(t.Context(), "wait", "--topic", "orders", "--lag", "7", "--timeout", "1m", "--api", base)
 	require.Equal(t, exitOK, code)
 	require.Regexp(t, `^7 records behind what the source had at \d\d:\d\d:\d\d\n$`, stdout)
 }

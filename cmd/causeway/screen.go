@@ -53,6 +53,16 @@ func isTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
+// terminalWidth is in characters; 0 if w is no terminal, or does not tell.
+func terminalWidth(w io.Writer) int {
+	if f, ok := w.(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
+			return width
+		}
+	}
+	return 0
+}
+
 // show replaces the bottom line.
 func (s *screen) show(line string) {
 	s.mu.Lock()
@@ -67,12 +77,8 @@ func (s *screen) show(line string) {
 
 // fit cuts a line to the terminal's width: one that wraps could not be redrawn in place.
 func (s *screen) fit(line string) string {
-	f, ok := s.out.(*os.File)
-	if !ok {
-		return line
-	}
-	width, _, err := term.GetSize(int(f.Fd()))
-	if runes := []rune(line); err == nil && width > 1 && len(runes) >= width {
+	width := terminalWidth(s.out)
+	if runes := []rune(line); width > 1 && len(runes) >= width {
 		return string(runes[:width-1])
 	}
 	return line

@@ -14,11 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/events"
 )
 
-const (
-	watchEvery   = 2 * time.Second
-	clearScreen  = "\x1b[H\x1b[2J"
-	recentEvents = "5"
-)
+const recentEvents = "5"
 
 // statusView is what `status` shows: the API's answer and the newest events.
 type statusView struct {
@@ -31,34 +27,16 @@ type statusView struct {
 
 func newStatus(stdout io.Writer) *cobra.Command {
 	var (
-		c     client
-		out   output
-		watch bool
+		c   client
+		out output
 	)
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the route, its partitions by state, lag, throughput and recent events", Args: asUsed,
-		RunE: action(func(ctx context.Context) error {
-			if !watch {
-				return showStatus(ctx, &c, &out, stdout)
-			}
-			for {
-				if isTerminal(stdout) {
-					fmt.Fprint(stdout, clearScreen)
-				} else if out == "table" { // json and yaml are for programs
-					fmt.Fprintf(stdout, "--- %s\n", time.Now().Format(time.RFC3339))
-				}
-				if err := showStatus(ctx, &c, &out, stdout); err != nil && ctx.Err() == nil {
-					fmt.Fprintln(stdout, err) // a mirror that restarts is worth watching too
-				}
-				if !pause(ctx, watchEvery) {
-					return nil
-				}
-			}
-		}),
+		RunE: action(func(ctx context.Context) error { return showStatus(ctx, &c, &out, stdout) }),
 	}
 	c.flag(cmd)
 	out.flag(cmd)
-	cmd.Flags().BoolVar(&watch, "watch", false, "show it again every 2 s until interrupted")
+	watchable(cmd, &out, stdout)
 	return cmd
 }
 

@@ -38,6 +38,7 @@ func newTopicsList(stdout io.Writer) *cobra.Command {
 				return err
 			}
 			return out.print(stdout, topics, func(t *table) {
+				t.spare = []string{"TARGET", "PARTITIONS"}
 				t.row("TOPIC", "TARGET", "PARTITIONS", t.painted("STATES"), "LAG", "BEHIND", "RECORDS", "BYTES")
 				for i := range topics {
 					p := &topics[i]
@@ -49,6 +50,7 @@ func newTopicsList(stdout io.Writer) *cobra.Command {
 	}
 	c.flag(cmd)
 	out.flag(cmd)
+	watchable(cmd, &out, stdout)
 	cmd.Flags().StringVar(&filter, "filter", "", "only topics whose name or state contains this text")
 	cmd.Flags().BoolVar(&excluded, "excluded", false, "list the topics that are not mirrored, with the reason")
 	return cmd
@@ -91,6 +93,7 @@ func newTopicsDescribe(stdout io.Writer) *cobra.Command {
 	}
 	c.flag(cmd)
 	out.flag(cmd)
+	watchable(cmd, &out, stdout)
 	return cmd
 }
 

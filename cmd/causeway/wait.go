@@ -21,6 +21,9 @@ const (
 	retryPause = 250 * time.Millisecond
 )
 
+// oneLook is what the mirror is given by who does not want to wait: it has to ask the source for its ends before it can say yes.
+const oneLook = 2 * time.Second
+
 type waitCommand struct {
 	client  client
 	out     output
@@ -40,7 +43,7 @@ func newWait(stdout io.Writer) *cobra.Command {
 	w.out.flag(cmd)
 	cmd.Flags().StringVar(&w.topic, "topic", "", "the topic; all topics if left out")
 	cmd.Flags().Int64Var(&w.lag, "lag", 0, "how many records may be missing")
-	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait")
+	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait; 0s asks once")
 	return cmd
 }
 
@@ -58,6 +61,9 @@ func (w *waitCommand) run(ctx context.Context) error {
 	deadline := time.Now().Add(w.timeout)
 	for {
 		left := max(time.Until(deadline), 0)
+		if w.timeout == 0 {
+			left = oneLook
+		}
 		q := url.Values{"topic": {w.topic}, "lag": {strconv.FormatInt(w.lag, 10)}, "timeout": {min(left, waitPoll).String()}}
 		var done api.Waited
 		asked := time.Now() // the source's ends are read at the call

@@ -41,6 +41,7 @@ func newWorkersList(stdout io.Writer) *cobra.Command {
 	}
 	c.flag(cmd)
 	out.flag(cmd)
+	watchable(cmd, &out, stdout)
 	cmd.Flags().StringVar(&filter, "filter", "", "only workers whose name or state contains this text")
 	return cmd
 }
