@@ -660,7 +660,7 @@ components:
         uptime_seconds: {type: number}
     Route:
       type: object
-      required: [name, state, reason, partitions, lag_records, records_per_second, bytes_per_second]
+      required: [name, state, reason, partitions, lag_records, records_per_second, bytes_per_second, spilled_bytes]
       properties:
         name: {type: string, example: '@sjc1@dca1@1'}
         state: {$ref: '#/components/schemas/RouteState'}
@@ -669,6 +669,7 @@ components:
         lag_records: {type: integer, format: int64, description: Of the partitions whose lag is known; -1 if it is of none.}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
+        spilled_bytes: {type: integer, format: int64, minimum: 0, description: What waits for the target on disk.}
     RouteState: {type: string, enum: [starting, mirroring, standby, suspended, degraded, draining, stopped, halted, unassigned]}
     TopicList:
       type: object

@@ -18,6 +18,7 @@ func totalsOfRoute(name string, s Snapshot) Route {
 		r.LagRecords = plusLag(r.LagRecords, p.LagRecords)
 		r.RecordsPerSecond += p.RecordsPerSecond
 		r.BytesPerSecond += p.BytesPerSecond
+		r.SpilledBytes += p.SpilledBytes
 	}
 	n := len(s.Partitions)
 	if s.State != StateMirroring {

@@ -117,6 +117,7 @@ type Route struct {
 	LagRecords       int64          `json:"lag_records"` // of the partitions whose lag is known; -1 = of none
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
+	SpilledBytes     int64          `json:"spilled_bytes"` // on the workers' disks
 }
 
 // Excluded is a topic of the source that is not mirrored.

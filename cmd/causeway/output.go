@@ -148,6 +148,18 @@ func rate(perSecond float64) string { return short(perSecond) + "/s" }
 // megabytes writes bytes per second as MB/s (10^6).
 func megabytes(perSecond float64) string { return fmt.Sprintf("%.2f MB/s", perSecond/1e6) }
 
+// onDisk writes an amount of bytes; a few must not look like none.
+func onDisk(n int64) string {
+	switch {
+	case n >= 1e9:
+		return fmt.Sprintf("%.2f GB", float64(n)/1e9)
+	case n >= 1e5:
+		return fmt.Sprintf("%.1f MB", float64(n)/1e6)
+	default:
+		return count(n) + " B"
+	}
+}
+
 // seconds writes a duration to the tenth below a minute and to the second above.
 func seconds(s float64) string {
 	d := time.Duration(s * float64(time.Second))

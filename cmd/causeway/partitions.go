@@ -56,7 +56,7 @@ func partitionsOf(ctx context.Context, c *client, topic string, q url.Values) ([
 
 func partitionRows(t *table, parts []api.Partition) {
 	t.spare = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "END", "RECORDS"}
-	t.row("PARTITION", "TARGET", "WORKER", t.painted("STATE"), "ACKED", "COMMITTED", "END", "LAG", "BEHIND", "RECORDS", "PATH", "REASON")
+	t.row("PARTITION", "TARGET", "WORKER", t.painted("STATE"), "ACKED", "COMMITTED", "END", "LAG", "BEHIND", "RECORDS", "SPILLED", "PATH", "REASON")
 	for i := range parts {
 		p := &parts[i]
 		source := route.Partition{Topic: p.Topic, Partition: p.Partition}
@@ -66,6 +66,6 @@ func partitionRows(t *table, parts []api.Partition) {
 			reason = p.LastError
 		}
 		t.row(source.String(), target.String(), p.Worker, t.painted(p.State), count(p.Acked), count(p.Committed), count(p.SourceEnd),
-			count(p.LagRecords), behind(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), p.Path, reason)
+			count(p.LagRecords), behind(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), onDisk(p.SpilledBytes), p.Path, reason)
 	}
 }

@@ -53,7 +53,7 @@ func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirro
 	for p := range partitions {
 		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{
 			Topic: "orders", Partition: int32(p), TargetTopic: "a.orders", TargetPartition: int32(p), State: api.StateMirroring,
-			Extent: api.Extent{SourceEnd: 1234}, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10,
+			Extent: api.Extent{SourceEnd: 1234}, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10, SpilledBytes: 2e6,
 		})
 	}
 	server, err := api.New(api.DefaultConfig(), api.Deps{
@@ -78,6 +78,8 @@ func TestReads(t *testing.T) {
 		has, lacks []string
 	}{
 		{"status", []string{"status"}, []string{"a -> b (@a@b@1)", "3 mirroring", "12 records", "topic_discovered orders topic found", "range_skipped orders-1 range skipped (offsets 5 to 9): retention"}, nil},
+		{"spill of the route", []string{"status"}, []string{"6.0 MB wait on disk"}, nil},
+		{"spill of partitions", []string{"partitions", "list"}, []string{"SPILLED", "2.0 MB"}, nil},
 		{"status json", []string{"status", "-o", "json"}, []string{`"role": "standalone"`, `"recent_events": [`, `"mirroring": 3`}, nil},
 		{"status yaml", []string{"status", "-o", "yaml"}, []string{"role: standalone\n", "lag_records: 12\n"}, []string{"{"}},
 		{"topics", []string{"topics", "list"}, []string{"TOPIC", "orders", "a.orders", "3 mirroring"}, nil},

@@ -66,6 +66,9 @@ func showStatus(ctx context.Context, c *client, out *output, w io.Writer) error 
 			t.row("missing", strings.Join(view.missing, ", ")+": "+missingReason)
 		}
 		t.row("lag", lagText(r.LagRecords))
+		if r.SpilledBytes > 0 {
+			t.row("spilled", onDisk(r.SpilledBytes)+" wait on disk for the target")
+		}
 		t.row("throughput", rate(r.RecordsPerSecond)+", "+megabytes(r.BytesPerSecond))
 		t.row("workers", count(view.Workers))
 		t.row("up", seconds(view.UptimeSeconds))

@@ -53,7 +53,7 @@ func from(value any, color string) object { return object{"value": value, "color
 
 // rows are what the dashboard shows.
 func rows() []row {
-	return []row{overview(), topics(), workers(), dataPath(), coordination(), process()}
+	return []row{overview(), topics(), workers(), dataPath(), spill(), coordination(), process(), gateway()}
 }
 
 func overview() row {
@@ -121,6 +121,33 @@ func dataPath() row {
 			query{"sum by (instance) (increase(causeway_duplicates_avoided_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
 		graph("Partitions that got a connection of their own", "short", "Because their answers were late.",
 			query{"sum by (instance) (increase(causeway_slow_partitions_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
+	}}
+}
+
+func spill() row {
+	return row{"Spill", []panel{
+		graph("On disk", "bytes", "What waits for the target, with what was set aside; worker.spill.max_bytes bounds it.",
+			query{"sum by (instance) (causeway_spill_bytes" + ofProcess + ")", "{{instance}}"}),
+		graph("Batches a second", "short", "The disk empties while more leave than come.",
+			query{"sum(rate(causeway_spill_put_items_total" + ofProcess + rate + "))", "come"},
+			query{"sum(rate(causeway_spill_taken_items_total" + ofProcess + rate + "))", "leave"}),
+		graph("Batches damaged on disk", "short", "They are asked of the source again.",
+			query{"sum by (instance) (increase(causeway_spill_lost_items_total" + ofProcess + rate + "))", "{{instance}}"}),
+	}}
+}
+
+// gateway heeds none of the choices at the top: a gateway belongs to no route.
+func gateway() row {
+	const all = `{route="gateway"}`
+	return row{"Gateways", []panel{
+		graph("Bytes a second", "Bps", "In to the brokers, out to the clients.",
+			query{"sum by (direction) (rate(causeway_gateway_bytes_total" + all + rate + "))", "{{direction}}"}).wide(),
+		graph("Requests a second", "short", "By kind.", query{"sum by (request) (rate(causeway_gateway_requests_total" + all + rate + "))", "{{request}}"}).wide(),
+		graph("Connections", "short", "Of clients.", query{"sum by (instance) (causeway_network_connections" + all + ")", "{{instance}}"}).wide(),
+		graph("Failures", "short", "Since the last point.",
+			query{"sum(increase(causeway_gateway_dial_errors_total" + all + rate + "))", "brokers not reached"},
+			query{"sum(increase(causeway_gateway_requests_refused_total" + all + rate + "))", "requests refused"},
+			query{"sum(increase(causeway_network_connections_refused_total" + all + rate + "))", "connections refused"}).wide(),
 	}}
 }
 

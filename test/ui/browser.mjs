@@ -188,6 +188,17 @@ await check("a worker offers no changes", WORKER, "topics/topic-0000", async (pa
   assert.equal(await page.locator("details.menu").count(), 0);
 });
 
+await check("what is spilled is shown", WORKER, "", async (page) => {
+  await page.route(/\/api\/v1\/(status|partitions)/, async (r) => {
+    const response = await r.fetch();
+    await r.fulfill({ contentType: "application/json", body: (await response.text()).replaceAll('"spilled_bytes":0', '"spilled_bytes":2500000') });
+  });
+  await page.locator(".figure", { hasText: /Spilled\s*2\.5 MB/ }).waitFor();
+  await page.goto(`${WORKER}/ui/#/topics/topic-0000`);
+  await see(page, "2.5 MB spilled to disk");
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
 await check("a process that does not answer is told of", WORKER, "", async (page) => {
   await see(page, "All is well");
   await page.route("**/api/v1/**", (r) => r.abort());

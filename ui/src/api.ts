@@ -20,6 +20,7 @@ export interface Route {
   lag_records: number;
   records_per_second: number;
   bytes_per_second: number;
+  spilled_bytes: number;
 }
 
 export interface Topic {
@@ -52,6 +53,7 @@ export interface Partition {
   lag_seconds: number;
   records_per_second: number;
   bytes_per_second: number;
+  spilled_bytes: number;
   path: string;
   last_error: string;
 }

@@ -4,7 +4,7 @@ import { Act } from "./action";
 import { type Happening, type List, type Partition, type Status, type Topic, type Worker } from "./api";
 import { Chart } from "./chart";
 import { powers, retryPartition } from "./deeds";
-import { bytesPerSecond, count, duration, perSecond, records } from "./format";
+import { bytes, bytesPerSecond, count, duration, perSecond, records } from "./format";
 import { type Answer, usePoll } from "./live";
 import { Badge, EventLine, Figure, Missing, Panel, StateBar, troubled } from "./parts";
 import { Picture } from "./picture";
@@ -18,6 +18,7 @@ export function Overview({ status, events, workers }: { status: Status; events: 
         <Picture status={status} workers={workers} />
         <dl class="figures">
           <Figure name="Lag" value={records(route.lag_records)} />
+          {route.spilled_bytes > 0 && <Figure name="Spilled" value={bytes(route.spilled_bytes)} note="waits on disk for the target" />}
           <Figure name="Records" value={perSecond(route.records_per_second)} />
           <Figure name="Bytes" value={bytesPerSecond(route.bytes_per_second)} note="as they go over the wire, compressed" />
           <Figure name="Up" value={duration(status.uptime_seconds)} note={`${status.role} ${status.version}`} />

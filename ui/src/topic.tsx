@@ -4,7 +4,7 @@ import { Act } from "./action";
 import type { List, Partition, Status, Topic as TopicAnswer, Worker } from "./api";
 import { Chart } from "./chart";
 import * as deeds from "./deeds";
-import { behind, bytesPerSecond, count, duration, exact, perSecond, records } from "./format";
+import { behind, bytes, bytesPerSecond, count, duration, exact, perSecond, records } from "./format";
 import { usePoll } from "./live";
 import { Badge, Figure, Missing, Pager, Panel, StateBar } from "./parts";
 import { Header } from "./topics";
@@ -111,6 +111,7 @@ function Row({ of: p, can, workers }: { of: Partition; can: deeds.Powers; worker
       <td data-label="State" class="whole">
         <Badge state={p.state} />
         {trouble && <small class="why">{trouble}</small>}
+        {p.spilled_bytes > 0 && <small class="why">{bytes(p.spilled_bytes)} spilled to disk</small>}
       </td>
       <td data-label="Lag" class="number" title={exact(p.lag_records)}>
         {count(p.lag_records)}
