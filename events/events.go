@@ -133,6 +133,7 @@ type Log struct {
 	keep   int
 	log    hclog.Logger
 	total  *prometheus.CounterVec
+	errors *prometheus.CounterVec     // some types are warnings or errors, and only the latter may rouse somebody
 	waits  *purgatory.Purgatory[Type] // for events of a type, or of any ("")
 
 	mu       sync.Mutex
@@ -152,11 +153,15 @@ func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg promet
 		total: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_events_total", Help: "Events by type.", ConstLabels: prometheus.Labels{"route": r.String()},
 		}, []string{"type"}),
+		errors: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
+			Name: "causeway_error_events_total", Help: "Events of severity error by type.", ConstLabels: prometheus.Labels{"route": r.String()},
+		}, []string{"type"}),
 		waits:  purgatory.New[Type]("events", r.String(), reg),
 		nextID: time.Now().UnixMicro(),
 	}
 	for _, t := range Types() {
 		l.total.WithLabelValues(string(t)) // from 0 on: of a series that begins at 1 nobody sees that it grew
+		l.errors.WithLabelValues(string(t))
 	}
 	return l
 }
@@ -229,6 +234,9 @@ func (l *Log) Emit(e Event) Event {
 		l.unstored = l.unstored[max(0, len(l.unstored)-l.most):]
 	}
 	l.mu.Unlock()
+	if e.Severity == Error {
+		l.errors.WithLabelValues(string(e.Type)).Inc()
+	}
 	l.total.WithLabelValues(string(e.Type)).Inc()
 	l.write(e)
 	return e

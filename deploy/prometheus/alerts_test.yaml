@@ -42,11 +42,13 @@ tests:
       - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x60"}
       - {series: 'causeway_events_total{route="r",instance="w1",type="range_skipped"}', values: "0x20 1x40"}
       - {series: 'causeway_events_total{route="r",instance="w1",type="target_changed"}', values: "_x20 1x40"}
+      - {series: 'causeway_error_events_total{route="r",instance="w1",type="target_changed"}', values: "_x20 1x40"}
       - {series: 'causeway_events_total{route="r",instance="w1",type="source_diverged"}', values: "_x20 1x40"}
       - {series: 'causeway_events_total{route="r",instance="w1",type="topic_deleted"}', values: "4x20 5x40"}
       - {series: 'causeway_events_total{route="r",instance="w1",type="foreign_writer"}', values: "7x20 8x40"}
       - {series: 'causeway_events_total{route="r",instance="w1",type="duplicates_possible"}', values: "0x20 1x40"}
       - {series: 'causeway_events_total{route="r",instance="w1",type="disk_full"}', values: "0x20 1x40"}
+      - {series: 'causeway_error_events_total{route="r",instance="w1",type="disk_full"}', values: "0x20 1x40"}
     promql_expr_test:
       - {eval_time: 19m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - eval_time: 24m
@@ -58,6 +60,26 @@ tests:
           - {labels: '{alertname="CausewayForeignWriter"}', value: 1}
           - {labels: '{alertname="CausewayDuplicatesPossible"}', value: 1}
           - {labels: '{alertname="CausewayDiskFull"}', value: 1}
+      - {eval_time: 40m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+
+  - name: a raised limit is no loss, a full spill is not the disk with the positions, and a spill that fails is told
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x60"}
+      - {series: 'causeway_events_total{route="r",instance="w1",type="target_changed"}', values: "0x20 1x40"}
+      - {series: 'causeway_error_events_total{route="r",instance="w1",type="target_changed"}', values: "0x60"}
+      - {series: 'causeway_events_total{route="r",instance="w1",type="disk_full"}', values: "0x20 1x40"}
+      - {series: 'causeway_error_events_total{route="r",instance="w1",type="disk_full"}', values: "0x60"}
+      - {series: 'causeway_events_total{route="r",instance="w1",type="spill_failed"}', values: "0x20 1x40"}
+      - {series: 'causeway_events_total{route="r",instance="w1",type="spill_corrupt"}', values: "0x20 1x40"}
+      - {series: 'causeway_events_total{route="r",instance="w1",type="spill_set_aside"}', values: "_x20 1x40"}
+    promql_expr_test:
+      - {eval_time: 19m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 24m
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        exp_samples:
+          - {labels: '{alertname="CausewaySpillFull"}', value: 1}
+          - {labels: '{alertname="CausewaySpillFails"}', value: 3}
       - {eval_time: 40m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
 
   - name: a partition halts, others wait
