@@ -264,9 +264,7 @@ func (c *Connector) continueFrom(ctx context.Context, t *pair, at offsets.Checkp
 		}
 		return next, err
 	case differ(at.TargetTopicID, t.target.ID):
-		return at, &haltError{fmt.Errorf("target topic %s has the id %s, the positions are of one with the id %s: it was recreated, or the mapping was changed and %s went to another topic before; "+
-			"undo that, or copy anew: causeway partitions reset --to earliest",
-			t.topic.Target, t.target.ID, at.TargetTopicID, t.topic.Source)}
+		return at, c.retargetedHalts(t, at)
 	case differ(at.SourceTopicID, t.source.ID) && c.renewals.replaced(t.source.ID):
 		return at, fmt.Errorf("source: a broker still knows topic %s by the id %s, which it had before it was made anew", t.topic.Source, t.source.ID)
 	case differ(at.SourceTopicID, t.source.ID) && c.cfg.On.Recreated == mirror.Halt:
@@ -304,6 +302,19 @@ func (c *Connector) continueFrom(ctx context.Context, t *pair, at offsets.Checkp
 		tell() // once: a beginning that fails is tried again
 	}
 	return next, err
+}
+
+// retargetedHalts halts a partition whose target topic is another one than its checkpoint's, and tells that once.
+func (c *Connector) retargetedHalts(t *pair, at offsets.Checkpoint) error {
+	why := fmt.Errorf("target topic %s has the id %s, the positions are of one with the id %s: it was recreated, or the mapping was changed and %s went to another topic before; "+
+		"undo that, or copy anew: causeway partitions reset --to earliest",
+		t.topic.Target, t.target.ID, at.TargetTopicID, t.topic.Source)
+	if c.renewals.news(at.Partition, "target topic id "+t.target.ID.String()) {
+		c.deps.Events.Emit(events.Of(at.Partition, events.TargetChanged, events.Error,
+			"the target topic has another id than the checkpoint: the partition stands still").
+			Range(at.SourceOffset, at.SourceOffset).Because(why.Error()))
+	}
+	return &haltError{why}
 }
 
 // retargeted moves a checkpoint to the target topic as it is now, which is another one: by policy what the old one had is left behind.

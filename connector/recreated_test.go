@@ -70,3 +70,25 @@ func TestRecreatedTopicIsBehindUntilItIsCopied(t *testing.T) {
 		require.Equal(t, "mirroring", stateOf(c, p).State)
 	}
 }
+
+// The partition halted, and no event said that what had been copied is gone (#5).
+func TestTargetRecreatedWhileTheMirrorWasDownIsTold(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka3)
+	p, state := route.Partition{Topic: "meanwhile"}, t.TempDir()
+	k.CreateTopic(t, p.Topic, 1, nil)
+	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, Records: 10})
+	c, stop := start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
+	c.Add(p)
+	caughtUp(t, c, p.Topic)
+	stop()
+
+	k.Remake(t, p.Topic+"-copy", 1)
+	store, err := bolt.Open(state)
+	require.NoError(t, err)
+	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
+	c.Add(p)
+	require.Eventually(t, func() bool { return slices.Contains(told(log, p), events.PartitionHalted) }, time.Minute, 20*time.Millisecond)
+	require.Equal(t, []events.Type{events.TargetChanged, events.PartitionHalted}, told(log, p))
+	require.Never(t, func() bool { return c.Retry(p) && len(told(log, p)) > 2 }, time.Second, 100*time.Millisecond, "told at each retry")
+}
