@@ -151,12 +151,17 @@ func (a *Admin) createPartitions(ctx context.Context, what, topic string, count 
 // TopicConfigs returns the settings in force for topics, the brokers' defaults included, sensitive ones left out. When some topics fail, the
 // others are returned along with the error.
 func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]string, error) {
+	return a.NamedTopicConfigs(ctx, nil, topics...)
+}
+
+// NamedTopicConfigs is TopicConfigs for the named settings alone, which keeps the answer small where many topics are asked about; nil names all.
+func (a *Admin) NamedTopicConfigs(ctx context.Context, names []string, topics ...string) (map[string]map[string]string, error) {
 	if len(topics) == 0 {
 		return map[string]map[string]string{}, nil
 	}
 	resources := make([]*sarama.ConfigResource, 0, len(topics))
 	for _, topic := range topics {
-		resources = append(resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic})
+		resources = append(resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic, ConfigNames: names})
 	}
 	return do(ctx, a, "describe topic configs", func(s *session) (map[string]map[string]string, error) {
 		results, err := s.admin.DescribeConfigs(resources, sarama.DescribeConfigsOptions{})

@@ -51,7 +51,7 @@ type Config struct {
 	// DropLoops leaves out batches that another route has brought from where this one copies to, instead of refusing the topic. Then no other worker
 	// shares the route.
 	DropLoops bool
-	// LoopInterval is how often the markers of both clusters are looked at.
+	// LoopInterval is how often the markers of both clusters, and the target's topics, are looked at.
 	LoopInterval time.Duration
 	// Limits are what all partitions of this worker together may take from the source.
 	Limits mirror.Limits

@@ -73,11 +73,13 @@ type administration struct {
 	source, target *cluster.Admin
 	loops          *loops.Watch
 	letters        *letters.Box
+	sightings      *sightings
 }
 
 func administer(cfg Config, deps Deps, target *wire.Client) administration {
 	a := administration{
 		source: cluster.NewAdmin(deps.Source, deps.Log.Named("source-admin")), target: cluster.NewAdmin(deps.Target, deps.Log.Named("admin")),
+		sightings: newSightings(),
 	}
 	a.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Takes: &cfg.Selection, Alone: !cfg.Share, Drop: cfg.DropLoops}, a.source, a.target,
 		deps.Log.Named("loops"), deps.Events)
@@ -101,6 +103,7 @@ type partition struct {
 	since  time.Time
 	absent time.Time    // since when the source does not know its topic; zero: it does, or was not asked
 	lane   *mirror.Lane // nil until it runs
+	basis  sighting     // of the target topic, by which the lane was planned
 	slot   *producer.Slot
 	line   *spool.Line // before the lane; nil where nothing spills
 	leave  bool
@@ -177,6 +180,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	watching.Go(func() { c.watchLoop(control) })
 	watching.Go(func() { c.doubtLoop(control) })
 	watching.Go(func() { c.limitLoop(control) })
+	watching.Go(func() { c.targetLoop(control) })
 	watching.Go(func() { c.shortLoop(control) })
 	watching.Go(func() { c.circleLoop(control) })
 	watching.Go(func() { c.admin.loops.Sift(control) })

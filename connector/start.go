@@ -334,7 +334,7 @@ func (c *Connector) align(t *pair) error {
 }
 
 // topicConfigs reads what the target demands of batches. Where we may not read it, the target's refusals tell. An error means that those
-// topics that are missing must be asked about again: a partition keeps for its life what it was started with.
+// topics that are missing must be asked about again: a partition would send by a wrong plan until the next look at its target.
 func (c *Connector) topicConfigs(ctx context.Context, topics []string) (map[string]map[string]string, error) {
 	configs, err := c.admin.target.TopicConfigs(ctx, topics...)
 	if passes(err) {
@@ -492,7 +492,7 @@ func (c *Connector) run(ctx context.Context, t *pair, p *partition, at offsets.C
 	plan := mirror.Plan{
 		Source: p.source, Target: target, Records: t.topic.Records, IDExpiration: t.expires, NoZstd: t.noZstd,
 		On: c.cfg.On, Shared: shared, Sieve: c.sieve(p.source.Topic), Company: c.company(p.source.Topic),
-		KeepAppendTime: t.configs["message.timestamp.type"] != "LogAppendTime", MaxBatchBytes: batchLimit(t.configs),
+		KeepAppendTime: keepsTimes(t.configs), MaxBatchBytes: batchLimit(t.configs),
 	}
 	if p.anew.Cause == mirror.LeftOut && at.SourceOffset == p.anew.At+1 || p.anew.Cause == mirror.Gone && at.SourceOffset == p.anew.To {
 		plan.Left = p.anew
@@ -510,10 +510,13 @@ func (c *Connector) run(ctx context.Context, t *pair, p *partition, at offsets.C
 		wake = line.Wake
 	}
 	lane := c.mirror.Add(plan, at, mirror.Wakers{Source: wake, Sink: slot.Wake})
+	basis := sight(t.target, t.configs)
+	c.admin.sightings.begin(target.Topic, basis)
 	c.mu.Lock()
 	recovered, wanted := p.told, c.parts[source] == p
 	if wanted {
 		p.lane, p.slot, p.reason, p.halted, p.rests, p.told, p.anew = lane, slot, "", false, false, false, mirror.Anew{}
+		p.basis = basis
 		if c.suspended {
 			lane.Suspend()
 		}

@@ -1,0 +1,112 @@
+package connector
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+// topicsPerLook bounds one question about target topics: administration takes turns, and partitions that start wait behind it.
+const topicsPerLook = 500
+
+// targetLoop notices what others change of target topics. No answer to a batch tells of most of it.
+func (c *Connector) targetLoop(ctx context.Context) {
+	every(ctx, c.cfg.LoopInterval, func() {
+		byTarget := c.byTarget()
+		for topics := range slices.Chunk(slices.Sorted(maps.Keys(byTarget)), topicsPerLook) {
+			if c.lookAtTargets(ctx, topics, byTarget) != nil {
+				return // an unreachable target is told elsewhere
+			}
+		}
+	})
+}
+
+// byTarget lists the partitions by their target topics, and has other topics forgotten.
+func (c *Connector) byTarget() map[string][]*partition {
+	byTarget := map[string][]*partition{}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.parts {
+		if p.target.Topic != "" {
+			byTarget[p.target.Topic] = append(byTarget[p.target.Topic], p)
+		}
+	}
+	c.admin.sightings.keep(byTarget) // with the lock held, or the topic of a partition that starts just now would be forgotten
+	return byTarget
+}
+
+// lookAtTargets tells what has changed of some topics, and starts the partitions anew whose plans no longer hold.
+func (c *Connector) lookAtTargets(ctx context.Context, topics []string, byTarget map[string][]*partition) error {
+	asking, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	target, err := c.target.Metadata(asking, topics...)
+	if err != nil {
+		return err
+	}
+	configs, _ := c.admin.target.NamedTopicConfigs(asking, watchedConfigs(), topics...) // what can't be read counts as unchanged
+	for _, topic := range topics {
+		now, parts := sight(target.Topics[topic], configs[topic]), byTarget[topic]
+		if now.partitions == 0 {
+			continue // its lanes tell that it is gone
+		}
+		c.drain(ctx, c.outdated(parts, now))
+		changes, had := c.admin.sightings.note(topic, now)
+		if now.partitions > had && !c.grownWithSource(asking, sourceTopics(parts), now.partitions) {
+			changes = append(changes, fmt.Sprintf("%d partitions instead of %d", now.partitions, had))
+		}
+		if len(changes) > 0 {
+			c.deps.Events.Emit(events.Event{
+				Type: events.TargetChanged, Severity: events.Warning, Topic: sourceTopics(parts)[0], Message: "the target topic was changed",
+				Reason: "topic " + topic + ": " + strings.Join(changes, "; "),
+			})
+		}
+	}
+	return nil
+}
+
+func sourceTopics(parts []*partition) []string {
+	topics := make([]string, 0, len(parts))
+	for _, p := range parts {
+		topics = append(topics, p.source.Topic)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// grownWithSource says that a target topic has no more partitions than the route gives it by itself, on this worker or another.
+func (c *Connector) grownWithSource(ctx context.Context, sources []string, partitions int32) bool {
+	if !c.cfg.CreateTopics {
+		return false
+	}
+	m, err := c.source.Metadata(ctx, sources...)
+	return err == nil && slices.ContainsFunc(sources, func(topic string) bool { return len(m.Topics[topic].Partitions) >= int(partitions) })
+}
+
+// outdated takes those of a target topic's partitions that would get another plan now. One that is halted waits until it goes on: a changed setting
+// must not end a halt that is an operator's to end.
+func (c *Connector) outdated(parts []*partition, now sighting) (taken []*partition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range parts {
+		was := p.basis
+		if c.suspended || p.lane == nil || p.gone || c.parts[p.source] != p || differ(was.id, now.id) {
+			continue
+		}
+		other := now.configs != nil && (keepsTimes(now.configs) != keepsTimes(was.configs) || batchLimit(now.configs) != batchLimit(was.configs))
+		// Two owners would not move at the same record, and copy what lies between to both partitions.
+		moves := now.partitions > was.partitions && p.source.Partition%now.partitions != p.target.Partition
+		if moves && c.company(p.source.Topic) == mirror.Standby {
+			continue
+		}
+		if (other || moves) && !p.lane.Halted() {
+			p.gone = true
+			taken = append(taken, p)
+		}
+	}
+	return taken
+}

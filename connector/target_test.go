@@ -1,0 +1,123 @@
+package connector_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// startLooking runs a connector that looks at its target often, until a topic is copied.
+func startLooking(t *testing.T, k *kafkatest.Cluster, topic string, create bool) (*connector.Connector, *events.Log) {
+	t.Helper()
+	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
+	store, err := bolt.Open(t.TempDir())
+	require.NoError(t, err)
+	c, log, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config, h *handler.Config) {
+		cfg.LoopInterval, cfg.CreateTopics, h.PartitionMismatch = 300*time.Millisecond, create, handler.Modulo
+	})
+	c.Add(parts(topic, 2)...)
+	caughtUp(t, c, topic)
+	return c, log
+}
+
+// awaitChanges waits until these, and no others, are the warnings about whole target topics.
+func awaitChanges(t *testing.T, log *events.Log, want ...string) {
+	t.Helper()
+	var got []string
+	log.Await(t.Context(), 30*time.Second, events.TargetChanged, func() bool {
+		got = nil
+		for _, e := range log.Since(0) {
+			if e.Type == events.TargetChanged && e.Severity == events.Warning && e.Partition == nil {
+				got = append(got, e.Reason)
+			}
+		}
+		return len(got) >= len(want)
+	})
+	require.Equal(t, want, got)
+}
+
+// Settings were read at the start alone: nothing was told, and a target that no longer stamped records showed times that the source does not (#5).
+func TestTargetConfigsChangedWhileRunningAreNoticed(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka3)
+	const topic = "altered"
+	k.CreateTopic(t, topic, 2, map[string]string{"message.timestamp.type": "LogAppendTime"})
+	k.CreateTopic(t, topic+"-copy", 2, map[string]string{"message.timestamp.type": "LogAppendTime", "max.message.bytes": "900000"})
+	c, log := startLooking(t, k, topic, true)
+	cl := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	var want []string
+	for _, row := range []struct{ key, from, to string }{
+		{"max.message.bytes", "900000", "800000"},
+		{"cleanup.policy", "delete", "compact"},
+		{"compression.type", "producer", "gzip"},
+		{"message.timestamp.type", "LogAppendTime", "CreateTime"},
+	} {
+		_, err := kadm.NewClient(cl).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: row.key, Value: &row.to}}, topic+"-copy")
+		require.NoError(t, err)
+		want = append(want, "topic altered-copy: "+row.key+" is "+row.to+" instead of "+row.from)
+		awaitChanges(t, log, want...)
+	}
+	written := int64(100)
+	for deadline := time.Now().Add(30 * time.Second); ; { // the lane is drained beside the event, and may take one more record
+		produce(t, cl, &kgo.Record{Topic: topic, Key: []byte("k"), Value: []byte("v"), Timestamp: time.Now().Add(-time.Hour)})
+		written++
+		kafkatest.AwaitRecords(t, k.Bootstrap(), topic+"-copy", written, time.Minute)
+		source, copied := kafkatest.Records(t, k.Bootstrap(), topic)[0], kafkatest.Records(t, k.Bootstrap(), topic+"-copy")[0]
+		require.Len(t, copied, len(source))
+		if last := len(source) - 1; copied[last].Timestamp.Equal(source[last].Timestamp) {
+			break
+		}
+		require.True(t, time.Now().Before(deadline), "the copy does not show the source's time")
+	}
+	caughtUp(t, c, topic)
+	awaitChanges(t, log, want...)
+}
+
+// Nothing was told, and a partition kept sharing one of the target's until its next start (#5).
+func TestTargetGrownWhileRunningIsNoticed(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka3)
+	const topic = "widened"
+	k.CreateTopic(t, topic, 2, nil)
+	k.CreateTopic(t, topic+"-copy", 1, nil)
+	c, log := startLooking(t, k, topic, false)
+	cl := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	_, err := kadm.NewClient(cl).CreatePartitions(t.Context(), 1, topic+"-copy")
+	require.NoError(t, err)
+	awaitChanges(t, log, "topic widened-copy: 2 partitions instead of 1")
+	second := parts(topic, 2)[1]
+	require.Eventually(t, func() bool { return slices.Contains(told(log, second), events.TargetChanged) }, time.Minute, 20*time.Millisecond)
+	produce(t, cl, &kgo.Record{Topic: topic, Partition: 1, Value: []byte("v")})
+	caughtUp(t, c, topic)
+	copied := kafkatest.Records(t, k.Bootstrap(), topic+"-copy")
+	require.Len(t, copied[0], 100)
+	require.Len(t, copied[1], 1)
+	require.Equal(t, []events.Type{events.TargetChanged}, told(log, second))
+}
+
+func TestTargetGrownWithItsSourceIsNoWarning(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka3)
+	const topic = "abreast"
+	k.CreateTopic(t, topic, 2, nil)
+	c, log := startLooking(t, k, topic, true)
+	admin := kadm.NewClient(k.Client(t))
+	_, err := admin.CreatePartitions(t.Context(), 1, topic)
+	require.NoError(t, err)
+	c.Add(parts(topic, 3)...)
+	awaitCopied(t, c, parts(topic, 3)...)
+	// Its warning shows that the target was looked at since.
+	_, err = admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "compression.type", Value: new("lz4")}}, topic+"-copy")
+	require.NoError(t, err)
+	awaitChanges(t, log, "topic abreast-copy: compression.type is lz4 instead of producer")
+}
