@@ -143,6 +143,9 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 		Worker: deps.Worker, Waiting: c.waiting, Moved: func(p route.Partition) { c.waits.Signal(p.Topic) },
 	})
 	c.mirror.SetLimits(cfg.Limits)
+	for topic := range deps.Handler.Limits() {
+		c.limitTopic(topic, operator.Limits{})
+	}
 	c.producer = producer.New(cfg.producer(), producer.Deps{Client: target, Log: deps.Log.Named("producer"), Registerer: deps.Registerer, Route: label})
 	fc := fetcher.DefaultConfig()
 	fc.Fetchers, fc.ReadCommitted, fc.Rack = cfg.Fetchers, cfg.Isolation == ReadCommitted, deps.Source.ClientRack

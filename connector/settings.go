@@ -1,6 +1,8 @@
 package connector
 
 import (
+	"cmp"
+
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/operator"
 	"github.com/causeway-mirror/causeway/route"
@@ -25,7 +27,7 @@ func (c *Connector) Configure(topic string, t operator.Topic) {
 		c.holdLineLocked(p)
 	}
 	c.mu.Unlock()
-	c.mirror.SetTopicLimits(topic, mirror.Limits(t.Limits))
+	c.limitTopic(topic, t.Limits)
 	for number := range was.Partitions {
 		if _, still := t.Partitions[number]; !still {
 			c.mirror.SetPartitionLimits(route.Partition{Topic: topic, Partition: number}, mirror.Limits{})
@@ -34,6 +36,15 @@ func (c *Connector) Configure(topic string, t operator.Topic) {
 	for number, s := range t.Partitions {
 		c.mirror.SetPartitionLimits(route.Partition{Topic: topic, Partition: number}, mirror.Limits(s.Limits))
 	}
+}
+
+// limitTopic bounds a topic by an operator's rates, and by the configuration's where the operator has set none.
+func (c *Connector) limitTopic(topic string, set operator.Limits) {
+	configured := c.deps.Handler.Limits()[topic]
+	c.mirror.SetTopicLimits(topic, mirror.Limits{
+		RecordsPerSecond: cmp.Or(set.RecordsPerSecond, configured.RecordsPerSecond),
+		BytesPerSecond:   cmp.Or(set.BytesPerSecond, float64(configured.BytesPerSecond)),
+	})
 }
 
 // pausedLocked says whether an operator has paused a partition. The caller holds mu.

@@ -3,9 +3,12 @@ package handler
 import (
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/conf"
 )
 
 // The values of Config.PartitionMismatch.
@@ -37,6 +40,16 @@ type TopicConfig struct {
 	Transform *TransformConfig `yaml:"transform"`
 	// Replicas is how many workers of a cluster mirror each partition at once: 1 (also when 0), or 2 for a hot standby.
 	Replicas int `yaml:"replicas" json:"-"` // no part of what is done with records
+	// Limits are what each worker takes of the topic at most. A rate that an operator sets for the topic goes before the same one here.
+	Limits Limits `yaml:"limits" json:"-"` // no part of what is done with records
+}
+
+// Limits bound what one worker takes of one topic.
+type Limits struct {
+	// RecordsPerSecond is how many records are fetched in a second at most; 0 = no limit.
+	RecordsPerSecond float64 `yaml:"records_per_second"`
+	// BytesPerSecond is how many bytes are fetched in a second at most, compressed as they come; 0 = no limit.
+	BytesPerSecond conf.Bytes `yaml:"bytes_per_second"`
 }
 
 const mostReplicas = 2
@@ -121,6 +134,12 @@ func (c Config) Validate() error {
 		}
 		if n := c.Overrides[topic].Replicas; n < 0 || n > mostReplicas {
 			faults = append(faults, &ConfigError{Key: "overrides." + topic + ".replicas", Value: strconv.Itoa(n), Reason: "must be 1, or 2 for a hot standby"})
+		}
+		if rate := c.Overrides[topic].Limits.RecordsPerSecond; rate < 0 || math.IsNaN(rate) || math.IsInf(rate, 1) {
+			faults = append(faults, &ConfigError{
+				Key: "overrides." + topic + ".limits.records_per_second", Value: strconv.FormatFloat(rate, 'f', -1, 64),
+				Reason: "must be a number that is not negative; 0 = none",
+			})
 		}
 		if _, err := compile("overrides."+topic, c.Overrides[topic]); err != nil {
 			faults = append(faults, err)

@@ -15,6 +15,7 @@ type Handler struct {
 	mapping *mapping
 	modulo  bool
 	topics  map[string]work
+	limits  map[string]Limits
 }
 
 // work is what is done with a topic's records.
@@ -39,8 +40,11 @@ func New(cfg Config, source, target string) (*Handler, error) {
 	if err = errors.Join(cfg.Validate(), err); err != nil {
 		return nil, err
 	}
-	h := &Handler{mapping: m, modulo: cfg.PartitionMismatch == Modulo, topics: map[string]work{}}
+	h := &Handler{mapping: m, modulo: cfg.PartitionMismatch == Modulo, topics: map[string]work{}, limits: map[string]Limits{}}
 	for topic, tc := range cfg.Overrides {
+		if tc.Limits != (Limits{}) {
+			h.limits[topic] = tc.Limits
+		}
 		chain, err := compile("overrides."+topic, tc)
 		if err != nil {
 			return nil, err
@@ -66,6 +70,9 @@ func (h *Handler) Topic(topic string) (Topic, error) {
 	w := h.topics[topic]
 	return Topic{Source: topic, Target: target, Records: w.records, Fingerprint: w.fingerprint}, nil
 }
+
+// Limits are those of the configuration, by source topic. The caller does not change the map.
+func (h *Handler) Limits() map[string]Limits { return h.limits }
 
 // fingerprintVersion changes when the meaning of an unchanged configuration does.
 const fingerprintVersion = "1:"

@@ -119,6 +119,8 @@ func TestFingerprint(t *testing.T) {
 	require.Equal(t, golden, topicOf(t, same).Fingerprint, "the default, said aloud")
 	same.Replicas = 2
 	require.Equal(t, golden, topicOf(t, same).Fingerprint, "how many workers copy it")
+	same.Limits = Limits{RecordsPerSecond: 5, BytesPerSecond: 1000}
+	require.Equal(t, golden, topicOf(t, same).Fingerprint, "how fast it is copied")
 
 	changes := map[string]func(*TopicConfig){
 		"header name":    func(c *TopicConfig) { c.Filter.Header.Name = "x" },

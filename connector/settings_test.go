@@ -1,0 +1,39 @@
+package connector_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/operator"
+	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+func TestConfiguredLimitOfATopicHoldsBeneathAnOperators(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka3)
+	const each = 2000
+	p := route.Partition{Topic: "slowed"}
+	k.CreateTopic(t, p.Topic, 1, nil)
+	store, err := bolt.Open(t.TempDir())
+	require.NoError(t, err)
+	c, _, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(_ *connector.Config, h *handler.Config) {
+		h.Overrides = map[string]handler.TopicConfig{p.Topic: {Limits: handler.Limits{RecordsPerSecond: 10}}}
+	})
+	c.Add(p)
+	for round := range 2 { // from the start, and after the operator's is taken back
+		first := 2 * each * round
+		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, First: first, Records: each, BatchBytes: 4096})
+		require.Eventually(t, func() bool { return int(stateOf(c, p).Acked) > first }, time.Minute, 20*time.Millisecond)
+		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, First: first + each, Records: each, BatchBytes: 4096})
+		require.Never(t, func() bool { return int(stateOf(c, p).Acked) == first+2*each }, 2*time.Second, 50*time.Millisecond)
+		c.Configure(p.Topic, operator.Topic{Settings: operator.Settings{Limits: operator.Limits{RecordsPerSecond: 1e6}}})
+		caughtUp(t, c, p.Topic)
+		c.Configure(p.Topic, operator.Topic{})
+	}
+}
