@@ -42,19 +42,7 @@ const (
 	CheckpointMissing  Type = "checkpoint_missing"
 	LoopRefused        Type = "loop_refused"
 	LoopsUnseen        Type = "loops_unseen"
-)
 
-// The types that spill, coordination and federation raise. A mirror in one process raises none of them.
-const (
-	LeaseLost            Type = "lease_lost"
-	WorkerJoined         Type = "worker_joined"
-	WorkerLost           Type = "worker_lost"
-	RebalanceStarted     Type = "rebalance_started"
-	RebalanceFinished    Type = "rebalance_finished"
-	LeaderChanged        Type = "leader_changed"
-	ConfigSynced         Type = "config_synced"
-	ConfigConflict       Type = "config_conflict"
-	ACLSynced            Type = "acl_synced"
 	SpillStarted         Type = "spill_started"
 	SpillDrained         Type = "spill_drained"
 	SpillSetAside        Type = "spill_set_aside"
@@ -64,7 +52,20 @@ const (
 	CertificateExpiring  Type = "certificate_expiring"
 )
 
-// Types lists every type, in the order of docs/events.md.
+// The types that coordination and federation raise. A mirror in one process raises none of them.
+const (
+	LeaseLost         Type = "lease_lost"
+	WorkerJoined      Type = "worker_joined"
+	WorkerLost        Type = "worker_lost"
+	RebalanceStarted  Type = "rebalance_started"
+	RebalanceFinished Type = "rebalance_finished"
+	LeaderChanged     Type = "leader_changed"
+	ConfigSynced      Type = "config_synced"
+	ConfigConflict    Type = "config_conflict"
+	ACLSynced         Type = "acl_synced"
+)
+
+// Types lists every type, in the order of api/openapi.yaml.
 func Types() []Type {
 	return []Type{
 		TopicDiscovered, PartitionsAdded, TopicDeleted, RouteDegraded, RouteRecovered, DiskFull,

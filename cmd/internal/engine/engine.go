@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/api"
+	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/handler"
@@ -41,7 +43,9 @@ type Deps struct {
 type Engine struct {
 	*connector.Connector
 
-	worker string
+	worker   string
+	events   *events.Log
+	clusters []cluster.Config
 }
 
 // New builds the data path; it does no IO.
@@ -58,7 +62,17 @@ func New(f *native.File, worker string, deps Deps) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Engine{Connector: c, worker: worker}, nil
+	return &Engine{Connector: c, worker: worker, events: deps.Events, clusters: []cluster.Config{f.Route.Source, f.Route.Target}}, nil
+}
+
+// Run runs the connector, and looks after the certificates meanwhile.
+func (e *Engine) Run(ctx context.Context) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	watching.Go(func() { warnOfExpiry(running, e.events, e.clusters) })
+	return e.Connector.Run(ctx)
 }
 
 // Config maps the file; now is what a start some time back is counted from.
