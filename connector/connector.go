@@ -185,6 +185,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	watching.Go(func() { c.limitLoop(control) })
 	watching.Go(func() { c.targetLoop(control) })
 	watching.Go(func() { c.shortLoop(control) })
+	watching.Go(func() { c.lagLoop(control) })
 	watching.Go(func() { c.circleLoop(control) })
 	watching.Go(func() { c.admin.loops.Sift(control) })
 	err := c.control(control)

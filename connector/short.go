@@ -23,7 +23,7 @@ func (c *Connector) shortLoop(ctx context.Context) {
 			return
 		}
 		asking, cancel := context.WithTimeout(ctx, answerTimeout)
-		ends, err := c.sourceEnds(asking, short)
+		ends, _, err := c.sourceEnds(asking, short)
 		cancel()
 		if err != nil {
 			return // an unreachable source is told elsewhere
@@ -48,15 +48,15 @@ func (c *Connector) short() map[route.Partition]*mirror.Lane {
 	return lanes
 }
 
-// sourceEnds asks the leaders.
-func (c *Connector) sourceEnds(ctx context.Context, lanes map[route.Partition]*mirror.Lane) (map[route.Partition]wire.ListedOffset, error) {
+// sourceEnds asks the leaders, each once. The metadata tells which topics the ends are of.
+func (c *Connector) sourceEnds(ctx context.Context, lanes map[route.Partition]*mirror.Lane) (map[route.Partition]wire.ListedOffset, *wire.Metadata, error) {
 	topics := map[string]struct{}{}
 	for p := range lanes {
 		topics[p.Topic] = struct{}{}
 	}
 	m, err := c.source.Metadata(ctx, slices.Sorted(maps.Keys(topics))...)
 	if err != nil {
-		return nil, fmt.Errorf("source: %w", err)
+		return nil, nil, fmt.Errorf("source: %w", err)
 	}
 	leaders := map[route.Partition]int32{}
 	for p := range lanes {
@@ -64,5 +64,6 @@ func (c *Connector) sourceEnds(ctx context.Context, lanes map[route.Partition]*m
 			leaders[p] = from
 		}
 	}
-	return c.source.ListOffsets(ctx, leaders, wire.AtEnd, c.cfg.Isolation == ReadCommitted)
+	ends, err := c.source.ListOffsets(ctx, leaders, wire.AtEnd, c.cfg.Isolation == ReadCommitted)
+	return ends, m, err
 }

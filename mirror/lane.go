@@ -113,7 +113,7 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l.pos.checkpoint, l.pos.committed, l.pos.begun = at, at.SourceOffset, at.LeaderEpoch
 	l.pos.shifted = true // what the target partition got meanwhile may be of one that shared it
 	l.beginLocked()
-	l.in.extent = unknownExtent()
+	l.in.extent, l.in.listed = unknownExtent(), route.NoOffset
 	l.out.ready = at.Sequence
 	l.out.trail.on = plan.Company != Alone && at.Opened && !at.Clean // whoever has left it so may be at work
 	if !at.Clean {

@@ -50,14 +50,14 @@ func (l *Lane) Status() Status {
 	defer l.mu.Unlock()
 	c := &l.pos.checkpoint
 	s := Status{
-		Source: l.plan.Source, Target: l.plan.Target, SourceTopicID: c.SourceTopicID, Extent: l.in.extent, Position: l.in.position, Acked: c.SourceOffset,
+		Source: l.plan.Source, Target: l.plan.Target, SourceTopicID: c.SourceTopicID, Extent: l.shownExtentLocked(), Position: l.in.position, Acked: c.SourceOffset,
 		Committed: l.pos.committed, TargetEnd: c.TargetOffset, LagRecords: -1, LastError: l.pos.lastError,
 		Records: l.meter.records, Bytes: l.meter.bytes, Raw: l.meter.lastRaw || l.meter.bytes == 0,
 	}
 	s.State, s.Reason = l.stateLocked()
 	l.meter.roll(now)
 	s.BytesPerSecond = l.meter.rate
-	if end := l.endLocked(); end >= 0 {
+	if end := l.shownEndLocked(); end >= 0 {
 		s.LagRecords = max(int64(end-c.SourceOffset), 0)
 	}
 	s.LagBytes = lagBytes(s)
@@ -93,7 +93,7 @@ func (l *Lane) endLocked() route.Offset {
 
 // lagLocked notes since when the lane is behind.
 func (l *Lane) lagLocked(now time.Time) {
-	switch behind := l.endLocked() > l.pos.checkpoint.SourceOffset; {
+	switch behind := l.shownEndLocked() > l.pos.checkpoint.SourceOffset; {
 	case !behind:
 		l.pos.behindSince = time.Time{}
 	case l.pos.behindSince.IsZero():

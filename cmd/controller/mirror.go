@@ -93,7 +93,7 @@ func (v *view) partition(t *controller.Term, s *controller.State, topic controll
 	if other := topic.Standby(p.Partition); other != "" && one.State == api.StateMirroring && one.Reason == "" {
 		one.Reason = "hot standby: " + other
 	}
-	if lag, ok := t.Lag(p); ok && (!told || one.LagRecords < 0 || one.State == api.StatePaused) { // a paused one looks at nothing
+	if lag, ok := t.Lag(p); ok && (!told || one.LagRecords < 0 || one.State == api.StatePaused) { // a paused one may have no lane
 		one.SourceLastStable, one.Committed = lag.End, lag.Committed
 		one.LagRecords, one.LagSeconds = lag.Records, lag.Time.Seconds()
 		if one.LagBytes = 0; lag.Records != 0 {

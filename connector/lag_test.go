@@ -1,0 +1,52 @@
+package connector_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/operator"
+)
+
+// A topic under a limit was said to have caught up while it was thousands of records behind: only fetches told where the source ends.
+func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
+	t.Parallel()
+	for _, why := range []string{"limited", "paused", "target down"} {
+		t.Run(why, func(t *testing.T) {
+			t.Parallel()
+			open := func(name string) *kfake.Cluster {
+				kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(name), kfake.SeedTopics(1, "orders"))
+				require.NoError(t, err)
+				t.Cleanup(kc.Close)
+				return kc
+			}
+			source, target := open("source"), open("target")
+			cl, err := kgo.NewClient(kgo.SeedBrokers(source.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))
+			require.NoError(t, err)
+			t.Cleanup(cl.Close)
+			produce(t, cl, kgo.StringRecord("x"))
+			c, _ := start(t, source.ListenAddrs(), target.ListenAddrs(), t.TempDir(), nil)
+			c.Add(parts("orders", 1)...)
+			awaitCopied(t, c, parts("orders", 1)...)
+			switch why {
+			case "limited":
+				c.Configure("orders", operator.Topic{Settings: operator.Settings{Limits: operator.Limits{RecordsPerSecond: 0.001}}})
+			case "paused":
+				c.Configure("orders", operator.Topic{Settings: operator.Settings{Paused: true}})
+			default:
+				target.Close()
+			}
+			for end := int64(2); end <= 5; end++ { // a fetch that was on its way may tell of the first ones
+				produce(t, cl, kgo.StringRecord("y"))
+				require.Eventually(t, func() bool {
+					p := c.Status().Partitions[0]
+					return int64(p.Extent.End) == end && int64(p.Acked)+p.LagRecords == end
+				}, 15*time.Second, 20*time.Millisecond, "the source ends at %d", end)
+			}
+			require.Positive(t, c.Status().Partitions[0].LagSeconds)
+		})
+	}
+}

@@ -1,0 +1,45 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/route"
+)
+
+func TestLagOfAHaltedLaneGrowsAndEndsNoHalt(t *testing.T) {
+	t.Parallel()
+	at := firstAt(0)
+	at.SourceTopicID = route.TopicID{1}
+	r := newRig(t, at, 1, Plan{})
+	r.openAt()
+	require.False(t, r.lane.Blind(), "nothing is asked for one that fetches")
+	_, generation, _ := r.lane.Want()
+	r.lane.Fail(generation, fault(route.Corrupt, "CORRUPT_MESSAGE"))
+	require.True(t, r.lane.Blind())
+	r.lane.Retry()
+	r.lane.Listed(at.SourceTopicID, 10)
+	require.EqualValues(t, 8, r.lane.Status().LagRecords)
+	require.Equal(t, Halted, r.lane.Status().State)
+
+	r.lane.Fail(generation, fault(route.SourceChanged, codeOtherTopic))
+	require.EqualValues(t, -1, r.lane.Status().LagRecords)
+	r.lane.Listed(route.TopicID{2}, 50)
+	require.EqualValues(t, -1, r.lane.Status().LagRecords, "that is the end of another topic")
+}
+
+func TestNoLagIsLeftOfAListedEndThatWasCutOff(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{})
+	r.openAt()
+	r.lane.Listed(route.TopicID{}, 10)
+	r.commit()
+	r.commit()
+	require.Len(t, r.mirror.Restless(), 1)
+	require.True(t, r.lane.Blind())
+	r.lane.Listed(route.TopicID{}, 2)
+	require.Zero(t, r.lane.Status().LagRecords)
+	r.commit()
+	require.Empty(t, r.mirror.Restless())
+}
