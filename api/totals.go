@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -51,30 +52,47 @@ func all(n int) string {
 	return "all " + strconv.Itoa(n) + " partitions"
 }
 
-// standstill says which of some partitions are halted, as a sentence goes on; "" if none is.
+// standstill says what keeps some partitions from catching up, as a sentence goes on; "" if nothing is known.
 func standstill(parts []Partition) string {
-	halted, first := 0, -1
+	var text strings.Builder
+	for _, state := range []string{StateHalted, StatePaused, StateSuspended, StateDegraded, StateUnassigned} {
+		text.WriteString(thoseIn(state, parts))
+	}
+	if text.Len() > 0 {
+		return text.String()
+	}
 	for i := range parts {
-		if parts[i].State == StateHalted {
-			if halted++; first < 0 {
+		if p := &parts[i]; p.LagRecords != 0 && p.Reason != "" { // such as a limit
+			return fmt.Sprintf("; %s: %s", p.id(), p.Reason)
+		}
+	}
+	return ""
+}
+
+// thoseIn says which of some partitions are in a state, as a sentence goes on; "" if none is.
+func thoseIn(state string, parts []Partition) string {
+	found, first := 0, -1
+	for i := range parts {
+		if parts[i].State == state {
+			if found++; first < 0 {
 				first = i
 			}
 		}
 	}
 	var which string
 	switch n := len(parts); {
-	case halted == 0:
+	case found == 0:
 		return ""
-	case halted == n && n > 1:
+	case found == n && n > 1:
 		which = all(n) + " are"
-	case halted == n:
+	case found == n:
 		which = all(n) + " is"
-	case halted == 1:
+	case found == 1:
 		which = fmt.Sprintf("1 of %d partitions is", n)
 	default:
-		which = fmt.Sprintf("%d of %d partitions are", halted, n)
+		which = fmt.Sprintf("%d of %d partitions are", found, n)
 	}
-	return fmt.Sprintf("; %s halted, %s: %s", which, parts[first].id(), parts[first].Reason)
+	return fmt.Sprintf("; %s %s, %s: %s", which, state, parts[first].id(), parts[first].Reason)
 }
 
 // totalsOfTopics groups partitions by topic, in order of names.

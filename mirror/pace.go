@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"math"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,7 +27,7 @@ type limits struct {
 }
 
 func newLimits() *limits {
-	return &limits{worker: &paces{}, topics: map[string]*paces{}, parts: map[route.Partition]*paces{}}
+	return &limits{worker: &paces{whose: "worker"}, topics: map[string]*paces{}, parts: map[route.Partition]*paces{}}
 }
 
 // of lists the paces of a partition.
@@ -44,13 +45,13 @@ func (l *limits) of(p route.Partition) []*paces {
 }
 
 // setPace gives a key a rate, with the same paces as before if there were some: who shares them must see the new rate at once.
-func setPace[K comparable](all map[K]*paces, key K, l Limits, now time.Time) {
+func setPace[K comparable](all map[K]*paces, key K, whose string, l Limits, now time.Time) {
 	if l == (Limits{}) {
 		delete(all, key)
 		return
 	}
 	if all[key] == nil {
-		all[key] = &paces{}
+		all[key] = &paces{whose: whose}
 	}
 	all[key].set(l, now)
 }
@@ -65,6 +66,8 @@ func (l *limits) note() {
 // paces hold lanes back from fetching while more came than was due. What comes is known only afterwards, so they run into debt and make up for
 // it: the rate is kept over time, not in each moment.
 type paces struct {
+	whose string // worker, topic or partition
+
 	mu             sync.Mutex
 	records, bytes pace // guarded by mu
 }
@@ -107,6 +110,19 @@ func (p *paces) open(now time.Time, bytesPerRecord float64) (open bool, most flo
 	return p.records.open(now) && p.bytes.open(now), most
 }
 
+// exceeded words the rate that lets nothing be fetched now; "" if none does.
+func (p *paces) exceeded(now time.Time) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case !p.records.open(now):
+		return strconv.FormatFloat(p.records.perSecond, 'f', -1, 64) + " records/s"
+	case !p.bytes.open(now):
+		return strconv.FormatFloat(p.bytes.perSecond, 'f', -1, 64) + " bytes/s"
+	}
+	return ""
+}
+
 func (p *paces) took(records, bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,7 +154,7 @@ func (m *Mirror) SetLimits(l Limits) {
 // SetTopicLimits bounds what all lanes of a topic together take, from now on, also those that are yet to come.
 func (m *Mirror) SetTopicLimits(topic string, l Limits) {
 	m.limits.mu.Lock()
-	setPace(m.limits.topics, topic, l, m.streams[0].now())
+	setPace(m.limits.topics, topic, "topic", l, m.streams[0].now())
 	m.limits.mu.Unlock()
 	m.limits.note()
 	for _, s := range m.streams {
@@ -153,7 +169,7 @@ func (m *Mirror) SetTopicLimits(topic string, l Limits) {
 // SetPartitionLimits bounds what the lane of one partition takes, from now on, whenever there is one.
 func (m *Mirror) SetPartitionLimits(p route.Partition, l Limits) {
 	m.limits.mu.Lock()
-	setPace(m.limits.parts, p, l, m.streams[0].now())
+	setPace(m.limits.parts, p, "partition", l, m.streams[0].now())
 	m.limits.mu.Unlock()
 	m.limits.note()
 	each(m.stream(p).list(), func(lane *Lane) {
@@ -184,6 +200,16 @@ func (l *Lane) dueLocked(now time.Time) (due bool, most int64) {
 		due, chunk = due && open, min(chunk, most)
 	}
 	return due, max(int64(chunk), minFetch)
+}
+
+// heldBackLocked says which limit keeps the lane from fetching; "" if none does.
+func (l *Lane) heldBackLocked(now time.Time) string {
+	for _, p := range l.paces {
+		if rate := p.exceeded(now); rate != "" {
+			return "held back by the " + p.whose + "'s limit of " + rate
+		}
+	}
+	return ""
 }
 
 // paced wakes the source of a lane that was turned away, if it would not be now.

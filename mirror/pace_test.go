@@ -113,3 +113,22 @@ func TestLimitOfOnePartitionSlowsNoOther(t *testing.T) {
 	require.True(t, wants(late))
 	require.False(t, r.mirror.limits.any.Load())
 }
+
+// A partition that fell behind under a limit gave no reason.
+func TestLaneThatALimitHoldsBackSaysSo(t *testing.T) {
+	t.Parallel()
+	for want, limit := range map[string]func(*Mirror){
+		"the worker's limit of 10 bytes/s":       func(m *Mirror) { m.SetLimits(Limits{BytesPerSecond: 10}) },
+		"the topic's limit of 1 records/s":       func(m *Mirror) { m.SetTopicLimits("t", Limits{RecordsPerSecond: 1}) },
+		"the partition's limit of 0.5 records/s": func(m *Mirror) { m.SetPartitionLimits(route.Partition{Topic: "t"}, Limits{RecordsPerSecond: 0.5}) },
+	} {
+		r := newRig(t, firstAt(0), 1, Plan{})
+		limit(r.mirror)
+		r.openAt()
+		require.Empty(t, r.lane.Status().Reason, "nothing waits")
+		r.lane.Extent(route.Extent{LastStable: 9, End: 9})
+		require.Equal(t, "held back by "+want, r.lane.Status().Reason)
+		r.after(time.Hour)
+		require.Empty(t, r.lane.Status().Reason, "it may fetch")
+	}
+}

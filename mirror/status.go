@@ -60,6 +60,9 @@ func (l *Lane) Status() Status {
 	if end := l.shownEndLocked(); end >= 0 {
 		s.LagRecords = max(int64(end-c.SourceOffset), 0)
 	}
+	if s.State == Mirroring && s.Reason == "" && s.LagRecords > 0 {
+		s.Reason = l.heldBackLocked(now)
+	}
 	s.LagBytes = lagBytes(s)
 	l.lagLocked(now)
 	if s.LagRecords > 0 && !l.pos.behindSince.IsZero() {
