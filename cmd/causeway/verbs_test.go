@@ -91,7 +91,8 @@ func TestAResetTellsWhatHappened(t *testing.T) {
 		require.Equal(t, "orders-3: position set to 120 (reset to "+to+"; it was 5000)", told(t, base, "partitions reset --topic orders --partition 3 --to "+to))
 		require.Equal(t, to, alone.resets[p].String())
 	}
-	require.Equal(t, "orders-3: reset to 120 noted; it is carried out as soon as the partition's clusters answer, and told in an event",
+	require.Equal(t, "orders-3: reset to 120 noted; it is carried out as soon as the partition's clusters answer, "+
+		"and told in an event; in a cluster look for that at its worker, not at a controller",
 		told(t, serve(t, apiOf(t, "controller", lead{fleet: fleet})), "partitions reset --topic orders --partition 3 --to 120"))
 	require.Equal(t, "120", fleet.resets[p].String())
 	code, stdout, stderr := command(t.Context(), "partitions", "reset", "--topic", "orders", "--partition", "9", "--to", "latest", "--api", base)
