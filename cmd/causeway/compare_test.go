@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/route"
@@ -240,4 +241,21 @@ func TestVerifyComparesTheOthers(t *testing.T) {
 	require.Equal(t, exitFailure, code, text)
 	require.Contains(t, text, "source offset 4 is missing on the target")
 	require.Contains(t, text, "; not compared: topic nothing does not exist on the source")
+}
+
+// A comparison that retention overtook ended with a bare OFFSET_OUT_OF_RANGE.
+func TestVerifyThatRetentionOvertakesSaysWhatToDo(t *testing.T) {
+	t.Parallel()
+	c := embedded(t, "orders")
+	fill(t, c, "orders", sampleRecords()...)
+	s, err := openSide("source", cluster.Config{Bootstrap: c.ListenAddrs()}, true, time.Second)
+	require.NoError(t, err)
+	defer s.close()
+	require.NoError(t, c.DeleteRecords("orders", 0, 2))
+	r, err := s.read(route.Partition{Topic: "orders"}, 0)
+	require.NoError(t, err)
+	defer r.close()
+	_, err = r.record(t.Context(), 4)
+	require.ErrorContains(t, err, "orders-0 of the source no longer has offset 0")
+	require.ErrorContains(t, err, "verify again")
 }

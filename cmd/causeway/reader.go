@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/cluster"
@@ -187,6 +188,11 @@ func (r *partitionReader) poll(ctx context.Context, patience time.Duration) erro
 		return ctx.Err()
 	}
 	for _, f := range fetches.Errors() {
+		if errors.Is(f.Err, kerr.OffsetOutOfRange) {
+			return fmt.Errorf("%s of the %s no longer has offset %d (OFFSET_OUT_OF_RANGE): retention deleted it before it was read, or the log was cut. "+
+				"That says nothing of the copy: verify again, with --from earliest; if it recurs, take fewer --topics at once, or lengthen the retention meanwhile",
+				r.at, r.side.name, r.next)
+		}
 		if !errors.Is(f.Err, context.DeadlineExceeded) {
 			return fmt.Errorf("read %s of the %s at offset %d: %w", r.at, r.side.name, r.next, f.Err)
 		}
