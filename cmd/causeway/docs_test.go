@@ -44,8 +44,9 @@ func words(line string) []string {
 // commandLines are the lines that call causeway: those to be typed, and those that are only mentioned.
 func commandLines(text string) []string { return append(typedLines(text), mentionedLines(text)...) }
 
-// typedLines are those of sh blocks.
+// typedLines are those of sh blocks, as the shell hands them on.
 func typedLines(text string) []string {
+	text = strings.NewReplacer("$SOURCE", "a:9092", "$TARGET", "b:9092", "$STATE", "state", " &\n", "\n").Replace(text)
 	var lines []string
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		for line := range strings.Lines(block[1]) {
