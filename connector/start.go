@@ -184,7 +184,7 @@ func (c *Connector) targets(ctx context.Context, names []string, byTopic map[str
 
 // leaveOutOnto refuses topics that would be copied onto themselves.
 func (c *Connector) leaveOutOnto(names []string, byTopic map[string]*pair, source, target *wire.Metadata) {
-	if !oneCluster(source, target) {
+	if !wire.OneCluster(source, target) {
 		return
 	}
 	for _, name := range names {
@@ -192,20 +192,6 @@ func (c *Connector) leaveOutOnto(names []string, byTopic map[string]*pair, sourc
 			c.leaveOut(t, &haltError{fmt.Errorf("topic %s: source and target are one cluster, and it would be copied onto itself", name)})
 		}
 	}
-}
-
-// oneCluster says that both ends are the same cluster, whatever addresses were given: it has one id, and a broker in common. (Clusters that were
-// set up from one image may share an id.)
-func oneCluster(source, target *wire.Metadata) bool {
-	if source.ClusterID == "" || source.ClusterID != target.ClusterID {
-		return false
-	}
-	for id, b := range source.Brokers {
-		if other, ok := target.Brokers[id]; ok && other.Addr == b.Addr {
-			return true
-		}
-	}
-	return false
 }
 
 // mapped gives each topic its handler and its source, and returns the names of their targets.

@@ -11,6 +11,20 @@ type Metadata struct {
 	Topics    map[string]TopicMetadata
 }
 
+// OneCluster says that both ends are the same cluster, whatever addresses were given: it has one id, and a broker in common. (Clusters that were
+// set up from one image may share an id.)
+func OneCluster(source, target *Metadata) bool {
+	if source.ClusterID == "" || source.ClusterID != target.ClusterID {
+		return false
+	}
+	for id, b := range source.Brokers {
+		if other, ok := target.Brokers[id]; ok && other.Addr == b.Addr {
+			return true
+		}
+	}
+	return false
+}
+
 // Broker is where a broker can be reached.
 type Broker struct {
 	ID   int32

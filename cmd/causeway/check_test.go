@@ -386,3 +386,28 @@ func TestCheckHoldsTheSocketBufferAgainstTheDistance(t *testing.T) {
 	require.Equal(t, "at a round trip of 100ms a connection carries about 1.02 MB/s", far.Reason)
 	require.Contains(t, far.Remedy, "10485760")
 }
+
+func TestCheckSeesOneClusterUnderTwoAddresses(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, nil, nil)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	at := l.source.ListenAddrs()
+	code, stdout := l.check(t, l.file(t, `include: [orders]`, "", ""), "--source", at[0], "--target", at[1])
+	require.Equal(t, 1, code, stdout)
+	require.Contains(t, stdout, "of topic orders: source and target are one cluster")
+}
+
+func TestCheckWarnsOfAFilledTargetWithoutPositions(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.SeedTopics(1, "orders")})
+	l.reads = []string{"Produce"} // the test's own
+	cl, err := kgo.NewClient(kgo.SeedBrokers(l.target.ListenAddrs()...), kgo.DisableIdempotentWrite(), kgo.DisableClientMetrics())
+	require.NoError(t, err)
+	defer cl.Close()
+	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	file := l.file(t, `include: [orders]`, "", "")
+	_, stdout := l.check(t, file, "--state", filepath.Join(t.TempDir(), "none"))
+	require.Contains(t, stdout, "of topic orders: there are no positions, and the target has been written to")
+	_, stdout = l.check(t, file, "--state", t.TempDir())
+	require.Contains(t, stdout, "0 errors, 0 warnings")
+}

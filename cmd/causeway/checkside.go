@@ -109,7 +109,7 @@ func (s *checkedSide) tryAddress(ctx context.Context, address string) point {
 	if err != nil {
 		return s.refused(at, err)
 	}
-	at.Reason = fmt.Sprintf("answers for a cluster of %d brokers", len(answer.Brokers))
+	at.Reason = "answers for a cluster of " + counted(len(answer.Brokers), "broker")
 	if !ends.IsZero() && time.Until(ends) < endsSoon {
 		at.Severity, at.Remedy = warn, "renew the broker's certificate"
 		at.Reason = "the broker's certificate ends " + ends.UTC().Format(time.RFC3339)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/native"
 	"github.com/causeway-mirror/causeway/loops"
 	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/wire"
 )
 
 // topicFacts are what a cluster says of one topic.
@@ -70,10 +72,56 @@ func (p *preflight) checkTopics(ctx context.Context, source, target *checkedSide
 			p.checkSource(t)
 			p.checkTarget(ctx, target, t)
 		}
+		p.checkOnto(ctx, source, target, pairs)
+		p.checkFilled(ctx, target, pairs)
 		p.checkClocks(ctx, source, target, pairs)
 		p.checkLoops(ctx, source, target, pairs)
 		p.checkIDExpiration(ctx, target)
 		p.add(point{good, "route.topics", strconv.Itoa(len(pairs)), "topics looked at", ""})
+	}
+}
+
+// checkOnto looks for topics that would be their own copies, under whichever addresses the one cluster is named.
+func (p *preflight) checkOnto(ctx context.Context, source, target *checkedSide, pairs []*topicPair) {
+	from, fromErr := source.client.Metadata(ctx, pairs[0].Source)
+	to, toErr := target.client.Metadata(ctx, pairs[0].Target)
+	if fromErr != nil || toErr != nil || !wire.OneCluster(from, to) { // who does not answer is told of by the other checks
+		return
+	}
+	for _, t := range pairs {
+		if t.Source == t.Target {
+			p.add(point{
+				bad, "route.topics.rename (--rename)", p.settings.Route.Topics.Rename,
+				"source and target are one cluster, and it would be copied onto itself", "name another cluster, or give the copy another name",
+			}, t.Source)
+		}
+	}
+}
+
+// checkFilled warns a mirror without a folder of positions of targets that have been written to: that may have been itself, with another folder.
+func (p *preflight) checkFilled(ctx context.Context, target *checkedSide, pairs []*topicPair) {
+	s := p.settings
+	if _, err := os.Stat(s.Offsets.Dir); s.clustered() || s.Route.Start == "latest" || !errors.Is(err, os.ErrNotExist) {
+		return
+	}
+	leaders := map[route.Partition]int32{}
+	for _, t := range pairs {
+		maps.Copy(leaders, t.target.leaders)
+	}
+	limited, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	ends, _ := target.client.ListOffsets(limited, leaders, wire.AtEnd, false) // each partition has its own error
+	filled := map[string]bool{}
+	for part, end := range ends {
+		if end.Err == nil && end.Offset > 0 {
+			filled[part.Topic] = true
+		}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(filled)) {
+		p.add(point{
+			warn, s.stateKey, s.Offsets.Dir, "there are no positions, and the target has been written to: what was copied before would be there twice",
+			"name the folder of the mirror that wrote it, if one did",
+		}, topic)
 	}
 }
 

@@ -455,8 +455,8 @@ spec:
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydataskipped
         - alert: CausewayTargetChanged
           expr: >-
-            sum by (route, instance) (increase(causeway_events_total{type="target_changed"}[15m]) > 0
-            or (causeway_events_total{type="target_changed"} unless causeway_events_total{type="target_changed"} offset 15m)) > 0
+            sum by (route, instance) (increase(causeway_error_events_total{type="target_changed"}[15m]) > 0
+            or (causeway_error_events_total{type="target_changed"} unless causeway_error_events_total{type="target_changed"} offset 15m)) > 0
           labels: {severity: critical}
           annotations:
             summary: "The target of {{ $labels.route }} no longer holds what it had acknowledged: copied records may be gone, and their partitions stand still."
@@ -623,11 +623,30 @@ spec:
         - alert: CausewayDiskFull
           expr: >-
             causeway_state_free_bytes < 100e6
-            or sum by (route, instance) (increase(causeway_events_total{type="disk_full"}[15m])) > 0
+            or sum by (route, instance) (increase(causeway_error_events_total{type="disk_full"}[15m])) > 0
           labels: {severity: critical}
           annotations:
             summary: "The disk with the positions of {{ $labels.route }} on {{ $labels.instance }} is full, or nearly: the mirror stops when it cannot store them."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydiskfull
+        - alert: CausewaySpillFull
+          # As an error disk_full is of the positions' disk, as a warning of the spill.
+          expr: >-
+            sum by (route, instance) (increase(causeway_events_total{type="disk_full"}[15m]) > 0
+            or (causeway_events_total{type="disk_full"} unless causeway_events_total{type="disk_full"} offset 15m)) > 0
+            unless on (route, instance) increase(causeway_error_events_total{type="disk_full"}[15m]) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} has no more room to spill {{ $labels.route }} to: what the target does not take waits at the source, as long as its retention lasts."
+            runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayspillfull
+        - alert: CausewaySpillFails
+          expr: >-
+            sum by (route, instance, type) (increase(causeway_events_total{type=~"spill_failed|spill_corrupt|spill_set_aside"}[15m]) > 0
+            or (causeway_events_total{type=~"spill_failed|spill_corrupt|spill_set_aside"}
+            unless causeway_events_total{type=~"spill_failed|spill_corrupt|spill_set_aside"} offset 15m)) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.type }} on {{ $labels.instance }}: the spill of {{ $labels.route }} cannot be used, so its records arrive only if the source still has them."
+            runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayspillfails
         - alert: CausewayCertificateExpires
           expr: >-
             causeway_certificate_expiry_seconds < 14 * 86400
