@@ -37,5 +37,6 @@ func TestPartitionsThatTryInVainDegradeTheRoute(t *testing.T) {
 		return q.Question != offsets.NoQuestion
 	}, 10*time.Second, time.Millisecond)
 	lane.Hint(offsets.Hint{Known: true, Last: 4, First: -1, Timestamp: -1, End: 5}, nil)
+	lane.Extent(route.Extent{LastStable: 5, End: 5}) // nobody mirrors before the source has answered
 	require.Contains(t, c.troubledLocked(now.Add(troubledAfter)), "1 partitions make no progress, such as t2-0")
 }

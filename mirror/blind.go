@@ -15,7 +15,7 @@ func (l *Lane) Blind() bool {
 }
 
 // unconfirmedLocked says that no fetch has seen the listed end yet. Until then it is listed again: a log that was cut would leave a lag for ever.
-func (l *Lane) unconfirmedLocked() bool { return l.in.listed > l.endLocked() }
+func (l *Lane) unconfirmedLocked() bool { return l.pos.listed > l.endLocked() }
 
 // Listed takes the answer to Blind: where the source's log ends by the route's isolation, and in the topic of which id.
 func (l *Lane) Listed(id route.TopicID, end route.Offset) {
@@ -26,7 +26,7 @@ func (l *Lane) Listed(id route.TopicID, end route.Offset) {
 	if end < c.SourceOffset || !id.IsZero() && !c.SourceTopicID.IsZero() && id != c.SourceTopicID {
 		end = route.NoOffset // it is outdated, or of another log than was read
 	}
-	l.in.listed = end
+	l.pos.listed = end
 	l.lagLocked(now)
 	if !l.heldLocked() {
 		l.stirLocked()
@@ -34,14 +34,14 @@ func (l *Lane) Listed(id route.TopicID, end route.Offset) {
 }
 
 // shownEndLocked is the end that lag is counted to.
-func (l *Lane) shownEndLocked() route.Offset { return max(l.endLocked(), l.in.listed) }
+func (l *Lane) shownEndLocked() route.Offset { return max(l.endLocked(), l.pos.listed) }
 
 // shownExtentLocked is the source's log as it fits the lag.
 func (l *Lane) shownExtentLocked() route.Extent {
 	x := l.in.extent
-	x.End = max(x.End, l.in.listed)
+	x.End = max(x.End, l.pos.listed)
 	if !l.stream.cfg.ReadUncommitted {
-		x.LastStable = max(x.LastStable, l.in.listed)
+		x.LastStable = max(x.LastStable, l.pos.listed)
 	}
 	return x
 }

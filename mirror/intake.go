@@ -27,7 +27,6 @@ type intake struct {
 	fault      *route.Fault
 	retried    bool // the fault was set aside, and the source has not answered since
 	extent     route.Extent
-	listed     route.Offset // where the source ended when it was asked while the lane did not fetch; NoOffset when not known
 	asked      time.Time    // when Want last said yes
 	gap        route.Offset // the records from position up to it are gone from the source; 0 = none
 	missed     span         // the gap that was told last
@@ -247,7 +246,7 @@ func (l *Lane) Fail(generation uint32, f *route.Fault) {
 		f = l.partLocked(f)
 	}
 	if f.Class == route.SourceChanged && (f.Code == codeNoTopic || f.Code == codeOtherTopic) {
-		l.in.extent, l.in.listed = unknownExtent(), route.NoOffset // it was another topic's
+		l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset // it was another topic's
 	}
 	l.in.fault = f
 	if f.Class == route.SourceChanged && f.Code == codeNoTopic {

@@ -91,13 +91,14 @@ type progress struct {
 	checkpoint  offsets.Checkpoint
 	dirty       bool
 	committed   route.Offset
-	unstored    time.Time // since when the checkpoint is not what is stored; zero when it is
-	behindSince time.Time // since when the source's end lies beyond the acked position
-	halted      bool      // an event told of it, so its end must be told too
-	shifted     bool      // the checkpoint's target offset is not that of this lane's last acknowledgement
-	stopped     bool      // the source topic was deleted, an event told of it, and the source has not answered since
-	foreign     bool      // an event told of another writer
-	changed     bool      // an event told that the target does not hold what it acknowledged; until it acknowledges something
+	unstored    time.Time    // since when the checkpoint is not what is stored; zero when it is
+	behindSince time.Time    // since when the source's end lies beyond the acked position
+	listed      route.Offset // where the source ended when it was asked while the lane did not fetch; NoOffset when not known
+	halted      bool         // an event told of it, so its end must be told too
+	shifted     bool         // the checkpoint's target offset is not that of this lane's last acknowledgement
+	stopped     bool         // the source topic was deleted, an event told of it, and the source has not answered since
+	foreign     bool         // an event told of another writer
+	changed     bool         // an event told that the target does not hold what it acknowledged; until it acknowledges something
 	// doubted: the target or the store knows of an owner of another epoch, so what is stored must be read again.
 	doubted   bool
 	lastError string
@@ -113,7 +114,7 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l.pos.checkpoint, l.pos.committed, l.pos.begun = at, at.SourceOffset, at.LeaderEpoch
 	l.pos.shifted = true // what the target partition got meanwhile may be of one that shared it
 	l.beginLocked()
-	l.in.extent, l.in.listed = unknownExtent(), route.NoOffset
+	l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset
 	l.out.ready = at.Sequence
 	l.out.trail.on = plan.Company != Alone && at.Opened && !at.Clean // whoever has left it so may be at work
 	if !at.Clean {

@@ -73,6 +73,8 @@ func overview() row {
 			query{"sum by (route) (causeway_controller_lag_records" + ofRoute + ")", "{{route}}, by the controller"}),
 		graph("Events", "short", "Since the last point; docs/events.md.",
 			query{"sum by (type) (increase(causeway_events_total" + ofRoute + rate + ")) > 0", "{{type}}"}).stack(),
+		graph("Errors", "short", "Events of severity error, since the last point; docs/events.md.",
+			query{"sum by (type) (increase(causeway_error_events_total" + ofRoute + rate + ")) > 0", "{{type}}"}).stack(),
 	}}
 }
 
