@@ -172,10 +172,3 @@ func TestNothingIsSentUnderAnIDThatNoMarkerNames(t *testing.T) {
 	awaitCopied(t, there, parts("both", 1)...)
 	require.EqualValues(t, 3, b.PartitionInfo("both", 0).HighWatermark)
 }
-
-func TestDroppingIsForOneProcess(t *testing.T) {
-	t.Parallel()
-	cfg := connector.DefaultConfig()
-	cfg.DropLoops, cfg.Share = true, true
-	require.ErrorContains(t, cfg.Validate(), "loops: drop: needs a process that mirrors alone")
-}

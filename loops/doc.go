@@ -7,6 +7,8 @@
 // It promises that of the routes of a ring exactly one is refused: the one that began last, of those that can see it (Judge). The others, and the
 // other topics of the refused route, are not disturbed. What was decided, and what was not chosen, stands in docs/adr/012-markers-of-loops.md.
 //
+// Where routes drop what comes back, no worker of a cluster can take away a producer id that another one has announced (claim.go).
+//
 // Marker, Hop and Judge are pure. Watch reads and writes through the interface Notes and starts no goroutine. The package must not import the data
 // path, wire, or anything above them.
 package loops

@@ -12,7 +12,7 @@ import (
 // Sieve tells, of one source topic, which batches were brought by a mirror from the very topic that this route copies it to: those of its producer
 // ids. The header of a batch is enough for that.
 //
-// A mirror names an id in its marker, acknowledged, before it sends anything with it. So an id that is seen for the first time is looked up after it
+// A mirror names an id in its marker or a claim, acknowledged, before it sends anything with it. So an id that is seen for the first time is looked up after it
 // was seen, and the answer holds for good: nobody has to be told of new ids in time.
 type Sieve struct {
 	wake chan<- struct{} // who looks ids up
@@ -166,7 +166,8 @@ func (w *Watch) lookUp(ctx context.Context) bool {
 var ErrUnannounced = errors.New("loops: drop: the producer ids can't be named in a marker")
 
 // Announce takes the producer ids with which a source topic is about to be written, besides those of before. Where batches are dropped the topic's
-// marker has them on return: nothing may be sent with an id before. Errors: *RefusedError, ErrUnannounced; any other may pass.
+// marker has them on return, or their claims do where others may overwrite that: nothing may be sent with an id before.
+// Errors: *RefusedError, ErrUnannounced; any other may pass.
 func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) error {
 	w.rounds.Lock()
 	defer w.rounds.Unlock()
@@ -201,7 +202,7 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 			continue
 		}
 		if len(c.ids.with(h.Producers...)) == len(h.Producers) {
-			return nil
+			return w.maybeClaim(ctx, topic, c.target, producers)
 		}
 		before = before.with(h.Producers...)
 	}

@@ -40,7 +40,7 @@ const (
 type Config struct {
 	Route string     // as in route.Route.String
 	Takes *Selection // nil: it may take anything
-	// Alone says that no other worker mirrors topics of this route. Then markers of topics that it no longer mirrors are taken away.
+	// Alone says that no other worker mirrors topics of this route. Then markers of topics that it no longer mirrors are taken away, and ids need no claims.
 	Alone bool
 	// Drop says that batches which another route has brought from where this one copies to are left out, instead of the topic.
 	Drop bool
@@ -69,6 +69,7 @@ type Watch struct {
 	sides  map[string]*failing // by what fails
 	cut    map[string]bool     // target topics whose marker did not fit
 	until  time.Time           // patience ends; zero before the first topic
+	kept   time.Time           // when the claims were last renewed
 	sieves map[string]*Sieve   // by source topic
 	asked  chan struct{}       // has one if a sieve was asked
 
@@ -149,6 +150,7 @@ func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[strin
 // Review looks again at the topics that are still mirrored here, renews their markers, and tells which are refused now. Those that are not mirrored
 // here any more are forgotten; where another worker may go on with them, their markers stay until they are stale.
 func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[string]bool) (refused []string) {
+	w.maybeRenewClaims(ctx)
 	w.rounds.Lock()
 	defer w.rounds.Unlock()
 	here := mirrored()
@@ -232,7 +234,7 @@ func (w *Watch) look(ctx context.Context) error {
 // lookBack reads how the source's topics came there, and tells the sieves.
 func (w *Watch) lookBack(ctx context.Context) error {
 	asked := w.sought()
-	before, err := w.origins(ctx)
+	before, err := w.origins(ctx, asked)
 	if w.answered(unread, err) {
 		w.before = before
 		w.teach(asked)
@@ -261,7 +263,7 @@ func (w *Watch) Preview(ctx context.Context, ends Ends, topics map[string]string
 		w.topics[topic] = &copied{target: to, since: time.Now().UnixMilli()}
 	}
 	var err error
-	if w.before, err = w.origins(ctx); err != nil {
+	if w.before, err = w.origins(ctx, nil); err != nil {
 		return nil, fmt.Errorf("read the markers on the source: %w", err)
 	}
 	if err = w.recallIfAny(ctx); err != nil {
@@ -283,14 +285,17 @@ func (w *Watch) recallIfAny(ctx context.Context) error {
 	return err
 }
 
-// origins reads all markers on the source.
-func (w *Watch) origins(ctx context.Context) (map[string][]Hop, error) {
+// origins reads all markers on the source, and the claims of the ids that are asked for.
+func (w *Watch) origins(ctx context.Context, asked map[string]map[int64]bool) (map[string][]Hop, error) {
 	groups, err := w.source.Groups(ctx, GroupPrefix)
 	if err != nil {
 		return nil, err
 	}
 	before := map[string][]Hop{}
 	for _, group := range groups {
+		if needless(group, asked) {
+			continue
+		}
 		notes, err := w.source.GroupNotes(ctx, group)
 		if err != nil {
 			return nil, err
@@ -446,6 +451,8 @@ const (
 	unread    = "the markers on the source can't be read: topics that come from this route's target are not noticed"
 	ownUnread = "this route's markers on the target can't be read: after a restart it counts as the newest route of a loop"
 	unwritten = "this route's markers on the target can't be written: other routes don't notice loops through it"
+	unclaimed = "this route's producer ids can't be claimed on the target: its partitions do not begin"
+	unrenewed = "this route's claims of producer ids can't be renewed on the target: once they expire, what it brought may be copied back"
 )
 
 // answered notes whether something could be done, and tells when it can't, and when it can again. What passes by itself is told after a while.

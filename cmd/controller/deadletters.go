@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/cmd/internal/httpd"
 	"github.com/causeway-mirror/causeway/letters"
+	"github.com/causeway-mirror/causeway/loops"
 	"github.com/causeway-mirror/causeway/wire"
 )
 
@@ -18,12 +19,13 @@ type postOffice struct {
 	target  endpoint
 	pattern string // of the dead-letter topics' names
 	route   string
+	drops   bool // the route back must know what is put back for this route's, or it copies it to where it came from
 	log     hclog.Logger
 	turn    chan struct{}
 }
 
 func newPostOffice(s *settings, log hclog.Logger) *postOffice {
-	return &postOffice{target: s.target, pattern: s.deadLetter, route: s.route.String(), log: log, turn: make(chan struct{}, 1)}
+	return &postOffice{target: s.target, pattern: s.deadLetter, route: s.route.String(), drops: s.dropsLoops, log: log, turn: make(chan struct{}, 1)}
 }
 
 func (o *postOffice) putBack(ctx context.Context, topic string) (api.DeadLetters, error) {
@@ -70,9 +72,19 @@ func (o *postOffice) open(ctx context.Context, do func(*letters.Box) error) erro
 	}
 	defer client.Close()
 	admin := cluster.NewAdmin(cfg, o.log)
-	err = do(letters.NewBox(o.route, client, admin, nil))
+	err = do(letters.NewBox(o.route, client, admin, o.claiming(admin)))
 	if closeErr := admin.Close(); closeErr != nil {
 		o.log.Debug("connection of administration did not close well", "err", closeErr)
 	}
 	return err
+}
+
+// claiming is what makes the producer id of letters known to the route back; nil where none must know.
+func (o *postOffice) claiming(target loops.Notes) func(ctx context.Context, source string, id int64) error {
+	if !o.drops {
+		return nil
+	}
+	return func(ctx context.Context, source string, id int64) error {
+		return loops.Claim(ctx, target, o.route, source, id)
+	}
 }

@@ -31,6 +31,7 @@ type settings struct {
 	source, target endpoint
 	mapped         func(topic string) string // a topic's name on the target; empty if only the workers know it
 	deadLetter     string                    // pattern of the dead-letter topics' names
+	dropsLoops     bool                      // route.loops is drop
 	committed      bool                      // lag ends at the last stable offset
 	controller     controller.Config
 	positions      zk.Config // without an address lag is not measured
@@ -102,7 +103,7 @@ func fromNative(path string) (settings, error) {
 	c.Stuck = controller.Stuck{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
 	c.Backup.Dir, c.Backup.Git, c.Backup.Name = f.Controller.Backup.Dir, f.Controller.Backup.Git, f.Coordination.Cluster
 	s := settings{
-		server: f.Server, route: f.RouteName(),
+		server: f.Server, route: f.RouteName(), dropsLoops: f.Route.Loops == native.LoopsDrop,
 		source: endpoint{cluster: f.Route.Source}, target: endpoint{cluster: f.Route.Target},
 		deadLetter: f.Route.DeadLetter.Topic, committed: f.Route.Isolation != "read_uncommitted", controller: c, positions: zk.DefaultConfig(), compares: true, log: f.Log,
 		coordination: helix.DefaultControllerConfig(),

@@ -1,0 +1,28 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/loops"
+)
+
+// What is put back under an id that the route back can't know would be copied to where it came from (#5).
+func TestLettersOfATwoWayRouteStayWhereTheirIDCannotBeClaimed(t *testing.T) {
+	t.Parallel()
+	k, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "orders.dead-letter"))
+	require.NoError(t, err)
+	t.Cleanup(k.Close)
+	f := native.Default()
+	f.Route.Target.Bootstrap = k.ListenAddrs()
+	s := settings{route: f.RouteName(), target: endpoint{cluster: f.Route.Target}, deadLetter: f.Route.DeadLetter.Topic}
+	_, err = newPostOffice(&s, hclog.NewNullLogger()).putBack(t.Context(), "orders")
+	require.NoError(t, err)
+	s.dropsLoops = true
+	_, err = newPostOffice(&s, hclog.NewNullLogger()).putBack(t.Context(), "orders")
+	require.ErrorContains(t, err, loops.ErrUnannounced.Error())
+}
