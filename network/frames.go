@@ -114,7 +114,7 @@ func (f *Frames) Read(b []byte) (int, error) {
 			continue // it was Stop's
 		}
 		if n > 0 {
-			return n, nil //nolint:nilerr // TLS 1.2 tells of its end with the last bytes, which may complete the frame; the next read tells it again
+			return n, nil // TLS 1.2 tells of its end with the last bytes, which may complete the frame; the next read tells it again
 		}
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF // within a frame

@@ -41,7 +41,7 @@ type Route struct {
 	Delivery   string            `yaml:"delivery"`  // exactly-once; there is nothing else
 	On         map[string]string `yaml:"on"`        // what follows on each kind of trouble
 	DeadLetter DeadLetter        `yaml:"dead_letter"`
-	Loops      string            `yaml:"loops"` // of topics that would go in a circle: refuse, or drop what the other route brought (standalone only)
+	Loops      string            `yaml:"loops"` // of topics that would go in a circle: refuse, or drop what the other route brought
 	Limits     Limits            `yaml:"limits"`
 }
 
