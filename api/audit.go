@@ -28,10 +28,10 @@ type audit struct {
 	untold int       // refusals since; guarded by mu
 }
 
-// watch returns what is to be called with the answer's status once r is answered. It lets r's body be read through.
-func (a *audit) watch(r *http.Request) (answered func(status int)) {
+// watch returns what is to be called with the answer's status, and whether the guard let r in, once that is answered. It lets r's body be read through.
+func (a *audit) watch(r *http.Request) (answered func(status int, admitted bool)) {
 	if !changes(r.Method) {
-		return func(int) {}
+		return func(int, bool) {}
 	}
 	body := &beginning{Reader: r.Body}
 	if r.Body != nil && r.Body != http.NoBody {
@@ -41,8 +41,8 @@ func (a *audit) watch(r *http.Request) (answered func(status int)) {
 		}{body, r.Body}
 	}
 	method, uri := r.Method[:min(len(r.Method), mostLoggedPath)], r.URL.RequestURI()
-	return func(status int) {
-		untold, ok := a.takes(status)
+	return func(status int, admitted bool) {
+		untold, ok := a.takes(admitted)
 		if !ok {
 			return
 		}
@@ -70,9 +70,9 @@ func printable(text string) string {
 	}, text)
 }
 
-// takes says whether a write that was answered so is logged, and how many refusals were not since the last that was.
-func (a *audit) takes(status int) (untold int, ok bool) {
-	if status != http.StatusUnauthorized && status != http.StatusForbidden {
+// takes says whether a write is logged, and how many refusals were not since the last that was.
+func (a *audit) takes(admitted bool) (untold int, ok bool) {
+	if admitted {
 		return 0, true
 	}
 	a.mu.Lock()
@@ -85,7 +85,7 @@ func (a *audit) takes(status int) (untold int, ok bool) {
 	return 0, false
 }
 
-// beginning keeps the first bytes of what is read through it.
+// beginning keeps the first bytes of what is read through it. Of a run of blanks it keeps one, or they would hide what follows.
 type beginning struct {
 	io.Reader
 
@@ -95,6 +95,10 @@ type beginning struct {
 // Read reads on.
 func (b *beginning) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
-	b.read = append(b.read, p[:min(n, mostLoggedBody-len(b.read))]...)
+	for i := 0; i < n && len(b.read) < mostLoggedBody; i++ {
+		if last := len(b.read) - 1; p[i] > ' ' || last < 0 || b.read[last] > ' ' {
+			b.read = append(b.read, p[i])
+		}
+	}
 	return n, err
 }

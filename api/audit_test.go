@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -72,4 +73,24 @@ func TestLongMethodFillsNoLog(t *testing.T) {
 	s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), strings.Repeat("A", 100_000), "/topics", http.NoBody))
 	require.Less(t, log.Len(), 2*mostLoggedPath)
 	require.Contains(t, log.String(), `"status":401`)
+}
+
+func TestBlanksHideNoBodyFromTheLog(t *testing.T) {
+	t.Parallel()
+	blanks := strings.Repeat(" \n", mostLoggedBody)
+	b := &beginning{Reader: strings.NewReader(blanks + "{" + blanks + `"to": "latest"}`)}
+	_, err := io.Copy(io.Discard, b)
+	require.NoError(t, err)
+	require.Contains(t, string(b.read), `"to": "latest"`)
+}
+
+func TestTokenThatCannotBeReadLetsNobodyFillTheLog(t *testing.T) {
+	t.Parallel()
+	s, log := auditedServer(t)
+	s.guard.tokenFile += ".gone"
+	for range 100 {
+		s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/topics", http.NoBody))
+	}
+	require.Contains(t, log.String(), `"status":503`)
+	require.Less(t, strings.Count(log.String(), `"status":503`), 50)
 }

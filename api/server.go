@@ -193,8 +193,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	answered := s.audit.watch(r)
-	defer func() { answered(counted.status()) }()
-	if !s.guard.admits(w, r) {
+	admitted := s.guard.admits(w, r)
+	defer func() { answered(counted.status(), admitted) }()
+	if !admitted {
 		s.metrics.count("guard", counted.status())
 		return
 	}
