@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -89,6 +90,9 @@ func (b *Box) PutBack(ctx context.Context, source, topic string) (Result, error)
 		return Result{}, fmt.Errorf("target: %w", err)
 	}
 	if err := b.name(ctx, source, w.id); err != nil {
+		return Result{}, err
+	}
+	if err := w.reserve(ctx, topic); err != nil {
 		return Result{}, err
 	}
 	w.do = w.one
@@ -226,7 +230,7 @@ func (w *round) empty(ctx context.Context, s stretch) error {
 		if next > at && !w.looks {
 			w.kept.Next[w.source][p.Partition] = next
 			if w.result != before || next >= end {
-				err = errors.Join(err, w.save(ctx, p.Topic))
+				err = errors.Join(err, w.save(ctx, p.Topic, 0))
 			}
 		}
 		if err != nil {
@@ -243,14 +247,30 @@ func (w *round) empty(ctx context.Context, s stretch) error {
 // saveTimeout is for keeping what was done, also when the caller has gone.
 const saveTimeout = 10 * time.Second
 
-func (w *round) save(ctx context.Context, topic string) error {
+// reserve finds out, before anything is put back, whether it can be kept how far that has come: where a right is missing, or the note would outgrow the
+// brokers' offset.metadata.max.bytes, each call would put the same letters back once more.
+func (w *round) reserve(ctx context.Context, topic string) error {
+	room := 0
+	for _, s := range w.boxes {
+		if s.from < s.to {
+			room += len(fmt.Sprintf(`"%d":%d,`, s.of.Partition, s.to))
+		}
+	}
+	if room == 0 {
+		return nil
+	}
+	return w.save(ctx, topic, room)
+}
+
+// save keeps the note, with so many blanks behind it.
+func (w *round) save(ctx context.Context, topic string, blanks int) error {
 	text, err := json.Marshal(w.kept)
 	if err != nil {
 		return fmt.Errorf("keep how far dead letters were put back: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 	defer cancel()
-	if err := w.box.notes.SaveGroupNotes(ctx, w.box.group, map[string]string{topic: string(text)}); err != nil {
+	if err := w.box.notes.SaveGroupNotes(ctx, w.box.group, map[string]string{topic: string(text) + strings.Repeat(" ", blanks)}); err != nil {
 		return fmt.Errorf("keep how far dead letters were put back: %w", err)
 	}
 	return nil

@@ -197,7 +197,7 @@ func TestProgressThatCannotBeKeptIsAnError(t *testing.T) {
 	o.keeper.err = errors.New("group is not ours")
 	got, err := o.PutBack(t.Context(), "orders", box)
 	require.ErrorContains(t, err, "group is not ours")
-	require.Equal(t, Result{PutBack: 1}, got)
+	require.Empty(t, got, "each call would put it back once more")
 	o.keeper.err = nil
 	o.puts(Result{PutBack: 1})
 	o.puts(Result{})
