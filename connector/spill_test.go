@@ -174,18 +174,10 @@ func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 // A worker that was started again while the target was away used to wait for the target before it read on.
 func TestOutageOfTheTargetOutlastsTheSourceAndTheWorker(t *testing.T) {
 	t.Parallel()
-	o := newOutage(t)
-	o.produce(50)
-	c, stop := o.start(nil)
-	c.Add(parts("orders", 1)...)
-	o.exact()
-	o.away.Store(true)
-	o.produce(700)
-	o.awaitSpilled(700)
+	o := leftOnDisk(t, nil)
 	o.expire()
-	stop()
 	o.produce(700)
-	c, stop = o.start(nil)
+	c, stop := o.start(nil)
 	c.Add(parts("orders", 1)...)
 	o.awaitSpilled(1400)
 	o.expire()
@@ -331,4 +323,45 @@ func TestTargetTopicThatIsMadeAnewHidesNoGapOfTheSource(t *testing.T) {
 	o.awaitCopied(10)
 	require.Contains(t, told(log, parts("orders", 1)[0]), events.RangeSkipped)
 	stop()
+}
+
+// The controller keeps a partition with its worker by this figure, which was 0 until the files were opened.
+func TestFilesThatAreNotOpenYetCountAsSpilled(t *testing.T) {
+	t.Parallel()
+	o := leftOnDisk(t, nil)
+	c, stop := o.start(func(cfg *connector.Config) { cfg.Spill.Limits.OverflowTimeout = time.Hour })
+	defer stop()
+	c.Add(parts("orders", 1)...)
+	require.Eventually(t, func() bool { return c.Status().Partitions[0].SpilledBytes > 700*outageRecord }, 20*time.Second, 20*time.Millisecond)
+	o.away.Store(false)
+	o.exact()
+	require.Eventually(t, func() bool { return c.Status().Partitions[0].SpilledBytes == 0 }, time.Minute, 20*time.Millisecond)
+}
+
+// What was read uncommitted may hold aborted transactions, which nothing on disk tells from others.
+func TestSpillOfAnotherIsolationIsNotSent(t *testing.T) {
+	t.Parallel()
+	o := leftOnDisk(t, func(cfg *connector.Config) { cfg.Isolation = connector.ReadUncommitted })
+	o.away.Store(false)
+	c, stop := o.start(nil)
+	defer stop()
+	c.Add(parts("orders", 1)...)
+	o.exact()
+	require.DirExists(t, filepath.Join(o.dir, "set-aside"))
+}
+
+// leftOnDisk is an outage in which a worker has spilled 700 records and ended.
+func leftOnDisk(t *testing.T, change func(*connector.Config)) *outage {
+	t.Helper()
+	o := newOutage(t)
+	o.produce(50)
+	c, stop := o.start(change)
+	defer stop()
+	c.Add(parts("orders", 1)...)
+	o.exact()
+	require.Eventually(t, func() bool { return c.Status().Partitions[0].Acked == 50 }, time.Minute, 20*time.Millisecond)
+	o.away.Store(true)
+	o.produce(700)
+	o.awaitSpilled(700)
+	return o
 }

@@ -45,10 +45,12 @@ func (c *Connector) openSpool() error {
 	if !c.cfg.spills() {
 		return nil
 	}
-	var err error
-	c.fetchers.spool, err = spool.Open(spool.Config{Spill: c.cfg.Spill, Retry: spillRetry}, spool.Deps{
+	opened, err := spool.Open(spool.Config{Spill: c.cfg.Spill, Retry: spillRetry}, spool.Deps{
 		Events: c.deps.Events, Pool: c.pool, Log: c.deps.Log.Named("spool"), Registerer: c.deps.Registerer, Route: c.deps.Route.String(),
 	})
+	c.mu.Lock() // Status may be asked before Run
+	defer c.mu.Unlock()
+	c.fetchers.spool = opened
 	return err
 }
 
@@ -62,6 +64,9 @@ func (c *Connector) closeSpool() error {
 // layLine makes the line of a partition that starts at a checkpoint of a source cluster. One that it has already is kept if it is of the same log.
 func (c *Connector) layLine(p *partition, cluster string, at offsets.Checkpoint) error {
 	source, origin := p.source, cluster+"/"+at.SourceTopicID.String()
+	if c.cfg.Isolation != ReadCommitted {
+		origin += "/uncommitted" // nothing on disk tells aborted transactions from others
+	}
 	line := c.lineOf(p)
 	if line != nil && line.Origin() == origin {
 		return nil
@@ -182,12 +187,16 @@ func (c *Connector) beginAlone(p *partition, cluster string, at offsets.Checkpoi
 	return nil
 }
 
-// tellDisks gives partitions whose disk fails that as their last error.
+// tellDisks gives partitions whose disk fails that as their last error, and counts the files that are not open: they too keep a partition here.
 func (c *Connector) tellDisks(parts []*partition, all []PartitionStatus) {
-	if c.fetchers.spool == nil {
+	c.mu.Lock()
+	disk := c.fetchers.spool
+	c.mu.Unlock()
+	if disk == nil {
 		return
 	}
 	for i, p := range parts {
+		all[i].SpilledBytes = max(all[i].SpilledBytes, disk.ClosedBytes(p.source))
 		line := c.lineOf(p)
 		if line == nil {
 			continue

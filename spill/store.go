@@ -44,6 +44,7 @@ type Store struct {
 
 	mu     sync.Mutex
 	queues map[route.Partition]*Queue
+	closed map[route.Partition]int64 // bytes of the files of partitions whose queues are not open
 }
 
 // Open opens, or makes, the folder. It fails if another process uses it.
@@ -68,8 +69,15 @@ func Open(cfg Config, d Deps) (*Store, error) {
 	if d.Alloc == nil {
 		d.Alloc = func(n int) ([]byte, Holder) { return make([]byte, n), nil }
 	}
-	s := &Store{cfg: cfg, deps: d, disk: newDisk(cfg.Dir, cfg.MaxBytes), lock: lock, queues: map[route.Partition]*Queue{}}
+	s := &Store{cfg: cfg, deps: d, disk: newDisk(cfg.Dir, cfg.MaxBytes), lock: lock, queues: map[route.Partition]*Queue{}, closed: map[route.Partition]int64{}}
 	s.disk.used.Store(used)
+	held, err := s.Partitions()
+	if err != nil {
+		return nil, errors.Join(err, unlockFolder(lock))
+	}
+	for _, p := range held {
+		s.measure(p)
+	}
 	s.metrics = newMetrics(d.Route, d.Registerer, s)
 	return s, nil
 }
@@ -124,6 +132,23 @@ func (s *Store) Holds(p route.Partition) (bool, error) {
 	return len(bases) > 0, err
 }
 
+// ClosedBytes is what a partition's files take while its queue is not open, else 0. It waits for no disk.
+func (s *Store) ClosedBytes(p route.Partition) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closed[p]
+}
+
+// measure notes what a queue that is not open has left behind.
+func (s *Store) measure(p route.Partition) {
+	bytes, _ := folderBytes(s.folder(p)) // mostly there is no folder; a disk that fails is told by who opens the queue
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.closed, p); bytes > 0 && s.queues[p] == nil {
+		s.closed[p] = bytes
+	}
+}
+
 func partitionOf(name string) (route.Partition, bool) {
 	i := strings.LastIndexByte(name, '-')
 	if i < 1 {
@@ -163,6 +188,9 @@ func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Que
 		s.leave(q)
 		return nil, fmt.Errorf("open the spill of %s: %w", p, err)
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.closed, p)
 	return q, nil
 }
 
@@ -212,6 +240,7 @@ func (q *Queue) open(origin string, from route.Offset) error {
 
 // Discard closes a partition's queue and removes what it has on disk: its owner goes on from another position.
 func (q *Queue) Discard() error {
+	defer q.store.measure(q.partition)
 	err := q.Close()
 	_, next := q.log.extent()
 	return errors.Join(err, q.log.trim(next), removeEmpty(q.store.folder(q.partition)))
@@ -219,6 +248,7 @@ func (q *Queue) Discard() error {
 
 // SetAside closes a partition's queue and moves what it has on disk out of the way.
 func (q *Queue) SetAside(reason string) error {
+	defer q.store.measure(q.partition)
 	if err := q.Close(); err != nil {
 		return err
 	}
@@ -244,6 +274,7 @@ func removeEmpty(dir string) error {
 
 // leave forgets a queue that was closed.
 func (s *Store) leave(q *Queue) {
+	defer s.measure(q.partition)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.queues[q.partition] == q {

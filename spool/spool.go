@@ -99,6 +99,9 @@ func (s *Spool) Close() error {
 	return errors.Join(append(faults, s.store.Close())...)
 }
 
+// ClosedBytes is what a partition has on disk that no line has open: before it starts, and while its disk fails. It waits for no disk.
+func (s *Spool) ClosedBytes(p route.Partition) int64 { return s.store.ClosedBytes(p) }
+
 // look has each line looked after from time to time.
 func (s *Spool) look(ctx context.Context) {
 	tick := time.NewTicker(s.every)
