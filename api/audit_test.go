@@ -34,7 +34,7 @@ func TestEveryWriteIsLoggedWithWhoAndWhatAndHowItEnded(t *testing.T) {
 		return log.String()
 	}
 	const reset = "/api/v1/topics/orders/partitions/3/reset"
-	require.JSONEq(t, `{"@level":"info","@message":"a write was asked for","method":"POST","uri":"`+reset+`","status":202,"client":"192.0.2.1:1234","body":"{\"to\":  \"latest\"}"}`,
+	require.JSONEq(t, `{"@level":"info","@message":"a write was asked for","method":"POST","uri":"`+reset+`","status":202,"client":"192.0.2.1:1234","body":"{\"to\": \"latest\"}"}`,
 		write(http.MethodPost, reset, "{\"to\": \n\"latest\"}", "s3cret"))
 	require.Contains(t, write(http.MethodPost, "/api/v1/rebalance", "", "s3cret"), `"status":202`)
 	require.Contains(t, write(http.MethodDelete, "/api/v1/topics/a%0Ab", "", "s3cret"), `"uri":"/api/v1/topics/a%0Ab"`, "one line for one write")
