@@ -19,33 +19,9 @@ import (
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-// browser skips where there is no browser, or fails if there must be one. It gives the browser's path.
-func browser(t testing.TB) string {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("no browser is started in short mode")
-	}
-	path, err := exec.LookPath("chromium")
-	if err == nil {
-		_, err = exec.LookPath("node")
-	}
-	if err == nil {
-		_, err = os.Stat("../../ui/node_modules/playwright-core/package.json")
-	}
-	if err == nil {
-		return path
-	}
-	if os.Getenv("CAUSEWAY_REQUIRE_BROWSER") == "1" {
-		t.Fatalf("a browser is required (CAUSEWAY_REQUIRE_BROWSER=1; Chromium, Node and, below ui, npm ci): %v", err)
-	}
-	fmt.Fprintf(os.Stderr, "!!! SKIPPING %s, WHICH NEEDS CHROMIUM, NODE AND npm ci BELOW ui: %v\n", t.Name(), err)
-	t.Skipf("no browser: %v", err)
-	return ""
-}
-
 // TestThePageInABrowser has one Chromium look at each page of each site; browser.mjs says what is looked for, and prints a line for each.
 func TestThePageInABrowser(t *testing.T) {
-	path := browser(t)
+	path := testkit.Browser(t)
 	changed, shown := newCrew(8, 6, true), newCrew(8, 6, true)
 	sites := map[string]string{
 		"DEMO":    demo(t),
@@ -81,7 +57,7 @@ func TestThePageInABrowser(t *testing.T) {
 // BenchmarkTopicsOfALargeCluster opens the list of 2,000 topics with 20,000 partitions: milliseconds until something is painted, until the topics are
 // there, and from the press on a button until the next ones are.
 func BenchmarkTopicsOfALargeCluster(b *testing.B) {
-	path := browser(b)
+	path := testkit.Browser(b)
 	site := serve(b, newCrew(2000, 10, false), "standalone", nil, "")
 	look := exec.CommandContext(b.Context(), "node", "paint.mjs")
 	look.Env = append(os.Environ(), "CHROMIUM="+path, "SITE="+site, "ROUNDS="+strconv.Itoa(b.N))

@@ -36,7 +36,7 @@ function options(p: Props, width: number): uPlot.Options {
     },
     axes: [
       { ...axis, values: (_u, at) => at.map(minute), space: 60 },
-      { ...axis, values: (_u, at) => at.map(p.format), incrs: steps, size: 76, space: 36 },
+      { ...axis, values: (_u, at) => at.map(p.format), incrs: steps, size: 76, space: 24 },
     ],
     series: [
       { label: "at", value: (u, at) => newest(u, 0, at, (s) => new Date(s * 1000).toLocaleTimeString("en-GB")) },
