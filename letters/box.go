@@ -86,6 +86,9 @@ func (b *Box) PutBack(ctx context.Context, source, topic string) (Result, error)
 	if err != nil {
 		return Result{}, err
 	}
+	if !slices.ContainsFunc(w.boxes, func(s stretch) bool { return s.from < s.to }) {
+		return Result{}, nil // an id that is named stays so
+	}
 	if w.id, w.epoch, err = b.client.InitProducerID(ctx); err != nil {
 		return Result{}, fmt.Errorf("target: %w", err)
 	}
@@ -252,12 +255,14 @@ const saveTimeout = 10 * time.Second
 func (w *round) reserve(ctx context.Context, topic string) error {
 	room := 0
 	for _, s := range w.boxes {
-		if s.from < s.to {
-			room += len(fmt.Sprintf(`"%d":%d,`, s.of.Partition, s.to))
+		if s.from >= s.to {
+			continue
 		}
-	}
-	if room == 0 {
-		return nil
+		width := func(at route.Offset) int { return len(fmt.Sprintf(`"%d":%d,`, s.of.Partition, at)) }
+		room += width(s.to)
+		if was, noted := w.kept.Next[w.source][s.of.Partition]; noted {
+			room -= width(min(was, s.to))
+		}
 	}
 	return w.save(ctx, topic, room)
 }

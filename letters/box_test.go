@@ -28,6 +28,7 @@ const (
 type keeper struct {
 	notes map[string]string
 	err   error
+	room  int // bytes of a note; 0: any
 }
 
 func (k *keeper) GroupNotes(_ context.Context, group string) (map[string]string, error) {
@@ -38,6 +39,9 @@ func (k *keeper) GroupNotes(_ context.Context, group string) (map[string]string,
 }
 
 func (k *keeper) SaveGroupNotes(_ context.Context, _ string, notes map[string]string) error {
+	if k.room > 0 && len(notes[box]) > k.room {
+		return errors.New("too large")
+	}
 	if k.err == nil {
 		k.notes = notes
 	}
@@ -254,4 +258,22 @@ func TestCallThatIsCutOffPutsNothingBackTwice(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 	o.puts(Result{PutBack: 1})
 	require.EqualValues(t, 2, o.kc.PartitionInfo(copied, 1).HighWatermark)
+}
+
+// Each id is claimed for good under `loops: drop`: a call a minute left 1,440 groups a day.
+func TestCallWithNothingToPutBackTakesNoID(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t)
+	o.puts(Result{})
+	require.Empty(t, o.named)
+}
+
+func TestNoteThatFitsIsNotRefusedTheSecondTime(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t)
+	o.bury(letterOf("orders", "first", 1))
+	o.puts(Result{PutBack: 1})
+	o.keeper.room = len(o.keeper.notes[box])
+	o.bury(letterOf("orders", "second", 1))
+	o.puts(Result{PutBack: 1})
 }
