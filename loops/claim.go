@@ -107,21 +107,31 @@ func (w *Watch) maybeClaim(ctx context.Context, topic, target string, producers 
 func (w *Watch) maybeRenewClaims(ctx context.Context) {
 	w.rounds.Lock()
 	due := w.claims() && len(w.topics) > 0 && time.Since(w.kept) >= renewAfter
+	groups := w.unkept
 	w.rounds.Unlock()
-	if !due {
+	if !due && len(groups) == 0 {
 		return
 	}
-	groups, err := w.target.Groups(ctx, Group(w.cfg.Route)+claimMark)
+	var err error
+	if due {
+		groups, err = w.target.Groups(ctx, Group(w.cfg.Route)+claimMark)
+	}
+	listed := due && err == nil
+	var unkept []string
 	for _, group := range groups {
 		notes, failed := w.target.GroupNotes(ctx, group)
 		if failed == nil {
 			failed = w.target.SaveGroupNotes(ctx, group, notes)
 		}
-		err = cmp.Or(err, failed) // the others shall not expire for it
+		if failed != nil { // the others shall not expire for it
+			unkept, err = append(unkept, group), cmp.Or(err, failed)
+		}
 	}
 	w.rounds.Lock()
 	defer w.rounds.Unlock()
-	if w.answered(unrenewed, err) {
+	w.answered(unrenewed, err)
+	w.unkept = unkept
+	if listed {
 		w.kept = time.Now()
 	}
 }

@@ -3,6 +3,8 @@ package loops
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -178,5 +180,85 @@ func TestIDOfDeadLettersIsKnownToTheRouteBack(t *testing.T) {
 		back, _ := w.back(t)
 		require.True(t, back.verdict(t, "t", 1))
 		require.False(t, back.verdict(t, "t", 2))
+	})
+}
+
+// leaderless is a cluster on which some groups have no coordinator: who asks for them waits.
+type leaderless struct {
+	*board
+
+	away   string // the end of their names
+	listed bool   // they are listed all the same
+}
+
+func (l *leaderless) Groups(ctx context.Context, prefix string) ([]string, error) {
+	groups, err := l.board.Groups(ctx, prefix)
+	return slices.DeleteFunc(groups, func(g string) bool { return !l.listed && strings.HasSuffix(g, l.away) }), err
+}
+
+func (l *leaderless) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
+	if strings.HasSuffix(group, l.away) {
+		<-ctx.Done()
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return l.board.GroupNotes(ctx, group)
+}
+
+// leaderless begins a mirror anew on clusters that may lose coordinators.
+func (w world) leaderless(t *testing.T, m *mirror) (source, target *leaderless) {
+	t.Helper()
+	source, target = &leaderless{w[m.ends.Source], "none", true}, &leaderless{w[m.ends.Target], "none", true}
+	m.Watch = NewWatch(m.cfg, source, target, hclog.NewNullLogger(), m.events)
+	require.Empty(t, m.begin(t.Context()))
+	return source, target
+}
+
+func TestClaimWithoutCoordinatorHoldsNobodyUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := world{}
+		m, _ := w.worker(t, "t")
+		_, target := w.leaderless(t, m)
+		require.NoError(t, m.Announce(t.Context(), "t", 1, 2, 3))
+		target.away = "@@2"
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		m.review(ctx)
+		require.NoError(t, ctx.Err())
+		target.away, target.writes = "none", 0
+		m.review(ctx)
+		require.Equal(t, 1, target.writes, "the others were renewed before")
+	})
+}
+
+func TestSilentSourceIsNotBlamedOnTheTarget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := world{}
+		w.worker(t, "t")
+		back := w.dropper("B", "A", "t")
+		source, _ := w.leaderless(t, back)
+		source.away = "@A@B@1"
+		back.review(t.Context())
+		require.Contains(t, back.sides, unread)
+		require.NotContains(t, back.sides, ownUnread)
+	})
+}
+
+// A mirror's new id was taken for an application's, and its records were copied back.
+func TestMarkerThatNoBrokerListsIsNotTakenForGone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := world{}
+		w.worker(t, "t")
+		back := w.dropper("B", "A", "t")
+		source, _ := w.leaderless(t, back)
+		source.away, source.listed = "@A@B@1", false
+		back.Sieve("t").Ask([]int64{1}, func() {})
+		back.lookUp(t.Context())
+		_, known := back.Sieve("t").Copies(1)
+		require.False(t, known)
 	})
 }

@@ -239,10 +239,8 @@ func (w *Watch) lookAgain(ctx context.Context) error {
 			return fmt.Errorf("loops: drop: read the markers on the source: %w", err)
 		}
 	}
-	texts, err := w.target.GroupNotes(ctx, Group(w.cfg.Route))
-	if !w.answered(ownUnread, err) {
+	if err := w.lookAtOwn(ctx); err != nil {
 		return fmt.Errorf("loops: drop: read this route's markers on the target: %w", err)
 	}
-	w.recall(texts)
 	return nil
 }

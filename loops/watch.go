@@ -26,6 +26,27 @@ type Notes interface {
 	SaveGroupNotes(ctx context.Context, group string, notes map[string]string) error
 }
 
+// bounded gives up each call after patience. A group whose coordinator is away is asked for minutes, and partitions that begin wait behind it.
+type bounded struct{ notes Notes }
+
+func (b bounded) Groups(ctx context.Context, prefix string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return b.notes.Groups(ctx, prefix)
+}
+
+func (b bounded) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return b.notes.GroupNotes(ctx, group)
+}
+
+func (b bounded) SaveGroupNotes(ctx context.Context, group string, notes map[string]string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return b.notes.SaveGroupNotes(ctx, group, notes)
+}
+
 // How long things last. Brokers keep such offsets for a week after they were written, by default.
 const (
 	renewAfter = 12 * time.Hour
@@ -70,6 +91,7 @@ type Watch struct {
 	cut    map[string]bool     // target topics whose marker did not fit
 	until  time.Time           // patience ends; zero before the first topic
 	kept   time.Time           // when the claims were last renewed
+	unkept []string            // groups of claims that could not be renewed then, nor since
 	sieves map[string]*Sieve   // by source topic
 	asked  chan struct{}       // has one if a sieve was asked
 
@@ -95,7 +117,8 @@ type failing struct {
 // NewWatch does no IO.
 func NewWatch(cfg Config, source, target Notes, log hclog.Logger, happened *events.Log) *Watch {
 	return &Watch{
-		cfg: cfg, source: source, target: target, events: happened, log: log, topics: map[string]*copied{}, before: map[string][]Hop{},
+		cfg: cfg, source: bounded{source}, target: bounded{target}, events: happened, log: log,
+		topics: map[string]*copied{}, before: map[string][]Hop{},
 		stored: map[string]Marker{}, texts: map[string]string{}, sides: map[string]*failing{}, cut: map[string]bool{}, refused: map[string]*RefusedError{},
 		sieves: map[string]*Sieve{}, asked: make(chan struct{}, 1),
 	}
@@ -159,10 +182,11 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 		return nil
 	}
 	w.ends.Producer = producer
-	// No partition begins during a round, and a group whose coordinator is away is asked for minutes.
+	_ = w.lookBack(ctx) // told there; what was seen last holds
+	// No partition begins during a round: one coordinator that is away is not waited for twice.
 	round, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_ = w.look(round) // told there; what was seen last holds
+	_ = w.lookAtOwn(round) // told there too
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -223,12 +247,15 @@ func rest(ctx context.Context) bool {
 
 // look reads how the source's topics came there, and the route's own markers. What can't be read stays as it was seen last.
 func (w *Watch) look(ctx context.Context) error {
-	err := w.lookBack(ctx)
-	texts, ownErr := w.target.GroupNotes(ctx, Group(w.cfg.Route))
-	if w.answered(ownUnread, ownErr) {
+	return cmp.Or(w.lookBack(ctx), w.lookAtOwn(ctx))
+}
+
+func (w *Watch) lookAtOwn(ctx context.Context) error {
+	texts, err := w.target.GroupNotes(ctx, Group(w.cfg.Route))
+	if w.answered(ownUnread, err) {
 		w.recall(texts)
 	}
-	return cmp.Or(err, ownErr)
+	return err
 }
 
 // lookBack reads how the source's topics came there, and tells the sieves.
@@ -291,8 +318,14 @@ func (w *Watch) origins(ctx context.Context, asked map[string]map[int64]bool) (m
 	if err != nil {
 		return nil, err
 	}
+	for _, hops := range w.before { // no broker lists a group whose coordinator is away, but asking for it fails
+		for _, h := range hops {
+			groups = append(groups, Group(h.Route))
+		}
+	}
+	slices.Sort(groups)
 	before := map[string][]Hop{}
-	for _, group := range groups {
+	for _, group := range slices.Compact(groups) {
 		if needless(group, asked) {
 			continue
 		}
