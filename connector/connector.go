@@ -101,9 +101,10 @@ type partition struct {
 	wish   *wish           // a reset that it is to be started anew with
 	begun  bool            // it ran before, so there must be a checkpoint
 	since  time.Time
-	absent time.Time    // since when the source does not know its topic; zero: it does, or was not asked
-	lane   *mirror.Lane // nil until it runs
-	basis  sighting     // of the target topic, by which the lane was planned
+	absent time.Time     // since when the source does not know its topic; zero: it does, or was not asked
+	lane   *mirror.Lane  // nil until it runs
+	basis  sighting      // of the target topic, by which the lane was planned
+	origin route.TopicID // of the source topic then
 	slot   *producer.Slot
 	line   *spool.Line // before the lane; nil where nothing spills
 	leave  bool

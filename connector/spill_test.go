@@ -30,6 +30,7 @@ type outage struct {
 	source, target *kfake.Cluster
 	cl             *kgo.Client
 	away           atomic.Bool
+	full           atomic.Bool // the target answers all but batches
 	state, dir     string
 	made           int // records
 }
@@ -45,16 +46,16 @@ func newOutage(t *testing.T) *outage {
 		t.Cleanup(kc.Close)
 		*at = kc
 	}
-	o.target.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+	o.target.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
 		o.target.KeepControl()
-		if o.away.Load() {
+		if o.away.Load() || o.full.Load() && r.Key() == kmsg.Produce.Int16() {
 			return nil, errors.New("away"), true
 		}
 		return nil, nil, false
 	})
 	var err error
 	o.cl, err = kgo.NewClient(kgo.SeedBrokers(o.source.ListenAddrs()...), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchMaxBytes(1<<17),
-		kgo.ProducerBatchCompression(kgo.NoCompression()))
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(t, err)
 	t.Cleanup(o.cl.Close)
 	return o
@@ -63,13 +64,17 @@ func newOutage(t *testing.T) *outage {
 func (o *outage) start(change func(*connector.Config)) (c *connector.Connector, stop func()) {
 	o.t.Helper()
 	return start(o.t, o.source.ListenAddrs(), o.target.ListenAddrs(), o.state, func(cfg *connector.Config) {
-		cfg.MemoryBytes, cfg.ShutdownTimeout = 64<<20, 2*time.Second
-		cfg.Spill.Dir, cfg.Spill.MaxBytes, cfg.Spill.SyncInterval = o.dir, 1<<30, 50*time.Millisecond
-		cfg.Spill.Limits.OverflowTimeout = 100 * time.Millisecond
+		o.spills(cfg)
 		if change != nil {
 			change(cfg)
 		}
 	})
+}
+
+func (o *outage) spills(cfg *connector.Config) {
+	cfg.MemoryBytes, cfg.ShutdownTimeout = 64<<20, 2*time.Second
+	cfg.Spill.Dir, cfg.Spill.MaxBytes, cfg.Spill.SyncInterval = o.dir, 1<<30, 50*time.Millisecond
+	cfg.Spill.Limits.OverflowTimeout = 100 * time.Millisecond
 }
 
 // produce appends n records whose values count on.

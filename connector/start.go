@@ -502,7 +502,7 @@ func (c *Connector) run(ctx context.Context, t *pair, p *partition, at offsets.C
 	recovered, wanted := p.told, c.parts[source] == p
 	if wanted {
 		p.lane, p.slot, p.reason, p.halted, p.rests, p.told, p.anew = lane, slot, "", false, false, false, mirror.Anew{}
-		p.basis = basis
+		p.basis, p.origin = basis, t.source.ID
 		if c.suspended {
 			lane.Suspend()
 		}

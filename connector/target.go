@@ -54,7 +54,7 @@ func (c *Connector) lookAtTargets(ctx context.Context, topics []string, byTarget
 		if now.partitions == 0 {
 			continue // its lanes tell that it is gone
 		}
-		c.drain(ctx, c.outdated(parts, now))
+		c.drain(ctx, c.outdated(asking, parts, now))
 		changes, had := c.admin.sightings.note(topic, now)
 		if now.partitions > had && !c.grownWithSource(asking, sourceTopics(parts), now.partitions) {
 			changes = append(changes, fmt.Sprintf("%d partitions instead of %d", now.partitions, had))
@@ -87,26 +87,42 @@ func (c *Connector) grownWithSource(ctx context.Context, sources []string, parti
 	return err == nil && slices.ContainsFunc(sources, func(topic string) bool { return len(m.Topics[topic].Partitions) >= int(partitions) })
 }
 
-// outdated takes those of a target topic's partitions that would get another plan now. One that is halted waits until it goes on: a changed setting
-// must not end a halt that is an operator's to end.
-func (c *Connector) outdated(parts []*partition, now sighting) (taken []*partition) {
+// outdated takes those of a target topic's partitions that would get another plan now, and could go on by it.
+func (c *Connector) outdated(ctx context.Context, parts []*partition, now sighting) (taken []*partition) {
+	c.mu.Lock()
+	some := slices.ContainsFunc(parts, func(p *partition) bool { return c.outdatedLocked(p, now) })
+	c.mu.Unlock()
+	if !some {
+		return nil
+	}
+	source, err := c.source.Metadata(ctx, sourceTopics(parts)...)
+	if err != nil {
+		return nil // nothing would start; the next look asks again
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range parts {
-		was := p.basis
-		if c.suspended || p.lane == nil || p.gone || c.parts[p.source] != p || differ(was.id, now.id) {
-			continue
-		}
-		other := now.configs != nil && (keepsTimes(now.configs) != keepsTimes(was.configs) || batchLimit(now.configs) != batchLimit(was.configs))
-		// Two owners would not move at the same record, and copy what lies between to both partitions.
-		moves := now.partitions > was.partitions && p.source.Partition%now.partitions != p.target.Partition
-		if moves && c.company(p.source.Topic) == mirror.Standby {
-			continue
-		}
-		if (other || moves) && !p.lane.Halted() {
+		// A start would halt where the source is gone or has outgrown the target, and set aside what is on disk where it was made anew.
+		t := source.Topics[p.source.Topic]
+		_, err := c.deps.Handler.Align(p.source.Topic, int32(len(t.Partitions)), now.partitions)
+		if err == nil && !differ(p.origin, t.ID) && c.outdatedLocked(p, now) {
 			p.gone = true
 			taken = append(taken, p)
 		}
 	}
 	return taken
+}
+
+// outdatedLocked says that a partition's plan no longer holds. One that is halted waits until it goes on: a changed setting must not end a halt that
+// is an operator's to end.
+func (c *Connector) outdatedLocked(p *partition, now sighting) bool {
+	was := p.basis
+	if c.suspended || p.lane == nil || p.gone || c.parts[p.source] != p || differ(was.id, now.id) || p.lane.Halted() {
+		return false
+	}
+	if now.partitions > was.partitions && p.source.Partition%now.partitions != p.target.Partition {
+		// What another owner has sent beyond the checkpoint, before us or beside us, would be copied to both partitions.
+		return c.company(p.source.Topic) == mirror.Alone && p.lane.Even()
+	}
+	return now.configs != nil && (keepsTimes(now.configs) != keepsTimes(was.configs) || batchLimit(now.configs) != batchLimit(was.configs))
 }

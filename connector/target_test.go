@@ -2,6 +2,7 @@ package connector_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -120,4 +121,65 @@ func TestTargetGrownWithItsSourceIsNoWarning(t *testing.T) {
 	_, err = admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "compression.type", Value: new("lz4")}}, topic+"-copy")
 	require.NoError(t, err)
 	awaitChanges(t, log, "topic abreast-copy: compression.type is lz4 instead of producer")
+}
+
+// awaitLooks changes a limit of the copy twice, and waits until that is told: then a whole look lies behind the first change.
+func (o *outage) awaitLooks(log *events.Log) {
+	o.t.Helper()
+	for _, limit := range []string{"2000000", "3000000"} {
+		_, err := o.targetAdmin().AlterTopicConfigs(o.t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: &limit}}, "orders-copy")
+		require.NoError(o.t, err)
+		require.Eventually(o.t, func() bool {
+			return slices.ContainsFunc(log.Since(0), func(e events.Event) bool { return strings.Contains(e.Reason, "is "+limit) })
+		}, time.Minute, 20*time.Millisecond)
+	}
+}
+
+func (o *outage) targetAdmin() *kadm.Client {
+	o.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(o.target.ListenAddrs()...))
+	require.NoError(o.t, err)
+	o.t.Cleanup(cl.Close)
+	return kadm.NewClient(cl)
+}
+
+// startLooking copies to a topic of one partition that it may not grow, and looks at it often.
+func (o *outage) startLooking() *events.Log {
+	o.t.Helper()
+	_, err := o.targetAdmin().CreateTopic(o.t.Context(), 1, 1, nil, "orders-copy")
+	require.NoError(o.t, err)
+	store, err := bolt.Open(o.state)
+	require.NoError(o.t, err)
+	c, log, _ := startAs(o.t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, func(cfg *connector.Config, _ *handler.Config) {
+		o.spills(cfg)
+		cfg.LoopInterval, cfg.CreateTopics = 300*time.Millisecond, false
+	})
+	o.produce(10)
+	c.Add(parts("orders", 1)...)
+	o.exact()
+	return log
+}
+
+func TestChangedTargetHaltsNoPartitionOfASourceThatHasOutgrownIt(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	log := o.startLooking()
+	_, err := kadm.NewClient(o.cl).CreatePartitions(t.Context(), 1, "orders")
+	require.NoError(t, err)
+	o.awaitLooks(log)
+	o.produce(10)
+	o.exact()
+}
+
+func TestChangedTargetLosesNoSpillOfASourceThatWasMadeAnew(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	log := o.startLooking()
+	o.full.Store(true)
+	o.produce(1500)
+	o.awaitSpilled(1500)
+	o.remake()
+	o.awaitLooks(log)
+	o.full.Store(false)
+	o.exact()
 }

@@ -235,7 +235,13 @@ func (l *Lane) cleanLocked() bool {
 	return l.evenLocked() && l.out.flying.len() == 0 && l.out.sent == l.out.queue.head
 }
 
-// evenLocked says that the target has nothing of ours beyond the checkpoint but what this lane itself has sent since it knew.
+// Even says that the target has nothing of ours beyond the checkpoint but what this lane itself has sent since it knew.
+func (l *Lane) Even() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.evenLocked()
+}
+
 func (l *Lane) evenLocked() bool {
 	o := &l.out
 	return o.phase == open || o.phase == certifying && o.walkTo == l.pos.checkpoint.Sequence
