@@ -152,7 +152,9 @@ func TestChartWorkerAloneNeedsTheVolume(t *testing.T) {
 	pod := func(name, folder string) host {
 		return c.here(t, l, name+"-0", "- .*", "- "+l.topic, "cluster: causeway", "cluster: "+l.topic, "/var/lib/causeway", folder)
 	}
-	pod("check", "/dev/null").run(t, c.commands["check"])
+	absent := filepath.Join(t.TempDir(), "absent")
+	pod("check", absent).run(t, c.commands["check"])
+	require.NoDirExists(t, absent)
 	for name, folder := range map[string]string{"controller": "/dev/null", "worker": volume} {
 		start(t, name, pod(name, folder).command(t, c.commands[name])...)
 	}
