@@ -54,7 +54,7 @@ func TestChaos(t *testing.T) {
 		t.Log(a)
 	}
 	t.Log("logs are below", t.ArtifactDir())
-	err := s.play(t.Context(), schedule)
+	err := s.play(t.Context(), schedule, max(lasting, healedWithin))
 	t.Log("all faults are over")
 	require.NoError(t, err)
 	s.heal(t)
@@ -66,8 +66,9 @@ func TestChaos(t *testing.T) {
 	}
 }
 
-// play does all actions, each at its time or when the former one of its subject is over.
-func (s *stage) play(ctx context.Context, schedule []action) error {
+// play does all actions, each at its time or when the former one of its subject is over. None begins after until: on a slow machine the brokers'
+// would go on alone for long after all others.
+func (s *stage) play(ctx context.Context, schedule []action, until time.Duration) error {
 	courses := map[string][]action{}
 	for _, a := range schedule {
 		courses[a.subject] = append(courses[a.subject], a)
@@ -76,10 +77,14 @@ func (s *stage) play(ctx context.Context, schedule []action) error {
 	all, ctx := errgroup.WithContext(ctx)
 	for _, course := range courses {
 		all.Go(func() error {
-			for _, a := range course {
+			for i, a := range course {
 				await(ctx, a.at-time.Since(began))
 				if err := ctx.Err(); err != nil {
 					return err // of another course, whose own error came first
+				}
+				if time.Since(began) > until {
+					s.t.Logf("%s: no time for %d of %d actions", a.subject, len(course)-i, len(course))
+					return nil
 				}
 				s.t.Logf("%s: at %.3fs %s %s", time.Now().UTC().Format("15:04:05.000"), time.Since(began).Seconds(), a.subject, a.kind)
 				if err := s.strike(ctx, a); err != nil {

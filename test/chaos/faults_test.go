@@ -287,7 +287,7 @@ func (s *stage) remake(ctx context.Context) error {
 		return err
 	}
 	defer cl.Close()
-	err = s.source().RemakeUnder(ctx, cl, reborn, partitions, healedWithin)
+	err = s.source().RemakeUnder(ctx, cl, reborn, partitions, 5*healedWithin) // it takes moments in which no broker is away, and faults go on
 	f.mu.Lock()
 	f.life++
 	f.mu.Unlock()

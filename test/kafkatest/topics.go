@@ -71,7 +71,10 @@ func (c *Cluster) RemakeUnder(ctx context.Context, cl *kgo.Client, topic string,
 		}
 		switch id {
 		case was:
-			return errors.Join(fmt.Errorf("topic %s is being deleted", topic), remove(ctx, cl, was))
+			if err := remove(ctx, cl, was); !errors.Is(err, kerr.UnknownTopicID) {
+				return errors.Join(fmt.Errorf("topic %s is being deleted", topic), err)
+			}
+			fallthrough // the controller knows better than the broker that listed it
 		case kadm.TopicID{}:
 			_, err := adm.CreateTopic(ctx, int32(partitions), int16(c.replicas()), nil, topic) // refused until the old one is gone
 			return errors.Join(fmt.Errorf("topic %s is being made anew", topic), err)
