@@ -113,10 +113,12 @@ func (d *diary) judge(topic string, p int32, given []entry, copied []int) (fault
 			return faults
 		}
 	}
+	overstated := false // is said once, or it would hide the losses behind it
 	for i, e := range given {
 		told := covers(d.skipped, topic, p, e.offset)
 		switch {
-		case there[i] && told && !covers(d.uncertain, topic, p, e.offset):
+		case there[i] && told && !overstated && !covers(d.uncertain, topic, p, e.offset):
+			overstated = true
 			faults = append(faults, fmt.Sprintf("offset %d is said to be skipped and is there", e.offset))
 		case !there[i] && !told && !deletedEnd(given, there, i):
 			faults = append(faults, fmt.Sprintf("offset %d, number %d of life %d, is lost", e.offset, e.number, e.life))
