@@ -19,7 +19,7 @@ const CodeOutOfRange = "OFFSET_OUT_OF_RANGE"
 // codeDiverged is the fetcher's name for a source whose log is not the one that was read (KIP-320).
 const codeDiverged = "DIVERGING_EPOCH"
 
-// truncatedLocked stops at a gap. The events say which records are missing.
+// truncatedLocked stops at a gap, and tells which records the source no longer has.
 func (l *Lane) truncatedLocked(x route.Extent) {
 	first, last := l.in.position, x.Start-1
 	l.in.extent = x
@@ -32,7 +32,6 @@ func (l *Lane) truncatedLocked(x route.Extent) {
 	if in := &l.in; x.Start > in.missed.to || first < in.missed.from { // it may be found more than once, and with less before it than was read
 		in.missed.from, in.missed.to = first, x.Start
 		l.emit(events.Of(src, events.SourceTruncated, events.Error, "records were deleted at the source before they were copied").Range(first, last))
-		l.emit(events.Of(src, events.RangeSkipped, events.Error, "went on at the source's first record").Range(first, last).Because("source_truncated"))
 	}
 	l.passLocked()
 }
@@ -65,7 +64,7 @@ func (l *Lane) passLocked() {
 		l.countOverLocked(lost)
 		return
 	case o.phase == walking && stored >= 0: // the target has all that was read
-		l.beyondLocked(stored)
+		l.skippedLocked(stored)
 		gap = Anew{To: l.in.gap, Lost: lost - stored, End: o.tail.end}
 		l.counts.stored(offsets.Ahead(c.Sequence, o.walkTo))
 		c.SourceOffset, c.LeaderEpoch, c.Sequence, l.pos.shifted = l.in.position, l.in.epoch, o.ready, true
@@ -73,6 +72,7 @@ func (l *Lane) passLocked() {
 		l.resetLocked()
 		l.in.gap = gap.To // nothing is read from here on
 	case (o.phase == open || o.phase == certifying) && !o.holed && o.queue.len() == 0 && c.SourceOffset == l.in.position:
+		l.skippedLocked(0)
 		gap = Anew{To: l.in.gap, Lost: lost}
 	default:
 		return
@@ -86,8 +86,11 @@ func skipped(from, to route.Offset) string {
 	return fmt.Sprintf("offsets %d to %d were skipped: %s", from, to-1, events.SourceTruncated)
 }
 
-// beyondLocked tells of records that the target has of a gap, or of what lies behind it.
-func (l *Lane) beyondLocked(stored int64) {
+// skippedLocked tells of a gap that is passed, and of records that the target has of it, or of what lies behind it. All before the gap must be on the
+// target: of events with one end the last holds, and what an owner has only read is lost too if another one passes first.
+func (l *Lane) skippedLocked(stored int64) {
+	l.emit(events.Of(l.plan.Source, events.RangeSkipped, events.Error, "went on at the source's first record").
+		Range(l.in.position, l.in.gap-1).Because(string(events.SourceTruncated)))
 	if stored > 0 {
 		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
 			"the source deleted records that were on their way: if not each offset was a record, some behind them are stored twice").
@@ -100,7 +103,7 @@ func (l *Lane) beyondLocked(stored int64) {
 // them counts the same; where some had none (transactions, compaction, a filter) less is taken for stored than is.
 func (l *Lane) countOverLocked(lost int64) {
 	o, c := &l.out, &l.pos.checkpoint
-	l.beyondLocked(lost)
+	l.skippedLocked(lost)
 	next := offsets.Plus(o.ready, int32(lost))
 	l.counts.stored(offsets.Ahead(c.Sequence, next))
 	c.Sequence, l.pos.shifted = next, true

@@ -158,7 +158,7 @@ func TestGapIsToldOnce(t *testing.T) {
 		told  int
 	}{{20, 1}, {20, 1}, {30, 2}, {30, 2}} {
 		r.lane.Fail(r.lane.in.generation, truncatedTo(row.start))
-		require.Equal(t, row.told, r.told(events.RangeSkipped))
+		require.Equal(t, row.told, r.told(events.SourceTruncated))
 		r.lane.mu.Lock()
 		r.lane.resetLocked()
 		r.lane.mu.Unlock()
@@ -178,11 +178,28 @@ func TestGapThatHasGrownAtItsBeginningIsToldAgain(t *testing.T) {
 	r.lane.resetLocked() // as it does when the target takes nothing for a while
 	r.lane.mu.Unlock()
 	r.lane.Fail(r.lane.in.generation, truncatedTo(20))
+	r.after(time.Minute)
+	r.hint(fresh)
 	var skipped [][2]route.Offset
 	for _, e := range r.events.Since(0) {
 		if e.Type == events.RangeSkipped {
 			skipped = append(skipped, [2]route.Offset{*e.FirstOffset, *e.LastOffset})
 		}
 	}
-	require.Equal(t, [][2]route.Offset{{4, 19}, {0, 19}}, skipped)
+	require.Equal(t, [][2]route.Offset{{0, 19}}, skipped)
+	require.Equal(t, 2, r.told(events.SourceTruncated))
+}
+
+// An owner with more on its disk than another told of a smaller gap, and was overtaken before it had sent that: the last event hid a loss.
+func TestSkippedRangeDoesNotCountOnWhatIsStillToBeSent(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{})
+	r.hint(fresh)
+	r.feed(4, four)
+	r.lane.Fail(r.lane.in.generation, truncatedTo(20))
+	r.take(true, 0, 0, 1, 2, 3)
+	require.Equal(t, 1, r.told(events.SourceTruncated))
+	require.Zero(t, r.told(events.RangeSkipped))
+	r.ok(true, 0)
+	require.Equal(t, 1, r.told(events.RangeSkipped))
 }

@@ -117,7 +117,7 @@ func (d *diary) judge(topic string, p int32, given []entry, copied []int) (fault
 	for i, e := range given {
 		told := covers(d.skipped, topic, p, e.offset)
 		switch {
-		case there[i] && told && !overstated && !covers(d.uncertain, topic, p, e.offset):
+		case there[i] && told && !overstated && !d.doubts(topic, p, e.offset):
 			overstated = true
 			faults = append(faults, fmt.Sprintf("offset %d is said to be skipped and is there", e.offset))
 		case !there[i] && !told && !deletedEnd(given, there, i):
@@ -128,6 +128,14 @@ func (d *diary) judge(topic string, p int32, given []entry, copied []int) (fault
 		}
 	}
 	return faults
+}
+
+// doubts says that an event doubts a skipped offset: by naming it, or the offset behind its gap, where a new epoch found that a former owner had
+// stored something meanwhile (docs/adr/013).
+func (d *diary) doubts(topic string, p int32, offset int64) bool {
+	return covers(d.uncertain, topic, p, offset) || slices.ContainsFunc(d.skipped, func(gap happening) bool {
+		return covers([]happening{gap}, topic, p, offset) && covers(d.uncertain, topic, p, gap.LastOffset+1)
+	})
 }
 
 // latest leaves of events that name the end of one gap the one that was told last: where more of it turned out to be on the target, that says so.
@@ -240,6 +248,7 @@ func TestVerdictSeesEachFault(t *testing.T) {
 		"told":              {one, []int{10, 12}, diary{skipped: of(1, 1)}, ""},
 		"told too much":     {one, []int{10, 11}, diary{skipped: of(1, 2)}, "offset 1 is said to be skipped and is there"},
 		"told with a doubt": {one, []int{10, 11}, diary{skipped: of(1, 2), uncertain: of(1, 2)}, ""},
+		"doubted behind it": {one, []int{10, 11}, diary{skipped: of(1, 2), uncertain: of(3, 3)}, ""},
 		"anew":              {two, []int{10, 11, 20, 21, 22}, diary{reborn: of(0, 0)}, ""},
 		"anew, untold":      {two, []int{10, 20, 21, 22}, diary{}, "nothing tells that the topic was made anew at number 20"},
 		"anew, with a hole": {two, []int{10, 12, 20, 21, 22}, diary{reborn: of(0, 0)}, "offset 1, number 11 of life 0, is lost"},
