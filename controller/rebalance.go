@@ -96,16 +96,21 @@ func (t *Term) rebalance(ctx context.Context, atOnce bool) (int, error) {
 		if !s.moves() {
 			return nil
 		}
+		spilled := t.spilled(s)
 		var standbys map[string]Topic // whose standbys change
 		if t.cfg.Replicas != nil {
-			s, standbys = s.promoted(t.cfg.Replicas, func(worker string) bool { return !atOnce && t.crew.waits(worker, time.Now()) })
+			s, standbys = s.promoted(t.cfg.Replicas, func(worker string) bool {
+				return len(spilled[worker]) > 0 || !atOnce && t.crew.waits(worker, time.Now())
+			})
 		}
 		workers, options := t.workers(s, atOnce)
 		parts := t.weighed(s)
 		if !atOnce {
 			parts = t.held(s, parts)
 		}
-		t.pin(s, parts)
+		for i, p := range parts {
+			parts[i].Held = p.Held || spilled[p.Owner][p.Partition]
+		}
 		plan := assign.Decide(workers, parts, options)
 		if len(plan.Moves) == 0 {
 			return t.writeStandbys(ctx, standbys)
@@ -249,23 +254,23 @@ func (t *Term) held(s *State, parts []assign.Partition) []assign.Partition {
 	return parts
 }
 
-// pin keeps partitions with owners that have records of them on disk: the source may not have these any more, and only that worker can send them. Also
-// one that drains sends them first. Of an owner that is gone they come too late.
-func (t *Term) pin(s *State, parts []assign.Partition) {
+// spilled are, by worker, the partitions of which it has records on disk. An owner keeps them, also one that drains: the source may not have these any
+// more, and only that worker can send them. Of one that is gone they come too late.
+func (t *Term) spilled(s *State) map[string]map[route.Partition]bool {
 	if t.deps.Pulse == nil {
-		return
+		return nil
 	}
-	spilled := map[route.Partition]string{}
+	all := map[string]map[route.Partition]bool{}
 	for worker, of := range t.deps.Pulse.Spilled() {
+		if !s.Workers[worker].Live {
+			continue
+		}
+		all[worker] = make(map[route.Partition]bool, len(of))
 		for _, p := range of {
-			spilled[p] = worker
+			all[worker][p] = true
 		}
 	}
-	for i := range parts {
-		if owner := parts[i].Owner; owner != "" && s.Workers[owner].Live && spilled[parts[i].Partition] == owner {
-			parts[i].Held = true
-		}
-	}
+	return all
 }
 
 // weighed gives all partitions as assign counts them.

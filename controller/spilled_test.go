@@ -38,3 +38,24 @@ func TestPartitionsWithRecordsOnDiskStayUntilTheseAreSent(t *testing.T) {
 		require.Equal(t, map[string]int{"w2": 8}, r.cluster.owners(), "of a worker that is gone they come too late")
 	})
 }
+
+// The standby took the place of an owner that drained, whatever that had on disk; and where both had something, chance decided.
+func TestOwnerWithRecordsOnDiskIsNotReplacedByItsStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.Replicas = twoOf
+		r := newRig(t, cfg, "w1", "w2", "w3")
+		only := []route.Partition{part("orders", 0)}
+		pulse := &fakePulse{spilled: map[string][]route.Partition{"w1": only, "w2": only, "w3": only}}
+		r.Controller.deps.Pulse = pulse
+		term := r.lead(t)
+		require.NoError(t, term.Add(t.Context(), "orders", 1))
+		owner := r.cluster.State().Topics["orders"].Owner(0)
+		require.NoError(t, term.Drain(t.Context(), owner, true))
+		pass(time.Hour)
+		require.Equal(t, owner, r.cluster.State().Topics["orders"].Owner(0))
+		pulse.spill(owner)
+		pass(5 * time.Minute)
+		require.NotEqual(t, owner, r.cluster.State().Topics["orders"].Owner(0))
+	})
+}
