@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/native"
 	"github.com/causeway-mirror/causeway/loops"
@@ -22,6 +23,10 @@ func TestLettersOfATwoWayRouteStayWhereTheirIDCannotBeClaimed(t *testing.T) {
 	s := settings{route: f.RouteName(), target: endpoint{cluster: f.Route.Target}, deadLetter: f.Route.DeadLetter.Topic}
 	_, err = newPostOffice(&s, hclog.NewNullLogger()).putBack(t.Context(), "orders")
 	require.NoError(t, err)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(k.ListenAddrs()...))
+	require.NoError(t, err)
+	defer cl.Close()
+	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders.dead-letter"}).FirstErr())
 	s.dropsLoops = true
 	_, err = newPostOffice(&s, hclog.NewNullLogger()).putBack(t.Context(), "orders")
 	require.ErrorContains(t, err, loops.ErrUnannounced.Error())
