@@ -4,7 +4,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/testkit"
 )
+
+func TestMain(m *testing.M) { testkit.Main(m) }
 
 func TestCasePassesOnlyIfAllItsTestsDid(t *testing.T) {
 	t.Parallel()
