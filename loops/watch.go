@@ -29,18 +29,21 @@ type Notes interface {
 // bounded gives up each call after patience. A group whose coordinator is away is asked for minutes, and partitions that begin wait behind it.
 type bounded struct{ notes Notes }
 
+// Groups implements [Notes].
 func (b bounded) Groups(ctx context.Context, prefix string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return b.notes.Groups(ctx, prefix)
 }
 
+// GroupNotes implements [Notes].
 func (b bounded) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return b.notes.GroupNotes(ctx, group)
 }
 
+// SaveGroupNotes implements [Notes].
 func (b bounded) SaveGroupNotes(ctx context.Context, group string, notes map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
