@@ -1,13 +1,16 @@
 package connector_test
 
 import (
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A target that was gone was shown ten seconds later, with the route "mirroring" and its partitions degraded.
@@ -39,4 +42,46 @@ func TestOutageOfEitherClusterShowsSoon(t *testing.T) {
 			require.True(t, strings.HasPrefix(c.Status().Reason, side+": "), c.Status().Reason)
 		})
 	}
+}
+
+// door lets nobody in once it is shut. Who is in stays.
+type door struct {
+	net.Listener
+
+	shut atomic.Bool
+}
+
+func (d *door) Accept() (net.Conn, error) {
+	for {
+		conn, err := d.Listener.Accept()
+		if err != nil || !d.shut.Load() {
+			return conn, err
+		}
+		_ = conn.Close()
+	}
+}
+
+// A target with a new certificate still answered questions over an old connection: the route was "mirroring" for 90 s while nothing arrived.
+func TestTargetThatTakesNoNewConnectionsShowsSoon(t *testing.T) {
+	t.Parallel()
+	o, d := newOutage(t), &door{}
+	var err error
+	o.target, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(func(network, address string) (_ net.Listener, err error) {
+		d.Listener, err = (&net.ListenConfig{}).Listen(t.Context(), network, address)
+		return d, err
+	}))
+	require.NoError(t, err)
+	t.Cleanup(o.target.Close)
+	o.produce(1)
+	c, _ := o.start(nil)
+	c.Add(parts("orders", 1)...)
+	caughtUp(t, c, "orders")
+	d.shut.Store(true)
+	o.target.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) { return nil, net.ErrClosed, true })
+	o.produce(1)
+	require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 30*time.Second, 20*time.Millisecond)
+	require.Contains(t, c.Status().Reason, "target: ")
+	d.shut.Store(false)
+	o.exact()
+	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
 }

@@ -65,9 +65,7 @@ func (l *link) pop() *Slot {
 // run sends until ctx ends. A connection that fails is made anew when there is something to send; whose batches were unanswered, was told.
 func (l *link) run(ctx context.Context) {
 	for l.waitForWork(ctx) {
-		dialing, cancel := context.WithTimeout(ctx, l.p.cfg.RequestTimeout)
-		conn, err := l.p.client.Dial(dialing, l.broker)
-		cancel()
+		conn, err := l.p.dial(ctx, l.broker)
 		if err != nil {
 			l.refuse(err)
 			continue

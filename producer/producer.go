@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +48,17 @@ type Producer struct {
 	downAt   time.Time
 	silent   error // which broker has stopped answering
 	silentAt time.Time
+	shut     map[int32]refusals // by broker
 }
+
+// refusals are attempts to connect that have failed one after the other.
+type refusals struct {
+	first, last time.Time
+	err         error
+}
+
+// refusalsLast is how long they count after the last: longer than lanes wait between tries. A broker that leads nothing any more is not tried again.
+const refusalsLast = 15 * time.Second
 
 // maxPrivate is how many connections of their own a broker's late partitions share.
 const maxPrivate = 16
@@ -57,7 +68,7 @@ func New(cfg Config, deps Deps) *Producer {
 	p := &Producer{
 		cfg: cfg, client: deps.Client, log: deps.Log, metrics: newMetrics(deps.Registerer, deps.Route), kick: make(chan struct{}, 1),
 		turn:    readTurn,
-		company: map[route.Partition]*atomic.Int32{}, byBroker: map[int32]*link{}, private: map[int32][]*link{},
+		company: map[route.Partition]*atomic.Int32{}, byBroker: map[int32]*link{}, private: map[int32][]*link{}, shut: map[int32]refusals{},
 	}
 	if deps.Registerer != nil {
 		deps.Registerer.MustRegister(newInFlight(p, deps.Route))
@@ -109,7 +120,7 @@ func (p *Producer) Reachable() (since time.Time, err error) {
 // silentAfter is how long a broker may leave requests unanswered before the cluster counts as out of reach.
 const silentAfter = 5 * time.Second
 
-// listen notes whether a broker has stopped answering.
+// listen notes whether a broker has stopped answering, or taking connections.
 func (p *Producer) listen(links []*link) {
 	var silent error
 	since := time.Now()
@@ -121,7 +132,30 @@ func (p *Producer) listen(links []*link) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for broker, r := range p.shut {
+		if time.Since(r.last) > refusalsLast {
+			delete(p.shut, broker)
+		} else if r.last.Sub(r.first) > silentAfter && r.first.Before(since) {
+			silent, since = r.err, r.first
+		}
+	}
 	p.silent, p.silentAt = silent, since
+}
+
+// dial connects to a broker, and notes how that went. Questions don't tell: they go on over an old one when a certificate or a password holds no more.
+func (p *Producer) dial(ctx context.Context, broker int32) (*wire.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
+	defer cancel()
+	conn, err := p.client.Dial(ctx, broker)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil {
+		delete(p.shut, broker)
+		return conn, nil
+	}
+	now := time.Now()
+	p.shut[broker] = refusals{first: cmp.Or(p.shut[broker].first, now), last: now, err: err}
+	return nil, err
 }
 
 func (p *Producer) reached(err error) {

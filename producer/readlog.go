@@ -139,9 +139,7 @@ func (p *Producer) readLog(ctx context.Context, q *reading, start route.Offset) 
 // readOn reads on for one turn.
 func (p *Producer) readOn(ctx context.Context, q *reading, f *found) error {
 	ends := time.Now().Add(p.turn)
-	dialing, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
-	conn, err := p.client.Dial(dialing, q.leader)
-	cancel()
+	conn, err := p.dial(ctx, q.leader)
 	if err != nil {
 		return err
 	}
