@@ -156,7 +156,7 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	go func() { served <- s.serve(srv, bounded) }() // owned by Run: it returns after Shutdown or Close, and Run reads its answer
 	select {
 	case err := <-served:
-		return fmt.Errorf("serve http on %s: %w", l.Addr(), err)
+		return fmt.Errorf("serve http on %s: %w", l.Addr(), errors.Join(err, srv.Close()))
 	case <-ctx.Done():
 	}
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.DrainTimeout)

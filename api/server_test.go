@@ -445,3 +445,25 @@ func TestConfigNamesEveryFault(t *testing.T) {
 }
 
 func id10(n int64) string { return strconv.FormatInt(n, 10) }
+
+// A server whose listener had failed went on serving the connections that it had.
+func TestListenerThatFailsLeavesNoConnection(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	done := make(chan error, 1)
+	go func() { done <- h.server.Run(t.Context(), l) }()
+	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", l.Addr().String())
+	require.NoError(t, err)
+	defer conn.Close()
+	require.NoError(t, conn.SetDeadline(time.Now().Add(10*time.Second)))
+	_, err = io.WriteString(conn, "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n")
+	require.NoError(t, err)
+	_, err = conn.Read(make([]byte, 1))
+	require.NoError(t, err)
+	require.NoError(t, l.Close())
+	require.ErrorIs(t, <-done, net.ErrClosed)
+	_, err = io.ReadAll(conn)
+	require.NoError(t, err, "the connection is still open")
+}
