@@ -389,3 +389,18 @@ func TestManyTopicsComeOnlineAndOneMoreDisturbsNone(t *testing.T) {
 		require.Equal(t, topic.Version, term.State().Topics[name].Version, name)
 	}
 }
+
+// Settings that were deleted and written anew, as by a restore, were not watched any more.
+func TestSettingsThatAreMadeAnewAreSeen(t *testing.T) {
+	r := newStand(t)
+	ctx, term, settings := t.Context(), r.start(t), r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors"
+	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/before", nil))
+	require.Eventually(t, func() bool { return term.State().Excluded["before"] }, limit, 20*time.Millisecond)
+	require.NoError(t, r.session.DeleteTree(ctx, settings))
+	for _, name := range []string{"one", "two"} { // they are read together with the settings
+		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/"+name, nil))
+		require.Eventually(t, func() bool { return term.State().Excluded[name] }, limit, 20*time.Millisecond)
+	}
+	require.NoError(t, r.session.CreateAll(ctx, settings, []byte(`{"id":"mirrors","simpleFields":{"AutoBalancing":"disable"},"mapFields":{},"listFields":{}}`)))
+	require.Eventually(t, func() bool { return !term.Balancing() }, limit, 20*time.Millisecond)
+}

@@ -141,6 +141,9 @@ func (c *helixCluster) excludedPath() string { return c.cluster.Root() + "/" + e
 
 func (c *helixCluster) readBalancing(ctx context.Context) error {
 	record, _, err := c.term.Session().GetRecord(ctx, c.configPath(), c.wake)
+	if errors.Is(err, helix.ErrNotFound) {
+		return c.watchForCreation(ctx, c.configPath())
+	}
 	if errors.Is(err, helix.ErrMalformed) || errors.Is(err, helix.ErrEmpty) {
 		c.log.Warn("settings of the cluster are malformed and skipped", "path", c.configPath(), "err", err)
 		return nil // as they were, or as they are by default
@@ -154,11 +157,19 @@ func (c *helixCluster) readBalancing(ctx context.Context) error {
 	return nil
 }
 
+// watchForCreation has a znode that was not found read again once it is there: a read that fails leaves no watch.
+func (c *helixCluster) watchForCreation(ctx context.Context, path string) error {
+	found, _, err := c.term.Session().Exists(ctx, path, c.wake)
+	if found { // it came in between
+		c.wake(helix.Event{})
+	}
+	return err
+}
+
 func (c *helixCluster) readExcluded(ctx context.Context) error {
-	session := c.term.Session()
-	names, err := session.Children(ctx, c.excludedPath(), c.wake)
+	names, err := c.term.Session().Children(ctx, c.excludedPath(), c.wake)
 	if errors.Is(err, helix.ErrNotFound) {
-		_, _, err = session.Exists(ctx, c.excludedPath(), c.wake)
+		err = c.watchForCreation(ctx, c.excludedPath())
 	}
 	if err != nil {
 		return fmt.Errorf("read the excluded topics: %w", err)
