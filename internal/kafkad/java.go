@@ -53,6 +53,7 @@ func (i Install) Command(dir, heap, main string, args ...string) ([]string, erro
 	}
 	return slices.Concat(options, i.Flags, []string{
 		"-Dlog4j.configuration=file:" + conf, "-Dcauseway.log.level=" + level, "-Dcauseway.log.file=" + filepath.Join(dir, "server.log"),
+		"-Djava.io.tmpdir=" + dir, // codecs unpack their libraries there, and a server that is killed leaves them
 		"-cp", filepath.Join(i.Libs, "*"), main,
 	}, args), nil
 }
