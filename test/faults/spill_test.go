@@ -5,9 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -24,7 +26,11 @@ func newSpilling(t *testing.T, src, dst *kafkatest.Cluster, topic string, id int
 	s.mirrorer = newMirrorer(t, topic, between(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "300ms",
 		"--spill-max", "8GiB")...)
 	s.args = append(s.args, "--config", s.file(t, fmt.Sprintf("route: {id: %d}\n", id)))
-	src.CreateTopic(t, topic, 2, nil)
+	var configs map[string]string
+	if testkit.Long() {
+		configs = map[string]string{"retention.ms": "30000", "segment.ms": "2000"}
+	}
+	src.CreateTopic(t, topic, 2, configs)
 	return s
 }
 
@@ -34,9 +40,12 @@ func (s *spilling) start(t *testing.T) {
 	s.mirrorer.start(t, "--memory", "64MiB")
 }
 
-// purge deletes what the source has, once all of it was read.
+// purge deletes what the source has, once all of it was read. At full length that is left to retention, which waits for nobody.
 func (s *spilling) purge(t *testing.T, src *kafkatest.Cluster) {
 	t.Helper()
+	if testkit.Long() {
+		return
+	}
 	admin := kadm.NewClient(src.Client(t))
 	ends, err := admin.ListEndOffsets(t.Context(), s.topic)
 	require.NoError(t, err)
@@ -53,11 +62,30 @@ func (s *spilling) purge(t *testing.T, src *kafkatest.Cluster) {
 	require.NoError(t, err)
 }
 
+// awaitEmpty waits until the source has no record any more.
+func (s *spilling) awaitEmpty(t *testing.T, src *kafkatest.Cluster) {
+	t.Helper()
+	admin := kadm.NewClient(src.Client(t))
+	ends, err := admin.ListEndOffsets(t.Context(), s.topic)
+	require.NoError(t, err)
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		starts, err := admin.ListStartOffsets(t.Context(), s.topic)
+		require.NoError(c, err)
+		ends.Each(func(end kadm.ListedOffset) {
+			require.Positive(c, end.Offset)
+			require.Equal(c, end.Offset, starts[s.topic][end.Partition].Offset)
+		})
+	}, caughtWithin, 200*time.Millisecond)
+}
+
 // TestOutageOfTheTargetOutlastsTheSource: the target is down for longer than the source keeps its records. One mirror runs all the time, another is
 // killed in between. Each brings everything, in order, once. At full length that is 10 MB a second for three minutes.
 func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 	t.Parallel()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
+	if testkit.Long() {
+		src = kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Config: map[string]string{"log.retention.check.interval.ms": "1000"}})
+	}
 	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, Heap: "256m"})
 	const witness, valueBytes = "outlasting.witness", 1000
 	src.CreateTopic(t, witness, 2, nil)
@@ -93,6 +121,7 @@ func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 	}
 	for _, m := range mirrors {
 		m.purge(t, src)
+		m.awaitEmpty(t, src)
 	}
 	require.NoError(t, dst.Broker(0).Start(t.Context()))
 	back := time.Now()
