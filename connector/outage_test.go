@@ -85,3 +85,26 @@ func TestTargetThatTakesNoNewConnectionsShowsSoon(t *testing.T) {
 	o.exact()
 	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
 }
+
+// A cluster that answered, with a leader that did not, left the route "mirroring" for 90 s.
+func TestLeaderThatTakesNothingShowsSoon(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	o.produce(1)
+	c, _ := o.start(nil)
+	c.Add(parts("orders", 1)...)
+	caughtUp(t, c, "orders")
+	o.target.ControlKey(kmsg.DescribeProducers.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		o.target.KeepControl()
+		if o.full.Load() {
+			return nil, net.ErrClosed, true
+		}
+		return nil, nil, false
+	})
+	o.full.Store(true)
+	o.produce(1)
+	require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 30*time.Second, 20*time.Millisecond)
+	o.full.Store(false)
+	o.exact()
+	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
+}

@@ -156,9 +156,9 @@ const (
 	degradedAfter = 4 * time.Second
 	// unstartedAfter is how long a partition may take to begin before that counts as the route's trouble.
 	unstartedAfter = 10 * time.Second
-	// troubledAfter is how long a running partition may try in vain before that counts as the route's trouble: longer than a doubt, which ends in a
-	// halt with its own event.
-	troubledAfter = 90 * time.Second
+	// troubledAfter is how long a running partition may try in vain before that counts as the route's trouble. With degradedAfter it stays below
+	// the 30 s within which a route must show that nothing moves.
+	troubledAfter = 15 * time.Second
 )
 
 // watch looks at the two clusters and tells when the route becomes degraded and when it recovers.
