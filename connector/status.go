@@ -159,6 +159,9 @@ const (
 	// troubledAfter is how long a running partition may try in vain before that counts as the route's trouble. With degradedAfter it stays below
 	// the 30 s within which a route must show that nothing moves.
 	troubledAfter = 15 * time.Second
+	// undecidedAfter is the same for one whose target answers, and which is finding out where it stands: longer than a doubt, which ends in a halt
+	// with its own event.
+	undecidedAfter = 90 * time.Second
 )
 
 // watch looks at the two clusters and tells when the route becomes degraded and when it recovers.
@@ -231,7 +234,7 @@ func (c *Connector) troubledLocked(now time.Time) (reason string) {
 			began = now
 		}
 		since[p.source] = began
-		if now.Sub(began) < troubledAfter {
+		if d := now.Sub(began); d < troubledAfter || d < undecidedAfter && !p.lane.Failing() {
 			continue
 		}
 		if n++; n == 1 || p.source.Compare(first) < 0 {

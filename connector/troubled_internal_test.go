@@ -40,3 +40,21 @@ func TestPartitionsThatTryInVainDegradeTheRoute(t *testing.T) {
 	lane.Extent(route.Extent{LastStable: 5, End: 5}) // nobody mirrors before the source has answered
 	require.Contains(t, c.troubledLocked(now.Add(troubledAfter)), "1 partitions make no progress, such as t2-0")
 }
+
+// A lane that reads a long log, or doubts what it hears, is at work: the route was called degraded for it, and recovered when the lane halted.
+func TestPartitionThatIsFindingOutHasMoreTime(t *testing.T) {
+	t.Parallel()
+	c, _ := withLanes(t, 1)
+	lane := c.parts[route.Partition{Topic: "t0"}].lane
+	for range 3 {
+		require.Eventually(t, func() bool {
+			q, _ := lane.Inquiry()
+			return q.Question != offsets.NoQuestion
+		}, 10*time.Second, time.Millisecond)
+		lane.Hint(offsets.Hint{Known: true, Epoch: 99}, nil)
+	}
+	now := time.Now()
+	require.Empty(t, c.troubledLocked(now))
+	require.Empty(t, c.troubledLocked(now.Add(time.Minute)))
+	require.Contains(t, c.troubledLocked(now.Add(2*time.Minute)), "epoch 99")
+}

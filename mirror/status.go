@@ -111,6 +111,14 @@ func (l *Lane) State() (State, string) {
 	return l.stateLocked()
 }
 
+// Failing says that the target's last word was a failure, or that it had none. A lane that catches up with its target, reads its log or doubts it is not.
+func (l *Lane) Failing() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f := l.out.fault
+	return f != nil && f.Class != route.Order && f.Code != codeLogLong && l.out.phase != walking
+}
+
 func (l *Lane) stateLocked() (State, string) {
 	o := &l.out
 	switch {
