@@ -159,6 +159,9 @@ func (l *Lane) stateLocked() (State, string) {
 			return Starting, "the target holds " + strconv.FormatInt(n, 10) + " records beyond the checkpoint that the source does not show; it is asked again"
 		}
 	case asking, failing:
+		if why == "" && l.onlyBehindLocked() {
+			why = "another worker sends; this one is behind it"
+		}
 	}
 	if l.meter.records > 0 || o.failures > 2 {
 		return Degraded, why

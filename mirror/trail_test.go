@@ -294,6 +294,7 @@ func TestStandbyThatFallsFarBehindIsNotLevel(t *testing.T) {
 	}
 	state, _ = r.lane.State()
 	require.Equal(t, Starting, state)
+	require.Contains(t, r.lane.Status().Reason, "behind")
 }
 
 // TestDeadTargetDoesNotHaveTheSourceReadAgainAndAgain counts what lanes read of a source while their target can't be asked.
