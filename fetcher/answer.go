@@ -91,6 +91,9 @@ func (l *loop) partition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab
 		if news {
 			s.m.extent(l, x)
 		}
+		if l.behind(s) && l.lastData.Equal(now) { // others have filled this answer: cold fetches would bring such partitions one by one
+			l.warm(s, now)
+		}
 		return
 	}
 	from := s.sent.at.Offset
@@ -100,6 +103,7 @@ func (l *loop) partition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab
 			l.drop(s) // somebody else has taken it; what came is fetched there again
 			return
 		}
+		l.lastData = now
 		l.warm(s, now)
 	}
 	clear(l.batches)
@@ -108,7 +112,7 @@ func (l *loop) partition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab
 	}
 }
 
-// warm notes that a partition got data.
+// warm notes that a partition has data.
 func (l *loop) warm(s *slot, now time.Time) {
 	s.lastData = now
 	l.touch(s)

@@ -38,6 +38,8 @@ type loop struct {
 	session session
 	room    int64 // bytes that the next hot fetch asks for
 
+	lastData time.Time // of the last answer that brought some, for whichever slot
+
 	aborted wire.Aborted
 	batches []batch.Batch // scratch of one partition's answer
 	ranges  []outOfRange  // of one answer
@@ -272,15 +274,21 @@ func (l *loop) ask(s *slot) {
 	l.changed = append(l.changed, s)
 }
 
-// cool offers a hot partition without data to the cold loop. One that is behind the log's end only waits for its turn; if that lasts it is no
-// longer believed.
+// cool offers a hot partition without data to the cold loop. One that is behind the log's end only waits for its turn; once nobody has had
+// a turn for long it is no longer believed.
 func (l *loop) cool(s *slot, now time.Time) {
 	idle := now.Sub(s.lastData)
-	if s.m == nil || s.cooling || idle < l.f.cfg.ColdAfter || idle < 10*l.f.cfg.ColdAfter && !s.withheld && s.want.at.Offset < l.limit(s.extent) {
+	if s.m == nil || s.cooling || idle < l.f.cfg.ColdAfter {
+		return
+	}
+	if l.behind(s) && min(idle, now.Sub(l.lastData)) < 10*l.f.cfg.ColdAfter {
 		return
 	}
 	s.cooling = s.m.offer(l, l.pair.cold)
 }
+
+// behind says that the log has something that the slot's lane wants.
+func (l *loop) behind(s *slot) bool { return !s.withheld && s.want.at.Offset < l.limit(s.extent) }
 
 // limit is the offset up to which there is something to fetch.
 func (l *loop) limit(x route.Extent) route.Offset {

@@ -2,12 +2,15 @@ package fetcher
 
 import (
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/slab"
 	"github.com/causeway-mirror/causeway/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -101,4 +104,51 @@ func realFaults(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	a.requireValues(t, values(0, n))
 	b.requireValues(t, values(0, n))
 	require.Nil(t, a.fault())
+}
+
+// Partitions that waited for their turn among many became cold, or stayed so, and came one by one: 60 of 10,000 a second, with the buffers empty.
+// It takes a real broker, which names the ends also of those for which its answer has no room.
+func TestPartitionsThatWaitForTheirTurnComeTogether(t *testing.T) {
+	t.Parallel()
+	const n = 200
+	c := kafkatest.Shared(t, kafkatest.Kafka4)
+	c.CreateTopic(t, "crowd", n, nil)
+	cfg := fast()
+	cfg.Fetchers, cfg.ColdAfter, cfg.ColdBytes, cfg.MaxBytes = 1, 20*time.Millisecond, 1<<10, 32<<10
+	r := newRigAt(t, c.Bootstrap(), cfg, 64<<20)
+	cl := r.client(kgo.ManualFlushing(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	write := func() {
+		for p := range int32(n) {
+			cl.Produce(t.Context(), &kgo.Record{Topic: "crowd", Partition: p, Value: make([]byte, 2<<10)}, nil)
+		}
+		require.NoError(t, cl.Flush(t.Context()))
+	}
+	answersOf := func(record int) int {
+		answers := map[*slab.Slab]bool{}
+		for _, l := range r.lanes {
+			eventually(t, func() bool { return l.count() > record }, "its record")
+			l.with(func() { answers[l.keep[record]] = true })
+		}
+		t.Log(len(answers), "answers")
+		return len(answers)
+	}
+	write()
+	var writing sync.RWMutex // makes a burst of what a slow broker appends little by little
+	for p := range int32(n) {
+		l := newLane(0)
+		l.keeping = true
+		l.inAppend = func() {
+			writing.RLock()
+			defer writing.RUnlock()
+			<-time.After(5 * time.Millisecond) // a round takes longer than ten times ColdAfter
+		}
+		r.add("crowd", p, l)
+	}
+	assert.Less(t, answersOf(0), n/2, "a backlog")
+	writing.Lock()
+	func() {
+		defer writing.Unlock()
+		write()
+	}()
+	assert.Less(t, answersOf(1), n/2, "a burst on partitions that have become cold")
 }
