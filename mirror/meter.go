@@ -12,6 +12,8 @@ const (
 	// minAckAge is how long the shortest acknowledgement time counts: long enough to survive a busy phase, short enough to notice that
 	// the way has become longer.
 	minAckAge = 10 * time.Second
+	// meanOver is the time constant of the rate that is shown.
+	meanOver = 2 * time.Second
 )
 
 // meter measures one lane, so that it holds about what its round trips need: twice rate × (time of a fetch + shortest time to an
@@ -21,7 +23,8 @@ type meter struct {
 	windowStart    time.Time
 	windowBytes    int64
 	windowBatches  int64
-	rate           float64 // bytes/s
+	rate           float64 // bytes/s: a recent peak, since a lane must have room for its bursts
+	mean           float64 // bytes/s at lastAck, weighted exponentially
 	batchRate      float64 // batches/s
 	fetch          time.Duration
 	minAck         time.Duration
@@ -46,10 +49,16 @@ func (m *meter) acked(now time.Time, e *entry) {
 	m.bytes += int64(len(e.batch))
 	m.windowBytes += int64(len(e.batch))
 	m.windowBatches++
+	m.mean = m.meanAt(now) + float64(len(e.batch))/meanOver.Seconds()
 	m.lastAck, m.lastRaw = now, e.raw
 	if m.minAck == 0 || took < m.minAck || now.Sub(m.minAckAt) > minAckAge {
 		m.minAck, m.minAckAt = took, now
 	}
+}
+
+// meanAt is the bytes a second of the last few seconds.
+func (m *meter) meanAt(now time.Time) float64 {
+	return m.mean * math.Exp(-max(0, now.Sub(m.lastAck).Seconds())/meanOver.Seconds())
 }
 
 // limit is how many bytes the lane may hold, between leastLimit and most.

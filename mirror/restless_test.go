@@ -107,3 +107,19 @@ func TestIdleLaneIsWellAsSoonAsItsTargetAnswers(t *testing.T) {
 	state, _ = r.lane.State()
 	require.Equal(t, Degraded, state, "what it had to send was not taken, and gave way to others meanwhile")
 }
+
+// What was shown was the peak by which a lane is sized: five times too much where batches come now and then.
+func TestRateThatIsShownIsAMean(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{})
+	const seconds, every, size = 600, 5, 5000
+	sum := 0.0
+	for tenth := range seconds * 10 {
+		if tenth%(every*10) == 0 {
+			r.lane.meter.acked(r.clock, &entry{batch: make([]byte, size), sent: r.clock})
+		}
+		r.clock = r.clock.Add(time.Second / 10)
+		sum += r.lane.Status().BytesPerSecond
+	}
+	require.InEpsilon(t, size/every, sum/(seconds*10), 0.05)
+}

@@ -55,8 +55,7 @@ func (l *Lane) Status() Status {
 		Records: l.meter.records, Bytes: l.meter.bytes, Raw: l.meter.lastRaw || l.meter.bytes == 0,
 	}
 	s.State, s.Reason = l.stateLocked()
-	l.meter.roll(now)
-	s.BytesPerSecond = l.meter.rate
+	s.BytesPerSecond = l.meter.meanAt(now)
 	if end := l.shownEndLocked(); end >= 0 {
 		s.LagRecords = max(int64(end-c.SourceOffset), 0)
 	}
