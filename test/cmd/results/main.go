@@ -1,6 +1,6 @@
 // Command results fills the column "result" of docs/guarantees.md from what `go test -v` printed. Of a test that ran twice the later run counts.
 //
-//	GOFLAGS=-v make test-long | go run ./test/cmd/results
+//	GOFLAGS=-v make test | go run ./test/cmd/results
 package main
 
 import (
