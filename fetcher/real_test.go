@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -144,11 +143,11 @@ func TestPartitionsThatWaitForTheirTurnComeTogether(t *testing.T) {
 		}
 		r.add("crowd", p, l)
 	}
-	assert.Less(t, answersOf(0), n/2, "a backlog")
+	require.Less(t, answersOf(0), n/2, "a backlog")
 	writing.Lock()
 	func() {
 		defer writing.Unlock()
 		write()
 	}()
-	assert.Less(t, answersOf(1), n/2, "a burst on partitions that have become cold")
+	require.Less(t, answersOf(1), n/2, "a burst on partitions that have become cold")
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -68,13 +67,15 @@ func (s *spilling) awaitEmpty(t *testing.T, src *kafkatest.Cluster) {
 	admin := kadm.NewClient(src.Client(t))
 	ends, err := admin.ListEndOffsets(t.Context(), s.topic)
 	require.NoError(t, err)
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	require.Eventually(t, func() bool {
 		starts, err := admin.ListStartOffsets(t.Context(), s.topic)
-		require.NoError(c, err)
+		empty := 0
 		ends.Each(func(end kadm.ListedOffset) {
-			require.Positive(c, end.Offset)
-			require.Equal(c, end.Offset, starts[s.topic][end.Partition].Offset)
+			if end.Offset > 0 && starts[s.topic][end.Partition].Offset == end.Offset {
+				empty++
+			}
 		})
+		return err == nil && empty == 2
 	}, caughtWithin, 200*time.Millisecond)
 }
 
