@@ -77,14 +77,15 @@ func (c *compressor) lz4Frame(src []byte) error {
 	c.out = append(c.out[:0], lz4FrameStart...)
 	out := c.out
 	for block := range slices.Chunk(src, lz4FrameBlock) {
-		out = slices.Grow(out, 4+len(block))
+		room := lz4.CompressBlockBound(len(block)) // with less, the library fails on some blocks that do not get smaller
+		out = slices.Grow(out, 4+room)
 		at := len(out) + 4
-		n, err := c.lz4.CompressBlock(block, out[at:at+len(block)])
+		n, err := c.lz4.CompressBlock(block, out[at:at+room])
 		if err != nil {
 			return err
 		}
 		size := uint32(n)
-		if n == 0 || n >= len(block) { // it does not get smaller
+		if n >= len(block) { // it does not get smaller
 			n, size = len(block), uint32(len(block))|lz4Stored
 			copy(out[at:at+n], block)
 		}

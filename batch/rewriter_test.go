@@ -370,3 +370,24 @@ func requireCovers(t testing.TB, want []Record, next route.Offset, pieces []Piec
 	}
 	require.Len(t, want, n)
 }
+
+// Values that are encrypted or compressed already, and little beside them that repeats: a codec finds a match, and yet writes more than it read.
+func TestRewriteDoesNotFailOnRecordsThatHardlyCompress(t *testing.T) {
+	t.Parallel()
+	noise := rand.NewChaCha8([32]byte{})
+	var w Rewriter
+	for _, codec := range codecs() {
+		for size := 8000; size < 80_000; size += 719 {
+			d := dense(0, None, 1, 1)
+			r := &d.records[0]
+			r.Key, r.Value = make([]byte, 64), make([]byte, size)
+			_, _ = noise.Read(r.Key)
+			_, _ = noise.Read(r.Value)
+			r.Headers = []Header{{Key: "id", Value: r.Key}}
+			pieces, err := w.Rewrite([]Batch{d.encode(t)}, Options{Codec: &codec})
+			require.NoError(t, err, "%s, %d bytes", codec, size)
+			require.Len(t, pieces, 1)
+			requireSameRecords(t, d.records, dumbRead(t, pieces[0].Batch, 0))
+		}
+	}
+}
