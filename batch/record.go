@@ -144,6 +144,16 @@ func (r *Record) appendBody(dst []byte) []byte {
 	return dst
 }
 
+// bodySize is the number of bytes that appendBody writes. A null field takes as many as an empty one.
+func (r *Record) bodySize() int {
+	field := func(n int) int { return varintSize(int64(n)) + n }
+	size := field(len(r.Key)) + field(len(r.Value)) + varintSize(int64(len(r.Headers)))
+	for _, h := range r.Headers {
+		size += field(len(h.Key)) + field(len(h.Value))
+	}
+	return size
+}
+
 // appendSized writes a field and its length.
 func appendSized(dst, field []byte) []byte {
 	if field == nil {
@@ -152,11 +162,10 @@ func appendSized(dst, field []byte) []byte {
 	return append(binary.AppendVarint(dst, int64(len(field))), field...)
 }
 
-// appendRecord writes a record with its deltas to the batch that it is to be in.
-func appendRecord(dst []byte, timestampDelta, offsetDelta int64, body []byte) []byte {
-	dst = binary.AppendVarint(dst, int64(1+varintSize(timestampDelta)+varintSize(offsetDelta)+len(body)))
+// appendHead writes what a record has before its body: its length, and its deltas to the batch that it is to be in.
+func appendHead(dst []byte, timestampDelta, offsetDelta int64, bodySize int) []byte {
+	dst = binary.AppendVarint(dst, int64(1+varintSize(timestampDelta)+varintSize(offsetDelta)+bodySize))
 	dst = append(dst, 0)
 	dst = binary.AppendVarint(dst, timestampDelta)
-	dst = binary.AppendVarint(dst, offsetDelta)
-	return append(dst, body...)
+	return binary.AppendVarint(dst, offsetDelta)
 }

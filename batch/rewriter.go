@@ -50,7 +50,6 @@ type Rewriter struct {
 	raw    []byte // the encoded records of the batch being made, as if it becomes one
 	marks  []mark // one for each of them
 	part   []byte // the encoded records of a part, when it has to be split
-	body   []byte // the body of a changed record
 	header [HeaderSize]byte
 	codec  Codec // of the output, when the options leave it to the input
 	codecs compressor
@@ -100,8 +99,8 @@ func (w *Rewriter) Rewrite(in []Batch, o Options) (pieces []Piece, err error) {
 // release forgets what a call that failed left, and gives back the memory of rare large batches.
 func (w *Rewriter) release() {
 	w.raw, w.marks = w.raw[:0], w.marks[:0]
-	if cap(w.raw)+cap(w.part)+cap(w.codecs.out)+cap(w.body) > 4*keptScratch {
-		w.raw, w.part, w.body, w.codecs = nil, nil, nil, compressor{}
+	if cap(w.raw)+cap(w.part)+cap(w.codecs.out) > 4*keptScratch {
+		w.raw, w.part, w.codecs = nil, nil, compressor{}
 	}
 }
 
@@ -132,11 +131,10 @@ func (w *Rewriter) read(pieces []Piece, b Batch, o *Options) ([]Piece, error) {
 			continue
 		}
 		body := w.reader.body
-		if verdict == Changed || body == nil {
-			w.body = record.appendBody(w.body[:0])
-			body = w.body
+		if verdict == Changed {
+			body = nil
 		}
-		w.add(offset, record.Timestamp, body)
+		w.add(offset, record, body)
 		if len(w.raw) >= flushAt {
 			if pieces, err = w.flush(pieces, o); err != nil {
 				return nil, err
@@ -145,14 +143,21 @@ func (w *Rewriter) read(pieces []Piece, b Batch, o *Options) ([]Piece, error) {
 	}
 }
 
-// add appends a record to the batch being made.
-func (w *Rewriter) add(offset route.Offset, timestamp int64, body []byte) {
-	base := timestamp
+// add appends a record to the batch being made. Body is the record's as it was read, or nil if it has to be encoded.
+func (w *Rewriter) add(offset route.Offset, r *Record, body []byte) {
+	base := r.Timestamp
 	if len(w.marks) > 0 {
 		base = w.marks[0].timestamp
 	}
-	w.raw = appendRecord(w.raw, timestamp-base, int64(len(w.marks)), body)
-	w.marks = append(w.marks, mark{offset: offset, timestamp: timestamp, body: len(w.raw) - len(body), end: len(w.raw)})
+	size := len(body)
+	if body == nil {
+		size = r.bodySize()
+	}
+	w.raw = append(appendHead(w.raw, r.Timestamp-base, int64(len(w.marks)), size), body...)
+	if body == nil {
+		w.raw = r.appendBody(w.raw)
+	}
+	w.marks = append(w.marks, mark{offset: offset, timestamp: r.Timestamp, body: len(w.raw) - size, end: len(w.raw)})
 }
 
 // flush makes a piece, or as many as are needed, of what was added.
@@ -219,7 +224,7 @@ func fitting(marks []mark, room float64) int {
 func (w *Rewriter) assemble(marks []mark, codec Codec) ([]byte, error) {
 	w.part = w.part[:0]
 	for i, m := range marks {
-		w.part = appendRecord(w.part, m.timestamp-marks[0].timestamp, int64(i), w.raw[m.body:m.end])
+		w.part = append(appendHead(w.part, m.timestamp-marks[0].timestamp, int64(i), m.end-m.body), w.raw[m.body:m.end]...)
 	}
 	return w.codecs.compress(codec, w.part)
 }

@@ -315,7 +315,7 @@ func TestScan(t *testing.T) {
 func TestReaderRefuses(t *testing.T) {
 	t.Parallel()
 	record := func(timestamp, offset int64, body string) []byte {
-		return appendRecord(nil, timestamp, offset, []byte(body))
+		return append(appendHead(nil, timestamp, offset, len([]byte(body))), []byte(body)...)
 	}
 	const minimal = "\x01\x01\x00" // null, null, no headers
 	for _, row := range []struct {
