@@ -2,6 +2,7 @@ package batch
 
 import (
 	"io"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -11,6 +12,9 @@ const DefaultMaxDecoded = 256 << 20
 
 // keptScratch is how much memory in bytes is kept for the next batch. What a rare larger batch needed is given back.
 const keptScratch = 8 << 20
+
+// headerRoom is how many headers a record has room for at least, so that to add some costs no allocation a record.
+const headerRoom = 16
 
 // Reader decodes batches of all formats, one after the other, and uses its memory again for each. The zero value is ready. Not for concurrent use.
 type Reader struct {
@@ -35,6 +39,7 @@ func (r *Reader) Reset(b Batch) error {
 	if cap(r.scratch) > keptScratch {
 		r.scratch = nil
 	}
+	r.headers = slices.Grow(r.headers[:0], headerRoom)
 	if err := b.Check(); err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ type Record struct {
 	Timestamp int64        // Timestamp in milliseconds as the producer gave it, also when the batch has an append time; -1 when there is none.
 	Key       []byte       // Key is nil when null.
 	Value     []byte       // Value is nil when null.
-	Headers   []Header     // Headers in their order; keys may repeat.
+	Headers   []Header     // Headers in their order; keys may repeat. The room behind them is this record's alone: they may be appended to.
 }
 
 // Digest is a number for the record's key, value and headers by which two records are told apart. It is never 0.

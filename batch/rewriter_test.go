@@ -315,7 +315,7 @@ func TestScan(t *testing.T) {
 func TestReaderRefuses(t *testing.T) {
 	t.Parallel()
 	record := func(timestamp, offset int64, body string) []byte {
-		return append(appendHead(nil, timestamp, offset, len([]byte(body))), []byte(body)...)
+		return append(appendHead(nil, timestamp, offset, len(body)), body...)
 	}
 	const minimal = "\x01\x01\x00" // null, null, no headers
 	for _, row := range []struct {
@@ -369,6 +369,26 @@ func requireCovers(t testing.TB, want []Record, next route.Offset, pieces []Piec
 		}
 	}
 	require.Len(t, want, n)
+}
+
+func TestHeadersThatAreAppendedReachNoOtherRecord(t *testing.T) {
+	t.Parallel()
+	d := dense(0, Lz4, 60, 10)
+	for i := range d.records {
+		for range i * 7 % (2 * headerRoom) {
+			d.records[i].Headers = append(d.records[i].Headers, Header{Key: strconv.Itoa(i)})
+		}
+	}
+	add := func(r *Record) (Verdict, error) {
+		r.Headers = append(r.Headers, Header{Key: "added", Value: r.Key})
+		return Changed, nil
+	}
+	pieces, err := new(Rewriter).Rewrite([]Batch{d.encode(t)}, Options{Map: add})
+	require.NoError(t, err)
+	for i := range d.records {
+		_, _ = add(&d.records[i])
+	}
+	requireSameRecords(t, d.records, dumbRead(t, pieces[0].Batch, 0))
 }
 
 // Values that are encrypted or compressed already, and little beside them that repeats: a codec finds a match, and yet writes more than it read.

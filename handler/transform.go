@@ -10,8 +10,8 @@ import (
 )
 
 // Transform looks at one record and may change it. It must give the same verdict for the same record always and everywhere, because sequences are
-// counted by it. It is called from many goroutines, must not keep the record, and may replace its slices but not write into them, because
-// they are the decoder's. An error halts the partition.
+// counted by it. It is called from many goroutines, must not keep the record, and may replace its slices and append to its headers, but not
+// write into them, because they are the decoder's. An error halts the partition.
 type Transform interface {
 	Transform(r *batch.Record) (batch.Verdict, error)
 }
@@ -107,9 +107,9 @@ func newAddHeaders(place string, headers map[string]string) (*addHeaders, error)
 	return a, nil
 }
 
-// Transform appends. The record's headers may lie in the decoder's memory with others behind them: the slice is clipped first.
+// Transform puts its headers behind those of the record.
 func (a *addHeaders) Transform(r *batch.Record) (batch.Verdict, error) {
-	r.Headers = append(slices.Clip(r.Headers), a.headers...)
+	r.Headers = append(r.Headers, a.headers...)
 	return batch.Changed, nil
 }
 
