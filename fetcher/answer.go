@@ -36,6 +36,9 @@ func (l *loop) answer(ctx context.Context, resp *kmsg.FetchResponse, s *slab.Sla
 			l.partition(sl, rp, s, now)
 		}
 	}
+	if !l.hot && l.lastData.Equal(now) {
+		l.warmWaiting(now)
+	}
 	if len(l.ranges) > 0 {
 		ranges := l.ranges
 		l.ranges = nil
@@ -86,13 +89,10 @@ func (l *loop) partition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab
 	}
 	s.m.served()
 	news := x != s.extent
-	s.extent = x
+	s.extent, s.limit = x, l.limit(x)
 	if len(rp.RecordBatches) == 0 {
 		if news {
 			s.m.extent(l, x)
-		}
-		if l.behind(s) && l.lastData.Equal(now) { // others have filled this answer: cold fetches would bring such partitions one by one
-			l.warm(s, now)
 		}
 		return
 	}
@@ -121,6 +121,15 @@ func (l *loop) warm(s *slot, now time.Time) {
 	} else if s.cooling {
 		s.cooling = false
 		s.m.keep(l, l.pair.cold)
+	}
+}
+
+// warmWaiting makes hot the cold partitions for which an answer had no room: cold fetches would bring them one by one. The answer need not name them.
+func (l *loop) warmWaiting(now time.Time) {
+	for _, s := range l.slots {
+		if s.behind() {
+			l.warm(s, now)
+		}
 	}
 }
 

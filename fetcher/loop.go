@@ -281,14 +281,14 @@ func (l *loop) cool(s *slot, now time.Time) {
 	if s.m == nil || s.cooling || idle < l.f.cfg.ColdAfter {
 		return
 	}
-	if l.behind(s) && min(idle, now.Sub(l.lastData)) < 10*l.f.cfg.ColdAfter {
+	if s.behind() && min(idle, now.Sub(l.lastData)) < 10*l.f.cfg.ColdAfter {
 		return
 	}
 	s.cooling = s.m.offer(l, l.pair.cold)
 }
 
 // behind says that the log has something that the slot's lane wants.
-func (l *loop) behind(s *slot) bool { return !s.withheld && s.want.at.Offset < l.limit(s.extent) }
+func (s *slot) behind() bool { return !s.withheld && s.want.at.Offset < s.limit }
 
 // limit is the offset up to which there is something to fetch.
 func (l *loop) limit(x route.Extent) route.Offset {
