@@ -14,11 +14,12 @@ import (
 
 // compressor keeps the encoders and the memory that they write to. The zero value is ready.
 type compressor struct {
-	out  []byte
-	sink bytes.Buffer // what gzip writes to
-	gzip *gzip.Writer
-	lz4  *lz4.Compressor
-	zstd *zstd.Encoder
+	out     []byte
+	sink    bytes.Buffer // what gzip writes to
+	gzip    *gzip.Writer
+	huffman *gzip.Writer
+	lz4     *lz4.Compressor
+	zstd    *zstd.Encoder
 }
 
 // compress gives the compressed bytes, which are valid until the next call; for None they are src itself.
@@ -38,8 +39,8 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 		err = c.lz4Frame(src)
 	case Zstd:
 		if c.zstd == nil {
-			// No checksum: the batch has one.
-			if c.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true), zstd.WithEncoderCRC(false)); err != nil {
+			// No checksum: the batch has one. Bytes without repeats, as base64, would be stored as they are, a third larger than other clients make them.
+			if c.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true), zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true)); err != nil {
 				return nil, err
 			}
 		}
@@ -50,17 +51,29 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 	return c.out, err
 }
 
-func (c *compressor) gzipAll(src []byte) error {
-	c.sink.Reset()
+// gzipAll tries twice if need be: the library stores bytes without repeats as they are, also those that Huffman codes alone make smaller, as base64.
+func (c *compressor) gzipAll(src []byte) (err error) {
 	if c.gzip == nil {
-		c.gzip = gzip.NewWriter(&c.sink)
-	} else {
-		c.gzip.Reset(&c.sink)
+		c.gzip = gzip.NewWriter(nil)
 	}
-	if _, err := c.gzip.Write(src); err != nil {
+	if err = c.gzipWith(c.gzip, src); err != nil || len(c.out) < len(src)-len(src)/64 {
 		return err
 	}
-	err := c.gzip.Close()
+	if c.huffman == nil {
+		if c.huffman, err = gzip.NewWriterLevel(nil, gzip.HuffmanOnly); err != nil {
+			return err
+		}
+	}
+	return c.gzipWith(c.huffman, src)
+}
+
+func (c *compressor) gzipWith(w *gzip.Writer, src []byte) error {
+	c.sink.Reset()
+	w.Reset(&c.sink)
+	if _, err := w.Write(src); err != nil {
+		return err
+	}
+	err := w.Close()
 	c.out = c.sink.Bytes()
 	return err
 }

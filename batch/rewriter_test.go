@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -409,5 +410,23 @@ func TestRewriteDoesNotFailOnRecordsThatHardlyCompress(t *testing.T) {
 			require.Len(t, pieces, 1)
 			requireSameRecords(t, d.records, dumbRead(t, pieces[0].Batch, 0))
 		}
+	}
+}
+
+// Base64 has no repeats and yet loses a quarter with the usual gzip and zstd.
+func TestRecordInBase64DoesNotOutgrowItsLimit(t *testing.T) {
+	t.Parallel()
+	noise := make([]byte, 900_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	d := dense(0, None, 1, 1)
+	d.records[0].Value = base64.StdEncoding.AppendEncode(nil, noise)
+	for _, codec := range []Codec{Gzip, Zstd} {
+		t.Run(codec.String(), func(t *testing.T) {
+			t.Parallel()
+			pieces, err := new(Rewriter).Rewrite([]Batch{d.encode(t)}, Options{Codec: &codec})
+			require.NoError(t, err)
+			require.Less(t, len(pieces[0].Batch), 920_000)
+			requireSameRecords(t, d.records, dumbRead(t, pieces[0].Batch, 0))
+		})
 	}
 }
