@@ -19,6 +19,20 @@ func recordsOf(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
 	return sum
 }
 
+// storedUnanswered holds a broker's answers back and says whether a topic was seen to grow then. It is not if all that a mirror sends without an
+// answer is there before the first look.
+func storedUnanswered(t *testing.T, k *kafkatest.Cluster, topic string) bool {
+	t.Helper()
+	k.Broker(0).Proxy().HoldAnswers()
+	held := recordsOf(t, k, topic)
+	for began := time.Now(); time.Since(began) < 2*time.Second; pass(t, 20*time.Millisecond) {
+		if recordsOf(t, k, topic) > held {
+			return true
+		}
+	}
+	return false
+}
+
 // TestKilledBetweenAppendAndAnswer: the target stores batches and nobody is told. The process is killed then, or goes on and finds its
 // connections lost.
 func TestKilledBetweenAppendAndAnswer(t *testing.T) {
@@ -34,9 +48,10 @@ func TestKilledBetweenAppendAndAnswer(t *testing.T) {
 	f := startFeed(t, k.Bootstrap(), topic, 3000)
 	for round := range rounds(4, 30) {
 		pass(t, upTo(300*time.Millisecond))
-		proxy.HoldAnswers()
-		held := recordsOf(t, k, to)
-		require.Eventually(t, func() bool { return recordsOf(t, k, to) > held }, time.Minute, 20*time.Millisecond, "nothing is stored while answers are held")
+		for began := time.Now(); !storedUnanswered(t, k, to); m.caughtUp(t, topic) {
+			require.Less(t, time.Since(began), time.Minute, "nothing is stored while answers are held")
+			require.NoError(t, proxy.Heal())
+		}
 		pass(t, upTo(500*time.Millisecond))
 		if round%2 == 0 {
 			m.kill(t)
