@@ -17,7 +17,8 @@ const (
 )
 
 // meter measures one lane, so that it holds about what its round trips need: twice rate × (time of a fetch + shortest time to an
-// acknowledgement). It is not safe for concurrent use; the lane guards it.
+// acknowledgement), and the last answer, which it still holds when the next is asked for: without room for that, fetches would never grow.
+// It is not safe for concurrent use; the lane guards it.
 type meter struct {
 	records, bytes int64 // acknowledged, ever
 	windowStart    time.Time
@@ -64,7 +65,7 @@ func (m *meter) meanAt(now time.Time) float64 {
 // limit is how many bytes the lane may hold, between leastLimit and most.
 func (m *meter) limit(now time.Time, most int64) int64 {
 	m.roll(now)
-	need := int64(2 * m.rate * (m.fetch + m.minAck).Seconds())
+	need := int64(m.rate * (3*m.fetch + 2*m.minAck).Seconds())
 	return min(max(need, leastLimit), max(most, leastLimit))
 }
 
