@@ -110,6 +110,10 @@ func TestC18TwoWayMirrorsOfOneNameDropWhatComesBack(t *testing.T) {
 	for _, f := range feeds {
 		written += f.end(t)
 	}
+	// A counter dies with its process, and the writers may have paused since before the last kill: these records come back to the one that runs now.
+	const last = 100
+	load(t, b, topic, 950_000_000, last)
+	written += last
 	for range 2 { // what one brings the other has to read past
 		there.caughtUp(t, topic)
 		back.caughtUp(t, topic)
@@ -117,7 +121,7 @@ func TestC18TwoWayMirrorsOfOneNameDropWhatComesBack(t *testing.T) {
 	for _, k := range clusters {
 		requireOnce(t, k, topic, int(written))
 	}
-	require.Positive(t, there.counter(t, "causeway_returned_records_total", topic))
+	require.GreaterOrEqual(t, there.counter(t, "causeway_returned_records_total", topic), float64(last))
 	pass(t, time.Second) // in which a loop would run
 	there.stop(t)
 	back.stop(t)
