@@ -14,12 +14,12 @@ import (
 
 // compressor keeps the encoders and the memory that they write to. The zero value is ready.
 type compressor struct {
-	out     []byte
-	sink    bytes.Buffer // what gzip writes to
-	gzip    *gzip.Writer
-	huffman *gzip.Writer
-	lz4     *lz4.Compressor
-	zstd    *zstd.Encoder
+	out      []byte
+	sink     bytes.Buffer // what gzip writes to
+	gzip     *gzip.Writer
+	thorough *gzip.Writer
+	lz4      *lz4.Compressor
+	zstd     *zstd.Encoder
 }
 
 // compress gives the compressed bytes, which are valid until the next call; for None they are src itself.
@@ -51,20 +51,23 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 	return c.out, err
 }
 
-// gzipAll tries twice if need be: the library stores bytes without repeats as they are, also those that Huffman codes alone make smaller, as base64.
+// thoroughLevel is the library's first level that gives Huffman codes to a block without repeats. The faster ones store it as it is.
+const thoroughLevel = 7
+
+// gzipAll tries again, thoroughly, if it has saved less than the quarter that Huffman codes alone take off base64.
 func (c *compressor) gzipAll(src []byte) (err error) {
 	if c.gzip == nil {
 		c.gzip = gzip.NewWriter(nil)
 	}
-	if err = c.gzipWith(c.gzip, src); err != nil || len(c.out) < len(src)-len(src)/64 {
+	if err = c.gzipWith(c.gzip, src); err != nil || len(c.out) < len(src)-len(src)/4 {
 		return err
 	}
-	if c.huffman == nil {
-		if c.huffman, err = gzip.NewWriterLevel(nil, gzip.HuffmanOnly); err != nil {
+	if c.thorough == nil {
+		if c.thorough, err = gzip.NewWriterLevel(nil, thoroughLevel); err != nil {
 			return err
 		}
 	}
-	return c.gzipWith(c.huffman, src)
+	return c.gzipWith(c.thorough, src)
 }
 
 func (c *compressor) gzipWith(w *gzip.Writer, src []byte) error {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -413,20 +414,22 @@ func TestRewriteDoesNotFailOnRecordsThatHardlyCompress(t *testing.T) {
 	}
 }
 
-// Base64 has no repeats and yet loses a quarter with the usual gzip and zstd.
+// Base64 has no repeats and yet loses a quarter with the usual gzip and zstd (#5).
 func TestRecordInBase64DoesNotOutgrowItsLimit(t *testing.T) {
 	t.Parallel()
 	noise := make([]byte, 900_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
-	d := dense(0, None, 1, 1)
-	d.records[0].Value = base64.StdEncoding.AppendEncode(nil, noise)
-	for _, codec := range []Codec{Gzip, Zstd} {
-		t.Run(codec.String(), func(t *testing.T) {
-			t.Parallel()
-			pieces, err := new(Rewriter).Rewrite([]Batch{d.encode(t)}, Options{Codec: &codec})
-			require.NoError(t, err)
-			require.Less(t, len(pieces[0].Batch), 920_000)
-			requireSameRecords(t, d.records, dumbRead(t, pieces[0].Batch, 0))
-		})
+	for name, envelope := range map[string]string{"bare": "", "between repeats": strings.Repeat(`"name":"value",`, 1000)} {
+		d := dense(0, None, 1, 1)
+		d.records[0].Value = []byte(envelope + base64.StdEncoding.EncodeToString(noise) + envelope)
+		for _, codec := range []Codec{Gzip, Zstd} {
+			t.Run(codec.String()+" "+name, func(t *testing.T) {
+				t.Parallel()
+				pieces, err := new(Rewriter).Rewrite([]Batch{d.encode(t)}, Options{Codec: &codec})
+				require.NoError(t, err)
+				require.Less(t, len(pieces[0].Batch), 920_000)
+				requireSameRecords(t, d.records, dumbRead(t, pieces[0].Batch, 0))
+			})
+		}
 	}
 }
