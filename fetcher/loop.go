@@ -190,7 +190,10 @@ func (l *loop) adopt(m *member) {
 		s = &slot{p: m.p, withheld: true}
 		l.slots[m.p] = s
 	}
-	s.m = m
+	if s.listed && s.last != m {
+		l.session.renew() // a session tells a log's extent once (KIP-227), and it was another lane that heard it
+	}
+	s.m, s.last = m, m
 	s.cooling = false
 	s.extent, s.damage = noExtent, route.NoOffset
 	s.lastData = time.Now()

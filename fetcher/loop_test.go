@@ -48,5 +48,6 @@ func TestPartitionThatComesBackToItsSessionIsNotTakenForIdle(t *testing.T) {
 		l.gather(l.lastData.Add(2 * r.f.cfg.ColdAfter))
 		return m.next
 	}
-	require.Equal(t, [2]bool{true, true}, [2]bool{next(p.hot) == nil, next(p.cold) == p.hot}, "it stays hot; it becomes hot")
+	require.Nil(t, next(p.hot), "it stays hot")
+	require.Same(t, p.hot, next(p.cold), "it becomes hot")
 }

@@ -85,6 +85,7 @@ type slot struct {
 	want       entry // what the lane wants
 	listed     bool  // the session holds it, as sent
 	sent       entry
+	last       *member      // who has it or had it last
 	limit      route.Offset // up to which there is something to fetch; outlives the member, since the session does not say it again
 
 	extent   route.Extent

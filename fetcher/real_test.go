@@ -26,6 +26,7 @@ func TestRealBrokers(t *testing.T) {
 			cfg.GoneAfter = 30 * time.Second
 			r := newRigAt(t, c.ProxyBootstrap(), cfg, 64<<20)
 			realTransactions(t, c, r)
+			realIdlePartitionThatComesBackHasAnExtent(t, c, cfg)
 			realCompaction(t, c, r)
 			realFaults(t, c, r)
 		})
@@ -39,6 +40,19 @@ func realTransactions(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	l := r.add("transactions", 0, newLane(0))
 	l.requireValues(t, want)
 	eventually(t, func() bool { ok := false; l.with(func() { ok = l.position == l.extent.End }); return ok }, "the last marker is passed")
+}
+
+// A session that still held the partition told its next lane nothing of the log until that changed (#5).
+func realIdlePartitionThatComesBackHasAnExtent(t *testing.T, c *kafkatest.Cluster, cfg Config) {
+	t.Helper()
+	c.CreateTopic(t, "idle", 1, nil)
+	r := newRigAt(t, c.Bootstrap(), cfg, 64<<20)
+	r.produce("idle", 0, 0, 3)
+	for range 5 { // the hot and the cold session each tell it once
+		l := r.add("idle", 0, newLane(3))
+		eventually(t, func() bool { ok := false; l.with(func() { ok = l.extent.End == 3 }); return ok }, "the lane is told where the log ends")
+		r.f.Remove(route.Partition{Topic: "idle"})
+	}
 }
 
 // realCompaction leaves batches with gaps between and inside, and empty ones.
