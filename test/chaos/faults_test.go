@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -116,6 +117,11 @@ func strikeProcess(ctx context.Context, of *actor, a action) error {
 		await(ctx, a.lasting)
 		return of.Start()
 	case terminated:
+		// One that has only just been started heeds no signal yet.
+		serves := func(ctx context.Context) error { return ask(ctx, http.MethodGet, of.base+"/healthz", "", nil) }
+		if err := kafkad.Poll(ctx, healedWithin, serves); err != nil {
+			return err
+		}
 		if err := of.Stop(); err != nil {
 			return err
 		}

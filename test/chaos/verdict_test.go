@@ -40,23 +40,19 @@ func (s *stage) verdict(t *testing.T) {
 			t.Errorf("%s: the copy is not the source: %s", topic, d)
 		}
 	}
-	var list struct {
-		Items []happening `json:"items"`
-	}
-	require.NoError(t, ask(t.Context(), http.MethodGet, s.controllers[0].base+"/api/v1/events?limit=10000", "", &list))
-	whole := s.logged(t)
-	for _, e := range list.Items {
-		if e.Type == "range_skipped" {
-			whole.skipped = append(whole.skipped, e)
-		}
-	}
-	whole.skipped = latest(whole.skipped)
+	whole := s.told(t)
 	for _, topic := range []string{plain, purged, reborn} {
 		copied := s.read(t, topic+".copy")
 		records := 0
+		deadline := time.Now().Add(toldWithin)
 		for p := range int32(partitions) {
 			records += len(copied[p])
-			for _, fault := range whole.judge(topic, p, s.feeds[topic].ledger[p], copied[p]) {
+			faults := func() []string { return whole.judge(topic, p, s.feeds[topic].ledger[p], copied[p]) }
+			for len(faults()) > 0 && time.Now().Before(deadline) {
+				await(t.Context(), time.Second)
+				whole = s.told(t)
+			}
+			for _, fault := range faults() {
 				t.Errorf("%s-%d: %s", topic, p, fault)
 			}
 		}
@@ -71,6 +67,26 @@ func (s *stage) verdict(t *testing.T) {
 			t.Errorf("%s had %d MiB of memory", w.id, w.peak>>20)
 		}
 	}
+}
+
+// toldWithin is how long a worker's event may take to a controller, which looks for them every few seconds.
+const toldWithin = 20 * time.Second
+
+// told reads the skipped ranges as an operator does, and the other events from the logs.
+func (s *stage) told(t *testing.T) diary {
+	t.Helper()
+	var list struct {
+		Items []happening `json:"items"`
+	}
+	require.NoError(t, ask(t.Context(), http.MethodGet, s.controllers[0].base+"/api/v1/events?limit=10000", "", &list))
+	whole := s.logged(t)
+	for _, e := range list.Items {
+		if e.Type == "range_skipped" {
+			whole.skipped = append(whole.skipped, e)
+		}
+	}
+	whole.skipped = latest(whole.skipped)
+	return whole
 }
 
 // diary is what the mirror told.

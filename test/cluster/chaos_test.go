@@ -26,6 +26,7 @@ type actor struct {
 // process is a worker or a boss.
 type process interface {
 	start(t *testing.T)
+	api(t *testing.T) string
 	kill(t *testing.T)
 	stop(t *testing.T)
 	pause(t *testing.T)
@@ -83,7 +84,13 @@ func (c *chaos) faults() []fault {
 		return func() { a := one(); a.kill(c.t); a.start(c.t) }
 	}
 	terminated := func(one func() actor) func() {
-		return func() { a := one(); a.stop(c.t); pass(c.t, time.Second); a.start(c.t) }
+		return func() {
+			a := one()
+			a.api(c.t) // one that has only just been started heeds no signal yet
+			a.stop(c.t)
+			pass(c.t, time.Second)
+			a.start(c.t)
+		}
 	}
 	paused := func(one func() actor) func() {
 		return func() { a := one(); a.pause(c.t); pass(c.t, beyond); a.resume(c.t) }

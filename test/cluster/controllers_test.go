@@ -47,6 +47,7 @@ server: {listen: "127.0.0.1:%[6]d"}
 func (b *boss) start(t *testing.T) {
 	t.Helper()
 	b.run = kafkatest.NewProgram(b.id, b.dir, append([]string{filepath.Join(programs, "controller")}, b.args...)...)
+	b.seen = len(b.run.Log())
 	require.NoError(t, b.run.Start())
 }
 

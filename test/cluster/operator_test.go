@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -245,7 +246,7 @@ func TestLimitsAndPausesHoldOverRestarts(t *testing.T) {
 		states, _ := shown(t, d.boss.base, d.topic)
 		return strings.Join(states, " ") == "mirroring paused"
 	}, upWithin, 20*time.Millisecond)
-	require.Equal(t, map[string]int{"mirroring": 1}, d.one.states(t))
+	require.Eventually(t, func() bool { return maps.Equal(map[string]int{"mirroring": 1}, d.one.states(t)) }, upWithin, poll)
 	d.ask(t, http.MethodPost, "/partitions/1/resume", "")
 	d.boss.caughtUp(t, d.topic)
 	d.requireCopy(t, d.topic, records)

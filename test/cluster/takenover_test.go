@@ -125,7 +125,7 @@ func TestTreeOfUReplicatorIsTakenOver(t *testing.T) {
 	b.args = []string{
 		"-helixClusterName", "taken", "-zookeeper", l.servers, "-port", strconv.Itoa(ports[0]), "-instanceId", "ctl", "-env", "dc1.taken",
 		"-srcKafkaZkPath", l.servers, "-destKafkaZkPath", l.servers, "-groupId", l.cluster, "-enableAutoWhitelist", "true",
-		"-patternToExcludeTopics", `copy\..*`, "-initWaitTimeInSeconds", "2", "-refreshTimeInSeconds", "2", "-autoRebalanceDelayInSeconds", "2",
+		"-patternToExcludeTopics", `copy\..*`, "-initWaitTimeInSeconds", "2", "-refreshTimeInSeconds", "2", "-autoRebalanceDelayInSeconds", "8",
 		"-offsetRefreshIntervalInSec", "1", "-localBackupFilePath", filepath.Join(b.dir, "backup"),
 	}
 	b.start(t)

@@ -108,6 +108,10 @@ func TestFilterIsAnotherAfterAKill(t *testing.T) {
 		pass(t, upTo(time.Second))
 		stop()
 		require.NoError(t, <-done)
+		if turn == 0 { // however short the other lives are, the second filter has copied something
+			w.must(t, 3)
+			m.caughtUp(t, topic)
+		}
 	}
 	m.caughtUp(t, topic)
 	_, told := get(t, m.api(t)+"/api/v1/events")

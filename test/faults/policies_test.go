@@ -160,7 +160,9 @@ func TestC7RefusedRecordsByPolicy(t *testing.T) {
 	require.Regexp(t, `^\{"items":\[\{[^}]*"offset":6,[^}]*"reason":"[^"]*MESSAGE_TOO_LARGE[^}]*"bytes":15000\d\d\}\],"next":""\}`, listed)
 	require.Contains(t, m.putBack(t, bulky), `"put_back":0,"refused":1,`)
 	limitBatches(t, k, bulky+".copy", "5242880")
-	require.Contains(t, m.putBack(t, bulky), `"put_back":1,"refused":0,`)
+	require.Eventually(t, func() bool { // a broker may answer a change before it heeds it
+		return strings.Contains(m.putBack(t, bulky), `"put_back":1,"refused":0,`)
+	}, upWithin, 200*time.Millisecond)
 	require.Contains(t, m.putBack(t, bulky), `"put_back":0,"refused":0,`)
 	_, listed = get(t, m.api(t)+"/api/v1/dead-letters/"+bulky)
 	require.Contains(t, listed, `"items":[]`)
