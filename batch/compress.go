@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/klauspost/compress"
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
@@ -61,6 +62,9 @@ func (c *compressor) gzipAll(src []byte) (err error) {
 	}
 	if err = c.gzipWith(c.gzip, src); err != nil || len(c.out) < len(src)-len(src)/4 {
 		return err
+	}
+	if compress.ShannonEntropyBits(src)/8 > len(src)-len(src)/64 {
+		return nil // encrypted or compressed already: no code makes it smaller
 	}
 	if c.thorough == nil {
 		if c.thorough, err = gzip.NewWriterLevel(nil, thoroughLevel); err != nil {
