@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"time"
+	"weak"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -190,10 +191,11 @@ func (l *loop) adopt(m *member) {
 		s = &slot{p: m.p, withheld: true}
 		l.slots[m.p] = s
 	}
-	if s.listed && s.last != m {
+	who := weak.Make(m)
+	if s.listed && s.last != who {
 		l.session.renew() // a session tells a log's extent once (KIP-227), and it was another lane that heard it
 	}
-	s.m, s.last = m, m
+	s.m, s.last = m, who
 	s.cooling = false
 	s.extent, s.damage = noExtent, route.NoOffset
 	s.lastData = time.Now()

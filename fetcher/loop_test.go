@@ -44,6 +44,7 @@ func TestPartitionThatComesBackToItsSessionIsNotTakenForIdle(t *testing.T) {
 		fetch(waiting)
 		l.drop(l.slots[m.p])
 		l.adopt(m)
+		require.NotZero(t, l.session.epoch, "the same lane needs no new session")
 		fetch(served)
 		l.gather(l.lastData.Add(2 * r.f.cfg.ColdAfter))
 		return m.next

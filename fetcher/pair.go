@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -85,8 +86,8 @@ type slot struct {
 	want       entry // what the lane wants
 	listed     bool  // the session holds it, as sent
 	sent       entry
-	last       *member      // who has it or had it last
-	limit      route.Offset // up to which there is something to fetch; outlives the member, since the session does not say it again
+	last       weak.Pointer[member] // who has it or had it last; must not keep a lane that has left
+	limit      route.Offset         // up to which there is something to fetch; outlives the member, since the session does not say it again
 
 	extent   route.Extent
 	lastData time.Time
