@@ -96,7 +96,7 @@ func TestFilterIsAnotherAfterAKill(t *testing.T) {
 	w.must(t, 600)
 	m.start(t, "--config", files[0])
 	m.caughtUp(t, topic)
-	turns := rounds(4, 30)
+	turns := rounds(5, 30)
 	for turn := range turns {
 		stopped, stop := context.WithCancel(t.Context())
 		done := make(chan error, 1)
