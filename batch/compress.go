@@ -105,7 +105,7 @@ func (c *compressor) lz4Frame(src []byte) error {
 			return err
 		}
 		size := uint32(n)
-		if n >= len(block) { // it does not get smaller
+		if n == 0 || n >= len(block) { // it does not get smaller, which the library may tell either way; a size of 0 would end the frame
 			n, size = len(block), uint32(len(block))|lz4Stored
 			copy(out[at:at+n], block)
 		}

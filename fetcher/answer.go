@@ -36,7 +36,7 @@ func (l *loop) answer(ctx context.Context, resp *kmsg.FetchResponse, s *slab.Sla
 			l.partition(sl, rp, s, now)
 		}
 	}
-	if !l.hot && l.lastData.Equal(now) {
+	if broughtData := l.lastData.Equal(now); broughtData && !l.hot {
 		l.warmWaiting(now)
 	}
 	if len(l.ranges) > 0 {

@@ -101,3 +101,17 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	r.ok(true, 3)
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 }
+
+// The markers on the source could not be read, and nothing moved: the partition said so, the route, which asks those that fail, only after 104 s.
+func TestLaneThatStaysUnsureIsFailing(t *testing.T) {
+	t.Parallel()
+	s := &sieve{}
+	r := newRig(t, firstAt(0), 1, Plan{Sieve: s})
+	r.openAt()
+	r.feed(3, made{base: 2, numbers: []int{2}, producer: theirs})
+	require.False(t, r.lane.Failing(), "it may yet be found out")
+	r.after(unsureFor + time.Second)
+	require.True(t, r.lane.Failing())
+	s.learn(map[int64]bool{theirs: false})
+	require.False(t, r.lane.Failing())
+}

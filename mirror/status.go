@@ -110,12 +110,17 @@ func (l *Lane) State() (State, string) {
 	return l.stateLocked()
 }
 
-// Failing says that the target's last word was a failure, or that it had none. A lane that catches up with its target, reads its log or doubts it is not.
+// Failing says that the lane tries in vain: its last try at the target failed or got no answer, or the markers on the source can't be read. One that
+// catches up with its target, reads its log or doubts it is at work.
 func (l *Lane) Failing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.out.fault
-	return f != nil && f.Class != route.Order && f.Code != codeLogLong && l.out.phase != walking
+	return f != nil && f.Class != route.Order && f.Code != codeLogLong && l.out.phase != walking || l.unsureTooLongLocked()
+}
+
+func (l *Lane) unsureTooLongLocked() bool {
+	return !l.in.unsure.IsZero() && l.stream.now().Sub(l.in.unsure) > unsureFor
 }
 
 func (l *Lane) stateLocked() (State, string) {
@@ -135,7 +140,7 @@ func (l *Lane) stateLocked() (State, string) {
 		return Halted, l.pos.lastError
 	}
 	why := l.pos.lastError
-	if since := l.in.unsure; !since.IsZero() && l.stream.now().Sub(since) > unsureFor && o.phase != halted {
+	if l.unsureTooLongLocked() && o.phase != halted {
 		return Degraded, "it can't be found out whether what comes next was brought by another mirror: the markers on the source can't be read"
 	}
 	if l.leavesSendingLocked() {
