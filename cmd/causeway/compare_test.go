@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -258,4 +260,16 @@ func TestVerifyThatRetentionOvertakesSaysWhatToDo(t *testing.T) {
 	_, err = r.record(t.Context(), 4)
 	require.ErrorContains(t, err, "orders-0 of the source no longer has offset 0")
 	require.ErrorContains(t, err, "verify again")
+}
+
+// With a cluster's file it said "equal" of ten partitions of thirteen: the others' topic had been added by hand, and nothing told that it was left out.
+func TestVerifySaysThatItDoesNotKnowTopicsAddedByHand(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "causeway.yaml")
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders]}}\n"+
+		"coordination: {zookeeper: zk1}\n", embedded(t, "orders").ListenAddrs()[0], embedded(t, "orders").ListenAddrs()[0]), 0o600))
+	_, _, stderr := command(t.Context(), "verify", "--config", file)
+	require.Contains(t, stderr, "added by hand")
+	_, _, stderr = command(t.Context(), "verify", "--config", file, "--topics", "orders")
+	require.NotContains(t, stderr, "added by hand")
 }

@@ -270,3 +270,12 @@ func TestLongNamesDoNotWidenTables(t *testing.T) {
 	_, stdout, _ = command(t.Context(), "partitions", "list", "--api", base, "-o", "json")
 	require.Contains(t, stdout, mirror.state.Partitions[0].Topic)
 }
+
+// Twelve seconds after a worker's death the route's state was a green "mirroring", above a line that had half of its partitions degraded.
+func TestStatusDoesNotLookWellWhilePartitionsStandStill(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "mirroring", routeState(api.StateMirroring, "", map[string]int{api.StateMirroring: 5, api.StateStarting: 1}))
+	require.Equal(t, "mirroring, but 7 degraded, 1 paused",
+		routeState(api.StateMirroring, "", map[string]int{api.StateMirroring: 5, api.StateDegraded: 7, api.StatePaused: 1}))
+	require.Equal(t, "degraded: refused", routeState(api.StateDegraded, "refused", map[string]int{api.StateDegraded: 7}))
+}

@@ -55,12 +55,8 @@ func showStatus(ctx context.Context, c *client, out *output, w io.Writer) error 
 	}
 	return out.print(w, view, func(t *table) {
 		r := view.Route
-		state := r.State
-		if r.Reason != "" {
-			state += ": " + r.Reason
-		}
 		t.row("route", routeText(r.Name))
-		t.row("state", t.painted(state))
+		t.row("state", t.painted(routeState(r.State, r.Reason, r.Partitions)))
 		t.row("partitions", t.painted(states(r.Partitions)))
 		if len(view.missing) > 0 {
 			t.row("missing", strings.Join(view.missing, ", ")+": "+missingReason)
@@ -78,6 +74,23 @@ func showStatus(ctx context.Context, c *client, out *output, w io.Writer) error 
 			t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+place(e)+" "+eventText(e))
 		}
 	})
+}
+
+// routeState is the line that is read first. A route mirrors while any of its partitions does, so it names those that stand still.
+func routeState(state, reason string, partitions map[string]int) string {
+	if reason != "" {
+		return state + ": " + reason
+	}
+	still := map[string]int{}
+	for _, name := range []string{api.StateHalted, api.StateDegraded, api.StateUnassigned, api.StateSuspended, api.StatePaused} {
+		if partitions[name] > 0 {
+			still[name] = partitions[name]
+		}
+	}
+	if state != api.StateMirroring || len(still) == 0 {
+		return state
+	}
+	return state + ", but " + states(still)
 }
 
 // missingTopics are those that are named for the mirror and do not exist; none if they cannot be told.

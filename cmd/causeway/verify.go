@@ -94,10 +94,11 @@ type verifyCommand struct {
 	sample  float64
 	timeout time.Duration
 	stdout  io.Writer
+	stderr  io.Writer
 }
 
-func newVerify(stdout, _ io.Writer) *cobra.Command {
-	v := &verifyCommand{stdout: stdout}
+func newVerify(stdout, stderr io.Writer) *cobra.Command {
+	v := &verifyCommand{stdout: stdout, stderr: stderr}
 	cmd := &cobra.Command{
 		Use: "verify", Short: "Read both clusters and compare them record by record: exit 0 equal, 1 different, 2 could not compare", Args: asUsed,
 		Example: `  causeway verify --source kafka-a:9092 --target kafka-b:9092 --topics 'orders,payments\..*'`,
@@ -123,6 +124,9 @@ func (v *verifyCommand) run(ctx context.Context) error {
 		return &exitError{exitIncomparable, err}
 	}
 	defer closeStore()
+	if s.clustered() && len(v.flags.topics) == 0 {
+		fmt.Fprintln(v.stderr, "only what route.topics.include matches is compared: name topics that were added by hand with --topics")
+	}
 	found, err := job.run(ctx)
 	if err != nil {
 		return &exitError{exitIncomparable, fmt.Errorf("could not compare: %w", err)}

@@ -151,7 +151,7 @@ func (c *crew) tell(now *sight) {
 	before := c.Silent()
 	for id, at := range now.silent {
 		if before[id].IsZero() {
-			c.log.Warn("a worker does not answer", "worker", id, "last", at)
+			c.log.Warn("a worker does not answer", "worker", id, "last", at.Format(time.RFC3339))
 		}
 	}
 	for id := range before {
