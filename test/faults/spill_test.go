@@ -120,6 +120,9 @@ func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 		}
 		pass(t, time.Second-time.Since(began))
 	}
+	if testkit.Long() {
+		require.GreaterOrEqual(t, float64(written), 0.9*float64(rate)*dark.Seconds(), "the machine has not written what the case asks for")
+	}
 	for _, m := range mirrors {
 		m.purge(t, src)
 		m.awaitEmpty(t, src)
