@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/causeway-mirror/causeway/internal/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -30,26 +28,9 @@ func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the
 	if testing.Short() {
 		t.Skip("programs are built and run")
 	}
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	listen := kafkad.Loopback(ports[0])
+	source, target, listen := inMemory(t, "a", "orders", "payments.eu"), inMemory(t, "b"), freeAddress(t)
 	t.Setenv("CAUSEWAY_API", "http://"+listen) // where the README has port 8080
-	var hosts []string
-	for _, name := range []string{"kafka-a", "kafka-b"} {
-		options := []kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(name)}
-		if name == "kafka-a" {
-			options = append(options, kfake.SeedTopics(2, "orders", "payments.eu"))
-		}
-		c, err := kfake.NewCluster(options...)
-		require.NoError(t, err)
-		t.Cleanup(c.Close)
-		hosts = append(hosts, name+":9092", c.ListenAddrs()[0], name+":9093", c.ListenAddrs()[0])
-	}
-	source := []string{hosts[1]}
-	for _, topic := range []string{"orders", "payments.eu"} {
-		require.EqualValues(t, 200, kafkatest.Load(t, source, kafkatest.LoadOptions{Topic: topic, Records: 200}).Committed)
-	}
-	s := newSite(t, "../README.md", hosts...)
+	s := newSite(t, "../README.md", "kafka-a:9092", source, "kafka-a:9093", source, "kafka-b:9092", target, "kafka-b:9093", target)
 	quick := s.section(t, "Quick start", 4)
 	require.Equal(t, []string{"make", "demo"}, quick[0][0].words)
 	require.Equal(t, []string{"make", "build"}, quick[1][0].words)
@@ -63,7 +44,7 @@ func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the
 	mirror.words = append(slices.Clone(mirror.words), "--listen", listen)
 	s.start(t, "mirror", mirror)
 	s.do(t, quick[2][1:]) // it waits until all is there, and compares
-	s.shows(t, quick[2][0], "4 mirroring")
+	s.shows(t, quick[2][0], "8 mirroring")
 	for _, name := range []string{"client-a.properties", "client-b.properties"} {
 		require.NoError(t, os.WriteFile(filepath.Join(s.dir, name), []byte("security.protocol=PLAINTEXT\n"), 0o600))
 	}
@@ -72,7 +53,7 @@ func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the
 	secure.words[1], secure.body = "check", "ok " // takes the flags of standalone
 	s.ends(t, secure)
 
-	file := fmt.Sprintf("route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders, payments.eu]}}\n", hosts[1], hosts[5])
+	file := fmt.Sprintf("route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders, payments.eu]}}\n", source, target)
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "causeway.yaml"), []byte(file), 0o600))
 	s.do(t, s.told(t, "troubleshooting.md", ""))
 	s.do(t, s.told(t, "troubleshooting.md", "The copy is not what was expected"))
@@ -82,10 +63,15 @@ func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the
 // shows runs a program that shows what it sees until it is stopped, and waits until it shows a text.
 func (s *site) shows(t *testing.T, c command, text string) {
 	t.Helper()
-	run := s.start(t, "watch", c)
+	run := s.start(t, strings.Join(c.words[1:], ""), c)
+	awaitLog(t, run, text)
+}
+
+func awaitLog(t *testing.T, run *kafkatest.Program, text string) {
+	t.Helper()
 	deadline := time.Now().Add(patience)
 	for !strings.Contains(run.Log(), text) {
-		require.True(t, time.Now().Before(deadline), "%v printed %s", c.words, run.Log())
+		require.True(t, time.Now().Before(deadline), "%s printed %s", run.Name, run.Log())
 		<-time.After(often)
 	}
 }

@@ -1,0 +1,125 @@
+package walkthrough_test
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// inMemory starts a cluster of one broker that has these topics, with four partitions and 200 records each, and returns its address.
+func inMemory(t *testing.T, name string, topics ...string) string {
+	t.Helper()
+	options := []kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(name)}
+	if len(topics) > 0 {
+		options = append(options, kfake.SeedTopics(4, topics...))
+	}
+	c, err := kfake.NewCluster(options...)
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	for _, topic := range topics {
+		require.EqualValues(t, 200, kafkatest.Load(t, c.ListenAddrs(), kafkatest.LoadOptions{Topic: topic, Records: 200}).Committed)
+	}
+	return c.ListenAddrs()[0]
+}
+
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	ports, err := kafkad.FreePorts(1)
+	require.NoError(t, err)
+	return kafkad.Loopback(ports[0])
+}
+
+// TestTheReferenceIsTyped types the examples of docs/cli.md and docs/api.md that are about a mirror in one process.
+func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the environment
+	if testing.Short() {
+		t.Skip("programs are built and run")
+	}
+	source, target, listen := inMemory(t, "a", "orders"), inMemory(t, "b"), freeAddress(t)
+	t.Setenv("CAUSEWAY_API", "http://"+listen)
+	s := newSite(t, "cli.md", "kafka-a:9092", source, "kafka-b:9092", target, "mirror-1:8080", listen, "127.0.0.1:8080", listen, ":8080", listen,
+		"/var/lib/causeway", filepath.Join(t.ArtifactDir(), "causeway-state"))
+	s.files["causeway.yaml"] = `route: {source: {bootstrap: ["kafka-a:9092"]}, target: {bootstrap: ["kafka-b:9092"]}, topics: {include: [orders]}}`
+	s.write(t, ".")
+	s.do(t, s.section(t, "config", 1)[0])
+	s.do(t, s.section(t, "check", 1)[0])
+
+	wait, mirrors := s.section(t, "wait", 1)[0], s.section(t, "standalone", 1)[0]
+	for i, c := range mirrors[:2] { // each to a target of its own, which the last one must find empty
+		c.words = append(c.words, "--listen", listen)
+		run := s.start(t, "mirror-"+strconv.Itoa(i), c, "kafka-b:9092", inMemory(t, "b"))
+		s.do(t, wait)
+		require.NoError(t, run.Stop())
+	}
+	mirror := s.start(t, "mirror", mirrors[2])
+	s.do(t, wait)
+	reads := s.section(t, "Reads", 1)[0]
+	s.shows(t, reads[0], "4 mirroring")
+	s.do(t, reads[1:len(reads)-1])
+	verify := s.section(t, "verify", 1)[0]
+	s.ends(t, verify[0])
+
+	api := readDocument(t, "api.md").blocks
+	s.do(t, api["History"][0])
+	s.do(t, api["Lists"][0][:2]) // the third is a stream, as events --follow reads it
+	s.do(t, api[""][0])
+	s.do(t, api[""][1])
+	s.shows(t, reads[len(reads)-1], "orders")
+	require.NoError(t, mirror.Stop())
+
+	authority := testkit.NewAuthority(t)
+	cert, key := authority.Files(t, "mirror")
+	s.files["token"] = "s3cret"
+	s.files["causeway.yaml"] += fmt.Sprintf("\nserver: {tls: {cert_file: %q, key_file: %q}, auth: {token_file: token}}", cert, key)
+	s.hosts = append(s.hosts, "controller-1:8443", listen, "ca.pem", authority.File)
+	s.write(t, ".")
+	s.start(t, "guarded", mirrors[2])
+	pause := s.section(t, "Token and TLS", 1)[0][0]
+	s.ends(t, command{words: append(slices.Clone(wait[0].words), pause.words[4:8]...)}) // with its --api and --api-ca
+	s.ends(t, pause)
+}
+
+// TestTheGatewaysAreStarted starts the gateways of docs/gateway.md, and asks the broker behind each through it.
+func TestTheGatewaysAreStarted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("programs are built and run")
+	}
+	broker, plain, secure := inMemory(t, "behind", "orders"), freeAddress(t), freeAddress(t)
+	_, port, err := net.SplitHostPort(freeAddress(t))
+	require.NoError(t, err)
+	authority := testkit.NewAuthority(t)
+	cert, key := authority.Files(t, "gateway")
+	s := newSite(t, "gateway.md", "kafka-1:9092", broker, "kafka-2:9092", broker, ":9092", plain, ":9093", secure,
+		"gate.example.com", "127.0.0.1", "9100-9119", fmt.Sprintf("%s-%[1]s", port), "gate.pem", cert, "gate.key", key)
+	byName := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) { // the names are in no DNS, nor in the certificate
+		name, _, _ := net.SplitHostPort(address)
+		return (&tls.Dialer{Config: &tls.Config{ServerName: name, InsecureSkipVerify: true}}).DialContext(ctx, network, secure)
+	})
+	for heading, options := range map[string][]kgo.Opt{
+		"A port for each broker": {kgo.SeedBrokers(plain)},
+		"One port":               {kgo.SeedBrokers("kafka.example.com:9093"), byName},
+	} {
+		s.start(t, heading, s.section(t, heading, 1)[0][0])
+		client, err := kgo.NewClient(options...)
+		require.NoError(t, err)
+		t.Cleanup(client.Close)
+		require.Eventually(t, func() bool {
+			ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), "orders")
+			return err == nil && ends.Error() == nil && len(ends["orders"]) == 4
+		}, patience, often, heading)
+	}
+	require.Empty(t, s.blocks, "commands that no test runs")
+}

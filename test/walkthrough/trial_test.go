@@ -1,0 +1,70 @@
+package walkthrough_test
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// paste gives a shell the first block below a heading of a document, stops at the first command that fails, and returns what was printed. What the
+// block has left in the background is killed.
+func (s *site) paste(t *testing.T, name, heading, source, target string) string {
+	t.Helper()
+	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```sh\n(.*?)```").FindStringSubmatch(documentText(t, name))
+	require.NotNil(t, block, "%s: %s", name, heading)
+	script := regexp.MustCompile(`bin/causeway[a-z-]*`).ReplaceAllStringFunc(s.here(block[1]), func(program string) string {
+		return s.binary(t, program[len("bin/"):])
+	})
+	shell := exec.CommandContext(t.Context(), "bash", "-ec", "trap 'kill -9 $(jobs -rp); wait' EXIT\n"+script)
+	shell.Env = append(os.Environ(), "SOURCE="+source, "TARGET="+target, "TMPDIR="+t.ArtifactDir())
+	out, err := shell.CombinedOutput()
+	require.NoError(t, err, string(out))
+	t.Log(string(out))
+	return string(out)
+}
+
+// TestTheTrialIsPasted does what the README tells people without clusters to, beside the demo.
+func TestTheTrialIsPasted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("programs are built and run")
+	}
+	s := newSite(t, "cli.md", "127.0.0.1:8080", freeAddress(t), "127.0.0.1:8081", freeAddress(t))
+	demos := s.section(t, "demo", 2)[0]
+	demo := s.start(t, "demo", demos[0])
+	awaitLog(t, demo, "API and UI")
+	clusters := regexp.MustCompile(`source cluster +(\S+)\s+target cluster +(\S+)`).FindStringSubmatch(demo.Log())
+	require.NotNil(t, clusters, demo.Log())
+	require.Contains(t, s.paste(t, "cli.md", "A trial without clusters", clusters[1], clusters[2]), "\nequal: ")
+	require.NoError(t, demo.Stop())
+	if testkit.Long() { // cmd/causeway has shorter ones
+		kafkatest.Require(t)
+		for _, c := range demos[1:] {
+			s.ends(t, command{words: append(c.words, "--listen", freeAddress(t))})
+		}
+	}
+}
+
+// TestTheTrialOfAClusterIsPasted does the same with a ZooKeeper, a controller and two workers, of which one is killed.
+func TestTheTrialOfAClusterIsPasted(t *testing.T) {
+	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
+	libs, err := kafkatest.Libs(kafkatest.Kafka3)
+	require.NoError(t, err)
+	ports, err := kafkad.FreePorts(4)
+	require.NoError(t, err)
+	hosts := []string{"$HOME/.cache/causeway/kafka-libs-" + kafkatest.Kafka3, libs, "orders", "tried"} // other tests have orders on that broker
+	for i, port := range []string{"2181", "8090", "8091", "8092"} {
+		hosts = append(hosts, port, strconv.Itoa(ports[i]))
+	}
+	kafka.CreateTopic(t, "tried", 6, nil)
+	kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "tried", Records: 600})
+	broker := kafka.Bootstrap()[0]
+	require.Contains(t, newSite(t, "cluster.md", hosts...).paste(t, "cluster.md", "A trial on one host", broker, broker), "\nequal: 600 records")
+}
