@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -369,4 +370,35 @@ func leftOnDisk(t *testing.T, change func(*connector.Config)) *outage {
 	o.produce(700)
 	o.awaitSpilled(700)
 	return o
+}
+
+// A lane that is finding what the target has acknowledges nothing. A changed source was kept from it until it would: for ever, and without an event.
+func TestChangedSourceIsHeardOfWhileTheTargetIsAheadOfTheDisk(t *testing.T) {
+	t.Parallel()
+	for name, capacity := range map[string]int{"direct again": 100, "disk alone": 0} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o := leftOnDisk(t, nil)
+			state, dir := t.TempDir(), t.TempDir() // what a kill leaves before the next commit
+			require.NoError(t, os.CopyFS(state, os.DirFS(o.state)))
+			require.NoError(t, os.CopyFS(dir, os.DirFS(o.dir)))
+			o.away.Store(false)
+			o.produce(20)
+			c, stop := o.start(nil)
+			c.Add(parts("orders", 1)...)
+			o.exact()
+			stop()
+
+			o.state, o.dir = state, dir
+			unread := o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.NotLeaderForPartition, Count: -1})
+			c, stop = o.start(func(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = capacity })
+			c.Add(parts("orders", 1)...)
+			require.Eventually(t, func() bool { return c.Status().Partitions[0].Position == 750 }, time.Minute, 20*time.Millisecond)
+			o.remake()
+			unread.Remove()
+			o.produce(20)
+			o.exact()
+			stop()
+		})
+	}
 }

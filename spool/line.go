@@ -87,6 +87,7 @@ type inflow struct {
 	bytes      int64          // of it
 	withheld   bool           // Want said no
 	barred     time.Time      // nothing is fetched before
+	parted     route.Offset   // where the disk ended when the lane was told that the source's log is another one; 0 = it was not
 }
 
 // put is what came in one answer.
@@ -397,6 +398,7 @@ func (l *Line) Fail(generation uint32, f *route.Fault) {
 	defer l.mu.Unlock()
 	kind, generation := generation&(1<<kinds-1), generation>>kinds
 	gap := f.Code == mirror.CodeOutOfRange && f.Extent.Start > l.next.Offset
+	changed := f.Class == route.SourceChanged && !gap
 	switch {
 	case kind == forDisk && gap:
 		end := route.Position{Offset: f.Extent.Start, LeaderEpoch: -1}
@@ -408,11 +410,11 @@ func (l *Line) Fail(generation uint32, f *route.Fault) {
 		l.postponeLocked(f)
 		if l.always() && l.lane != nil && !l.unsentLocked() { // it never fetches for itself
 			if at, current, _ := l.lane.Want(); at.Offset == l.next.Offset {
-				l.lane.Fail(current, f)
+				l.tellLocked(current, f, changed)
 			}
 		}
 	case l.lane == nil:
-	case kind == forLane && f.Class == route.SourceChanged && !gap && l.unsentLocked():
+	case kind == forLane && changed && l.unsentLocked():
 		l.postponeLocked(f)
 	case kind == forHole && !l.inHoleLocked(generation): // of what the disk has
 		l.wake()
@@ -421,12 +423,20 @@ func (l *Line) Fail(generation uint32, f *route.Fault) {
 		g.Extent.Start = l.hole // what lies behind is on disk
 		l.lane.Fail(generation, &g)
 	default:
-		l.lane.Fail(generation, f)
+		l.tellLocked(generation, f, kind == forLane && changed)
 	}
 }
 
-// unsentLocked says that the disk has something that is not acknowledged. A lane that hears of another log is started anew, and would leave it behind.
-func (l *Line) unsentLocked() bool { return l.lane.Flow().Acked.Offset < l.next.Offset }
+// tellLocked gives the lane a failure, which may be that the source's log is no longer the one that the disk has.
+func (l *Line) tellLocked(generation uint32, f *route.Fault, changed bool) {
+	if changed {
+		l.parted = l.next.Offset
+	}
+	l.lane.Fail(generation, f)
+}
+
+// unsentLocked says that the disk has something that the target has not. A lane that hears of another log is started anew, and would leave it behind.
+func (l *Line) unsentLocked() bool { return l.lane.Flow().Found < l.next.Offset }
 
 // postponeLocked has a fetch that failed tried again after a while.
 func (l *Line) postponeLocked(f *route.Fault) {
@@ -435,21 +445,24 @@ func (l *Line) postponeLocked(f *route.Fault) {
 		"offset", int64(l.next.Offset), "err", f)
 }
 
-// Close ends the line, whose fetcher must have let go of it. What is on disk stays there, unless all of it is on the target and stored so.
+// Close ends the line, whose fetcher must have let go of it. What is on disk stays there, unless all of it is on the target and stored so, or the
+// source has parted from it.
 func (l *Line) Close() error {
 	l.stepping.Lock()
 	defer l.stepping.Unlock()
 	l.mu.Lock()
-	lane := l.lane
+	lane, parted := l.lane, l.parted
 	l.closed, l.lane = true, nil
 	l.mu.Unlock()
 	var err error
-	if q := l.queue; q != nil && lane != nil && lane.Flow().Stored >= q.Stats().Next {
-		l.drop()
-		l.leaveTake()
-		l.queue = nil
-		err = q.Discard()
-	} else {
+	l.drop()
+	l.leaveTake()
+	switch q := l.queue; {
+	case q != nil && lane != nil && lane.Flow().Stored >= q.Stats().Next:
+		l.queue, err = nil, q.Discard()
+	case q != nil && parted > 0 && parted == q.Stats().Next: // the next lane would be given it in place of the new log
+		l.queue, err = nil, q.SetAside("the target has it, and the source's log is another one")
+	default:
 		err = l.leave()
 	}
 	s := l.spool

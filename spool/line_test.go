@@ -376,3 +376,22 @@ func TestChangedSourceIsToldOnceWhatIsOnDiskIsAcknowledged(t *testing.T) {
 		})
 	}
 }
+
+// The next lane goes on before the disk's end, and was given the old log once more in place of the new one.
+func TestDiskIsNotGivenAgainOnceTheSourceHasPartedFromIt(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
+	r.join()
+	r.spilled(20)
+	r.lane.back()
+	r.until("not all given", func() bool { return r.lane.where() == r.end })
+	r.lane.mu.Lock()
+	r.lane.found = r.end
+	r.lane.mu.Unlock()
+	_, generation, _ := r.line.Want()
+	r.line.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: "DIVERGING_EPOCH"})
+	require.Len(t, r.lane.faults, 1)
+	require.NoError(t, r.line.Close())
+	require.Zero(t, r.spool.ClosedBytes(partition))
+	require.Len(t, r.told(events.SpillSetAside), 1)
+}

@@ -50,6 +50,7 @@ type fakeLane struct {
 	room       int32 // 0: the target takes nothing
 	meek       bool  // it takes nothing more until what it has is acknowledged
 	acked      route.Position
+	found      route.Offset // on the target, though not acknowledged
 	stored     route.Offset
 	stalled    time.Time
 	charged    int64
@@ -106,7 +107,7 @@ func (l *fakeLane) Fail(generation uint32, f *route.Fault) {
 func (l *fakeLane) Flow() mirror.Flow {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return mirror.Flow{Acked: l.acked, Stored: l.stored, Stalled: l.stalled, Free: 100}
+	return mirror.Flow{Acked: l.acked, Found: max(l.found, l.acked.Offset), Stored: l.stored, Stalled: l.stalled, Free: 100}
 }
 
 func (l *fakeLane) Settle(_ context.Context, at route.Offset) error {
