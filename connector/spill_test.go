@@ -20,6 +20,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/operator"
@@ -401,4 +402,41 @@ func TestChangedSourceIsHeardOfWhileTheTargetIsAheadOfTheDisk(t *testing.T) {
 			stop()
 		})
 	}
+}
+
+func (o *outage) awaitState(c *connector.Connector, state mirror.State) {
+	o.t.Helper()
+	require.Eventually(o.t, func() bool { return c.Status().Partitions[0].State == string(state) }, time.Minute, 20*time.Millisecond, "not %s", state)
+}
+
+// A session tells a log's extent once (KIP-227), and did when there was no lane yet: the partition was said to start until a record came.
+func TestIdlePartitionThatWasReadOnToDiskAloneGetsPastStarting(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	o.produce(50)
+	c, stop := o.start(nil)
+	c.Add(parts("orders", 1)...)
+	caughtUp(t, c, "orders")
+	stop()
+	o.away.Store(true)
+	cold := o.coldFetches()
+	c, stop = o.start(nil)
+	defer stop()
+	c.Add(parts("orders", 1)...)
+	require.Eventually(t, func() bool { return cold.Load() > 1 }, time.Minute, 20*time.Millisecond)
+	o.away.Store(false)
+	o.awaitState(c, mirror.Mirroring)
+}
+
+// coldFetches counts the source's long polls from now on.
+func (o *outage) coldFetches() *atomic.Int64 {
+	var n atomic.Int64
+	o.source.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		o.source.KeepControl()
+		if f, ok := r.(*kmsg.FetchRequest); ok && int64(f.MaxWaitMillis) == fetcher.DefaultConfig().ColdWait.Milliseconds() {
+			n.Add(1)
+		}
+		return nil, nil, false
+	})
+	return &n
 }

@@ -180,6 +180,9 @@ func (l *Line) Join(lane Lane) {
 	l.mu.Lock()
 	if !l.closed {
 		l.lane = lane
+		if l.extent.End >= 0 {
+			lane.Extent(l.extent) // a fetch session has told it before there was a lane, and does not again (KIP-227)
+		}
 	}
 	l.mu.Unlock()
 	l.Wake()
