@@ -440,3 +440,18 @@ func (o *outage) coldFetches() *atomic.Int64 {
 	})
 	return &n
 }
+
+// The disk tried again by itself and had the source's answer, for which the lane then waited until a record came.
+func TestHaltOfAnIdlePartitionEndsWhereEverythingGoesOverTheDisk(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	o.produce(50)
+	c, stop := o.start(func(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
+	defer stop()
+	c.Add(parts("orders", 1)...)
+	caughtUp(t, c, "orders")
+	denied := o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1})
+	o.awaitState(c, mirror.Halted)
+	denied.Remove()
+	o.awaitState(c, mirror.Mirroring)
+}

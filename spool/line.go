@@ -410,12 +410,13 @@ func (l *Line) Fail(generation uint32, f *route.Fault) {
 		l.generation++
 		l.spool.enqueue(l)
 	case kind == forDisk:
-		l.postponeLocked(f)
 		if l.always() && l.lane != nil && !l.unsentLocked() { // it never fetches for itself
 			if at, current, _ := l.lane.Want(); at.Offset == l.next.Offset {
 				l.tellLocked(current, f, changed)
+				return // the lane has it tried again: an answer that came before would not end its halt, and an idle log gives no second one
 			}
 		}
+		l.postponeLocked(f)
 	case l.lane == nil:
 	case kind == forLane && changed && l.unsentLocked():
 		l.postponeLocked(f)
