@@ -74,7 +74,6 @@ func TestTargetThatTakesNoNewConnectionsShowsSoon(t *testing.T) {
 	t.Cleanup(o.target.Close)
 	o.produce(1)
 	c, _ := o.start(nil)
-	c.Add(parts("orders", 1)...)
 	caughtUp(t, c, "orders")
 	d.shut.Store(true)
 	o.target.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) { return nil, net.ErrClosed, true })
@@ -92,7 +91,6 @@ func TestLeaderThatTakesNothingShowsSoon(t *testing.T) {
 	o := newOutage(t)
 	o.produce(1)
 	c, _ := o.start(nil)
-	c.Add(parts("orders", 1)...)
 	caughtUp(t, c, "orders")
 	o.target.ControlKey(kmsg.DescribeProducers.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		o.target.KeepControl()

@@ -63,14 +63,17 @@ func newOutage(t *testing.T) *outage {
 	return o
 }
 
+// start runs a mirror that has the partition.
 func (o *outage) start(change func(*connector.Config)) (c *connector.Connector, stop func()) {
 	o.t.Helper()
-	return start(o.t, o.source.ListenAddrs(), o.target.ListenAddrs(), o.state, func(cfg *connector.Config) {
+	c, stop = start(o.t, o.source.ListenAddrs(), o.target.ListenAddrs(), o.state, func(cfg *connector.Config) {
 		o.spills(cfg)
 		if change != nil {
 			change(cfg)
 		}
 	})
+	c.Add(parts("orders", 1)...)
+	return c, stop
 }
 
 func (o *outage) spills(cfg *connector.Config) {
@@ -158,8 +161,7 @@ func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	c, stop := o.start(nil)
-	c.Add(parts("orders", 1)...)
+	_, stop := o.start(nil)
 	o.exact()
 	o.away.Store(true)
 	o.produce(1500)
@@ -184,8 +186,7 @@ func TestOutageOfTheTargetOutlastsTheSourceAndTheWorker(t *testing.T) {
 	o := leftOnDisk(t, nil)
 	o.expire()
 	o.produce(700)
-	c, stop := o.start(nil)
-	c.Add(parts("orders", 1)...)
+	_, stop := o.start(nil)
 	o.awaitSpilled(1400)
 	o.expire()
 	o.away.Store(false)
@@ -198,8 +199,7 @@ func TestOutageOfTheTargetOutlastsTheSourceAndAKilledWorker(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	c, stop := o.start(nil)
-	c.Add(parts("orders", 1)...)
+	_, stop := o.start(nil)
 	o.exact()
 	o.away.Store(true)
 	o.produce(700)
@@ -210,8 +210,7 @@ func TestOutageOfTheTargetOutlastsTheSourceAndAKilledWorker(t *testing.T) {
 	stop()
 	o.expire()
 	o.state, o.dir = state, dir
-	c, stop = o.start(nil)
-	c.Add(parts("orders", 1)...)
+	_, stop = o.start(nil)
 	o.away.Store(false)
 	o.exact()
 	stop()
@@ -222,16 +221,14 @@ func TestOutageOfTheTargetHeedsLimitsAndPausesBeforeThereIsALane(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	c, stop := o.start(nil)
-	c.Add(parts("orders", 1)...)
+	_, stop := o.start(nil)
 	o.exact()
 	stop()
 	o.away.Store(true)
 	o.produce(1500)
 	const perSecond = 4 << 20
 	begun := time.Now()
-	c, stop = o.start(func(cfg *connector.Config) { cfg.Limits.BytesPerSecond = perSecond })
-	c.Add(parts("orders", 1)...)
+	c, stop := o.start(func(cfg *connector.Config) { cfg.Limits.BytesPerSecond = perSecond })
 	o.awaitSpilled(1500)
 	const atOnce = 4 << 20 // the largest answer
 	require.Greater(t, time.Since(begun).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
@@ -256,13 +253,14 @@ func (o *outage) remake() {
 	o.cl.PurgeTopicsFromClient("orders")
 }
 
+func diskAlone(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = 0 }
+
 // Where everything goes over the disk, a lane never heard of a fault of its source: it stood for ever, and was said to mirror.
 func TestRecreatedTopicIsCopiedWhereEverythingGoesOverTheDisk(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	c, stop := o.start(func(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
-	c.Add(parts("orders", 1)...)
+	_, stop := o.start(diskAlone)
 	o.exact()
 	o.remake()
 	o.produce(20)
@@ -297,7 +295,6 @@ func TestTargetTopicThatIsMadeAnewGetsWhatIsOnDisk(t *testing.T) {
 	o := newOutage(t)
 	o.produce(50)
 	c, stop := o.start(resend)
-	c.Add(parts("orders", 1)...)
 	caughtUp(t, c, "orders")
 	o.away.Store(true)
 	o.produce(100)
@@ -306,7 +303,6 @@ func TestTargetTopicThatIsMadeAnewGetsWhatIsOnDisk(t *testing.T) {
 	stop()
 	o.replaced()
 	c, stop = o.start(resend)
-	c.Add(parts("orders", 1)...)
 	o.awaitCopied(100)
 	stop()
 }
@@ -316,7 +312,6 @@ func TestTargetTopicThatIsMadeAnewHidesNoGapOfTheSource(t *testing.T) {
 	o := newOutage(t)
 	o.produce(50)
 	c, stop := o.start(resend)
-	c.Add(parts("orders", 1)...)
 	caughtUp(t, c, "orders")
 	stop()
 	o.produce(30)
@@ -338,7 +333,6 @@ func TestFilesThatAreNotOpenYetCountAsSpilled(t *testing.T) {
 	o := leftOnDisk(t, nil)
 	c, stop := o.start(func(cfg *connector.Config) { cfg.Spill.Limits.OverflowTimeout = time.Hour })
 	defer stop()
-	c.Add(parts("orders", 1)...)
 	require.Eventually(t, func() bool { return c.Status().Partitions[0].SpilledBytes > 700*outageRecord }, 20*time.Second, 20*time.Millisecond)
 	o.away.Store(false)
 	o.exact()
@@ -350,9 +344,8 @@ func TestSpillOfAnotherIsolationIsNotSent(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, func(cfg *connector.Config) { cfg.Isolation = connector.ReadUncommitted })
 	o.away.Store(false)
-	c, stop := o.start(nil)
+	_, stop := o.start(nil)
 	defer stop()
-	c.Add(parts("orders", 1)...)
 	o.exact()
 	require.DirExists(t, filepath.Join(o.dir, "set-aside"))
 }
@@ -364,7 +357,6 @@ func leftOnDisk(t *testing.T, change func(*connector.Config)) *outage {
 	o.produce(50)
 	c, stop := o.start(change)
 	defer stop()
-	c.Add(parts("orders", 1)...)
 	o.exact()
 	require.Eventually(t, func() bool { return c.Status().Partitions[0].Acked == 50 }, time.Minute, 20*time.Millisecond)
 	o.away.Store(true)
@@ -386,14 +378,12 @@ func TestChangedSourceIsHeardOfWhileTheTargetIsAheadOfTheDisk(t *testing.T) {
 			o.away.Store(false)
 			o.produce(20)
 			c, stop := o.start(nil)
-			c.Add(parts("orders", 1)...)
 			o.exact()
 			stop()
 
 			o.state, o.dir = state, dir
 			unread := o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.NotLeaderForPartition, Count: -1})
 			c, stop = o.start(func(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = capacity })
-			c.Add(parts("orders", 1)...)
 			require.Eventually(t, func() bool { return c.Status().Partitions[0].Position == 750 }, time.Minute, 20*time.Millisecond)
 			o.remake()
 			unread.Remove()
@@ -415,14 +405,12 @@ func TestIdlePartitionThatWasReadOnToDiskAloneGetsPastStarting(t *testing.T) {
 	o := newOutage(t)
 	o.produce(50)
 	c, stop := o.start(nil)
-	c.Add(parts("orders", 1)...)
 	caughtUp(t, c, "orders")
 	stop()
 	o.away.Store(true)
 	cold := o.coldFetches()
 	c, stop = o.start(nil)
 	defer stop()
-	c.Add(parts("orders", 1)...)
 	require.Eventually(t, func() bool { return cold.Load() > 1 }, time.Minute, 20*time.Millisecond)
 	o.away.Store(false)
 	o.awaitState(c, mirror.Mirroring)
@@ -441,17 +429,40 @@ func (o *outage) coldFetches() *atomic.Int64 {
 	return &n
 }
 
+// deny has the source refuse every fetch.
+func (o *outage) deny() *kfake.FaultHandle {
+	return o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1})
+}
+
 // The disk tried again by itself and had the source's answer, for which the lane then waited until a record came.
 func TestHaltOfAnIdlePartitionEndsWhereEverythingGoesOverTheDisk(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	c, stop := o.start(func(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
+	c, stop := o.start(diskAlone)
 	defer stop()
-	c.Add(parts("orders", 1)...)
 	caughtUp(t, c, "orders")
-	denied := o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1})
+	denied := o.deny()
 	o.awaitState(c, mirror.Halted)
 	denied.Remove()
 	o.awaitState(c, mirror.Mirroring)
+}
+
+// The end of the pause had the disk fetch before the lane tried again: an idle partition stayed halted until a record came.
+func TestHaltEndsAfterAPauseWhereEverythingGoesOverTheDisk(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	o.produce(50)
+	c, stop := o.start(diskAlone)
+	defer stop()
+	caughtUp(t, c, "orders")
+	denied := o.deny()
+	o.awaitState(c, mirror.Halted)
+	c.Configure("orders", operator.Topic{Settings: operator.Settings{Paused: true}})
+	o.awaitState(c, mirror.Paused)
+	denied.Remove()
+	c.Configure("orders", operator.Topic{})
+	o.awaitState(c, mirror.Mirroring)
+	o.produce(20)
+	o.exact()
 }

@@ -15,6 +15,7 @@ type Flow struct {
 	Found  route.Offset   // so is everything before it, by the target's word: a lane that has not read as far as the target is acknowledges nothing
 	Stored route.Offset   // where a restart would go on
 	Held   bool           // the lane neither fetches nor sends, by somebody's wish
+	Halted bool           // the lane fetches nothing for a fault of its source, until it is tried again
 	// Stalled is since when the lane takes nothing because its target does not. Zero: it does, or the target is not the reason.
 	Stalled time.Time
 	Free    int // percent of what the lane may hold
@@ -32,7 +33,7 @@ func (l *Lane) Flow() Flow {
 	limit := l.meter.limit(now, l.stream.cfg.LaneBytes)
 	f := Flow{
 		Acked: route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch}, Stored: l.pos.committed, Held: l.heldLocked() || l.closing,
-		Found: c.SourceOffset, Free: int(max(0, 100-100*l.in.held/limit)),
+		Halted: l.in.fault != nil, Found: c.SourceOffset, Free: int(max(0, 100-100*l.in.held/limit)),
 	}
 	if o := &l.out; o.phase == walking && offsets.Ahead(o.ready, o.walkTo) >= 0 {
 		f.Found = l.in.handled

@@ -291,11 +291,7 @@ func (l *Line) Want() (at route.Position, generation uint32, maxBytes int32) {
 	if !l.spilling || l.closed || time.Now().Before(l.barred) {
 		room = 0
 	}
-	held := l.held
-	if l.lane != nil {
-		held = l.lane.Flow().Held
-	}
-	if held || room > 0 && !l.pace.Due() {
+	if l.heldLocked() || room > 0 && !l.pace.Due() {
 		room = 0
 	}
 	if room < ahead/4 { // small fetches cost more than a short wait
@@ -303,6 +299,20 @@ func (l *Line) Want() (at route.Position, generation uint32, maxBytes int32) {
 	}
 	l.withheld = room == 0
 	return l.next, l.generation<<kinds | forDisk, int32(room)
+}
+
+// heldLocked says that nothing is to be read on to disk. A lane that is halted where the disk ends has the source tried again itself: an answer
+// that came before would not end its halt, and an idle log gives no second one (KIP-227).
+func (l *Line) heldLocked() bool {
+	if l.lane == nil {
+		return l.held
+	}
+	f := l.lane.Flow()
+	if f.Held || !f.Halted {
+		return f.Held
+	}
+	at, _, _ := l.lane.Want()
+	return at.Offset == l.next.Offset
 }
 
 // spillAgainLocked goes back to the disk, which still has what the lane wants.
@@ -413,7 +423,7 @@ func (l *Line) Fail(generation uint32, f *route.Fault) {
 		if l.always() && l.lane != nil && !l.unsentLocked() { // it never fetches for itself
 			if at, current, _ := l.lane.Want(); at.Offset == l.next.Offset {
 				l.tellLocked(current, f, changed)
-				return // the lane has it tried again: an answer that came before would not end its halt, and an idle log gives no second one
+				return // the lane has it tried again
 			}
 		}
 		l.postponeLocked(f)
