@@ -271,7 +271,7 @@ func TestLongNamesDoNotWidenTables(t *testing.T) {
 	require.Contains(t, stdout, mirror.state.Partitions[0].Topic)
 }
 
-// Twelve seconds after a worker's death the route's state was a green "mirroring", above a line that had half of its partitions degraded.
+// Twelve seconds after a worker's death the route's state was a plain "mirroring", above a line that had half of its partitions degraded.
 func TestStatusDoesNotLookWellWhilePartitionsStandStill(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "mirroring", routeState(api.StateMirroring, "", map[string]int{api.StateMirroring: 5, api.StateStarting: 1}))

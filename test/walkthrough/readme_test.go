@@ -25,9 +25,6 @@ func (*site) told(t *testing.T, name, heading string) block {
 // TestANewcomerTypesTheReadme types what the README tells who has two clusters, and what docs/troubleshooting.md and docs/events.md tell who looks at
 // the mirror afterwards, between clusters that answer from memory. Its lines for a cluster of workers are those of docs/cluster.md.
 func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the environment
-	if testing.Short() {
-		t.Skip("programs are built and run")
-	}
 	source, target, listen := inMemory(t, "a", "orders", "payments.eu"), inMemory(t, "b"), freeAddress(t)
 	t.Setenv("CAUSEWAY_API", "http://"+listen) // where the README has port 8080
 	s := newSite(t, "../README.md", "kafka-a:9092", source, "kafka-a:9093", source, "kafka-b:9092", target, "kafka-b:9093", target)

@@ -45,9 +45,6 @@ func freeAddress(t *testing.T) string {
 
 // TestTheReferenceIsTyped types the examples of docs/cli.md and docs/api.md that are about a mirror in one process.
 func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the environment
-	if testing.Short() {
-		t.Skip("programs are built and run")
-	}
 	source, target, listen := inMemory(t, "a", "orders"), inMemory(t, "b"), freeAddress(t)
 	t.Setenv("CAUSEWAY_API", "http://"+listen)
 	s := newSite(t, "cli.md", "kafka-a:9092", source, "kafka-b:9092", target, "mirror-1:8080", listen, "127.0.0.1:8080", listen, ":8080", listen,
@@ -94,9 +91,6 @@ func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the env
 
 // TestTheGatewaysAreStarted starts the gateways of docs/gateway.md, and asks the broker behind each through it.
 func TestTheGatewaysAreStarted(t *testing.T) {
-	if testing.Short() {
-		t.Skip("programs are built and run")
-	}
 	broker, plain, secure := inMemory(t, "behind", "orders"), freeAddress(t), freeAddress(t)
 	_, port, err := net.SplitHostPort(freeAddress(t))
 	require.NoError(t, err)

@@ -35,6 +35,9 @@ type site struct {
 
 func newSite(t *testing.T, name string, hosts ...string) *site {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("programs are built and run")
+	}
 	return &site{document: readDocument(t, name), dir: t.ArtifactDir(), hosts: hosts, programs: map[string]string{}}
 }
 

@@ -33,9 +33,6 @@ func (s *site) paste(t *testing.T, name, heading, source, target string) string 
 
 // TestTheTrialIsPasted does what the README tells people without clusters to, beside the demo.
 func TestTheTrialIsPasted(t *testing.T) {
-	if testing.Short() {
-		t.Skip("programs are built and run")
-	}
 	s := newSite(t, "cli.md", "127.0.0.1:8080", freeAddress(t), "127.0.0.1:8081", freeAddress(t))
 	demos := s.section(t, "demo", 2)[0]
 	demo := s.start(t, "demo", demos[0])
