@@ -75,7 +75,7 @@ func (l *Line) failed(err error) {
 	l.barred = now.Add(l.spool.cfg.Retry)
 	l.mu.Unlock()
 	if news {
-		e := events.Of(l.partition, events.SpillFailed, events.Warning, "the disk that the partition spills to fails, and is tried again")
+		e := events.Of(l.partition, events.SpillFailed, events.Warning, "the partition can't spill, and it is tried again")
 		l.spool.deps.Events.Emit(e.Because(err.Error()))
 	}
 }
