@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"time"
-	"weak"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -191,11 +190,10 @@ func (l *loop) adopt(m *member) {
 		s = &slot{p: m.p, withheld: true}
 		l.slots[m.p] = s
 	}
-	who := weak.Make(m)
-	if s.listed && s.last != who {
-		l.session.renew() // a session tells a log's extent once (KIP-227), and it was another lane that heard it
+	if s.listed && !m.heard.Load() {
+		l.session.renew() // a session tells a log's extent once (KIP-227), and this lane still waits for it
 	}
-	s.m, s.last = m, who
+	s.m = m
 	s.cooling = false
 	s.extent, s.damage = noExtent, route.NoOffset
 	s.lastData = time.Now()

@@ -52,3 +52,43 @@ func TestPartitionThatComesBackToItsSessionIsNotTakenForIdle(t *testing.T) {
 	require.Nil(t, next(p.hot), "it stays hot")
 	require.Same(t, p.hot, next(p.cold), "it becomes hot")
 }
+
+// A session names a partition's end once (KIP-227). One loop had told it before a fault, the other one's answer came when the partition had left it:
+// an idle partition stayed halted, or starting, until a record came.
+func TestLaneThatAwaitsAnAnswerIsNotLeftToASessionThatHasGivenIt(t *testing.T) {
+	t.Parallel()
+	idle := kmsg.NewFetchResponseTopicPartition()
+	idle.HighWatermark, idle.LastStableOffset = 7, 7
+	answer := &kmsg.FetchResponse{SessionID: 1, Topics: []kmsg.FetchResponseTopic{{Topic: "a", Partitions: []kmsg.FetchResponseTopicPartition{idle}}}}
+	for name, meet := range map[string]func(l *loop, m *member){
+		"after a fault": func(l *loop, m *member) {
+			l.answer(t.Context(), answer, nil)
+			m.fail(l, 1, &route.Fault{Class: route.Refused})
+			m.unpark()
+		},
+		"its first": func(l *loop, m *member) {
+			m.pull()
+			l.answer(t.Context(), answer, nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := newPair(newRig(t, newKfake(t, kfake.NumBrokers(1)), fast(), 1<<20).f, 0)
+			l, m := p.cold, &member{p: route.Partition{Topic: "a"}, lane: newLane(7)}
+			m.place.Store(&place{pair: p, epoch: -1})
+			l.session.versioned(12)
+			join := func() *kmsg.FetchRequest {
+				m.owner.Store(l)
+				l.adopt(m)
+				l.gather(time.Time{})
+				return l.request(1<<20, 0)
+			}
+			join()
+			meet(l, m)
+			l.drop(l.slots[m.p])
+			again := join()
+			require.Zero(t, again.SessionEpoch, "the broker would say nothing")
+			require.Len(t, again.Topics, 1)
+		})
+	}
+}

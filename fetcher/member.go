@@ -22,6 +22,7 @@ type member struct {
 	owner    atomic.Pointer[loop]  // changed only under call
 	place    atomic.Pointer[place] // where the router wants it; changed only under call
 	refusals atomic.Int32          // answers in a row that sent it back to the router
+	heard    atomic.Bool           // the lane has had an answer since it was added or told of a fault; changed only under call
 	trouble  atomic.Pointer[Trouble]
 
 	call    sync.Mutex // held while the lane is called, so that Remove can wait for it
@@ -187,6 +188,7 @@ func (m *member) append(l *loop, p piece) bool {
 	if len(p.batches) == 0 {
 		p.slab, p.batches = nil, nil
 	}
+	m.heard.Store(true)
 	m.lane.Append(p.generation, p.slab, p.batches, p.next, p.extent)
 	return true
 }
@@ -196,6 +198,7 @@ func (m *member) extent(l *loop, x route.Extent) {
 	m.call.Lock()
 	defer m.call.Unlock()
 	if !m.removed && m.owner.Load() == l {
+		m.heard.Store(true)
 		m.lane.Extent(x)
 	}
 }
@@ -248,6 +251,7 @@ func (m *member) failLocked(generation uint32, f *route.Fault) {
 	m.owner.Store(nil)
 	m.next = nil
 	m.parked = true
+	m.heard.Store(false)
 	m.trouble.Store(nil)
 	m.lane.Fail(generation, f)
 }

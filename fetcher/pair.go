@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-	"weak"
 
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -86,8 +85,7 @@ type slot struct {
 	want       entry // what the lane wants
 	listed     bool  // the session holds it, as sent
 	sent       entry
-	last       weak.Pointer[member] // who has it or had it last; must not keep a lane that has left
-	limit      route.Offset         // up to which there is something to fetch; outlives the member, since the session does not say it again
+	limit      route.Offset // up to which there is something to fetch; outlives the member, since the session does not say it again
 
 	extent   route.Extent
 	lastData time.Time
