@@ -11,11 +11,11 @@ import (
 
 // Flow is what stands behind a lane's wishes, for who keeps what the lane can't take.
 type Flow struct {
-	Acked  route.Position // everything before it is on the target
-	Found  route.Offset   // so is everything before it, by the target's word: a lane that has not read as far as the target is acknowledges nothing
-	Stored route.Offset   // where a restart would go on
-	Held   bool           // the lane neither fetches nor sends, by somebody's wish
-	Halted bool           // the lane fetches nothing for a fault of its source, until it is tried again
+	Acked   route.Position // everything before it is on the target
+	Found   route.Offset   // so is everything before it, by the target's word: a lane that has not read as far as the target is acknowledges nothing
+	Stored  route.Offset   // where a restart would go on
+	Held    bool           // the lane neither fetches nor sends, by somebody's wish
+	Faulted bool           // the lane fetches nothing for a fault of its source, until it tries again
 	// Stalled is since when the lane takes nothing because its target does not. Zero: it does, or the target is not the reason.
 	Stalled time.Time
 	Free    int // percent of what the lane may hold
@@ -33,7 +33,7 @@ func (l *Lane) Flow() Flow {
 	limit := l.meter.limit(now, l.stream.cfg.LaneBytes)
 	f := Flow{
 		Acked: route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch}, Stored: l.pos.committed, Held: l.heldLocked() || l.closing,
-		Halted: l.in.fault != nil, Found: c.SourceOffset, Free: int(max(0, 100-100*l.in.held/limit)),
+		Faulted: l.in.fault != nil, Found: c.SourceOffset, Free: int(max(0, 100-100*l.in.held/limit)),
 	}
 	if o := &l.out; o.phase == walking && offsets.Ahead(o.ready, o.walkTo) >= 0 {
 		f.Found = l.in.handled

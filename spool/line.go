@@ -308,7 +308,7 @@ func (l *Line) heldLocked() bool {
 		return l.held
 	}
 	f := l.lane.Flow()
-	if f.Held || !f.Halted {
+	if f.Held || !f.Faulted {
 		return f.Held
 	}
 	at, _, _ := l.lane.Want()
@@ -405,7 +405,8 @@ func (l *Line) Extent(x route.Extent) {
 	}
 }
 
-// Fail takes a failure of the source. It comes again until the lane has come to it; then that decides. But what lies behind a gap is read on to disk.
+// Fail takes a failure of the source. It comes again until the lane has come to it; then that decides. Until then what lies behind a gap is read on
+// to disk.
 func (l *Line) Fail(generation uint32, f *route.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -395,3 +395,17 @@ func TestDiskIsNotGivenAgainOnceTheSourceHasPartedFromIt(t *testing.T) {
 	require.Zero(t, r.spool.ClosedBytes(partition))
 	require.Len(t, r.told(events.SpillSetAside), 1)
 }
+
+// The answer to a fetch for the disk came before the lane tried again, and did not end its halt.
+func TestDiskDoesNotFetchPastALaneThatIsHaltedAtItsEnd(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
+	r.join()
+	r.lane.fault(true)
+	require.False(t, r.fetch())
+	r.lane.fault(false)
+	r.spilled(10)
+	r.lane.fault(true)
+	r.grow(10)
+	r.until("not read on for a lane that is halted before the disk's end", func() bool { return r.onDisk() == r.end })
+}

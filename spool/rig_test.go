@@ -53,6 +53,7 @@ type fakeLane struct {
 	found      route.Offset // on the target, though not acknowledged
 	stored     route.Offset
 	stalled    time.Time
+	faulted    bool
 	charged    int64
 	undue      bool                  // a limit lets nothing more be read
 	got        map[route.Offset]bool // what was given, by the offset that it begins at
@@ -107,7 +108,7 @@ func (l *fakeLane) Fail(generation uint32, f *route.Fault) {
 func (l *fakeLane) Flow() mirror.Flow {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return mirror.Flow{Acked: l.acked, Found: max(l.found, l.acked.Offset), Stored: l.stored, Stalled: l.stalled, Free: 100}
+	return mirror.Flow{Acked: l.acked, Found: max(l.found, l.acked.Offset), Stored: l.stored, Faulted: l.faulted, Stalled: l.stalled, Free: 100}
 }
 
 func (l *fakeLane) Settle(_ context.Context, at route.Offset) error {
@@ -134,6 +135,13 @@ func (l *fakeLane) limit(undue bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.undue = undue
+}
+
+// fault has the lane stand for a fault of its source, or try again.
+func (l *fakeLane) fault(on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.faulted = on
 }
 
 // away has the target take nothing; what the lane had and was not acknowledged is gone.

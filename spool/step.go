@@ -55,7 +55,7 @@ func (l *Line) step(ctx context.Context) {
 	}
 }
 
-// trouble is a disk that fails.
+// trouble is what keeps a line from spilling: a disk that fails, or a position that can't be stored.
 type trouble struct {
 	reason string // of the last failure; "" = there is none
 	at     time.Time
@@ -89,7 +89,7 @@ func (l *Line) mended() {
 	}
 }
 
-// Trouble says why the disk fails; "" if it does not.
+// Trouble says why the line can't spill; "" if it can.
 func (l *Line) Trouble() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
