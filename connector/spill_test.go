@@ -302,7 +302,7 @@ func TestTargetTopicThatIsMadeAnewGetsWhatIsOnDisk(t *testing.T) {
 	o.expire()
 	stop()
 	o.replaced()
-	c, stop = o.start(resend)
+	_, stop = o.start(resend)
 	o.awaitCopied(100)
 	stop()
 }
