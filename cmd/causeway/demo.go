@@ -118,8 +118,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 	if !d.kafka {
 		service.desk.noResets = errOneEpoch
 	}
-	screen.say("source cluster  %s", strings.Join(s.Route.Source.Bootstrap, ","))
-	screen.say("target cluster  %s", strings.Join(s.Route.Target.Bootstrap, ","))
+	screen.say("clusters        SOURCE=%s TARGET=%s", strings.Join(s.Route.Source.Bootstrap, ","), strings.Join(s.Route.Target.Bootstrap, ","))
 	screen.say("API and UI      %s", service.address())
 	screen.say("topics          %s", strings.Join(s.Route.Topics.Include, ", "))
 	if d.length == 0 {

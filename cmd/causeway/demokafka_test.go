@@ -23,8 +23,8 @@ func TestDemoOnRealBrokers(t *testing.T) {
 	require.Contains(t, stdout, "starting two brokers of Kafka ")
 	require.Contains(t, stdout, "verdict: equal: ")
 	require.DirExists(t, filepath.Join(dir, "kafka", "source", "data"))
-	for _, side := range []string{"source", "target"} {
-		address := regexp.MustCompile(side + ` cluster +([0-9.:]+)`).FindStringSubmatch(stdout)
+	for _, side := range []string{"SOURCE", "TARGET"} {
+		address := regexp.MustCompile(side + `=([0-9.:]+)`).FindStringSubmatch(stdout)
 		require.Len(t, address, 2, stdout)
 		require.True(t, refuses(address[1]), "the broker has ended with the demo")
 	}
@@ -38,7 +38,7 @@ func TestKilledDemoLeavesNoBroker(t *testing.T) {
 	}
 	kafkatest.Require(t)
 	p := launch(t, "demo", "--kafka", "--listen", "127.0.0.1:0", "--dir", t.TempDir())
-	brokers := regexp.MustCompile(`cluster +(127\.0\.0\.1:[0-9]+)`)
+	brokers := regexp.MustCompile(`(?:SOURCE|TARGET)=(127\.0\.0\.1:[0-9]+)`)
 	require.True(t, eventually(func() bool { return len(brokers.FindAllString(p.out.String(), -1)) == 2 }, 3*time.Minute), p.out.String()+p.errs.String())
 	require.NoError(t, p.cmd.Process.Kill())
 	p.wait(t)

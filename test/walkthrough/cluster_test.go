@@ -38,7 +38,7 @@ func TestAClusterIsStartedLookedAtAndChanged(t *testing.T) {
 	for _, b := range s.section(t, "Change", 3) {
 		s.do(t, b)
 	}
-	s.section(t, "A trial on one host", 1) // TestTheTrialOfAClusterIsPasted
+	s.section(t, "A trial on one host", 2) // TestTheTrialOfAClusterIsPasted
 	require.Empty(t, s.blocks, "commands that no test runs")
 	for _, b := range readDocument(t, "cli.md").blocks["Changes"] {
 		s.do(t, b)

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,16 +15,20 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// paste gives a shell the first block below a heading of a document, stops at the first command that fails, and returns what was printed. What the
-// block has left in the background is killed.
+// paste gives a shell the blocks below a heading of a document, stops at the first command that fails, and returns what was printed. They must leave
+// nothing running.
 func (s *site) paste(t *testing.T, name, heading, source, target string) string {
 	t.Helper()
-	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```sh\n(.*?)```").FindStringSubmatch(documentText(t, name))
-	require.NotNil(t, block, "%s: %s", name, heading)
-	script := regexp.MustCompile(`bin/causeway[a-z-]*`).ReplaceAllStringFunc(s.here(block[1]), func(program string) string {
+	section := regexp.MustCompile("(?s)# " + heading + "\n.*?\n#").FindString(documentText(t, name))
+	var blocks strings.Builder
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
+		blocks.WriteString(block[1])
+	}
+	require.NotZero(t, blocks.Len(), "%s: %s", name, heading)
+	script := regexp.MustCompile(`bin/causeway[a-z-]*`).ReplaceAllStringFunc(s.here(blocks.String()), func(program string) string {
 		return s.binary(t, program[len("bin/"):])
 	})
-	shell := exec.CommandContext(t.Context(), "bash", "-ec", "trap 'kill -9 $(jobs -rp); wait' EXIT\n"+script)
+	shell := exec.CommandContext(t.Context(), "bash", "-ec", "trap 'jobs -rp | xargs -r kill -9; wait' EXIT\n"+script+`test -z "$(jobs -rp)"`)
 	shell.Env = append(os.Environ(), "SOURCE="+source, "TARGET="+target, "TMPDIR="+t.ArtifactDir())
 	out, err := shell.CombinedOutput()
 	require.NoError(t, err, string(out))
@@ -37,7 +42,7 @@ func TestTheTrialIsPasted(t *testing.T) {
 	demos := s.section(t, "demo", 2)[0]
 	demo := s.start(t, "demo", demos[0])
 	awaitLog(t, demo, "API and UI")
-	clusters := regexp.MustCompile(`source cluster +(\S+)\s+target cluster +(\S+)`).FindStringSubmatch(demo.Log())
+	clusters := regexp.MustCompile(`SOURCE=(\S+) TARGET=(\S+)`).FindStringSubmatch(demo.Log())
 	require.NotNil(t, clusters, demo.Log())
 	require.Contains(t, s.paste(t, "cli.md", "A trial without clusters", clusters[1], clusters[2]), "\nequal: ")
 	require.NoError(t, demo.Stop())
