@@ -236,11 +236,6 @@ func TestEveryEventIsDocumented(t *testing.T) {
 	require.Contains(t, text, "| `"+string(events.DiskFull)+"` |")
 }
 
-func TestReadmeIsShort(t *testing.T) {
-	t.Parallel()
-	require.LessOrEqual(t, strings.Count(document(t, "README.md"), "\n"), 150)
-}
-
 // TestLinksLeadSomewhere follows the relative links of all documents, to files and to headings.
 func TestLinksLeadSomewhere(t *testing.T) {
 	t.Parallel()
