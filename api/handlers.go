@@ -141,12 +141,15 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 	s.extend(w, timeout)
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	present, ok, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, lag)
+	result, err := s.awaitCaughtUp(ctx, topic, lag)
+	present := result.lag
 	switch {
 	case err != nil && ctx.Err() == nil:
 		fail(w, http.StatusServiceUnavailable, "unavailable", err.Error())
-	case ok:
+	case result.ok:
 		answer(w, http.StatusOK, Waited{Topic: topic, LagRecords: present})
+	case result.obstacle != "":
+		answer(w, http.StatusRequestTimeout, Waited{Code: "timeout", Message: result.obstacle, Topic: topic, LagRecords: present})
 	default:
 		message := fmt.Sprintf("still %d records behind", present) + standstill(s.partitionsOf(topic))
 		if err != nil && present == 0 { // time ran out before it was known how much lacks

@@ -455,6 +455,9 @@ paths:
     get:
       operationId: waitForLag
       summary: Waits until what was in the source at the call is on the target.
+      description: >-
+        The wait does not succeed while a partition is at risk, has an unknown lag, or is in a state other than mirroring.
+        A paused partition without lag is caught up.
       tags: [look]
       x-roles: [standalone, worker, controller]
       parameters:
@@ -647,6 +650,7 @@ components:
         ready: {type: boolean}
         reason: {type: string, description: Why not.}
         halted: {type: array, description: Partitions that are halted., items: {type: string}}
+        at_risk: {type: array, description: Partitions that are not halted and have a risk. Absent if there are none., items: {type: string}}
     Status:
       type: object
       required: [role, version, leader, leader_address, route, workers, uptime_seconds]
@@ -660,7 +664,7 @@ components:
         uptime_seconds: {type: number}
     Route:
       type: object
-      required: [name, state, reason, partitions, lag_records, records_per_second, bytes_per_second, spilled_bytes]
+      required: [name, state, reason, partitions, lag_records, records_per_second, bytes_per_second, spilled_bytes, warnings]
       properties:
         name: {type: string, example: '@sjc1@dca1@1'}
         state: {$ref: '#/components/schemas/RouteState'}
@@ -670,6 +674,7 @@ components:
         records_per_second: {type: number}
         bytes_per_second: {type: number}
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: What waits for the target on disk.}
+        warnings: {type: array, description: Why data may be missing from the target although the route runs., items: {type: string}}
     RouteState: {type: string, enum: [starting, mirroring, standby, suspended, degraded, draining, stopped, halted, unassigned]}
     TopicList:
       type: object
@@ -706,7 +711,7 @@ components:
       required:
         [topic, partition, target_topic, target_partition, worker, state, reason, source_start, source_end, source_last_stable, position, acked,
          committed, target_end, lag_records, lag_bytes, lag_seconds, records_per_second, bytes_per_second, spilled_bytes, path,
-         last_error]
+         last_error, risk]
       properties:
         topic: {type: string}
         partition: {type: integer, format: int32}
@@ -730,6 +735,7 @@ components:
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: What its worker has on disk of it while the target takes nothing.}
         path: {type: string, description: 'raw or rewrite; empty before the first batch.', enum: ['', raw, rewrite]}
         last_error: {type: string}
+        risk: {type: string, description: 'Why the data is not safe on the target although the partition may run; usually empty.'}
     Offset: {type: integer, format: int64, minimum: -1}
     ExcludedList:
       type: object

@@ -266,6 +266,10 @@ func causing(t *testing.T, o operation, status int) request {
 		path: strings.NewReplacer("{topic}", topic, "{partition}", "2", "{id}", "w1").Replace(o.path) + queries(o.path, status),
 	}
 	switch status {
+	case http.StatusOK:
+		if o.path == "/api/v1/wait" {
+			r.change = func(_ *Config, m *fakeMirror) { m.snapshot.Partitions[1].State = StateMirroring }
+		}
 	case http.StatusUnauthorized:
 		token := filepath.Join(t.TempDir(), "token")
 		require.NoError(t, os.WriteFile(token, []byte("s3cret"), 0o600))

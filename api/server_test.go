@@ -120,7 +120,7 @@ func TestAnswers(t *testing.T) {
 		{"bad limit", "GET", "/api/v1/topics?limit=x", 422, []string{`"code":"invalid"`, `limit`}, nil},
 		{"bad sort", "GET", "/api/v1/topics?sort=colour", 422, []string{`colour`, `lag_records`}, nil},
 		{"sorted page after nothing", "GET", "/api/v1/topics?sort=lag_records&after=nope", 422, []string{`nope`}, nil},
-		{"wait", "GET", "/api/v1/wait?topic=orders", 200, []string{`{"topic":"orders","lag_records":0}`}, nil},
+		{"wait for a topic with a halted partition", "GET", "/api/v1/wait?topic=orders&timeout=1ms", 408, []string{`orders-2 is halted`}, nil},
 		{"wait for an unknown topic", "GET", "/api/v1/wait?topic=nope", 404, []string{`not_found`}, nil},
 		{"wait with bad numbers", "GET", "/api/v1/wait?topic=orders&lag=-1&timeout=soon", 422, []string{`lag`, `timeout`}, nil},
 		{"wait too long", "GET", "/api/v1/wait?topic=orders&timeout=24h", 422, []string{`10m0s`}, nil},
@@ -175,8 +175,10 @@ func TestWaitTimesOutWithPresentLag(t *testing.T) {
 	require.Equal(t, http.StatusRequestTimeout, code)
 	require.Contains(t, body, `"lag_records":42`)
 	require.Contains(t, body, `"code":"timeout"`)
-	code, _, _ = h.do(t, "GET", "/api/v1/wait?topic=orders&lag=42&timeout=10ms")
+	h.mirror.snapshot.Partitions[1].State = StateMirroring
+	code, _, body = h.do(t, "GET", "/api/v1/wait?topic=orders&lag=42&timeout=10ms")
 	require.Equal(t, http.StatusOK, code)
+	require.JSONEq(t, `{"topic":"orders","lag_records":42}`, body)
 	h.mirror.err = errors.New("source unreachable")
 	code, _, body = h.do(t, "GET", "/api/v1/wait?topic=orders")
 	require.Equal(t, http.StatusServiceUnavailable, code)

@@ -22,11 +22,15 @@ func totalsOfRoute(name string, s Snapshot) Route {
 		r.SpilledBytes += p.SpilledBytes
 	}
 	n := len(s.Partitions)
+	atRisk, warnings := riskWarnings(s.Partitions)
+	r.Warnings = warnings
 	if s.State != StateMirroring {
 		return r
 	}
 	if n == 0 {
 		r.LagRecords = 0 // there is nothing that could lack
+	} else if atRisk == n {
+		r.State, r.Reason = StateDegraded, "the data of "+all(n)+" is at risk"
 	}
 	for _, state := range []string{StateHalted, StateUnassigned} {
 		if n > 0 && r.Partitions[state] == n {
@@ -133,14 +137,19 @@ func partitionsOf(parts []Partition, topic string) []Partition {
 }
 
 // readiness says whether traffic and roll-outs may rely on this process. One halted partition must not take the others' process out of
-// service, so it is listed only; when all are halted nothing moves and the process is not ready.
+// service, so it is listed only; when all are halted nothing moves and the process is not ready. A partition at risk counts
+// like a halted one.
 func readiness(s Snapshot) Readiness {
 	r := Readiness{Halted: []string{}}
 	for i := range s.Partitions {
-		if p := &s.Partitions[i]; p.State == StateHalted {
+		switch p := &s.Partitions[i]; {
+		case p.State == StateHalted:
 			r.Halted = append(r.Halted, p.id().String())
+		case p.Risk != "":
+			r.AtRisk = append(r.AtRisk, p.id().String())
 		}
 	}
+	slices.Sort(r.AtRisk)
 	slices.Sort(r.Halted)
 	switch s.State {
 	case StateStarting, StateSuspended, StateDegraded, StateDraining, StateStopped:
@@ -151,8 +160,11 @@ func readiness(s Snapshot) Readiness {
 		return r
 	}
 	switch n := len(s.Partitions); {
-	case n == 0 || len(r.Halted) < n:
+	case n == 0 || len(r.Halted)+len(r.AtRisk) < n:
 		r.Ready = true
+	case len(r.AtRisk) > 0:
+		_, warnings := riskWarnings(s.Partitions)
+		r.Reason = "every partition is halted or at risk; " + warnings[0]
 	case n == 1:
 		r.Reason = all(n) + " is halted"
 	default:

@@ -59,6 +59,7 @@ type Partition struct {
 	Worker          string `json:"worker"`
 	State           string `json:"state"`
 	Reason          string `json:"reason"`
+	Risk            string `json:"risk"` // why its data is not safe on the target although it may run; usually empty
 
 	Extent
 
@@ -118,6 +119,7 @@ type Route struct {
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
 	SpilledBytes     int64          `json:"spilled_bytes"` // on the workers' disks
+	Warnings         []string       `json:"warnings"`      // why data may be missing from the target although the route runs
 }
 
 // Excluded is a topic of the source that is not mirrored.
@@ -150,7 +152,8 @@ type Waited struct {
 type Readiness struct {
 	Ready  bool     `json:"ready"`
 	Reason string   `json:"reason"`
-	Halted []string `json:"halted"` // partitions that are halted, also when the rest is fine
+	Halted []string `json:"halted"`            // partitions that are halted, also when the rest is fine
+	AtRisk []string `json:"at_risk,omitempty"` // partitions with a risk, also when the rest is fine
 }
 
 // Identity says who answers.

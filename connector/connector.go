@@ -59,6 +59,7 @@ type Connector struct {
 
 	claims   *claims
 	renewals *renewals
+	risks    risks
 	waits    *purgatory.Purgatory[string] // for acked positions, by source topic
 
 	mu        sync.Mutex // guards what follows; taken before a lane's and those of the two ends, never while one of them is held
@@ -155,6 +156,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 		Client: source, Pool: c.pool, Log: deps.Log.Named("fetcher"), Registerer: deps.Registerer, Route: label,
 	})
 	newMetrics(deps.Registerer, label, c.pool.Budget())
+	deps.Registerer.MustRegister(newRiskGauge(label, c))
 	return c, nil
 }
 

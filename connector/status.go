@@ -34,6 +34,9 @@ type PartitionStatus struct {
 	Path, LastError                              string
 	RecordsTotal, BytesTotal                     int64
 	SpilledBytes                                 int64 // on disk, since the target does not take them
+
+	// Risk says why the data is not safe on the target although the partition may run; empty if there is no risk.
+	Risk string
 }
 
 // routeState is the health of the two clusters, as events have told it.
@@ -88,6 +91,7 @@ func (c *Connector) Status() Status {
 	}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
+		c.risks.apply(p)
 		s.RecordsTotal += p.RecordsTotal
 		s.BytesTotal += p.BytesTotal
 		s.BytesPerSecond += p.BytesPerSecond

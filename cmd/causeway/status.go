@@ -61,6 +61,9 @@ func showStatus(ctx context.Context, c *client, out *output, w io.Writer) error 
 		if len(view.missing) > 0 {
 			t.row("missing", strings.Join(view.missing, ", ")+": "+missingReason)
 		}
+		for _, warning := range r.Warnings {
+			t.row("warning", warning)
+		}
 		t.row("lag", lagText(r.LagRecords))
 		if r.SpilledBytes > 0 {
 			t.row("spilled", onDisk(r.SpilledBytes)+" wait on disk for the target")

@@ -138,7 +138,9 @@ func (b *beginners) askOne(ctx context.Context, worker, topic string, at control
 		switch p.State {
 		case api.StateMirroring, api.StateHalted, api.StatePaused:
 		default:
-			continue
+			if !p.DegradedOnlyByRisk() {
+				continue
+			}
 		}
 		who := beginner{worker, route.Partition{Topic: p.Topic, Partition: p.Partition}}
 		if _, asked := b.wanted[who]; asked {

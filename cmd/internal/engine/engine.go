@@ -132,7 +132,7 @@ func (e *Engine) Snapshot() api.Snapshot {
 			Extent:   api.Extent{SourceStart: p.Extent.Start, SourceEnd: p.Extent.End, SourceLastStable: p.Extent.LastStable},
 			Position: p.Position, Acked: p.Acked, Committed: p.Committed, TargetEnd: p.TargetEnd,
 			LagRecords: p.LagRecords, LagBytes: p.LagBytes, LagSeconds: p.LagSeconds, RecordsPerSecond: p.RecordsPerSecond, BytesPerSecond: p.BytesPerSecond,
-			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError,
+			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, Risk: p.Risk,
 		}
 	}
 	return s

@@ -1,0 +1,48 @@
+package connector
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/route"
+)
+
+func TestPartitionAtRiskIsNotShownAsMirroring(t *testing.T) {
+	t.Parallel()
+	var r risks
+	first, second := route.Partition{Topic: "orders"}, route.Partition{Topic: "orders", Partition: 1}
+	shown := func(p route.Partition, state string) [3]string {
+		s := PartitionStatus{Source: p, State: state, Reason: "own"}
+		r.apply(&s)
+		return [3]string{s.State, s.Reason, s.Risk}
+	}
+	require.True(t, r.setTopic("a", "orders", "short retention"))
+	require.False(t, r.setTopic("a", "orders", "short retention"))
+	require.True(t, r.setPartition("b", second, "transaction"))
+	require.Equal(t, [3]string{"degraded", "short retention", "short retention"}, shown(first, "mirroring"))
+	require.Equal(t, [3]string{"halted", "own", "short retention; transaction"}, shown(second, "halted"))
+	require.Equal(t, [3]string{"mirroring", "own", ""}, shown(route.Partition{Topic: "bills"}, "mirroring"))
+
+	require.True(t, r.setTopic("a", "orders", ""))
+	require.True(t, r.setPartition("b", second, ""))
+	require.Equal(t, [3]string{"mirroring", "own", ""}, shown(second, "mirroring"))
+	require.Empty(t, r.reasons)
+}
+
+func TestRisksAppearInStatusAndMetrics(t *testing.T) {
+	t.Parallel()
+	c, _ := withLanes(t, 2)
+	c.risks.setTopic("a", "t1", "short retention")
+	c.risks.setTopic("a", "on-another-worker", "short retention")
+	parts := c.Status().Partitions
+	require.Empty(t, parts[0].Risk)
+	require.Equal(t, "short retention", parts[1].Risk)
+	require.NoError(t, testutil.CollectAndCompare(newRiskGauge("r", c), strings.NewReader(`
+# HELP causeway_partitions_at_risk Partitions whose data is not safe on the target, by the kind of risk.
+# TYPE causeway_partitions_at_risk gauge
+causeway_partitions_at_risk{kind="a",route="r",topic="t1"} 1
+`)))
+}
