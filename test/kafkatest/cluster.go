@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -17,7 +18,7 @@ import (
 
 // Options says what cluster to start. The zero value is one broker of Kafka4.
 type Options struct {
-	// Version is the Kafka release. 3.x runs with ZooKeeper, later ones with KRaft, every node being broker and controller.
+	// Version is the Kafka release. 1.x to 3.x run with ZooKeeper, later ones with KRaft, every node being broker and controller.
 	// Default: Kafka4.
 	Version string
 	// Brokers is their number, 1 or 3. Default: 1. With three, internal topics and those of CreateTopic have three replicas.
@@ -155,7 +156,10 @@ func (c *Cluster) layout() error {
 }
 
 // useZooKeeper says whether the release is one that this harness runs with ZooKeeper.
-func (c *Cluster) useZooKeeper() bool { return strings.HasPrefix(c.opts.Version, "3.") }
+func (c *Cluster) useZooKeeper() bool {
+	major, _, _ := strings.Cut(c.opts.Version, ".")
+	return slices.Contains([]string{"1", "2", "3"}, major)
+}
 
 // replicas is the replication factor of internal topics and of CreateTopic: enough to outlive one broker where there are three.
 func (c *Cluster) replicas() int { return min(3, c.opts.Brokers) }

@@ -15,6 +15,11 @@ import (
 )
 
 const (
+	// Kafka1 is an old release without topic IDs, fetch leader epochs, zstd and DescribeProducers. It forgets a
+	// producer ID when the producer's last record is deleted, and then accepts only sequence 0 from it.
+	Kafka1 = "1.1.1"
+	// Kafka2 is an old release without topic IDs and DescribeProducers.
+	Kafka2 = "2.4.1"
 	// Kafka3 is the release tested with ZooKeeper, the last line that has it.
 	Kafka3 = "3.9.2"
 	// Kafka4 is the release tested with KRaft.
@@ -24,9 +29,16 @@ const (
 //go:embed pom.xml
 var pom []byte
 
+//go:embed old.xml
+var oldPom []byte
+
 // Libs returns the folder with the jars of a Kafka release and fetches them from Maven Central if it is not there yet (see Cached).
 func Libs(version string) (string, error) {
-	return Cached("kafka-libs-"+version, func(dir string) error { return FetchJars(dir, pom, "-Dkafka="+version) })
+	model := pom
+	if version == Kafka1 || version == Kafka2 {
+		model = oldPom
+	}
+	return Cached("kafka-libs-"+version, func(dir string) error { return FetchJars(dir, model, "-Dkafka="+version) })
 }
 
 // Cached returns the folder NAME below CAUSEWAY_KAFKA_HOME, or else below causeway in the user's cache folder, which is kept from run to

@@ -163,3 +163,25 @@ func leaders(topic kadm.TopicDetail, partitions int) error {
 	}
 	return nil
 }
+
+// DeleteTopic deletes a topic by name and waits until it can be created again. Unlike Remake, it
+// works on brokers without topic IDs.
+func (c *Cluster) DeleteTopic(t testing.TB, topic string) {
+	t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	adm := kadm.NewClient(cl)
+	if _, err := adm.DeleteTopic(t.Context(), topic); err != nil {
+		t.Fatalf("delete topic %s: %v", topic, err)
+	}
+	err = kafkad.Poll(t.Context(), kafkad.ReadyWithin, func(ctx context.Context) error {
+		created, err := adm.ValidateCreateTopics(ctx, 1, 1, nil, topic)
+		return errors.Join(err, created.Error())
+	})
+	if err != nil {
+		t.Fatalf("wait for deletion of topic %s: %v", topic, err)
+	}
+}
