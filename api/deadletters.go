@@ -58,7 +58,11 @@ func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, o Opera
 	if _, ok := pageOf(w, r, deadLetterLister(), nil); !ok { // before it takes long
 		return
 	}
-	letters, err := o.DeadLetters(ctx, r.PathValue("topic"))
+	var letters []DeadLetter
+	err := s.admits.scan(ctx, func() (err error) {
+		letters, err = o.DeadLetters(ctx, r.PathValue("topic"))
+		return err
+	})
 	if err != nil {
 		done(w, http.StatusOK, nil, err)
 		return

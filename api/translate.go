@@ -63,13 +63,15 @@ func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
 	var all []Translation
-	if group != "" {
-		all, err = s.deps.Translator.TranslateGroup(ctx, group)
-	} else {
-		var one Translation
-		one, err = s.deps.Translator.Translate(ctx, route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
+	err = s.admits.scan(ctx, func() (err error) {
+		if group != "" {
+			all, err = s.deps.Translator.TranslateGroup(ctx, group)
+			return err
+		}
+		one, err := s.deps.Translator.Translate(ctx, route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
 		all = []Translation{one}
-	}
+		return err
+	})
 	if err != nil {
 		done(w, http.StatusOK, nil, err)
 		return

@@ -1,10 +1,17 @@
 package api
 
 import (
+	"context"
 	"net/http"
+	"net/http/httptest"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/route"
 )
 
 func TestOffsetsAreTranslated(t *testing.T) {
@@ -27,4 +34,38 @@ func TestOffsetsAreTranslated(t *testing.T) {
 		require.Equal(t, http.StatusUnprocessableEntity, code, query)
 		require.Contains(t, body, want)
 	}
+}
+
+// blockedTranslator counts the translations that have started. They end when release is closed.
+type blockedTranslator struct {
+	dictionary
+	started atomic.Int32
+	release chan struct{}
+}
+
+func (b *blockedTranslator) Translate(context.Context, route.Partition, route.Offset) (Translation, error) {
+	b.started.Add(1)
+	<-b.release
+	return Translation{}, nil
+}
+
+func TestManyTranslationsDoNotReadLogsAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := serverOf(t, "worker", nil, unchanged)
+		translator := &blockedTranslator{release: make(chan struct{})}
+		s.deps.Translator = translator
+		var wg sync.WaitGroup
+		for range 20 {
+			wg.Go(func() {
+				s.translate(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/?topic=orders&offset=5", http.NoBody))
+			})
+		}
+		synctest.Wait()
+		atOnce := translator.started.Load()
+		close(translator.release)
+		wg.Wait()
+		require.EqualValues(t, maxScans, atOnce)
+		require.EqualValues(t, 20, translator.started.Load())
+	})
 }

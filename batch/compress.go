@@ -23,6 +23,9 @@ type compressor struct {
 	zstd     *zstd.Encoder
 }
 
+// zstdWindow is the window of the zstd encoder in bytes. With the default of 8 MiB, each encoder keeps 16 MiB of history.
+const zstdWindow = 1 << 20
+
 // compress gives the compressed bytes, which are valid until the next call; for None they are src itself.
 func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 	var err error
@@ -41,7 +44,8 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 	case Zstd:
 		if c.zstd == nil {
 			// No checksum: the batch has one. Bytes without repeats, as base64, would be stored as they are, a third larger than other clients make them.
-			if c.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true), zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true)); err != nil {
+			if c.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true), zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true),
+				zstd.WithWindowSize(zstdWindow), zstd.WithLowerEncoderMem(true)); err != nil {
 				return nil, err
 			}
 		}

@@ -23,10 +23,9 @@ var (
 
 // decompressor keeps the decoders that need memory of their own, so that they are made once. The zero value is ready.
 type decompressor struct {
-	source  bytes.Reader
-	gzip    *gzip.Reader
-	zstd    *zstd.Decoder
-	zstdMax int
+	source bytes.Reader
+	gzip   *gzip.Reader
+	zstd   *zstd.Decoder
 }
 
 // decompress puts the bytes of src into dst, whose memory is used again, and no more than limit of them.
@@ -46,15 +45,17 @@ func (d *decompressor) decompress(dst []byte, codec Codec, src []byte, limit int
 	}
 }
 
-func (d *decompressor) gunzip(dst, src []byte, limit int) ([]byte, error) {
+func (d *decompressor) resetGzip(src []byte) (err error) {
 	d.source.Reset(src)
-	var err error
 	if d.gzip == nil {
 		d.gzip, err = gzip.NewReader(&d.source)
-	} else {
-		err = d.gzip.Reset(&d.source)
+		return err
 	}
-	if err != nil {
+	return d.gzip.Reset(&d.source)
+}
+
+func (d *decompressor) gunzip(dst, src []byte, limit int) ([]byte, error) {
+	if err := d.resetGzip(src); err != nil {
 		return nil, err
 	}
 	for {
@@ -82,25 +83,37 @@ func unsnappy(dst, src []byte, limit int) ([]byte, error) {
 	if !bytes.HasPrefix(src, []byte(xerial)) {
 		return unsnappyBlock(dst, src, limit)
 	}
-	for len(src) > 0 {
-		if bytes.HasPrefix(src, []byte(xerial)) && len(src) >= xerialHeader { // also in the middle: streams may be joined
-			src = src[xerialHeader:]
-			continue
+	for {
+		block, rest, err := nextXerialBlock(src)
+		if errors.Is(err, io.EOF) {
+			return dst, nil
 		}
-		if len(src) < 4 {
-			return nil, errSnappy
-		}
-		size := int64(binary.BigEndian.Uint32(src))
-		if src = src[4:]; size > int64(len(src)) {
-			return nil, errSnappy
-		}
-		var err error
-		if dst, err = unsnappyBlock(dst, src[:size], limit); err != nil {
+		if err != nil {
 			return nil, err
 		}
-		src = src[size:]
+		if dst, err = unsnappyBlock(dst, block, limit); err != nil {
+			return nil, err
+		}
+		src = rest
 	}
-	return dst, nil
+}
+
+// nextXerialBlock returns the next block of a snappy-java stream, or io.EOF.
+func nextXerialBlock(src []byte) (block, rest []byte, err error) {
+	for bytes.HasPrefix(src, []byte(xerial)) && len(src) >= xerialHeader { // also in the middle: streams may be joined
+		src = src[xerialHeader:]
+	}
+	if len(src) == 0 {
+		return nil, nil, io.EOF
+	}
+	if len(src) < 4 {
+		return nil, nil, errSnappy
+	}
+	size := int64(binary.BigEndian.Uint32(src))
+	if src = src[4:]; size > int64(len(src)) {
+		return nil, nil, errSnappy
+	}
+	return src[:size], src[size:], nil
 }
 
 // unsnappyBlock uses s2, which reads snappy's blocks faster than the original.
@@ -141,32 +154,35 @@ func unlz4(dst, src []byte, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	for {
-		if len(src) < 4 {
-			return nil, errLz4
-		}
-		word := binary.LittleEndian.Uint32(src)
-		size := int64(word &^ lz4Stored)
-		src = src[4:]
-		if word == 0 {
-			return dst, nil
-		}
-		if size > int64(len(src)) {
-			return nil, errLz4
-		}
-		room := limit - len(dst)
-		block := lz4Block{stored: word&lz4Stored != 0, linked: frame.flags&lz4Independent == 0, room: min(frame.blockMax, room), scarce: room < frame.blockMax}
-		if dst, err = unlz4Block(dst, src[:size], block); err != nil {
+	for !lz4Ends(src) {
+		if dst, src, err = frame.decodeBlock(dst, src, limit); err != nil {
 			return nil, err
 		}
-		src = src[size:]
-		if frame.flags&lz4BlockSums != 0 {
-			if len(src) < 4 {
-				return nil, errLz4
-			}
-			src = src[4:]
-		}
 	}
+	return dst, nil
+}
+
+// lz4Ends reports whether src starts with the end mark of a frame.
+func lz4Ends(src []byte) bool { return len(src) >= 4 && binary.LittleEndian.Uint32(src) == 0 }
+
+// decodeBlock appends the first block of src to dst and returns the bytes after that block.
+func (f lz4Frame) decodeBlock(dst, src []byte, limit int) (out, rest []byte, err error) {
+	if len(src) < 4 {
+		return nil, nil, errLz4
+	}
+	word := binary.LittleEndian.Uint32(src)
+	size := int64(word &^ lz4Stored)
+	end := size
+	if f.flags&lz4BlockSums != 0 {
+		end += 4
+	}
+	if src = src[4:]; end > int64(len(src)) {
+		return nil, nil, errLz4
+	}
+	free := limit - len(dst)
+	block := lz4Block{stored: word&lz4Stored != 0, linked: f.flags&lz4Independent == 0, room: min(f.blockMax, free), scarce: free < f.blockMax}
+	out, err = unlz4Block(dst, src[:size], block)
+	return out, src[end:], err
 }
 
 // lz4Frame is what a frame's header says.
@@ -230,17 +246,28 @@ func unlz4Block(dst, block []byte, how lz4Block) ([]byte, error) {
 	}
 }
 
+// unzstd uses dst as the window, so the window size in the frame header costs no memory. The capacity of dst bounds the output.
 func (d *decompressor) unzstd(dst, src []byte, limit int) ([]byte, error) {
-	if d.zstd == nil || d.zstdMax != limit {
-		decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(limit)))
+	if d.zstd == nil {
+		decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))
 		if err != nil {
 			return nil, err
 		}
-		d.zstd, d.zstdMax = decoder, limit
+		d.zstd = decoder
 	}
-	dst, err := d.zstd.DecodeAll(src, dst)
-	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) { // the window is memory too
-		return nil, errTooLarge
+	const growth = 4
+	for size := max(cap(dst), growth*len(src), 64<<10); ; size *= growth {
+		size = min(size, limit)
+		dst = slices.Grow(dst, size)
+		out, err := d.zstd.DecodeAll(src, dst)
+		switch {
+		case len(out) > limit, errors.Is(err, zstd.ErrWindowSizeExceeded):
+			return nil, errTooLarge
+		case err == nil:
+			return out, nil
+		case size < limit: // the library does not always distinguish a full buffer from corrupt data
+		default:
+			return nil, errTooLarge // the stream finds corrupt data
+		}
 	}
-	return dst, err
 }

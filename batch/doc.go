@@ -4,7 +4,8 @@
 // through compressed. A batch that passes raw is patched in place (Batch.Patch): its CRC follows from the old one and from the changed header bytes, so a payload bit that was
 // flipped on the way is still found by the target's broker. A batch that cannot pass raw is decoded and encoded anew (Rewriter), and only then is a CRC computed in full.
 //
-// Promises: no input bytes, however hostile, make it panic or allocate more than Reader.MaxDecoded; what is wrong with them is told by *CorruptError. It does no IO, starts no
+// Promises: no input bytes, however hostile, make it panic or exceed its share of the memory limit (see SetMemoryLimit). Invalid input
+// is a *CorruptError, and input that does not fit is a *TooLargeError. It does no IO, starts no
 // goroutines, logs nothing and reads no clock.
 //
 // Bytes have one owner. A Batch is a view of the caller's buffer. A Record is a view of its Reader's memory (or of the batch, when that is not compressed) and lives until the

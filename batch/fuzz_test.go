@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -78,6 +79,9 @@ func FuzzRewrite(f *testing.F) {
 				continue
 			}
 			require.Equal(t, err == nil, scanned == nil)
+			if tooLarge := new(TooLargeError); errors.As(err, &tooLarge) {
+				continue
+			}
 			if err != nil {
 				var corrupt *CorruptError
 				require.ErrorAs(t, err, &corrupt)

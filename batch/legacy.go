@@ -86,20 +86,19 @@ func (r *Reader) resetLegacy() error {
 	if value == nil {
 		return corrupt(r.batch, "value", nil, "null in a compressed entry")
 	}
-	if r.rest, err = r.decompress(value); err != nil {
+	if err = r.open(value); err != nil || r.batch.Magic() == 0 {
 		return err
 	}
-	if r.batch.Magic() == 0 {
-		return nil
-	}
 	// Format 1 counts the offsets inside from the first; the entry has that of the last (KIP-31). So the last one inside has to be found.
-	var last route.Offset
-	for rest := r.rest; len(rest) > 0; {
-		var inner Batch
-		if inner, rest, err = Next(rest); err != nil {
-			return r.fail("value", nil, "the message set inside is not whole")
+	whole, streamed := r.rest, r.stream != nil
+	last, err := r.lastInnerOffset()
+	if err != nil {
+		return err
+	}
+	if r.rest = whole; streamed {
+		if err = r.openStream(value); err != nil {
+			return err
 		}
-		last = inner.BaseOffset()
 	}
 	if r.shift = r.batch.BaseOffset() - last; r.shift < 0 {
 		return r.fail("offset", last, "an inner offset beyond the entry's")
@@ -107,14 +106,38 @@ func (r *Reader) resetLegacy() error {
 	return nil
 }
 
+// lastInnerOffset reads the message set to its end.
+func (r *Reader) lastInnerOffset() (last route.Offset, err error) {
+	for {
+		inner, err := r.nextEntry()
+		if errors.Is(err, io.EOF) {
+			return last, nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		last = inner.BaseOffset()
+	}
+}
+
+// nextEntry returns the next entry of the message set, or io.EOF.
+func (r *Reader) nextEntry() (Batch, error) {
+	if err := r.fillEntry(); err != nil {
+		return nil, err
+	}
+	inner, rest, err := Next(r.rest)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, r.fail("value", nil, "the message set inside is not whole")
+	}
+	r.rest = rest
+	return inner, err
+}
+
 // nextLegacy gives the next record of a message set. An offset inside may not leave the entry's, nor go back.
 func (r *Reader) nextLegacy() (*Record, error) {
-	inner, rest, err := Next(r.rest)
-	if errors.Is(err, io.EOF) {
-		return nil, io.EOF
-	}
+	inner, err := r.nextEntry()
 	if err != nil {
-		return nil, r.fail("value", nil, "the message set inside is not whole")
+		return nil, err
 	}
 	if err := inner.Check(); err != nil {
 		return nil, r.fail("value", nil, "the message set inside: "+err.Error())
@@ -132,6 +155,6 @@ func (r *Reader) nextLegacy() (*Record, error) {
 		return nil, r.fail("offset", offset, "out of order or beyond the entry's")
 	}
 	r.record = Record{Offset: offset, Timestamp: inner.legacyTimestamp(), Key: key, Value: value, Headers: r.headers[:0]}
-	r.rest, r.last = rest, offset
+	r.last = offset
 	return &r.record, nil
 }

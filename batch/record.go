@@ -100,19 +100,27 @@ func sized(b []byte, i int) (field []byte, next int) {
 	return b[i:end:end], end
 }
 
-// decodeBody reads key, value and headers, which must fill the body. The header slice's memory is used again. It gives the name of the field that is wrong, or "".
-func (r *Record) decodeBody(body []byte, headers []Header) (wrong string) {
+// decodeKeyValue reads the key, the value and the header count of a body. next is the index of the first header. wrong is the name of the invalid
+// field, or "".
+func (r *Record) decodeKeyValue(body []byte) (headers, next int, wrong string) {
 	var i int
 	if r.Key, i = sized(body, 0); i < 0 {
-		return "key"
+		return 0, 0, "key"
 	}
 	if r.Value, i = sized(body, i); i < 0 {
-		return "value"
+		return 0, 0, "value"
 	}
 	count, i := varint(body, i)
-	if i < 0 || count < 0 || 2*count > int64(len(body)-i) || count > math.MaxInt32 {
-		return "header count"
+	if i < 0 || count < 0 || count > math.MaxInt32 || 2*count > int64(len(body)-i) {
+		return 0, 0, "header count"
 	}
+	return int(count), i, ""
+}
+
+// decodeHeaders reads count headers, which must fill the rest of the body. It reuses the memory of headers. It returns the name of the invalid
+// field, or "".
+func (r *Record) decodeHeaders(body []byte, count int, headers []Header) (wrong string) {
+	i := 0
 	headers = headers[:0]
 	for range count {
 		var key, value []byte

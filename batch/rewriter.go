@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"math"
 
 	"github.com/causeway-mirror/causeway/route"
@@ -25,7 +24,8 @@ const (
 type Options struct {
 	From       route.Offset                   // From is where to begin: records below it are left out, without asking Map.
 	Codec      *Codec                         // Codec of the output; nil keeps that of the first input batch that has records.
-	MaxBytes   int                            // MaxBytes bounds an output batch, in bytes on the wire; 0 is no bound.
+	MaxBytes   int                            // MaxBytes bounds an output batch, in bytes on the wire; 0 asks for a single batch.
+	MaxOutput  int                            // MaxOutput ends the rewrite early once the pieces use this many bytes (see Piece.Size); 0 is no limit.
 	AppendTime bool                           // AppendTime gives the records of a batch with append time that time, so that the target's readers see what the source's see.
 	Map        func(*Record) (Verdict, error) // Map decides on each record and may change it, but not its offset; nil keeps all.
 }
@@ -38,14 +38,30 @@ type Piece struct {
 	Oversized bool         // Oversized says that it is one record that does not fit MaxBytes.
 }
 
-// flushAt is the size in bytes of uncompressed records at which an output batch is ended although more would fit: readers have to decompress it whole, as this package does.
-const flushAt = 64 << 20
+// PieceOverhead estimates the bytes that are needed to keep track of one batch. It matters for very small batches.
+const PieceOverhead = 256
 
-// Rewriter makes new batches of the records of others, and uses its memory again for each call. The zero value is ready. Not for concurrent use.
+// Size is the memory in bytes that the piece uses.
+func (p Piece) Size() int { return len(p.Batch) + PieceOverhead }
+
+const (
+	markBytes = 32 // the size of a mark in memory
+	// maxSplit bounds the number of pieces of one flush, because MaxOutput is checked only between flushes.
+	maxSplit = 1024
+)
+
+// errOutputLimit ends a rewrite that has reached Options.MaxOutput.
+var errOutputLimit = errors.New("output limit reached")
+
+// Rewriter makes new batches of the records of others. The zero value is ready. Each call waits for its share of the memory budget, so a Map
+// function must not block and must not decode another batch.
 type Rewriter struct {
 	// MaxDecoded is Reader.MaxDecoded for the input.
 	MaxDecoded int
+}
 
+// workspace holds the buffers and the codec state for one call of Each, Rewrite or Scan. Later calls reuse them.
+type workspace struct {
 	reader Reader
 	raw    []byte // the encoded records of the batch being made, as if it becomes one
 	marks  []mark // one for each of them
@@ -64,94 +80,116 @@ type mark struct {
 
 // Rewrite makes as few batches as it can of the records of all input batches, which follow each other in one partition. Control batches are left out. If nothing is left there are
 // no pieces; else the last piece's Next is that of the last input batch. Offsets in the output are dense from 0, the producer is none (Batch.Patch sets it), the CRC is computed.
-// The pieces' memory is the caller's. The error is a *CorruptError for the input, or that of Map with the record's offset; there are no pieces then.
-func (w *Rewriter) Rewrite(in []Batch, o Options) (pieces []Piece, err error) {
-	w.release()
-	w.reader.MaxDecoded = w.MaxDecoded
+// The pieces' memory is the caller's. The error is a *CorruptError or a *TooLargeError for the input, or that of Map with the record's offset; there are no pieces then.
+//
+// If MaxOutput ends the rewrite early, the last piece's Next is the offset of the first record that is not in any piece. A later call continues with that offset as From.
+func (rw *Rewriter) Rewrite(in []Batch, o Options) ([]Piece, error) {
+	w := processBudget().acquire(rw.MaxDecoded)
+	defer w.release()
+	pieces, next, err := w.rewrite(in, &o)
+	if err != nil {
+		return nil, err
+	}
+	for i := len(pieces) - 1; i >= 0; i-- {
+		pieces[i].Next, next = next, pieces[i].First
+	}
+	return pieces, nil
+}
+
+// rewrite returns the pieces and the source offset after them.
+func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.Offset, err error) {
+	output := 0
 	for _, b := range in {
-		if err := w.reader.Reset(b); err != nil {
-			return nil, err
+		if err = b.Check(); err != nil {
+			return nil, 0, err
 		}
-		if b.Control() || b.Records() == 0 {
+		if next = b.NextOffset(); b.Control() || b.Records() == 0 {
 			continue // they are never compressed, so they have no say in the codec either
 		}
 		if o.Codec == nil {
 			w.codec = b.Codec()
 			o.Codec = &w.codec
 		}
-		if pieces, err = w.read(pieces, b, &o); err != nil {
-			return nil, err
-		}
-	}
-	if pieces, err = w.flush(pieces, &o); err != nil {
-		return nil, err
-	}
-	for i := range pieces {
-		if i+1 < len(pieces) {
-			pieces[i].Next = pieces[i+1].First
-		} else {
-			pieces[i].Next = in[len(in)-1].NextOffset()
-		}
-	}
-	return pieces, nil
-}
-
-// release forgets what a call that failed left, and gives back the memory of rare large batches.
-func (w *Rewriter) release() {
-	w.raw, w.marks = w.raw[:0], w.marks[:0]
-	if cap(w.raw)+cap(w.part)+cap(w.codecs.out) > 4*keptScratch {
-		w.raw, w.part, w.codecs = nil, nil, compressor{}
-	}
-}
-
-// read takes over the records of the batch that the reader stands at.
-func (w *Rewriter) read(pieces []Piece, b Batch, o *Options) ([]Piece, error) {
-	for {
-		record, err := w.reader.Next()
-		if errors.Is(err, io.EOF) {
-			return pieces, nil
+		err = w.read(b, o, func(offset route.Offset) (err error) {
+			before := len(pieces)
+			if pieces, err = w.flush(pieces, o); err != nil {
+				return err
+			}
+			for _, p := range pieces[before:] {
+				output += p.Size()
+			}
+			if o.MaxOutput > 0 && output >= o.MaxOutput {
+				next = offset
+				return errOutputLimit
+			}
+			return nil
+		})
+		if errors.Is(err, errOutputLimit) {
+			return pieces, next, nil
 		}
 		if err != nil {
-			return nil, err
-		}
-		offset := record.Offset
-		if offset < o.From {
-			continue
-		}
-		if o.AppendTime && b.AppendTime() {
-			record.Timestamp = b.MaxTimestamp()
-		}
-		verdict := Keep
-		if o.Map != nil {
-			if verdict, err = o.Map(record); err != nil {
-				return nil, fmt.Errorf("map record %d: %w", offset, err)
-			}
-		}
-		if verdict == Drop {
-			continue
-		}
-		body := w.reader.body
-		if verdict == Changed {
-			body = nil
-		}
-		w.add(offset, record, body)
-		if len(w.raw) >= flushAt {
-			if pieces, err = w.flush(pieces, o); err != nil {
-				return nil, err
-			}
+			return nil, 0, err
 		}
 	}
+	pieces, err = w.flush(pieces, o)
+	return pieces, next, err
+}
+
+// read adds the records of a batch to the output. It calls flush before a record that does not fit the buffer.
+func (w *workspace) read(b Batch, o *Options, flush func(next route.Offset) error) error {
+	r := &w.reader
+	return r.each(b, func(record *Record) error {
+		offset := record.Offset
+		verdict, err := o.apply(b, record)
+		if err != nil || verdict == Drop {
+			return err
+		}
+		body, size := r.body, len(r.body)
+		if verdict == Changed || body == nil {
+			body, size = nil, record.bodySize()
+		}
+		if o.MaxBytes > 0 && len(w.marks) > 0 && w.buffered()+size > min(r.limits.buffer, maxSplit*min(o.MaxBytes, r.limits.buffer)) {
+			if err = flush(offset); err != nil {
+				return err
+			}
+		}
+		need := w.buffered() + size
+		if limit := 2 * r.limits.record; need > limit && b.Codec() != None { // uncompressed input is already in memory at this size
+			return r.tooLarge("the rewritten batch", need, limit)
+		}
+		r.reserve(need)
+		w.add(offset, record, body, size)
+		return nil
+	})
+}
+
+// buffered is the memory in bytes of the records that were added since the last flush.
+func (w *workspace) buffered() int { return len(w.raw) + markBytes*len(w.marks) }
+
+// apply changes a record of batch b according to the options.
+func (o *Options) apply(b Batch, record *Record) (Verdict, error) {
+	offset := record.Offset
+	if offset < o.From {
+		return Drop, nil
+	}
+	if o.AppendTime && b.AppendTime() {
+		record.Timestamp = b.MaxTimestamp()
+	}
+	if o.Map == nil {
+		return Keep, nil
+	}
+	verdict, err := o.Map(record)
+	if err != nil {
+		return Drop, fmt.Errorf("map record %d: %w", offset, err)
+	}
+	return verdict, nil
 }
 
 // add appends a record to the batch being made. Body is the record's as it was read, or nil if it has to be encoded.
-func (w *Rewriter) add(offset route.Offset, r *Record, body []byte) {
+func (w *workspace) add(offset route.Offset, r *Record, body []byte, size int) {
 	base := r.Timestamp
 	if len(w.marks) > 0 {
 		base = w.marks[0].timestamp
-	}
-	size := len(body)
-	if body == nil {
-		size = r.bodySize()
 	}
 	w.raw = append(appendHead(w.raw, r.Timestamp-base, int64(len(w.marks)), size), body...)
 	if body == nil {
@@ -161,7 +199,7 @@ func (w *Rewriter) add(offset route.Offset, r *Record, body []byte) {
 }
 
 // flush makes a piece, or as many as are needed, of what was added.
-func (w *Rewriter) flush(pieces []Piece, o *Options) ([]Piece, error) {
+func (w *workspace) flush(pieces []Piece, o *Options) ([]Piece, error) {
 	if len(w.marks) == 0 {
 		return pieces, nil
 	}
@@ -186,7 +224,7 @@ func (w *Rewriter) flush(pieces []Piece, o *Options) ([]Piece, error) {
 
 // split cuts what was added into several batches. How many records fit cannot be known before they are compressed, so it is guessed from how well they were compressed before, a
 // little low, and guessed again lower when it was too many.
-func (w *Rewriter) split(pieces []Piece, codec Codec, maxBytes, compressed int) ([]Piece, error) {
+func (w *workspace) split(pieces []Piece, codec Codec, maxBytes, compressed int) ([]Piece, error) {
 	ratio := float64(len(w.raw)) / float64(max(compressed, 1))
 	for rest := w.marks; len(rest) > 0; {
 		room := float64(maxBytes-HeaderSize) * ratio * 0.98
@@ -221,7 +259,7 @@ func fitting(marks []mark, room float64) int {
 }
 
 // assemble encodes records for a batch of their own and compresses them.
-func (w *Rewriter) assemble(marks []mark, codec Codec) ([]byte, error) {
+func (w *workspace) assemble(marks []mark, codec Codec) ([]byte, error) {
 	w.part = w.part[:0]
 	for i, m := range marks {
 		w.part = append(appendHead(w.part, m.timestamp-marks[0].timestamp, int64(i), m.end-m.body), w.raw[m.body:m.end]...)
@@ -230,7 +268,7 @@ func (w *Rewriter) assemble(marks []mark, codec Codec) ([]byte, error) {
 }
 
 // finish puts the header before the payload, in new memory.
-func (w *Rewriter) finish(pieces []Piece, marks []mark, codec Codec, payload []byte) ([]Piece, error) {
+func (w *workspace) finish(pieces []Piece, marks []mark, codec Codec, payload []byte) ([]Piece, error) {
 	size := HeaderSize + len(payload)
 	if size > math.MaxInt32 {
 		return nil, fmt.Errorf("encode batch at offset %d: %d bytes are more than the format holds", marks[0].offset, size)
@@ -258,27 +296,23 @@ func (w *Rewriter) finish(pieces []Piece, marks []mark, codec Codec, payload []b
 
 // Scan shows every record to m and only looks at the answers, so that a batch whose records all pass unchanged may go raw. It says whether any record was changed or dropped and
 // how many were not dropped. What m changes in a record is forgotten. The error is as for Rewrite.
-func (w *Rewriter) Scan(b Batch, m func(*Record) (Verdict, error)) (changed bool, kept int32, err error) {
-	w.reader.MaxDecoded = w.MaxDecoded
-	if err := w.reader.Reset(b); err != nil {
-		return false, 0, err
-	}
-	for {
-		record, err := w.reader.Next()
-		if errors.Is(err, io.EOF) {
-			return changed, kept, nil
-		}
-		if err != nil {
-			return false, 0, err
-		}
+func (rw *Rewriter) Scan(b Batch, m func(*Record) (Verdict, error)) (changed bool, kept int32, err error) {
+	w := processBudget().acquire(rw.MaxDecoded)
+	defer w.release()
+	err = w.reader.each(b, func(record *Record) error {
 		offset := record.Offset
 		verdict, err := m(record)
 		if err != nil {
-			return false, 0, fmt.Errorf("map record %d: %w", offset, err)
+			return fmt.Errorf("map record %d: %w", offset, err)
 		}
 		changed = changed || verdict != Keep
 		if verdict != Drop {
 			kept++
 		}
+		return nil
+	})
+	if err != nil {
+		return false, 0, err
 	}
+	return changed, kept, nil
 }

@@ -194,8 +194,8 @@ type round struct {
 	next   map[route.Partition]int32 // sequences
 	result Result
 	boxes  []stretch
-	// do is done to each record, in order; looks says that it leaves the letters where they are.
-	do    func(ctx context.Context, p route.Partition, b batch.Batch, r *batch.Record) error
+	// do is called for each record, in order, with a batch of that record alone; looks says that it leaves the letters where they are.
+	do    func(ctx context.Context, p route.Partition, record batch.Piece) error
 	looks bool
 }
 
@@ -312,52 +312,63 @@ func (w *round) batch(ctx context.Context, p route.Partition, b batch.Batch, at 
 	if b.NextOffset() <= at || b.Control() {
 		return max(at, b.NextOffset()), nil
 	}
-	var r batch.Reader
-	if err := r.Reset(b); err != nil {
-		return at, err
-	}
-	for {
-		rec, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return b.NextOffset(), nil
-		}
+	for at < b.NextOffset() {
+		records, err := split(b, at)
 		if err != nil {
 			return at, err
 		}
-		if rec.Offset < at {
-			continue
+		if len(records) == 0 {
+			break
 		}
-		if err := w.do(ctx, p, b, rec); err != nil {
-			return at, err
+		for _, record := range records {
+			if err := w.do(ctx, p, record); err != nil {
+				return at, err
+			}
+			at = record.Next
 		}
-		at = rec.Offset + 1
 	}
+	return b.NextOffset(), nil
+}
+
+// split returns the next records of a batch, starting at an offset, each in a batch of its own. A letter is written to the target afterwards, and
+// not while its batch is decoded, because a decoder must not block.
+func split(b batch.Batch, from route.Offset) ([]batch.Piece, error) {
+	if b.Dense() && b.Records() == 1 {
+		return []batch.Piece{{Batch: b, First: b.BaseOffset(), Next: b.NextOffset()}}, nil
+	}
+	return new(batch.Rewriter).Rewrite([]batch.Batch{b}, batch.Options{From: from, MaxBytes: 1, MaxOutput: fetchBytes})
 }
 
 // one puts one letter back, or behind all others.
-func (w *round) one(ctx context.Context, p route.Partition, b batch.Batch, rec *batch.Record) error {
-	l, ok := open(rec)
-	if !ok || l.source != w.source {
-		w.result.Foreign++
-		return nil
-	}
-	record, err := alone(b, rec, func(r *batch.Record) { r.Headers, r.Timestamp = r.Headers[:l.own], l.timestamp })
+func (w *round) one(ctx context.Context, p route.Partition, rec batch.Piece) error {
+	var l letter
+	var ok bool
+	record, err := alone(rec.Batch, func(r *batch.Record) {
+		l, ok = open(r)
+		if ok = ok && l.source == w.source; ok {
+			r.Headers, r.Timestamp = r.Headers[:l.own], l.timestamp
+		}
+	})
 	if err != nil {
 		return err
+	}
+	if !ok {
+		w.result.Foreign++
+		return nil
 	}
 	switch err = w.write(ctx, l.target, record); {
 	case err == nil:
 		w.result.PutBack++
 		return nil
 	case !refused(err):
-		return fmt.Errorf("put the record at %d back: %w", rec.Offset, err)
+		return fmt.Errorf("put the record at %d back: %w", rec.First, err)
 	}
-	again, err := alone(b, rec, func(*batch.Record) {})
+	again, err := alone(rec.Batch, func(*batch.Record) {})
 	if err == nil {
 		err = w.write(ctx, p, again)
 	}
 	if err != nil {
-		return fmt.Errorf("put the record at %d, which is refused again, behind the others: %w", rec.Offset, err)
+		return fmt.Errorf("put the record at %d, which is refused again, behind the others: %w", rec.First, err)
 	}
 	w.result.Refused++
 	return nil

@@ -49,7 +49,7 @@ type Origin struct {
 
 // Make is a batch of the record that stands alone in a batch, with where it comes from.
 func Make(record batch.Batch, from Origin) (batch.Batch, error) {
-	return alone(record, nil, func(r *batch.Record) {
+	return alone(record, func(r *batch.Record) {
 		r.Headers = append(r.Headers[:len(r.Headers):len(r.Headers)],
 			batch.Header{Key: headerCluster, Value: []byte(from.Cluster)},
 			batch.Header{Key: headerTopic, Value: []byte(from.Source.Topic)},
@@ -66,13 +66,10 @@ func Make(record batch.Batch, from Origin) (batch.Batch, error) {
 
 func decimal(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 
-// alone is a batch of one record of another batch, changed; which is nil where there is no other record.
-func alone(b batch.Batch, which *batch.Record, change func(*batch.Record)) (batch.Batch, error) {
+// alone returns a changed copy of a batch that has one record.
+func alone(b batch.Batch, change func(*batch.Record)) (batch.Batch, error) {
 	var w batch.Rewriter
 	pieces, err := w.Rewrite([]batch.Batch{b}, batch.Options{Map: func(r *batch.Record) (batch.Verdict, error) {
-		if which != nil && r.Offset != which.Offset {
-			return batch.Drop, nil
-		}
 		change(r)
 		return batch.Changed, nil
 	}})

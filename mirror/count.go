@@ -1,9 +1,7 @@
 package mirror
 
 import (
-	"errors"
 	"fmt"
-	"io"
 
 	"github.com/causeway-mirror/causeway/batch"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -41,7 +39,7 @@ func (l *Lane) countedLocked(last, i uint64, found bool) bool {
 	same, err := l.sameLocked(e)
 	switch {
 	case err != nil:
-		l.haltLocked(&route.Fault{Class: route.Corrupt, Code: "CORRUPT_MESSAGE", Err: fmt.Errorf("look for the target's last record in batch at source offset %d: %w", e.first, err)})
+		l.haltLocked(decodeFault(fmt.Errorf("look for the target's last record in batch at source offset %d: %w", e.first, err)))
 	case !same && o.trail.joining:
 		l.partsLocked()
 	case !same && whole:
@@ -115,25 +113,13 @@ func (l *Lane) looksLikeLocked(rec *batch.Record) bool {
 }
 
 // eachRecordLocked shows the records of a batch, the first with n = 1.
-func (l *Lane) eachRecordLocked(b batch.Batch, show func(n int64, rec *batch.Record)) error {
-	t := &l.out.tail
-	if t.reader == nil {
-		t.reader = &batch.Reader{}
-	}
-	r := t.reader
-	if err := r.Reset(b); err != nil {
-		return err
-	}
-	for n := int64(1); ; n++ {
-		rec, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
+func (*Lane) eachRecordLocked(b batch.Batch, show func(n int64, rec *batch.Record)) error {
+	n := int64(0)
+	return batch.Each(b, func(rec *batch.Record) error {
+		n++
 		show(n, rec)
-	}
+		return nil
+	})
 }
 
 // searchLocked notes which records of an entry look like the target's last one.

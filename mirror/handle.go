@@ -1,10 +1,12 @@
 package mirror
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"math"
 
 	"github.com/causeway-mirror/causeway/batch"
-	"github.com/causeway-mirror/causeway/internal/slab"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -14,13 +16,14 @@ type hand struct {
 	in, out  []entry
 	batches  []batch.Batch
 	rewriter batch.Rewriter
-	budget   *slab.Budget
+	output   outputBudget
 
 	plan     *Plan
 	aside    aside
 	habit    *habit
 	from     route.Offset // position before the first entry of in
 	producer batch.Producer
+	queued   int64 // memory of the lane's ready batches in bytes, including those in out
 }
 
 // handle makes what came in ready: the lane's order is kept because one loop takes all that is there and puts it behind what is ready.
@@ -34,16 +37,21 @@ func (l *Lane) handle(h *hand) {
 	c := &l.pos.checkpoint
 	h.plan, h.habit, h.from, h.aside = &l.plan, &l.habit, l.in.handled, l.in.aside
 	h.producer = batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch, Sequence: l.out.ready}
+	held := l.in.held + int64(l.out.queue.len())*batch.PieceOverhead
 	l.mu.Unlock()
 
 	before := total(h.in)
+	h.queued = held - before
 	defer h.letGo()
-	fault := h.run(merge)
+	rest, fault := h.run(merge)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.in.held += total(h.out) - before
+	l.in.held += total(h.out) + total(rest) - before
 	if generation != l.in.generation {
+		for i := range rest {
+			l.releaseLocked(&rest[i])
+		}
 		for i := range h.out {
 			l.releaseLocked(&h.out[i])
 		}
@@ -57,6 +65,7 @@ func (l *Lane) handle(h *hand) {
 		l.in.handled, l.in.passed = h.out[i].next, h.out[i].epoch
 	}
 	l.out.ready = h.producer.Sequence
+	l.postponeLocked(rest)
 	if fault != nil {
 		l.corruptLocked(fault)
 	}
@@ -109,22 +118,30 @@ func (l *Lane) rereadLocked() {
 	l.in.generation++
 }
 
-// run turns in into out: ready entries, patched and numbered. It stops at the first batch that can't be decoded.
-func (h *hand) run(merge int) *route.Fault {
+// run turns in into out: ready entries, patched and numbered. It stops at the first batch that can't be decoded. It returns the entries that it has
+// postponed.
+func (h *hand) run(merge int) ([]entry, *route.Fault) {
 	h.out = h.out[:0]
 	for i := 0; i < len(h.in); {
 		n := h.group(i, merge)
-		if err := h.step(h.in[i : i+n]); err != nil {
+		err := h.step(h.in[i : i+n])
+		if errors.Is(err, errPostponed) {
+			for len(h.in[i].batch) == 0 { // released by a rewrite of several batches that ended early
+				i++
+			}
+			return h.in[i:], nil
+		}
+		if err != nil {
 			at := h.in[i].first
 			for ; i < len(h.in); i++ {
-				release(&h.in[i], h.budget)
+				release(&h.in[i], h.output.rewritten)
 			}
-			return &route.Fault{Class: route.Corrupt, Code: "CORRUPT_MESSAGE", Err: fmt.Errorf("handle batch at offset %d: %w", at, err)}
+			return nil, decodeFault(fmt.Errorf("handle batch at offset %d: %w", at, err))
 		}
 		h.from = h.in[i+n-1].next
 		i += n
 	}
-	return nil
+	return nil, nil
 }
 
 // group is how many entries from i on are made ready together: more than one only when small batches are merged.
@@ -146,7 +163,7 @@ func (h *hand) group(i, merge int) int {
 func (h *hand) step(es []entry) error {
 	e := &es[0]
 	b := e.batch
-	o := batch.Options{From: h.from, MaxBytes: h.plan.MaxBatchBytes, Map: h.plan.Records}
+	o := batch.Options{From: h.from, MaxBytes: cmp.Or(h.plan.MaxBatchBytes, math.MaxInt32), Map: h.plan.Records}
 	switch {
 	case len(b) == 0:
 		h.skip(e.first, e)
@@ -229,6 +246,9 @@ func (h *hand) skip(first route.Offset, last *entry) {
 }
 
 func (h *hand) rewrite(es []entry, o batch.Options) error {
+	if o.MaxOutput = h.output.allowance(h.queued); o.MaxOutput == 0 {
+		return errPostponed
+	}
 	h.batches = h.batches[:0]
 	for i := range es {
 		h.batches = append(h.batches, es[i].batch)
@@ -241,19 +261,28 @@ func (h *hand) rewrite(es []entry, o batch.Options) error {
 	if len(pieces) == 0 {
 		h.skip(es[0].first, last)
 	}
+	done := last.next // the source offset up to which the input is handled
+	if len(pieces) > 0 {
+		done = min(done, pieces[len(pieces)-1].Next)
+	}
 	for i, p := range pieces {
 		for es[from].next < p.Next && from < len(es)-1 {
 			from++ // its last record is of a later batch
 		}
-		e := entry{batch: p.Batch, first: p.First, next: p.Next, epoch: es[from].epoch, fetched: fetched, charged: int64(len(p.Batch))}
-		if i == len(pieces)-1 {
+		e := entry{batch: p.Batch, first: p.First, next: p.Next, epoch: es[from].epoch, fetched: fetched, charged: int64(p.Size())}
+		if i == len(pieces)-1 && done == last.next {
 			e.next, e.epoch = last.next, last.epoch
 		}
-		h.budget.Force(e.charged)
+		h.output.rewritten.Force(e.charged)
+		h.queued += e.charged
 		h.ready(e)
 	}
 	for i := range es {
-		release(&es[i], h.budget)
+		if es[i].next > done {
+			es[i].first = max(es[i].first, done)
+			return errPostponed
+		}
+		release(&es[i], h.output.rewritten)
 	}
 	return nil
 }

@@ -61,8 +61,6 @@ type tail struct {
 
 	places int   // records of the walk that look like the last one
 	place  int32 // the sequence, as counted, that follows the latest of them
-
-	reader *batch.Reader // of batches that are compared with it; nil before the first. One for all: its memory is as large as a batch
 }
 
 // takeover is the state of the procedure that finds out what the target holds.
@@ -90,9 +88,6 @@ type takeover struct {
 }
 
 func (l *Lane) enterLocked(p phase) {
-	if p == open {
-		l.out.tail.reader = nil // there is nothing left to compare
-	}
 	l.out.phase, l.out.since = p, l.stream.now()
 	l.stirLocked() // also by a question that finds out that the target has been silent for too long
 }

@@ -63,13 +63,14 @@ func New(cfg Config, deps Deps) *Mirror {
 	}
 	m := &Mirror{limits: newLimits()}
 	backlogs := &atomic.Int32{}
+	output := newOutputBudget(deps.Pool.Budget(), cfg.Streams)
 	m.metrics = newMetrics(deps.Registerer, deps.Route, m.Lanes, deps.Waiting)
 	for range cfg.Streams {
 		s := &Stream{
 			cfg: cfg, deps: deps, now: deps.Now, metrics: m.metrics, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
 			lanes: map[route.Partition]*Lane{}, restless: map[*Lane]struct{}{},
 		}
-		s.hand.budget = deps.Pool.Budget()
+		s.hand.output = output
 		m.streams = append(m.streams, s)
 	}
 	return m
@@ -184,6 +185,8 @@ type Stream struct {
 	backlogs *atomic.Int32
 	limits   *limits     // of the whole worker
 	urgent   atomic.Bool // a lane waits for its checkpoint to be stored
+	// postponed is set when a lane has stopped rewriting until memory is free.
+	postponed atomic.Bool
 
 	mu       sync.Mutex // guards lanes, restless and pending; a leaf: nothing is called while it is held
 	lanes    map[route.Partition]*Lane
@@ -196,7 +199,7 @@ type Stream struct {
 	records  atomic.Int64 // acknowledged, ever
 }
 
-func (s *Stream) budget() *slab.Budget { return s.deps.Pool.Budget() }
+func (s *Stream) budget() *slab.Budget { return s.hand.output.rewritten }
 
 // notify puts a lane on the list of those with something to handle. The caller holds the lane's lock.
 func (s *Stream) notify(l *Lane) {
@@ -256,6 +259,9 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 		now := s.now()
 		if s.cfg.AckWindow > 1 {
 			each(s.listRestless(), (*Lane).closeWindow)
+		}
+		if s.postponed.Swap(false) {
+			each(s.listRestless(), (*Lane).resumeRewrite)
 		}
 		if s.limits.any.Load() {
 			each(s.listRestless(), (*Lane).paced)

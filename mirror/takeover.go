@@ -407,7 +407,7 @@ func (l *Lane) cutLocked(first, last uint64, from, to int32) bool {
 		err = fmt.Errorf("%d records became something else", n)
 	}
 	if err != nil {
-		l.haltLocked(&route.Fault{Class: route.Corrupt, Code: "CORRUPT_MESSAGE", Err: fmt.Errorf("cut batch at source offset %d: %w", e.first, err)})
+		l.haltLocked(decodeFault(fmt.Errorf("cut batch at source offset %d: %w", e.first, err)))
 		return false
 	}
 	l.releaseLocked(e)

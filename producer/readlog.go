@@ -168,7 +168,6 @@ type logReader struct {
 	target route.Partition
 	pool   *slab.Pool
 	found  *found
-	reader batch.Reader
 }
 
 // read notes what one fetch from `at` shows and returns the position after it.
@@ -210,16 +209,10 @@ func (r *logReader) note(ours batch.Batch) {
 	f := r.found
 	f.known, f.epoch, f.timestamp, f.mark = true, ours.ProducerEpoch(), ours.MaxTimestamp(), offsets.Mark{}
 	f.first, f.last, f.after = ours.BaseSequence(), offsets.Plus(ours.BaseSequence(), ours.LastOffsetDelta()), ours.NextOffset()
-	if r.reader.Reset(ours) != nil {
-		return
-	}
-	for {
-		rec, err := r.reader.Next()
-		if err != nil {
-			return
-		}
+	_ = batch.Each(ours, func(rec *batch.Record) error {
 		if rec.Offset == ours.NextOffset()-1 {
 			f.mark = offsets.Mark{Digest: rec.Digest(), Timestamp: rec.Timestamp}
 		}
-	}
+		return nil
+	})
 }

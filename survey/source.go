@@ -2,9 +2,7 @@ package survey
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 
 	"github.com/causeway-mirror/causeway/batch"
 	"github.com/causeway-mirror/causeway/route"
@@ -16,36 +14,45 @@ type Source struct {
 
 	// Records judges and changes each record as it is forwarded; nil: all are, as they are.
 	Records func(*batch.Record) (batch.Verdict, error)
-
-	reader  batch.Reader
-	offsets []route.Offset
 }
 
-// forwarded shows the batches of a range with the offsets of their records that are forwarded and lie in it; those with none are left out.
-func (s *Source) forwarded(ctx context.Context, from, to route.Offset, show func(b batch.Batch, at []route.Offset) (more bool, err error)) error {
+// forwarded calls show for each batch that has forwarded records in the range, with the number of those records.
+func (s *Source) forwarded(ctx context.Context, from, to route.Offset, show func(b batch.Batch, n int64) (more bool, err error)) error {
 	return s.each(ctx, from, to, func(b batch.Batch) (bool, error) {
-		s.offsets = s.offsets[:0]
+		var n int64
 		if s.Records == nil && b.Dense() {
-			for at := max(from, b.BaseOffset()); at < min(to, b.NextOffset()); at++ {
-				s.offsets = append(s.offsets, at)
-			}
+			n = int64(min(to, b.NextOffset()) - max(from, b.BaseOffset()))
 		} else if err := s.decode(b, func(r *batch.Record) {
 			if r.Offset >= from && r.Offset < to {
-				s.offsets = append(s.offsets, r.Offset)
+				n++
 			}
 		}); err != nil {
 			return false, err
 		}
-		if len(s.offsets) == 0 {
+		if n <= 0 {
 			return true, nil
 		}
-		return show(b, s.offsets)
+		return show(b, n)
 	})
+}
+
+// nth returns the offset and the digest of a forwarded record of a batch. n counts from 0, starting at offset from.
+func (s *Source) nth(b batch.Batch, from route.Offset, n int64) (at route.Offset, digest uint64, err error) {
+	err = s.decode(b, func(r *batch.Record) {
+		if r.Offset < from {
+			return
+		}
+		if n == 0 {
+			at, digest = r.Offset, r.Digest()
+		}
+		n--
+	})
+	return at, digest, err
 }
 
 // decode shows the records of a batch that are forwarded, as they are forwarded.
 func (s *Source) decode(b batch.Batch, show func(*batch.Record)) error {
-	return decode(&s.reader, b, func(r *batch.Record) error {
+	return batch.Each(b, func(r *batch.Record) error {
 		if s.Records != nil {
 			at := r.Offset
 			verdict, err := s.Records(r)
@@ -61,28 +68,10 @@ func (s *Source) decode(b batch.Batch, show func(*batch.Record)) error {
 	})
 }
 
-func decode(reader *batch.Reader, b batch.Batch, show func(*batch.Record) error) error {
-	if err := reader.Reset(b); err != nil {
-		return err
-	}
-	for {
-		r, err := reader.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err == nil {
-			err = show(r)
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
 // Count is how many records of a range are forwarded.
 func (s *Source) Count(ctx context.Context, from, to route.Offset) (n int64, err error) {
-	err = s.forwarded(ctx, from, to, func(_ batch.Batch, at []route.Offset) (bool, error) {
-		n += int64(len(at))
+	err = s.forwarded(ctx, from, to, func(_ batch.Batch, some int64) (bool, error) {
+		n += some
 		return true, nil
 	})
 	return n, err
@@ -91,22 +80,11 @@ func (s *Source) Count(ctx context.Context, from, to route.Offset) (n int64, err
 // First is the first record of a range that is forwarded, and its digest; NoOffset if there is none.
 func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Offset, digest uint64, err error) {
 	at = route.NoOffset
-	err = s.forwarded(ctx, from, to, func(b batch.Batch, offsets []route.Offset) (bool, error) {
-		at = offsets[0]
-		digest, err = s.digest(b, at)
+	err = s.forwarded(ctx, from, to, func(b batch.Batch, _ int64) (bool, error) {
+		at, digest, err = s.nth(b, from, 0)
 		return false, err
 	})
 	return at, digest, err
-}
-
-// digest is that of the record at an offset.
-func (s *Source) digest(b batch.Batch, at route.Offset) (digest uint64, err error) {
-	err = s.decode(b, func(r *batch.Record) {
-		if r.Offset == at {
-			digest = r.Digest()
-		}
-	})
-	return digest, err
 }
 
 // Back is where the last n records before an offset begin that are forwarded.
@@ -135,21 +113,18 @@ func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, err
 		have += more
 	}
 	b, skip := Back{First: end}, have-n-1
-	err := s.forwarded(ctx, from, end, func(in batch.Batch, at []route.Offset) (more bool, err error) {
-		switch {
-		case skip >= int64(len(at)):
-			skip -= int64(len(at))
-			return true, nil
-		case skip >= 0:
-			if b.Before, err = s.digest(in, at[skip]); err != nil {
+	err := s.forwarded(ctx, from, end, func(in batch.Batch, some int64) (more bool, err error) {
+		if skip >= 0 && skip < some {
+			if _, b.Before, err = s.nth(in, from, skip); err != nil {
 				return false, err
 			}
-			at, skip = at[skip+1:], -1
 		}
-		if len(at) > 0 {
-			b.First = at[0]
+		if skip+1 >= some {
+			skip -= some
+			return true, nil
 		}
-		return len(at) == 0, nil
+		b.First, _, err = s.nth(in, from, skip+1)
+		return false, err
 	})
 	return b, err
 }

@@ -35,13 +35,12 @@ func (l Log) back(ctx context.Context, end route.Offset, show func(batch.Batch) 
 
 // LastOf finds the last record of a producer id.
 func (l Log) LastOf(ctx context.Context, id int64) (last Last, err error) {
-	var reader batch.Reader
 	err = l.back(ctx, l.End, func(b batch.Batch) (bool, error) {
 		if !by(id, b) {
 			return true, nil
 		}
 		last = Last{Known: true, Epoch: b.ProducerEpoch(), Sequence: offsets.Plus(b.BaseSequence(), b.LastOffsetDelta())}
-		return true, decode(&reader, b, func(r *batch.Record) error {
+		return true, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset == b.LastOffset() {
 				last.Digest = r.Digest()
 			}
@@ -61,7 +60,6 @@ type Sent struct {
 // Find finds a record that was sent, which stands at no later offset than most. at is NoOffset if it is not there; digest is 0 if a cleaner took it
 // away.
 func (l Log) Find(ctx context.Context, s Sent, most route.Offset) (at route.Offset, digest uint64, err error) {
-	var reader batch.Reader
 	passed := false
 	at = route.NoOffset
 	err = l.back(ctx, min(most+1, l.End), func(b batch.Batch) (bool, error) {
@@ -77,7 +75,7 @@ func (l Log) Find(ctx context.Context, s Sent, most route.Offset) (at route.Offs
 			return false, nil
 		}
 		at = b.BaseOffset() + route.Offset(nth)
-		return false, decode(&reader, b, func(r *batch.Record) error {
+		return false, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset == at {
 				digest = r.Digest()
 			}
@@ -89,13 +87,12 @@ func (l Log) Find(ctx context.Context, s Sent, most route.Offset) (at route.Offs
 
 // FirstLike finds the first record of a producer id that has a digest; NoOffset if none has.
 func (l Log) FirstLike(ctx context.Context, id int64, digest uint64) (at route.Offset, err error) {
-	var reader batch.Reader
 	at = route.NoOffset
 	err = l.each(ctx, l.Start, l.End, func(b batch.Batch) (bool, error) {
 		if !by(id, b) {
 			return true, nil
 		}
-		err := decode(&reader, b, func(r *batch.Record) error {
+		err := batch.Each(b, func(r *batch.Record) error {
 			if at < 0 && r.Digest() == digest {
 				at = r.Offset
 			}

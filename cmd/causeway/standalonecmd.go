@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/causeway-mirror/causeway/batch"
 )
 
 func newStandalone(stdout, stderr io.Writer) *cobra.Command {
@@ -29,6 +31,7 @@ func newStandalone(stdout, stderr io.Writer) *cobra.Command {
 // runStandalone mirrors until ctx ends.
 func runStandalone(ctx context.Context, s settings, stdout, stderr io.Writer) error {
 	debug.SetMemoryLimit(int64(s.Worker.Memory)) // the runtime collects harder near it instead of growing past it
+	batch.SetMemoryLimit(int64(s.Worker.Memory))
 	screen, logs, finish := openConsole(stdout, stderr)
 	defer finish()
 	service, err := openService(ctx, s, newLogger(&s, logs), newMirror)

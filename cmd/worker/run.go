@@ -5,6 +5,7 @@ import (
 	"io"
 	"runtime/debug"
 
+	"github.com/causeway-mirror/causeway/batch"
 	"github.com/causeway-mirror/causeway/cmd/internal/program"
 )
 
@@ -26,6 +27,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			return err
 		}
 		debug.SetMemoryLimit(int64(s.Worker.Memory)) // the runtime collects harder near it instead of growing past it
+		batch.SetMemoryLimit(int64(s.Worker.Memory))
 		return serve(ctx, s, stderr)
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 // Budget is the bound on the bytes that buffers may hold. Whoever wants memory reserves it first and waits for it.
 type Budget struct {
+	whole   *Budget // set for a Part
 	mu      sync.Mutex
 	max     int64
 	used    int64
@@ -20,6 +21,9 @@ type waiter struct {
 
 // NewBudget returns a budget of maxBytes.
 func NewBudget(maxBytes int64) *Budget { return &Budget{max: maxBytes} }
+
+// Part returns a budget that counts one use of b. Force and Return on the part also apply to b. Reserve must not be called on a part.
+func (b *Budget) Part(maxBytes int64) *Budget { return &Budget{whole: b, max: maxBytes} }
 
 // Max is the size of the budget in bytes.
 func (b *Budget) Max() int64 { return b.max }
@@ -64,6 +68,9 @@ func (b *Budget) Reserve(ctx context.Context, n int64) error {
 
 // Force takes n bytes whether they are free or not: for a batch that is larger than what was asked for, which a broker sends whole.
 func (b *Budget) Force(n int64) {
+	if b.whole != nil {
+		b.whole.Force(n)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.used += n
@@ -71,6 +78,9 @@ func (b *Budget) Force(n int64) {
 
 // Return gives n bytes back.
 func (b *Budget) Return(n int64) {
+	if b.whole != nil {
+		b.whole.Return(n)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.used -= n

@@ -1,0 +1,142 @@
+package batch
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+)
+
+// A compressed batch of a few kilobytes can decompress to gigabytes, and any producer of a source topic can write one. All decoding in the
+// process therefore shares one memory budget, which is derived from the memory limit of the process:
+//
+//   - Each, Rewriter.Rewrite and Rewriter.Scan run in one of a fixed number of workspaces. A caller waits until a workspace is free.
+//   - No buffer of a workspace is larger than limits.buffer. A batch that does not fit is decoded as a stream, one record at a time.
+//   - A workspace that needs a larger buffer, for one large record or a large zstd window, first takes the large-buffer lock. It frees the
+//     large buffers before it releases the lock.
+//   - A batch that needs more than that fails with a *TooLargeError.
+//
+// The budget cannot deadlock. A workspace is always taken before the lock, and the holder of the lock waits for nothing. That requires that
+// callbacks neither block nor decode another batch.
+
+const (
+	defaultMemoryLimit = 256 << 20
+
+	bufferDivisor = 128     // limits.buffer is this fraction of the memory limit,
+	maxBuffer     = 4 << 20 // up to this size in bytes. More memory then adds workspaces.
+	// workspaceDivisor is the memory limit per workspace, in units of limits.buffer. A workspace has about six buffers and the state of its codecs.
+	workspaceDivisor = 32
+	recordDivisor    = 16 // limits.record is this fraction of the memory limit.
+	// decodedFactor bounds the decompressed size of a batch, as a multiple of the memory limit. Streaming needs no memory for that size, but
+	// it takes time, during which other partitions wait.
+	decodedFactor = 4
+)
+
+// limits are sizes in bytes.
+type limits struct {
+	memory  int // the memory limit of the process
+	buffer  int // the largest buffer that needs no large-buffer lock
+	record  int // the largest decompressed record, and the largest zstd window
+	decoded int // the largest decompressed batch
+}
+
+// budget is the memory for decoding.
+type budget struct {
+	limits
+	slots chan struct{} // one element for each workspace in use
+	large chan struct{} // the large-buffer lock; a channel serves waiters in order
+
+	mu   sync.Mutex
+	idle []*workspace // a stack, so that only as many workspaces are allocated as were in use at the same time
+}
+
+var (
+	defaultBudget    = newBudget(defaultMemoryLimit) //nolint:gochecknoglobals // the memory limit belongs to the process
+	configuredBudget atomic.Pointer[budget]          //nolint:gochecknoglobals // the memory limit belongs to the process
+)
+
+// SetMemoryLimit sizes the memory budget for decoding from the memory limit of the process (worker.memory), in bytes. A program calls it once
+// at startup, like debug.SetMemoryLimit. The default is 256 MiB.
+func SetMemoryLimit(bytes int64) { configuredBudget.Store(newBudget(int(bytes))) }
+
+func processBudget() *budget {
+	if b := configuredBudget.Load(); b != nil {
+		return b
+	}
+	return defaultBudget
+}
+
+func newBudget(memory int) *budget {
+	l := limits{memory: memory, buffer: min(memory/bufferDivisor, maxBuffer), record: memory / recordDivisor, decoded: memory * decodedFactor}
+	return &budget{limits: l, slots: make(chan struct{}, memory/(l.buffer*workspaceDivisor)), large: make(chan struct{}, 1)}
+}
+
+// acquire waits for a workspace. The caller must release it.
+func (b *budget) acquire(maxDecoded int) *workspace {
+	b.slots <- struct{}{}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var w *workspace
+	if n := len(b.idle); n > 0 {
+		w, b.idle = b.idle[n-1], b.idle[:n-1]
+	} else {
+		w = &workspace{reader: Reader{budget: b}}
+	}
+	w.reader.MaxDecoded = maxDecoded
+	return w
+}
+
+// release returns the workspace to its budget.
+func (w *workspace) release() {
+	r, b := &w.reader, w.reader.budget
+	r.forget()
+	w.raw, w.marks = w.raw[:0], w.marks[:0]
+	if r.large {
+		*w = workspace{reader: Reader{budget: b}}
+		<-b.large
+	}
+	b.mu.Lock()
+	b.idle = append(b.idle, w)
+	b.mu.Unlock()
+	<-b.slots
+}
+
+// reserve must be called before a buffer of size bytes is allocated. It may wait for the large-buffer lock.
+func (r *Reader) reserve(size int) {
+	if b := r.budget; b != nil && size > b.buffer && !r.large {
+		b.large <- struct{}{}
+		r.large = true
+	}
+}
+
+// reserveUpTo is reserve for a size that the batch dictates. It fails if the size exceeds the limit.
+func (r *Reader) reserveUpTo(what string, size, limit int) error {
+	if size > limit {
+		return r.tooLarge(what, size, limit)
+	}
+	r.reserve(size)
+	return nil
+}
+
+// tooLarge ends the batch.
+func (r *Reader) tooLarge(what string, size, limit int) error {
+	err := &TooLargeError{Offset: int64(r.batch.BaseOffset()), What: what, Size: size, Limit: limit, Memory: r.limits.memory}
+	r.batch = nil
+	return err
+}
+
+// TooLargeError reports a batch that cannot be decoded within the memory limit. The batch may be valid.
+type TooLargeError struct {
+	Offset int64  // Offset is the base offset of the batch.
+	What   string // What names the part that is too large, such as "a decompressed record".
+	Size   int    // Size is the number of bytes that this part needs at least.
+	Limit  int    // Limit is the number of bytes that this part may have. It is proportional to Memory.
+	Memory int    // Memory is the memory limit of the process in bytes.
+}
+
+// Error names the size and the setting.
+func (e *TooLargeError) Error() string {
+	const mib = 1 << 20
+	needed := int64(float64(e.Size)/float64(e.Limit)*float64(e.Memory))/mib + 1
+	return fmt.Sprintf("cannot decode the batch at offset %d within the memory limit: %s needs at least %d bytes, and worker.memory (--memory) of %dMiB "+
+		"allows %d; raise worker.memory to at least %dMiB", e.Offset, e.What, e.Size, e.Memory/mib, e.Limit, needed)
+}

@@ -1,0 +1,246 @@
+package batch
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"math/bits"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/zstd"
+)
+
+// chunkSize is the number of bytes that one step decompresses for gzip and zstd, which can stop anywhere.
+const chunkSize = 128 << 10
+
+// stream decompresses a payload step by step. The Reader uses it for a batch that does not fit its buffer.
+type stream interface {
+	// peek returns the largest number of bytes that the next step can append, or io.EOF at the end of the payload.
+	peek() (int, error)
+	// step appends to dst, which has the capacity that peek asked for. dst ends with the last lz4Window bytes of the earlier steps.
+	step(dst []byte) ([]byte, error)
+}
+
+// openStream starts to decompress the payload from its beginning.
+func (r *Reader) openStream(payload []byte) error {
+	r.scratch, r.rest, r.decoded = r.scratch[:0], nil, 0
+	var err error
+	switch r.batch.Codec() {
+	case Gzip:
+		err = r.codecs.resetGzip(payload)
+		r.stream = &readerStream{from: r.codecs.gzip}
+	case Snappy:
+		r.stream = &snappyStream{rest: payload, framed: bytes.HasPrefix(payload, []byte(xerial))}
+	case Lz4:
+		s := &lz4Stream{}
+		s.frame, s.rest, err = lz4Header(payload)
+		r.stream = s
+	default:
+		r.stream, err = r.openZstd(payload)
+	}
+	if err != nil {
+		return r.failCodec(err)
+	}
+	return nil
+}
+
+// fill decompresses until n unread bytes are available or the payload ends. It invalidates the previous record.
+func (r *Reader) fill(n int) error {
+	for r.stream != nil && len(r.rest) < n {
+		size, err := r.stream.peek()
+		if errors.Is(err, io.EOF) {
+			r.stream = nil
+			return nil
+		}
+		if err != nil {
+			return r.failCodec(err)
+		}
+		// Most clients write snappy as one block. Snappy needs no window, so a block may use the memory of the zstd window as well.
+		if err = r.reserveUpTo("a decompressed block", size, 2*r.limits.record); err != nil {
+			return err
+		}
+		r.grow(n, size)
+		out, err := r.stream.step(r.scratch)
+		if err != nil {
+			return r.failCodec(err)
+		}
+		added := len(out) - len(r.scratch)
+		r.scratch, r.rest = out, out[len(r.scratch)-len(r.rest):]
+		if r.decoded += added; r.decoded > r.limits.decoded {
+			return r.tooLarge("the decompressed batch", r.decoded, r.limits.decoded)
+		}
+	}
+	return nil
+}
+
+// grow makes sure that a step of size bytes fits the buffer, which will have to hold n unread bytes. It discards bytes that were read, except for
+// the history that linked lz4 blocks refer to.
+func (r *Reader) grow(n, size int) {
+	if cap(r.scratch)-len(r.scratch) >= size {
+		return
+	}
+	keep := r.scratch[max(0, len(r.scratch)-max(len(r.rest), lz4Window)):]
+	if want := max(n, chunkSize) + lz4Window + size; want > cap(r.scratch) {
+		r.reserve(want)
+		r.scratch = make([]byte, 0, want)
+	}
+	r.scratch = append(r.scratch[:0], keep...)
+	r.rest = r.scratch[len(r.scratch)-len(r.rest):]
+}
+
+// fillRecord decompresses the next record of format 2. The caller reports an invalid length.
+func (r *Reader) fillRecord() error {
+	if err := r.fill(binary.MaxVarintLen64); err != nil {
+		return err
+	}
+	size, i := varint(r.rest, 0)
+	if i < 0 || size < 0 || size > math.MaxInt32 || r.left == 0 {
+		return nil
+	}
+	return r.fillUpTo(i + int(size))
+}
+
+// fillEntry decompresses the next entry of a message set. The caller reports an invalid length.
+func (r *Reader) fillEntry() error {
+	if err := r.fill(prefixSize); err != nil || len(r.rest) < prefixSize {
+		return err
+	}
+	return r.fillUpTo(prefixSize + int(Batch(r.rest).int32(lengthAt)))
+}
+
+func (r *Reader) fillUpTo(size int) error {
+	if r.stream != nil && size > r.limits.record {
+		return r.tooLarge("a decompressed record", size, r.limits.record)
+	}
+	return r.fill(size)
+}
+
+// failCodec ends the batch with the error of a codec.
+func (r *Reader) failCodec(err error) error {
+	if window := new(windowError); errors.As(err, &window) {
+		return r.tooLarge("the zstd window", window.size, window.limit)
+	}
+	e := corrupt(r.batch, "records", nil, "cannot be decompressed ("+r.batch.Codec().String()+")")
+	e.Err, r.batch = err, nil
+	return e
+}
+
+// readerStream reads from a gzip or zstd decoder.
+type readerStream struct {
+	from    io.Reader
+	done    bool
+	explain func(error) error // replaces the error of the decoder; may be nil
+}
+
+func (s *readerStream) peek() (int, error) {
+	if s.done {
+		return 0, io.EOF
+	}
+	return chunkSize, nil
+}
+
+func (s *readerStream) step(dst []byte) ([]byte, error) {
+	n, err := s.from.Read(dst[len(dst) : len(dst)+chunkSize])
+	if s.done = errors.Is(err, io.EOF); s.done {
+		err = nil
+	}
+	if err != nil && s.explain != nil {
+		err = s.explain(err)
+	}
+	return dst[:len(dst)+n], err
+}
+
+// windowError reports a zstd frame that needs a larger window than the decoder has.
+type windowError struct{ size, limit int }
+
+func (*windowError) Error() string { return "zstd window is too large" }
+
+// The frame header of zstd (RFC 8878, section 3.1.1.1): magic number, descriptor, and the window size unless the frame is a single segment.
+const (
+	zstdDescriptorAt  = 4
+	zstdSingleSegment = 1 << 5
+	zstdMinWindowLog  = 10
+)
+
+// openZstd returns a stream whose window fits the limit.
+//
+// A streaming decoder allocates the window that the frame header declares. High compression levels declare up to 128 MiB, and a single-segment
+// frame declares its whole content, although the data rarely refers that far back. Such a header is replaced by one with the largest allowed
+// window. The decoder rejects a reference beyond its window, so the result is either correct or an error.
+func (r *Reader) openZstd(payload []byte) (stream, error) {
+	var header zstd.Header
+	if err := header.Decode(payload); err != nil {
+		return nil, err
+	}
+	declared, rest := header.WindowSize, payload[min(len(payload), zstdDescriptorAt+2):]
+	if header.SingleSegment {
+		declared, rest = header.FrameContentSize, payload[zstdDescriptorAt+1:]
+	}
+	limit := r.limits.record
+	window, source := max(int(min(declared, math.MaxInt32)), r.limits.buffer), io.Reader(bytes.NewReader(payload))
+	explain := func(err error) error {
+		if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // in a later frame
+			return &windowError{size: limit + 1, limit: limit}
+		}
+		return err
+	}
+	switch {
+	case window > limit:
+		log := bits.Len(uint(limit)) - 1
+		start := append(bytes.Clone(payload[:zstdDescriptorAt]), payload[zstdDescriptorAt]&^zstdSingleSegment, byte(log-zstdMinWindowLog)<<3)
+		tooLarge := &windowError{size: window, limit: limit}
+		window, source, explain = limit, io.MultiReader(bytes.NewReader(start), bytes.NewReader(rest)), func(error) error { return tooLarge }
+	case header.Skippable:
+		window = limit
+	}
+	r.reserve(window)
+	// With a concurrency of 1 the decoder starts no goroutine, so it does not have to be closed.
+	decoder, err := zstd.NewReader(source, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(window)), zstd.WithDecoderMaxWindow(uint64(window)))
+	return &readerStream{from: decoder, explain: explain}, err
+}
+
+// snappyStream decompresses one snappy block in each step.
+type snappyStream struct {
+	rest, block []byte
+	framed      bool // the format of snappy-java; otherwise the payload is one block
+}
+
+func (s *snappyStream) peek() (int, error) {
+	var err error
+	switch {
+	case s.framed:
+		s.block, s.rest, err = nextXerialBlock(s.rest)
+	case len(s.rest) == 0:
+		err = io.EOF
+	default:
+		s.block, s.rest = s.rest, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	return s2.DecodedLen(s.block)
+}
+
+func (s *snappyStream) step(dst []byte) ([]byte, error) {
+	return unsnappyBlock(dst, s.block, math.MaxInt)
+}
+
+// lz4Stream decompresses one lz4 block in each step.
+type lz4Stream struct {
+	frame lz4Frame
+	rest  []byte
+}
+
+func (s *lz4Stream) peek() (int, error) {
+	if lz4Ends(s.rest) {
+		return 0, io.EOF
+	}
+	return s.frame.blockMax, nil
+}
+
+func (s *lz4Stream) step(dst []byte) (out []byte, err error) {
+	out, s.rest, err = s.frame.decodeBlock(dst, s.rest, math.MaxInt)
+	return out, err
+}

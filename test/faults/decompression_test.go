@@ -1,0 +1,121 @@
+package faults_test
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// zstdBatch returns one batch of n records that all have the same value. Every tenth record has the key "drop", the others "keep".
+func zstdBatch(t *testing.T, n int, value []byte) []byte {
+	t.Helper()
+	var payload sliceWriter
+	encoder, err := zstd.NewWriter(&payload, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(2<<20), zstd.WithEncoderLevel(zstd.SpeedBetterCompression))
+	require.NoError(t, err)
+	var body []byte
+	for i := range n {
+		r := kmsg.Record{OffsetDelta: int32(i), Key: []byte("keep"), Value: value}
+		if i%10 == 9 {
+			r.Key = []byte("drop")
+		}
+		body = r.AppendTo(body[:0]) // starts with the length 0, in one byte
+		_, err = encoder.Write(binary.AppendVarint(nil, int64(len(body)-1)))
+		require.NoError(t, err)
+		_, err = encoder.Write(body[1:])
+		require.NoError(t, err)
+	}
+	require.NoError(t, encoder.Close())
+	now := time.Now().UnixMilli()
+	b := (&kmsg.RecordBatch{
+		Length: int32(49 + len(payload)), Magic: 2, Attributes: 4, LastOffsetDelta: int32(n - 1), FirstTimestamp: now, MaxTimestamp: now,
+		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: int32(n), Records: payload,
+	}).AppendTo(nil)
+	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+	return b
+}
+
+type sliceWriter []byte
+
+func (w *sliceWriter) Write(p []byte) (int, error) {
+	*w = append(*w, p...)
+	return len(p), nil
+}
+
+// produceBatch writes an encoded batch to a cluster of one broker.
+func produceBatch(t *testing.T, k *kafkatest.Cluster, topic string, partition int32, b []byte) {
+	t.Helper()
+	client := k.Client(t)
+	metadata := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+	described, err := metadata.RequestWith(t.Context(), client)
+	require.NoError(t, err)
+	req := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: topic, TopicID: described.Topics[0].TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b}},
+	}}}
+	resp, err := req.RequestWith(t.Context(), client)
+	require.NoError(t, err)
+	require.Zero(t, resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+// TestHighlyCompressedBatchesStayWithinTheMemoryLimit measures the peak resident memory of a process that filters batches of 240 MB, which take
+// a few kilobytes on disk, and that translates offsets in such batches for many clients at once.
+func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
+	const filtered, raw, expanding, oversized = "bomb.filtered", "bomb.raw", "bomb.expanding", "bomb.oversized"
+	const memory = 256 << 20
+	zeros := zstdBatch(t, 240, make([]byte, 1_000_000))
+	k.CreateTopic(t, filtered, 4, nil)
+	for p := range int32(4) {
+		produceBatch(t, k, filtered, p, zeros)
+	}
+	noise := make([]byte, 700_000) // compresses only because it repeats, so the output is many times larger than the input
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	for topic, b := range map[string][]byte{raw: zeros, expanding: zstdBatch(t, 100, noise), oversized: zstdBatch(t, 1, make([]byte, 40<<20))} {
+		k.CreateTopic(t, topic, 1, nil)
+		produceBatch(t, k, topic, 0, b)
+	}
+	config := filepath.Join(t.TempDir(), "causeway.yaml")
+	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil,
+		"route: {topics: {overrides: {%s: %[4]s, %[2]s: %[4]s, %[3]s: %[4]s}}}", filtered, expanding, oversized, "{filter: {key: {matches: keep}}}"), 0o600))
+	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), `bomb\.[a-z]+`,
+		"--rename", "{topic}.copy", "--config", config, "--memory", "256MiB", "--commit-interval", "200ms")...)
+	m.start(t)
+	for topic, want := range map[string]int{filtered: 4 * 216, raw: 240, expanding: 90} {
+		m.caughtUp(t, topic)
+		require.EqualValues(t, want, recordsOf(t, k, topic+".copy"), topic)
+	}
+	t.Logf("peak after mirroring: %d MiB", m.peak(t)>>20)
+	require.Less(t, m.peak(t), memory*4/3)
+
+	require.Eventually(t, func() bool { return m.places(t, oversized)[0].State == "halted" }, time.Minute, 50*time.Millisecond)
+	require.Regexp(t, `MEMORY_LIMIT.*419430\d\d bytes.*worker\.memory`, m.places(t, oversized)[0].Reason)
+
+	m.committed(t, raw, 240)
+	address := m.api(t) + "/api/v1/offsets/translate?offset=100&topic=" + raw
+	var wg sync.WaitGroup
+	for range 3 {
+		wg.Go(func() {
+			code, body := get(t, address)
+			assert.Equal(t, http.StatusOK, code, body)
+			assert.Contains(t, body, `"target_offset":100`)
+		})
+	}
+	wg.Wait()
+	t.Logf("peak after translating: %d MiB", m.peak(t)>>20)
+	require.Less(t, m.peak(t), memory*4/3)
+	m.stop(t)
+}
