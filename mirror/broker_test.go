@@ -25,6 +25,7 @@ type stored struct {
 	numbers []int
 	base    route.Offset
 	at      time.Time
+	later   int64 // its records have the timestamp 1000 plus this, in ms
 }
 
 func (s *stored) last() int32       { return offsets.Plus(s.seq, int32(len(s.numbers))-1) }
@@ -62,6 +63,10 @@ type cluster struct {
 	// aged: the records are older than ids get. Brokers forget them in silences only; a restart forgets them too, and then a second owner that is awake
 	// and has nothing on its way may be taken for the first, which docs/adr/010 tells.
 	aged bool
+	// appendTime: the topic has message.timestamp.type=LogAppendTime.
+	appendTime bool
+	// start is the log start offset. Retention has deleted the batches before it, but not the producer state.
+	start route.Offset
 	// committed counts the batches that are on every member of the ISR. Invariant: no election takes any of them away.
 	committed int
 	answer    func(r *request, base route.Offset, f *route.Fault)
@@ -132,6 +137,9 @@ func (c *cluster) produce(r *replica, q *request) {
 	}
 	s := q.stored
 	s.at, s.base = c.now(), r.end()
+	if c.appendTime {
+		s.later = s.at.UnixMilli() - 1000
+	}
 	r.log = append(r.log, &s)
 	c.wait(r, q, &s)
 	c.advance()
@@ -291,7 +299,7 @@ func (c *cluster) timeout(r *replica) {
 func (c *cluster) ask(r *replica, q offsets.Inquiry) (offsets.Hint, *route.Fault) {
 	h := offsets.Hint{Start: route.NoOffset, End: r.endAt(r.hw), Timestamp: -1, First: -1}
 	if known := r.known(q.ProducerID, c.now()); len(known) > 0 {
-		h.Known, h.Epoch, h.Last, h.Timestamp = true, known[0].epoch, known[0].last(), 1000 // as all records have it
+		h.Known, h.Epoch, h.Last, h.Timestamp = true, known[0].epoch, known[0].last(), 1000+known[0].later
 	}
 	if q.Question != offsets.AskLog {
 		return h, nil
@@ -299,8 +307,12 @@ func (c *cluster) ask(r *replica, q offsets.Inquiry) (offsets.Hint, *route.Fault
 	if !r.leads {
 		return h, fault(route.Moved, "NOT_LEADER_OR_FOLLOWER")
 	}
-	h.Start, h.ReadFrom, h.Read, h.Forgotten = 0, q.From, true, !h.Known
+	h.Start, h.ReadFrom, h.Read, h.Forgotten = c.start, max(q.From, c.start), true, !h.Known
+	var previous *stored
 	for _, s := range r.log[:r.hw] {
+		if s.base < c.start {
+			continue
+		}
 		if s.base <= q.From && q.From < s.end() && s.id != q.ProducerID {
 			h.Replaced = true
 		}
@@ -308,10 +320,18 @@ func (c *cluster) ask(r *replica, q offsets.Inquiry) (offsets.Hint, *route.Fault
 			continue
 		}
 		if h.Forgotten {
-			h.Known, h.Epoch, h.Last, h.Timestamp = true, s.epoch, s.last(), 1000
+			h.Known, h.Epoch, h.Last, h.Timestamp = true, s.epoch, s.last(), 1000+s.later
+		}
+		if previous == nil || previous.epoch != s.epoch {
+			h.Stored, h.TimestampsVary, previous = offsets.Run{From: q.Sequence}, false, s
+		}
+		h.TimestampsVary = h.TimestampsVary || s.later != previous.later
+		for i, n := range s.numbers {
+			h.Stored.Add(offsets.Plus(s.seq, int32(i)), markOf(n).Digest)
 		}
 		if h.First, h.LastRecord, h.After = -1, (offsets.Mark{}), 0; h.Epoch == s.epoch && h.Last == s.last() {
 			h.First, h.LastRecord, h.After = s.seq, markOf(s.numbers[len(s.numbers)-1]), s.end()
+			h.LastRecord.Timestamp += s.later
 		}
 	}
 	return h, nil

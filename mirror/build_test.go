@@ -25,6 +25,7 @@ type made struct {
 	epoch      int32  // of the leader that appended it
 	codec      string // "" or "zstd"
 	producer   int64  // its id; 0: none
+	later      int64  // milliseconds added to its timestamps
 }
 
 // bytes encodes the batch as a v2 batch (KIP-98).
@@ -56,8 +57,8 @@ func (m made) bytes() batch.Batch {
 		b[22] |= 1 << 3
 	}
 	be.PutUint32(b[23:], uint32(last))
-	be.PutUint64(b[27:], 1000)
-	be.PutUint64(b[35:], 2000)
+	be.PutUint64(b[27:], uint64(1000+m.later))
+	be.PutUint64(b[35:], uint64(2000+m.later))
 	for i := 43; i < 57; i++ {
 		b[i] = 0xff // no producer
 	}

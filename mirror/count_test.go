@@ -23,12 +23,13 @@ func TestRecordsAfterCompactedOnesAreNotTakenForStored(t *testing.T) {
 		"the target's last record is another one":        {hint: shows(103, 102), plan: keep, recount: true},
 		"the target's last record is the one counted to": {hint: shows(103, 105), plan: keep},
 		"it has another timestamp":                       {hint: marked(shows(103, 105), 999), plan: keep, recount: true},
-		"the target stamps append times":                 {hint: marked(shows(103, 105), 999)},
+		"the target stamps append times":                 {hint: holding(marked(shows(103, 105), 999), 100, 100, 103, 104, 105)},
+		"only the last record is the same":               {hint: holding(marked(shows(103, 105), 999), 100, 100, 101, 102, 105), recount: true},
 		"and the record is another one":                  {hint: marked(shows(103, 102), 999), recount: true},
 		"a cleaner took it, the batch is older":          {hint: stamped(shows(103, 0), 999), plan: keep, recount: true},
-		"a cleaner took it, the batch is not older":      {hint: stamped(shows(103, 0), 1000), plan: keep},
+		"a cleaner took it, the batch is not older":      {hint: stamped(shows(103, 0), 1000), plan: keep, recount: true},
 		"it may not be read, the batch is older":         {hint: stamped(stands(103), 999), noRead: true, plan: keep, recount: true},
-		"it may not be read, the batch is not older":     {hint: stamped(stands(103), 1000), noRead: true, plan: keep},
+		"it may not be read, the batch is not older":     {hint: stamped(stands(103), 1000), noRead: true, plan: keep, recount: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -57,7 +57,7 @@ func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
 				}
 				if row.stored >= 0 { // only the log shows that it is replicated
 					require.Zero(t, r.commit().SourceOffset+1, "went by a hint")
-					h.Read, h.First = true, h.Last
+					h = shows(h.Last, int(h.Last))
 					r.hint(h)
 				}
 				_, _, room := r.lane.Want()
@@ -74,6 +74,9 @@ func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
 					left = append(left, made{base: route.Offset(n), numbers: []int{n}})
 				}
 				r.feed(route.Offset(row.number)+1, left...)
+				if !row.renews { // the records that the source still has are compared with the target's
+					r.hint(holding(h, int32(row.start), numbers(int(row.start), row.number-int(row.start))...))
+				}
 				r.take(true, row.seq, row.number)
 				r.ok(true, base)
 				require.Equal(t, route.Offset(row.number)+1, r.commit().SourceOffset)

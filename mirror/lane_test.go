@@ -339,7 +339,7 @@ func TestTakeOverFromWhatTheTargetHas(t *testing.T) {
 		{"a batch beyond it", opened, []offsets.Hint{stands(4)}, func(r *rig) { r.take(true, 5, 5, 6) }},
 		{"everything: the last again", opened, []offsets.Hint{stands(7)}, func(r *rig) { r.take(true, 7, 7) }},
 		{"in the middle of a batch", opened, []offsets.Hint{stands(5)}, func(r *rig) { r.take(true, 6, 6) }},
-		{"unopened and one batch stored: the log must show it", firstAt(2), []offsets.Hint{stands(2), replicated(0, 2)}, func(r *rig) { r.take(true, 3, 5, 6) }},
+		{"unopened and one batch stored: the log must show it", firstAt(2), []offsets.Hint{stands(2), holding(shows(2, 4), 0, 2, 3, 4)}, func(r *rig) { r.take(true, 3, 5, 6) }},
 		{"unopened, stored and not replicated: waits", firstAt(2), []offsets.Hint{stands(2), replicated(-1, 2)}, func(r *rig) {
 			require.Equal(t, -1, r.lane.Next())
 		}},

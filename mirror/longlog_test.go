@@ -43,15 +43,33 @@ func TestLogThatHasLostOurLastBatchIsNotReadForEver(t *testing.T) {
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
 	r.feed(7, made{base: 2, numbers: []int{2, 3, 4}}, made{base: 5, numbers: []int{5, 6}})
 	gone := stands(4)
-	gone.Read, gone.First = true, -1
+	gone.Read, gone.First, gone.Start = true, -1, 5
 	r.hint(stands(4))
 	looks := 0
-	for ; r.lane.Next() <= 0 && looks < 3*mostReads; looks++ {
+	for ; r.lane.Next() < 0 && looks < 3*mostReads; looks++ {
 		r.after(time.Minute)
 		require.Equal(t, offsets.AskLog, askOf(r))
 		r.lane.Hint(gone, nil)
 	}
 	require.InDelta(t, mostReads, looks, 2)
-	r.take(true, 2, 2, 3, 4)
-	r.ok(true, 2)
+	require.Equal(t, Uncounted, r.lane.Stale().Cause, "the records cannot be compared, so a new epoch must begin")
+}
+
+// After a restore and a reset, an earlier release reused an epoch that the target had seen. The target's last batch
+// of that epoch is before the checkpoint's target offset, and its sequences say nothing about the records to copy.
+func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
+	t.Parallel()
+	at := firstAt(2)
+	at.TargetOffset = 1000
+	r := newRig(t, at, 1, Plan{})
+	r.feed(7, made{base: 2, numbers: []int{2, 3, 4}}, made{base: 5, numbers: []int{5, 6}})
+	before := stands(2)
+	before.Read, before.First = true, -1
+	r.hint(stands(2))
+	for range haltAfterReads {
+		r.hint(before)
+	}
+	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, route.Offset(2), r.lane.Status().Acked)
+	require.Zero(t, r.lane.Next())
 }

@@ -261,7 +261,7 @@ func (w *world) ends(o *owner) {
 	if w.visible > 0 && o.lane.Short() {
 		o.lane.Ends(w.source[w.visible-1].next)
 	}
-	if a := o.lane.Stale(); a.Cause != 0 && !w.renewed(a) || w.lostSource(o) {
+	if a := o.lane.Stale(); !w.variant.restores && (a.Cause != 0 && !w.renewed(a) || w.lostSource(o)) {
 		broken("the source is said to have less than was stored")
 	}
 }

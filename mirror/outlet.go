@@ -52,12 +52,17 @@ type outlet struct {
 
 // tail is what is known of the target's last batch of ours.
 type tail struct {
-	stamp int64        // its timestamp in ms; -1 = not known
 	mark  offsets.Mark // its last record; the zero Mark = not known
 	read  bool         // the log was read, so that more can't be known now
 	lost  bool         // the log was read and does not show it, because it is not replicated yet or deleted already
 	end   route.Offset // the target offset behind it, if the log shows it; else 0
 	after route.Offset // end, where the log must do because a repeat would be stored again; 0 = not so
+
+	trimmed        bool        // the target has deleted records after the checkpoint
+	timestampsVary bool        // see offsets.Hint
+	stored         offsets.Run // the target's records after the checkpoint
+	dropped        offsets.Run // the source's records that the walk has dropped since the log was read
+	undecodable    bool        // a dropped batch could not be decoded, so dropped is incomplete
 
 	places int   // records of the walk that look like the last one
 	place  int32 // the sequence, as counted, that follows the latest of them
@@ -81,6 +86,7 @@ type takeover struct {
 	notBefore time.Time // the next inquiry's time
 	failures  int       // since the last acknowledgement
 	failedAt  time.Time // when the first of them came
+	misses    int       // consecutive reads of the log that did not show the last batch
 	fault     *route.Fault
 	excess    int       // bytes of the batch that was refused for its size, if that is above the limit that we know; else 0
 	since     time.Time // when the phase began
@@ -365,7 +371,7 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 		l.wake.Sink()
 	}
 	o.failures, o.doubt, o.short, o.fault = 0, time.Time{}, time.Time{}, nil
-	l.pos.changed = false
+	l.pos.changed, o.misses = false, 0
 	l.recoveredLocked()
 	l.trimLocked()
 	l.passLocked()

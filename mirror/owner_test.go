@@ -34,11 +34,12 @@ type variant struct {
 	truncates       bool // no wrong way: the source deletes what it has had for long, also what nobody has read yet
 	sameEpoch       bool // what follows records that were left out, or are gone, is sent in the epoch of what came before
 	trails          bool // no wrong way: owners stand by for each other
+	restores        bool // no wrong way: see restoreModel
 	from            uint64
 }
 
 // renews says that partitions are started anew, so that the source's leader epoch at a checkpoint may not be known.
-func (v variant) renews() bool { return v.refusals || v.truncates }
+func (v variant) renews() bool { return v.refusals || v.truncates || v.restores }
 
 // conn is a connection of an owner to a broker. What was sent over it is worked off in order even when the owner has given it up.
 type conn struct {
@@ -217,7 +218,7 @@ func (o *owner) take() *conn {
 	require.Equal(o.t, route.Offset(0), b.BaseOffset())
 	o.flying = append(o.flying, flight{b, bytes.Clone(b)})
 	o.conn.pending = append(o.conn.pending, &request{conn: o.conn, all: all, stored: stored{
-		id: b.ProducerID(), epoch: b.ProducerEpoch(), seq: b.BaseSequence(), numbers: numbersOf(o.t, b),
+		id: b.ProducerID(), epoch: b.ProducerEpoch(), seq: b.BaseSequence(), numbers: numbersOf(o.t, b), later: b.BaseTimestamp() - 1000,
 	}})
 	return opened
 }

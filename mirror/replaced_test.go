@@ -21,16 +21,17 @@ func TestRecordsOfANewLeaderAreNotTakenForStored(t *testing.T) {
 		{base: 100, numbers: []int{100, 101}, epoch: 3}, {base: 102, numbers: []int{102, 103}, epoch: 4}, {base: 104, numbers: []int{204}, epoch: 4},
 	}
 	for name, row := range map[string]struct {
-		source   []made
-		hint     offsets.Hint // what the log shows
-		noRead   bool
-		diverged bool
+		source       []made
+		hint         offsets.Hint // what the log shows
+		noRead       bool
+		diverged     bool
+		unverifiable bool
 	}{
 		"the log was cut":                               {source: grown, hint: shows(53, 103), diverged: true},
-		"the log was cut and may not be read":           {source: grown, hint: stamped(stands(53), 999), noRead: true, diverged: true},
+		"the log was cut and may not be read":           {source: grown, hint: stamped(stands(53), 999), noRead: true, unverifiable: true},
 		"a leader moved and nothing was lost":           {source: same, hint: shows(53, 103)},
-		"a leader moved and the log may not be read":    {source: same, hint: stamped(stands(53), 1000), noRead: true},
-		"a leader moved and the target cleaned it away": {source: same, hint: stamped(shows(53, 0), 1000)},
+		"a leader moved and the log may not be read":    {source: same, hint: stamped(stands(53), 1000), noRead: true, unverifiable: true},
+		"a leader moved and the target cleaned it away": {source: same, hint: stamped(shows(53, 0), 1000), unverifiable: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -51,6 +52,12 @@ func TestRecordsOfANewLeaderAreNotTakenForStored(t *testing.T) {
 				}
 			}
 			walk()
+			if row.unverifiable {
+				require.Equal(t, Uncounted, r.lane.Stale().Cause)
+				require.Equal(t, route.Offset(100), r.lane.Status().Acked)
+				require.Zero(t, r.lane.Next())
+				return
+			}
 			if !row.diverged {
 				r.take(true, 54, 204)
 				r.ok(true, 104)

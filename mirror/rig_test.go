@@ -133,9 +133,18 @@ func stands(last int32) offsets.Hint {
 // shows is what a target's log says whose last batch of ours begins at sequence `last` and holds the record with a number; 0 = a cleaner took it.
 func shows(last int32, number int) offsets.Hint {
 	h := stands(last)
-	h.Read, h.First, h.Timestamp = true, last, 1000
+	h.Read, h.First, h.Timestamp, h.TimestampsVary = true, last, 1000, true
 	if number > 0 {
 		h.LastRecord = markOf(number)
+	}
+	return h
+}
+
+// holding adds the records that the target's log has from a sequence on.
+func holding(h offsets.Hint, from int32, numbers ...int) offsets.Hint {
+	h.Stored = offsets.Run{From: from}
+	for i, n := range numbers {
+		h.Stored.Add(offsets.Plus(from, int32(i)), markOf(n).Digest)
 	}
 	return h
 }

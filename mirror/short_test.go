@@ -16,7 +16,7 @@ import (
 func TestWalkThatTheSourceCannotEndIsEnded(t *testing.T) {
 	t.Parallel()
 	unread := shows(55, 0)
-	unread.First = -1
+	unread.First, unread.Start = -1, 106
 	for name, row := range map[string]struct {
 		left    []made
 		end     route.Offset

@@ -43,7 +43,7 @@ func (l *Lane) Inquiry() (q offsets.Inquiry, due time.Time) {
 	}
 	o.inquiring, o.askedAt = true, now
 	c := &l.pos.checkpoint
-	q = offsets.Inquiry{Question: offsets.AskProducer, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch, From: c.TargetOffset}
+	q = offsets.Inquiry{Question: offsets.AskProducer, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch, From: c.TargetOffset, Sequence: c.Sequence}
 	if c.Opened && c.TargetOffset > 0 {
 		q.From-- // the last record that was acknowledged shows that the log is still the one that acknowledged it
 	}
@@ -228,7 +228,13 @@ func (l *Lane) standsLocked(h offsets.Hint) {
 		o.walkTo, o.repeated = next, false
 	}
 	o.bounds = -1
-	o.tail = tail{stamp: h.Timestamp, mark: h.LastRecord, read: h.Read, lost: h.Read && h.First < 0, end: h.After}
+	o.tail = tail{
+		mark: h.LastRecord, read: h.Read, lost: h.Read && h.First < 0, end: h.After, trimmed: h.Start > max(l.pos.checkpoint.TargetOffset, 0),
+		timestampsVary: h.TimestampsVary, stored: h.Stored, dropped: offsets.Run{From: h.Stored.From},
+	}
+	if h.Read && h.First >= 0 {
+		o.misses = 0
+	}
 	if h.Forgotten || h.After > 0 && l.agedLocked(h.Timestamp) { // or forgotten before a repeat comes
 		o.repeated = true
 		o.tail.after = h.After
@@ -257,22 +263,23 @@ func (l *Lane) provenLocked(h offsets.Hint) bool {
 	switch {
 	case h.Read && h.First >= 0:
 		return true
-	case h.Read && o.failures < mostReads:
-		l.readAgainLocked()
+	case h.Read && l.awaitLastBatchLocked():
 		return false
 	case !h.Read && !o.noLog:
 		o.askLog = true
 		return false
-	case l.pos.checkpoint.Opened || o.repeated:
-		return true // the best that can be done without reading
-	default:
-		l.certifyLocked(o.queue.head) // the first batch again: a repeat, or the opener that it must be
-		return false
 	}
+	// The log cannot show the batch. The walk decides whether counting is safe without it. Sending the first batch again
+	// would prove nothing: a broker recognizes a duplicate by its sequences alone, whatever records it has.
+	return true
 }
 
 // mostReads bounds how often the log is read in the hope that it shows what the broker says it has appended: it may have been deleted since.
 const mostReads = 20
+
+// haltAfterReads is the number of reads after which a lane halts if nothing was deleted. With the backoff, they take more than a
+// minute, which is longer than a stalled follower stays in the ISR by default (replica.lag.time.max.ms).
+const haltAfterReads = 60
 
 // readAgainLocked waits for what the target has appended of ours to be replicated, and so readable.
 func (l *Lane) readAgainLocked() {
@@ -334,7 +341,7 @@ func (l *Lane) dropLocked(last uint64) {
 	q := &o.queue
 	for q.head < last && (o.bounds < 0 || offsets.Ahead(q.at(q.head).end(), o.bounds) >= 0) {
 		o.holed = o.holed || q.at(q.head).records > 0
-		l.searchLocked(q.at(q.head))
+		l.noteDroppedLocked(q.at(q.head))
 		l.releaseLocked(q.at(q.head))
 		q.pop()
 	}

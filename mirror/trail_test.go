@@ -217,7 +217,7 @@ func (r *rig) joined() bool {
 	for n := range 6 {
 		h := stands(int32(104 + n))
 		if r.asked() == offsets.AskLog {
-			h = shows(int32(104+n), 104+n)
+			h = holding(shows(int32(104+n), 104+n), 100, numbers(100, 5+n)...)
 		}
 		r.lane.Hint(h, nil)
 		if r.lane.Next() > 0 {

@@ -35,6 +35,7 @@ type Inquiry struct {
 	ProducerID    int64
 	ProducerEpoch int16
 	From          route.Offset // target offset to read from, for AskLog
+	Sequence      int32        // the checkpoint's sequence, where Hint.Stored begins
 }
 
 // Mark tells one record from others without its content.
@@ -60,6 +61,11 @@ type Hint struct {
 	LastRecord Mark
 	// After is the target offset that follows the record at Last; only where First is known.
 	After route.Offset
+	// Stored summarizes the records of Epoch that the log has from the inquiry's Sequence to Last; only where First is known.
+	Stored Run
+	// TimestampsVary reports that the batches that were read do not all have the same timestamp, so that a timestamp helps
+	// to identify a record; only where First is known.
+	TimestampsVary bool
 
 	Start, End route.Offset // of the target's log up to its high watermark; NoOffset when not asked
 	Read       bool         // the log itself was read (AskLog) from ReadFrom to End

@@ -40,6 +40,9 @@ type found struct {
 	timestamp   int64
 	mark        offsets.Mark
 
+	stored         offsets.Run // the records of epoch from the inquiry's sequence on
+	timestampsVary bool        // among the batches of epoch that were read
+
 	replaced bool // the record that was asked for is not ours
 }
 
@@ -63,6 +66,7 @@ func (f *found) fill(h *offsets.Hint) {
 	}
 	if h.Epoch == f.epoch && h.Last == f.last {
 		h.First, h.LastRecord, h.After = f.first, f.mark, f.after
+		h.Stored, h.TimestampsVary = f.stored, f.timestampsVary
 	}
 }
 
@@ -181,8 +185,6 @@ func (r *logReader) read(ctx context.Context, at route.Offset) (route.Offset, er
 }
 
 func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) {
-	var ours batch.Batch
-	defer func() { r.note(ours) }()
 	for {
 		b, rest, err := batch.Next(records)
 		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
@@ -193,25 +195,29 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 		}
 		records, at = rest, b.NextOffset()
 		if of := &r.found.of; b.Magic() >= 2 && !b.Control() && b.ProducerID() == of.ProducerID && b.ProducerEpoch() >= of.ProducerEpoch {
-			ours = b
+			r.note(b)
 		} else if b.BaseOffset() <= of.From && of.From < b.NextOffset() {
 			r.found.replaced = true
 		}
 	}
 }
 
-// note keeps what is to be known of the last batch of ours that one fetch shows. A last record that a cleaner took away, or that can't be
-// decoded, leaves no mark.
+// note records a batch of our producer ID as the last one so far. If compaction has removed its last record, or the
+// batch cannot be decoded, there is no mark.
 func (r *logReader) note(ours batch.Batch) {
-	if ours == nil {
-		return
-	}
 	f := r.found
+	if !f.known || f.epoch != ours.ProducerEpoch() {
+		f.stored, f.timestampsVary, f.timestamp = offsets.Run{From: f.of.Sequence}, false, ours.MaxTimestamp()
+	}
+	f.timestampsVary = f.timestampsVary || f.timestamp != ours.MaxTimestamp()
 	f.known, f.epoch, f.timestamp, f.mark = true, ours.ProducerEpoch(), ours.MaxTimestamp(), offsets.Mark{}
 	f.first, f.last, f.after = ours.BaseSequence(), offsets.Plus(ours.BaseSequence(), ours.LastOffsetDelta()), ours.NextOffset()
 	_ = batch.Each(ours, func(rec *batch.Record) error {
+		digest := rec.Digest()
+		f.stored.Add(offsets.Plus(f.first, int32(rec.Offset-ours.BaseOffset())), digest)
+		f.timestampsVary = f.timestampsVary || rec.Timestamp != f.timestamp
 		if rec.Offset == ours.NextOffset()-1 {
-			f.mark = offsets.Mark{Digest: rec.Digest(), Timestamp: rec.Timestamp}
+			f.mark = offsets.Mark{Digest: digest, Timestamp: rec.Timestamp}
 		}
 		return nil
 	})

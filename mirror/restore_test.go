@@ -1,0 +1,187 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/route"
+)
+
+// restoreModel is the model of one worker whose checkpoint is restored from old backups, while the source is compacted
+// and the target's retention deletes records. Records may be identical and their timestamps may be constant, so the
+// target's last record alone does not identify a position in the source.
+//
+// Invariant: every record that the source still has before a committed offset was written to the target, in order.
+// Duplicates are allowed only if they are reported: by an event, by a halt, or by a request for a new epoch.
+type restoreModel struct {
+	*world
+
+	plan       Plan
+	values     int  // number of distinct record values
+	increasing bool // the timestamps of the source increase; otherwise they are constant
+	compacts   bool
+	reuseEpoch bool // a reset takes the epoch after the stored one, as releases before 0.1.0 did
+	reported   bool
+	written    int          // records appended to the source
+	confirmed  route.Offset // the highest offset that was ever committed
+}
+
+func newRestoreModel(t testing.TB, seed uint64) *restoreModel {
+	t.Helper()
+	rng := rand.New(rand.NewPCG(seed, 2))
+	w := &world{t: t, rng: rng, clock: time.Unix(1_700_000_000, 0), calm: true}
+	w.target = newCluster(rng, func() time.Time { return w.clock })
+	w.target.broken, w.target.answer, w.target.appendTime = broken, answered, seed&1 != 0
+	m := &restoreModel{world: w, values: 1 << 30, increasing: seed&2 != 0, compacts: seed&4 != 0, reuseEpoch: seed&8 != 0}
+	if seed&16 != 0 {
+		m.values = 2
+	}
+	m.plan = Plan{Source: route.Partition{Topic: "t"}, Target: route.Partition{Topic: "u"}, KeepAppendTime: !w.target.appendTime}
+	first := offsets.Checkpoint{Partition: m.plan.Source, ProducerID: oursID, LeaderEpoch: -1}
+	w.store = &store{now: first, history: []offsets.Checkpoint{first}, check: m.checkCommit, fails: func() bool { return false }}
+	w.variant.restores = true
+	return m
+}
+
+// produce appends batches to the source. Some are followed by an offset without a record, as a transaction marker is.
+func (m *restoreModel) produce(batches int) {
+	for range batches {
+		s := segment{first: m.end()}
+		s.made.base = s.first
+		for range 1 + m.rng.IntN(3) {
+			s.made.numbers = append(s.made.numbers, m.rng.IntN(m.values))
+		}
+		if m.written += len(s.made.numbers); m.increasing {
+			s.made.later = int64(m.written)
+		}
+		s.next = s.first + route.Offset(len(s.made.numbers)+m.rng.IntN(5)/4)
+		m.source = append(m.source, s)
+	}
+}
+
+func (m *restoreModel) end() route.Offset {
+	if len(m.source) == 0 {
+		return 0
+	}
+	return m.source[len(m.source)-1].next
+}
+
+// compact removes some batches from the source. Their offsets stay unused.
+func (m *restoreModel) compact() {
+	for i := range m.source {
+		if m.rng.IntN(4) == 0 {
+			m.source[i].made.numbers = nil
+		}
+	}
+}
+
+// sourceBefore lists the records that the source still has before an offset.
+func (m *restoreModel) sourceBefore(end route.Offset) (numbers []int) {
+	for _, s := range m.source {
+		numbers = append(numbers, s.made.numbers[:max(0, min(len(s.made.numbers), int(end-s.first)))]...)
+	}
+	return numbers
+}
+
+func (m *restoreModel) checkCommit(c offsets.Checkpoint) {
+	want, got := m.sourceBefore(c.SourceOffset), m.target.forwarded(foreignID)
+	rest := got
+	for _, n := range want {
+		i := slices.Index(rest, n)
+		if i < 0 {
+			broken("offset %d is committed, but the target has\n%v, which lacks records of\n%v", c.SourceOffset, got, want)
+		}
+		rest = rest[i+1:]
+	}
+	m.confirmed = max(m.confirmed, c.SourceOffset)
+}
+
+// beginEpoch plays the connector: it stores a checkpoint at the given source offset in a new producer epoch.
+func (m *restoreModel) beginEpoch(at route.Offset, reuse bool) {
+	next := m.store.now
+	if log := m.target.leader.log; len(log) > 0 && !reuse {
+		next.ProducerEpoch = max(next.ProducerEpoch, log[len(log)-1].epoch)
+	}
+	next.ProducerEpoch++
+	next.SourceOffset, next.TargetOffset, next.LeaderEpoch, next.Sequence, next.Opened = at, m.target.leader.end(), -1, 0, false
+	m.store.now, m.store.history = next, append(m.store.history, next)
+}
+
+// runWorker starts a worker from the stored checkpoint and kills it after at most the given number of steps. It
+// returns true if the worker committed the end of the source.
+func (m *restoreModel) runWorker(steps int) (done bool) {
+	cfg := DefaultConfig()
+	cfg.Streams = 1
+	o := newOwner(m.world, cfg, m.plan, m.store.now)
+	o.broker, m.owners, m.visible = m.target.leader, []*owner{o}, len(m.source)
+	for i := 0; i < steps && o.lane.out.phase != halted && m.store.now.SourceOffset < m.end(); i++ {
+		m.clock = m.clock.Add(100 * time.Millisecond)
+		m.work(o)
+		m.serve()
+		m.target.settle()
+	}
+	stopped := o.lane.out.phase == halted
+	for _, e := range o.events.Since(0) {
+		m.reported = m.reported || e.Type == events.DuplicatesPossible
+	}
+	o.lane.close()
+	o.cut()
+	o.mirror.Remove(o.lane)
+	m.shut(m.target.leader)
+	if stopped { // an event has reported it; the connector or an operator resumes at an offset that is known to be safe
+		m.reported = true
+		m.beginEpoch(m.confirmed, false)
+	}
+	return m.store.now.SourceOffset == m.end()
+}
+
+func (m *restoreModel) live() {
+	const enough = 20_000
+	for range 8 {
+		m.produce(1 + m.rng.IntN(6))
+		caughtUp := m.runWorker([]int{m.rng.IntN(200), enough}[m.rng.IntN(2)])
+		if m.rng.IntN(2) == 0 {
+			m.store.now = m.store.history[m.rng.IntN(len(m.store.history))]
+		}
+		if caughtUp && m.rng.IntN(3) == 0 { // an operator resets the partition to exactly the right offset
+			m.beginEpoch(m.end(), m.reuseEpoch)
+		}
+		if m.compacts && m.rng.IntN(2) == 0 {
+			m.compact()
+		}
+		if m.rng.IntN(6) == 0 {
+			m.target.start = m.target.leader.end()
+		}
+	}
+	m.produce(3)
+	if !m.runWorker(enough) && !m.runWorker(enough) {
+		broken("%w: committed %d of %d", errStuck, m.store.now.SourceOffset, m.end())
+	}
+	if got, want := m.target.forwarded(foreignID), m.sourceBefore(m.end()); !m.reported && len(got) > m.written {
+		broken("duplicates were not reported: the target has\n%v, the source\n%v", got, want)
+	}
+}
+
+func TestRestoredCheckpointsNeverSkipARecord(t *testing.T) {
+	t.Parallel()
+	seeds := uint64(320)
+	if testkit.Long() {
+		seeds = 20_000
+	}
+	var failures []error
+	for seed := range seeds {
+		if err := kept(newRestoreModel(t, seed).live); err != nil {
+			failures = append(failures, fmt.Errorf("seed %d: %w", seed, err))
+		}
+	}
+	require.NoError(t, errors.Join(failures[:min(len(failures), 3)]...), "%d of %d seeds failed", len(failures), seeds)
+}
