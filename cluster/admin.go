@@ -112,7 +112,8 @@ func (a *Admin) createTopics(ctx context.Context, what string, specs []TopicSpec
 			case err != nil:
 				failed[name] = fmt.Errorf("topic %s: %w", name, err)
 			case faults[name] != nil:
-				failed[name] = fmt.Errorf("%s %s on %s: %w", what, name, a.cfg.Name, faults[name])
+				failed[name] = fmt.Errorf("%s %s on %s: %w", what, name, a.cfg.Label(),
+					withKafkaNames(a.denied(TopicACL("Create", name), faults[name])))
 			}
 		}
 	}
@@ -143,7 +144,7 @@ func (a *Admin) createPartitions(ctx context.Context, what, topic string, count 
 		if errors.Is(err, sarama.ErrInvalidPartitions) && s.hasPartitions(ctx, topic, count) {
 			err = nil
 		}
-		return struct{}{}, err
+		return struct{}{}, a.denied(TopicACL("Alter", topic), err)
 	})
 	return err
 }
@@ -173,7 +174,7 @@ func (a *Admin) NamedTopicConfigs(ctx context.Context, names []string, topics ..
 		for _, result := range results {
 			settings, err := settingsOf(result)
 			if err != nil {
-				errs = append(errs, err)
+				errs = append(errs, a.denied(TopicACL("DescribeConfigs", result.Name), err))
 				continue
 			}
 			out[result.Name] = settings
@@ -186,7 +187,8 @@ func (a *Admin) NamedTopicConfigs(ctx context.Context, names []string, topics ..
 func (a *Admin) SetTopicConfig(ctx context.Context, topic, key, value string) error {
 	entries := map[string]sarama.IncrementalAlterConfigsEntry{key: {Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &value}}
 	_, err := do(ctx, a, "set "+key+" of topic "+topic, func(s *session) (struct{}, error) {
-		return struct{}{}, s.admin.IncrementalAlterConfig(sarama.TopicResource, topic, entries, false)
+		err := s.admin.IncrementalAlterConfig(sarama.TopicResource, topic, entries, false)
+		return struct{}{}, a.denied(TopicACL("AlterConfigs", topic), err)
 	})
 	return err
 }
@@ -199,15 +201,15 @@ func (a *Admin) BrokerConfig(ctx context.Context) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		errs := []error{sarama.ErrBrokerNotAvailable}
+		err = sarama.ErrOutOfBrokers
 		for _, broker := range brokers {
-			settings, err := s.brokerSettings(strconv.Itoa(int(broker.ID())))
-			if err == nil {
-				return settings, nil
+			var settings map[string]string
+			settings, err = s.brokerSettings(strconv.Itoa(int(broker.ID())))
+			if err == nil || Classify(err) == Authorization { // all brokers have the same ACLs
+				return settings, a.denied(ClusterACL("DescribeConfigs"), err)
 			}
-			errs = append([]error{err}, errs...)
 		}
-		return nil, errors.Join(errs...)
+		return nil, err
 	})
 }
 
@@ -241,7 +243,7 @@ func do[T any](ctx context.Context, a *Admin, what string, call func(*session) (
 	select {
 	case a.turn <- struct{}{}:
 	case <-ctx.Done():
-		return got.value, fmt.Errorf("%s on %s: %w", what, a.cfg.Name, ctx.Err())
+		return got.value, fmt.Errorf("%s on %s: %w", what, a.cfg.Label(), ctx.Err())
 	}
 	done := make(chan result[T], 1)
 	if !a.begin(func() {
@@ -254,7 +256,7 @@ func do[T any](ctx context.Context, a *Admin, what string, call func(*session) (
 		done <- r
 	}) {
 		<-a.turn
-		return got.value, fmt.Errorf("%s on %s: %w", what, a.cfg.Name, ErrClosed)
+		return got.value, fmt.Errorf("%s on %s: %w", what, a.cfg.Label(), ErrClosed)
 	}
 	select {
 	case got = <-done:
@@ -262,7 +264,7 @@ func do[T any](ctx context.Context, a *Admin, what string, call func(*session) (
 		got.err = ctx.Err()
 	}
 	if got.err != nil {
-		return got.value, fmt.Errorf("%s on %s: %w", what, a.cfg.Name, got.err)
+		return got.value, fmt.Errorf("%s on %s: %w", what, a.cfg.Label(), withKafkaNames(got.err))
 	}
 	return got.value, nil
 }
@@ -288,7 +290,7 @@ func (a *Admin) attempt(ctx context.Context, call func(*session) error) error {
 	if err = a.in(ctx, s, call); err == nil || fresh || ctx.Err() != nil || !stale(err) {
 		return err
 	}
-	a.log.Debug("administration connection went stale", "cluster", a.cfg.Name, "err", err)
+	a.log.Debug("administration connection went stale", "cluster", a.cfg.Name, "err", withKafkaNames(err))
 	if s, _, err = a.session(ctx); err != nil {
 		return err
 	}

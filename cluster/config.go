@@ -20,6 +20,8 @@ type Config struct {
 
 	// java tells that the configuration came from a properties file, so that faults name the keys that its author wrote.
 	java bool
+	// role is RoleSource or RoleTarget, or empty if the cluster is not part of a route. See WithRole.
+	role string
 }
 
 // DefaultClientID is what a broker's log shows when Config.ClientID is empty.

@@ -19,7 +19,7 @@ func (a *Admin) Groups(ctx context.Context, prefix string) ([]string, error) {
 	return do(ctx, a, "list consumer groups", func(s *session) ([]string, error) {
 		names, err := s.groups(prefix)
 		if err == nil && len(names) == 0 {
-			err = s.mayDescribe(prefix)
+			err = a.denied(GroupACL("Describe", prefix+"*"), s.mayDescribe(prefix))
 		}
 		return names, err
 	})
@@ -33,7 +33,7 @@ func (a *Admin) GroupNotes(ctx context.Context, group string) (map[string]string
 		if errors.Is(err, sarama.ErrGroupIDNotFound) { // as some brokers say; others find no offsets
 			return notes, nil
 		} else if err != nil {
-			return nil, err
+			return nil, a.denied(GroupACL("Describe", group), err)
 		}
 		for topic, partitions := range response.Blocks {
 			if block := partitions[0]; block != nil && block.Metadata != "" {
@@ -52,7 +52,7 @@ func (a *Admin) GroupOffsets(ctx context.Context, group string) (map[route.Parti
 		if errors.Is(err, sarama.ErrGroupIDNotFound) { // as some brokers say; others find no offsets
 			return all, nil
 		} else if err != nil {
-			return nil, err
+			return nil, a.denied(GroupACL("Describe", group), err)
 		}
 		for topic, partitions := range response.Blocks {
 			for p, block := range partitions {
@@ -76,6 +76,9 @@ func (a *Admin) SaveGroupNotes(ctx context.Context, group string, notes map[stri
 				if err = s.client.RefreshCoordinator(group); err == nil {
 					err = s.commitNotes(group, topics, notes)
 				}
+			}
+			if errors.Is(err, sarama.ErrGroupAuthorizationFailed) {
+				return struct{}{}, a.denied(GroupACL("Read", group), err)
 			}
 			errs = append(errs, err)
 		}
@@ -109,7 +112,7 @@ func (s *session) groups(prefix string) ([]string, error) {
 func (s *session) mayDescribe(group string) error {
 	broker := s.client.LeastLoadedBroker()
 	if broker == nil {
-		return sarama.ErrBrokerNotAvailable
+		return sarama.ErrOutOfBrokers
 	}
 	response, err := broker.DescribeGroups(&sarama.DescribeGroupsRequest{Groups: []string{group}})
 	if err != nil {
@@ -139,7 +142,11 @@ func (s *session) commitNotes(group string, topics []string, notes map[string]st
 	var errs []error
 	for topic, partitions := range response.Errors {
 		if code := partitions[0]; code != sarama.ErrNoError {
-			errs = append(errs, fmt.Errorf("topic %s: %w", topic, code))
+			var err error = code
+			if code == sarama.ErrTopicAuthorizationFailed {
+				err = s.links.cfg.Identity().Denied(TopicACL("Read", topic), code)
+			}
+			errs = append(errs, fmt.Errorf("topic %s: %w", topic, err))
 		}
 	}
 	return errors.Join(errs...)

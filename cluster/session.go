@@ -189,7 +189,7 @@ func (l *links) Dial(_, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	one := &link{Conn: conn, of: l}
+	one := &link{Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, of: l}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.aborted {

@@ -7,6 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/wire"
 )
 
 // A topic that its source does not have, or that its target refuses, is the trouble of its own partitions: they halt, or stop, and the route is well.
@@ -40,6 +41,16 @@ func (c *Connector) unknown(t *pair, name string, cause error) error {
 		return &haltError{err}
 	}
 	return err
+}
+
+// leaveOutHiddenTargets halts the topics whose target topic the principal may not describe. Such a topic may exist, so it
+// must not be treated as missing.
+func (c *Connector) leaveOutHiddenTargets(byTopic map[string]*pair, target *wire.Metadata) {
+	for _, t := range byTopic {
+		if err := target.Topics[t.topic.Target].Err; t.topic.Source != "" && cluster.Classify(err) == cluster.Authorization {
+			c.leaveOut(t, err)
+		}
+	}
 }
 
 // stopError is a reason not to run that is no trouble.

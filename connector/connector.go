@@ -121,6 +121,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	deps.Source, deps.Target = deps.Source.WithRole(cluster.RoleSource), deps.Target.WithRole(cluster.RoleTarget)
 	link := wire.DefaultConfig()
 	link.RequestTimeout = answerTimeout
 	source, err := wire.New(deps.Source, link, deps.Log.Named("source"))

@@ -60,7 +60,7 @@ func (c *Connector) post(ctx context.Context, t *pair, topic string, number int3
 		return err
 	}
 	parts := m.Topics[topic].Partitions
-	if len(parts) == 0 && c.cfg.CreateTopics {
+	if len(parts) == 0 && c.cfg.CreateTopics && cluster.Classify(m.Topics[topic].Err) != cluster.Authorization {
 		if err = c.admin.target.CreateTopic(ctx, cluster.TopicSpec{Name: topic, Partitions: int32(len(t.target.Partitions)), ReplicationFactor: -1}); err != nil {
 			return uncreated(err)
 		}

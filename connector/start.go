@@ -41,6 +41,7 @@ type pair struct {
 	noZstd   bool
 	// newcomers is the producer id of the partitions that begin now on a target which may know the route's; nil until one is needed.
 	newcomers *int64
+	growErr   error // why partitions could not be added to the target topic
 }
 
 // startAll starts what can be started; whole says that nothing is left, the error why something is. Each partition has its own reason too.
@@ -101,7 +102,8 @@ func (c *Connector) blocked(parts []*partition, err error) {
 		return
 	}
 	var halt *haltError
-	halted := errors.As(err, &halt) && !errors.Is(err, context.Canceled) // at the end nothing is halted
+	denied := cluster.Classify(err) == cluster.Authorization
+	halted := (denied || errors.As(err, &halt)) && !errors.Is(err, context.Canceled) // at the end nothing is halted
 	c.mu.Lock()
 	kind := events.PartitionHalted
 	if errors.Is(err, offsets.ErrMissing) {
@@ -164,6 +166,7 @@ func (c *Connector) targets(ctx context.Context, names []string, byTopic map[str
 		return err
 	}
 	c.leaveOutOnto(names, byTopic, source, target)
+	c.leaveOutHiddenTargets(byTopic, target)
 	ends, err := c.circleEnds(ctx, source, target)
 	if err != nil {
 		return err
@@ -282,7 +285,7 @@ func (c *Connector) shape(ctx context.Context, names []string, byTopic map[strin
 		case have == 0: // of several that go into one topic the widest
 			missing[to] = cluster.TopicSpec{Name: to, Partitions: max(want, missing[to].Partitions), ReplicationFactor: -1}
 		case c.cfg.CreateTopics:
-			changed = c.grow(ctx, to, want) || changed
+			changed = c.grow(ctx, t, want) || changed
 		}
 	}
 	if len(missing) == 0 {
@@ -298,9 +301,10 @@ func (c *Connector) shape(ctx context.Context, names []string, byTopic map[strin
 }
 
 // grow adds partitions to a target topic. Where that is refused the alignment decides what becomes of it.
-func (c *Connector) grow(ctx context.Context, topic string, partitions int32) bool {
+func (c *Connector) grow(ctx context.Context, t *pair, partitions int32) bool {
+	topic := t.topic.Target
 	err := c.admin.target.CreatePartitions(ctx, topic, partitions)
-	if err != nil {
+	if t.growErr = err; err != nil {
 		c.deps.Log.Warn("target topic can't be grown", "topic", topic, "partitions", partitions, "err", err)
 	}
 	return err == nil
@@ -311,6 +315,9 @@ func (c *Connector) align(t *pair) error {
 		return fmt.Errorf("target topic %s: %w", t.topic.Target, cmpErr(t.target.Err))
 	}
 	a, err := c.deps.Handler.Align(t.topic.Source, int32(len(t.source.Partitions)), int32(len(t.target.Partitions)))
+	if err != nil && t.growErr != nil {
+		err = fmt.Errorf("%w; adding partitions failed: %w", err, t.growErr)
+	}
 	if err != nil {
 		return &haltError{err}
 	}

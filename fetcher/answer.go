@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/internal/slab"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -137,7 +138,7 @@ func (l *loop) warmWaiting(now time.Time) {
 func (l *loop) trouble(s *slot, code int16) {
 	name := codeName(code)
 	l.f.metrics.errors.WithLabelValues(name).Inc()
-	err := kerr.ErrorForCode(code)
+	err := l.f.deps.Client.Denied(cluster.TopicACL("Read", s.m.p.Topic), kerr.ErrorForCode(code))
 	action, class := classify(code)
 	if action == measure && s.m.place.Load().leader != l.pair.broker {
 		action = reroute // a replica may lag; only the leader's word counts (KIP-392)

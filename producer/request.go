@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/batch"
@@ -88,7 +87,7 @@ func (r *request) answered(resp *kmsg.ProduceResponse, err error) {
 		case a.entries < len(r.items) && r.times(it.slot.target) > 1:
 			fault = noAnswer() // which of the batches it is of, nothing says
 		default:
-			base, fault = a.take(it.slot.target)
+			base, fault = a.take(r.link.p.client, it.slot.target)
 		}
 		if fault != nil {
 			r.link.p.metrics.errors.WithLabelValues(fault.Code).Inc()
@@ -128,7 +127,7 @@ func (a *answer) count() {
 const taken = -1
 
 // take looks a partition up.
-func (a *answer) take(p route.Partition) (route.Offset, *route.Fault) {
+func (a *answer) take(client *wire.Client, p route.Partition) (route.Offset, *route.Fault) {
 	for k := range a.entries {
 		at := (a.next + k) % a.entries
 		t, i := 0, at
@@ -138,7 +137,10 @@ func (a *answer) take(p route.Partition) (route.Offset, *route.Fault) {
 		}
 		if e := &a.resp.Topics[t].Partitions[i]; e.Partition == p.Partition && a.resp.Topics[t].Topic == p.Topic {
 			a.next, e.Partition = at+1, taken
-			return route.Offset(e.BaseOffset), classify(kerr.ErrorForCode(e.ErrorCode))
+			if e.ErrorCode == 0 {
+				return route.Offset(e.BaseOffset), nil
+			}
+			return route.Offset(e.BaseOffset), classify(client.ProduceError(p.Topic, e.ErrorCode))
 		}
 	}
 	return route.NoOffset, noAnswer()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
@@ -29,7 +30,8 @@ type Client struct {
 	mechanism sasl.Mechanism // nil without SASL
 	cfg       Config
 	log       hclog.Logger
-	patience  atomic.Int64 // how long any broker may take to answer before the next one is asked; a time.Duration
+	identity  atomic.Pointer[cluster.Identity] // as of the newest connection; never nil
+	patience  atomic.Int64                     // how long any broker may take to answer before the next one is asked; a time.Duration
 
 	mu       sync.Mutex
 	closed   bool
@@ -59,7 +61,29 @@ func New(cl cluster.Config, cfg Config, log hclog.Logger) (*Client, error) {
 	}
 	c := &Client{cluster: cl, mechanism: mechanism, cfg: cfg, log: log, controls: make(map[string]*control)}
 	c.patience.Store(int64(cfg.ProbeTimeout))
+	c.identity.Store(new(cl.Identity()))
 	return c, nil
+}
+
+// Denied names the cluster, the principal and the ACL in an authorization failure. See [cluster.Identity.Denied].
+func (c *Client) Denied(needed cluster.ACL, err error) error {
+	return c.identity.Load().Denied(needed, err)
+}
+
+// topicError converts the error code of a request that needs the given operation on a topic.
+func (c *Client) topicError(operation, topic string, code int16) error {
+	if code == 0 {
+		return nil
+	}
+	return c.Denied(cluster.TopicACL(operation, topic), kerr.ErrorForCode(code))
+}
+
+// ProduceError converts the error code of one partition in a Produce response.
+func (c *Client) ProduceError(topic string, code int16) error {
+	if code == kerr.ClusterAuthorizationFailed.Code {
+		return c.Denied(cluster.ClusterACL("IdempotentWrite"), kerr.ClusterAuthorizationFailed)
+	}
+	return c.topicError("Write", topic, code)
 }
 
 func (c *Client) clientID() string {
@@ -126,7 +150,7 @@ func (c *Client) find(ctx context.Context, id int32) (Broker, error) {
 			return Broker{}, fmt.Errorf("find broker %d: %w", id, err)
 		}
 	}
-	return Broker{}, &LinkError{Op: "find broker", Broker: id, Addr: "unknown", Err: errUnknownBroker}
+	return Broker{}, &LinkError{Op: "find broker", Cluster: c.cluster.Label(), Broker: id, Addr: "unknown", Err: errUnknownBroker}
 }
 
 // askAny asks brokers in turn until one answers what accept takes.
@@ -146,7 +170,7 @@ func (c *Client) askAny(ctx context.Context, req kmsg.Request, accept func(kmsg.
 		faults = append(faults, err)
 	}
 	if len(faults) == 0 {
-		return nil, &LinkError{Op: "ask any broker", Broker: -1, Addr: "all", Err: errNobody}
+		return nil, &LinkError{Op: "ask any broker", Cluster: c.cluster.Label(), Broker: -1, Addr: "all", Err: errNobody}
 	}
 	return nil, errors.Join(faults...)
 }
@@ -171,7 +195,7 @@ func (c *Client) ask(ctx context.Context, b Broker, req kmsg.Request) (kmsg.Resp
 		patience = 4 * time.Since(started)
 	case short.Err() != nil && ctx.Err() == nil:
 		patience *= 2
-		err = &LinkError{Op: "await answer to " + kmsg.NameForKey(req.Key()), Broker: b.ID, Addr: b.Addr, Err: err}
+		err = &LinkError{Op: "await answer to " + kmsg.NameForKey(req.Key()), Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: err}
 	}
 	c.setPatience(patience)
 	return r, err

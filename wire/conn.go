@@ -4,10 +4,12 @@ import (
 	"bufio"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
@@ -16,6 +18,8 @@ import (
 //
 // Lock order: sem before mu. Nothing is written without sem, nothing blocks while mu is held.
 type Conn struct {
+	client   *Client
+	stage    atomic.Int32 // a cluster.Stage
 	broker   int32
 	addr     string
 	cfg      Config
@@ -101,15 +105,17 @@ type login struct {
 }
 
 // newConn starts the goroutine that reads answers. The connection is not negotiated yet.
-func newConn(nc net.Conn, broker int32, addr, clientID string, cfg Config) *Conn {
+func newConn(nc net.Conn, broker int32, addr string, client *Client) *Conn {
+	clientID := client.clientID()
 	c := &Conn{
-		broker: broker, addr: addr, cfg: cfg, nc: nc,
+		client: client, broker: broker, addr: addr, cfg: client.cfg, nc: nc,
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)),
 		in:     bufio.NewReaderSize(nc, readBufferBytes),
 		sem:    make(chan struct{}, 1),
 		failed: make(chan struct{}),
 		done:   make(chan struct{}),
 	}
+	c.stage.Store(int32(cluster.StageAPIVersions))
 	c.cond = sync.NewCond(&c.mu)
 	c.out = newWriter(nc, clientID)
 	go c.read() // owned by the connection: Close waits for done
@@ -178,7 +184,12 @@ func (c *Conn) fail(op string, err error) {
 		c.mu.Unlock()
 		return
 	}
-	c.err = &LinkError{Op: op, Broker: c.broker, Addr: c.addr, Err: err}
+	stage := cluster.Stage(c.stage.Load())
+	if w := c.waiting.head; stage == cluster.StageFirstRequest && (w == nil || w.key == keyProduce || w.key == keyFetch) {
+		stage = cluster.StageEstablished // a broker's address comes from a Metadata response, so authentication has worked
+	}
+	err = c.client.cluster.ExplainDisconnect(stage, err)
+	c.err = &LinkError{Op: op, Cluster: c.client.cluster.Label(), Broker: c.broker, Addr: c.addr, Err: err}
 	close(c.failed)
 	c.cond.Broadcast()
 	c.mu.Unlock()

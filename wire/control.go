@@ -39,7 +39,7 @@ func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		return nil, &LinkError{Op: "use client", Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
+		return nil, &LinkError{Op: "use client", Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
 	}
 	ctl := c.controls[b.Addr]
 	if ctl == nil {
@@ -69,7 +69,7 @@ func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.Is(err, ErrClosed):
-		return nil, &LinkError{Op: "open connection", Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
+		return nil, &LinkError{Op: "open connection", Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
 	default:
 		ctl.last, ctl.until = err, time.Now().Add(ctl.wait.Next())
 		c.log.Debug("broker not reached", "broker", b.ID, "addr", b.Addr, "err", err, "failures", ctl.wait.Failures())

@@ -12,12 +12,16 @@ import (
 func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout time.Duration) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	link := func(op string, err error) error { return &LinkError{Op: op, Broker: broker, Addr: addr, Err: err} }
+	link := func(op string, err error) error {
+		return &LinkError{Op: op, Cluster: c.cluster.Label(), Broker: broker, Addr: addr, Err: err}
+	}
 	nc, err := c.cluster.Dial(ctx, addr)
 	if err != nil {
 		return nil, link("open connection", err)
 	}
-	conn := newConn(nc, broker, addr, c.clientID(), c.cfg)
+	identity := c.cluster.Identity() // the client certificate may have been replaced since the last connection
+	c.identity.Store(&identity)
+	conn := newConn(nc, broker, addr, c)
 	if err = conn.negotiate(ctx); err == nil {
 		err = c.authenticate(ctx, conn)
 	}

@@ -3,6 +3,8 @@ package wire
 import (
 	"errors"
 	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 var (
@@ -19,18 +21,23 @@ var (
 
 // LinkError is a failure of the connection to a broker. Whether the broker did what it was asked for is not known.
 type LinkError struct {
-	Op     string // what was being done
-	Broker int32  // -1 for a bootstrap address
-	Addr   string // host:port
-	Err    error
+	Op      string // what was being done
+	Cluster string // as returned by cluster.Config.Label; may be empty
+	Broker  int32  // -1 for a bootstrap address
+	Addr    string // host:port
+	Err     error
 }
 
 // Error names the broker as well as its address: the address alone says little behind a load balancer.
 func (e *LinkError) Error() string {
-	if e.Broker < 0 {
-		return fmt.Sprintf("%s (%s): %v", e.Op, e.Addr, e.Err)
+	peer := e.Addr
+	if e.Broker >= 0 {
+		peer = fmt.Sprintf("broker %d, %s", e.Broker, peer)
 	}
-	return fmt.Sprintf("%s (broker %d, %s): %v", e.Op, e.Broker, e.Addr, e.Err)
+	if e.Cluster != "" {
+		peer = e.Cluster + ", " + peer
+	}
+	return fmt.Sprintf("%s (%s): %v", e.Op, peer, e.Err)
 }
 
 // Unwrap gives the cause.
@@ -46,6 +53,10 @@ type AuthError struct {
 
 // Error never holds a secret: brokers don't send them back, and mechanisms don't print them.
 func (e *AuthError) Error() string {
+	if errors.Is(e.Err, kerr.IllegalSaslState) {
+		return fmt.Sprintf("authenticate with %s: the listener probably does not use SASL (remove the sasl settings or use "+
+			"the SASL port): %v", e.Mechanism, e.Err)
+	}
 	if e.Message == "" {
 		return fmt.Sprintf("authenticate with %s: %v", e.Mechanism, e.Err)
 	}

@@ -44,7 +44,7 @@ func FuzzAnswers(f *testing.F) {
 		cfg := DefaultConfig()
 		cfg.MaxFrameBytes = 1 << 20
 		peer := &script{start: make(chan struct{}), in: bytes.NewReader(b)}
-		c := newConn(peer, 1, "", "id", cfg)
+		c := newConn(peer, 1, "", offlineClient(cfg))
 		pool := newPool(1 << 20)
 		told := make(chan struct{})
 		req := kmsg.RequestForKey(kinds[int(kind)%len(kinds)])

@@ -67,15 +67,15 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 	c.learn(order, brokers)
 	for i := range resp.Topics {
 		if t := &resp.Topics[i]; t.Topic != nil {
-			m.Topics[*t.Topic] = topicMetadata(t)
+			m.Topics[*t.Topic] = c.topicMetadata(t)
 		}
 	}
 	return m, nil
 }
 
-func topicMetadata(t *kmsg.MetadataResponseTopic) TopicMetadata {
+func (c *Client) topicMetadata(t *kmsg.MetadataResponseTopic) TopicMetadata {
 	out := TopicMetadata{
-		Name: *t.Topic, ID: route.TopicID(t.TopicID), Internal: t.IsInternal, Err: kerr.ErrorForCode(t.ErrorCode),
+		Name: *t.Topic, ID: route.TopicID(t.TopicID), Internal: t.IsInternal, Err: c.topicError("Describe", *t.Topic, t.ErrorCode),
 		Partitions: make([]PartitionMetadata, 0, len(t.Partitions)),
 	}
 	for _, p := range t.Partitions {

@@ -50,7 +50,7 @@ func (c *Conn) FetchOne(ctx context.Context, o One) (*kmsg.FetchResponseTopicPar
 		err = errOther
 	}
 	if err == nil {
-		err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		err = c.client.topicError("Read", o.Partition.Topic, resp.Topics[0].Partitions[0].ErrorCode)
 	}
 	if err != nil {
 		s.Release()

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/cluster"
 )
 
 // peer is the broker's end of a connection, played by the test.
@@ -27,7 +29,7 @@ func connected(t testing.TB, cfg Config) (*Conn, *peer) {
 	require.NoError(t, err)
 	other, err := l.Accept()
 	require.NoError(t, err)
-	c := newConn(nc, 1, l.Addr().String(), "id", cfg)
+	c := newConn(nc, 1, l.Addr().String(), offlineClient(cfg))
 	c.versions.learn(everyVersion())
 	t.Cleanup(c.Close)
 	t.Cleanup(func() { _ = other.Close() })
@@ -39,7 +41,7 @@ func connected(t testing.TB, cfg Config) (*Conn, *peer) {
 func piped(t testing.TB, cfg Config) (*Conn, *peer) {
 	t.Helper()
 	nc, other := net.Pipe()
-	c := newConn(nc, 1, "pipe", "id", cfg)
+	c := newConn(nc, 1, "pipe", offlineClient(cfg))
 	c.versions.learn(everyVersion())
 	t.Cleanup(c.Close)
 	t.Cleanup(func() { _ = other.Close() })
@@ -112,3 +114,10 @@ func (p *peer) serve(fill func(kmsg.Response)) {
 func newReader(r io.Reader) *bufio.Reader { return bufio.NewReaderSize(r, 1<<16) }
 
 func newCork(w io.Writer) *bufio.Writer { return bufio.NewWriterSize(w, readBufferBytes) }
+
+// offlineClient is the client of a connection that a test opens itself.
+func offlineClient(cfg Config) *Client {
+	c := &Client{cluster: cluster.Config{ClientID: "id"}, cfg: cfg}
+	c.identity.Store(&cluster.Identity{})
+	return c
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -79,7 +80,8 @@ func (c *Client) listOffsets(ctx context.Context, broker int32, parts []route.Pa
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = ListedOffset{
-				Offset: route.Offset(p.Offset), LeaderEpoch: p.LeaderEpoch, Timestamp: p.Timestamp, Err: kerr.ErrorForCode(p.ErrorCode),
+				Offset: route.Offset(p.Offset), LeaderEpoch: p.LeaderEpoch, Timestamp: p.Timestamp,
+				Err: c.topicError("Describe", t.Topic, p.ErrorCode),
 			}
 		}
 	}
@@ -117,7 +119,7 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, asks [
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = EpochEnd{
-				LeaderEpoch: p.LeaderEpoch, End: route.Offset(p.EndOffset), Err: kerr.ErrorForCode(p.ErrorCode),
+				LeaderEpoch: p.LeaderEpoch, End: route.Offset(p.EndOffset), Err: c.topicError("Describe", t.Topic, p.ErrorCode),
 			}
 		}
 	}
@@ -146,7 +148,7 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 					ID: a.ProducerID, Epoch: int16(a.ProducerEpoch), LastSequence: a.LastSequence, LastTimestamp: a.LastTimestamp,
 				})
 			}
-			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = Producers{Active: active, Err: kerr.ErrorForCode(p.ErrorCode)}
+			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = Producers{Active: active, Err: c.topicError("Read", t.Topic, p.ErrorCode)}
 		}
 	}
 	for _, p := range parts {
@@ -173,7 +175,7 @@ func (c *Client) InitProducerID(ctx context.Context) (id int64, epoch int16, err
 			return resp.ProducerID, resp.ProducerEpoch, nil
 		}
 		if !errors.Is(err, kerr.CoordinatorLoadInProgress) || wait.Failures() == tries {
-			return 0, 0, fmt.Errorf("take producer id: %w", err)
+			return 0, 0, fmt.Errorf("take producer id: %w", c.Denied(cluster.ClusterACL("IdempotentWrite"), err))
 		}
 		if err := wait.Wait(ctx); err != nil {
 			return 0, 0, err
@@ -198,7 +200,7 @@ func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, rec
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return fmt.Errorf("write to %s: %w", p, errUnanswered)
 	}
-	err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	err = c.ProduceError(p.Topic, resp.Topics[0].Partitions[0].ErrorCode)
 	switch {
 	case err == nil:
 		return nil

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/cluster"
 )
 
 const keyProduce, keyFetch, keyAPIVersions = 0, 1, 18
@@ -34,6 +36,14 @@ func (c *Conn) read() {
 // ends is noticed at once and not by the next request.
 func (c *Conn) readAnswer() (op string, err error) {
 	h, err := c.in.Peek(8)
+	if cluster.Stage(c.stage.Load()) == cluster.StageAPIVersions {
+		if cause := cluster.FirstBytesCause(h); cause != cluster.CauseUnknown {
+			if err == nil {
+				err = &FrameError{"response size is out of bounds", int64(binary.BigEndian.Uint32(h))}
+			}
+			return "read the first response", &cluster.DisconnectError{Cause: cause, Err: lateness(err)}
+		}
+	}
 	if err != nil {
 		return c.await(), lateness(err)
 	}
@@ -59,6 +69,11 @@ func (c *Conn) readAnswer() (op string, err error) {
 			return "read answer to " + kmsg.NameForKey(w.key), err
 		}
 		c.throttle(w.resp)
+	}
+	if w.key == keyAPIVersions {
+		c.stage.CompareAndSwap(int32(cluster.StageAPIVersions), int32(cluster.StageFirstRequest))
+	} else {
+		c.stage.Store(int32(cluster.StageEstablished))
 	}
 	c.finish(c.pop(), nil)
 	return "set deadline", c.arm()

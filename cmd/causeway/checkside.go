@@ -46,6 +46,7 @@ type checkedSide struct {
 }
 
 func newCheckedSide(part string, cfg cluster.Config) (*checkedSide, error) {
+	cfg = cfg.WithRole(part)
 	client, err := wire.NewClient(cfg, silent())
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", part, err)
@@ -162,6 +163,9 @@ func (s *checkedSide) refused(at point, err error) point {
 
 // cause is the innermost part of an error that says what happened; the address stands before it already.
 func cause(err error) string {
+	if disconnect, ok := errors.AsType[*cluster.DisconnectError](err); ok {
+		return disconnect.Error()
+	}
 	if broken, ok := errors.AsType[*net.OpError](err); ok && broken.Op != "remote error" && broken.Op != "local error" {
 		return broken.Err.Error()
 	}

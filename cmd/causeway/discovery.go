@@ -150,8 +150,9 @@ func (d *discovery) await(name string) {
 func unanswered(name string, err error) error {
 	class := cluster.Classify(err)
 	broken, ok := errors.AsType[*net.OpError](err)
+	_, explained := errors.AsType[*cluster.DisconnectError](err)
 	switch {
-	case class != cluster.Unreachable:
+	case class != cluster.Unreachable, explained:
 	case ok:
 		err = broken
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):

@@ -114,8 +114,8 @@ func (v *service) assemble(ctx context.Context, h *handler.Handler, build func(s
 	if v.desk, err = openDesk(s.Offsets.Dir, v.mirror, v.log.Named("desk")); err != nil {
 		return err
 	}
-	source := cluster.NewAdmin(s.Route.Source, v.log.Named("source"))
-	target := cluster.NewAdmin(s.Route.Target, v.log.Named("target"))
+	source := cluster.NewAdmin(s.Route.Source.WithRole(cluster.RoleSource), v.log.Named("source"))
+	target := cluster.NewAdmin(s.Route.Target.WithRole(cluster.RoleTarget), v.log.Named("target"))
 	v.admins = []*cluster.Admin{source, target}
 	v.discovery = &discovery{
 		source: source, target: target, sourceName: partName("source", s.Route.Source), targetName: partName("target", s.Route.Target),

@@ -66,6 +66,7 @@ func (o *postOffice) open(ctx context.Context, do func(*letters.Box) error) erro
 	if err != nil {
 		return err
 	}
+	cfg = cfg.WithRole(cluster.RoleTarget)
 	client, err := wire.NewClient(cfg, o.log)
 	if err != nil {
 		return fmt.Errorf("cluster %s: %w", cfg.Name, err)

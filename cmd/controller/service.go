@@ -138,6 +138,7 @@ func (v *service) assemble(ctx context.Context) error {
 }
 
 func (v *service) kafka(at endpoint, name string) *kafka {
+	at.cluster = at.cluster.WithRole(name)
 	k := newKafka(at, v.settings.committed, v.log.Named(name))
 	v.kafkas = append(v.kafkas, k)
 	return k

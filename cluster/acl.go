@@ -1,0 +1,131 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// The roles that a cluster can have in a route.
+const (
+	RoleSource = "source"
+	RoleTarget = "target"
+)
+
+// WithRole returns a copy of the configuration whose errors name the cluster as the route's source or target.
+func (c Config) WithRole(role string) Config {
+	c.role = role
+	return c
+}
+
+// Label names the cluster in error messages, such as "target cluster dca1".
+func (c Config) Label() string {
+	switch {
+	case c.role == "":
+		return c.Name
+	case c.Name == "" || c.Name == c.role:
+		return c.role + " cluster"
+	}
+	return c.role + " cluster " + c.Name
+}
+
+// ACL is an operation on a resource, in the terms of kafka-acls.sh.
+type ACL struct {
+	Operation string // such as Read or DescribeConfigs
+	Resource  string // such as "topic orders"
+}
+
+// TopicACL is an operation on a topic.
+func TopicACL(operation, topic string) ACL { return ACL{operation, "topic " + topic} }
+
+// GroupACL is an operation on a consumer group.
+func GroupACL(operation, group string) ACL { return ACL{operation, "group " + group} }
+
+// ClusterACL is an operation on the cluster resource.
+func ClusterACL(operation string) ACL { return ACL{operation, "the cluster resource"} }
+
+// String returns text such as "Read on topic orders".
+func (a ACL) String() string { return a.Operation + " on " + a.Resource }
+
+// Identity is a cluster and the principal that this process authenticates as on that cluster.
+type Identity struct {
+	Cluster   string // as returned by Config.Label
+	Principal string
+}
+
+// Identity derives the principal from the credentials in the same way as Kafka's default principal builder. No Kafka
+// request returns the principal, so a broker with ssl.principal.mapping.rules or a custom builder may use another name.
+// Identity reads the client certificate from disk.
+func (c Config) Identity() Identity {
+	id := Identity{Cluster: c.Label(), Principal: "User:ANONYMOUS"}
+	switch {
+	case c.SASL.DelegationToken:
+		id.Principal = "<owner of the delegation token>"
+	case strings.EqualFold(c.SASL.Mechanism, mechanismOAuth):
+		id.Principal = "<subject of the OAUTHBEARER token>"
+	case c.SASL.Mechanism != "":
+		id.Principal = "User:" + c.SASL.Username
+	case c.TLS.hasKeys():
+		id.Principal = "<subject of the client certificate>"
+		if keys, err := c.clientCertificates(); err == nil && len(keys) == 1 {
+			id.Principal = "User:" + keys[0].Leaf.Subject.String()
+		}
+	}
+	return id
+}
+
+// Denied returns an *AuthorizationError if err is an authorization failure. It returns any other err, including nil,
+// unchanged. Brokers do not report which ACL is missing, so the caller passes the ACL that its request needs.
+func (id Identity) Denied(needed ACL, err error) error {
+	if Classify(err) != Authorization {
+		return err
+	}
+	return &AuthorizationError{Identity: id, ACL: needed, Err: err}
+}
+
+// denied is Identity.Denied, but reads the client certificate only after an authorization failure.
+func (a *Admin) denied(needed ACL, err error) error {
+	if Classify(err) != Authorization {
+		return err
+	}
+	return a.cfg.Identity().Denied(needed, err)
+}
+
+// HiddenTopics returns an *AuthorizationError for each of the named topics that the principal may not describe. Brokers
+// omit such topics from Topics, and reject the request whether or not the topic exists.
+func (a *Admin) HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error) {
+	if len(topics) == 0 {
+		return map[string]error{}, nil
+	}
+	return do(ctx, a, "describe topics", func(s *session) (map[string]error, error) {
+		described, err := s.admin.DescribeTopics(topics)
+		hidden := map[string]error{}
+		for _, t := range described {
+			if Classify(t.Err) == Authorization {
+				hidden[t.Name] = a.denied(TopicACL("Describe", t.Name), t.Err)
+			}
+		}
+		return hidden, err
+	})
+}
+
+// AuthorizationError reports that a broker rejected a request because the principal lacks an ACL.
+type AuthorizationError struct {
+	Identity
+	ACL ACL
+	Err error // contains the Kafka error code; may be nil if the ACL was found missing in a metadata response
+}
+
+// Error names the Kafka error code, the cluster, the principal, the operation and the resource.
+func (e *AuthorizationError) Error() string {
+	text := fmt.Sprintf("%s denies %s to principal %s", e.Cluster, e.ACL, e.Principal)
+	if code, ok := protocolCode(e.Err); ok {
+		text = kerr.TypedErrorForCode(code).Message + ": " + text
+	}
+	return text + "; grant this ACL"
+}
+
+// Unwrap returns the broker's error.
+func (e *AuthorizationError) Unwrap() error { return e.Err }
