@@ -66,7 +66,7 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	encrypted := tls.Client(conn, secure)
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("TLS handshake with %s: %w", address, c.ExplainDisconnect(StageTLSHandshake, err))
+		return nil, fmt.Errorf("connect to %s with TLS: %w", address, c.ExplainDisconnect(StageTLSHandshake, err))
 	}
 	return encrypted, nil
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/loops"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -20,19 +20,6 @@ func (c *Connector) circleEnds(ctx context.Context, source, target *wire.Metadat
 		return loops.Ends{}, storeError("load route", err)
 	}
 	return loops.Ends{Source: source.ClusterID, Target: target.ClusterID, Producer: r.ProducerID}, nil
-}
-
-// leaveOutCircling asks about the topics that are left, source topic → target topic, and tells those that are refused.
-func (c *Connector) leaveOutCircling(byTopic map[string]*pair, ask func(topics map[string]string) map[string]*loops.RefusedError) {
-	topics := make(map[string]string, len(byTopic))
-	for name, t := range byTopic {
-		if t.topic.Source != "" {
-			topics[name] = t.topic.Target
-		}
-	}
-	for name, why := range ask(topics) {
-		c.leaveOut(byTopic[name], &haltError{why})
-	}
 }
 
 // announce names the producer ids of a topic's partitions to the routes that read its target, before anything is sent with them: those that the
@@ -67,7 +54,18 @@ func (c *Connector) sieve(topic string) mirror.Sieve {
 
 // circleLoop looks at the markers time and again: a ring may be closed by a route that begins elsewhere, and opened by one that ends.
 func (c *Connector) circleLoop(ctx context.Context) {
-	every(ctx, c.cfg.LoopInterval, func() { c.review(ctx) })
+	tick := time.NewTicker(c.cfg.LoopInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-c.admin.loopChecks.queued:
+			c.runLoopChecks(ctx)
+		case <-tick.C:
+			c.review(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 func (c *Connector) review(ctx context.Context) {
@@ -75,12 +73,26 @@ func (c *Connector) review(ctx context.Context) {
 	if err != nil { // a store that failed is told by who commits
 		return
 	}
-	refused := c.admin.loops.Review(ctx, r.ProducerID, c.topicsHere)
+	var checked []string
+	c.admin.loops.Review(ctx, r.ProducerID, func() (assigned map[string]bool) {
+		assigned, checked = c.admin.loopChecks.retain(c.topicsHere)
+		return assigned
+	})
+	c.stopLooping(ctx)
+	c.storeLooping(ctx, checked)
+}
+
+// stopLooping stops the running partitions of topics that would be copied in a loop.
+func (c *Connector) stopLooping(ctx context.Context) {
+	refused := c.admin.loops.Refused()
+	if len(refused) == 0 {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var parts []*partition
 	for source, p := range c.parts {
-		if p.lane != nil && !p.gone && slices.Contains(refused, source.Topic) {
+		if p.lane != nil && !p.gone && refused[source.Topic] != nil {
 			p.gone = true // what is in flight is drained; then it is refused like any other that begins
 			parts = append(parts, p)
 		}

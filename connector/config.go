@@ -26,6 +26,8 @@ type Config struct {
 	Streams     int   // mirror loops
 	Fetchers    int   // fetchers per source broker
 	MemoryBytes int64 // of the whole process; buffers get 60 %
+	// MaxRequestBytes limits the size of Produce requests, except for a single larger record; 0 = only the broker's limit.
+	MaxRequestBytes int
 	// InFlightBytes bounds what is unanswered per target broker; 0 = measured.
 	InFlightBytes   int64
 	AckWindow       int // batches per acknowledgement window; 1 = off
@@ -52,6 +54,8 @@ type Config struct {
 	DropLoops bool
 	// LoopInterval is how often the markers of both clusters, and the target's topics, are looked at.
 	LoopInterval time.Duration
+	// LoopWait is how long a topic without a checkpoint waits for loop detection before it starts unchecked.
+	LoopWait time.Duration
 	// Limits are what all partitions of this worker together may take from the source.
 	Limits mirror.Limits
 	// Spill is what goes to disk while the target takes nothing; without MaxBytes nothing does.
@@ -63,7 +67,7 @@ func DefaultConfig() Config {
 	return Config{
 		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, ShutdownTimeout: 30 * time.Second,
 		Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true, On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
-		Merge: true, LoopInterval: 30 * time.Second, Spill: spill.DefaultConfig(),
+		Merge: true, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: spill.DefaultConfig(),
 	}
 }
 
@@ -73,6 +77,8 @@ const (
 	idleShare    = 8 // of the buffers: what is kept for reuse
 	mergeBytes   = 512 << 10
 	mostAckBatch = 10_000
+
+	requestOverhead = 1 << 10 // bytes reserved for the headers of a Produce request with one batch
 )
 
 // Validate reports all faults at once.
@@ -147,6 +153,7 @@ func ParseStart(start string) (int64, error) {
 func (c Config) mirror() mirror.Config {
 	m := mirror.DefaultConfig()
 	m.Streams, m.AckWindow, m.CommitInterval = c.Streams, c.AckWindow, c.CommitInterval
+	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
 	m.ReadUncommitted = c.Isolation == ReadUncommitted
 	m.LaneBytes = min(m.LaneBytes, int64(float64(c.MemoryBytes)*bufferShare)/4)
 	if c.spills() {
@@ -158,5 +165,8 @@ func (c Config) mirror() mirror.Config {
 func (c Config) producer() producer.Config {
 	p := producer.DefaultConfig()
 	p.InFlightBytes = c.InFlightBytes
+	if c.MaxRequestBytes > 0 {
+		p.MaxRequestBytes = c.MaxRequestBytes
+	}
 	return p
 }

@@ -73,17 +73,24 @@ type Connector struct {
 type administration struct {
 	source, target *cluster.Admin
 	loops          *loops.Watch
-	letters        *letters.Box
-	sightings      *sightings
+	loopChecks     *loopChecks
+	// markerAdmins are the source and target clients of loops. An Admin runs one call at a time, and a call that waits for
+	// a group coordinator must not block the calls that start partitions.
+	markerAdmins [2]*cluster.Admin
+	letters      *letters.Box
+	sightings    *sightings
 }
 
 func administer(cfg Config, deps Deps, target *wire.Client) administration {
 	a := administration{
 		source: cluster.NewAdmin(deps.Source, deps.Log.Named("source-admin")), target: cluster.NewAdmin(deps.Target, deps.Log.Named("admin")),
-		sightings: newSightings(),
+		sightings: newSightings(), loopChecks: newLoopChecks(),
+		markerAdmins: [2]*cluster.Admin{
+			cluster.NewAdmin(deps.Source, deps.Log.Named("loops")), cluster.NewAdmin(deps.Target, deps.Log.Named("loops")),
+		},
 	}
-	a.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Takes: &cfg.Selection, Alone: !cfg.Share, Drop: cfg.DropLoops}, a.source, a.target,
-		deps.Log.Named("loops"), deps.Events)
+	a.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Takes: &cfg.Selection, Alone: !cfg.Share, Drop: cfg.DropLoops},
+		a.markerAdmins[0], a.markerAdmins[1], deps.Log.Named("loops"), deps.Events)
 	a.letters = letters.NewBox(deps.Route.String(), target, a.target, func(ctx context.Context, source string, id int64) error {
 		return a.loops.Announce(ctx, source, id)
 	})
@@ -201,6 +208,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	err = errors.Join(g.Wait(), err, c.closeSpool())
 	c.source.Close()
 	c.target.Close()
+	err = errors.Join(err, c.admin.markerAdmins[0].Close(), c.admin.markerAdmins[1].Close())
 	return c.verdict(errors.Join(err, c.admin.target.Close(), c.admin.source.Close()))
 }
 
@@ -246,13 +254,16 @@ func (c *Connector) drain(ctx context.Context, parts []*partition) {
 	}
 }
 
+// reasonStarting is the status reason of a partition until its first start attempt has a result.
+const reasonStarting = "reading topic metadata, topic configs and the checkpoint"
+
 // Add says that partitions shall run here, whoever else may think so of himself. It returns at once and may be repeated.
 func (c *Connector) Add(parts ...route.Partition) {
 	c.mu.Lock()
 	for _, p := range parts {
 		if q := c.parts[p]; q == nil {
 			c.parts[p] = &partition{
-				source: p, target: route.Partition{Partition: p.Partition}, since: time.Now(), reason: "not asked for yet", left: make(chan struct{}),
+				source: p, target: route.Partition{Partition: p.Partition}, since: time.Now(), reason: reasonStarting, left: make(chan struct{}),
 			}
 		} else {
 			q.leave = false
@@ -293,6 +304,7 @@ func (c *Connector) control(ctx context.Context) error {
 			continue
 		}
 		all, err := c.startAll(ctx, starting)
+		c.stopLooping(ctx) // a loop check may have finished while its topic was being started
 		var broken *offsets.StorageError
 		if errors.As(err, &broken) {
 			return err

@@ -42,6 +42,7 @@ type pair struct {
 	// newcomers is the producer id of the partitions that begin now on a target which may know the route's; nil until one is needed.
 	newcomers *int64
 	growErr   error // why partitions could not be added to the target topic
+	resumed   bool  // the topic has a checkpoint and does not wait for its loop check
 }
 
 // startAll starts what can be started; whole says that nothing is left, the error why something is. Each partition has its own reason too.
@@ -171,17 +172,17 @@ func (c *Connector) targets(ctx context.Context, names []string, byTopic map[str
 	if err != nil {
 		return err
 	}
-	c.leaveOutCircling(byTopic, func(topics map[string]string) map[string]*loops.RefusedError {
-		return c.admin.loops.Admit(ctx, ends, topics)
-	})
+	if !c.checkLoops(ctx, stepAdmit, ends, byTopic) {
+		return nil
+	}
 	if c.shape(ctx, names, byTopic, target) {
 		if target, err = c.target.Metadata(ctx, wanted...); err != nil {
 			return err
 		}
 	}
-	c.leaveOutCircling(byTopic, func(topics map[string]string) map[string]*loops.RefusedError {
-		return c.admin.loops.Declare(ctx, topics)
-	})
+	if !c.checkLoops(ctx, stepDeclare, ends, byTopic) {
+		return nil
+	}
 	return c.demands(ctx, wanted, byTopic, target)
 }
 
@@ -237,7 +238,9 @@ func (c *Connector) leaveOut(t *pair, err error) {
 
 // demands reads what the target demands of batches, and aligns partitions.
 func (c *Connector) demands(ctx context.Context, wanted []string, byTopic map[string]*pair, target *wire.Metadata) error {
-	configs, unread := c.topicConfigs(ctx, wanted)
+	// The error for a topic that was not created would also block the topics whose configs may not be read.
+	existing := slices.DeleteFunc(slices.Clone(wanted), func(name string) bool { return len(target.Topics[name].Partitions) == 0 })
+	configs, unread := c.topicConfigs(ctx, existing)
 	expires, err := c.idExpiration(ctx)
 	if err != nil {
 		return err

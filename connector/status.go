@@ -160,6 +160,8 @@ const (
 	degradedAfter = 4 * time.Second
 	// unstartedAfter is how long a partition may take to begin before that counts as the route's trouble.
 	unstartedAfter = 10 * time.Second
+	// slowStartAfter replaces unstartedAfter for a partition whose start is slow but has not failed.
+	slowStartAfter = time.Minute
 	// troubledAfter is how long a running partition may try in vain before that counts as the route's trouble. With degradedAfter it stays below
 	// the 30 s within which a route must show that nothing moves.
 	troubledAfter = 15 * time.Second
@@ -215,11 +217,19 @@ func (c *Connector) watch() {
 // unstartedLocked says why a partition has not begun to run for long; empty if none is so. The caller holds mu.
 func (c *Connector) unstartedLocked(now time.Time) (reason string) {
 	for _, p := range c.parts {
-		if p.lane == nil && now.Sub(p.since) > unstartedAfter && !p.halted && p.absent.IsZero() {
-			return p.reason
+		if p.lane != nil || p.halted || !p.absent.IsZero() {
+			continue
+		}
+		switch waited := now.Sub(p.since); {
+		case p.reason != reasonStarting && p.reason != reasonLoopCheck:
+			if waited > unstartedAfter {
+				return p.reason
+			}
+		case waited > slowStartAfter:
+			reason = fmt.Sprintf("partition %s has not started for more than %s: %s", p.source, slowStartAfter, p.reason)
 		}
 	}
-	return ""
+	return reason
 }
 
 // troubledLocked says which running partitions have long been trying in vain to bring something to their target, which is no cluster out of reach. The

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -202,7 +203,7 @@ func TestStoreOutOfReachIsWaitedFor(t *testing.T) {
 	require.Eventually(t, func() bool { return store.asked.Load() > asked+2 }, 10*time.Second, 5*time.Millisecond)
 	require.Empty(t, claimed)
 	c.Add(both[1]) // as if it had been claimed before
-	require.Eventually(t, func() bool { return stateOf(c, both[1]).Reason != "not asked for yet" }, 10*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(stateOf(c, both[1]).Reason, offsets.ErrUnavailable.Error()) }, 10*time.Second, 5*time.Millisecond)
 	require.Equal(t, "starting", stateOf(c, both[1]).State, "a store that is away halts nothing")
 
 	store.down.Store(false)

@@ -100,11 +100,11 @@ func (i ids) with(more ...int64) ids {
 
 // Sieve is that of a source topic which was admitted; nil where nothing is dropped.
 func (w *Watch) Sieve(topic string) *Sieve {
-	w.rounds.Lock()
-	defer w.rounds.Unlock()
 	if !w.cfg.Drop {
 		return nil
 	}
+	w.rounds.Lock()
+	defer w.rounds.Unlock()
 	s := w.sieves[topic]
 	if s == nil {
 		s = newSieve(w.asked)
@@ -169,6 +169,12 @@ var ErrUnannounced = errors.New("loops: drop: the producer ids can't be named in
 // marker has them on return, or their claims do where others may overwrite that: nothing may be sent with an id before.
 // Errors: *RefusedError, ErrUnannounced; any other may pass.
 func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) error {
+	if !w.cfg.Drop { // the next review writes them; waiting for a round here would delay the partitions
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.announced[topic] = w.announced[topic].with(producers...)
+		return nil
+	}
 	w.rounds.Lock()
 	defer w.rounds.Unlock()
 	c := w.topics[topic]
@@ -176,9 +182,6 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 	if c != nil {
 		before = c.ids
 		c.ids = c.ids.with(producers...)
-	}
-	if !w.cfg.Drop {
-		return nil // they are written when it is next looked at
 	}
 	if c == nil {
 		return fmt.Errorf("%w: topic %s is not watched; clusters without an id can't be", ErrUnannounced, topic)

@@ -98,8 +98,9 @@ type Watch struct {
 	sieves map[string]*Sieve   // by source topic
 	asked  chan struct{}       // has one if a sieve was asked
 
-	mu      sync.Mutex
-	refused map[string]*RefusedError // by source topic; guarded by mu
+	mu        sync.Mutex
+	refused   map[string]*RefusedError // by source topic; guarded by mu
+	announced map[string]ids           // by source topic: producer IDs that are not in topics yet; guarded by mu
 }
 
 // copied is a topic that the route mirrors, or would.
@@ -123,7 +124,7 @@ func NewWatch(cfg Config, source, target Notes, log hclog.Logger, happened *even
 		cfg: cfg, source: bounded{source}, target: bounded{target}, events: happened, log: log,
 		topics: map[string]*copied{}, before: map[string][]Hop{},
 		stored: map[string]Marker{}, texts: map[string]string{}, sides: map[string]*failing{}, cut: map[string]bool{}, refused: map[string]*RefusedError{},
-		sieves: map[string]*Sieve{}, asked: make(chan struct{}, 1),
+		sieves: map[string]*Sieve{}, asked: make(chan struct{}, 1), announced: map[string]ids{},
 	}
 }
 
@@ -380,6 +381,10 @@ func (w *Watch) mine(h Hop, topic string) bool {
 func (w *Watch) judge() {
 	refused := map[string]*RefusedError{}
 	for topic, c := range w.topics {
+		w.mu.Lock()
+		c.ids = c.ids.with(w.announced[topic]...)
+		delete(w.announced, topic)
+		w.mu.Unlock()
 		w.remember(topic, c)
 		hop := w.own(topic, c)
 		hop.Before = fresh(w.before[topic])

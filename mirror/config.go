@@ -8,6 +8,8 @@ import (
 
 // Config is how lanes and streams behave.
 type Config struct {
+	// MaxBatchBytes is the size above which batches are split, whatever their target topic accepts; 0 = unlimited.
+	MaxBatchBytes int
 	// Streams is the number of mirror loops; partitions hash onto them.
 	Streams int
 	// LaneBytes is the most that one lane may hold, however long its round trips are.

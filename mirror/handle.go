@@ -19,6 +19,7 @@ type hand struct {
 	output   outputBudget
 
 	plan     *Plan
+	maxBytes int // larger batches are split; 0 = unlimited
 	aside    aside
 	habit    *habit
 	from     route.Offset // position before the first entry of in
@@ -36,6 +37,7 @@ func (l *Lane) handle(h *hand) {
 	generation, merge := l.in.generation, l.behindLocked()
 	c := &l.pos.checkpoint
 	h.plan, h.habit, h.from, h.aside = &l.plan, &l.habit, l.in.handled, l.in.aside
+	h.maxBytes = smallerLimit(smallerLimit(l.plan.MaxBatchBytes, l.stream.cfg.MaxBatchBytes), l.in.splitBytes)
 	h.producer = batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch, Sequence: l.out.ready}
 	held := l.in.held + int64(l.out.queue.len())*batch.PieceOverhead
 	l.mu.Unlock()
@@ -163,7 +165,7 @@ func (h *hand) group(i, merge int) int {
 func (h *hand) step(es []entry) error {
 	e := &es[0]
 	b := e.batch
-	o := batch.Options{From: h.from, MaxBytes: cmp.Or(h.plan.MaxBatchBytes, math.MaxInt32), Map: h.plan.Records}
+	o := batch.Options{From: h.from, MaxBytes: cmp.Or(h.maxBytes, math.MaxInt32), Map: h.plan.Records}
 	switch {
 	case len(b) == 0:
 		h.skip(e.first, e)
@@ -173,7 +175,7 @@ func (h *hand) step(es []entry) error {
 	case len(es) > 1, b.Magic() < 2, b.BaseOffset() < h.from, !b.Dense():
 	case b.AppendTime() && h.plan.KeepAppendTime:
 	case b.Codec() == batch.Zstd && h.plan.NoZstd:
-	case h.plan.MaxBatchBytes > 0 && len(b) > h.plan.MaxBatchBytes:
+	case h.maxBytes > 0 && len(b) > h.maxBytes:
 	case h.plan.Records != nil && h.habit.changes():
 	case h.plan.Records != nil:
 		changed, _, err := h.rewriter.Scan(b, h.plan.Records)

@@ -16,6 +16,8 @@ const minFetch = 64 << 10
 
 // intake is the lane's side towards the source: what it wants, and what came and was not handled yet.
 type intake struct {
+	splitBytes int // larger batches are split because they do not fit into a request; 0 = unlimited
+
 	position   route.Offset // next source offset to fetch
 	epoch      int32        // the source's leader epoch right before it; -1 when not known
 	handled    route.Offset // position after the last entry that the stream took

@@ -263,7 +263,7 @@ func (l *Lane) Answer(all bool, base route.Offset, f *route.Fault) {
 	switch {
 	case o.phase == failing: // what came after the first failure is found out by the take-over
 	case f != nil:
-		f = l.sizedLocked(i, f)
+		f = l.sizedLocked(i, l.splitLocked(i, f))
 		l.setAsideLocked(i, f)
 		l.failedLocked(f)
 	case all && l.elsewhereLocked(i, base):

@@ -157,8 +157,8 @@ func TestRouteOfVersion1HasNoNumbers(t *testing.T) {
 	require.Equal(t, map[string]int32{"x": 0}, got.FirstTopics)
 	require.False(t, got.Found(route.Partition{Topic: "x"}))
 	var version *VersionError
-	require.ErrorAs(t, json.Unmarshal([]byte(strings.Replace(old, `"v":1`, `"v":3`, 1)), &got), &version)
-	require.ErrorContains(t, version, "format version is 3, this program knows 2 only")
+	require.ErrorAs(t, json.Unmarshal([]byte(strings.Replace(old, `"v":1`, `"v":4`, 1)), &got), &version)
+	require.ErrorContains(t, version, "format version is 4, this program knows 3 only")
 }
 
 func TestFoundIsOfTheFirstDiscovery(t *testing.T) {

@@ -4,12 +4,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/route"
 )
 
 // RouteVersion is the version of the stored form of a Route that this code writes. It reads version 1 too.
 const RouteVersion = 2
+
+// routeVersionLooping is written instead of RouteVersion while Looping is not empty. Older releases reject unknown
+// fields, so they can read the state of every route that has no loop.
+const routeVersionLooping = 3
 
 // Route is what is remembered of a whole route.
 type Route struct {
@@ -22,6 +27,8 @@ type Route struct {
 	// each had then. The setting `start` applies to these partitions alone, those found later are copied from their beginning.
 	Discovered  bool
 	FirstTopics map[string]int32
+	// Looping lists, in sorted order, the source topics that loop detection rejected at its last check.
+	Looping []string
 	// Version is the store's count of writes: 0 when nothing was stored yet. SaveRoute refuses a Route whose Version is not the stored one,
 	// and stores it with the next.
 	Version int64
@@ -43,6 +50,7 @@ type storedRoute struct {
 	ProducerID    *int64       `json:"producer_id"`
 	Discovered    *bool        `json:"discovered"`
 	FirstTopics   *firstTopics `json:"first_topics"`
+	Looping       *[]string    `json:"looping,omitempty"`
 	Version       *int64       `json:"version"`
 }
 
@@ -70,16 +78,20 @@ func (r Route) MarshalJSON() ([]byte, error) {
 	if first == nil {
 		first = firstTopics{}
 	}
+	var looping *[]string
+	if len(r.Looping) > 0 {
+		version, looping = routeVersionLooping, &r.Looping
+	}
 	return json.Marshal(storedRoute{
 		V: &version, SourceCluster: &r.SourceCluster, TargetCluster: &r.TargetCluster, ProducerID: &r.ProducerID,
-		Discovered: &r.Discovered, FirstTopics: &first, Version: &r.Version,
+		Discovered: &r.Discovered, FirstTopics: &first, Looping: looping, Version: &r.Version,
 	})
 }
 
 // UnmarshalJSON reads the versioned form as strictly as a checkpoint's.
 func (r *Route) UnmarshalJSON(text []byte) error {
-	var s storedRoute
-	if err := decodeStrict(text, &s, 1, RouteVersion); err != nil {
+	s := storedRoute{Looping: new([]string)} // optional
+	if err := decodeStrict(text, &s, 1, RouteVersion, routeVersionLooping); err != nil {
 		return fmt.Errorf("decode route: %w", err)
 	}
 	if *s.ProducerID < -1 || *s.Version < 0 {
@@ -87,7 +99,7 @@ func (r *Route) UnmarshalJSON(text []byte) error {
 	}
 	*r = Route{
 		SourceCluster: *s.SourceCluster, TargetCluster: *s.TargetCluster, ProducerID: *s.ProducerID,
-		Discovered: *s.Discovered, FirstTopics: *s.FirstTopics, Version: *s.Version,
+		Discovered: *s.Discovered, FirstTopics: *s.FirstTopics, Looping: *s.Looping, Version: *s.Version,
 	}
 	if len(r.FirstTopics) == 0 {
 		r.FirstTopics = nil
@@ -98,5 +110,5 @@ func (r *Route) UnmarshalJSON(text []byte) error {
 // sameContent says that both hold the same but for the version.
 func (r Route) sameContent(o Route) bool {
 	return r.SourceCluster == o.SourceCluster && r.TargetCluster == o.TargetCluster && r.ProducerID == o.ProducerID &&
-		r.Discovered == o.Discovered && maps.Equal(r.FirstTopics, o.FirstTopics)
+		r.Discovered == o.Discovered && maps.Equal(r.FirstTopics, o.FirstTopics) && slices.Equal(r.Looping, o.Looping)
 }

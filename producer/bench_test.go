@@ -33,7 +33,7 @@ func BenchmarkRequest(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		r := l.build()
+		r := l.build(nil)
 		if len(r.items) != 100 {
 			b.Fatal(len(r.items))
 		}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,6 +34,8 @@ type target struct {
 	done  chan struct{}
 	wg    sync.WaitGroup
 	addrs []string
+
+	maxRequest atomic.Uint32 // socket.request.max.bytes, which DescribeConfigs does not report; 0 = unlimited
 
 	mu       sync.Mutex
 	leaders  map[route.Partition]int32
@@ -111,6 +114,9 @@ func (k *target) serve(id, conn int32, in *bufio.Reader, out io.Writer) error {
 	var size [4]byte
 	if _, err := io.ReadFull(in, size[:]); err != nil {
 		return err
+	}
+	if limit := k.maxRequest.Load(); limit > 0 && binary.BigEndian.Uint32(size[:]) > limit {
+		return io.EOF
 	}
 	b := make([]byte, binary.BigEndian.Uint32(size[:]))
 	if _, err := io.ReadFull(in, b); err != nil {

@@ -49,5 +49,8 @@ func linkFault(f *route.Fault, err error) *route.Fault {
 	if errors.As(err, &auth) {
 		f.Class, f.Code = route.Unreachable, "AUTHENTICATION"
 	}
+	if _, tooLarge := errors.AsType[*RequestTooLargeError](err); tooLarge {
+		f.Class, f.Code = route.Refused, "REQUEST_TOO_LARGE"
+	}
 	return f
 }

@@ -18,7 +18,8 @@ type link struct {
 	broker int32
 	kick   chan struct{} // there is news for the sender
 	reads  chan struct{} // a place for each log that may be read at the same time
-	later  []*Slot       // scratch of the sender: queued slots that are in the request already
+	limit  sizeLimit
+	later  []*Slot // scratch of the sender: queued slots that are in the request already
 
 	mu       sync.Mutex // guards what follows; a leaf: nothing is called while it is held but what asks the connection for a figure
 	queue    []*Slot    // lanes that have something to send, in turn
@@ -26,11 +27,18 @@ type link struct {
 	bytes    int64      // of them
 	flying   int        // slots with unanswered batches
 	window   window
+	sizes    connectionSizes
 	conn     *wire.Conn // nil while there is none
 }
 
 func newLink(p *Producer, broker int32) *link {
-	return &link{p: p, broker: broker, kick: make(chan struct{}, 1), reads: make(chan struct{}, maxReads)}
+	return &link{
+		p: p, broker: broker, kick: make(chan struct{}, 1), reads: make(chan struct{}, maxReads),
+		limit: sizeLimit{
+			dial: func(ctx context.Context) (*wire.Conn, error) { return p.client.Dial(ctx, broker) },
+			log:  p.log.With("broker", broker),
+		},
+	}
 }
 
 // push puts a slot, whose queued flag is set, at the end of the queue.
@@ -72,18 +80,21 @@ func (l *link) run(ctx context.Context) {
 		}
 		l.setConn(conn)
 		uncut := context.AfterFunc(ctx, conn.Cut) // a write that the broker does not read must not outlast us
+		l.limit.connected(ctx, conn)
 		l.serve(ctx, conn)
 		uncut()
 		conn.Close() // waits until everything unanswered was handed back
-		l.setConn(nil)
+		l.limit.disconnected(conn.Err(), l.setConn(nil))
 	}
 	l.refuse(context.Cause(ctx))
 }
 
-func (l *link) setConn(c *wire.Conn) {
+// setConn replaces the connection and returns the request sizes of the previous one.
+func (l *link) setConn(c *wire.Conn) (previous connectionSizes) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.conn = c
+	previous, l.sizes, l.conn = l.sizes, connectionSizes{}, c
+	return previous
 }
 
 // waitForWork returns true when there is a batch to send. Lanes that want to ask first are passed on at once: after a lost connection that is
@@ -139,7 +150,7 @@ func (l *link) serve(ctx context.Context, conn *wire.Conn) {
 	linger := time.NewTimer(time.Hour)
 	defer linger.Stop()
 	for l.waitToSend(ctx, conn, linger) {
-		r := l.build()
+		r := l.build(conn)
 		if len(r.items) == 0 {
 			l.p.recycle(r)
 			continue
@@ -191,11 +202,14 @@ func (l *link) roomLocked(now time.Time) bool {
 }
 
 // build fills a request with the next batch of every lane in the queue, each lane once, up to the size limit.
-func (l *link) build() *request {
+func (l *link) build(conn *wire.Conn) *request {
 	r := l.p.request(l)
+	header, brokerLimit := l.p.client.ProduceOverhead(), l.limit.bytes()
+	limit := min(brokerLimit, l.p.cfg.MaxRequestBytes)
+	r.overhead = header
 	number := l.p.builds.Add(1)
 	var again *Slot
-	for r.size < l.p.cfg.MaxRequestBytes {
+	for r.size < limit {
 		s := l.pop()
 		if s == nil {
 			break
@@ -215,9 +229,13 @@ func (l *link) build() *request {
 		if n <= 0 {
 			continue
 		}
+		if n += wire.BatchOverhead(s.target.Topic); header+n > brokerLimit {
+			l.rejectTooLarge(conn, s)
+			continue
+		}
 		// Two lanes of one target partition take turns. A broker keeps the batches of a request by partition: one of two is dropped, and the
 		// answer to the other is there for both. That a lane is alone says nothing of later, so it is counted and looked at here.
-		if r.size > 0 && r.size+n > l.p.cfg.MaxRequestBytes || s.company.Load() > 1 && r.has(s.target) {
+		if r.size > 0 && r.size+r.overhead+n > limit || s.company.Load() > 1 && r.has(s.target) {
 			again = s
 			break
 		}
@@ -304,6 +322,9 @@ func (l *link) answered(r *request, now time.Time, trip time.Duration, ok bool) 
 	}
 	if ok {
 		l.window.answered(now, int64(r.size), trip, r.alone)
+		l.sizes.answered = max(l.sizes.answered, r.size+r.overhead)
+	} else {
+		l.sizes.lost = max(l.sizes.lost, r.size+r.overhead)
 	}
 	l.mu.Unlock()
 	l.signal()

@@ -21,19 +21,22 @@ type item struct {
 
 // request is one Produce request from its making to its answer. Requests are reused.
 type request struct {
-	link  *link
-	items []item
-	size  int
-	all   bool
-	alone bool // nothing was unanswered when it was sent
-	sent  time.Time
-	wire  wire.Produce
-	done  func(*kmsg.ProduceResponse, error) // r.answered, made once
+	link     *link
+	items    []item
+	size     int
+	overhead int // upper bound for the bytes of the request that are not batches
+	all      bool
+	alone    bool // nothing was unanswered when it was sent
+	sent     time.Time
+	wire     wire.Produce
+	done     func(*kmsg.ProduceResponse, error) // r.answered, made once
 }
 
 func (r *request) add(s *Slot, b batch.Batch, all bool) {
 	r.items = append(r.items, item{s, b, all})
 	r.size += len(b)
+	r.overhead += wire.BatchOverhead(s.target.Topic)
+	s.unanswered.Add(1)
 	r.all = r.all || all
 }
 
@@ -93,6 +96,9 @@ func (r *request) answered(resp *kmsg.ProduceResponse, err error) {
 			r.link.p.metrics.errors.WithLabelValues(fault.Code).Inc()
 		}
 		it.slot.lane.Answer(r.all, base, fault)
+		if it.slot.unanswered.Add(-1) == 0 && it.slot.waitsForResponses.Swap(false) {
+			it.slot.Wake()
+		}
 		if it.slot.private.Load() {
 			it.slot.prompt.Store(err == nil && trip < r.link.p.cfg.Late)
 		}

@@ -65,6 +65,9 @@ func New(cl cluster.Config, cfg Config, log hclog.Logger) (*Client, error) {
 	return c, nil
 }
 
+// Label names the cluster in error messages.
+func (c *Client) Label() string { return c.cluster.Label() }
+
 // Denied names the cluster, the principal and the ACL in an authorization failure. See [cluster.Identity.Denied].
 func (c *Client) Denied(needed cluster.ACL, err error) error {
 	return c.identity.Load().Denied(needed, err)

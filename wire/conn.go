@@ -125,6 +125,9 @@ func newConn(nc net.Conn, broker int32, addr string, client *Client) *Conn {
 // Broker is the id of the broker at the other end, -1 if the connection was made to a bootstrap address.
 func (c *Conn) Broker() int32 { return c.broker }
 
+// Addr is the host:port at the other end.
+func (c *Conn) Addr() string { return c.addr }
+
 // MaxVersion is the newest version of a request that both ends speak, -1 when there is none.
 func (c *Conn) MaxVersion(key int16) int16 { return c.versions.max(key) }
 

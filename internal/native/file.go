@@ -74,6 +74,7 @@ type Worker struct {
 	Memory          conf.Bytes    `yaml:"memory"`   // of the whole process; at least 64MiB
 	Spill           Spill         `yaml:"spill"`
 	InFlight        string        `yaml:"in_flight"`        // unanswered bytes per target broker: a size, or auto, which measures
+	MaxRequestSize  conf.Bytes    `yaml:"max_request_size"` // largest Produce request; larger batches are split; 0: only the broker's limit applies
 	AckWindow       int           `yaml:"ack_window"`       // batches of which only the last is sent with acks=all; 1 = each
 	CommitInterval  conf.Duration `yaml:"commit_interval"`  // how often positions are stored
 	ShutdownTimeout conf.Duration `yaml:"shutdown_timeout"` // how long draining may take at the end

@@ -180,6 +180,9 @@ func (f *File) ValidateWorker() error {
 	if w.AckWindow < 1 || w.AckWindow > mostAckWindow {
 		faults = append(faults, Fault("worker.ack_window", strconv.Itoa(w.AckWindow), "must be 1 to "+strconv.Itoa(mostAckWindow)+" batches"))
 	}
+	if size := w.MaxRequestSize; size != 0 && (size < 16<<10 || size > 64<<20) {
+		faults = append(faults, Fault("worker.max_request_size", size.String(), "must be 0 or between 16KiB and 64MiB"))
+	}
 	if w.CommitInterval < leastCommitInterval {
 		faults = append(faults, Fault("worker.commit_interval (--commit-interval)", w.CommitInterval.String(), "must be at least "+leastCommitInterval.String()))
 	}

@@ -43,6 +43,7 @@ func TestEveryFaultNamesItsKey(t *testing.T) {
 		"worker.memory":                   func(f *File) { f.Worker.Memory = 1 << 20 },
 		"worker.ack_window":               func(f *File) { f.Worker.AckWindow = 10_001 },
 		"worker.commit_interval":          func(f *File) { f.Worker.CommitInterval = 1 },
+		"worker.max_request_size":         func(f *File) { f.Worker.MaxRequestSize = 100 },
 		"worker.in_flight":                func(f *File) { f.Worker.InFlight = "much" },
 		"worker.spill.max_bytes":          func(f *File) { f.Worker.Spill.MaxBytes = 1 << 20 },
 		"worker.spill.dir":                func(f *File) { f.Worker.Spill.MaxBytes = 1 << 30 },

@@ -93,7 +93,7 @@ func testDurable(t *testing.T, open Open) {
 	for _, c := range want {
 		require.NoError(t, s.Begin(t.Context(), nil, c))
 	}
-	require.NoError(t, s.SaveRoute(t.Context(), offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true, FirstTopics: map[string]int32{"a": 13, "b": 2}}))
+	require.NoError(t, s.SaveRoute(t.Context(), offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true, FirstTopics: map[string]int32{"a": 13, "b": 2}, Looping: []string{"a"}}))
 	require.NoError(t, s.Close())
 	require.NoError(t, s.Close(), "closing again is allowed")
 
@@ -113,7 +113,7 @@ func testDurable(t *testing.T, open Open) {
 	}
 	r, err := s.Route(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true, FirstTopics: map[string]int32{"a": 13, "b": 2}, Version: 1}, r)
+	require.Equal(t, offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true, FirstTopics: map[string]int32{"a": 13, "b": 2}, Looping: []string{"a"}, Version: 1}, r)
 }
 
 func testRoute(t *testing.T, open Open) {

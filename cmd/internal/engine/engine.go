@@ -84,6 +84,7 @@ func Config(f *native.File, now time.Time) (connector.Config, error) {
 	cfg := connector.DefaultConfig()
 	cfg.Streams, cfg.Fetchers, cfg.MemoryBytes = f.Worker.Streams, f.Worker.Fetchers, int64(f.Worker.Memory)
 	cfg.InFlightBytes, cfg.AckWindow = inFlight, f.Worker.AckWindow
+	cfg.MaxRequestBytes = int(f.Worker.MaxRequestSize)
 	cfg.CommitInterval, cfg.ShutdownTimeout = f.Worker.CommitInterval.Duration(), f.Worker.ShutdownTimeout.Duration()
 	cfg.Isolation, cfg.CreateTopics = f.Route.Isolation, f.Route.Topics.Create
 	cfg.Limits = mirror.Limits{RecordsPerSecond: f.Route.Limits.RecordsPerSecond, BytesPerSecond: float64(f.Route.Limits.BytesPerSecond)}

@@ -1,0 +1,260 @@
+package connector_test
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/cluster"
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/wire"
+)
+
+// TestErrorsNameTheirCause shares one broker between its subtests. The broker has an authorizer and a small
+// socket.request.max.bytes. Clients of its plaintext listener are super users. Clients of its SASL_SSL listener may do
+// everything on topics except for what a subtest denies, and nothing on groups or on the cluster resource.
+func TestErrorsNameTheirCause(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Start(t, kafkatest.Options{Secure: true, Config: map[string]string{
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users":           "User:ANONYMOUS", "socket.request.max.bytes": "500000",
+		"listener.name.secure.ssl.client.auth": "required",
+	}})
+	createACLs(t, k, kadm.NewACLs().Topics("*").Allow(securePrincipal).Operations(kadm.OpAll))
+	t.Run("missing ACLs", func(t *testing.T) { testMissingACLs(t, k) })
+	t.Run("request size limit from the broker config", func(t *testing.T) {
+		testRequestSizeLimit(t, k, "readable", cluster.Config{Name: "dst", Bootstrap: k.Bootstrap()})
+	})
+	t.Run("request size limit without DescribeConfigs", func(t *testing.T) {
+		testRequestSizeLimit(t, k, "unreadable", secureConfig(k, "dst"))
+	})
+	t.Run("wrong listener", func(t *testing.T) { testWrongListener(t, k) })
+}
+
+const securePrincipal = "User:causeway"
+
+func secureConfig(k *kafkatest.Cluster, name string) cluster.Config {
+	s := k.Secure()
+	return cluster.Config{
+		Name: name, Bootstrap: s.Bootstrap, TLS: cluster.TLS{CAFile: s.CAFile, CertFile: s.CertFile, KeyFile: s.KeyFile},
+		SASL: cluster.SASL{Mechanism: "PLAIN", Username: s.User, Password: cluster.Secret(s.Password)},
+	}
+}
+
+func createACLs(t *testing.T, k *kafkatest.Cluster, acls *kadm.ACLBuilder) {
+	t.Helper()
+	admin := kadm.NewClient(k.Client(t))
+	created, err := admin.CreateACLs(t.Context(), acls.ResourcePatternType(kadm.ACLPatternLiteral))
+	require.NoError(t, err)
+	for _, acl := range created {
+		require.NoError(t, acl.Err, acl.ErrMessage)
+	}
+}
+
+// observedConnector is a running connector with its events and its log.
+type observedConnector struct {
+	*connector.Connector
+	events *events.Log
+
+	mu  sync.Mutex
+	log strings.Builder
+}
+
+func (o *observedConnector) Write(line []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.log.Write(line)
+}
+
+func (o *observedConnector) logged() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.log.String()
+}
+
+// requireEvent waits for an event of a type and topic whose reason contains the text.
+func (o *observedConnector) requireEvent(t *testing.T, kind events.Type, topic, text string) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		return slices.ContainsFunc(o.events.Since(0), func(e events.Event) bool {
+			return e.Type == kind && e.Topic == topic && strings.Contains(e.Reason, text)
+		})
+	}, 20*time.Second, 10*time.Millisecond, "no %s event with %q", kind, text)
+}
+
+// requireHalted waits until partition 0 of a topic is halted, with the text in its reason and in an event.
+func (o *observedConnector) requireHalted(t *testing.T, topic, text string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		s := stateOf(o.Connector, route.Partition{Topic: topic})
+		assert.Equal(c, string(mirror.Halted), s.State)
+		assert.Contains(c, s.Reason, text)
+	}, 40*time.Second, 10*time.Millisecond)
+	o.requireEvent(t, events.PartitionHalted, topic, text)
+}
+
+// startObserved runs a connector that copies each topic T to T-copy until the test ends.
+func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Config) *observedConnector {
+	t.Helper()
+	o := &observedConnector{}
+	store, err := bolt.Open(t.TempDir())
+	require.NoError(t, err)
+	hc := handler.DefaultConfig()
+	hc.Rename = "{topic}-copy"
+	h, err := handler.New(hc, "src", "dst")
+	require.NoError(t, err)
+	log, registry := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: o}), prometheus.NewRegistry()
+	r := route.Route{Source: "src", Target: "dst", ID: "1"}
+	o.events = events.NewLog(r, "w1", 1000, log, registry)
+	o.Connector, err = connector.New(cfg, connector.Deps{
+		Log: log, Registerer: registry, Route: r, Worker: "w1", Store: store, Events: o.events, Handler: h,
+		Source: source, Target: target,
+	})
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- o.Run(ctx) }()
+	t.Cleanup(func() {
+		cancel()
+		assert.NoError(t, <-done)
+		assert.NoError(t, store.Close())
+		if t.Failed() {
+			t.Log(o.logged())
+		}
+	})
+	return o
+}
+
+func testMissingACLs(t *testing.T, k *kafkatest.Cluster) {
+	t.Helper()
+	cases := []struct {
+		topic, denied string
+		operation     kadm.ACLOperation
+		want          string
+	}{
+		{"noread", "noread", kadm.OpRead, "source cluster src denies Read on topic noread"},
+		{"hidden", "hidden", kadm.OpDescribe, "source cluster src denies Describe on topic hidden"},
+		{"nowrite", "nowrite-copy", kadm.OpWrite, "target cluster dst denies Write on topic nowrite-copy"},
+		{"tohidden", "tohidden-copy", kadm.OpAll, "target cluster dst denies Describe on topic tohidden-copy"},
+		{"nocreate", "nocreate-copy", kadm.OpCreate, "target cluster dst denies Create on topic nocreate-copy"},
+		{"noalter", "noalter-copy", kadm.OpAlter, "target cluster dst denies Alter on topic noalter-copy"},
+		{"letter", "dlq-letter", kadm.OpWrite, "target cluster dst denies Write on topic dlq-letter"},
+	}
+	for _, c := range cases {
+		createACLs(t, k, kadm.NewACLs().Topics(c.denied).Deny(securePrincipal).Operations(c.operation))
+	}
+	createACLs(t, k, kadm.NewACLs().Topics("nowrite-copy").Deny(securePrincipal).Operations(kadm.OpDescribeConfigs))
+	k.CreateTopic(t, "noalter-copy", 1, nil)
+	k.CreateTopic(t, "letter-copy", 1, map[string]string{"cleanup.policy": "compact"}) // rejects records without a key
+	client := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for _, c := range cases {
+		k.CreateTopic(t, c.topic, map[bool]int{false: 1, true: 2}[c.topic == "noalter"], nil)
+		produce(t, client, &kgo.Record{Topic: c.topic, Value: []byte("x")})
+	}
+
+	cfg := connector.DefaultConfig()
+	cfg.On.Refused, cfg.DeadLetter = mirror.DeadLetter, "dlq-{topic}"
+	o := startObserved(t, secureConfig(k, "src"), secureConfig(k, "dst"), cfg)
+	for _, c := range cases {
+		o.Add(route.Partition{Topic: c.topic})
+	}
+	const principal = " to principal " + securePrincipal
+	for _, c := range cases {
+		o.requireHalted(t, c.topic, c.want+principal)
+	}
+	o.requireEvent(t, events.LoopsUnseen, "", "source cluster src denies Describe on group __causeway.*"+principal)
+	o.requireEvent(t, events.LoopsUnseen, "", "target cluster dst denies Read on group __causeway.@src@dst@1"+principal)
+	require.Contains(t, o.logged(), "target cluster dst denies DescribeConfigs on the cluster resource"+principal)
+	require.Contains(t, o.logged(), "target cluster dst denies DescribeConfigs on topic nowrite-copy"+principal)
+	require.NotContains(t, o.logged(), "kafka server:", "the log contains a text of the client library")
+}
+
+func testRequestSizeLimit(t *testing.T, k *kafkatest.Cluster, prefix string, target cluster.Config) {
+	t.Helper()
+	source := kafkatest.Shared(t, kafkatest.Kafka3)
+	backlog, batches, record := prefix+"-backlog", prefix+"-batches", prefix+"-record"
+	source.CreateTopic(t, backlog, 16, nil)
+	source.CreateTopic(t, batches, 1, nil)
+	source.CreateTopic(t, record, 1, nil)
+	kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: backlog, Records: 4000, ValueBytes: 1000, Codec: "none"})
+	client := source.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(100*time.Millisecond))
+	random := func(topic string, size int) *kgo.Record {
+		value := make([]byte, size)
+		_, _ = rand.Read(value)
+		return &kgo.Record{Topic: topic, Value: value}
+	}
+	produce(t, client, random(batches, 300_000), random(batches, 300_000), random(batches, 300_000))
+	produce(t, client, random(batches, 499_000)) // just fits
+	produce(t, client, random(record, 10))
+	produce(t, client, random(record, 900_000))
+
+	o := startObserved(t, cluster.Config{Name: "src", Bootstrap: source.Bootstrap()}, target, connector.DefaultConfig())
+	o.Add(slices.Concat(parts(backlog, 16), parts(batches, 1), parts(record, 1))...)
+	o.requireHalted(t, record, "socket.request.max.bytes")
+	o.requireHalted(t, record, " 500000 ")
+	for _, topic := range []string{backlog, batches} {
+		caughtUp(t, o.Connector, topic)
+		diff := kafkatest.Compare(t, source.Bootstrap(), k.Bootstrap(), topic, topic+"-copy")
+		require.True(t, diff.Equal(), diff.String())
+	}
+	require.Equal(t, "mirroring", o.Status().State)
+	for _, e := range o.events.Since(0) {
+		require.False(t, e.Type == events.PartitionHalted && e.Topic != record, "another partition halted: %+v", e)
+	}
+}
+
+func testWrongListener(t *testing.T, k *kafkatest.Cluster) {
+	t.Helper()
+	web := httptest.NewServer(http.NotFoundHandler())
+	defer web.Close()
+	for want, change := range map[cluster.DisconnectCause]func(*cluster.Config){
+		cluster.CauseListenerWithoutTLS:        func(c *cluster.Config) { c.Bootstrap = k.Bootstrap() },
+		cluster.CauseTLSRequired:               func(c *cluster.Config) { c.TLS = cluster.TLS{} },
+		cluster.CauseClientCertificateRequired: func(c *cluster.Config) { c.TLS.CertFile, c.TLS.KeyFile = "", "" },
+		cluster.CauseSASLRequired:              func(c *cluster.Config) { c.SASL = cluster.SASL{} },
+		cluster.CauseNotKafka: func(c *cluster.Config) {
+			c.TLS, c.Bootstrap = cluster.TLS{}, []string{web.Listener.Addr().String()}
+			c.ClientID = "line\nbreak" // an HTTP server responds only after a complete line
+		},
+	} {
+		cfg := secureConfig(k, "dst").WithRole(cluster.RoleTarget)
+		change(&cfg)
+		client, err := wire.NewClient(cfg, hclog.NewNullLogger())
+		require.NoError(t, err)
+		admin := cluster.NewAdmin(cfg, hclog.NewNullLogger())
+		_, wireErr := client.Metadata(t.Context())
+		_, adminErr := admin.Topics(t.Context())
+		client.Close()
+		require.NoError(t, admin.Close())
+		for _, err := range []error{wireErr, adminErr} {
+			t.Log(err)
+			var disconnect *cluster.DisconnectError
+			if assert.ErrorAs(t, err, &disconnect) {
+				assert.Equal(t, want, disconnect.Cause)
+			}
+			assert.ErrorContains(t, err, "target cluster dst")
+			assert.ErrorContains(t, err, cfg.Bootstrap[0])
+			assert.NotContains(t, fmt.Sprint(err), "EOF")
+		}
+	}
+}

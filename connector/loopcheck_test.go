@@ -1,0 +1,128 @@
+package connector_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/route"
+)
+
+func fakeCluster(t *testing.T, id string, topics ...string) *kfake.Cluster {
+	t.Helper()
+	k, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(1, topics...))
+	require.NoError(t, err)
+	t.Cleanup(k.Close)
+	return k
+}
+
+func appendRecord(t *testing.T, k *kfake.Cluster, topic string) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(k.ListenAddrs()...), kgo.DefaultProduceTopic(topic))
+	require.NoError(t, err)
+	defer client.Close()
+	produce(t, client, kgo.StringRecord("x"))
+}
+
+// startSameName starts a connector that keeps topic names, with its state in dir.
+func startSameName(t *testing.T, from, to *kfake.Cluster, dir string, change func(*connector.Config)) (
+	c *connector.Connector, log *events.Log, stop func(),
+) {
+	t.Helper()
+	store, err := bolt.Open(dir)
+	require.NoError(t, err)
+	return startAs(t, from.ListenAddrs(), to.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
+		cfg.LoopInterval, hc.Rename = 50*time.Millisecond, "{topic}"
+		change(cfg)
+	})
+}
+
+// failCoordinator makes every FindCoordinator request fail.
+func failCoordinator(k *kfake.Cluster) {
+	k.ControlKey(int16(kmsg.FindCoordinator), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		k.KeepControl()
+		resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
+		resp.ErrorCode, resp.NodeID = kerr.CoordinatorNotAvailable.Code, -1
+		return resp, nil, true
+	})
+}
+
+func TestUnavailableGroupCoordinatorDoesNotDelayPartitionsWithCheckpoints(t *testing.T) {
+	t.Parallel()
+	a, b, dir := fakeCluster(t, "a", "old", "later", "new"), fakeCluster(t, "b", "old", "later", "new"), t.TempDir()
+	old, later, fresh := route.Partition{Topic: "old"}, route.Partition{Topic: "later"}, route.Partition{Topic: "new"}
+	c, _, stop := startSameName(t, a, b, dir, func(*connector.Config) {})
+	c.Add(old, later)
+	awaitCopied(t, c, old, later)
+	stop()
+
+	failCoordinator(b)
+	for _, topic := range []string{"old", "later", "new"} {
+		appendRecord(t, a, topic)
+	}
+	copied := func(p route.Partition) func() bool {
+		return func() bool { return b.PartitionInfo(p.Topic, 0).HighWatermark == 1 }
+	}
+	c, log, _ := startSameName(t, a, b, dir, func(cfg *connector.Config) { cfg.LoopWait = 6 * time.Second })
+	c.Add(old, fresh)
+	require.Eventually(t, copied(old), 5*time.Second, 5*time.Millisecond)
+	c.Add(later) // while loop detection is waiting for the coordinator
+	require.Eventually(t, copied(later), 5*time.Second, 5*time.Millisecond)
+
+	require.Contains(t, stateOf(c, fresh).Reason, "group coordinator")
+	require.Eventually(t, copied(fresh), 20*time.Second, 5*time.Millisecond, "the wait of a new topic is bounded")
+	for _, e := range log.Since(0) {
+		require.NotEqual(t, events.RouteDegraded, e.Type)
+	}
+}
+
+// Partitions with a checkpoint start before their loop check. A loop must still be stopped, and must stay stopped
+// after a restart.
+func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
+	t.Parallel()
+	a, b, dir := fakeCluster(t, "a", "ring"), fakeCluster(t, "b", "ring"), t.TempDir()
+	ring := route.Partition{Topic: "ring"}
+	forward, _, _ := startSameName(t, a, b, t.TempDir(), func(*connector.Config) {})
+	forward.Add(ring)
+	awaitCopied(t, forward, ring)
+
+	// The reverse route gets a checkpoint while it cannot see the marker of the forward route.
+	var hidden atomic.Bool
+	hidden.Store(true)
+	b.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		return req.ResponseKind(), nil, hidden.Load()
+	})
+	reverse, _, stop := startSameName(t, b, a, dir, func(*connector.Config) {})
+	reverse.Add(ring)
+	awaitCopied(t, reverse, ring)
+	stop()
+	hidden.Store(false)
+
+	halted := func() bool { return stateOf(reverse, ring).State == "halted" }
+	reverse, _, stop = startSameName(t, b, a, dir, func(cfg *connector.Config) { cfg.LoopInterval = time.Hour })
+	reverse.Add(ring)
+	require.Eventually(t, halted, 20*time.Second, 5*time.Millisecond)
+	stop()
+
+	appendRecord(t, b, "ring")
+	b.ControlKey(int16(kmsg.ListGroups), func(kmsg.Request) (kmsg.Response, error, bool) {
+		b.DropControl()
+		b.SleepControl(func() { <-time.After(time.Second) }) // the loop check is slower than the start of a partition
+		return nil, nil, false
+	})
+	reverse, _, _ = startSameName(t, b, a, dir, func(*connector.Config) {})
+	reverse.Add(ring)
+	require.Eventually(t, halted, 20*time.Second, 5*time.Millisecond)
+	require.Zero(t, a.PartitionInfo("ring", 0).HighWatermark, "a record was copied in a loop")
+}

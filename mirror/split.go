@@ -1,0 +1,46 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/route"
+)
+
+// requestTooLargeError is the sink's error for a batch that it did not send because no request can hold it.
+type requestTooLargeError interface {
+	error
+	MaxBatchBytes() int
+}
+
+// splitLocked handles the failure of entry i if the batch was too large for a request. If the batch can be split, the
+// lane lowers its batch size and the returned error is retriable. Otherwise the returned error halts the partition.
+//
+// The lane reads from its checkpoint again, so the batch boundaries change. The sequence of each record stays the same,
+// and takeover already handles other boundaries because merging changes them too.
+func (l *Lane) splitLocked(i uint64, f *route.Fault) *route.Fault {
+	tooLarge, ok := errors.AsType[requestTooLargeError](f.Err)
+	q := &l.out.queue
+	if !ok || f.Class != route.Refused || i < q.head || i >= q.tail {
+		return f
+	}
+	e, limit, result := q.at(i), tooLarge.MaxBatchBytes(), *f
+	if e.records == 1 || limit <= 0 || smallerLimit(l.in.splitBytes, limit) == l.in.splitBytes {
+		result.Err = fmt.Errorf("source offset %d: %w", e.first, f.Err)
+		return &result
+	}
+	result.Class = route.Busy
+	if l.out.flying.len() == 0 { // otherwise the retry fails in the same way and splits the batch
+		l.in.splitBytes = limit
+		l.resetLocked()
+	}
+	return &result
+}
+
+// smallerLimit returns the smaller of two limits, where 0 means unlimited.
+func smallerLimit(a, b int) int {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}

@@ -1,0 +1,35 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/route"
+)
+
+type batchLimitError int
+
+func (batchLimitError) Error() string        { return "too large" }
+func (e batchLimitError) MaxBatchBytes() int { return int(e) }
+
+func TestBatchTooLargeForARequestIsSplitBeforeItHalts(t *testing.T) {
+	t.Parallel()
+	on := DefaultPolicies()
+	on.Oversized = Skip // does not apply: the target topic has not rejected the record
+	r := newRig(t, firstAt(0), 1, Plan{On: on})
+	r.openAt()
+	tooLarge := &route.Fault{Class: route.Refused, Code: "REQUEST_TOO_LARGE", Err: batchLimitError(1)}
+	both := made{base: 2, numbers: []int{2, 3}}
+	r.feed(4, both)
+	r.take(true, 2, 2, 3)
+	r.lane.Answer(true, route.NoOffset, tooLarge)
+	require.False(t, r.lane.Halted())
+
+	r.hint(stands(1))
+	r.feed(4, both)
+	r.take(true, 2, 2)
+	r.lane.Answer(true, route.NoOffset, tooLarge)
+	require.True(t, r.lane.Halted())
+	require.EqualValues(t, 2, r.lane.Status().Acked)
+}

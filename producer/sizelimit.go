@@ -1,0 +1,208 @@
+package producer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/cluster"
+	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/wire"
+)
+
+const (
+	// smallestLimit is the smallest request size limit that probing can find, in bytes.
+	smallestLimit = 4 << 10
+	// probeAfter is the number of consecutive suspicious disconnects after which the limit is probed.
+	probeAfter = 2
+	// confirmations is the number of connections on which a probed limit must be reproduced.
+	confirmations = 2
+)
+
+// sizeLimit finds the size of the largest request that one broker accepts. Only the link's goroutine uses it.
+//
+// A broker closes the connection when a request exceeds socket.request.max.bytes. To the client that looks the same as
+// a network failure or a broker restart, so a disconnect alone never sets a limit. The limit comes from the broker's
+// config, or from probing if the config is not readable or a proxy has a lower limit. Probing sends requests that have
+// no effect, and accepts a limit only if the broker reproducibly responds to N bytes and disconnects at N+1 bytes.
+type sizeLimit struct {
+	dial func(context.Context) (*wire.Conn, error)
+	log  hclog.Logger
+
+	configured int  // the broker's socket.request.max.bytes; 0 if unknown
+	skipConfig bool // the last connection failed while reading the config, which must not prevent producing
+	probed     int  // 0 if probing has found no limit
+	suspicious int  // consecutive disconnects that may have been caused by a request's size
+	suspect    int  // size of the largest request that was lost in the last of those disconnects
+}
+
+// connectionSizes are the largest request sizes seen on one connection.
+type connectionSizes struct{ answered, lost int }
+
+// bytes returns the limit, or math.MaxInt if none is known.
+func (s *sizeLimit) bytes() int {
+	limit := math.MaxInt
+	for _, known := range []int{s.configured, s.probed} {
+		if known > 0 {
+			limit = min(limit, known)
+		}
+	}
+	return limit
+}
+
+// disconnected records how a connection ended.
+func (s *sizeLimit) disconnected(err error, sizes connectionSizes) {
+	if !closedByPeer(err) || sizes.lost <= max(sizes.answered, smallestLimit) {
+		s.suspicious = 0
+		return
+	}
+	s.suspicious++
+	s.suspect = sizes.lost
+}
+
+// connected updates the limit for a new connection. The broker may have restarted with another config.
+func (s *sizeLimit) connected(ctx context.Context, conn *wire.Conn) {
+	if s.skipConfig {
+		s.skipConfig = false
+	} else if err := s.readConfig(ctx, conn); err != nil {
+		s.log.Debug("failed to read the request size limit of the target broker", "err", err)
+		if s.skipConfig = conn.Err() != nil; s.skipConfig {
+			return
+		}
+	}
+	probe := sizeProbe{dial: s.dial}
+	defer probe.close()
+	if s.probed > 0 && probe.accepts(ctx, s.probed+1) {
+		s.probed = 0
+	}
+	if s.suspicious < probeAfter {
+		return
+	}
+	s.suspicious = 0
+	if limit := probe.findLimit(ctx, s.suspect); limit > 0 {
+		s.probed = limit
+		s.log.Warn("target broker closes the connection on large requests; sending smaller requests",
+			"limit_bytes", limit, "likely_cause", wire.MaxRequestSizeKey)
+	}
+}
+
+func (s *sizeLimit) readConfig(ctx context.Context, conn *wire.Conn) (err error) {
+	s.configured, err = conn.MaxRequestSize(ctx)
+	return err
+}
+
+func closedByPeer(err error) bool {
+	_, closed := errors.AsType[*cluster.DisconnectError](err)
+	return closed
+}
+
+// sizeProbe sends padded requests on connections of its own.
+type sizeProbe struct {
+	dial func(context.Context) (*wire.Conn, error)
+	conn *wire.Conn // nil until needed, and after a disconnect
+	err  error      // a failure that says nothing about size; it makes the whole probe inconclusive
+}
+
+// accepts reports whether the broker responds to a request of the given size.
+func (p *sizeProbe) accepts(ctx context.Context, size int) bool {
+	if p.err == nil && p.conn == nil {
+		p.conn, p.err = p.dial(ctx)
+	}
+	if p.err != nil {
+		return false
+	}
+	err := p.conn.SendPadded(ctx, size)
+	if err == nil {
+		return true
+	}
+	p.close()
+	if !closedByPeer(err) {
+		p.err = err
+	}
+	return false
+}
+
+// findLimit returns the size of the largest accepted request if it is below suspect, and 0 otherwise or if in doubt.
+func (p *sizeProbe) findLimit(ctx context.Context, suspect int) int {
+	if p.accepts(ctx, suspect) || !p.accepts(ctx, smallestLimit) {
+		return 0
+	}
+	accepted, rejected := smallestLimit, suspect
+	for rejected-accepted > 1 {
+		if size := (accepted + rejected) / 2; p.accepts(ctx, size) {
+			accepted = size
+		} else {
+			rejected = size
+		}
+	}
+	// A network failure during the search gives a wrong result, which does not pass this check. Two accepted requests
+	// on one connection rule out a link that fails after a certain time or number of bytes.
+	for range confirmations {
+		for _, size := range []int{accepted, accepted, rejected} {
+			if p.accepts(ctx, size) != (size == accepted) || p.err != nil {
+				return 0
+			}
+		}
+	}
+	return accepted
+}
+
+func (p *sizeProbe) close() {
+	if p.conn != nil {
+		p.conn.Close()
+		p.conn = nil
+	}
+}
+
+// RequestTooLargeError reports a batch that does not fit into a request to its leader, even alone. It was not sent.
+type RequestTooLargeError struct {
+	Cluster    string
+	Broker     int32
+	Addr       string
+	BatchBytes int
+	Limit      int  // size of the largest request that the broker accepts
+	Overhead   int  // bytes that a request needs in addition to the batch
+	Probed     bool // Limit was found by probing, not read from the broker's config
+}
+
+// Error names the broker, both sizes and the config to change.
+func (e *RequestTooLargeError) Error() string {
+	cause := "that is its " + wire.MaxRequestSizeKey
+	if e.Probed {
+		cause = "the likely cause is its " + wire.MaxRequestSizeKey
+	}
+	return fmt.Sprintf("a batch of %d bytes does not fit into a request: broker %d (%s) of %s closes the connection "+
+		"on requests above %d bytes; %s; raise it to at least %d and restart the broker",
+		e.BatchBytes, e.Broker, e.Addr, e.Cluster, e.Limit, cause, e.BatchBytes+e.Overhead)
+}
+
+// MaxBatchBytes is the size of the largest batch that fits. The lane splits its batches to that size.
+func (e *RequestTooLargeError) MaxBatchBytes() int { return e.Limit - e.Overhead }
+
+// rejectTooLarge fails the slot's next batch if it still exceeds the broker's limit. A lane expects its results in
+// order, so while earlier batches are in flight the slot is only marked, and is woken by the last of their responses.
+func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
+	s.waitsForResponses.Store(true)
+	if s.unanswered.Load() > 0 {
+		return
+	}
+	s.waitsForResponses.Store(false)
+	b, all := s.lane.Take()
+	if b == nil {
+		s.Wake()
+		return
+	}
+	err := &RequestTooLargeError{
+		Cluster: l.p.client.Label(), Broker: l.broker, Addr: conn.Addr(), BatchBytes: len(b), Limit: l.limit.bytes(),
+		Overhead: l.p.client.ProduceOverhead() + wire.BatchOverhead(s.target.Topic), Probed: l.limit.bytes() != l.limit.configured,
+	}
+	f := classify(err)
+	if len(b) <= err.MaxBatchBytes() { // the lane was reset since Next; it retries without halting
+		f.Class = route.Moved
+	}
+	l.p.metrics.errors.WithLabelValues(f.Code).Inc()
+	s.lane.Answer(all, route.NoOffset, f)
+}
