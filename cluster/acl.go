@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -123,6 +125,9 @@ func (e *AuthorizationError) Error() string {
 	text := fmt.Sprintf("%s denies %s to principal %s", e.Cluster, e.ACL, e.Principal)
 	if code, ok := protocolCode(e.Err); ok {
 		text = kerr.TypedErrorForCode(code).Message + ": " + text
+	}
+	if topic, ok := errors.AsType[*sarama.TopicError](e.Err); ok && topic.ErrMsg != nil {
+		text += " (broker message: " + *topic.ErrMsg + ")"
 	}
 	return text + "; grant this ACL"
 }

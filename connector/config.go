@@ -54,7 +54,7 @@ type Config struct {
 	DropLoops bool
 	// LoopInterval is how often the markers of both clusters, and the target's topics, are looked at.
 	LoopInterval time.Duration
-	// LoopWait is how long a topic without a checkpoint waits for loop detection before it starts unchecked.
+	// LoopWait is how long a partition without a checkpoint waits for loop detection before it starts unchecked.
 	LoopWait time.Duration
 	// Limits are what all partitions of this worker together may take from the source.
 	Limits mirror.Limits

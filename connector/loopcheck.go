@@ -17,9 +17,9 @@ import (
 // marker requests therefore run in circleLoop. The control loop, which starts partitions, only queues loop checks and
 // reads their results:
 //
-//   - A topic with a checkpoint starts at once. If its check then finds a loop, the topic is stopped.
-//   - A new topic waits for its check, for at most Config.LoopWait. So does a topic that an earlier check has rejected,
-//     because it would otherwise copy records in a loop for a moment after every restart.
+//   - A partition with a checkpoint starts at once. If its topic's check then finds a loop, the partition is stopped.
+//   - A new partition waits for the check, for at most Config.LoopWait. So does every partition of a topic that an
+//     earlier check has rejected, because it would otherwise copy records in a loop for a moment after each restart.
 //   - With Config.DropLoops every topic waits without a limit. The markers then decide which records are copied.
 
 // reasonLoopCheck is the status reason of a partition that waits for its loop check.
@@ -138,6 +138,9 @@ func (c *Connector) checkLoops(ctx context.Context, step loopStep, ends loops.En
 	if !c.cfg.DropLoops {
 		maps.DeleteFunc(unfinished, func(_ string, deadline time.Time) bool { return time.Now().After(deadline) })
 		c.markResumed(ctx, byTopic, slices.Collect(maps.Keys(unfinished)))
+		if len(unfinished) > 0 {
+			time.AfterFunc(time.Until(slices.MinFunc(slices.Collect(maps.Values(unfinished)), time.Time.Compare)), c.signal)
+		}
 	}
 	rejected, remaining := c.admin.loops.Refused(), false
 	for name := range topics {
@@ -145,23 +148,33 @@ func (c *Connector) checkLoops(ctx context.Context, step loopStep, ends loops.En
 		switch t := byTopic[name]; {
 		case rejected[name] != nil:
 			c.leaveOut(t, &haltError{rejected[name]})
-		case waits && !t.resumed:
-			c.mu.Lock()
-			for _, p := range t.parts {
-				p.reason = reasonLoopCheck
-			}
-			c.mu.Unlock()
-			t.topic.Source = ""
-		default:
-			remaining = true
+		case waits:
+			c.leaveOutWaiting(t)
 		}
+		remaining = remaining || byTopic[name].topic.Source != ""
 	}
 	return remaining
 }
 
+// leaveOutWaiting removes the partitions that must wait for the loop check from this start attempt.
+func (c *Connector) leaveOutWaiting(t *pair) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t.parts = slices.DeleteFunc(t.parts, func(p *partition) bool {
+		_, resumed := t.resumed[p.source]
+		if !resumed {
+			p.reason = reasonLoopCheck
+		}
+		return !resumed
+	})
+	if len(t.parts) == 0 {
+		t.topic.Source = ""
+	}
+}
+
 // markResumed sets pair.resumed for the named topics. If the store fails, the topics wait as if they were new.
 func (c *Connector) markResumed(ctx context.Context, byTopic map[string]*pair, names []string) {
-	names = slices.DeleteFunc(names, func(name string) bool { return byTopic[name].resumed })
+	names = slices.DeleteFunc(names, func(name string) bool { return byTopic[name].resumed != nil })
 	if len(names) == 0 {
 		return
 	}
@@ -178,8 +191,8 @@ func (c *Connector) markResumed(ctx context.Context, byTopic map[string]*pair, n
 			}
 		}
 		known, err := c.deps.Store.Load(ctx, keys)
-		for p := range known {
-			byTopic[p.Topic].resumed = true
+		for _, name := range names {
+			byTopic[name].resumed = known
 		}
 		return err
 	}

@@ -42,7 +42,8 @@ type pair struct {
 	// newcomers is the producer id of the partitions that begin now on a target which may know the route's; nil until one is needed.
 	newcomers *int64
 	growErr   error // why partitions could not be added to the target topic
-	resumed   bool  // the topic has a checkpoint and does not wait for its loop check
+	// resumed has the checkpoints of the partitions that do not wait for the loop check; nil if they were not loaded.
+	resumed map[route.Partition]offsets.Checkpoint
 }
 
 // startAll starts what can be started; whole says that nothing is left, the error why something is. Each partition has its own reason too.
