@@ -55,6 +55,9 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, try bool)
 	if err != nil {
 		return nil, err
 	}
+	if err := s.adaptToBroker(controller, details); err != nil {
+		return nil, err
+	}
 	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details, adminTimeout, try))
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/loops"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/producer"
@@ -37,6 +38,10 @@ type Config struct {
 	// Start is where partitions of topics begin that the route's first discovery found: earliest, latest, or a time (RFC 3339).
 	Start        string
 	CreateTopics bool // on the target
+	// ReplicationFactor is that of created topics; 0 means the target's default.
+	ReplicationFactor int16
+	// TopicConfigs decides which configs created topics get, and which differences of existing topics are intended.
+	TopicConfigs topicconfig.Policy
 	// On is what becomes of partitions in trouble.
 	On mirror.Policies
 	// DeadLetter is the topic on the target for records that it refuses; {topic} in it stands for the source topic.

@@ -79,6 +79,7 @@ type administration struct {
 	markerAdmins [2]*cluster.Admin
 	letters      *letters.Box
 	sightings    *sightings
+	configs      *configWatch
 }
 
 func administer(cfg Config, deps Deps, target *wire.Client) administration {
@@ -88,6 +89,7 @@ func administer(cfg Config, deps Deps, target *wire.Client) administration {
 		markerAdmins: [2]*cluster.Admin{
 			cluster.NewAdmin(deps.Source, deps.Log.Named("loops")), cluster.NewAdmin(deps.Target, deps.Log.Named("loops")),
 		},
+		configs: &configWatch{byTarget: map[string]configState{}},
 	}
 	a.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Takes: &cfg.Selection, Alone: !cfg.Share, Drop: cfg.DropLoops},
 		a.markerAdmins[0], a.markerAdmins[1], deps.Log.Named("loops"), deps.Events)
@@ -195,6 +197,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	watching.Go(func() { c.doubtLoop(control) })
 	watching.Go(func() { c.limitLoop(control) })
 	watching.Go(func() { c.targetLoop(control) })
+	watching.Go(func() { c.configLoop(control) })
 	watching.Go(func() { c.shortLoop(control) })
 	watching.Go(func() { c.lagLoop(control) })
 	watching.Go(func() { c.circleLoop(control) })

@@ -61,7 +61,7 @@ func (c *Connector) post(ctx context.Context, t *pair, topic string, number int3
 	}
 	parts := m.Topics[topic].Partitions
 	if len(parts) == 0 && c.cfg.CreateTopics && cluster.Classify(m.Topics[topic].Err) != cluster.Authorization {
-		if err = c.admin.target.CreateTopic(ctx, cluster.TopicSpec{Name: topic, Partitions: int32(len(t.target.Partitions)), ReplicationFactor: -1}); err != nil {
+		if err = c.createDeadLetterTopic(ctx, t.topic.Source, topic, int32(len(t.target.Partitions))); err != nil {
 			return uncreated(err)
 		}
 		if m, err = c.target.Metadata(ctx, topic); err != nil {

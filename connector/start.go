@@ -68,6 +68,7 @@ func (c *Connector) startAll(ctx context.Context, parts []*partition) (whole boo
 		c.spillAlone(ctx, parts, source)
 		return false, err
 	}
+	c.compareBeforeStart(ctx, byTopic)
 	all, faults := true, make([]error, len(names))
 	var unfinished atomic.Bool
 	var topics errgroup.Group
@@ -275,7 +276,7 @@ func cmpErr(err error) error {
 
 // shape creates the target topics that are missing, all at once, and adds partitions to those that have fewer than their sources.
 func (c *Connector) shape(ctx context.Context, names []string, byTopic map[string]*pair, target *wire.Metadata) (changed bool) {
-	missing := map[string]cluster.TopicSpec{}
+	missing := topicGroups{}
 	for _, name := range names {
 		t := byTopic[name]
 		if t.topic.Source == "" {
@@ -286,8 +287,8 @@ func (c *Connector) shape(ctx context.Context, names []string, byTopic map[strin
 		case have >= want:
 		case !c.cfg.CreateTopics && have == 0:
 			c.leaveOut(t, &haltError{fmt.Errorf("target topic %s: does not exist, and create-topics is false", to)})
-		case have == 0: // of several that go into one topic the widest
-			missing[to] = cluster.TopicSpec{Name: to, Partitions: max(want, missing[to].Partitions), ReplicationFactor: -1}
+		case have == 0:
+			missing[to] = append(missing[to], name)
 		case c.cfg.CreateTopics:
 			changed = c.grow(ctx, t, want) || changed
 		}
@@ -295,7 +296,7 @@ func (c *Connector) shape(ctx context.Context, names []string, byTopic map[strin
 	if len(missing) == 0 {
 		return changed
 	}
-	failed := c.admin.target.CreateTopics(ctx, slices.Collect(maps.Values(missing))...)
+	failed := c.createTargets(ctx, missing)
 	for _, name := range names {
 		if t := byTopic[name]; t.topic.Source != "" && failed[t.topic.Target] != nil {
 			c.leaveOut(t, uncreated(failed[t.topic.Target]))

@@ -30,14 +30,15 @@ func TestSettingsThatCannotBeReadYet(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+			kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "orders-copy"))
 			require.NoError(t, err)
 			t.Cleanup(kc.Close)
 			var asked atomic.Int64
 			kc.ControlKey(int16(kmsg.DescribeConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
 				kc.KeepControl()
 				req, ok := r.(*kmsg.DescribeConfigsRequest)
-				if !ok || req.Resources[0].ResourceType != tc.resource || asked.Add(1) > 1 {
+				// The comparison with the source's configs names its keys. It is not under test here.
+				if !ok || req.Resources[0].ResourceType != tc.resource || req.Resources[0].ConfigNames != nil || asked.Add(1) > 1 {
 					return nil, nil, false
 				}
 				resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)

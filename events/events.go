@@ -226,11 +226,16 @@ func (l *Log) keepLocked(e Event) Event {
 }
 
 // Emit numbers, stamps, counts, logs and keeps an event, and returns it as kept.
-func (l *Log) Emit(e Event) Event {
+func (l *Log) Emit(e Event) Event { return l.emit(e, e.Severity == Error) }
+
+// EmitStored is Emit for an event that the next Flush stores even if it is not an error.
+func (l *Log) EmitStored(e Event) Event { return l.emit(e, true) }
+
+func (l *Log) emit(e Event, store bool) Event {
 	l.mu.Lock()
 	e.Time, e.Route, e.Worker = time.Now(), l.route, l.worker
 	e = l.keepLocked(e)
-	if l.store != nil && e.Severity == Error {
+	if l.store != nil && store {
 		l.unstored = append(l.unstored, e)
 		l.unstored = l.unstored[max(0, len(l.unstored)-l.most):]
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/batch"
 )
@@ -69,6 +70,15 @@ func (h *Handler) Topic(topic string) (Topic, error) {
 	}
 	w := h.topics[topic]
 	return Topic{Source: topic, Target: target, Records: w.records, Fingerprint: w.fingerprint}, nil
+}
+
+// Sources returns the source topics that map to a target topic, whether or not they exist or are selected: those with
+// an explicit mapping, and the one that the rename pattern maps to it, if any.
+func (h *Handler) Sources(target string) (mapped, renamed []string) {
+	if source, ok := h.mapping.unrenamed(target); ok && h.mapping.table[source] == "" {
+		renamed = []string{source}
+	}
+	return slices.Clone(h.mapping.sources[target]), renamed
 }
 
 // Limits are those of the configuration, by source topic. The caller does not change the map.

@@ -73,6 +73,19 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 	return m, nil
 }
 
+// withoutAutoCreation keeps a Metadata request from creating topics. Before version 4 (Kafka 0.11) the request has no
+// flag for that, and a broker with auto.create.topics.enable creates each named topic with its defaults. Such a broker
+// is asked for all topics instead.
+func withoutAutoCreation(req kmsg.Request) kmsg.Request {
+	named, ok := req.(*kmsg.MetadataRequest)
+	if !ok || named.Version >= 4 || len(named.Topics) == 0 {
+		return req
+	}
+	all := *named
+	all.Topics = nil
+	return &all
+}
+
 func (c *Client) topicMetadata(t *kmsg.MetadataResponseTopic) TopicMetadata {
 	out := TopicMetadata{
 		Name: *t.Topic, ID: route.TopicID(t.TopicID), Internal: t.IsInternal, Err: c.topicError("Describe", *t.Topic, t.ErrorCode),

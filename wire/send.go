@@ -20,7 +20,7 @@ func (c *Conn) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 		return nil, fmt.Errorf("send %s: %w", kmsg.NameForKey(req.Key()), ErrUnsupported)
 	}
 	req.SetVersion(v)
-	return c.call(ctx, req)
+	return c.call(ctx, withoutAutoCreation(req))
 }
 
 // call is Call in the version that the request has.

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/cluster"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/loops"
 )
 
@@ -138,17 +139,18 @@ func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
 	require.Equal(t, 1, code)
 	for _, line := range []string{
 		`error    target partitions "3" of topic grown: the source has 4, and route.topics.create is false; add partitions, let the mirror do it, or set route.topics.partition_mismatch to modulo`,
-		`warning  target max.message.bytes "1000000" of topic large: the source allows 5000000; larger records halt their partition (route.on.oversized); raise it to the source's`,
+		`warning  target max.message.bytes "1000000" of topic large: the target topic rejects large records that the source accepts; set it to 5000000; ` + topicconfig.Remedy,
 		`warning  target message.timestamp.type "LogAppendTime" of topic timed: records get the time of their copy in place of their own; set it to CreateTime`,
 		`warning  target compression.type "gzip" of topic squeezed: its brokers compress each batch anew, at their expense; set it to producer`,
-		`warning  target cleanup.policy "compact" of topic compacted: a record without a key is refused and halts its partition; the source allows it; set it to the source's`,
+		`error    target cleanup.policy "compact" of topic compacted: the target topic removes older records of a key that the source keeps, ` +
+			`and rejects records without a key; set it to delete; ` + topicconfig.Remedy,
 		`error    route.topics.create (--create-topics) "false" of topic new: the target does not have it; create it, or let the mirror do it`,
 		`warning  route.topics.include (--topics) "nosuch": does not exist on the source; create it, or mend the name; it is mirrored once it is there`,
 	} {
 		require.Contains(t, stdout, line+"\n")
 	}
 	require.Regexp(t, `error    target min.insync.replicas "9" of topic doubted: there are only [0-9] replicas, so nothing can be produced with acks=all; lower it, or add replicas\n`, stdout)
-	require.Contains(t, stdout, "3 errors, 5 warnings\n")
+	require.Contains(t, stdout, "4 errors, 4 warnings\n")
 
 	code, stdout = l.check(t, l.file(t, `include: [grown, new, large]`, "", ""), "-o", "json")
 	require.Equal(t, 0, code, "the mirror may add partitions and create: %s", stdout)
@@ -213,7 +215,7 @@ func TestCheckNamesRightsThatLack(t *testing.T) {
 		`error    source rights "no Describe" of topic hidden: the mirror's user may not see it; grant Read and Describe on the topic`,
 		`error    target rights "no Write" of topic unwritten: the mirror's user may not produce; grant Write on the topic`,
 		`error    target rights "no Read" of topic unwritten: after a restart or a lost connection it can't be found out what arrived, and the partition halts; grant Read on the topic`,
-		`warning  source rights "no DescribeConfigs" of topic blind: limits can't be compared; grant it on the topic while you check, or compare by hand`,
+		`warning  source rights "no DescribeConfigs" of topic blind: retention and limits cannot be compared; grant DescribeConfigs on the topic`,
 		`error    target rights "no Describe" of topic fresh: the mirror's user may not see it; grant Write, Read and Describe on the topic`,
 	} {
 		require.Contains(t, stdout, line+"\n")
@@ -330,15 +332,20 @@ func TestCheckJudgesATopicAsItWouldBeCreated(t *testing.T) {
 		"message.max.bytes": "1000", "min.insync.replicas": "2", "default.replication.factor": "1", "log.message.timestamp.type": "LogAppendTime",
 	})})
 	_, stdout := l.check(t, l.file(t, "include: [orders]", "", ""))
-	require.Contains(t, stdout, `warning  target max.message.bytes "1000" of topic orders: `)
-	require.Contains(t, stdout, `warning  target message.timestamp.type "LogAppendTime" of topic orders: `)
 	require.Contains(t, stdout, `warning  target default.replication.factor "1" of topic orders: min.insync.replicas is 2`)
+	require.Contains(t, stdout, "0 errors, 1 warning\n", "the topic gets the source's configs, not the broker's defaults")
+	const defaults = "  sync: {configs: {exclude: [message.timestamp.type]}}\n"
+	_, stdout = l.check(t, l.file(t, "include: [orders], replication_factor: 2", "", defaults))
+	require.Contains(t, stdout, `warning  target message.timestamp.type "LogAppendTime" of topic orders: `)
+	require.Contains(t, stdout, "0 errors, 1 warning\n")
 }
 
 func TestCheckFindsRecordsFromTheFuture(t *testing.T) {
 	t.Parallel()
-	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "now", "soon", "late")},
-		[]kfake.Opt{kfake.BrokerConfigs(map[string]string{"log.message.timestamp.after.max.ms": "3600000"})})
+	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "now", "soon", "late")}, nil)
+	for _, topic := range []string{"now", "soon", "late"} {
+		require.NoError(t, l.target.CreateTopic(topic, 1, map[string]string{"message.timestamp.after.max.ms": "3600000"}))
+	}
 	writer, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...), kgo.DisableClientMetrics())
 	require.NoError(t, err)
 	t.Cleanup(writer.Close)

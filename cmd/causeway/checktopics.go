@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,6 +47,7 @@ type topicPair struct {
 	handler.Topic
 
 	source, target topicFacts
+	merged         []*topicPair // all pairs with the same target topic, including this one
 }
 
 // checkTopics compares the topics that would be mirrored with what they would become.
@@ -68,6 +68,7 @@ func (p *preflight) checkTopics(ctx context.Context, source, target *checkedSide
 		return
 	}
 	if p.ask(ctx, source, target, pairs) {
+		groupByTarget(pairs)
 		for _, t := range pairs {
 			p.checkSource(t)
 			p.checkTarget(ctx, target, t)
@@ -342,32 +343,26 @@ func (p *preflight) checkCreation(ctx context.Context, target *checkedSide, t *t
 		p.add(point{bad, key, "false", "the target does not have it", "create it, or let the mirror do it"}, t.Target)
 		return
 	}
-	spec := cluster.TopicSpec{Name: t.Target, Partitions: max(t.source.partitions, 1), ReplicationFactor: -1}
-	if err := target.admin.TryTopic(ctx, spec); err != nil {
-		p.add(target.uncreated(point{Key: key, Value: "true"}, err, "Create on the topic or the cluster"), t.Target)
+	if !p.validateCreation(ctx, target, t, point{Key: key, Value: "true"}) {
 		return
 	}
 	p.add(point{good, key, "true", "the target does not have it yet and would create it", ""}, t.Target)
 	p.checkDefaults(target, t)
 }
 
-// checkDefaults judges a topic as it would be created: the mirror leaves all but the number of partitions to the brokers.
+// checkDefaults checks a topic as it would be created, with the configs that validateCreation has found.
 func (p *preflight) checkDefaults(target *checkedSide, t *topicPair) {
+	p.checkLimits(target, t)
 	if target.configsErr != nil {
 		p.add(point{warn, "target defaults", "unknown", "what it would be created with can't be read", "grant DescribeConfigs on the cluster, or check again once it is there"}, t.Target)
 		return
 	}
-	t.target.configs = map[string]string{"max.message.bytes": target.configs["message.max.bytes"]}
-	for _, name := range []string{
-		"compression.type", "cleanup.policy", "min.insync.replicas", "message.timestamp.type",
-		"message.timestamp.before.max.ms", "message.timestamp.after.max.ms", "message.timestamp.difference.max.ms",
-	} {
-		t.target.configs[name] = cmp.Or(target.configs["log."+name], target.configs[name])
-	}
-	p.checkLimits(target, t)
 	// No more than warnings: controllers that run apart from the brokers go by a default.replication.factor of their own.
-	const key, remedy = "target default.replication.factor", "raise it, or create the topic by hand"
+	key, remedy := "target default.replication.factor", "raise it, set route.topics.replication_factor, or create the topic by hand"
 	replicas, err := strconv.ParseInt(target.configs["default.replication.factor"], 10, 64)
+	if n := p.settings.Route.Topics.ReplicationFactor; n > 0 {
+		key, remedy, replicas, err = "route.topics.replication_factor", "raise it", int64(n), nil
+	}
 	switch least, _ := t.target.setting("min.insync.replicas"); {
 	case err != nil:
 	case replicas < least:
@@ -435,7 +430,7 @@ func (p *preflight) checkReplicas(t *topicPair) {
 // checkLimits looks for records that the source takes and the target refuses or changes.
 func (p *preflight) checkLimits(target *checkedSide, t *topicPair) {
 	if t.source.configs == nil {
-		p.add(point{warn, "source rights", "no DescribeConfigs", "limits can't be compared", "grant it on the topic while you check, or compare by hand"}, t.Source)
+		p.add(point{warn, "source rights", "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, t.Source)
 		return
 	}
 	from, to := &t.source, &t.target
@@ -448,27 +443,7 @@ func (p *preflight) checkLimits(target *checkedSide, t *topicPair) {
 	if to.configs["message.timestamp.type"] == "LogAppendTime" && from.configs["message.timestamp.type"] != "LogAppendTime" {
 		p.add(point{warn, "target message.timestamp.type", "LogAppendTime", "records get the time of their copy in place of their own", "set it to CreateTime"}, t.Target)
 	}
-	if strings.Contains(to.configs["cleanup.policy"], "compact") && !strings.Contains(from.configs["cleanup.policy"], "compact") {
-		p.add(point{warn, "target cleanup.policy", to.configs["cleanup.policy"], "a record without a key is refused and halts its partition; the source allows it", "set it to the source's"}, t.Target)
-	}
-	p.checkLess(t, "max.message.bytes", "larger records halt their partition (route.on.oversized)")
-	for _, bound := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms", "message.timestamp.difference.max.ms"} {
-		// An hour ahead is the default of Kafka 4, and room enough for sound clocks: checkClocks tells of records that need more.
-		ms, _ := to.setting(bound)
-		roomy := bound == "message.timestamp.after.max.ms" && ms >= time.Hour.Milliseconds()
-		if !roomy && to.configs["message.timestamp.type"] != "LogAppendTime" {
-			p.checkLess(t, bound, "records whose times are farther off halt their partition (route.on.refused)")
-		}
-	}
-}
-
-// checkLess wants a limit of the target that is not below the source's.
-func (p *preflight) checkLess(t *topicPair, name, reason string) {
-	s, known := t.source.setting(name)
-	d, ok := t.target.setting(name)
-	if known && ok && d < s {
-		p.add(point{warn, "target " + name, decimal(d), fmt.Sprintf("the source allows %d; %s", s, reason), "raise it to the source's"}, t.Target)
-	}
+	p.checkConflicts(t)
 }
 
 func decimal[N ~int16 | ~int32 | ~int64](n N) string { return strconv.FormatInt(int64(n), 10) }

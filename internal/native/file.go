@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/conf"
 	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/route"
 	"github.com/causeway-mirror/causeway/spill"
 )
@@ -36,6 +37,7 @@ type Route struct {
 	Source     cluster.Config    `yaml:"source"` // the cluster that is read
 	Target     cluster.Config    `yaml:"target"` // the cluster that is written to
 	Topics     Topics            `yaml:"topics"`
+	Sync       Sync              `yaml:"sync"`
 	Start      string            `yaml:"start"`     // where the first discovery's topics begin: earliest, latest, a time (RFC 3339) or a duration back
 	Isolation  string            `yaml:"isolation"` // read_committed, or read_uncommitted, which copies open and aborted transactions too
 	Delivery   string            `yaml:"delivery"`  // exactly-once; there is nothing else
@@ -43,6 +45,11 @@ type Route struct {
 	DeadLetter DeadLetter        `yaml:"dead_letter"`
 	Loops      string            `yaml:"loops"` // of topics that would go in a circle: refuse, or drop what the other route brought
 	Limits     Limits            `yaml:"limits"`
+}
+
+// Sync is what the route copies in addition to records.
+type Sync struct {
+	Configs topicconfig.Policy `yaml:"configs"` // exceptions to the [topic configs](topic-configs.md) that are copied and compared
 }
 
 // DeadLetter is where records go that the target refuses, if route.on says so.
@@ -62,6 +69,8 @@ type Topics struct {
 	Exclude          []string      `yaml:"exclude"`           // patterns of those among them that are not copied
 	Create           bool          `yaml:"create"`            // whether topics that the target lacks are created
 	DiscoverInterval conf.Duration `yaml:"discover_interval"` // how often new topics and partitions are looked for
+
+	ReplicationFactor int `yaml:"replication_factor"` // replicas of each created topic; 0 = the target's default.replication.factor
 
 	handler.Config `yaml:",inline"`
 }

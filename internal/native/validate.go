@@ -43,6 +43,8 @@ func (f *File) ValidateRoute() error {
 		Prefixed(r.Source.Validate(), "route.source (--source): "),
 		Prefixed(r.Target.Validate(), "route.target (--target): "),
 		TopicFaults(r.Topics.Validate()),
+		validateReplicationFactor(r.Topics.ReplicationFactor),
+		Prefixed(r.Sync.Configs.Validate(), "route.sync.configs."),
 		f.ValidateModes(),
 	}
 	for _, name := range []struct{ key, value string }{
@@ -58,6 +60,14 @@ func (f *File) ValidateRoute() error {
 	_, filterErr := f.Filter()
 	faults = append(faults, Positive("route.topics.discover_interval", r.Topics.DiscoverInterval), validatePolicies(r.On), validateDeadLetter(r.DeadLetter.Topic), filterErr)
 	return errors.Join(faults...)
+}
+
+// validateReplicationFactor also accepts -1, which is how Kafka and MirrorMaker 2 ask for the broker's default.
+func validateReplicationFactor(n int) error {
+	if n >= -1 && n <= math.MaxInt16 {
+		return nil
+	}
+	return Fault("route.topics.replication_factor", strconv.Itoa(n), "must be between 1 and 32767, or 0 for the target's default")
 }
 
 // ValidateMapping judges what the route's names are made of: the mapping file, and the clusters' names in the rename pattern.

@@ -152,7 +152,7 @@ func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
 	k.CreateTopic(t, topic, 1, map[string]string{
 		"cleanup.policy": "compact", "segment.ms": "200", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "0", "segment.bytes": "1048576",
 	})
-	k.CreateTopic(t, to, 1, nil)
+	k.CreateTopic(t, to, 1, map[string]string{"retention.ms": "-1"})
 	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1h")...)
 	m.start(t)
 	w, others, rolling := newAuthor(t, k, topic, "a", "b", "c", "d"), newAuthor(t, k, topic, "e", "f"), newAuthor(t, k, topic, "rolling")

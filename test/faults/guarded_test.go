@@ -51,7 +51,7 @@ func newGuarded(t *testing.T) *guarded {
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS", "min.insync.replicas": "2",
 	}})
 	g.admin = kadm.NewClient(g.Client(t))
-	g.allow(t, kadm.NewACLs().Topics("*").Allow(principal(reader)).Operations(kadm.OpRead, kadm.OpDescribe))
+	g.allow(t, kadm.NewACLs().Topics("*").Allow(principal(reader)).Operations(kadm.OpRead, kadm.OpDescribe, kadm.OpDescribeConfigs))
 	g.allow(t, kadm.NewACLs().Topics("*").Allow(principal(writer)).
 		Operations(kadm.OpWrite, kadm.OpRead, kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpCreate, kadm.OpAlter))
 	g.allow(t, kadm.NewACLs().Clusters().Allow(principal(writer)).Operations(kadm.OpDescribeConfigs))

@@ -133,7 +133,7 @@ func TestC7RefusedRecordsByPolicy(t *testing.T) {
 	}
 	rest := append(append([][]byte{}, small[:6]...), small[7:10]...)
 	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), bulky+","+keyless, "--rename", "{topic}.copy")...)
-	m.args = append(m.args, "--config", m.file(t, "route: {on: {oversized: dead-letter, refused: skip}}\n"))
+	m.args = append(m.args, "--config", m.file(t, "route: {on: {oversized: dead-letter, refused: skip}, sync: {configs: {exclude: [cleanup.policy]}}}\n"))
 	m.start(t)
 	for topic, why := range map[string]string{bulky: "oversized: MESSAGE_TOO_LARGE", keyless: "refused: INVALID_RECORD"} {
 		m.caughtUp(t, topic)

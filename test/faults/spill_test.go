@@ -24,7 +24,8 @@ func newSpilling(t *testing.T, src, dst *kafkatest.Cluster, topic string, id int
 	s := &spilling{topic: topic, to: topic + ".copy"}
 	s.mirrorer = newMirrorer(t, topic, between(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "300ms",
 		"--spill-max", "8GiB")...)
-	s.args = append(s.args, "--config", s.file(t, fmt.Sprintf("route: {id: %d}\n", id)))
+	// The copy must outlast the source's short retention.
+	s.args = append(s.args, "--config", s.file(t, fmt.Sprintf("route: {id: %d, sync: {configs: {overrides: {retention.ms: -1}}}}\n", id)))
 	var configs map[string]string
 	if testkit.Long() {
 		configs = map[string]string{"retention.ms": "30000", "segment.ms": "2000"}

@@ -87,6 +87,7 @@ func Config(f *native.File, now time.Time) (connector.Config, error) {
 	cfg.MaxRequestBytes = int(f.Worker.MaxRequestSize)
 	cfg.CommitInterval, cfg.ShutdownTimeout = f.Worker.CommitInterval.Duration(), f.Worker.ShutdownTimeout.Duration()
 	cfg.Isolation, cfg.CreateTopics = f.Route.Isolation, f.Route.Topics.Create
+	cfg.ReplicationFactor, cfg.TopicConfigs = int16(f.Route.Topics.ReplicationFactor), f.Route.Sync.Configs
 	cfg.Limits = mirror.Limits{RecordsPerSecond: f.Route.Limits.RecordsPerSecond, BytesPerSecond: float64(f.Route.Limits.BytesPerSecond)}
 	cfg.Selection = Selection(f)
 	cfg.DropLoops = f.Route.Loops == native.LoopsDrop

@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/IBM/sarama"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// TryTopics is TryTopic for many topics. It returns the errors by topic name.
+func (a *Admin) TryTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
+	return a.createTopics(ctx, "try to create topic", specs, true)
+}
+
+// RejectionReason returns the error code and message with which a broker rejected a topic, without the context that Admin
+// adds. It returns any other error unchanged.
+func RejectionReason(err error) error {
+	if rejected, ok := errors.AsType[*sarama.TopicError](err); ok {
+		return withKafkaNames(rejected)
+	}
+	return err
+}
+
+// adaptToBroker prepares a CreateTopics request for an old controller. Before version 4 of the request (Kafka 2.4,
+// KIP-464), the replication factor -1 is rejected, so the client must look up the default.
+func (s *session) adaptToBroker(controller *sarama.Broker, details map[string]*sarama.TopicDetail) error {
+	versions, err := controller.ApiVersions(&sarama.ApiVersionsRequest{})
+	if err != nil {
+		return err
+	}
+	newest := map[kmsg.Key]int16{}
+	for _, api := range versions.ApiKeys {
+		newest[kmsg.Key(api.ApiKey)] = api.MaxVersion
+	}
+	switch version := newest[kmsg.CreateTopics]; {
+	case version >= 4:
+		return nil
+	case version < 2: // version 0 would even ignore validate-only
+		return fmt.Errorf("broker %d is older than Kafka 0.11; upgrade it: %w", controller.ID(), sarama.ErrUnsupportedVersion)
+	}
+	var factor int16
+	for _, detail := range details {
+		if detail.ReplicationFactor != -1 {
+			continue
+		}
+		if factor == 0 {
+			if factor, err = s.defaultReplicationFactor(controller.ID()); err != nil {
+				return fmt.Errorf("a broker before Kafka 2.4 needs an explicit replication factor, and its default cannot be "+
+					"read; set route.topics.replication_factor, or grant DescribeConfigs on the cluster: %w", err)
+			}
+		}
+		detail.ReplicationFactor = factor
+	}
+	return nil
+}
+
+func (s *session) defaultReplicationFactor(broker int32) (int16, error) {
+	configs, err := s.brokerSettings(strconv.Itoa(int(broker)))
+	if err != nil {
+		return 0, err
+	}
+	factor, err := strconv.ParseInt(configs["default.replication.factor"], 10, 16)
+	if err != nil {
+		return 0, fmt.Errorf("parse default.replication.factor: %w", err)
+	}
+	return int16(factor), nil
+}

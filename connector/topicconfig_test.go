@@ -1,0 +1,279 @@
+package connector_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+)
+
+// configLab is a source and a target cluster in memory, and a connector that compares their configs often.
+type configLab struct {
+	t              *testing.T
+	source, target *kfake.Cluster
+	store          offsets.EventReader
+	connector      *connector.Connector
+	events         *events.Log
+}
+
+func newConfigLab(t *testing.T) *configLab {
+	t.Helper()
+	l := &configLab{t: t}
+	for _, c := range []**kfake.Cluster{&l.source, &l.target} {
+		var err error
+		*c, err = kfake.NewCluster(kfake.NumBrokers(1))
+		require.NoError(t, err)
+		t.Cleanup((*c).Close)
+	}
+	return l
+}
+
+// mirror starts the connector with partition 0 of the topic "orders".
+func (l *configLab) mirror(change func(*connector.Config, *handler.Config)) {
+	l.t.Helper()
+	store, err := bolt.Open(l.t.TempDir())
+	require.NoError(l.t, err)
+	l.store = store
+	l.connector, l.events, _ = startAs(l.t, l.source.ListenAddrs(), l.target.ListenAddrs(), store,
+		func(cfg *connector.Config, h *handler.Config) {
+			cfg.LoopInterval = 50 * time.Millisecond
+			if change != nil {
+				change(cfg, h)
+			}
+		})
+	l.connector.Add(parts("orders", 1)...)
+}
+
+func (l *configLab) admin(c *kfake.Cluster) *kadm.Client {
+	l.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
+	require.NoError(l.t, err)
+	l.t.Cleanup(cl.Close)
+	return kadm.NewClient(cl)
+}
+
+func (l *configLab) alter(c *kfake.Cluster, topic, key, value string) {
+	l.t.Helper()
+	_, err := l.admin(c).AlterTopicConfigs(l.t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
+	require.NoError(l.t, err)
+}
+
+// requireCreated waits for a target topic and checks some of its configs.
+func (l *configLab) requireCreated(topic string, want map[string]string) {
+	l.t.Helper()
+	require.Eventually(l.t, func() bool { return l.target.TopicInfo(topic) != nil }, 20*time.Second, 5*time.Millisecond)
+	described, err := l.admin(l.target).DescribeTopicConfigs(l.t.Context(), topic)
+	require.NoError(l.t, err)
+	got := map[string]string{}
+	for _, c := range described[0].Configs {
+		if _, wanted := want[c.Key]; wanted {
+			got[c.Key] = c.MaybeValue()
+		}
+	}
+	require.Equal(l.t, want, got)
+}
+
+// awaitEvents waits until there are at least n events of a type, and returns all of them.
+func (l *configLab) awaitEvents(kind events.Type, n int) (found []events.Event) {
+	l.t.Helper()
+	require.True(l.t, l.events.Await(l.t.Context(), 20*time.Second, kind, func() bool {
+		found = nil
+		for _, e := range l.events.Since(0) {
+			if e.Type == kind {
+				found = append(found, e)
+			}
+		}
+		return len(found) >= n
+	}), "fewer than %d %s events", n, kind)
+	return found
+}
+
+// rejectConfig makes the target reject every new topic that sets a key, as a CreateTopicPolicy does.
+func (l *configLab) rejectConfig(key string) {
+	l.target.ControlKey(int16(kmsg.CreateTopics), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		l.target.KeepControl()
+		req := r.(*kmsg.CreateTopicsRequest)
+		for _, c := range req.Topics[0].Configs {
+			if c.Name == key {
+				resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
+				topic := kmsg.NewCreateTopicsResponseTopic()
+				topic.Topic, topic.ErrorCode = req.Topics[0].Topic, kerr.PolicyViolation.Code
+				resp.Topics = append(resp.Topics, topic)
+				return resp, nil, true
+			}
+		}
+		return nil, nil, false
+	})
+}
+
+// denySourceConfigs makes the source reject DescribeConfigs.
+func (l *configLab) denySourceConfigs() {
+	l.source.ControlKey(int16(kmsg.DescribeConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		l.source.KeepControl()
+		req := r.(*kmsg.DescribeConfigsRequest)
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		for _, asked := range req.Resources {
+			one := kmsg.NewDescribeConfigsResponseResource()
+			one.ResourceType, one.ResourceName = asked.ResourceType, asked.ResourceName
+			one.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			resp.Resources = append(resp.Resources, one)
+		}
+		return resp, nil, true
+	})
+}
+
+func TestCreatedTopicKeepsTheDataOfEveryMergedSourceTopic(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "1000", "retention.bytes": "100"}))
+	require.NoError(t, l.source.CreateTopic("bills", 1, map[string]string{"retention.ms": "5000", "retention.bytes": "200"}))
+	l.mirror(func(_ *connector.Config, h *handler.Config) { // another worker mirrors "bills"
+		h.Mapping = map[string]string{"orders": "all", "bills": "all", "absent": "all"}
+	})
+	l.requireCreated("all", map[string]string{"retention.ms": "5000", "retention.bytes": "300"})
+}
+
+func TestTopicIsNotCreatedWhenTheSourceConfigsCannotBeRead(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	l.denySourceConfigs()
+	l.mirror(nil)
+	require.Contains(t, l.awaitEvents(events.PartitionHalted, 1)[0].Reason, "DescribeConfigs")
+	require.Nil(t, l.target.TopicInfo("orders-copy"))
+}
+
+func TestExistingTopicIsMirroredWhenTheSourceConfigsCannotBeRead(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	require.NoError(t, l.target.CreateTopic("orders-copy", 1, nil))
+	l.denySourceConfigs()
+	l.mirror(nil)
+	require.Contains(t, l.awaitEvents(events.ConfigConflict, 1)[0].Reason, "DescribeConfigs")
+	caughtUp(t, l.connector, "orders")
+}
+
+func TestRejectedConfigIsReportedAndTheOthersAreApplied(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "-1", "compression.type": "zstd"}))
+	l.rejectConfig("compression.type")
+	l.mirror(nil)
+	l.requireCreated("orders-copy", map[string]string{"retention.ms": "-1", "compression.type": "producer"})
+	require.Contains(t, l.awaitEvents(events.ConfigConflict, 1)[0].Reason, "compression.type=zstd")
+}
+
+func TestTopicIsNotCreatedWhenARejectedConfigWouldLoseData(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "-1"}))
+	l.rejectConfig("retention.ms")
+	l.mirror(nil)
+	require.Contains(t, l.awaitEvents(events.PartitionHalted, 1)[0].Reason, "retention.ms=-1")
+	require.Nil(t, l.target.TopicInfo("orders-copy"))
+}
+
+func TestConfigConflictIsReportedOncePerChangeOnEitherSide(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "9000"}))
+	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"retention.ms": "1000"}))
+	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.Share = true })
+	l.awaitEvents(events.ConfigConflict, 1)
+	l.alter(l.target, "orders-copy", "retention.ms", "2000")
+	l.awaitEvents(events.ConfigConflict, 2)
+	l.alter(l.source, "orders", "max.message.bytes", "5000000")
+	found := l.awaitEvents(events.ConfigConflict, 3)
+	require.Len(t, found, 3)
+	for i, want := range []string{"retention.ms=1000", "retention.ms=2000", "max.message.bytes"} {
+		require.Equal(t, events.Warning, found[i].Severity)
+		require.Equal(t, "orders", found[i].Topic)
+		require.Contains(t, found[i].Reason, want)
+	}
+	// The controller of a cluster lists the events that workers have stored.
+	require.Eventually(t, func() bool {
+		stored, err := l.store.Events(t.Context())
+		return err == nil && len(stored) == 3
+	}, 20*time.Second, 5*time.Millisecond)
+}
+
+func (l *configLab) risk() string {
+	return l.connector.Status().Partitions[0].Risk
+}
+
+func TestPartitionIsAtRiskWhileTheTargetDeletesEarlier(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"cleanup.policy": "compact"}))
+	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"max.message.bytes": "1000"}))
+	l.mirror(nil)
+	var status connector.PartitionStatus
+	require.Eventually(t, func() bool {
+		status = l.connector.Status().Partitions[0]
+		return status.State != "starting"
+	}, 20*time.Second, time.Millisecond)
+	require.Equal(t, "degraded", status.State, "the partition must never appear healthy")
+	require.Contains(t, status.Risk, "cleanup.policy")
+	l.alter(l.target, "orders-copy", "cleanup.policy", "compact")
+	require.Eventually(t, func() bool { return l.risk() == "" }, 20*time.Second, 5*time.Millisecond,
+		"a lower max.message.bytes is a conflict, but it deletes nothing")
+}
+
+func TestPartitionIsAtRiskUntilTheConfigsHaveBeenCompared(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	require.NoError(t, l.target.CreateTopic("orders-copy", 1, nil))
+	var recovered atomic.Bool
+	l.source.ControlKey(int16(kmsg.DescribeConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		l.source.KeepControl()
+		return r.ResponseKind(), nil, !recovered.Load()
+	})
+	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.LoopInterval = time.Hour })
+	require.Eventually(t, func() bool { return l.risk() != "" }, 20*time.Second, 5*time.Millisecond)
+	recovered.Store(true)
+	require.Eventually(t, func() bool { return l.risk() == "" }, 20*time.Second, 5*time.Millisecond)
+}
+
+func TestOnlyTheOwnerOfPartitionZeroReportsAConflict(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	require.NoError(t, l.source.CreateTopic("stock", 2, nil))
+	require.NoError(t, l.target.CreateTopic("stock-copy", 2, map[string]string{"retention.ms": "1000"}))
+	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.Share = true })
+	l.connector.Add(parts("stock", 2)[1])
+	require.Eventually(t, func() bool { return l.connector.Status().Partitions[1].State == "degraded" }, 20*time.Second, 5*time.Millisecond)
+	require.Empty(t, l.awaitEvents(events.ConfigConflict, 0))
+	l.connector.Add(parts("stock", 2)[0])
+	require.Len(t, l.awaitEvents(events.ConfigConflict, 1), 1)
+}
+
+func TestDeadLetterTopicIsCreatedWithoutRetention(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"max.message.bytes": "500"}))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	require.NoError(t, err)
+	t.Cleanup(cl.Close)
+	produce(t, cl, &kgo.Record{Topic: "orders", Value: make([]byte, 5000)})
+	l.mirror(func(cfg *connector.Config, _ *handler.Config) {
+		cfg.DeadLetter, cfg.On = "dead", mirror.PoliciesOf(map[string]string{"oversized": "dead-letter"})
+	})
+	l.requireCreated("dead", map[string]string{"retention.ms": "-1", "cleanup.policy": "delete"})
+}

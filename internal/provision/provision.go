@@ -1,0 +1,186 @@
+// Package provision creates target topics with the configs that package topicconfig chooses. The workers and the
+// check command both use it, so that the check predicts what a worker will do.
+package provision
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/cluster"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// Creator creates topics on one target cluster.
+type Creator struct {
+	Admin  *cluster.Admin
+	Policy topicconfig.Policy
+	// ReplicationFactor is 0 for the target's default.
+	ReplicationFactor int16
+	// Defaults is the result of topicconfig.BrokerDefaults. It is empty if the broker configs cannot be read.
+	Defaults map[string]string
+	// ValidateOnly makes the broker validate the topics without creating them.
+	ValidateOnly bool
+}
+
+// Topic is a target topic to create.
+type Topic struct {
+	Name       string
+	Partitions int32
+	Sources    []topicconfig.Source
+}
+
+// Result is the outcome for one topic.
+type Result struct {
+	// Err is set if the topic was not created. cluster.Classify accepts it.
+	Err error
+	// Configs are the configs of the topic, including the broker's defaults if they can be read.
+	Configs map[string]string
+	// Rejected are the configs that the target rejected. The topic has the broker's defaults for them.
+	Rejected []Rejection
+}
+
+// Rejection is a config that the target rejected.
+type Rejection struct {
+	Key, Value string
+	Err        error
+}
+
+// String names the config and the broker's reason.
+func (r Rejection) String() string { return fmt.Sprintf("%s=%s (%v)", r.Key, r.Value, r.Err) }
+
+// Describe joins the descriptions of rejected configs.
+func Describe(rejected []Rejection) string {
+	texts := make([]string, len(rejected))
+	for i, r := range rejected {
+		texts[i] = r.String()
+	}
+	return strings.Join(texts, "; ")
+}
+
+// attempt is the state of one topic during Create.
+type attempt struct {
+	Result
+
+	sources []topicconfig.Source
+	spec    cluster.TopicSpec
+}
+
+// Create creates topics and returns a result for each name. A topic that exists already is not an error.
+//
+// If the target rejects some configs, the topic is created with the others. The exception is a topic that could then
+// delete data earlier than its source. It is not created, because a later config change cannot restore deleted data.
+func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
+	attempts := make([]*attempt, len(topics))
+	for i, t := range topics {
+		attempts[i] = &attempt{sources: t.Sources, spec: cluster.TopicSpec{
+			Name: t.Name, Partitions: t.Partitions, ReplicationFactor: cmp.Or(c.ReplicationFactor, -1),
+			Configs: c.Policy.Desired(t.Sources, topicconfig.Target{Partitions: t.Partitions, Configs: c.Defaults}),
+		}}
+	}
+	c.send(ctx, attempts)
+
+	invalid := slices.DeleteFunc(slices.Clone(attempts), func(a *attempt) bool { return cluster.Classify(a.Err) != cluster.Invalid })
+	retry := slices.DeleteFunc(c.removeRejectedConfigs(ctx, invalid), func(a *attempt) bool {
+		target := topicconfig.Target{Partitions: a.spec.Partitions, Configs: a.spec.Configs}
+		if !c.Policy.LosesData(a.sources, target, c.Defaults) {
+			return false
+		}
+		a.Err = &DataLossError{Topic: a.spec.Name, Rejected: a.Rejected, cause: a.Err}
+		return true
+	})
+	c.send(ctx, retry)
+
+	results := make(map[string]Result, len(attempts))
+	for _, a := range attempts {
+		a.Configs = map[string]string{}
+		maps.Copy(a.Configs, c.Defaults)
+		maps.Copy(a.Configs, a.spec.Configs)
+		results[a.spec.Name] = a.Result
+	}
+	return results
+}
+
+// DataLossError means that a topic was not created because the target rejected a config that protects its data.
+type DataLossError struct {
+	Topic    string
+	Rejected []Rejection
+	cause    error
+}
+
+// Error names the rejected configs and the remedies.
+func (e *DataLossError) Error() string {
+	return fmt.Sprintf("topic %s could delete data earlier than the source, because the target rejects %s; "+
+		"allow the value on the target or create the topic manually; %s", e.Topic, Describe(e.Rejected), topicconfig.Remedy)
+}
+
+// Unwrap returns the broker's error.
+func (e *DataLossError) Unwrap() error { return e.cause }
+
+func (c Creator) send(ctx context.Context, attempts []*attempt) {
+	specs := make([]cluster.TopicSpec, len(attempts))
+	for i, a := range attempts {
+		specs[i] = a.spec
+	}
+	create := c.Admin.CreateTopics
+	if c.ValidateOnly {
+		create = c.Admin.TryTopics
+	}
+	failed := create(ctx, specs...)
+	for _, a := range attempts {
+		a.Err = failed[a.spec.Name]
+	}
+}
+
+// removeRejectedConfigs finds the configs that the target rejects, and returns the attempts that can succeed without
+// them. A CreateTopics error does not identify the config, and a CreateTopicPolicy words its message freely. The
+// configs are therefore added one at a time, with one validate-only request per key for all topics together.
+func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt) []*attempt {
+	desired := map[*attempt]map[string]string{}
+	var keys []string
+	for _, a := range attempts {
+		desired[a], a.spec.Configs = a.spec.Configs, map[string]string{}
+		keys = slices.AppendSeq(keys, maps.Keys(desired[a]))
+	}
+	slices.Sort(keys)
+	validate := func() map[string]error {
+		specs := make([]cluster.TopicSpec, len(attempts))
+		for i, a := range attempts {
+			specs[i] = a.spec
+		}
+		return c.Admin.TryTopics(ctx, specs...)
+	}
+	// A topic that is invalid without any config, for example because of its name, keeps its first error.
+	failed := validate()
+	attempts = slices.DeleteFunc(attempts, func(a *attempt) bool { return failed[a.spec.Name] != nil })
+	for _, key := range slices.Compact(keys) {
+		for _, a := range attempts {
+			if value, ok := desired[a][key]; ok {
+				a.spec.Configs[key] = value
+			}
+		}
+		failed = validate()
+		attempts = slices.DeleteFunc(attempts, func(a *attempt) bool { return !c.recordValidation(a, key, failed[a.spec.Name]) })
+	}
+	return attempts
+}
+
+// recordValidation applies the result of validating one more key. It returns false if the search cannot continue.
+func (c Creator) recordValidation(a *attempt, key string, err error) bool {
+	switch {
+	case err == nil:
+		return true
+	case cluster.Classify(err) != cluster.Invalid:
+		a.Err = err
+		return false
+	}
+	// A broker that does not know a limit does not enforce it, so failing to lift that limit is not worth a report.
+	if value := a.spec.Configs[key]; value != topicconfig.Unlimited || c.Policy.Overrides[key] != "" {
+		a.Rejected = append(a.Rejected, Rejection{Key: key, Value: value, Err: cluster.RejectionReason(err)})
+	}
+	delete(a.spec.Configs, key)
+	return true
+}

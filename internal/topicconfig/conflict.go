@@ -1,0 +1,186 @@
+package topicconfig
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Effect is the consequence of a conflict.
+type Effect int
+
+// The effects, least severe first.
+const (
+	// KeepsMore means that the target has another cleanup.policy, but loses no data because of it.
+	KeepsMore Effect = iota + 1
+	// RejectsSome means that the target rejects some records that the source accepts.
+	RejectsSome
+	// RejectsAll means that the target rejects every record.
+	RejectsAll
+	// DeletesEarlier means that the target deletes data that the source still has.
+	DeletesEarlier
+)
+
+// Conflict is one dangerous config of a target topic.
+type Conflict struct {
+	Key    string
+	Value  string // on the target
+	Want   string // a value that resolves the conflict
+	Effect Effect
+	Reason string // what the target does because of Value
+}
+
+// String describes the conflict and how to resolve it.
+func (c Conflict) String() string {
+	return fmt.Sprintf("%s=%s %s (set it to %s)", c.Key, c.Value, c.Reason, c.Want)
+}
+
+// Remedy is the advice for a conflict that is intended.
+const Remedy = "if the difference is intended, add the config to route.sync.configs.overrides or route.sync.configs.exclude"
+
+// Describe returns one line about the conflicts of a target topic, or "" if there are none.
+func Describe(target string, conflicts []Conflict) string {
+	if len(conflicts) == 0 {
+		return ""
+	}
+	texts := make([]string, len(conflicts))
+	for i, conflict := range conflicts {
+		texts[i] = conflict.String()
+	}
+	return fmt.Sprintf("target topic %s: %s; %s", target, strings.Join(texts, "; "), Remedy)
+}
+
+// Deleting returns the conflicts with the effect DeletesEarlier.
+func Deleting(conflicts []Conflict) []Conflict {
+	return slices.DeleteFunc(slices.Clone(conflicts), func(c Conflict) bool { return c.Effect != DeletesEarlier })
+}
+
+// Conflicts lists the configs with which the target deletes data earlier than the sources, or rejects their records.
+// An excluded key has no conflict. An overridden key has one only if the target is also stricter than the override.
+func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
+	c := comparison{policy: p, want: merge(sources, target.Partitions), have: target.Configs}
+	c.compareCleanup()
+	if n, known := limit(c.want, MaxMessageBytes); known {
+		const reason = "rejects large records that the source accepts"
+		c.atLeast(MaxMessageBytes, n, RejectsSome, reason)
+		largest := int64(0) // a batch must also fit into one segment
+		for _, s := range sources {
+			largest = max(largest, min(n, limitOrUnlimited(s.Configs, SegmentBytes)))
+		}
+		c.atLeast(SegmentBytes, largest, RejectsSome, reason)
+	}
+	if target.Configs[TimestampType] != "LogAppendTime" { // with LogAppendTime, the broker ignores the bounds
+		c.compareTimestampBounds(sources)
+	}
+	if legacyFormat(target.Configs) {
+		c.differs(MessageFormatVersion, batchFormat, RejectsAll, "rejects every batch with UNSUPPORTED_FOR_MESSAGE_FORMAT")
+	}
+	return c.found
+}
+
+// LosesData reports whether a new topic may delete data earlier than the sources. The topic has the configs in target,
+// and the broker's defaults for all other keys. A default that is unknown counts as the worst possible value.
+func (p Policy) LosesData(sources []Source, target Target, defaults map[string]string) bool {
+	configs := map[string]string{
+		CleanupPolicy: "compact,delete", RetentionMs: "0", RetentionBytes: "0", DeleteRetentionMs: "0", MinCompactionLagMs: "0",
+	}
+	maps.Copy(configs, defaults)
+	maps.Copy(configs, target.Configs)
+	return len(Deleting(p.Conflicts(sources, Target{Partitions: target.Partitions, Configs: configs}))) > 0
+}
+
+// comparison collects the conflicts of one target topic.
+type comparison struct {
+	policy     Policy
+	want, have map[string]string
+	found      []Conflict
+}
+
+func (c *comparison) compareCleanup() {
+	policy, known := c.want[CleanupPolicy]
+	if _, ok := c.have[CleanupPolicy]; !ok || !known {
+		return
+	}
+	want, have := parseCleanup(policy), parseCleanup(c.have[CleanupPolicy])
+	expires := min(limitOrUnlimited(c.have, RetentionMs), limitOrUnlimited(c.have, RetentionBytes)) < unlimited
+	switch {
+	case have.compacts && !want.compacts:
+		c.differs(CleanupPolicy, policy, DeletesEarlier,
+			"removes older records of a key that the source keeps, and rejects records without a key")
+	case have.deletes && !want.deletes && expires:
+		c.differs(CleanupPolicy, policy, DeletesEarlier, "deletes old records that the compacted source keeps")
+	case have != want:
+		c.differs(CleanupPolicy, policy, KeepsMore, "keeps records that the source removes")
+	}
+	for _, rule := range []struct {
+		key, reason string
+		applies     bool
+	}{
+		{RetentionMs, "deletes records earlier than the source", have.deletes && want.deletes},
+		{RetentionBytes, "deletes records earlier than the source", have.deletes && want.deletes},
+		{DeleteRetentionMs, "removes tombstones earlier than the source", have.compacts && want.compacts},
+		{MinCompactionLagMs, "compacts records earlier than the source", have.compacts && want.compacts},
+		{MaxCompactionLagMs, "compacts records earlier than the source", have.compacts && want.compacts},
+	} {
+		if n, known := limit(c.want, rule.key); known && rule.applies {
+			c.atLeast(rule.key, n, DeletesEarlier, rule.reason)
+		}
+	}
+}
+
+func (c *comparison) compareTimestampBounds(sources []Source) {
+	var past, future int64 // how far from the present a timestamp in a source topic can be, in milliseconds
+	for _, s := range sources {
+		age := int64(unlimited)
+		if policy := parseCleanup(s.Configs[CleanupPolicy]); policy.deletes {
+			age = limitOrUnlimited(s.Configs, RetentionMs)
+		}
+		if s.Configs[TimestampType] != "LogAppendTime" {
+			age = add(age, limitOrUnlimited(s.Configs, activeBound(s.Configs, TimestampBeforeMaxMs)))
+			future = max(future, limitOrUnlimited(s.Configs, activeBound(s.Configs, TimestampAfterMaxMs)))
+		}
+		past = max(past, age)
+	}
+	before, after := activeBound(c.have, TimestampBeforeMaxMs), activeBound(c.have, TimestampAfterMaxMs)
+	if before == after {
+		c.atLeast(before, max(past, future), RejectsSome, "rejects timestamps that the source topic can contain")
+		return
+	}
+	c.atLeast(before, past, RejectsSome, "rejects old timestamps that the source topic can contain")
+	// Kafka 4 limits future timestamps to one hour by default, and older releases have no limit. Reporting that would
+	// flag every topic of such a route, although only a producer with a wrong clock is affected.
+	if future < unlimited || limitOrUnlimited(c.have, after) < time.Hour.Milliseconds() {
+		c.atLeast(after, future, RejectsSome, "rejects future timestamps that the source accepts")
+	}
+}
+
+// activeBound returns the key that a broker applies for a timestamp bound: that key, or the deprecated one.
+func activeBound(configs map[string]string, key string) string {
+	if limitOrUnlimited(configs, key) == unlimited && limitOrUnlimited(configs, TimestampDifferenceMaxMs) < unlimited {
+		return TimestampDifferenceMaxMs
+	}
+	return key
+}
+
+// atLeast records a conflict if a limit of the target is below want.
+func (c *comparison) atLeast(key string, want int64, effect Effect, reason string) {
+	want = min(want, limitOrUnlimited(c.policy.Overrides, key))
+	if limitOrUnlimited(c.have, key) < want {
+		c.differs(key, formatLimit(key, want), effect, reason)
+	}
+}
+
+// differs records a conflict, unless the policy marks the target's value as intended.
+func (c *comparison) differs(key, want string, effect Effect, reason string) {
+	override, overridden := c.policy.Overrides[key]
+	if key == CleanupPolicy && overridden {
+		overridden = effect == KeepsMore || parseCleanup(override) == parseCleanup(c.have[key])
+	} else {
+		overridden = overridden && override == c.have[key]
+	}
+	if !overridden && !c.policy.excludes(key) {
+		c.found = append(c.found, Conflict{Key: key, Value: c.have[key], Want: want, Effect: effect, Reason: reason})
+	}
+}

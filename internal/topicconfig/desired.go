@@ -1,0 +1,125 @@
+package topicconfig
+
+import (
+	"maps"
+	"math"
+	"slices"
+)
+
+// Source is a source topic that is mirrored into the target topic.
+type Source struct {
+	Name       string
+	Partitions int32
+	Configs    map[string]string
+	// Rewritten is true if a filter or a transform re-encodes the records.
+	Rewritten bool
+}
+
+// Target is the target topic.
+type Target struct {
+	Partitions int32
+	Configs    map[string]string
+}
+
+// rewriteHeadroom is added to max.message.bytes if records are re-encoded. The mirror splits a batch that has grown,
+// but it cannot split a single record that was just below the source's limit.
+const rewriteHeadroom = 64 << 10
+
+// Desired returns the configs to set on a target topic. target.Configs holds the values that apply if nothing is set:
+// for a new topic the result of BrokerDefaults, or nil if they are unknown.
+func (p Policy) Desired(sources []Source, target Target) map[string]string {
+	desired := merge(sources, target.Partitions)
+	policy, overridden := p.Overrides[CleanupPolicy]
+	mayDelete := p.excludes(CleanupPolicy) || overridden && parseCleanup(policy).deletes
+	if mayDelete && desired[CleanupPolicy] == "compact" { // the source's retention has no effect on the source
+		desired[RetentionMs], desired[RetentionBytes] = "-1", "-1"
+	}
+	if n, known := limit(desired, MaxMessageBytes); known && slices.ContainsFunc(sources, Source.reencoded) {
+		desired[MaxMessageBytes] = formatLimit(MaxMessageBytes, min(add(n, rewriteHeadroom), math.MaxInt32))
+	}
+	desired[TimestampType] = "CreateTime"
+	// The source checked a timestamp when the record was produced. The target checks it when the record is mirrored,
+	// which can be any time later, and against another clock. No finite bound is therefore wide enough.
+	for _, key := range boundsToLift(target.Configs) {
+		desired[key] = Unlimited
+	}
+	if legacyFormat(target.Configs) {
+		desired[MessageFormatVersion] = batchFormat
+	}
+	maps.DeleteFunc(desired, func(key, _ string) bool { return p.excludes(key) })
+	maps.Copy(desired, p.Overrides)
+	return desired
+}
+
+func (s Source) reencoded() bool { return s.Rewritten || legacyFormat(s.Configs) }
+
+// boundsToLift returns the timestamp bounds that a target with these defaults supports, or all if that is unknown.
+func boundsToLift(defaults map[string]string) []string {
+	switch difference := defaults[TimestampDifferenceMaxMs]; {
+	case defaults[TimestampBeforeMaxMs] != "" && (difference == "" || difference == Unlimited):
+		// The deprecated key is set only where it is needed, because it is invalid after an upgrade to Kafka 4.
+		return []string{TimestampBeforeMaxMs, TimestampAfterMaxMs}
+	case defaults[TimestampBeforeMaxMs] == "" && difference != "":
+		return []string{TimestampDifferenceMaxMs}
+	default:
+		return timestampBounds()
+	}
+}
+
+// merge returns the copied configs of a topic that keeps everything that any of the sources keeps. For one source with
+// the same number of partitions, these are the source's values.
+func merge(sources []Source, partitions int32) map[string]string {
+	merged := map[string]string{}
+	policy, known := commonCleanup(sources)
+	switch {
+	case !known:
+	case policy.compacts && policy.deletes:
+		merged[CleanupPolicy] = "compact,delete"
+	case policy.compacts:
+		merged[CleanupPolicy] = "compact"
+	default:
+		merged[CleanupPolicy] = "delete"
+	}
+	for _, s := range sources {
+		for _, key := range copiedKeys() {
+			mergeKey(merged, key, s, partitions)
+		}
+	}
+	if known && policy == (cleanup{}) { // some source never deletes, and some source never compacts
+		merged[RetentionMs], merged[RetentionBytes] = "-1", "-1"
+	}
+	return merged
+}
+
+// commonCleanup returns the kinds of cleanup that every source performs.
+func commonCleanup(sources []Source) (common cleanup, known bool) {
+	common = cleanup{compacts: true, deletes: true}
+	for _, s := range sources {
+		if text, ok := s.Configs[CleanupPolicy]; ok {
+			policy := parseCleanup(text)
+			common, known = cleanup{common.compacts && policy.compacts, common.deletes && policy.deletes}, true
+		}
+	}
+	return common, known
+}
+
+// mergeKey widens one merged value so that it also covers the source s.
+func mergeKey(merged map[string]string, key string, s Source, partitions int32) {
+	if codec := s.Configs[key]; key == CompressionType && codec != "" {
+		if merged[key] != "" && merged[key] != codec {
+			codec = "producer"
+		}
+		merged[key] = codec
+		return
+	}
+	n, numeric := limit(s.Configs, key)
+	if !numeric {
+		return
+	}
+	before, _ := limit(merged, key)
+	if key == RetentionBytes { // it applies per partition, and one target partition can hold several source partitions
+		sharing := (int64(s.Partitions)-1)/int64(max(partitions, 1)) + 1
+		n = add(before, multiply(n, max(sharing, 1)))
+	}
+	merged[key] = formatLimit(key, max(before, n))
+}

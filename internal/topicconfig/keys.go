@@ -1,0 +1,132 @@
+package topicconfig
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The topic configs that this package copies, sets or compares.
+const (
+	CleanupPolicy      = "cleanup.policy"
+	RetentionMs        = "retention.ms"
+	RetentionBytes     = "retention.bytes"
+	DeleteRetentionMs  = "delete.retention.ms"
+	MinCompactionLagMs = "min.compaction.lag.ms"
+	MaxCompactionLagMs = "max.compaction.lag.ms"
+	MaxMessageBytes    = "max.message.bytes"
+	CompressionType    = "compression.type"
+	SegmentBytes       = "segment.bytes"
+	TimestampType      = "message.timestamp.type"
+	// Kafka 3.6 added TimestampBeforeMaxMs and TimestampAfterMaxMs (KIP-937). Kafka 4.0 removed
+	// TimestampDifferenceMaxMs. The releases in between use it for each of the two newer bounds that is unlimited.
+	TimestampBeforeMaxMs     = "message.timestamp.before.max.ms"
+	TimestampAfterMaxMs      = "message.timestamp.after.max.ms"
+	TimestampDifferenceMaxMs = "message.timestamp.difference.max.ms"
+	// MessageFormatVersion was removed in Kafka 4.0.
+	MessageFormatVersion = "message.format.version"
+)
+
+const (
+	// unlimited is the numeric value of a limit that does not apply.
+	unlimited = math.MaxInt64
+	// Unlimited is how Kafka writes a compaction lag or timestamp bound that does not apply.
+	Unlimited = "9223372036854775807"
+	// batchFormat is the oldest message.format.version that accepts the batches of an idempotent producer.
+	batchFormat = "0.11.0"
+)
+
+// copiedKeys are the configs whose values come from the source.
+func copiedKeys() []string {
+	return []string{
+		CleanupPolicy, RetentionMs, RetentionBytes, DeleteRetentionMs, MinCompactionLagMs, MaxCompactionLagMs,
+		MaxMessageBytes, CompressionType,
+	}
+}
+
+func timestampBounds() []string {
+	return []string{TimestampBeforeMaxMs, TimestampAfterMaxMs, TimestampDifferenceMaxMs}
+}
+
+// Keys lists every config that Desired and Conflicts read, for use in a DescribeConfigs request.
+func Keys() []string {
+	return slices.Concat(copiedKeys(), timestampBounds(), []string{SegmentBytes, TimestampType, MessageFormatVersion})
+}
+
+// BrokerDefaults returns the configs that a topic gets from a broker with the given broker configs.
+func BrokerDefaults(broker map[string]string) map[string]string {
+	defaults := map[string]string{}
+	for key, name := range map[string]string{
+		CleanupPolicy: "log.cleanup.policy", RetentionBytes: "log.retention.bytes",
+		DeleteRetentionMs:  "log.cleaner.delete.retention.ms",
+		MinCompactionLagMs: "log.cleaner.min.compaction.lag.ms", MaxCompactionLagMs: "log.cleaner.max.compaction.lag.ms",
+		MaxMessageBytes: "message.max.bytes", CompressionType: "compression.type", SegmentBytes: "log.segment.bytes",
+		TimestampType: "log." + TimestampType, MessageFormatVersion: "log." + MessageFormatVersion,
+		TimestampBeforeMaxMs: "log." + TimestampBeforeMaxMs, TimestampAfterMaxMs: "log." + TimestampAfterMaxMs,
+		TimestampDifferenceMaxMs: "log." + TimestampDifferenceMaxMs, "min.insync.replicas": "min.insync.replicas",
+	} {
+		if value := broker[name]; value != "" {
+			defaults[key] = value
+		}
+	}
+	for _, synonym := range []struct { // in the broker's order of precedence
+		name string
+		unit time.Duration
+	}{{"log.retention.ms", time.Millisecond}, {"log.retention.minutes", time.Minute}, {"log.retention.hours", time.Hour}} {
+		if n, known := limit(broker, synonym.name); known {
+			defaults[RetentionMs] = formatLimit(RetentionMs, multiply(n, synonym.unit.Milliseconds()))
+			break
+		}
+	}
+	return defaults
+}
+
+// limit parses a numeric config. A negative value means unlimited.
+func limit(configs map[string]string, key string) (n int64, known bool) {
+	n, err := strconv.ParseInt(configs[key], 10, 64)
+	if n < 0 {
+		n = unlimited
+	}
+	return n, err == nil
+}
+
+// limitOrUnlimited is limit for a config that does not apply on a broker that lacks it.
+func limitOrUnlimited(configs map[string]string, key string) int64 {
+	if n, known := limit(configs, key); known {
+		return n
+	}
+	return unlimited
+}
+
+func formatLimit(key string, n int64) string {
+	if n == unlimited && (key == RetentionMs || key == RetentionBytes) {
+		return "-1"
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+// add and multiply take operands that are not negative, and return unlimited on overflow.
+func add(a, b int64) int64 { return a + min(b, unlimited-a) }
+
+func multiply(a, b int64) int64 {
+	if b > 0 && a > unlimited/b {
+		return unlimited
+	}
+	return a * b
+}
+
+// cleanup is a parsed cleanup.policy.
+type cleanup struct{ compacts, deletes bool }
+
+func parseCleanup(policy string) cleanup {
+	return cleanup{compacts: strings.Contains(policy, "compact"), deletes: strings.Contains(policy, "delete")}
+}
+
+// legacyFormat reports whether a topic stores the message formats from before Kafka 0.11.
+func legacyFormat(configs map[string]string) bool {
+	return slices.ContainsFunc([]string{"0.8", "0.9", "0.10"}, func(version string) bool {
+		return strings.HasPrefix(configs[MessageFormatVersion], version)
+	})
+}

@@ -1,0 +1,92 @@
+package topicconfig
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Policy holds the exceptions to the rule that a target topic has the configs of its source topic.
+type Policy struct {
+	// Overrides are topic configs that every created topic gets, such as min.insync.replicas. They replace the source's
+	// values, and a target topic that follows them has no conflict.
+	Overrides map[string]string `yaml:"overrides"`
+	// Exclude lists topic configs that are neither copied nor compared.
+	Exclude []string `yaml:"exclude"`
+}
+
+// Validate reports all invalid entries. The target broker validates the overrides that this package does not know.
+func (p Policy) Validate() error {
+	var errs []error
+	for _, key := range slices.Sorted(maps.Keys(p.Overrides)) {
+		reason := invalidValue(key, p.Overrides[key])
+		if p.excludes(key) {
+			reason = "the config is also listed in exclude; remove one of the two entries"
+		}
+		if reason != "" {
+			errs = append(errs, fmt.Errorf("overrides.%s %q: %s", key, p.Overrides[key], reason))
+		}
+	}
+	for i, key := range p.Exclude {
+		if !slices.Contains(Keys(), key) && !ownedByTarget.MatchString(key) {
+			errs = append(errs, fmt.Errorf("exclude[%d] %q: unknown topic config; the copied or compared configs are %s",
+				i, key, strings.Join(Keys(), ", ")))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// ownedByTarget matches the other topic configs of Apache Kafka. They are never copied, so excluding one is harmless.
+var ownedByTarget = regexp.MustCompile(`^(min\.insync\.replicas|unclean\.leader\.election\.enable|preallocate|` +
+	`min\.cleanable\.dirty\.ratio|index\.interval\.bytes|file\.delete\.delay\.ms|message\.downconversion\.enable|` +
+	`(segment|flush|local\.retention|remote|compression\.\w+|(leader|follower)\.replication)\.[a-z.]+)$`)
+
+var cleanupPolicies = regexp.MustCompile(`^(compact|delete)(, ?(compact|delete))?$`)
+
+// invalidValue returns why a value is invalid for a key, or "" if it may be valid.
+func invalidValue(key, value string) string {
+	least := int64(0)
+	switch key {
+	case CleanupPolicy:
+		if !cleanupPolicies.MatchString(value) {
+			return `must be "delete", "compact" or "compact,delete"`
+		}
+	case TimestampType:
+		if value != "CreateTime" && value != "LogAppendTime" {
+			return "must be CreateTime or LogAppendTime"
+		}
+	case RetentionMs, RetentionBytes:
+		least = -1
+		fallthrough
+	case DeleteRetentionMs, MinCompactionLagMs, MaxCompactionLagMs, MaxMessageBytes, SegmentBytes,
+		TimestampBeforeMaxMs, TimestampAfterMaxMs, TimestampDifferenceMaxMs:
+		if n, err := strconv.ParseInt(value, 10, 64); err != nil || n < least {
+			return fmt.Sprintf("must be an integer of at least %d, without a unit", least)
+		}
+	default:
+		if key == "" || value == "" {
+			return "the name and the value must not be empty"
+		}
+	}
+	return ""
+}
+
+func (p Policy) excludes(key string) bool { return slices.Contains(p.Exclude, key) }
+
+// NeedsSource reports whether any value comes from the source. If none does, the source's configs need not be read.
+func (p Policy) NeedsSource() bool {
+	return slices.ContainsFunc(copiedKeys(), func(key string) bool { return p.Overrides[key] == "" && !p.excludes(key) })
+}
+
+// DeadLetter returns the policy and the source for a dead-letter topic. A dead letter can be the only remaining copy of
+// a record, so the topic never deletes or compacts. Overrides apply only if they do not affect that.
+func (p Policy) DeadLetter() (Policy, Source) {
+	overrides := maps.Clone(p.Overrides)
+	maps.DeleteFunc(overrides, func(key, _ string) bool { return slices.Contains(Keys(), key) })
+	keepAll := map[string]string{CleanupPolicy: "delete", RetentionMs: "-1", RetentionBytes: "-1"}
+	return Policy{Overrides: overrides}, Source{Partitions: 1, Configs: keepAll}
+}

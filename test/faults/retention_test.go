@@ -1,0 +1,73 @@
+package faults_test
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// TestOldRecordsSurviveTheTargetsRetentionCheck mirrors records that are 30 days old, with default flags, to a broker
+// that keeps records for 10 days and rejects timestamps that are older than one day.
+func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
+	t.Parallel()
+	const records = 1000
+	const compacted, forever, control = "kept-compacted", "kept-forever", "kept-control"
+	src := kafkatest.Shared(t, kafkatest.Kafka3)
+	dst := kafkatest.Start(t, kafkatest.Options{Heap: "256m", Config: map[string]string{
+		"log.retention.hours": "240", "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "100",
+		"log.message.timestamp.before.max.ms": "86400000",
+	}})
+	produceOld := func(k *kafkatest.Cluster, topic string) {
+		old := make([]*kgo.Record, records)
+		for i := range old {
+			key := []byte(strconv.Itoa(i))
+			old[i] = &kgo.Record{Topic: topic, Key: key, Value: key, Timestamp: time.Now().AddDate(0, 0, -30)}
+		}
+		require.NoError(t, k.Client(t).ProduceSync(t.Context(), old...).FirstErr())
+	}
+	src.CreateTopic(t, compacted, 1, map[string]string{"cleanup.policy": "compact"})
+	src.CreateTopic(t, forever, 1, map[string]string{"retention.ms": "-1"})
+	produceOld(src, compacted)
+	produceOld(src, forever)
+
+	m := newMirrorer(t, "mirror", between(src.Bootstrap(), dst.Bootstrap(), compacted+","+forever)...)
+	m.start(t)
+	m.caughtUp(t, compacted)
+	m.caughtUp(t, forever)
+
+	// The control topic has the broker's retention. The check that empties it for the second time began after the
+	// first one had visited every log, including the two copies.
+	dst.CreateTopic(t, control, 1, map[string]string{"message.timestamp.before.max.ms": "9223372036854775807"})
+	admin := kadm.NewClient(dst.Client(t))
+	for round := int64(1); round <= 2; round++ {
+		produceOld(dst, control)
+		require.Eventually(t, func() bool {
+			starts, err := admin.ListStartOffsets(t.Context(), control)
+			start, _ := starts.Lookup(control, 0)
+			return err == nil && start.Offset == round*records
+		}, time.Minute, 50*time.Millisecond, "the retention check did not empty the control topic")
+	}
+	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), compacted, compacted, records)
+	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), forever, forever, records)
+
+	t.Run("retention from a broker default in hours is copied", func(t *testing.T) {
+		const topic = "kept-by-default"
+		dst.CreateTopic(t, topic, 1, nil)
+		back := newMirrorer(t, "back", between(dst.Bootstrap(), src.Bootstrap(), topic)...)
+		back.start(t)
+		back.caughtUp(t, topic)
+		described, err := kadm.NewClient(src.Client(t)).DescribeTopicConfigs(t.Context(), topic)
+		require.NoError(t, err)
+		configs := map[string]string{}
+		for _, c := range described[0].Configs {
+			configs[c.Key] = c.MaybeValue()
+		}
+		require.Equal(t, "864000000", configs["retention.ms"])
+	})
+}
