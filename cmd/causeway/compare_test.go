@@ -254,10 +254,7 @@ func TestVerifyThatRetentionOvertakesSaysWhatToDo(t *testing.T) {
 	require.NoError(t, err)
 	defer s.close()
 	require.NoError(t, c.DeleteRecords("orders", 0, 2))
-	r, err := s.read(route.Partition{Topic: "orders"}, 0)
-	require.NoError(t, err)
-	defer r.close()
-	_, err = r.record(t.Context(), 4)
+	_, err = s.read(route.Partition{Topic: "orders"}, 0).record(t.Context(), 4)
 	require.ErrorContains(t, err, "orders-0 of the source no longer has offset 0")
 	require.ErrorContains(t, err, "verify again")
 }

@@ -68,7 +68,10 @@ func handled(r *kgo.Record, judge func(*batch.Record) (batch.Verdict, error)) (e
 		return nil, false, err
 	}
 	out := *r
-	out.Timestamp, out.Key, out.Value, out.Headers = time.UnixMilli(in.Timestamp), in.Key, in.Value, nil
+	out.Key, out.Value, out.Headers = in.Key, in.Value, nil
+	if in.Timestamp != r.Timestamp.UnixMilli() { // kgo cannot represent every timestamp, so an unchanged one is not converted
+		out.Timestamp = time.UnixMilli(in.Timestamp)
+	}
 	for _, h := range in.Headers {
 		out.Headers = append(out.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
 	}

@@ -50,7 +50,9 @@ type verdict struct {
 	Skipped    int    `json:"skipped_partitions"` // left out by --sample
 	Records    int64  `json:"records"`
 	Bytes      int64  `json:"bytes"`
-	Older      int64  `json:"older_on_target"` // records that the source has deleted since
+	Older      int64  `json:"older_on_target"`   // records that the source has deleted since
+	Expired    int64  `json:"expired_on_target"` // records that the target has deleted and that are past the source's retention
+	Tables     int    `json:"table_partitions"`  // compacted partitions, which are compared as tables
 	Difference string `json:"first_difference"`
 	// NotCompared says of topics why they could not be compared; then Equal is false, whatever the others are.
 	NotCompared []string `json:"not_compared"`
@@ -80,6 +82,12 @@ func (v verdict) compared() string {
 	text := fmt.Sprintf("%s in %s of %s", plural(v.Records, "record"), plural(v.Partitions, "partition"), plural(v.Topics, "topic"))
 	if v.Older > 0 {
 		text += fmt.Sprintf(", and %s older ones that the source no longer has", count(v.Older))
+	}
+	if v.Expired > 0 {
+		text += fmt.Sprintf("; the target has deleted %s past the source's retention", plural(v.Expired, "record"))
+	}
+	if v.Tables > 0 {
+		text += fmt.Sprintf("; %s compared by the latest value of each key", plural(v.Tables, "compacted partition"))
 	}
 	if v.Skipped > 0 {
 		text += fmt.Sprintf("; %d more were left out by --sample", v.Skipped)
@@ -233,6 +241,8 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 			found.Records += out.records
 			found.Bytes += out.bytes
 			found.Older += out.older
+			found.Expired += out.expired
+			found.Tables += out.tables
 			if out.difference != "" {
 				if found.Difference == "" {
 					found.Difference = out.difference
@@ -278,12 +288,19 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	if err != nil {
 		return nil, found, err
 	}
+	retentions, err := source.retentions(ctx, slices.Collect(maps.Keys(topics)))
+	if err != nil {
+		return nil, found, err
+	}
 	var pairs []pair
 	for _, name := range sortedKeys(topics) {
 		t := topics[name]
 		some, pairErr := v.pairs(t, sourceCounts[name], targetCounts[t.Target], sourceExtents, targetExtents)
 		if pairErr != nil {
 			return nil, found, pairErr
+		}
+		for i := range some {
+			some[i].retention = retentions[name]
 		}
 		pairs = append(pairs, some...)
 		found.Skipped += int(sourceCounts[name]) - len(some)
@@ -360,7 +377,7 @@ func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[r
 		all = append(all, pair{
 			source: s, target: d, judge: t.Records,
 			sourceFrom: sources[s].start, sourceEnd: sources[s].end, targetFrom: targets[d].start, targetEnd: targets[d].end,
-			olderAllowed: sources[s].start > 0,
+			olderAllowed: sources[s].start > 0, targetDeleted: targets[d].start > 0,
 		})
 	}
 	if v.sample < 1 {
@@ -400,6 +417,7 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error 
 			return fmt.Errorf("no checkpoint of %s says where its copy stands on the target", pairs[i].source)
 		}
 		pairs[i].sourceFrom, pairs[i].targetFrom, pairs[i].olderAllowed = int64(c.SourceOffset), int64(c.TargetOffset), false
+		pairs[i].targetDeleted = false
 	}
 	return nil
 }
