@@ -28,58 +28,71 @@ type Translation struct {
 
 // Translate finds a source offset on the target. What is not known of it stands in Why; errors: ErrElsewhere, what the brokers and the store say.
 func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.Offset) (Translation, error) {
+	out, err := c.translate(ctx, p, at)
+	if errors.Is(err, ErrElsewhere) {
+		err = c.explainUnassigned(ctx, p, err)
+	}
+	return out, err
+}
+
+func (c *Connector) translate(ctx context.Context, p route.Partition, at route.Offset) (Translation, error) {
 	out := Translation{Source: p, Offset: at, TargetOffset: route.NoOffset}
-	c.mu.Lock()
-	q := c.parts[p]
-	if q != nil {
-		out.Target = q.target
+	var err error
+	if out.Target, err = c.translationTarget(p); err == nil {
+		err = c.findOnTarget(ctx, &out)
 	}
-	c.mu.Unlock()
-	if q == nil || out.Target.Topic == "" {
-		return out, fmt.Errorf("translate an offset of %s: %w", p, ErrElsewhere)
+	if rejected, ok := errors.AsType[*untranslatableError](err); ok {
+		out.Why, err = rejected.why, nil
 	}
+	return out, err
+}
+
+// findOnTarget fills in the target offset, after it has checked that the checkpoint still describes both logs.
+func (c *Connector) findOnTarget(ctx context.Context, out *Translation) error {
+	p := out.Source
 	known, err := c.deps.Store.Load(ctx, []route.Partition{p})
 	if err != nil {
-		return out, storeError("load checkpoint", err)
+		return storeError("load checkpoint", err)
 	}
 	from, begun := known[p]
 	if !begun || from.Foreign {
 		out.Why = "nothing of the partition was copied yet"
-		return out, nil
+		return nil
 	}
 	topic, err := c.deps.Handler.Topic(p.Topic)
 	if err != nil {
-		return out, fmt.Errorf("translate an offset of %s: %w", p, err)
+		return fmt.Errorf("translate an offset of %s: %w", p, err)
 	}
-	source, err := survey.Open(ctx, c.source, p, c.cfg.Isolation == ReadCommitted)
+	source, err := openChecked(ctx, "source", c.source, p, from.SourceTopicID, c.cfg.Isolation == ReadCommitted)
 	if err != nil {
-		return out, fmt.Errorf("source: %w", err)
+		return err
 	}
-	target, err := survey.Open(ctx, c.target, out.Target, false)
+	target, err := openChecked(ctx, "target", c.target, out.Target, from.TargetTopicID, false)
 	if err != nil {
-		return out, fmt.Errorf("target: %w", err)
+		return err
 	}
-	t := translator{from: from, source: survey.Source{Log: source, Records: topic.Records}, target: target}
-	err = t.find(ctx, &out)
-	return out, err
+	t := translator{from: from, source: survey.Source{Log: source, Records: topic.Records}, target: target, dropsLoops: c.cfg.DropLoops}
+	if t.confirmed, err = t.check(ctx); err != nil {
+		return err
+	}
+	return t.find(ctx, out)
 }
 
 // translator translates offsets of one partition.
 type translator struct {
-	from   offsets.Checkpoint
-	source survey.Source
-	target survey.Log
+	from       offsets.Checkpoint
+	source     survey.Source
+	target     survey.Log
+	dropsLoops bool
+	confirmed  bool // the target is known to be the log that the checkpoint describes
 }
 
 // find fills in where it stands.
 func (t *translator) find(ctx context.Context, out *Translation) error {
-	end, next := t.from.TargetOffset, t.from.TargetOffset >= 0
-	if !next {
-		end = t.target.End
-	}
+	end := t.from.TargetOffset
 	switch at := out.Offset; {
 	case at >= t.from.SourceOffset:
-		out.TargetOffset, out.Exact = end, next && at == t.from.SourceOffset
+		out.TargetOffset, out.Exact = end, t.confirmed && at == t.from.SourceOffset
 		return nil
 	case at < t.source.Start:
 		out.Why = fmt.Sprintf("the source has deleted it: its first offset is %d", t.source.Start)
@@ -90,7 +103,7 @@ func (t *translator) find(ctx context.Context, out *Translation) error {
 		return fmt.Errorf("source: %w", err)
 	}
 	if first < 0 { // no record is left up to there
-		out.TargetOffset, out.Exact = end, next
+		out.TargetOffset, out.Exact = end, t.confirmed
 		return nil
 	}
 	if out.TargetOffset, err = t.counted(ctx, first, digest); err != nil || out.TargetOffset >= 0 {
@@ -124,10 +137,7 @@ const mostBack = 1 << 30
 
 // sent finds the record that was sent n records before the checkpoint, if it has that digest; else NoOffset.
 func (t *translator) sent(ctx context.Context, n int64, digest uint64) (route.Offset, error) {
-	most := t.target.End
-	if t.from.TargetOffset >= 0 {
-		most = t.from.TargetOffset - route.Offset(n)
-	}
+	most := t.from.TargetOffset - route.Offset(n)
 	if n >= mostBack || most < t.target.Start {
 		return route.NoOffset, nil
 	}
@@ -150,7 +160,7 @@ func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]Transla
 	}
 	all := make([]Translation, 0, len(committed))
 	for _, p := range slices.SortedFunc(maps.Keys(committed), route.Partition.Compare) {
-		one, err := c.Translate(ctx, p, committed[p])
+		one, err := c.translate(ctx, p, committed[p])
 		if errors.Is(err, ErrElsewhere) {
 			continue
 		}

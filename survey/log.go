@@ -24,6 +24,8 @@ type Log struct {
 	committed bool
 	// Start is the first offset that is there; End lies behind the last, and behind the last committed one if only such are read.
 	Start, End route.Offset
+	// TopicID is zero if the brokers have no topic IDs.
+	TopicID route.TopicID
 }
 
 // Open asks where a log is and which offsets it has. With committed, records of aborted and open transactions are left out.
@@ -34,6 +36,7 @@ func Open(ctx context.Context, client *wire.Client, p route.Partition, committed
 		return l, err
 	}
 	t, found := m.Topics[p.Topic], false
+	l.TopicID = t.ID
 	for i := range t.Partitions {
 		if t.Partitions[i].Partition == p.Partition {
 			l.broker, found = t.Partitions[i].Leader, true

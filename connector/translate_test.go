@@ -1,0 +1,48 @@
+package connector_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+func TestTranslateRejectsAHaltedPartitionWithItsReason(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka3)
+	p, state := route.Partition{Topic: "translate-halted"}, t.TempDir()
+	k.CreateTopic(t, p.Topic, 1, nil)
+	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, Records: 10})
+	c, stop := start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
+	c.Add(p)
+	caughtUp(t, c, p.Topic)
+	_, err := c.Translate(t.Context(), route.Partition{Topic: "not-mirrored"}, 0)
+	require.ErrorIs(t, err, connector.ErrElsewhere)
+	stop()
+
+	k.DeleteTopic(t, p.Topic+"-copy")
+	c, _ = start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
+	c.Add(p)
+	require.Eventually(t, func() bool { return stateOf(c, p).State == "halted" }, 30*time.Second, 20*time.Millisecond)
+	got, err := c.Translate(t.Context(), p, 10)
+	require.NoError(t, err)
+	require.False(t, got.Exact)
+	require.Equal(t, route.NoOffset, got.TargetOffset)
+	require.Contains(t, got.Why, stateOf(c, p).Reason)
+}
+
+func TestTranslateWithUnreachableSourceIsNotReportedAsElsewhere(t *testing.T) {
+	t.Parallel()
+	closed, p := []string{"127.0.0.1:1"}, route.Partition{Topic: "orders"}
+	c, _ := start(t, closed, closed, t.TempDir(), nil)
+	for range 2 { // before and after the partition is assigned
+		_, err := c.Translate(t.Context(), p, 0)
+		require.Error(t, err)
+		require.NotErrorIs(t, err, connector.ErrElsewhere)
+		c.Add(p)
+	}
+}
