@@ -81,10 +81,10 @@ func TestIdleAndHalfSentRequestsKeepNobodyOut(t *testing.T) {
 		return conn
 	}
 	for i := range clients {
-		dial([]string{"", "GET /healthz HTTP/1.1\r\nHost: x\r\nX-Slow: ", "\x16\x03\x01garbage\r\n\r\n", strings.Repeat("x", 100)}[i%4])
+		dial([]string{"", "GET /healthz HTTP/1.1\r\nHost: localhost\r\nX-Slow: ", "\x16\x03\x01garbage\r\n\r\n", strings.Repeat("x", 100)}[i%4])
 	}
 	for range 3 {
-		conn := dial("GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+		conn := dial("GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
 		require.NoError(t, conn.SetDeadline(time.Now().Add(20*time.Second)))
 		answer, err := io.ReadAll(conn)
 		require.NoError(t, err)

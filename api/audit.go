@@ -9,6 +9,8 @@ import (
 	"unicode"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // Bounds of what is logged of a write.
@@ -46,12 +48,12 @@ func (a *audit) watch(r *http.Request) (answered func(status int, admitted bool)
 		if !ok {
 			return
 		}
-		args := []any{"method", method, "uri", uri[:min(len(uri), mostLoggedPath)], "status", status, "client", r.RemoteAddr}
+		args := []any{"method", method, "uri", redact.Text(uri[:min(len(uri), mostLoggedPath)]), "status", status, "client", r.RemoteAddr}
 		if by := r.Header.Get("X-Forwarded-For"); by != "" { // a standby passes on what it was asked; anybody may write it
 			args = append(args, "for", printable(by[:min(len(by), mostLoggedPath)]))
 		}
 		if len(body.read) > 0 {
-			args = append(args, "body", printable(string(body.read)))
+			args = append(args, "body", redact.Text(printable(string(body.read))))
 		}
 		if untold > 0 {
 			args = append(args, "refused_before", untold)

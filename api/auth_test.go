@@ -178,14 +178,7 @@ func TestPagesOfOtherOriginsChangeNothing(t *testing.T) {
 
 func TestAStandbyPassesTheTokenOnToTheLeader(t *testing.T) {
 	t.Parallel()
-	got := make(chan string, 1)
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got <- r.Header.Get("Authorization") }))
-	defer server.Close()
-	peers := NewPeers("")
-	defer peers.CloseIdleConnections()
-	c := NewCompat(CompatConfig{Peers: peers}, standby{server.URL}, hclog.NewNullLogger())
-	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/topics/a", strings.NewReader(""))
-	r.Header.Set("Authorization", "Bearer s3cret")
-	c.ServeHTTP(httptest.NewRecorder(), r)
-	require.Equal(t, "Bearer s3cret", <-got)
+	member := memberWith(t, "s3cret")
+	ask(t, standbyOf(t, member.URL, withToken(t, "s3cret")), http.MethodPost, "/topics/a", "Authorization", "Bearer s3cret")
+	require.Contains(t, member.headers(), "Authorization: Bearer s3cret")
 }

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -27,17 +26,25 @@ type forwarder struct {
 	lead   Leadership
 	refuse func(http.ResponseWriter) // answers where there is no leader to be reached
 	proxy  *httputil.ReverseProxy
+	log    hclog.Logger
+
+	verifier PeerVerifier
 }
 
-// newForwarder passes calls on to the leader. A token goes along: the leader asks for it, too.
+// newForwarder passes calls on to the leader. The token is forwarded only to a verified leader.
 func newForwarder(name string, lead Leadership, peers http.RoundTripper, log hclog.Logger, refuse func(http.ResponseWriter)) *forwarder {
+	if peers == nil {
+		peers = http.DefaultTransport
+	}
 	proxy := &httputil.ReverseProxy{
-		Transport: peers,
+		Transport:      peers,
+		ModifyResponse: restrictResponse,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			if target, ok := p.In.Context().Value(targetKey{}).(*url.URL); ok {
 				p.SetURL(target)
 				p.Out.URL.Path, p.Out.URL.RawPath, p.Out.Host = p.In.URL.Path, p.In.URL.RawPath, target.Host
 			}
+			p.Out.Header = forwardedRequestHeaders(p.Out.Header)
 			p.Out.Header.Set(passedOn, name)
 			p.SetXForwarded() // the leader logs who asked
 		},
@@ -49,7 +56,7 @@ func newForwarder(name string, lead Leadership, peers http.RoundTripper, log hcl
 		},
 		ErrorLog: log.StandardLogger(nil),
 	}
-	return &forwarder{name: name, lead: lead, refuse: refuse, proxy: proxy}
+	return &forwarder{name: name, lead: lead, refuse: refuse, proxy: proxy, log: log}
 }
 
 // ServeHTTP passes a call on that does not wait for anything.
@@ -62,9 +69,12 @@ func (f *forwarder) pass(w http.ResponseWriter, r *http.Request, wait time.Durat
 		f.refuse(w)
 		return
 	}
+	if !f.authorize(w, r, target) {
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.WithValue(r.Context(), targetKey{}, target), passTimeout+wait)
 	defer cancel()
-	f.proxy.ServeHTTP(w, r.WithContext(ctx))
+	f.proxy.ServeHTTP(finalResponseWriter{w}, r.WithContext(ctx))
 }
 
 // leader gives the base URL of the leader that a call is for; false if there is none, or it is this process: one that was elected and does not know
@@ -74,8 +84,7 @@ func (f *forwarder) leader(r *http.Request) (*url.URL, bool) {
 	if r.Header.Get(passedOn) != "" || id == f.name || address == "" {
 		return nil, false
 	}
-	u, err := url.Parse(strings.TrimSuffix(address, "/"))
-	return u, err == nil && u.Host != ""
+	return parseOrigin(address)
 }
 
 // targetKey is the context's key for the leader's base URL.

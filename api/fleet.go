@@ -126,6 +126,9 @@ func (s *Server) toLeader(w http.ResponseWriter, r *http.Request) {
 		refuseLeaderless(w)
 		return
 	}
+	if !s.pass.authorize(w, r, target) {
+		return
+	}
 	target.Path, target.RawQuery = r.URL.Path, r.URL.RawQuery
 	w.Header().Set("Location", target.String())
 	fail(w, http.StatusTemporaryRedirect, "not_leader", "the leader is at "+target.Host)

@@ -52,7 +52,7 @@ func (s *Server) routes() *router {
 	if s.deps.Leadership != nil || s.deps.Operator != nil {
 		s.operatorRoutes(mux)
 	}
-	mux.HandleFunc("GET /healthz", healthz)
+	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.deps.Registry, promhttp.HandlerOpts{}))
 	mux.Handle("GET /{$}", http.RedirectHandler("/ui/", http.StatusFound))
@@ -78,6 +78,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 				}
 			}
 		}
+		out.LeaderAddress = s.leaderLink(r, out.LeaderAddress)
 	}
 	answer(w, http.StatusOK, out)
 }
@@ -181,12 +182,16 @@ func (s *Server) failUnknown(w http.ResponseWriter, topic string, mirror Snapsho
 	fail(w, http.StatusNotFound, "not_found", message)
 }
 
-func healthz(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
+	s.addProof(w, r)
 	answer(w, http.StatusOK, map[string]string{"status": "alive"})
 }
 
-func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) readyz(w http.ResponseWriter, req *http.Request) {
 	r := readiness(s.deps.Mirror.Snapshot())
+	if !s.mayRead(req) {
+		r = Readiness{Ready: r.Ready, Halted: []string{}}
+	}
 	code := http.StatusOK
 	if !r.Ready {
 		code = http.StatusServiceUnavailable

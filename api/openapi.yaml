@@ -10,6 +10,10 @@ info:
 
     A controller that does not lead its cluster passes reads on to the leader and answers writes with 307 and the leader's address; 503 when there
     is none. Where the server has a token, everything but GET and HEAD needs it.
+
+    With `server.auth.protect_reads`, reads need the token too and return 401 without it, except for `/`, `/ui/`, `/healthz`, `/readyz` and this
+    document. A request whose `Host` header is not allowed (`server.allowed_hosts`) returns 403 `host_not_allowed`. A controller that cannot verify
+    the leader's address rejects writes with 503 `leader_unverified`.
   license: {name: Apache-2.0}
 servers: [{url: /}]
 tags:

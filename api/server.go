@@ -30,6 +30,12 @@ type Config struct {
 	CertFile, KeyFile string // PEM, read again when they are replaced; without them connections are not encrypted
 	TokenFile         string // without what it holds nothing is changed; empty: whoever reaches the port may
 	ReadOnly          bool   // nobody may
+	ProtectReads      bool   // reads need the token too
+
+	// AllowedHosts are the patterns for NewHostFilter. The Host header is checked if there is no token or if the list is
+	// not empty.
+	AllowedHosts []string
+	ListenHost   string // the host of the configured listen address, which is always allowed
 }
 
 // DefaultConfig returns bounds that suit browsers, scrapers and scripts.
@@ -81,6 +87,8 @@ type Deps struct {
 	// Session is the one with ZooKeeper in which a worker is a member of its cluster, empty while it is none; it goes with each answer. nil: there
 	// is no cluster.
 	Session func() string
+	// Address is the base URL that this process publishes to the cluster. It is empty in standalone mode.
+	Address string
 }
 
 // SessionHeader names a worker's session. What answers at an address may be another process than the one that told others of it.
@@ -98,6 +106,8 @@ type Server struct {
 	audit   *audit
 	cert    *certificate // nil: connections are not encrypted
 	history *history
+
+	verifier PeerVerifier
 }
 
 // New builds the server and reads the files that the config names; nothing is opened before Run.
@@ -107,7 +117,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, deps: deps, metrics: newMetrics(deps.Registry, deps.Identity), admits: newAdmission(cfg, deps),
-		guard:   &guard{readOnly: cfg.ReadOnly, tokenFile: cfg.TokenFile, origins: http.NewCrossOriginProtection(), log: deps.Log},
+		guard: &guard{
+			readOnly: cfg.ReadOnly, tokenFile: cfg.TokenFile, protectReads: cfg.ProtectReads,
+			origins: http.NewCrossOriginProtection(), log: deps.Log,
+		},
 		audit:   &audit{log: deps.Log.Named("audit")},
 		history: newHistory(),
 	}
@@ -139,7 +152,7 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 		<-sampled
 	}()
 	srv := &http.Server{
-		Handler:           s,
+		Handler:           s.protect(l.Addr()),
 		ReadHeaderTimeout: s.cfg.HeaderTimeout,
 		ReadTimeout:       s.cfg.WriteTimeout,
 		WriteTimeout:      s.cfg.WriteTimeout,

@@ -35,7 +35,7 @@ func FromProperties(name string, p map[string]string) (Config, error) {
 		case isSecurityKey(key):
 			r.refuse(key)
 		default:
-			r.cfg.Ignored = append(r.cfg.Ignored, key)
+			r.cfg.Ignored = append(r.cfg.Ignored, printableKey(key))
 		}
 	}
 	r.finish()

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // mask is what stands for a secret wherever a configuration is shown.
-const mask = "********"
+const mask = redact.Mask
 
 // Secret is text that must not be shown. Every way of printing or marshalling it yields a mask (nothing for the empty secret, so that one
 // sees whether it is set); Reveal is the only way to its value.

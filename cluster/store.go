@@ -57,7 +57,7 @@ func open(s Store, key string) (*opened, error) {
 	}
 	var err error
 	if o.password, err = s.Password.orFile(s.PasswordFile); err != nil {
-		return nil, &ConfigError{Key: key + ".password_file", Value: s.PasswordFile, Reason: "cannot be read", Err: err}
+		return nil, unreadableSecret(key+".password_file", s.PasswordFile, err)
 	}
 	if o.data, err = os.ReadFile(s.Location); err != nil {
 		return nil, o.fault("location", "cannot be read", "", err)

@@ -83,6 +83,9 @@ func (c Config) CertificateExpiry() (time.Time, error) {
 	return first, err
 }
 
+// HasClientCertificate reports whether connections to the brokers are authenticated with a certificate.
+func (t TLS) HasClientCertificate() bool { return t.hasKeys() }
+
 // hasKeys reports whether we have a certificate of our own to show.
 func (t TLS) hasKeys() bool {
 	return t.CertFile != "" || t.KeyFile != "" || t.KeyStore != Store{}
@@ -120,7 +123,7 @@ func (c Config) clientCertificates() ([]tls.Certificate, error) {
 	}
 	password, err := c.TLS.KeyPassword.orFile(c.TLS.KeyPasswordFile)
 	if err != nil {
-		return nil, c.named(&ConfigError{Key: "tls.key_password_file", Value: c.TLS.KeyPasswordFile, Reason: "cannot be read", Err: err})
+		return nil, c.named(unreadableSecret("tls.key_password_file", c.TLS.KeyPasswordFile, err))
 	}
 	var keys []tls.Certificate
 	if c.TLS.CertFile != "" || c.TLS.KeyFile != "" {

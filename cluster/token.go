@@ -12,6 +12,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -125,11 +126,12 @@ func (e *tokenEndpoint) fetch(ctx context.Context) (string, time.Duration, error
 		return "", 0, withoutURL(err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	return parseToken(response)
+	return parseToken(response, secret)
 }
 
 // client trusts the system's authorities and those configured for the brokers, which in a company are mostly the same. It keeps no connection:
-// a token is fetched about once an hour.
+// a token is fetched about once an hour. It does not follow redirects, because net/http would send the client secret to
+// any port or subdomain of the endpoint's host, even over plain HTTP.
 func (e *tokenEndpoint) client() (*http.Client, error) {
 	store, key := e.cfg.TLS.trustStore()
 	pool, err := x509.SystemCertPool()
@@ -149,18 +151,26 @@ func (e *tokenEndpoint) client() (*http.Client, error) {
 		Proxy:             http.ProxyFromEnvironment,
 		DisableKeepAlives: true,
 		TLSClientConfig:   &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12},
-	}}, nil
+	}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}, nil
 }
 
+// oauthErrorCode matches the error codes of RFC 6749 §5.2. Other text can repeat the credentials of the request.
+var oauthErrorCode = regexp.MustCompile(`^[a-z_]{1,40}$`)
+
 // parseToken reads the endpoint's answer (RFC 6749 §5).
-func parseToken(response *http.Response) (string, time.Duration, error) {
+func parseToken(response *http.Response, secret string) (string, time.Duration, error) {
 	var answer struct {
 		AccessToken string  `json:"access_token"`
 		ExpiresIn   float64 `json:"expires_in"` // seconds
 		Error       string  `json:"error"`
 	}
 	err := json.NewDecoder(io.LimitReader(response.Body, maxTokenBytes)).Decode(&answer)
+	if !oauthErrorCode.MatchString(answer.Error) || answer.Error == secret {
+		answer.Error = ""
+	}
 	switch {
+	case response.StatusCode/100 == 3:
+		return "", 0, fmt.Errorf("status %d: redirects are not followed; configure the final URL as the token endpoint", response.StatusCode)
 	case response.StatusCode != http.StatusOK:
 		return "", 0, fmt.Errorf("status %d %s", response.StatusCode, answer.Error)
 	case err != nil:

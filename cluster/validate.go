@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // Validate reports everything that is wrong, all at once. It reads the files that the configuration names, so that a wrong store password is
@@ -77,9 +79,9 @@ func (c Config) bootstrapFaults() []*ConfigError {
 	for _, address := range c.Bootstrap {
 		host, port, err := net.SplitHostPort(address)
 		number, numberErr := strconv.ParseUint(port, 10, 16)
-		if err != nil || host == "" || numberErr != nil || number == 0 {
+		if err != nil || host == "" || strings.Contains(host, "@") || numberErr != nil || number == 0 {
 			faults = append(faults, &ConfigError{
-				Key: "bootstrap", Value: address, Reason: "is not host:port with a port from 1 to 65535", Cure: "write for example kafka-1:9092",
+				Key: "bootstrap", Value: redact.URL(address), Reason: "is not host:port with a port from 1 to 65535", Cure: "write for example kafka-1:9092",
 			})
 		}
 	}
@@ -260,7 +262,7 @@ func secretFileFaults(key string, secret Secret, path string) []*ConfigError {
 	}
 	text, err := secret.orFile(path)
 	if err != nil {
-		return []*ConfigError{{Key: key, Value: path, Reason: "cannot be read", Err: err}}
+		return []*ConfigError{unreadableSecret(key, path, err)}
 	}
 	if text == "" {
 		return []*ConfigError{{Key: key, Value: path, Reason: "is empty", Cure: "write the secret into it"}}

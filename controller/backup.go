@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/replace"
 	"github.com/causeway-mirror/causeway/operator"
 	"github.com/causeway-mirror/causeway/route"
@@ -330,7 +331,7 @@ func git(ctx context.Context, dir string, args ...string) (string, error) {
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("git %s: %w: %s", args[0], err, bytes.TrimSpace(out))
+		return "", fmt.Errorf("git %s: %w: %s", args[0], err, redact.Text(string(bytes.TrimSpace(out))))
 	}
 	return string(bytes.TrimSpace(out)), nil
 }

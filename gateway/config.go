@@ -23,6 +23,9 @@ type Config struct {
 	Names string
 	// TLS is shown to clients; off unless it has a certificate.
 	TLS TLS
+	// AllowAnonymousClients permits a client certificate in Upstream without TLS.ClientCAFile. The brokers then
+	// authenticate every client of the gateway as the principal of that certificate.
+	AllowAnonymousClients bool
 	// Connections are how many clients may open.
 	Connections network.Quotas
 	// MaxInFlight is how many requests of a connection may be unanswered before no more is read from it.
@@ -80,6 +83,9 @@ func (c Config) Validate() error {
 	}
 	fault(c.Upstream.SASL.Mechanism != "", "upstream-config", c.Upstream.SASL.Mechanism,
 		"must have no SASL: clients authenticate at the brokers themselves")
+	fault(c.Upstream.TLS.HasClientCertificate() && c.TLS.ClientCAFile == "" && !c.AllowAnonymousClients, "tls-client-ca", "",
+		"is required because --upstream-config has a client certificate: anyone who can connect to the gateway would "+
+			"get that certificate's permissions on the brokers; set --allow-anonymous-clients if that is intended")
 	fault(c.Advertise == "", "advertise", "", "must be the host that clients can reach")
 	fault(strings.ContainsAny(c.Advertise, ":/ "), "advertise", c.Advertise, "must be a host without a port")
 	fault(c.Names != "" && strings.Count(c.Names, "{id}") != 1, "broker-names", c.Names, "must have {id} in it once")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/api"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 const (
@@ -53,7 +54,7 @@ func (e *apiError) Error() string {
 }
 
 // do gives the body of an answer that says yes; *apiError for one that says no. A standby that names the leader is followed, with the same
-// method, body and token.
+// method and body. The token is sent to the leader only if the leader proves that it has the same token.
 func (c *client) do(ctx context.Context, what call) ([]byte, error) {
 	base, token, err := c.open()
 	if err != nil {
@@ -65,11 +66,16 @@ func (c *client) do(ctx context.Context, what call) ([]byte, error) {
 	}
 	target, err := url.Parse(text)
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", text, err)
+		return nil, fmt.Errorf("ask %s: %w", redact.URL(text), unwrapURL(err))
 	}
-	whom := "the mirror at --api " + base
+	whom := "the mirror at --api " + redact.URL(base)
+	var withheld error // the reason why the token is not sent to target
 	for range mostAsked {
-		got, err := c.exchange(ctx, what, target, token)
+		sent := token
+		if withheld != nil {
+			sent = "" // a leader without a token still accepts the request
+		}
+		got, err := c.exchange(ctx, what, target, sent)
 		if err != nil {
 			return nil, unreached(whom, err)
 		}
@@ -77,6 +83,8 @@ func (c *client) do(ctx context.Context, what call) ([]byte, error) {
 		switch {
 		case next == nil && got.status/100 == 2:
 			return got.body, nil
+		case next == nil && got.status == http.StatusUnauthorized && withheld != nil:
+			return nil, fmt.Errorf("the token was not sent to the leader: %w; if you trust that address, pass it as --api", withheld)
 		case next == nil:
 			return nil, got.refusal(target, token)
 		case token != "" && target.Scheme == "https" && next.Scheme != "https":
@@ -84,8 +92,21 @@ func (c *client) do(ctx context.Context, what call) ([]byte, error) {
 		}
 		whom = fmt.Sprintf("the leader at %s, which %s names", origin(next), origin(target))
 		target = next
+		if withheld = c.verifyLeader(ctx, target, token); withheld != nil && !errors.Is(withheld, api.ErrUnverified) {
+			return nil, unreached(whom, withheld)
+		}
 	}
 	return nil, fmt.Errorf("no leader answers: %s was the last of %d to name another one; try again", origin(target), mostAsked)
+}
+
+// verifyLeader checks that the token, if there is one, may be sent to the target of a redirect.
+func (c *client) verifyLeader(ctx context.Context, leader *url.URL, token string) error {
+	if token == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	return new(api.PeerVerifier).Verify(ctx, c.http.Transport, leader, token, false)
 }
 
 // unreached words why nobody answers, and what to look at where nobody is there.
@@ -116,7 +137,7 @@ func (c *client) exchange(ctx context.Context, what call, target *url.URL, token
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	c.log.Debug("ask", "method", what.method, "url", target.String())
+	c.log.Debug("ask", "method", what.method, "url", withoutUserinfo(target))
 	resp, err := c.http.Do(r)
 	var body []byte
 	if err == nil {
@@ -143,7 +164,7 @@ func (c *client) exchange(ctx context.Context, what call, target *url.URL, token
 func (a *answer) refusal(target *url.URL, token string) error {
 	fault := &apiError{status: a.status}
 	if json.Unmarshal(a.body, &fault.Failure) != nil || fault.Code == "" {
-		fault.Failure = api.Failure{Code: "unexpected", Message: "unexpected answer of " + target.String()}
+		fault.Failure = api.Failure{Code: "unexpected", Message: "unexpected answer of " + withoutUserinfo(target)}
 		if line, _, _ := strings.Cut(strings.TrimSpace(string(a.body)), "\n"); a.kind == "text/plain" && line != "" {
 			fault.Message += ": " + shortened(line)
 		}
@@ -156,6 +177,9 @@ func (a *answer) refusal(target *url.URL, token string) error {
 
 // origin is the part of an address that says which process is asked.
 func origin(u *url.URL) string { return u.Scheme + "://" + u.Host }
+
+// withoutUserinfo returns a URL for messages and logs.
+func withoutUserinfo(u *url.URL) string { return origin(u) + u.RequestURI() }
 
 // unwrapURL drops the method and address that net/http puts before a cause; our messages name the address already.
 func unwrapURL(err error) error {

@@ -202,6 +202,7 @@ func (p *preflight) run(ctx context.Context) error {
 		return err
 	}
 	defer target.close()
+	p.checkAPI(ctx)
 	source.reach(ctx, &p.findings)
 	target.reach(ctx, &p.findings)
 	p.checkPlaces(ctx)

@@ -239,6 +239,7 @@ route:
   target: {name: b, bootstrap: ["127.0.0.1:2"]}
 coordination: {zookeeper: "%s,127.0.0.1:1/mirrors"}
 offsets: {zookeeper: "127.0.0.1:1"}
+server: {read_only: true}
 `, l.source.ListenAddrs()[0], zookeeper.Addr()))
 	code, stdout := l.check(t, file)
 	require.Equal(t, 1, code, stdout)
@@ -259,7 +260,7 @@ func TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand(t *testing.T) {
 	t.Parallel()
 	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
 	zookeeper := answering(t, "Mode: follower\n")
-	file := l.file(t, "", "", fmt.Sprintf("coordination: {zookeeper: %q}\n", zookeeper.Addr()))
+	file := l.file(t, "", "", fmt.Sprintf("coordination: {zookeeper: %q}\nserver: {read_only: true}\n", zookeeper.Addr()))
 	code, stdout := l.check(t, file)
 	require.Equal(t, 0, code, stdout)
 	require.Contains(t, stdout, `warning  route.topics.include (--topics) "": topics are added by hand, so none was looked at; name with --topics those that you will add`+"\n")

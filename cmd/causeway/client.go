@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/api"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 const (
@@ -179,8 +180,8 @@ func (c *client) address() (string, error) {
 		base = "http://" + base
 	}
 	u, err := url.Parse(base)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return "", fmt.Errorf("--api %q: must be an address such as %s", c.base, defaultAPI)
+	if err != nil || u.Host == "" || u.RawQuery != "" || (u.Scheme != "http" && u.Scheme != "https") {
+		return "", fmt.Errorf("--api %q: must be an address such as %s", redact.URL(c.base), defaultAPI)
 	}
 	return base, nil
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 const (
@@ -41,7 +43,8 @@ func (k *credentials) token() (string, error) {
 	token := strings.TrimSpace(string(text))
 	switch {
 	case err != nil:
-		return "", fault("--token-file", k.tokenFile, unreadable(err))
+		name, cause := redact.SecretFile(k.tokenFile, err)
+		return "", fault("--token-file", name, unreadable(cause))
 	case token == "":
 		return "", fault("--token-file", k.tokenFile, "is empty")
 	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):

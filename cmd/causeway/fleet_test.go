@@ -279,6 +279,12 @@ func (l lead) Leader(context.Context) (id, addr string) { return "c1", l.leader 
 // apiOf builds a real API in a role. Behind it is a leadership, an operator, or nothing.
 func apiOf(t *testing.T, role string, behind any, change ...func(*api.Config)) *api.Server {
 	t.Helper()
+	return apiAt(t, "", role, behind, change...)
+}
+
+// apiAt is apiOf for a cluster member that publishes an address.
+func apiAt(t *testing.T, address, role string, behind any, change ...func(*api.Config)) *api.Server {
+	t.Helper()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
 	reg := prometheus.NewRegistry()
 	log := events.NewLog(r, "w1", 100, hclog.NewNullLogger(), reg)
@@ -287,7 +293,7 @@ func apiOf(t *testing.T, role string, behind any, change ...func(*api.Config)) *
 		f(&cfg)
 	}
 	deps := api.Deps{
-		Log: hclog.NewNullLogger(), Mirror: &shownMirror{}, Events: log, Registry: reg,
+		Log: hclog.NewNullLogger(), Mirror: &shownMirror{}, Events: log, Registry: reg, Address: address,
 		Identity: api.Identity{Role: role, Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	}
 	switch b := behind.(type) {

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-mirror/causeway/api"
 	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/gateway"
 )
@@ -59,6 +60,8 @@ func newGateway(stdout, stderr io.Writer) *cobra.Command {
 	set.StringVar(&c.cfg.TLS.CertFile, "tls-cert", "", "PEM `FILE` with the certificate for clients")
 	set.StringVar(&c.cfg.TLS.KeyFile, "tls-key", "", "PEM `FILE` with its key")
 	set.StringVar(&c.cfg.TLS.ClientCAFile, "tls-client-ca", "", "PEM `FILE` with the authorities of clients' certificates, which are demanded then")
+	set.BoolVar(&c.cfg.AllowAnonymousClients, "allow-anonymous-clients", false,
+		"let clients without a certificate use the client certificate of --upstream-config")
 	set.IntVar(&c.cfg.Connections.Total, "max-connections", c.cfg.Connections.Total, "connections of all clients")
 	set.IntVar(&c.cfg.Connections.PerAddress, "max-connections-per-address", c.cfg.Connections.PerAddress, "connections of one address")
 	set.StringArrayVar(&c.perAddress, "max-connections-of", nil, "in place of it for one address, `ADDRESS=N`; may be given again")
@@ -91,6 +94,9 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) (err
 	screen, logs, finish := openConsole(stdout, stderr)
 	defer finish()
 	log := newLogger(&s, logs)
+	if c.cfg.Upstream.TLS.HasClientCertificate() && c.cfg.TLS.ClientCAFile == "" {
+		log.Warn("anonymous clients use the gateway's client certificate on the brokers", "listen", c.listen)
+	}
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	g := gateway.New(c.cfg, gateway.Deps{Log: log, Reg: reg, Route: "gateway"})
@@ -251,7 +257,14 @@ func (c *gatewayCommand) open(ctx context.Context, b bounds) (d doors, err error
 func servePage(ctx context.Context, l net.Listener, reg *prometheus.Registry, log hclog.Logger) error {
 	const patience = 10 * time.Second
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
+	hosts, metrics := api.NewHostFilter(l.Addr(), nil), promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
+		if !hosts.Allows(r) {
+			http.Error(w, "host not allowed; use localhost or an IP address", http.StatusForbidden)
+			return
+		}
+		metrics.ServeHTTP(w, r)
+	})
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	server := &http.Server{
 		Handler: mux, ReadHeaderTimeout: patience, WriteTimeout: patience,

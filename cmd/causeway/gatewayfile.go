@@ -25,6 +25,7 @@ type gatewayFile struct {
 	TLSCert          *string        `yaml:"tls_cert"`
 	TLSKey           *string        `yaml:"tls_key"`
 	TLSClientCA      *string        `yaml:"tls_client_ca"`
+	AllowAnonymous   *bool          `yaml:"allow_anonymous_clients"`
 	MaxConnections   *int           `yaml:"max_connections"`
 	PerAddress       *int           `yaml:"max_connections_per_address"`
 	MaxConnectionsOf map[string]int `yaml:"max_connections_of"`

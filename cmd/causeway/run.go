@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/cmd/internal/program"
 	"github.com/causeway-mirror/causeway/internal/conf"
 	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // Exit codes, as docs/cli.md lists them.
@@ -67,7 +68,7 @@ func report(err error, stderr io.Writer) int {
 	if ours {
 		code = exit.code
 	}
-	if text := err.Error(); text != "" {
+	if text := redact.Text(err.Error()); text != "" {
 		for line := range strings.SplitSeq(text, "\n") {
 			fmt.Fprintln(stderr, "causeway: "+line)
 		}

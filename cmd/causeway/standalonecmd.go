@@ -15,7 +15,7 @@ func newStandalone(stdout, stderr io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "standalone", Short: "Mirror in one process, with its positions in a folder", Args: asUsed,
 		Example: `  causeway standalone --source kafka-a:9092 --target kafka-b:9092 --topics 'orders,payments\..*'
-  causeway standalone --config causeway.yaml --listen :8080`,
+  causeway standalone --config causeway.yaml --listen 127.0.0.1:8081`,
 		RunE: action(func(ctx context.Context) error {
 			s, err := f.load()
 			if err != nil {

@@ -240,7 +240,11 @@ func TestAStandbyLeadsToTheLeader(t *testing.T) {
 	fleet := newFakeFleet()
 	file := writeFile(t, "  s3cret\n")
 	guarded := func(cfg *api.Config) { cfg.TokenFile = file }
-	leader := serve(t, apiOf(t, "controller", lead{fleet: fleet}, guarded))
+	web := httptest.NewUnstartedServer(nil)
+	leader := "http://" + web.Listener.Addr().String()
+	web.Config.Handler = apiAt(t, leader, "controller", lead{fleet: fleet}, guarded)
+	web.Start()
+	t.Cleanup(web.Close)
 	standby := serve(t, apiOf(t, "controller", lead{leader: leader}, guarded))
 	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", standby)
 	require.Equal(t, exitFailure, code)

@@ -38,6 +38,7 @@ func options() []classic.Option {
 		{Name: "port", Key: "controller.port", Usage: "where the REST is served; required"},
 		{Name: "instanceId", Key: "controller.instance.id", Usage: "name of this controller; default: the host's"},
 		{Name: "hostname", Key: "controller.hostname", Usage: "under which others reach this controller; default: the host's"},
+		{Name: "allowedHosts", Key: "controller.allowed.hosts", Usage: "comma-separated additional host names under which clients may call the API"},
 		{Name: "env", Key: "controller.environment", Default: "env", Usage: "<dc>.<name>, part of the names of metrics and backups"},
 		{Name: "mode", Key: "controller.mode", Default: "auto", Usage: "has no effect"},
 		{Name: "enableFederated", Key: "federated.enabled", Default: "false", Usage: "is not possible yet"},
@@ -157,6 +158,8 @@ func fromValues(v *classic.Values) (settings, error) {
 	} else {
 		s.server.Listen = net.JoinHostPort("", strconv.FormatUint(port, 10))
 	}
+	s.server.AllowedHosts = v.List("allowedHosts")
+	faults = append(faults, native.ValidateHosts("-allowedHosts", s.server.AllowedHosts))
 	if err := optionTimes(v, &s); err != nil {
 		faults = append(faults, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -85,9 +86,20 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 	status, text = first.ask(http.MethodPost, "/api/v1/rebalance", "")
 	require.Equal(t, http.StatusAccepted, status, text)
 
+	status, text = second.ask(http.MethodGet, "/api/v1/status", "")
+	require.Equal(t, http.StatusOK, status, text)
+	require.Contains(t, text, `"leader_address":"`+first.base+`"`, "the leader is verified")
+
 	pair, err := tls.LoadX509KeyPair(ca.Files(t, "w_1"))
 	require.NoError(t, err)
-	worker := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	var leaked, challenged atomic.Bool
+	worker := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			leaked.Store(true)
+		}
+		if r.Header.Get("Causeway-Peer-Challenge") != "" {
+			challenged.Store(true)
+		}
 		one := api.Partition{Topic: "orders", Worker: "w_1", State: api.StateDegraded, Reason: "told over TLS"}
 		_ = json.NewEncoder(w).Encode(api.List[api.Partition]{Items: []api.Partition{one}})
 	}))
@@ -96,6 +108,8 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 	defer worker.Close()
 	tellOf(t, zookeeper, "w_1", worker.URL)
 	second.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"reason":"told over TLS"`)
+	require.True(t, challenged.Load())
+	require.False(t, leaked.Load(), "the listener has a trusted certificate but did not prove that it has the token")
 	for _, p := range []*process{first, second} {
 		require.Equal(t, program.OK, p.stop())
 		require.NotContains(t, p.log.String(), "s3cret")

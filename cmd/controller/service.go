@@ -90,9 +90,10 @@ func (v *service) assemble(ctx context.Context) error {
 	}
 	v.helix = controller.NewHelix(s.coordination, v.address(), v.log.Named("helix"), labelled)
 	v.peers = api.NewPeers(s.server.TLS.CAFile)
-	workers := newCrew(v.helix, &http.Client{Timeout: workerTimeout, Transport: v.peers}, v.log.Named("workers"))
+	workerClient := &http.Client{Timeout: workerTimeout, Transport: api.WithToken(v.peers, httpd.Config(s.server))}
+	workers := newCrew(v.helix, workerClient, v.log.Named("workers"))
 	if s.coordination.Overlap {
-		v.beginners = newBeginners(v.helix, &http.Client{Timeout: workerTimeout, Transport: v.peers}, v.log.Named("beginners"))
+		v.beginners = newBeginners(v.helix, workerClient, v.log.Named("beginners"))
 	}
 	deps := controller.Deps{
 		Log: v.log.Named("controller"), Registerer: registry, Route: s.route, ID: s.coordination.Name, Coordinator: v.helix, Events: log,
@@ -131,7 +132,7 @@ func (v *service) assemble(ctx context.Context) error {
 	s.compat.Advertise, s.compat.Peers = s.coordination.Name, v.peers
 	v.server, err = api.New(httpd.Config(s.server), api.Deps{
 		Log: v.log.Named("api"), Mirror: v.view, Events: shown, Registry: registry, Leadership: lead, Peers: v.peers,
-		Fallback: api.NewCompat(s.compat, lead, v.log.Named("api")),
+		Fallback: api.NewCompat(s.compat, lead, v.log.Named("api")), Address: v.address(),
 		Identity: api.Identity{Role: "controller", Version: version, Revision: program.BuiltFrom(revision), Worker: s.coordination.Name, Route: s.route, Started: time.Now()},
 	})
 	return err

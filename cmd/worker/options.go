@@ -27,6 +27,7 @@ func options() []classic.Option {
 		{Name: "topic_partition_count_observer", Default: "false", Usage: "record of partition p goes to p modulo the target's count, which it does without, too"},
 		{Name: "worker_port", Default: "0", Usage: "where the REST is served; 0 = nowhere"},
 		{Name: "worker_hostname", Usage: "under which others reach this worker, and part of the names of metrics; default: the host's"},
+		{Name: "allowed_hosts", Usage: "comma-separated additional host names under which clients may call the API"},
 		{Name: "abort_on_send_failure", Default: "true", Usage: "a partition that can't go on halts, and the process stays"},
 		{Name: "region", Default: "global", Usage: "part of the names of metrics"},
 		{Name: "metrics_prefix", Default: "ureplicator-worker", Usage: "part of the names of metrics"},
@@ -90,7 +91,8 @@ func (s *settings) listenOn(v *classic.Values) error {
 	}
 	s.mute = port == 0
 	s.Server.Listen = net.JoinHostPort("", strconv.Itoa(port))
-	return nil
+	s.Server.AllowedHosts = v.List("allowed_hosts")
+	return native.ValidateHosts("-allowed_hosts", s.Server.AllowedHosts)
 }
 
 // reportTo reads where metrics are sent to.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,6 +46,9 @@ func TestAWorkerServesOverTLSAndSaysSo(t *testing.T) {
 	require.Equal(t, http.StatusOK, code(http.MethodGet, "/api/v1/partitions", ""))
 	require.Equal(t, http.StatusUnauthorized, code(http.MethodPut, "/ratelimiter?messagerate=5", "x"))
 	require.Equal(t, http.StatusOK, code(http.MethodPut, "/ratelimiter?messagerate=5", "s3cret"))
+	published, err := url.Parse(v.member.address)
+	require.NoError(t, err)
+	require.NoError(t, new(api.PeerVerifier).Verify(t.Context(), peers, published, "s3cret", true), "controllers can verify the worker")
 	cancel()
 	require.NoError(t, <-ended)
 }

@@ -6,4 +6,5 @@ route:
 worker: {id: "${ID}", memory: 256MiB}
 coordination: {zookeeper: "zookeeper:2181", cluster: laptop, session_timeout: 10s}
 controller: {id: controller}
-server: {listen: ":8080"}
+# There is no token, so the API is read-only. For writes, mount a token and replace read_only with auth: {token_file: FILE}.
+server: {listen: ":8080", read_only: true}

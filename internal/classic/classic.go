@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/conf"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // Option is one option of a program.
@@ -108,7 +109,7 @@ func (v *Values) Property(key string) (string, bool) {
 
 // Warn adds a warning.
 func (v *Values) Warn(format string, args ...any) {
-	v.warnings = append(v.warnings, fmt.Sprintf(format, args...))
+	v.warnings = append(v.warnings, redact.Text(fmt.Sprintf(format, args...)))
 }
 
 // Warnings are what somebody should be told once.
@@ -141,6 +142,14 @@ func (v *Values) String(name string) string {
 		return value
 	}
 	return v.options[name].Default
+}
+
+// List returns the items of a comma-separated value.
+func (v *Values) List(name string) []string {
+	if v.String(name) == "" {
+		return nil
+	}
+	return strings.Fields(strings.ReplaceAll(v.String(name), ",", " "))
 }
 
 // Bool accepts true and false, in any case. Anything else is the default.

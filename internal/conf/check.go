@@ -116,7 +116,7 @@ func (c *checker) fields(n *yaml.Node, t reflect.Type, key string) bool {
 		}
 		f, ok := known[name.Value]
 		if !ok {
-			c.fault(name, join(key, name.Value), "unknown key%s", hint(name.Value, known))
+			c.fault(name, join(key, printableName(key, name, value)), "unknown key%s", hint(name.Value, known))
 			c.told().Unknown = true
 			return false
 		}
@@ -216,6 +216,8 @@ func (c *checker) show(n *yaml.Node, key string) string {
 		return "keys and values"
 	case n.Kind == yaml.SequenceNode:
 		return "a list"
+	case sensitive(key):
+		return "text that is not shown because it can be a secret"
 	case key == "":
 		return "text" // another file than was meant, which may hold a secret
 	default:

@@ -51,7 +51,7 @@ func Decode(data []byte, into any, env func(string) (string, bool)) error {
 	}
 	if readable {
 		if err := root.Decode(into); err != nil {
-			errs = append(errs, fmt.Errorf("decode configuration: %w", err)) // check let something pass that yaml refuses
+			errs = append(errs, fmt.Errorf("decode configuration: %w", withoutValue(err))) // check let something pass that yaml refuses
 		}
 	}
 	return errors.Join(errs...)
@@ -61,7 +61,7 @@ func Decode(data []byte, into any, env func(string) (string, bool)) error {
 func parse(data []byte) (*yaml.Node, error) {
 	d := yaml.NewDecoder(bytes.NewReader(data))
 	var document, second yaml.Node
-	switch err := d.Decode(&document); {
+	switch err := withoutValue(d.Decode(&document)); {
 	case errors.Is(err, io.EOF):
 		return nil, nil //nolint:nilnil // an empty file is a valid one that sets nothing
 	case err != nil && bytes.Contains(data, []byte("${")):
@@ -71,7 +71,7 @@ func parse(data []byte) (*yaml.Node, error) {
 	case err != nil:
 		return nil, fmt.Errorf("parse configuration: %w", err)
 	}
-	if err := d.Decode(&second); !errors.Is(err, io.EOF) {
+	if err := withoutValue(d.Decode(&second)); !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("parse configuration: %w", cmp.Or(err, error(&FaultError{Line: second.Line, Reason: "a second document"})))
 	}
 	root := document.Content[0]

@@ -40,7 +40,7 @@ func (c *checker) expandScalar(n *yaml.Node) {
 			value, ok = c.env(name)
 		}
 		if !ok {
-			reason := fmt.Sprintf("environment variable %s is not set", name)
+			reason := fmt.Sprintf("environment variable %s is not set", printableVariable(name, before))
 			if !closed || name == "" {
 				reason = "${ without name and }; write $${ for the characters themselves"
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/conf"
 	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/route"
 	"github.com/causeway-mirror/causeway/spill"
@@ -147,6 +148,13 @@ type Stuck struct {
 type Backup struct {
 	Dir string `yaml:"dir"` // the folder that they are written to when they change; empty: none
 	Git string `yaml:"git"` // the repository that they are pushed to, of which dir is a clone
+}
+
+// MarshalYAML masks the credentials in the repository's URL.
+func (b Backup) MarshalYAML() (any, error) {
+	type masked Backup // has no methods, which prevents endless recursion
+	b.Git = redact.Text(b.Git)
+	return masked(b), nil
 }
 
 // Log is how much is logged, and in which form.

@@ -9,11 +9,13 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/conf"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // Server is how HTTP is served.
@@ -22,6 +24,7 @@ type Server struct {
 	TLS                      ServerTLS      `yaml:"tls"`
 	Auth                     ServerAuth     `yaml:"auth"`
 	ReadOnly                 bool           `yaml:"read_only"`                   // nothing is changed through this API, whoever asks
+	AllowedHosts             []string       `yaml:"allowed_hosts"`               // additional names that the Host header may have: NAME, *.DOMAIN or *
 	MaxConnections           int            `yaml:"max_connections"`             // connections that are open at once
 	MaxConnectionsPerAddress int            `yaml:"max_connections_per_address"` // those of one address
 	MaxConnectionsOf         map[string]int `yaml:"max_connections_of"`          // by IP address, in place of max_connections_per_address
@@ -40,7 +43,8 @@ func (t ServerTLS) On() bool { return t.CertFile != "" || t.KeyFile != "" }
 
 // ServerAuth is what a caller must know.
 type ServerAuth struct {
-	TokenFile string `yaml:"token_file"` // holds the bearer token without which nothing is changed
+	TokenFile    string `yaml:"token_file"`    // holds the bearer token without which nothing is changed
+	ProtectReads bool   `yaml:"protect_reads"` // reads and /metrics need the token too; health probes do not
 }
 
 func defaultServer() Server {
@@ -54,6 +58,23 @@ func (f *File) ValidateServer() error {
 		validateListen(s.Listen), s.TLS.validate(), validateToken(s.Auth.TokenFile), validateOverrides(s.MaxConnectionsOf),
 		AtLeastOne("server.max_connections", s.MaxConnections),
 		AtLeastOne("server.max_connections_per_address", s.MaxConnectionsPerAddress), Positive("server.idle_timeout", s.IdleTimeout),
+		ValidateHosts("server.allowed_hosts", s.AllowedHosts),
+	}
+	if s.Auth.ProtectReads && s.Auth.TokenFile == "" {
+		faults = append(faults, Fault("server.auth.protect_reads", "true", "requires server.auth.token_file"))
+	}
+	return errors.Join(faults...)
+}
+
+var hostPattern = regexp.MustCompile(`^(\*|(\*\.)?[\w.-]+)$`)
+
+// ValidateHosts checks a list of allowed hosts. key is the name of the setting.
+func ValidateHosts(key string, hosts []string) error {
+	var faults []error
+	for _, host := range hosts {
+		if !hostPattern.MatchString(host) {
+			faults = append(faults, Fault(key, host, "must be a host name without scheme and port, *.DOMAIN, or *"))
+		}
 	}
 	return errors.Join(faults...)
 }
@@ -136,6 +157,7 @@ func validateToken(path string) error {
 	token := strings.TrimSpace(string(text))
 	switch {
 	case err != nil:
+		path, err = redact.SecretFile(path, err)
 		return unreadable(key, path, err)
 	case token == "":
 		return Fault(key, path, "is empty")
@@ -151,7 +173,7 @@ func unreadable(key, path string, err error) error {
 		err = cause.Err // the path is told already
 	}
 	reason := "cannot be read: " + err.Error()
-	if whole, absErr := filepath.Abs(path); absErr == nil && whole != path {
+	if whole, absErr := filepath.Abs(path); absErr == nil && whole != path && path != redact.Mask {
 		reason += " (looked for at " + whole + ")"
 	}
 	return Fault(key, path, reason)

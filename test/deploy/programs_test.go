@@ -184,7 +184,7 @@ func (l *lab) here(t *testing.T, text string, more ...string) host {
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
 	dir := t.TempDir()
-	text = strings.NewReplacer(append(more, "source:9092", l.source.Bootstrap()[0], "target:9092", l.target.Bootstrap()[0],
+	text = strings.NewReplacer(append(more, "/etc/causeway/token", write(t, dir, "token", "s3cret"), "source:9092", l.source.Bootstrap()[0], "target:9092", l.target.Bootstrap()[0],
 		"zookeeper:2181", l.source.ZooKeeper().Addr(), `":8080"`, `"`+kafkad.Loopback(ports[0])+`"`)...).Replace(text)
 	return host{
 		files:   []string{"/etc/causeway/causeway.yaml", write(t, dir, "causeway.yaml", text), "/var/lib/causeway", filepath.Join(dir, "state")},
@@ -213,6 +213,7 @@ func TestComposedClusterCopies(t *testing.T) {
 		}
 		require.Equal(t, name, s.Hostname)
 		h := l.here(t, read(t, "deploy/compose/causeway.yaml"), `include: [".*"]`, "include: [orders]",
+			"read_only: true", "read_only: false", // the runbook's commands write
 			"controller: {", "controller: {lag_interval: 1s, validate_interval: 1s, ") // else a minute passes until all is known
 		maps.Copy(h.environ, s.Environment)
 		addresses[name] = h.environ["CAUSEWAY_API"]

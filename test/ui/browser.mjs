@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { launch } from "./launch.mjs";
 
-const { DEMO, CLUSTER, TROUBLE, STANDBY, WORKER, MANY, CAUSEWAY_PICTURES } = process.env;
+const { DEMO, CLUSTER, TROUBLE, STANDBY, WORKER, MANY, PRIVATE, CAUSEWAY_PICTURES } = process.env;
 const only = new RegExp(process.env.CAUSEWAY_CHECKS ?? ""); // of their names, for who works on the page
 const patience = 60_000; // a machine under load is slow
 
@@ -91,6 +91,16 @@ await check("a write needs the token, and says so", CLUSTER, "", async (page) =>
   await press(page, "Retry");
   await see(page, "topic-0001-2 is being tried.");
   await page.locator(".verdict.odd", { hasText: "2 degraded" }).waitFor();
+  assert.ok(!(await page.content()).includes("s3cret"));
+});
+
+await check("protected reads prompt for the token", PRIVATE, "topics", async (page) => {
+  await page.getByLabel("Token").fill("wrong");
+  await press(page, "Sign in");
+  await see(page, "The server rejected this token.");
+  await page.getByLabel("Token").fill("s3cret");
+  await press(page, "Sign in");
+  await see(page, "topic-0001");
   assert.ok(!(await page.content()).includes("s3cret"));
 });
 

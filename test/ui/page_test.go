@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/api"
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
@@ -29,6 +30,7 @@ func TestThePageInABrowser(t *testing.T) {
 		"TROUBLE": serve(t, shown, "controller", leads{shown}, ""),
 		"STANDBY": serve(t, newCrew(0, 0, false), "controller", standby{}, ""),
 		"WORKER":  serve(t, newCrew(2, 3, false), "worker", nil, ""),
+		"PRIVATE": serve(t, newCrew(2, 3, false), "standalone", nil, "s3cret", func(c *api.Config) { c.ProtectReads = true }),
 		"MANY":    serve(t, newCrew(2000, 10, false), "standalone", nil, ""),
 	}
 	look := exec.CommandContext(t.Context(), "node", "browser.mjs")

@@ -217,7 +217,7 @@ func newCrew(topics, partitions int, trouble bool) *crew {
 }
 
 // serve runs the API's own server until the test ends, and gives the page's address.
-func serve(t testing.TB, c *crew, role string, lead api.Leadership, token string) string {
+func serve(t testing.TB, c *crew, role string, lead api.Leadership, token string, change ...func(*api.Config)) string {
 	t.Helper()
 	r := route.Route{Source: "sjc1", Target: "dca1", ID: "1"}
 	reg := prometheus.NewRegistry()
@@ -233,6 +233,9 @@ func serve(t testing.TB, c *crew, role string, lead api.Leadership, token string
 	if token != "" {
 		cfg.TokenFile = filepath.Join(t.TempDir(), "token")
 		require.NoError(t, os.WriteFile(cfg.TokenFile, []byte(token), 0o600))
+	}
+	for _, apply := range change {
+		apply(&cfg)
 	}
 	deps := api.Deps{
 		Log: hclog.NewNullLogger(), Mirror: c, Events: c.log, Registry: reg, Leadership: lead,

@@ -23,6 +23,7 @@ func TestAClusterIsStartedLookedAtAndChanged(t *testing.T) {
 		"zk1:2181", kafka.ZooKeeper().Addr(), "kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0],
 		"controller-1:8080", kafkad.Loopback(ports[0]),
 	)
+	s.useToken(t)
 	kafka.CreateTopic(t, "clicks", 2, nil)
 	kafka.CreateTopic(t, "audit", 3, nil)
 	written := kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "clicks", Records: 300}).Committed

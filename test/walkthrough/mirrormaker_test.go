@@ -62,6 +62,7 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
 	s := newSite(t, "migrate-from-mirrormaker2.md", "kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0], "mirror-1:8080", kafkad.Loopback(ports[0]))
+	s.useToken(t)
 	kafka.CreateTopic(t, "bills", 2, nil)
 	kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", Records: 60})
 	if testkit.Long() {

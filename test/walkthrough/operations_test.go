@@ -24,6 +24,7 @@ func TestADisasterIsPractised(t *testing.T) {
 		"kafka-a:9092", home.Bootstrap()[0], "kafka-b:9092", away.ListenAddrs()[0],
 		"mirror-there:8080", kafkad.Loopback(ports[0]), "mirror-back:8080", kafkad.Loopback(ports[1]),
 	)
+	s.useToken(t)
 	home.CreateTopic(t, "invoices", 2, nil)
 	written := map[string]int64{}
 	write := func(bootstrap []string, n int) {

@@ -31,6 +31,7 @@ type site struct {
 	dir      string            // of the binaries and of the programs' folders
 	hosts    []string          // pairs for strings.NewReplacer: what the document says, what is here
 	programs map[string]string // path by name, of those that were built
+	environ  []string          // added to the environment of commands that end by themselves
 }
 
 func newSite(t *testing.T, name string, hosts ...string) *site {
@@ -39,6 +40,18 @@ func newSite(t *testing.T, name string, hosts ...string) *site {
 		t.Skip("programs are built and run")
 	}
 	return &site{document: readDocument(t, name), dir: t.ArtifactDir(), hosts: hosts, programs: map[string]string{}}
+}
+
+// siteToken is the API token of a site that uses one.
+const siteToken = "s3cret"
+
+// useToken creates the token file that the document names, and sets CAUSEWAY_TOKEN_FILE as the document instructs.
+func (s *site) useToken(t *testing.T) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(path, []byte(siteToken), 0o600))
+	s.hosts = append(s.hosts, "/etc/causeway/token", path)
+	s.environ = append(s.environ, "CAUSEWAY_TOKEN_FILE="+path)
 }
 
 // section takes the blocks below a heading out of the document, so that what nobody took is noticed.
@@ -115,6 +128,7 @@ func (s *site) ends(t *testing.T, c command) {
 	defer cancel()
 	run := exec.CommandContext(ctx, s.binary(t, c.words[0]), args...)
 	run.Dir = s.dir // files that a command writes are those that the next one reads
+	run.Env = append(os.Environ(), s.environ...)
 	out, err := run.CombinedOutput()
 	require.NoError(t, err, "%v: %s", c.words, out)
 	require.True(t, strings.HasPrefix(string(out), c.body), "%v printed %s", c.words, out)
@@ -125,11 +139,16 @@ func (s *site) call(t *testing.T, c command) {
 	t.Helper()
 	require.NotZero(t, c.status, "the document does not tell what %v is answered", c.words)
 	method, address, body := "", "", ""
+	var authorization []string
 	for i := 1; i < len(c.words); i++ {
 		switch c.words[i] {
 		case "-X":
 			i++
 			method = c.words[i]
+		case "-H":
+			i++
+			require.Equal(t, `"$AUTH"`, c.words[i])
+			authorization = []string{"Bearer " + siteToken}
 		case "-d":
 			i++
 			body = c.words[i]
@@ -144,7 +163,7 @@ func (s *site) call(t *testing.T, c command) {
 	}
 	deadline := time.Now().Add(patience)
 	for {
-		status, got := fetch(t, method, s.here(address), body)
+		status, got := fetch(t, method, s.here(address), body, authorization...)
 		if status == c.status && strings.HasPrefix(got, c.body) {
 			return
 		}
@@ -157,7 +176,7 @@ func (s *site) call(t *testing.T, c command) {
 }
 
 // fetch makes one call; a server that is not there yet is status 0.
-func fetch(t *testing.T, method, address, body string) (status int, text string) {
+func fetch(t *testing.T, method, address, body string, authorization ...string) (status int, text string) {
 	t.Helper()
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
@@ -165,6 +184,7 @@ func fetch(t *testing.T, method, address, body string) (status int, text string)
 	req, err := http.NewRequestWithContext(t.Context(), method, address, strings.NewReader(body))
 	require.NoError(t, err)
 	req.Header.Set("Accept", "*/*")
+	req.Header["Authorization"] = authorization
 	if body != "" {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl says of what -d gives
 	}

@@ -1,7 +1,7 @@
 // What changes something: asked back first, sent with the token if the server wants one, and its result shown.
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Refusal, write } from "./api";
+import { Refusal, session, write } from "./api";
 import { refresh } from "./live";
 
 export interface Field {
@@ -26,7 +26,6 @@ export interface Action {
 
 let open: (a: Action) => void = () => undefined;
 let say: (text: string) => void = () => undefined;
-let token = ""; // in this page's memory and nowhere else: a reload forgets it
 
 /** A button that asks whether to do something. */
 export function Act({ label, action, of }: { label: string; action: () => Action; of?: string }): JSX.Element {
@@ -65,11 +64,11 @@ export function Actions(): JSX.Element {
     event.preventDefault();
     if (!action || busy) return;
     const given = Object.fromEntries([...new FormData(event.target as HTMLFormElement)].map(([k, v]) => [k, String(v).trim()]));
-    if (given["token"]) token = given["token"];
+    if (given["token"]) session.token = given["token"];
     setBusy(true);
     setFault("");
     try {
-      await write(action.method, action.path, action.body?.(given), token);
+      await write(action.method, action.path, action.body?.(given));
       dialog.current?.close();
       say(action.done);
       refresh();
@@ -77,8 +76,8 @@ export function Actions(): JSX.Element {
       const refusal = err as Refusal;
       if (refusal.status === 401) {
         setAsksToken(true);
-        setFault(token === "" ? "This server changes nothing without its token." : "The server does not take this token.");
-        token = "";
+        setFault(session.token === "" ? "This server changes nothing without its token." : "The server does not take this token.");
+        session.token = "";
       } else {
         setFault(refusal.status === 0 ? `Not known whether it was done: ${refusal.message}.` : `Refused (${refusal.status}): ${refusal.message}`);
       }

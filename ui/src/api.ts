@@ -94,10 +94,14 @@ export class Refusal extends Error {
   constructor(
     readonly status: number,
     message: string,
+    readonly sentToken = false,
   ) {
     super(message);
   }
 }
+
+/** The API token. It is kept only in the page's memory, so a reload discards it. */
+export const session = { token: "" };
 
 let skew = 0; // milliseconds from this machine's clock to the server's
 
@@ -110,8 +114,11 @@ async function call(method: string, path: string, init: RequestInit, wait = 0): 
   let answer: Response;
   const limits = [AbortSignal.timeout(patience + wait)];
   if (init.signal) limits.push(init.signal);
+  const token = session.token;
+  const headers = { ...init.headers, ...(token !== "" && { Authorization: "Bearer " + token }) };
   try {
-    answer = await fetch("../api/v1/" + path, { ...init, method, cache: "no-store", signal: AbortSignal.any(limits) });
+    // Redirects are not followed, so the token is sent only to the server of this page.
+    answer = await fetch("../api/v1/" + path, { ...init, method, headers, redirect: "error", cache: "no-store", signal: AbortSignal.any(limits) });
   } catch (err) {
     throw new Refusal(0, err instanceof DOMException && err.name === "TimeoutError" ? "no answer in time" : "the process can't be reached");
   }
@@ -124,7 +131,7 @@ async function call(method: string, path: string, init: RequestInit, wait = 0): 
   } catch {
     // A proxy's answer need not be JSON.
   }
-  throw new Refusal(answer.status, message);
+  throw new Refusal(answer.status, message, token !== "");
 }
 
 /** Reads; `wait` is how long in milliseconds the server may keep the answer back by what was asked. */
@@ -134,11 +141,10 @@ export async function read<T>(path: string, signal?: AbortSignal, wait = 0): Pro
 }
 
 /** Changes something. The token goes along if there is one. */
-export async function write(method: string, path: string, body: unknown, token: string): Promise<void> {
+export async function write(method: string, path: string, body: unknown): Promise<void> {
   const headers: Record<string, string> = {};
   if (body !== undefined) headers["Content-Type"] = "application/json";
-  if (token !== "") headers["Authorization"] = "Bearer " + token;
-  await call(method, path, { headers, redirect: "error", ...(body !== undefined && { body: JSON.stringify(body) }) });
+  await call(method, path, { headers, ...(body !== undefined && { body: JSON.stringify(body) }) });
 }
 
 export const partitionPath = (p: Partition): string => `topics/${encodeURIComponent(p.topic)}/partitions/${p.partition}`;

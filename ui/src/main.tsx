@@ -7,6 +7,7 @@ import type { List, Status, Worker } from "./api";
 import { Events } from "./events";
 import { duration, plural } from "./format";
 import { type Answer, useEvents, usePoll, useStatus } from "./live";
+import { Login } from "./login";
 import { Overview } from "./overview";
 import { clusters } from "./picture";
 import { Missing, troubled } from "./parts";
@@ -27,6 +28,7 @@ const views: [string, string][] = [
 function Page(): JSX.Element {
   const place = usePlace();
   const { data: status, fault, since } = useStatus();
+  const locked = fault?.status === 401;
   const view = place.path[0] ?? "";
   const title = place.path[1] ?? views.find(([path]) => path === view)?.[1] ?? "Nothing here";
   const heading = useRef<HTMLHeadingElement>(null);
@@ -60,11 +62,15 @@ function Page(): JSX.Element {
         </nav>
       </header>
       <main id="main">
-        <Verdict status={status} silent={fault ? `${fault.message}; the last answer came ${duration((now() - since) / 1000)} ago` : ""} />
+        {locked ? (
+          <p>This server requires its token to show the route.</p>
+        ) : (
+          <Verdict status={status} silent={fault ? `${fault.message}; the last answer came ${duration((now() - since) / 1000)} ago` : ""} />
+        )}
         <h1 ref={heading} tabIndex={-1} class={place.path.length > 1 ? undefined : "unseen"}>
           {title}
         </h1>
-        {status ? <View status={status} place={place} /> : <Missing fault={undefined} />}
+        {locked ? <Login rejected={fault.sentToken} /> : status ? <View status={status} place={place} /> : <Missing fault={undefined} />}
       </main>
       <footer>
         <a href="../api/v1/openapi.yaml">API</a> <a href="../metrics">Metrics</a> <a href="../readyz">Readiness</a> <a href="licenses.txt">Licences of what this page uses</a>

@@ -21,7 +21,8 @@ func Config(s native.Server) api.Config {
 		}
 	}
 	cfg.CertFile, cfg.KeyFile, cfg.TokenFile = s.TLS.CertFile, s.TLS.KeyFile, s.Auth.TokenFile
-	cfg.ReadOnly = s.ReadOnly
+	cfg.ReadOnly, cfg.ProtectReads, cfg.AllowedHosts = s.ReadOnly, s.Auth.ProtectReads, s.AllowedHosts
+	cfg.ListenHost, _, _ = net.SplitHostPort(s.Listen) // the address was validated
 	return cfg
 }
 

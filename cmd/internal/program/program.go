@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/classic"
 	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // Exit codes, as docs/cli.md lists them.
@@ -66,7 +67,7 @@ func (p Program) Report(err error, stderr io.Writer) int {
 	queue := lines.NewQueue()
 	defer queue.Serve()(LastWords) // a failed process ends, also when nobody reads why
 	stderr = queue.To(stderr)
-	for line := range strings.SplitSeq(err.Error(), "\n") {
+	for line := range strings.SplitSeq(redact.Text(err.Error()), "\n") {
 		fmt.Fprintln(stderr, p.Name+": "+line)
 	}
 	switch {

@@ -1,0 +1,117 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// linkTimeout limits the verification of the leader for /api/v1/status, which must respond while the leader is down.
+const linkTimeout = 2 * time.Second
+
+// authorize verifies the leader before a request with the token is forwarded or redirected to it. A read for an
+// unverified leader loses its token and continues. A write is rejected. If authorize returns false, it has responded.
+//
+// The guard has removed every Authorization header that does not hold this server's token.
+func (f *forwarder) authorize(w http.ResponseWriter, r *http.Request, leader *url.URL) bool {
+	token, ok := bearerToken(r)
+	if !ok {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), passTimeout)
+	defer cancel()
+	err := f.verifier.Verify(ctx, f.proxy.Transport, leader, token, r.TLS != nil)
+	switch {
+	case err == nil:
+		return true
+	case !errors.Is(err, ErrUnverified):
+		f.proxy.ErrorHandler(w, r, err)
+		return false
+	}
+	f.log.Warn("token not forwarded to the leader", "error", err)
+	if !changes(r.Method) {
+		r.Header.Del("Authorization")
+		return true
+	}
+	fail(w, http.StatusServiceUnavailable, "leader_unverified", "the request was not forwarded to the leader: "+err.Error()+
+		"; use the same release, token and TLS setting on all controllers, or send the request to the leader directly")
+	return false
+}
+
+// leaderLink returns the leader's address as /api/v1/status shows it. The web UI links to that address, and users enter
+// the token there. A server with a token therefore shows only a verified address.
+func (s *Server) leaderLink(r *http.Request, address string) string {
+	leader, ok := parseOrigin(address)
+	if !ok {
+		return ""
+	}
+	if s.cfg.TokenFile != "" {
+		ctx, cancel := context.WithTimeout(r.Context(), linkTimeout)
+		defer cancel()
+		token, err := s.guard.token()
+		if err != nil || s.verifier.Verify(ctx, s.pass.proxy.Transport, leader, token, r.TLS != nil) != nil {
+			return ""
+		}
+	}
+	return originOf(leader)
+}
+
+// forwardedRequestHeaders returns the headers that the leader needs. The others can hold credentials, such as cookies
+// or the headers of an authenticating proxy.
+func forwardedRequestHeaders(in http.Header) http.Header {
+	return selectHeaders(in, "Accept", "Authorization", "Content-Type", "User-Agent")
+}
+
+// restrictResponse makes a response from the leader safe to serve under this server's origin. The response cannot set
+// cookies, redirect, or be rendered as HTML.
+func restrictResponse(resp *http.Response) error {
+	if class := resp.StatusCode / 100; class == 1 || class == 3 {
+		return fmt.Errorf("unexpected HTTP status %d from the leader", resp.StatusCode)
+	}
+	contentType := "text/plain;charset=utf-8"
+	if resp.Header.Get("Content-Type") == "application/json" {
+		contentType = "application/json"
+	}
+	resp.Header = selectHeaders(resp.Header, "Accept-Ranges", "Allow", "Content-Length", "Retry-After", "Vary")
+	resp.Header.Set("Content-Type", contentType)
+	resp.Header.Set("X-Content-Type-Options", "nosniff")
+	resp.Header.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'; sandbox")
+	resp.Header.Set("Cache-Control", "no-store")
+	if resp.StatusCode == http.StatusUnauthorized {
+		resp.Header.Set("WWW-Authenticate", `Bearer realm="causeway"`)
+	}
+	return nil
+}
+
+func selectHeaders(from http.Header, names ...string) http.Header {
+	out := http.Header{}
+	for _, name := range names {
+		if values, ok := from[name]; ok {
+			out[name] = values
+		}
+	}
+	return out
+}
+
+// finalResponseWriter drops 1xx responses, which httputil.ReverseProxy copies without calling ModifyResponse.
+type finalResponseWriter struct{ http.ResponseWriter }
+
+// WriteHeader implements http.ResponseWriter.
+func (w finalResponseWriter) WriteHeader(code int) {
+	if code >= http.StatusOK {
+		w.ResponseWriter.WriteHeader(code)
+	}
+}
+
+// Unwrap supports http.ResponseController.
+func (w finalResponseWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// bearerToken returns the token of the Authorization header, and false if the header has another scheme or is missing.
+func bearerToken(r *http.Request) (string, bool) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return strings.TrimSpace(token), strings.EqualFold(scheme, "Bearer")
+}

@@ -1,0 +1,151 @@
+package api
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+)
+
+// The headers of the handshake in docs/adr/018-peer-verification.md. Both are exchanged on GET /healthz.
+const (
+	challengeHeader = "Causeway-Peer-Challenge" // NONCE.MAC
+	proofHeader     = "Causeway-Peer-Proof"     // MAC
+)
+
+const (
+	// keyIterations slows down offline guessing of the token from a captured challenge. It is part of the protocol.
+	keyIterations = 200_000
+	// maxHealthBody is the number of bytes of a /healthz response that are read so that the connection can be reused.
+	maxHealthBody = 1 << 10
+)
+
+// ErrUnverified means that the token must not be sent to an address.
+var ErrUnverified = errors.New("unverified address")
+
+// PeerVerifier checks that the process at an address already has the token, before the token is sent there. Addresses
+// come from ZooKeeper, where an unauthenticated party may be able to write them. The zero value is ready to use, and
+// it is safe for concurrent use.
+type PeerVerifier struct {
+	last atomic.Pointer[derivedKey] // derivation is slow by design, and the token rarely changes
+}
+
+type derivedKey struct {
+	token string
+	key   []byte
+}
+
+// Verify returns nil if the process at the scheme and host of peer has the token and advertises exactly that address.
+// It returns an error that wraps ErrUnverified if the peer responds without a valid proof, or if requireTLS is set and
+// the address is not https. Any other error means that the peer is unreachable.
+func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *url.URL, token string, requireTLS bool) error {
+	address := originOf(peer)
+	if requireTLS && peer.Scheme != "https" {
+		return fmt.Errorf("%w %s: the token is not forwarded from TLS to plain HTTP", ErrUnverified, address)
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/healthz", http.NoBody)
+	if err != nil {
+		return err
+	}
+	nonce := rand.Text()
+	r.Header.Set(challengeHeader, nonce+"."+v.mac(token, challengeHeader, address, nonce))
+	resp, err := via.RoundTrip(r)
+	if err != nil {
+		return err
+	}
+	_, _ = io.CopyN(io.Discard, resp.Body, maxHealthBody)
+	_ = resp.Body.Close()
+	if !same(resp.Header.Get(proofHeader), v.mac(token, proofHeader, address, nonce)) {
+		return fmt.Errorf("%w %s: the process there did not prove that it has the same token", ErrUnverified, address)
+	}
+	return nil
+}
+
+// prove returns the proof for a challenge, or "" if the challenge was not made with this token for this address. The
+// address prevents an impostor from relaying the challenge to a real member. Checking the challenge first means that
+// an anonymous caller gets nothing to guess the token against.
+func (v *PeerVerifier) prove(challenge, token, address string) string {
+	nonce, mac, _ := strings.Cut(challenge, ".")
+	if !same(mac, v.mac(token, challengeHeader, address, nonce)) {
+		return ""
+	}
+	return v.mac(token, proofHeader, address, nonce)
+}
+
+// mac includes the purpose so that a challenge cannot be returned as its own proof.
+func (v *PeerVerifier) mac(token, purpose, address, nonce string) string {
+	derived := v.last.Load()
+	if derived == nil || !same(derived.token, token) {
+		key, err := pbkdf2.Key(sha256.New, token, []byte("causeway peer verification v1"), keyIterations, sha256.Size)
+		if err != nil {
+			panic("BUG: the constant PBKDF2 parameters are invalid: " + err.Error())
+		}
+		derived = &derivedKey{token, key}
+		v.last.Store(derived)
+	}
+	h := hmac.New(sha256.New, derived.key)
+	h.Write([]byte(purpose + "\n" + address + "\n" + nonce))
+	return hex.EncodeToString(h.Sum(nil))
+}
+
+func originOf(u *url.URL) string { return (&url.URL{Scheme: u.Scheme, Host: u.Host}).String() }
+
+// parseOrigin returns the scheme and host of a published address. It returns false unless the address is an HTTP URL.
+func parseOrigin(address string) (*url.URL, bool) {
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+		return nil, false
+	}
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}, true
+}
+
+// addProof responds to the challenge of a PeerVerifier, if the request has one.
+func (s *Server) addProof(w http.ResponseWriter, r *http.Request) {
+	challenge := r.Header.Get(challengeHeader)
+	own, advertised := parseOrigin(s.deps.Address)
+	if challenge == "" || !advertised {
+		return
+	}
+	if token, err := s.guard.token(); err == nil {
+		w.Header().Set(proofHeader, s.verifier.prove(challenge, token, originOf(own)))
+	}
+}
+
+// WithToken returns a transport for a member's own reads from other members. It adds the token of cfg to a request if
+// the peer passes verification. Otherwise it sends the request without the token, which is enough for a peer that does
+// not protect reads, such as one of an older release.
+func WithToken(peers http.RoundTripper, cfg Config) http.RoundTripper {
+	return &tokenTransport{next: peers, tokenFile: cfg.TokenFile, requireTLS: cfg.CertFile != ""}
+}
+
+type tokenTransport struct {
+	next       http.RoundTripper
+	tokenFile  string
+	requireTLS bool
+	verifier   PeerVerifier
+}
+
+// RoundTrip implements http.RoundTripper for requests without a body.
+func (t *tokenTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	token, err := readToken(t.tokenFile)
+	if err != nil { // no token is configured, or the server reports the unreadable file
+		return t.next.RoundTrip(r)
+	}
+	switch err = t.verifier.Verify(r.Context(), t.next, r.URL, token, t.requireTLS); {
+	case err == nil:
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+token)
+	case !errors.Is(err, ErrUnverified):
+		return nil, err
+	}
+	return t.next.RoundTrip(r)
+}
