@@ -58,6 +58,7 @@ gateway:
     upstream: [] # brokers to ask first; required
     advertise: "" # the name under which clients reach the service; empty: its name within Kubernetes
     log_format: json
+    # A client certificate in upstream_config requires tls.clientCertificates, or allow_anonymous_clients: true here.
   port: 9092
   brokerPorts: {first: 9100, last: 9119} # not used with config.broker_names, where all is on the one port
   # TLS for clients. The secret has tls.crt and tls.key, and ca.crt if clients must show certificates.
@@ -77,8 +78,10 @@ secretMounts: []
 extraEnv: []
 #  - {name: KAFKA_USER, valueFrom: {secretKeyRef: {name: kafka-target, key: user}}}
 
-# The bearer token without which nothing is changed over HTTP.
-auth: {secret: "", key: token}
+# The bearer token without which nothing is changed over HTTP. Without it the API is read-only, unless config.server.read_only is false,
+# and accepts only the names of the chart's Services and those in config.server.allowed_hosts (add the name of an Ingress there).
+# protectReads requires the token for reads and metrics too; the ServiceMonitor then sends it.
+auth: {secret: "", key: token, protectReads: false}
 
 # HTTPS. The secret has tls.crt, tls.key and ca.crt. The certificate is for the names of the pods and of the services.
 tls: {secret: ""}

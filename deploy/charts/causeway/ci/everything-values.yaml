@@ -30,7 +30,7 @@ secretMounts:
   - {secret: kafka-target, mountPath: /etc/causeway/target}
 extraEnv:
   - {name: KAFKA_USER, valueFrom: {secretKeyRef: {name: kafka-source, key: user}}}
-auth: {secret: causeway-token}
+auth: {secret: causeway-token, protectReads: true}
 tls: {secret: causeway-tls}
 service: {type: LoadBalancer, port: 443, annotations: {example.com/internal: "true"}}
 networkPolicy:

@@ -37,6 +37,22 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- if .Values.auth.secret -}}
 {{- $_ := set $server "auth" (dict "token_file" "/etc/causeway/auth/token") -}}
+{{- if .Values.auth.protectReads -}}
+{{- $_ := set $server.auth "protect_reads" true -}}
+{{- end -}}
+{{- else if .Values.auth.protectReads -}}
+{{- fail "auth.protectReads: requires auth.secret" -}}
+{{- else if not (hasKey ($config.server | default dict) "read_only") -}}
+{{- $_ := set $server "read_only" true -}}
+{{- end -}}
+{{- $hosts := ($config.server | default dict).allowed_hosts | default list -}}
+{{- if or $hosts (not .Values.auth.secret) -}}
+{{- $name := include "causeway.fullname" . -}}
+{{- $namespace := printf ".%s" .Release.Namespace -}}
+{{- range list "" $namespace (printf "%s.svc" $namespace) (printf "%s.svc.%s" $namespace .Values.clusterDomain) -}}
+{{- $hosts = concat $hosts (list (print $name .) (print $name "-peers" .) (print "*." $name "-peers" .)) -}}
+{{- end -}}
+{{- $_ := set $server "allowed_hosts" $hosts -}}
 {{- end -}}
 {{- $own := dict "worker" $worker "server" $server -}}
 {{- if eq .Values.mode "standalone" -}}

@@ -24,6 +24,10 @@ spec:
       {{- with .Values.serviceMonitor.tlsConfig }}
       tlsConfig: {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- if .Values.auth.protectReads }}
+      authorization:
+        credentials: {name: {{ .Values.auth.secret }}, key: {{ .Values.auth.key }}}
+      {{- end }}
       relabelings:
         # The alerts and the dashboard know the processes by this job and by their pods' names.
         - {targetLabel: job, replacement: causeway}

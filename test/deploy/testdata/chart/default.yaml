@@ -32,7 +32,21 @@ data:
         include:
         - .*
     server:
+      allowed_hosts:
+      - mirror-causeway
+      - mirror-causeway-peers
+      - '*.mirror-causeway-peers'
+      - mirror-causeway.mirrors
+      - mirror-causeway-peers.mirrors
+      - '*.mirror-causeway-peers.mirrors'
+      - mirror-causeway.mirrors.svc
+      - mirror-causeway-peers.mirrors.svc
+      - '*.mirror-causeway-peers.mirrors.svc'
+      - mirror-causeway.mirrors.svc.cluster.local
+      - mirror-causeway-peers.mirrors.svc.cluster.local
+      - '*.mirror-causeway-peers.mirrors.svc.cluster.local'
       listen: :8080
+      read_only: true
     worker:
       id: ${POD_NAME}
       memory: 256MiB
@@ -107,7 +121,7 @@ spec:
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: controller
       annotations:
-        checksum/config: 9db6f1a061a956a78e7cd952b09da5e74de9fb022997033840bb9e14facf0d18
+        checksum/config: d7e395b13737868276b7019c3811c76a4d4fb771048e308cc094a48fca9452bc
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false
@@ -198,7 +212,7 @@ spec:
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: worker
       annotations:
-        checksum/config: 9db6f1a061a956a78e7cd952b09da5e74de9fb022997033840bb9e14facf0d18
+        checksum/config: d7e395b13737868276b7019c3811c76a4d4fb771048e308cc094a48fca9452bc
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false

@@ -75,6 +75,7 @@ data:
         rename: '{source}.{topic}'
     server:
       auth:
+        protect_reads: true
         token_file: /etc/causeway/auth/token
       listen: :8080
       max_connections_per_address: 500
@@ -421,6 +422,8 @@ spec:
             key: ca.crt
             name: causeway-tls
         serverName: sjc1-dca1
+      authorization:
+        credentials: {name: causeway-token, key: token}
       relabelings:
         # The alerts and the dashboard know the processes by this job and by their pods' names.
         - {targetLabel: job, replacement: causeway}
@@ -737,7 +740,7 @@ spec:
         app.kubernetes.io/component: controller
         team: data
       annotations:
-        checksum/config: dde629aaa95bb91d349b918c8988dd2b1f8eb05db7516a9022052ce1f0b15991
+        checksum/config: 5f24dcaaf02ee382c020578efeed701822b6136a70751b97281975a2f21791cc
         example.com/team: data
     spec:
       serviceAccountName: sjc1-dca1
@@ -865,7 +868,7 @@ spec:
         app.kubernetes.io/component: worker
         team: data
       annotations:
-        checksum/config: dde629aaa95bb91d349b918c8988dd2b1f8eb05db7516a9022052ce1f0b15991
+        checksum/config: 5f24dcaaf02ee382c020578efeed701822b6136a70751b97281975a2f21791cc
         example.com/team: data
     spec:
       serviceAccountName: sjc1-dca1

@@ -32,7 +32,21 @@ data:
         include:
         - .*
     server:
+      allowed_hosts:
+      - mirror-causeway
+      - mirror-causeway-peers
+      - '*.mirror-causeway-peers'
+      - mirror-causeway.mirrors
+      - mirror-causeway-peers.mirrors
+      - '*.mirror-causeway-peers.mirrors'
+      - mirror-causeway.mirrors.svc
+      - mirror-causeway-peers.mirrors.svc
+      - '*.mirror-causeway-peers.mirrors.svc'
+      - mirror-causeway.mirrors.svc.cluster.local
+      - mirror-causeway-peers.mirrors.svc.cluster.local
+      - '*.mirror-causeway-peers.mirrors.svc.cluster.local'
       listen: :8080
+      read_only: true
     worker:
       id: ${POD_NAME}
       memory: 256MiB
@@ -110,7 +124,7 @@ spec:
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: controller
       annotations:
-        checksum/config: f33ccc63e8db324ff31a77877d997c68d355ef6057d6fa89a58c49c189cc89c4
+        checksum/config: b546d7b7448b821ca3d66fa25087ae9450738ff1a6a636ed9e82248fc8225936
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false
@@ -201,7 +215,7 @@ spec:
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: worker
       annotations:
-        checksum/config: f33ccc63e8db324ff31a77877d997c68d355ef6057d6fa89a58c49c189cc89c4
+        checksum/config: b546d7b7448b821ca3d66fa25087ae9450738ff1a6a636ed9e82248fc8225936
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false

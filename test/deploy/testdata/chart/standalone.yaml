@@ -30,7 +30,21 @@ data:
         include:
         - orders
     server:
+      allowed_hosts:
+      - mirror-causeway
+      - mirror-causeway-peers
+      - '*.mirror-causeway-peers'
+      - mirror-causeway.mirrors
+      - mirror-causeway-peers.mirrors
+      - '*.mirror-causeway-peers.mirrors'
+      - mirror-causeway.mirrors.svc
+      - mirror-causeway-peers.mirrors.svc
+      - '*.mirror-causeway-peers.mirrors.svc'
+      - mirror-causeway.mirrors.svc.cluster.local
+      - mirror-causeway-peers.mirrors.svc.cluster.local
+      - '*.mirror-causeway-peers.mirrors.svc.cluster.local'
       listen: :8080
+      read_only: true
     worker:
       id: ${POD_NAME}
       memory: 256MiB
@@ -93,7 +107,7 @@ spec:
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: standalone
       annotations:
-        checksum/config: feb3c2aeef873ba1d0dadffebf5733abfe71783779105479780892567087aa2b
+        checksum/config: 488609a49d36ea6327107937cfe50fee6fcf353e0408b04053d3b9dc6d1813bb
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
