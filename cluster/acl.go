@@ -87,6 +87,11 @@ func (id Identity) Denied(needed ACL, err error) error {
 	return &AuthorizationError{Identity: id, ACL: needed, Err: err}
 }
 
+// Denial describes a missing ACL, such as "source cluster sjc1 denies Read on topic orders to principal User:mirror".
+func (id Identity) Denial(missing ACL) string {
+	return fmt.Sprintf("%s denies %s to principal %s", id.Cluster, missing, id.Principal)
+}
+
 // denied is Identity.Denied, but reads the client certificate only after an authorization failure.
 func (a *Admin) denied(needed ACL, err error) error {
 	if Classify(err) != Authorization {
@@ -117,12 +122,12 @@ func (a *Admin) HiddenTopics(ctx context.Context, topics ...string) (map[string]
 type AuthorizationError struct {
 	Identity
 	ACL ACL
-	Err error // contains the Kafka error code; may be nil if the ACL was found missing in a metadata response
+	Err error // contains the Kafka error code
 }
 
 // Error names the Kafka error code, the cluster, the principal, the operation and the resource.
 func (e *AuthorizationError) Error() string {
-	text := fmt.Sprintf("%s denies %s to principal %s", e.Cluster, e.ACL, e.Principal)
+	text := e.Denial(e.ACL)
 	if code, ok := protocolCode(e.Err); ok {
 		text = kerr.TypedErrorForCode(code).Message + ": " + text
 	}

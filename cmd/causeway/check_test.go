@@ -211,12 +211,12 @@ func TestCheckNamesRightsThatLack(t *testing.T) {
 	code, stdout := l.check(t, l.file(t, `include: [sound, unread, unwritten, blind, fresh, hidden]`, sasl, ""))
 	require.Equal(t, 1, code, stdout)
 	for _, line := range []string{
-		`error    source rights "no Read" of topic unread: the mirror's user may not fetch; grant Read on the topic`,
-		`error    source rights "no Describe" of topic hidden: the mirror's user may not see it; grant Read and Describe on the topic`,
-		`error    target rights "no Write" of topic unwritten: the mirror's user may not produce; grant Write on the topic`,
-		`error    target rights "no Read" of topic unwritten: after a restart or a lost connection it can't be found out what arrived, and the partition halts; grant Read on the topic`,
+		`error    source rights "no Read" of topic unread: source cluster a denies Read on the topic to principal User:mirror; grant Read on the topic`,
+		`error    source rights "no Describe" of topic hidden: source cluster a denies Describe on the topic to principal User:mirror; grant Read and Describe on the topic`,
+		`error    target rights "no Write" of topic unwritten: target cluster b denies Write on the topic to principal User:mirror: nothing can be copied; grant Write on the topic`,
+		`error    target rights "no Read" of topic unwritten: target cluster b denies Read on the topic to principal User:mirror: after a restart or a lost connection it can't be found out what arrived, and the partition halts; grant Read on the topic`,
 		`warning  source rights "no DescribeConfigs" of topic blind: retention and limits cannot be compared; grant DescribeConfigs on the topic`,
-		`error    target rights "no Describe" of topic fresh: the mirror's user may not see it; grant Write, Read and Describe on the topic`,
+		`error    target rights "no Describe" of topic fresh: target cluster b denies Describe on the topic to principal User:mirror; grant Write, Read and Describe on the topic`,
 	} {
 		require.Contains(t, stdout, line+"\n")
 	}

@@ -71,6 +71,7 @@ func (p *preflight) checkTopics(ctx context.Context, source, target *checkedSide
 		groupByTarget(pairs)
 		for _, t := range pairs {
 			p.checkSource(t)
+			p.checkRequestSize(target, t)
 			p.checkTarget(ctx, target, t)
 		}
 		p.checkOnto(ctx, source, target, pairs)
@@ -176,7 +177,7 @@ func (p *preflight) selected(ctx context.Context, source *checkedSide, topics ma
 	}
 	for _, name := range missing {
 		if f := facts[name]; f != nil && cluster.Classify(f.err) == cluster.Authorization {
-			p.add(point{bad, "source rights", "no Describe", "the mirror's user may not see it", "grant Read and Describe on the topic"}, name)
+			p.add(point{bad, "source rights", "no Describe", p.denial("source", onTopic("Describe")), "grant Read and Describe on the topic"}, name)
 			continue
 		}
 		p.add(point{warn, key, name, missingReason, "create it, or mend the name; it is mirrored once it is there"})
@@ -282,7 +283,7 @@ func (p *preflight) checkSource(t *topicPair) {
 	if f.rights == unknownRights {
 		p.add(point{warn, "source rights", "unknown", "the brokers do not tell them (before Kafka 2.3)", "compare with docs/security.md by hand"})
 	} else if !may(f.rights, kmsg.ACLOperationRead) {
-		p.add(point{bad, "source rights", "no Read", "the mirror's user may not fetch", "grant Read on the topic"}, t.Source)
+		p.add(point{bad, "source rights", "no Read", p.denial("source", onTopic("Read")), "grant Read on the topic"}, t.Source)
 	}
 }
 
@@ -300,7 +301,7 @@ func (p *preflight) checkTarget(ctx context.Context, target *checkedSide, t *top
 		p.checkCreation(ctx, target, t)
 		return
 	case class == cluster.Authorization:
-		p.add(point{bad, "target rights", "no Describe", "the mirror's user may not see it", "grant Write, Read and Describe on the topic"}, t.Target)
+		p.add(point{bad, "target rights", "no Describe", p.denial("target", onTopic("Describe")), "grant Write, Read and Describe on the topic"}, t.Target)
 		return
 	case f.err != nil:
 		p.add(point{bad, "target topic", cause(f.err), "it can't be described", "mend what the broker says"}, t.Target)
@@ -327,11 +328,11 @@ func (p *preflight) checkRights(f *topicFacts, topic string) {
 		op           kmsg.ACLOperation
 		name, reason string
 	}{
-		{kmsg.ACLOperationWrite, "Write", "the mirror's user may not produce"},
+		{kmsg.ACLOperationWrite, "Write", "nothing can be copied"},
 		{kmsg.ACLOperationRead, "Read", "after a restart or a lost connection it can't be found out what arrived, and the partition halts"},
 	} {
 		if !may(f.rights, needed.op) {
-			p.add(point{bad, "target rights", "no " + needed.name, needed.reason, "grant " + needed.name + " on the topic"}, topic)
+			p.add(point{bad, "target rights", "no " + needed.name, p.denial("target", onTopic(needed.name)) + ": " + needed.reason, "grant " + needed.name + " on the topic"}, topic)
 		}
 	}
 }
@@ -378,7 +379,10 @@ func (s *checkedSide) uncreated(at point, err error, right string) point {
 	at.Reason = "the target would refuse it: " + at.Reason
 	switch cluster.Classify(err) {
 	case cluster.Authorization:
-		at.Reason, at.Remedy = "the mirror's user may not do it on the target", "grant "+right+", or do it by hand"
+		if denied, ok := errors.AsType[*cluster.AuthorizationError](err); ok {
+			at.Reason = denied.Denial(onTopic(denied.ACL.Operation))
+		}
+		at.Remedy = "grant "+right+", or do it by hand"
 	case cluster.Invalid:
 		at.Remedy = "do it by hand as the broker wants it"
 	case cluster.Unreachable, cluster.Authentication, cluster.NotFound, cluster.Exists, cluster.Other:
