@@ -817,7 +817,7 @@ components:
       type: object
       required: [to]
       properties:
-        to: {description: 'earliest, latest, an offset as a number or as text, or a time (RFC 3339).', example: earliest}
+        to: {description: 'earliest, latest, target, an offset as a number or as text, or a time (RFC 3339).', example: earliest}
       additionalProperties: false
     WorkerList:
       type: object

@@ -157,7 +157,7 @@ func readPlace(r *http.Request) (operator.Place, error) {
 		return operator.Place{}, err
 	}
 	if len(body.To) == 0 {
-		return operator.Place{}, fmt.Errorf("%w: to is missing: must be earliest, latest, an offset, or a time such as 2006-01-02T15:04:05Z", ErrInvalid)
+		return operator.Place{}, fmt.Errorf("%w: to is missing: must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", ErrInvalid)
 	}
 	text := string(body.To)
 	if text[0] == '"' {

@@ -46,7 +46,7 @@ func TestRecreatedTopicHaltsByPolicy(t *testing.T) {
 // A new epoch begins where the source's log parts from what was read, at most once for each time that this is found.
 func TestPartedSourceGoesOnWhereItParts(t *testing.T) {
 	t.Parallel()
-	c := idle(t, io.Discard)
+	c := idleWithTarget(t)
 	pair, part := one(t, c, nil)
 	was := positionOf(t, c, part)
 	at := was
@@ -76,7 +76,7 @@ func TestPartedSourceGoesOnWhereItParts(t *testing.T) {
 // What excuses an offset is stored before it, once; a record before which not all is stored is not left out yet.
 func TestRecordThatIsLeftOutIsToldBeforeItsOffsetIsStored(t *testing.T) {
 	t.Parallel()
-	c := idle(t, io.Discard)
+	c := idleWithTarget(t)
 	pair, part := one(t, c, nil)
 	at := positionOf(t, c, part)
 	anew := mirror.Anew{
@@ -122,7 +122,7 @@ func TestRecordThatIsLeftOutIsToldBeforeItsOffsetIsStored(t *testing.T) {
 // found again.
 func TestNewEpochBeginsBehindDeletedRecords(t *testing.T) {
 	t.Parallel()
-	c := idle(t, io.Discard)
+	c := idleWithTarget(t)
 	pair, part := one(t, c, nil)
 	at := positionOf(t, c, part)
 	anew := mirror.Anew{

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +63,15 @@ func (c *Connector) firstCheckpoints(ctx context.Context, t *pair, known map[rou
 			return fmt.Errorf("find where %s begins, which its topic's new partitions do together: %w", source, err)
 		}
 	}
+	written := slices.DeleteFunc(slices.Clone(t.parts), func(p *partition) bool {
+		_, begun := known[p.source]
+		end, _ := targetEnd(p.source)
+		return begun || end.Offset == 0
+	})
+	if err := c.findLostCheckpoints(ctx, t, r, written, known); err != nil {
+		return err
+	}
+	inOrder = slices.DeleteFunc(inOrder, func(p route.Partition) bool { return t.missing[p] != nil })
 	firsts := make([]offsets.Beginning, 0, len(sources))
 	var held []route.Partition // whose target holds records already
 	for _, source := range inOrder {
@@ -91,29 +99,38 @@ func (c *Connector) firstCheckpoints(ctx context.Context, t *pair, known map[rou
 	return nil
 }
 
-// unremembered tells of partitions that begin although their target holds records: where these are copies, the positions were lost.
+// unremembered warns about new partitions whose target was written to. findLostCheckpoints can miss an earlier copy, for
+// example one that retention has deleted.
 func (c *Connector) unremembered(topic string, held []route.Partition) {
 	if len(held) == 0 {
 		return
 	}
 	c.deps.Events.Emit(events.Event{
 		Type: events.DuplicatesPossible, Severity: events.Warning, Topic: topic,
-		Message: "partitions begin without a stored position on a target that holds records: if these are copies, some may be copied again or left out",
+		Message: "partitions start without a checkpoint on a target that was written to before; no records of this route were found there",
 		Reason:  fmt.Sprintf("%d partitions, such as %s", len(held), held[0]),
 	})
 }
 
 // begun says that some partition of the topic was mirrored before: the others were added to it since.
 func (c *Connector) begun(ctx context.Context, t *pair) (bool, error) {
-	all := make([]route.Partition, 0, len(t.source.Partitions))
-	for i := range t.source.Partitions {
-		all = append(all, route.Partition{Topic: t.topic.Source, Partition: t.source.Partitions[i].Partition})
+	known, err := c.deps.Store.Load(ctx, t.sourcePartitions())
+	if errors.Is(err, offsets.ErrMissing) { // the store remembers that one had begun
+		return true, nil
 	}
-	known, err := c.deps.Store.Load(ctx, all)
 	if err != nil {
 		return false, storeError("load checkpoints", err)
 	}
 	return len(known) > 0, nil
+}
+
+// sourcePartitions lists all partitions of the source topic, including those of other workers.
+func (t *pair) sourcePartitions() []route.Partition {
+	all := make([]route.Partition, 0, len(t.source.Partitions))
+	for i := range t.source.Partitions {
+		all = append(all, route.Partition{Topic: t.topic.Source, Partition: t.source.Partitions[i].Partition})
+	}
+	return all
 }
 
 // begins resolves where partitions without a checkpoint begin. `start` is for partitions of the route's first discovery alone: what appears
@@ -259,7 +276,7 @@ func (c *Connector) continueFrom(ctx context.Context, t *pair, at offsets.Checkp
 		if err != nil {
 			return at, err
 		}
-		if next, err = c.newEpoch(ctx, at, next); err == nil {
+		if next, err = c.newEpoch(ctx, t, at, next); err == nil {
 			tell()
 		}
 		return next, err
@@ -298,7 +315,7 @@ func (c *Connector) continueFrom(ctx context.Context, t *pair, at offsets.Checkp
 		}
 		next.TargetOffset = end
 	}
-	if next, err = c.newEpoch(ctx, at, next); err == nil {
+	if next, err = c.newEpoch(ctx, t, at, next); err == nil {
 		tell() // once: a beginning that fails is tried again
 	}
 	return next, err
@@ -342,21 +359,6 @@ func (c *Connector) retargeted(ctx context.Context, t *pair, at, next offsets.Ch
 			Because(fmt.Sprintf("topic id %s, was %s", t.target.ID, at.TargetTopicID)))
 		c.unsure(at, "the target topic was made anew")
 	}, nil
-}
-
-// newEpoch stores next, in the epoch after that of at, in place of at.
-func (c *Connector) newEpoch(ctx context.Context, at, next offsets.Checkpoint) (offsets.Checkpoint, error) {
-	next.Sequence, next.Opened, next.Clean, next.Writer, next.Foreign = 0, false, false, c.deps.Worker, false
-	if next.ProducerEpoch++; next.ProducerEpoch == math.MaxInt16 {
-		var err error
-		if next.ProducerID, next.ProducerEpoch, err = c.target.InitProducerID(ctx); err != nil {
-			return at, fmt.Errorf("target: take a producer id: %w", err)
-		}
-	}
-	if err := c.deps.Store.Begin(ctx, &at, next); err != nil {
-		return at, fmt.Errorf("begin a new epoch of %s: %w", at.Partition, err)
-	}
-	return next, nil
 }
 
 // goesTo stands in a fingerprint before the target partition, where that is not the one with the source partition's number.

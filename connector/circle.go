@@ -41,6 +41,12 @@ func (c *Connector) announce(ctx context.Context, t *pair, stored, now map[route
 	if _, refused := errors.AsType[*loops.RefusedError](err); refused || errors.Is(err, loops.ErrUnannounced) {
 		return &haltError{err}
 	}
+	if t.freshIDs {
+		select {
+		case c.admin.loopChecks.newIDs <- struct{}{}:
+		default:
+		}
+	}
 	return err
 }
 
@@ -60,6 +66,8 @@ func (c *Connector) circleLoop(ctx context.Context) {
 		select {
 		case <-c.admin.loopChecks.queued:
 			c.runLoopChecks(ctx)
+		case <-c.admin.loopChecks.newIDs:
+			c.review(ctx)
 		case <-tick.C:
 			c.review(ctx)
 		case <-ctx.Done():

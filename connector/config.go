@@ -20,6 +20,7 @@ const (
 
 	StartEarliest = "earliest"
 	StartLatest   = "latest"
+	StartTarget   = "target"
 )
 
 // Config is how a route runs on a worker.
@@ -36,6 +37,7 @@ type Config struct {
 	ShutdownTimeout time.Duration // for draining at the end
 	Isolation       string        // read_committed or read_uncommitted
 	// Start is where partitions of topics begin that the route's first discovery found: earliest, latest, or a time (RFC 3339).
+	// With target, every partition without a checkpoint resumes after the last record of its target partition.
 	Start        string
 	CreateTopics bool // on the target
 	// ReplicationFactor is that of created topics; 0 means the target's default.
@@ -138,12 +140,12 @@ func (c Config) Validate() error {
 }
 
 // errStart says what start may be.
-var errStart = errors.New("must be earliest, latest, or a time such as 2006-01-02T15:04:05Z")
+var errStart = errors.New("must be earliest, latest, target, or a time such as 2006-01-02T15:04:05Z")
 
 // ParseStart gives the timestamp that ListOffsets is asked for: -2 earliest, -1 latest, else milliseconds since 1970.
 func ParseStart(start string) (int64, error) {
 	switch start {
-	case StartEarliest, "":
+	case StartEarliest, StartTarget, "": // with target, this applies to partitions whose target is empty
 		return -2, nil
 	case StartLatest:
 		return -1, nil

@@ -57,10 +57,11 @@ type Connector struct {
 	start  time.Time
 	drains sync.WaitGroup // partitions on their way out
 
-	claims   *claims
-	renewals *renewals
-	risks    risks
-	waits    *purgatory.Purgatory[string] // for acked positions, by source topic
+	claims      *claims
+	renewals    *renewals
+	searchSlots chan struct{} // has one element for each running search
+	risks       risks
+	waits       *purgatory.Purgatory[string] // for acked positions, by source topic
 
 	mu        sync.Mutex // guards what follows; taken before a lane's and those of the two ends, never while one of them is held
 	parts     map[route.Partition]*partition
@@ -110,6 +111,7 @@ type partition struct {
 	anew   mirror.Anew     // why and where the next start begins a new epoch, if it must
 	wish   *wish           // a reset that it is to be started anew with
 	begun  bool            // it ran before, so there must be a checkpoint
+	search *search         // of the target partition, while the partition has not started
 	since  time.Time
 	absent time.Time     // since when the source does not know its topic; zero: it does, or was not asked
 	lane   *mirror.Lane  // nil until it runs
@@ -146,7 +148,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 		cfg: cfg, deps: deps, source: source, target: target, admin: administer(cfg, deps, target),
 		pool: slab.NewPool(slab.NewBudget(buffers), buffers/idleShare), kick: make(chan struct{}, 1), start: time.Now(),
 		parts: map[route.Partition]*partition{}, settings: map[string]operator.Topic{},
-		claims: newClaims(deps.Store, deps.Worker), renewals: newRenewals(),
+		claims: newClaims(deps.Store, deps.Worker), renewals: newRenewals(), searchSlots: make(chan struct{}, concurrentSearches),
 	}
 	label := deps.Route.String()
 	c.waits = purgatory.New[string]("positions", label, deps.Registerer)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/events"
-	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets/zk"
 	"github.com/causeway-mirror/causeway/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -45,10 +45,13 @@ func TestPartitionWhosePositionIsDeletedHaltsAtOnce(t *testing.T) {
 	for name, tc := range map[string]struct {
 		topic   string
 		deleted []string // below the group's node
+		reset   bool     // the operator resets the partition instead of writing its offset
 	}{
-		"the partition's nodes": {"deleted", []string{"offsets/deleted/0", "causeway/deleted/0"}},
-		"the offset":            {"no-offset", []string{"offsets/no-offset/0"}},
-		"all that tells of it":  {"forgotten", []string{"offsets/forgotten/0", "causeway/forgotten/0", "causeway/forgotten"}},
+		"the partition's nodes":               {"deleted", []string{"offsets/deleted/0", "causeway/deleted/0"}, false},
+		"the offset":                          {"no-offset", []string{"offsets/no-offset/0"}, false},
+		"all that tells of it":                {"forgotten", []string{"offsets/forgotten/0", "causeway/forgotten/0", "causeway/forgotten"}, false},
+		"the partition's nodes, then a reset": {"deleted-reset", []string{"offsets/deleted-reset/0", "causeway/deleted-reset/0"}, true},
+		"the offset, then a reset":            {"no-offset-reset", []string{"offsets/no-offset-reset/0"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -79,14 +82,16 @@ func TestPartitionWhosePositionIsDeletedHaltsAtOnce(t *testing.T) {
 
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			err = c.Reset(ctx, part, connector.Reset{To: place(t, "earliest")}) // it used to wait for ever
-			require.ErrorIs(t, err, offsets.ErrMissing)
-			ends, err := kadm.NewClient(k.Client(t)).ListEndOffsets(t.Context(), tc.topic+"-copy") // an operator looks how far the copy is
-			require.NoError(t, err)
-			end, ok := ends.Lookup(tc.topic+"-copy", 0)
-			require.True(t, ok)
-			_, err = operator.Create(group+"offsets/"+tc.topic+"/0", strconv.AppendInt(nil, end.Offset, 10), 0, zookeeper.WorldACL(zookeeper.PermAll))
-			require.NoError(t, err)
+			if tc.reset {
+				require.NoError(t, c.Reset(ctx, part, connector.Reset{To: place(t, "target")}))
+			} else {
+				ends, err := kadm.NewClient(k.Client(t)).ListEndOffsets(t.Context(), tc.topic+"-copy") // an operator looks how far the copy is
+				require.NoError(t, err)
+				end, ok := ends.Lookup(tc.topic+"-copy", 0)
+				require.True(t, ok)
+				_, err = operator.Create(group+"offsets/"+tc.topic+"/0", strconv.AppendInt(nil, end.Offset, 10), 0, zookeeper.WorldACL(zookeeper.PermAll))
+				require.NoError(t, err)
+			}
 			load(200)
 			caughtUp(t, c, tc.topic)
 			d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), tc.topic, tc.topic+"-copy")
@@ -117,7 +122,12 @@ func TestForgottenTopicThatComesBackIsCopied(t *testing.T) {
 		store, err := zk.Open(t.Context(), cfg, hclog.NewNullLogger())
 		require.NoError(t, err)
 		c, stop := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
-		c.Add(route.Partition{Topic: topic})
+		part := route.Partition{Topic: topic}
+		c.Add(part)
+		if first > 0 { // the target has records of this route, so the operator has to decide where to start
+			awaitState(t, c, part, mirror.Halted)
+			require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: place(t, "earliest")}))
+		}
 		caughtUp(t, c, topic)
 		stop()
 	}

@@ -43,6 +43,7 @@ type loopCheck struct {
 // loopChecks is the queue between the control loop and circleLoop.
 type loopChecks struct {
 	queued chan struct{}
+	newIDs chan struct{} // requests a review, which adds new producer IDs to the markers
 
 	mu     sync.Mutex // guards the fields below; taken before Connector.mu
 	ends   loops.Ends
@@ -50,7 +51,7 @@ type loopChecks struct {
 }
 
 func newLoopChecks() *loopChecks {
-	return &loopChecks{queued: make(chan struct{}, 1), topics: map[string]*loopCheck{}}
+	return &loopChecks{queued: make(chan struct{}, 1), newIDs: make(chan struct{}, 1), topics: map[string]*loopCheck{}}
 }
 
 // request queues a step for topics, given as source topic → target topic. It returns the deadlines of the topics for
@@ -212,7 +213,7 @@ func (c *Connector) runLoopChecks(ctx context.Context) {
 		}
 		var rejected map[string]*loops.RefusedError
 		if step == stepAdmit {
-			rejected = c.admin.loops.Admit(ctx, ends, topics)
+			rejected = c.admin.loops.Admit(ctx, c.withProducerID(ctx, ends), topics)
 		} else {
 			rejected = c.admin.loops.Declare(ctx, topics)
 		}
@@ -221,6 +222,20 @@ func (c *Connector) runLoopChecks(ctx context.Context) {
 		c.admin.loopChecks.finish(step, topics, rejected)
 		c.signal()
 	}
+}
+
+// withProducerID takes the route's producer ID if there is none yet, so that a topic's first marker has the ID before the
+// first record is written. After a loss of the checkpoints, the ID shows which records are the route's.
+func (c *Connector) withProducerID(ctx context.Context, ends loops.Ends) loops.Ends {
+	if ends.Producer >= 0 {
+		return ends
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.LoopWait)
+	defer cancel()
+	if r, err := c.producerID(ctx); err == nil { // the start of the partitions reports an error
+		ends.Producer = r.ProducerID
+	}
+	return ends
 }
 
 // storeLooping records in the store which of the checked topics are rejected. The next review repeats a failed write.

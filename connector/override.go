@@ -32,7 +32,7 @@ func (c *Connector) overridden(ctx context.Context, t *pair, at offsets.Checkpoi
 		}
 		next.ProducerEpoch, severity = -1, events.Info // the epoch before the first; its first start here
 	}
-	next, err = c.newEpoch(ctx, at, next)
+	next, err = c.overrideEpoch(ctx, t, at, next)
 	if err == nil { // once: a beginning that fails is tried again
 		c.deps.Events.Emit(events.Of(at.Partition, events.CheckpointOverridden, severity, "another program has stored a position: it is gone on from there").
 			Range(at.SourceOffset, at.SourceOffset))
@@ -61,12 +61,12 @@ func (c *Connector) targetEnd(ctx context.Context, t *pair, to route.Partition) 
 func (c *Connector) newcomer(ctx context.Context, t *pair, shared bool, end route.Offset) (int64, error) {
 	switch {
 	case shared: // two sequences under one id can't live in one partition
-		return c.freshID(ctx)
+		return c.freshID(ctx, t)
 	case end == 0:
 		r, err := c.producerID(ctx)
 		return r.ProducerID, err
 	case t.newcomers == nil:
-		id, err := c.freshID(ctx)
+		id, err := c.freshID(ctx, t)
 		if err != nil {
 			return id, err
 		}
@@ -76,7 +76,8 @@ func (c *Connector) newcomer(ctx context.Context, t *pair, shared bool, end rout
 }
 
 // freshID takes a producer id that nobody has used. Its first epoch is 0.
-func (c *Connector) freshID(ctx context.Context) (int64, error) {
+func (c *Connector) freshID(ctx context.Context, t *pair) (int64, error) {
+	t.freshIDs = true
 	id, _, err := c.target.InitProducerID(ctx)
 	if err != nil {
 		return id, fmt.Errorf("target: take a producer id: %w", err)

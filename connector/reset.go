@@ -30,6 +30,13 @@ func (e *RangeError) Error() string {
 	return fmt.Sprintf("to: %d: must be from %d to %d, which is what the source has", e.To, e.Start, e.End)
 }
 
+// ResetRejected reports whether err means that a reset names no valid position. Retrying it is useless.
+func ResetRejected(err error) bool {
+	_, outside := errors.AsType[*RangeError](err)
+	_, unmatched := errors.AsType[*NoMatchError](err)
+	return outside || unmatched
+}
+
 // Reset is what an operator wants of a partition's position.
 type Reset struct {
 	To operator.Place
@@ -48,7 +55,7 @@ type wish struct {
 }
 
 // Reset sets a partition's position by an operator's decision: it is drained, and started anew from there in a new epoch. It returns when that is
-// stored, or refused; what is away meanwhile, a cluster of Kafka or the store, is waited for. Errors: *RangeError, offsets.ErrMissing, ErrElsewhere,
+// stored, or refused; what is away meanwhile, a cluster of Kafka or the store, is waited for. Errors: *RangeError, *NoMatchError, ErrElsewhere,
 // ErrBusy, Note's, and the context's, which takes the wish back.
 func (c *Connector) Reset(ctx context.Context, p route.Partition, r Reset) error {
 	w := &wish{Reset: r, done: make(chan struct{})}
@@ -102,45 +109,33 @@ func (c *Connector) granted(p *partition, w *wish, err error) {
 	close(w.done)
 }
 
-// refuseResets ends the resets of partitions of which nothing is stored any more: only who knows how far the copy is can say where it goes on, and
-// writes that into the store.
-func (c *Connector) refuseResets(parts []*partition, why error) {
-	for _, p := range parts {
-		if w := c.wished(p); w != nil {
-			c.deps.Events.Emit(events.Of(p.source, events.CheckpointMissing, events.Error, "a reset was refused: the stored position is gone").Because(why.Error()))
-			c.granted(p, w, why)
-		}
-	}
-}
-
 // begin is the checkpoint from which a partition starts: the stored one, or the one that an operator's reset puts in its place.
 func (c *Connector) begin(ctx context.Context, t *pair, p *partition, at offsets.Checkpoint) (offsets.Checkpoint, error) {
 	w := c.wished(p)
 	if w == nil {
-		return c.continueFrom(ctx, t, at, p.anew)
+		return c.resume(ctx, t, p, at)
 	}
 	from := operator.Epoch{ProducerID: at.ProducerID, Epoch: at.ProducerEpoch}
-	if w.From != nil && *w.From != from { // an earlier try came so far
+	if w.From != nil && *w.From != from && t.missing[p.source] == nil { // an earlier try came so far
 		c.granted(p, w, nil)
-		return c.continueFrom(ctx, t, at, p.anew)
+		return c.resume(ctx, t, p, at)
 	}
-	next, err := c.reset(ctx, t, at, w, from)
-	var outside *RangeError
+	next, err := c.reset(ctx, t, p, at, w, from)
 	var note *noteError
 	switch {
 	case err == nil:
 		c.granted(p, w, nil)
 		return next, nil
-	case errors.As(err, &outside):
+	case ResetRejected(err):
 		c.deps.Events.Emit(events.Of(at.Partition, events.CheckpointOverridden, events.Warning, "a reset was refused: the position stays as it is").
-			Range(at.SourceOffset, at.SourceOffset).Because(outside.Error()))
-		c.granted(p, w, outside)
+			Range(at.SourceOffset, at.SourceOffset).Because(err.Error()))
+		c.granted(p, w, err)
 	case errors.As(err, &note):
 		c.granted(p, w, note.err)
 	default:
 		return at, err // tried again
 	}
-	return c.continueFrom(ctx, t, at, p.anew)
+	return c.resume(ctx, t, p, at)
 }
 
 // noteError is that of a Note.
@@ -150,22 +145,10 @@ func (e *noteError) Error() string { return "note a reset: " + e.err.Error() }
 func (e *noteError) Unwrap() error { return e.err }
 
 // reset stores the position that is wished for, in a new epoch: what was counted up to the old one says nothing of this one.
-func (c *Connector) reset(ctx context.Context, t *pair, at offsets.Checkpoint, w *wish, from operator.Epoch) (offsets.Checkpoint, error) {
-	next := at
-	var err error
-	if next.SourceOffset, err = c.place(ctx, t, at.Partition, w.To); err != nil {
+func (c *Connector) reset(ctx context.Context, t *pair, p *partition, at offsets.Checkpoint, w *wish, from operator.Epoch) (offsets.Checkpoint, error) {
+	next, err := c.resetPosition(ctx, t, p, at, w.To)
+	if err != nil {
 		return at, err
-	}
-	number, _ := t.align.Target(at.Partition.Partition)
-	if next.TargetOffset, err = c.targetEnd(ctx, t, route.Partition{Topic: t.topic.Target, Partition: number}); err != nil {
-		return at, err
-	}
-	next.LeaderEpoch, next.Fingerprint, next.SourceTopicID, next.TargetTopicID = -1, c.fingerprint(t, at.Partition), t.source.ID, t.target.ID
-	if next.ProducerID < 0 {
-		if next.ProducerID, _, err = c.target.InitProducerID(ctx); err != nil {
-			return at, fmt.Errorf("target: take a producer id: %w", err)
-		}
-		next.ProducerEpoch = -1 // the epoch before the first
 	}
 	if w.From == nil && w.Note != nil {
 		if err := w.Note(ctx, from); err != nil {
@@ -177,7 +160,31 @@ func (c *Connector) reset(ctx context.Context, t *pair, at offsets.Checkpoint, w
 	if err := c.deps.Events.Flush(ctx); err != nil { // what excuses an offset is stored before it
 		return at, storeError("store events", err)
 	}
-	return c.newEpoch(ctx, at, next)
+	return c.overrideEpoch(ctx, t, at, next)
+}
+
+// resetPosition returns the checkpoint of a reset, without its new epoch yet.
+func (c *Connector) resetPosition(ctx context.Context, t *pair, p *partition, at offsets.Checkpoint, to operator.Place) (offsets.Checkpoint, error) {
+	if to.IsTarget() {
+		next, err := c.afterTarget(ctx, t, p, at)
+		if ResetRejected(err) && c.cfg.Start != StartTarget {
+			p.search = nil // the operator may fix the cause and try again at once
+		}
+		return next, err
+	}
+	offset, err := c.place(ctx, t, at.Partition, to)
+	if err != nil {
+		return at, err
+	}
+	end, err := c.targetEnd(ctx, t, t.targetOf(at.Partition))
+	return c.repositioned(t, at, offset, end), err
+}
+
+// repositioned returns a checkpoint at new offsets in the source and target topics as they are now.
+func (c *Connector) repositioned(t *pair, at offsets.Checkpoint, source, target route.Offset) offsets.Checkpoint {
+	at.SourceOffset, at.TargetOffset, at.LeaderEpoch = source, target, -1
+	at.Fingerprint, at.SourceTopicID, at.TargetTopicID = c.fingerprint(t, at.Partition), t.source.ID, t.target.ID
+	return at
 }
 
 // place finds a place in a partition's log, up to where a mirror can reach at the moment. *RangeError.
@@ -221,6 +228,7 @@ func (c *Connector) tellReset(was, now offsets.Checkpoint, to operator.Place) {
 	c.deps.Events.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "an operator has set the position").Range(at, at).Because(why))
 	switch {
 	case from < 0: // nothing is copied yet, and it was not known where it would begin
+	case to.IsTarget(): // the target has everything before the new position and nothing after it
 	case at > from:
 		c.deps.Events.Emit(events.Of(p, events.RangeSkipped, events.Error, "an operator has set the position behind what is not copied yet").
 			Range(from, at-1).Because(why))
@@ -228,6 +236,7 @@ func (c *Connector) tellReset(was, now offsets.Checkpoint, to operator.Place) {
 		c.deps.Events.Emit(events.Of(p, events.DuplicatesPossible, events.Warning, "what was copied already is copied again").
 			Range(at, from-1).Because(why))
 	default:
+		was.Clean = was.Clean && was.TargetOffset == now.TargetOffset // a checkpoint from a backup can be clean and out of date
 		c.unsure(was, why)
 	}
 }

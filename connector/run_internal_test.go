@@ -101,7 +101,7 @@ func TestPartitionThatLeavesWhileItBeginsIsNotFetched(t *testing.T) {
 // is told.
 func TestNewEpochBehindACleanEndIsNoDoubt(t *testing.T) {
 	t.Parallel()
-	c := idle(t, io.Discard)
+	c := idleWithTarget(t)
 	pair, part := one(t, c, func(at *offsets.Checkpoint) { at.Clean = true })
 	pair.topic.Fingerprint = "1:changed"
 	require.NoError(t, c.startTopic(t.Context(), pair))

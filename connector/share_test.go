@@ -24,8 +24,9 @@ func TestWaitOnAWorkerCountsItsShare(t *testing.T) {
 	t.Cleanup(cl.Close)
 	produce(t, cl, &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("ours")}, &kgo.Record{Topic: "orders", Partition: 1, Value: []byte("not ours")})
 
+	state := t.TempDir()
 	for _, share := range []bool{true, false} {
-		c, stop := start(t, kc.ListenAddrs(), kc.ListenAddrs(), t.TempDir(), func(cfg *connector.Config) { cfg.Share = share })
+		c, stop := start(t, kc.ListenAddrs(), kc.ListenAddrs(), state, func(cfg *connector.Config) { cfg.Share = share })
 		require.NoError(t, c.Online(t.Context(), route.Partition{Topic: "orders"}))
 		awaitCopied(t, c, route.Partition{Topic: "orders"})
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)

@@ -23,7 +23,7 @@ const mostSieved = 64 << 20
 // checkpoint say nothing of where to go on; contents do.
 func (c *Connector) sieved(ctx context.Context, t *pair, at, next offsets.Checkpoint) (offsets.Checkpoint, func(), error) {
 	unsure := func() { c.unsure(at, "the filter, transform or isolation was changed") } // nothing is, after a clean end
-	if at.Clean || at.TargetOffset < 0 || uncommitted(at.Fingerprint) != uncommitted(next.Fingerprint) {
+	if at.TargetOffset < 0 || uncommitted(at.Fingerprint) != uncommitted(next.Fingerprint) {
 		return next, unsure, nil
 	}
 	number, _ := t.align.Target(at.Partition.Partition)
@@ -31,6 +31,9 @@ func (c *Connector) sieved(ctx context.Context, t *pair, at, next offsets.Checkp
 	last, err := c.appended(ctx, t, p, at)
 	if err != nil {
 		return next, nil, fmt.Errorf("target: %w", err)
+	}
+	if at.Clean = at.Clean && last < 0; at.Clean { // a checkpoint from a backup can be clean and out of date
+		return next, unsure, nil
 	}
 	target, err := survey.Open(ctx, c.target, p, false)
 	if err != nil {

@@ -27,6 +27,17 @@ func taciturn(t *testing.T) *kfake.Cluster {
 	return kc
 }
 
+// idleWithTarget is a connector that is not run. Its target has an empty topic t.
+func idleWithTarget(t *testing.T) *Connector {
+	t.Helper()
+	client, err := wire.NewClient(cluster.Config{Name: "dst", Bootstrap: taciturn(t).ListenAddrs()}, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	c := idle(t, io.Discard)
+	c.target = client
+	return c
+}
+
 // copiedOnto is a topic of one partition that is copied onto itself.
 func copiedOnto(t *testing.T, kc *kfake.Cluster) (*Connector, *pair, *partition) {
 	t.Helper()

@@ -41,9 +41,13 @@ type pair struct {
 	noZstd   bool
 	// newcomers is the producer id of the partitions that begin now on a target which may know the route's; nil until one is needed.
 	newcomers *int64
+	freshIDs  bool  // a partition has taken a producer ID that the topic's marker does not have yet
 	growErr   error // why partitions could not be added to the target topic
 	// resumed has the checkpoints of the partitions that do not wait for the loop check; nil if they were not loaded.
 	resumed map[route.Partition]offsets.Checkpoint
+	// missing has the partitions whose checkpoint is lost, with the evidence. They start only by a reset or by `start: target`.
+	missing  map[route.Partition]error
+	searches topicSearches
 }
 
 // startAll starts what can be started; whole says that nothing is left, the error why something is. Each partition has its own reason too.
@@ -137,9 +141,6 @@ func (c *Connector) blocked(parts []*partition, err error) {
 	}
 	for _, p := range fresh {
 		c.deps.Events.Emit(events.Of(p.source, kind, events.Error, "the partition can't be started").Because(err.Error()))
-	}
-	if kind == events.CheckpointMissing {
-		c.refuseResets(parts, err)
 	}
 	if news && len(fresh) == 0 && !errors.Is(err, context.Canceled) { // events are logged, too
 		c.deps.Log.Warn("partitions can't be started yet", "partitions", len(parts), "first", parts[0].source.String(), "err", err)
@@ -407,6 +408,7 @@ func (c *Connector) startTopic(ctx context.Context, t *pair) error {
 	} else if err != nil {
 		c.leaveOutNew(t, known, err)
 	}
+	c.startResumeSearches(ctx, t)
 	ready := map[route.Partition]offsets.Checkpoint{}
 	c.leaveOutIf(t, func(p *partition) (err error) {
 		ready[p.source], err = c.begin(ctx, t, p, known[p.source])

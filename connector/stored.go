@@ -24,7 +24,7 @@ func storeError(what string, err error) error {
 func (c *Connector) load(ctx context.Context, t *pair, keys []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	known, err := c.deps.Store.Load(ctx, keys)
 	if err == nil {
-		c.leaveOutLost(t, known)
+		t.markLost(known)
 		return known, nil
 	}
 	var broken *offsets.StorageError
@@ -34,22 +34,25 @@ func (c *Connector) load(ctx context.Context, t *pair, keys []route.Partition) (
 	known = map[route.Partition]offsets.Checkpoint{}
 	c.leaveOutIf(t, func(p *partition) error {
 		one, err := c.deps.Store.Load(ctx, []route.Partition{p.source})
+		if errors.Is(err, offsets.ErrMissing) {
+			t.markMissing(known, p.source, err)
+			return nil
+		}
 		if err != nil {
 			return storeError("load checkpoint", err)
 		}
 		maps.Copy(known, one)
 		return nil
 	})
-	c.leaveOutLost(t, known)
+	t.markLost(known)
 	return known, nil
 }
 
-// leaveOutLost halts the partitions that ran here and of which the store knows nothing any more: they must not begin as if they were new.
-func (c *Connector) leaveOutLost(t *pair, known map[route.Partition]offsets.Checkpoint) {
-	c.leaveOutIf(t, func(p *partition) error {
-		if _, there := known[p.source]; there || !p.begun {
-			return nil
+// markLost marks the partitions as missing that have run on this worker and have no checkpoint any more.
+func (t *pair) markLost(known map[route.Partition]offsets.Checkpoint) {
+	for _, p := range t.parts {
+		if _, stored := known[p.source]; p.begun && !stored {
+			t.markMissing(known, p.source, fmt.Errorf("load checkpoint of %s: %w", p.source, offsets.ErrMissing))
 		}
-		return storeError(fmt.Sprintf("load checkpoint of %s", p.source), offsets.ErrMissing)
-	})
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -61,7 +60,7 @@ func TestOtherTargetIsNotCalledRecreatedForSure(t *testing.T) {
 // What a beginning that failed had to tell was told again by the next one.
 func TestBeginningThatFailsTellsNothing(t *testing.T) {
 	t.Parallel()
-	c := idle(t, io.Discard)
+	c := idleWithTarget(t)
 	pair, part := one(t, c, nil)
 	known, err := c.deps.Store.Load(t.Context(), []route.Partition{part.source})
 	require.NoError(t, err)
@@ -133,20 +132,6 @@ func TestPartitionOfWhichNothingIsKnownKeepsItsNumber(t *testing.T) {
 	c := idle(t, io.Discard)
 	c.Add(route.Partition{Topic: "t", Partition: 3})
 	require.Equal(t, route.Partition{Partition: 3}, c.Status().Partitions[0].Target)
-}
-
-// Such a reset waited for ever: nothing began that could have carried it out.
-func TestResetOfAPartitionWhoseCheckpointIsGoneIsRefused(t *testing.T) {
-	t.Parallel()
-	c := idle(t, io.Discard)
-	part := route.Partition{Topic: "t"}
-	c.Add(part)
-	ended := make(chan error, 1)
-	go func() { ended <- c.Reset(t.Context(), part, Reset{}) }() // owned by the test, which reads ended
-	require.Eventually(t, func() bool { return c.wished(c.parts[part]) != nil }, 10*time.Second, time.Millisecond)
-	c.blocked([]*partition{c.parts[part]}, storeError("load checkpoint", offsets.ErrMissing))
-	require.ErrorIs(t, <-ended, offsets.ErrMissing)
-	require.Nil(t, c.wished(c.parts[part]), "another one may be asked for")
 }
 
 // Six new partitions of which one had no leader yet wrote six warnings, most of them with another partition's error.

@@ -118,7 +118,8 @@ func (l *Lane) hintedLocked(h offsets.Hint) {
 		l.standsLocked(h)
 	case h.Known && h.Epoch > c.ProducerEpoch:
 		l.pos.doubted = true
-		l.doubtLocked(codeOtherEpoch, fmt.Sprintf("epoch %d was begun by another owner, ours is %d", h.Epoch, c.ProducerEpoch))
+		l.doubtLocked(codeOtherEpoch, fmt.Sprintf("epoch %d was begun by another owner, ours is %d; if the checkpoint is from a backup, "+
+			"run `causeway partitions reset --to target`", h.Epoch, c.ProducerEpoch))
 	case log:
 		l.unknownLocked(h)
 	case !c.Opened && c.Sequence == 0 && h.End == c.TargetOffset:

@@ -37,6 +37,8 @@ type Store interface {
 type Beginning struct {
 	Old  *Checkpoint // nil: nothing is stored yet
 	Next Checkpoint
+	// ReplacesMissing stores Next even if the store reports the partition's checkpoint as lost (ErrMissing). Old must be nil.
+	ReplacesMissing bool
 }
 
 // Lister is a store that can say which partitions it has checkpoints of, in order. Tools that show or export positions use it.

@@ -21,6 +21,7 @@ const (
 	placeLatest
 	placeOffset
 	placeTime
+	placeTarget
 )
 
 // Names of the two places that every log has.
@@ -29,11 +30,16 @@ const (
 	Latest   = "latest"
 )
 
-// ParsePlace reads a place: earliest, latest, an offset, or a time of RFC 3339. *InvalidError with the key `to`.
+// Target names the source offset after the last record of the target partition.
+const Target = "target"
+
+// ParsePlace reads a place: earliest, latest, target, an offset, or a time of RFC 3339. *InvalidError with the key `to`.
 func ParsePlace(text string) (Place, error) {
 	switch text {
 	case Earliest:
 		return Place{kind: placeEarliest}, nil
+	case Target:
+		return Place{kind: placeTarget}, nil
 	case Latest:
 		return Place{kind: placeLatest}, nil
 	}
@@ -45,7 +51,7 @@ func ParsePlace(text string) (Place, error) {
 	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return Place{}, &InvalidError{Key: "to", Value: text, Reason: "must be earliest, latest, an offset, or a time such as 2006-01-02T15:04:05Z"}
+		return Place{}, &InvalidError{Key: "to", Value: text, Reason: "must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z"}
 	}
 	return Place{kind: placeTime, at: at}, nil
 }
@@ -55,6 +61,8 @@ func (p Place) String() string {
 	switch p.kind {
 	case placeLatest:
 		return Latest
+	case placeTarget:
+		return Target
 	case placeOffset:
 		return strconv.FormatInt(int64(p.offset), 10)
 	case placeTime:
@@ -67,6 +75,9 @@ func (p Place) String() string {
 // Offset is the place's offset, if it was named by one.
 func (p Place) Offset() (at route.Offset, ok bool) { return p.offset, p.kind == placeOffset }
 
+// IsTarget reports whether the place is the source offset after the last record of the target partition.
+func (p Place) IsTarget() bool { return p.kind == placeTarget }
+
 // Timestamp is what ListOffsets is asked for: -2 for the beginning, -1 for the end, else milliseconds since 1970. Where the place is an offset
 // it is the beginning.
 func (p Place) Timestamp() int64 {
@@ -76,7 +87,7 @@ func (p Place) Timestamp() int64 {
 		return latest
 	case placeTime:
 		return max(p.at.UnixMilli(), 0) // nothing is older, and what is below is no time to a broker
-	case placeEarliest, placeOffset:
+	case placeEarliest, placeOffset, placeTarget:
 	}
 	return earliest
 }

@@ -103,7 +103,7 @@ func (p *preflight) checkOnto(ctx context.Context, source, target *checkedSide, 
 // checkFilled warns a mirror without a folder of positions of targets that have been written to: that may have been itself, with another folder.
 func (p *preflight) checkFilled(ctx context.Context, target *checkedSide, pairs []*topicPair) {
 	s := p.settings
-	if _, err := os.Stat(s.Offsets.Dir); s.clustered() || s.Route.Start == "latest" || !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(s.Offsets.Dir); s.clustered() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
 		return
 	}
 	leaders := map[route.Partition]int32{}
@@ -121,8 +121,8 @@ func (p *preflight) checkFilled(ctx context.Context, target *checkedSide, pairs 
 	}
 	for _, topic := range slices.Sorted(maps.Keys(filled)) {
 		p.add(point{
-			warn, s.stateKey, s.Offsets.Dir, "there are no positions, and the target has been written to: what was copied before would be there twice",
-			"name the folder of the mirror that wrote it, if one did",
+			warn, s.stateKey, s.Offsets.Dir, "there are no checkpoints, and the target has been written to: partitions that were mirrored before will halt",
+			"use the state directory of the mirror that wrote it, or resume after its records with --start target",
 		}, topic)
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/causeway-mirror/causeway/cmd/internal/httpd"
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/replace"
-	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/operator"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -141,12 +140,9 @@ func (d *desk) Reset(ctx context.Context, p route.Partition, to operator.Place) 
 	case <-patience.C:
 	case <-ctx.Done():
 	}
-	var outside *connector.RangeError
 	switch {
-	case errors.As(err, &outside):
-		return fmt.Errorf("%w: %w", api.ErrInvalid, outside)
-	case errors.Is(err, offsets.ErrMissing):
-		return fmt.Errorf("%w: %w", api.ErrImpossible, err)
+	case connector.ResetRejected(err):
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	case errors.Is(err, connector.ErrBusy):
 		return fmt.Errorf("%w: %w", api.ErrAlready, err)
 	case errors.Is(err, connector.ErrElsewhere):

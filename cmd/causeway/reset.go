@@ -24,8 +24,8 @@ func newPartitionsReset(stdout io.Writer) *cobra.Command {
 		example: "  causeway partitions reset --topic orders --partition 3 --to 2026-01-02T15:04:05Z",
 		args:    with(asUsed, "to"),
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().Var(&to, "to", "`WHERE`: earliest, latest, an offset of the source or a time (RFC 3339)")
-			choices(cmd, "to", "earliest", "latest")
+			cmd.Flags().Var(&to, "to", "`WHERE`: earliest, latest, target (after the last record of the target partition), an offset of the source or a time (RFC 3339)")
+			choices(cmd, "to", "earliest", "latest", "target")
 		},
 		do: func(ctx context.Context, c *client, p route.Partition) (string, error) { return reset(ctx, c, p, to) },
 	}.command(stdout)
@@ -61,7 +61,7 @@ func reset(ctx context.Context, c *client, p route.Partition, to resetPlace) (do
 	return done, nil
 }
 
-// resetPlace is where a position is set to: earliest, latest, an offset or a time. It is a flag value, so that a wrong one is wrong usage.
+// resetPlace is where a position is set to: earliest, latest, target, an offset or a time. It is a flag value, so that a wrong one is wrong usage.
 type resetPlace string
 
 // String gives it as it was given.

@@ -62,7 +62,8 @@ func (f *settingFlags) clusterFlags(cmd *cobra.Command) {
 func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	d := defaultSettings()
 	set := cmd.Flags()
-	set.StringVar(&f.start, "start", d.Route.Start, "`WHERE` topics of the first discovery begin: earliest, latest, a time (RFC 3339) or a duration back")
+	set.StringVar(&f.start, "start", d.Route.Start, "`WHERE` topics of the first discovery begin: earliest, latest, a time (RFC 3339) or a duration back; "+
+		"target resumes every partition without a checkpoint after the last record of its target partition")
 	set.StringVar(&f.delivery, "delivery", d.Route.Delivery, "`PROMISE`: exactly-once, the only one there is")
 	set.StringVar(&f.isolation, "isolation", d.Route.Isolation, "`LEVEL`: read_committed or read_uncommitted")
 	set.StringVar(&f.state, "state", d.Offsets.Dir, "`DIR` that keeps the positions")

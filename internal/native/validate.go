@@ -311,7 +311,7 @@ func (f *File) ValidateLog() error {
 
 // validateStart accepts earliest, latest, a time or a duration back.
 func validateStart(text string) error {
-	if text == "earliest" || text == "latest" {
+	if text == "earliest" || text == "latest" || text == "target" {
 		return nil
 	}
 	if _, err := time.Parse(time.RFC3339, text); err == nil {
@@ -320,7 +320,7 @@ func validateStart(text string) error {
 	if d, err := time.ParseDuration(text); err == nil && d > 0 {
 		return nil
 	}
-	return Fault("route.start (--start)", text, "must be earliest, latest, a time (RFC 3339) or a duration back such as 24h")
+	return Fault("route.start (--start)", text, "must be earliest, latest, target, a time (RFC 3339) or a duration back such as 24h")
 }
 
 // SameCluster says that two lists of brokers have an address in common.

@@ -137,7 +137,7 @@ func (s *Store) BeginAll(ctx context.Context, all []offsets.Beginning) error {
 // beginning forgets what is remembered of the partition: only what is stored now says whether a beginning is a conflict or was done before.
 func (s *Store) beginning(b offsets.Beginning) *change {
 	s.cache.forget(b.Next.Partition)
-	return &change{next: b.Next, decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) {
+	return &change{next: b.Next, replacesMissing: b.ReplacesMissing, decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) {
 		return b.Next, offsets.Replace(now, b.Old, b.Next)
 	}}
 }

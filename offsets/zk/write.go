@@ -31,6 +31,8 @@ type change struct {
 	decide func(now *offsets.Checkpoint) (offsets.Checkpoint, error) // what to store instead of what is, or why not
 	done   bool                                                      // stored, or refused with err
 	err    error
+
+	replacesMissing bool // see offsets.Beginning
 }
 
 // write is a change that was decided: what replaces what.
@@ -85,7 +87,7 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 	for _, c := range todo {
 		now := entries[c.next.Partition]
 		next, err := c.next, now.err
-		if err == nil {
+		if err == nil || c.replacesMissing && errors.Is(err, offsets.ErrMissing) {
 			next, err = c.decide(now.checkpoint)
 		}
 		switch {
@@ -153,7 +155,7 @@ func (s *Store) write(ctx context.Context, writes []write) error {
 
 // changesTopic says whether the node of the topic is to be written as well: it lists what was begun, and the topic's id.
 func (w *write) changesTopic() bool {
-	return w.now.rest == absent || w.now.checkpoint.SourceTopicID != w.next.SourceTopicID
+	return w.now.rest == absent || w.now.checkpoint == nil || w.now.checkpoint.SourceTopicID != w.next.SourceTopicID
 }
 
 func chunks(writes []write) [][]write {

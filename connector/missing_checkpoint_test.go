@@ -1,0 +1,246 @@
+package connector_test
+
+import (
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// recovery is a source topic with one partition, its copy, and a state directory that a test can lose or restore.
+type recovery struct {
+	t      *testing.T
+	k      *kafkatest.Cluster
+	part   route.Partition
+	state  string
+	writer *kgo.Client
+	began  time.Time
+	step   time.Duration // between the timestamps of two records
+
+	c      *connector.Connector
+	events *events.Log
+	stop   func()
+}
+
+func newRecovery(t *testing.T, topic string, targetConfig map[string]string) *recovery {
+	t.Helper()
+	k := kafkatest.Shared(t, kafkatest.Kafka3)
+	k.CreateTopic(t, topic, 1, nil)
+	k.CreateTopic(t, topic+"-copy", 1, targetConfig)
+	return &recovery{
+		t: t, k: k, part: route.Partition{Topic: topic}, state: t.TempDir(), writer: k.Client(t),
+		began: time.Now().Add(-time.Hour), step: time.Millisecond,
+	}
+}
+
+func appendTime() map[string]string {
+	return map[string]string{"message.timestamp.type": "LogAppendTime"}
+}
+
+func awaitState(t *testing.T, c *connector.Connector, p route.Partition, state mirror.State) {
+	t.Helper()
+	require.Eventually(t, func() bool { return stateOf(c, p).State == string(state) }, 60*time.Second, 5*time.Millisecond, "state of %s", p)
+}
+
+// writeTo writes the numbers from first to before end. A number has the same timestamp in every topic.
+func (r *recovery) writeTo(topic string, first, end int) {
+	r.t.Helper()
+	var records []*kgo.Record
+	for i := first; i < end; i++ {
+		records = append(records, &kgo.Record{Topic: topic, Value: []byte(strconv.Itoa(i)), Timestamp: r.began.Add(time.Duration(i) * r.step)})
+	}
+	produce(r.t, r.writer, records...)
+}
+
+func (r *recovery) write(first, end int) { r.writeTo(r.part.Topic, first, end) }
+
+func (r *recovery) start(start string) {
+	r.t.Helper()
+	store, err := bolt.Open(r.state)
+	require.NoError(r.t, err)
+	r.c, r.events, r.stop = startWith(r.t, r.k.Bootstrap(), r.k.Bootstrap(), store, func(cfg *connector.Config) { cfg.Start = start })
+	r.c.Add(r.part)
+}
+
+// mirrorOnce writes records, mirrors them and stops.
+func (r *recovery) mirrorOnce(first, end int) {
+	r.t.Helper()
+	r.write(first, end)
+	r.start(connector.StartEarliest)
+	caughtUp(r.t, r.c, r.part.Topic)
+	r.stop()
+}
+
+func (r *recovery) backup() string {
+	r.t.Helper()
+	dir := r.t.TempDir()
+	require.NoError(r.t, os.CopyFS(dir, os.DirFS(r.state)))
+	return dir
+}
+
+func (r *recovery) reset(to string) error {
+	return r.c.Reset(r.t.Context(), r.part, connector.Reset{To: place(r.t, to)})
+}
+
+func (r *recovery) targetEnd() int {
+	r.t.Helper()
+	ends, err := kadm.NewClient(r.writer).ListEndOffsets(r.t.Context(), r.part.Topic+"-copy")
+	require.NoError(r.t, err)
+	end, _ := ends.Lookup(r.part.Topic+"-copy", 0)
+	return int(end.Offset)
+}
+
+func (r *recovery) requireCheckpointMissing(targetEnd int) {
+	r.t.Helper()
+	require.Eventually(r.t, func() bool { return slices.Contains(told(r.events, r.part), events.CheckpointMissing) }, 60*time.Second, 5*time.Millisecond)
+	require.EqualValues(r.t, mirror.Halted, stateOf(r.c, r.part).State)
+	require.Equal(r.t, targetEnd, r.targetEnd())
+}
+
+func (r *recovery) requireTarget(want []string) {
+	r.t.Helper()
+	caughtUp(r.t, r.c, r.part.Topic)
+	require.Equal(r.t, len(want), r.targetEnd())
+	require.Equal(r.t, want, values(r.t, r.k, r.part.Topic, len(want)))
+}
+
+// A reset of a restored checkpoint took an epoch that the target had seen, and as many records were skipped as that epoch had.
+func TestResetOfARestoredCheckpointLosesNothing(t *testing.T) {
+	t.Parallel()
+	for _, to := range []string{"200", "target"} {
+		t.Run(to, func(t *testing.T) {
+			t.Parallel()
+			r := newRecovery(t, "restored-"+to, appendTime())
+			r.mirrorOnce(0, 100)
+			backup := r.backup()
+			r.start(connector.StartEarliest)
+			require.NoError(t, r.reset("100"))
+			r.write(100, 200)
+			r.requireTarget(numbers(0, 200))
+			r.stop()
+
+			r.state = backup
+			r.write(200, 400)
+			r.start(connector.StartEarliest)
+			require.NoError(t, r.reset(to))
+			r.requireTarget(numbers(0, 400))
+		})
+	}
+}
+
+// After the loss of the state directory, everything was copied a second time.
+func TestLostStateHaltsUntilTheOperatorDecides(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		target map[string]string
+		step   time.Duration
+	}{
+		"create-time":        {step: time.Millisecond},
+		"constant-timestamp": {},
+		"append-time":        {target: appendTime(), step: time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRecovery(t, "lost-"+name, tc.target)
+			r.step = tc.step
+			r.mirrorOnce(0, 100)
+			backup := r.backup()
+			r.write(100, 150)
+
+			r.state = t.TempDir()
+			for _, start := range []string{connector.StartEarliest, connector.StartLatest} { // the second one is a restart
+				r.start(start)
+				r.requireCheckpointMissing(100)
+				r.stop()
+			}
+			r.start(connector.StartTarget)
+			r.requireTarget(numbers(0, 150))
+			r.stop()
+
+			r.state = backup // the resumed partition has fenced the old checkpoint
+			r.start(connector.StartEarliest)
+			awaitState(t, r.c, r.part, mirror.Degraded)
+			require.Equal(t, 150, r.targetEnd())
+		})
+	}
+}
+
+func TestLostStateHaltsAfterTheSourceHasDeletedTheCopiedRecords(t *testing.T) {
+	t.Parallel()
+	r := newRecovery(t, "lost-expired", nil)
+	r.mirrorOnce(0, 100)
+	r.write(100, 150)
+	deleted := kadm.Offsets{}
+	deleted.AddOffset(r.part.Topic, 0, 120, -1)
+	_, err := kadm.NewClient(r.writer).DeleteRecords(t.Context(), deleted)
+	require.NoError(t, err)
+
+	r.state = t.TempDir()
+	for _, start := range []string{connector.StartEarliest, connector.StartTarget} {
+		r.start(start)
+		r.requireCheckpointMissing(100)
+		r.stop()
+	}
+	r.start(connector.StartEarliest)
+	var unmatched *connector.NoMatchError
+	require.ErrorAs(t, r.reset("target"), &unmatched)
+	require.NoError(t, r.reset("earliest"))
+	r.requireTarget(append(numbers(0, 100), numbers(120, 150)...))
+}
+
+func TestStartTargetHaltsIfTheMatchIsAmbiguous(t *testing.T) {
+	t.Parallel()
+	t.Run("two equal records", func(t *testing.T) {
+		t.Parallel()
+		r := newRecovery(t, "ambiguous-twice", appendTime())
+		r.mirrorOnce(0, 10)
+		r.write(5, 20)
+		r.state = t.TempDir()
+		r.start(connector.StartTarget)
+		r.requireCheckpointMissing(10)
+	})
+	t.Run("only a newer equal record", func(t *testing.T) {
+		t.Parallel()
+		r := newRecovery(t, "ambiguous-newer", appendTime())
+		r.writeTo(r.part.Topic+"-copy", 0, 10) // the source has deleted these
+		r.write(10, 20)
+		r.write(9, 10)
+		r.start(connector.StartTarget)
+		r.requireCheckpointMissing(10)
+	})
+}
+
+func TestCopyOfAnotherMirrorIsContinuedAndNeverRepeated(t *testing.T) {
+	t.Parallel()
+	r := newRecovery(t, "other-mirror", nil)
+	r.write(0, 150)
+	r.writeTo(r.part.Topic+"-copy", 0, 100)
+	r.start(connector.StartEarliest)
+	r.requireCheckpointMissing(100)
+	r.stop()
+	r.start(connector.StartTarget)
+	r.requireTarget(numbers(0, 150))
+}
+
+func TestUnrelatedRecordsOnTheTargetDoNotHaltANewPartition(t *testing.T) {
+	t.Parallel()
+	r := newRecovery(t, "unrelated", nil)
+	r.write(0, 50)
+	r.writeTo(r.part.Topic+"-copy", 1000, 1010)
+	r.start(connector.StartEarliest)
+	r.requireTarget(append(numbers(1000, 1010), numbers(0, 50)...))
+	require.NotContains(t, told(r.events, r.part), events.CheckpointMissing)
+	require.True(t, slices.ContainsFunc(r.events.Since(0), func(e events.Event) bool { return e.Type == events.DuplicatesPossible }))
+}
