@@ -218,7 +218,7 @@ func TestWhatOperatorsCannotMeanIsNamed(t *testing.T) {
 		{"POST", part + "/reset", ``, "to is missing: must be earliest"},
 		{"POST", part + "/reset", `{}`, "to is missing"},
 		{"POST", part + "/reset", `{"to":null}`, "to: null: must be earliest"},
-		{"POST", part + "/reset", `{"to":"yesterday"}`, "to: yesterday: must be earliest, latest, an offset, or a time such as"},
+		{"POST", part + "/reset", `{"to":"yesterday"}`, "to: yesterday: must be earliest, latest, target, an offset, or a time such as"},
 		{"POST", part + "/reset", `{"to":-1}`, "to: -1: an offset must not be negative"},
 		{"POST", part + "/reset", `{"to":1.5}`, "to: 1.5: must be"},
 		{"POST", part + "/reset", `{"to":["earliest"]}`, `to: [\"earliest\"]: must be`},

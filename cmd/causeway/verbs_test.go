@@ -199,7 +199,7 @@ func TestVerbsNeedToBeWholeAndRight(t *testing.T) {
 		"topics limit --records-per-second -1":               {`--records-per-second "-1": must be a whole number of at least 0`, "TOPIC: must be given"},
 		"topics limit a --bytes-per-second -5":               {"--bytes-per-second \"-5\": must not be negative\n"},
 		"partitions pause":                                   {"--topic: must be given", "--partition: must be given"},
-		"partitions reset --topic a --partition x --to noon": {`--partition "x": must be a whole number of at least 0`, `--to "noon": must be earliest, latest, an offset, or a time such as 2006-01-02T15:04:05Z`},
+		"partitions reset --topic a --partition x --to noon": {`--partition "x": must be a whole number of at least 0`, `--to "noon": must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z`},
 		"partitions reset --topic a --partition 1":           {"--to: must be given"},
 		"partitions reset --topic a --partition 1 --to -3":   {`--to "-3": an offset must not be negative`},
 		"partitions move --topic a --partition 1":            {"--worker: must be given"},

@@ -39,7 +39,7 @@ type Route struct {
 	Target     cluster.Config    `yaml:"target"` // the cluster that is written to
 	Topics     Topics            `yaml:"topics"`
 	Sync       Sync              `yaml:"sync"`
-	Start      string            `yaml:"start"`     // where the first discovery's topics begin: earliest, latest, a time (RFC 3339) or a duration back
+	Start      string            `yaml:"start"`     // where the first discovery's topics begin: earliest, latest, a time (RFC 3339) or a duration back. With target, every partition without a checkpoint resumes after the last record of its target partition
 	Isolation  string            `yaml:"isolation"` // read_committed, or read_uncommitted, which copies open and aborted transactions too
 	Delivery   string            `yaml:"delivery"`  // exactly-once; there is nothing else
 	On         map[string]string `yaml:"on"`        // what follows on each kind of trouble

@@ -93,7 +93,7 @@ export const resetPartition = (p: Partition): Action => ({
   grave: true,
   method: "POST",
   path: partitionPath(p) + "/reset",
-  fields: [{ name: "to", label: "To", required: true, hint: "earliest, latest, an offset, or a time such as 2006-01-02T15:04:05Z" }],
+  fields: [{ name: "to", label: "To", required: true, hint: "earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z" }],
   body: (v) => ({ to: v["to"] }),
   done: `${named(p)} will be reset; an event tells of it.`,
 });
