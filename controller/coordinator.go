@@ -82,13 +82,15 @@ const (
 // Campaign implements Coordinator. It waits for ZooKeeper for as long as it takes, and makes the cluster if it is not there.
 func (h *Helix) Campaign(ctx context.Context, lead func(ctx context.Context, c Cluster) error) error {
 	pause := backoff.New(setUpBase, setUpLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-	for {
+	for denied := false; ; {
 		err := h.setUp(ctx)
 		h.suffer(err)
 		if err == nil {
 			break
 		}
-		if pause.Failures() == 0 {
+		wasDenied := denied
+		denied = errors.Is(err, helix.ErrDenied)
+		if pause.Failures() == 0 || denied && !wasDenied {
 			h.log.Warn("the cluster can't be set up yet", "cluster", h.cfg.Cluster, "error", err)
 		}
 		if err = pause.Wait(ctx); err != nil {

@@ -96,7 +96,11 @@ func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) err
 	nodes := append([]string{a.cluster.Root()}, a.cluster.required()...)
 	for _, path := range nodes {
 		data := map[string][]byte{a.cluster.configCluster(): empty, a.cluster.controllerHistory(): past}[path]
-		if err := a.create(ctx, path, data); err != nil && !errors.Is(err, ErrExists) {
+		err := a.create(ctx, path, data)
+		if path == a.cluster.Root() { // Below the root, ErrDenied means that the credentials are wrong.
+			err = a.session.existsIfDenied(ctx, a.session.full(path), err)
+		}
+		if err != nil && !errors.Is(err, ErrExists) {
 			return fmt.Errorf("create cluster %s: %w", a.cluster, err)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // Config is how a cluster's ZooKeeper is reached. The roles have their own settings beside it.
@@ -13,9 +15,12 @@ type Config struct {
 	// ZooKeeper is the servers and, optionally, the path below which everything lives: "zk1:2181,zk2:2181/chroot".
 	ZooKeeper string
 	Cluster   Cluster
+	// Security holds the credentials and TLS settings, and decides the ACL of new nodes.
+	Security zkconn.Security
 	// SessionTimeout is what ZooKeeper is asked for; it may grant another one.
 	SessionTimeout time.Duration
 	// Waiting, if set, is told every now and then that ZooKeeper is waited for, and why it can't be reached, as far as known.
+	// A participant also calls it with an ErrDenied error when an ACL prevents it from joining.
 	Waiting func(trouble error)
 }
 

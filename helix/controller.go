@@ -34,6 +34,7 @@ type Controller struct {
 	mu     sync.Mutex
 	leader string   // guarded by mu; who leads, as far as known
 	open   *Session // guarded by mu; the newest; nil before the first
+	denied error    // guarded by mu; set if an ACL ended the last session
 }
 
 // NewController gives a Controller that does nothing until Run. The config must be valid.
@@ -52,8 +53,8 @@ func (c *Controller) Leader() string {
 func (c *Controller) Trouble() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.open == nil {
-		return nil
+	if c.open == nil || c.denied != nil {
+		return c.denied
 	}
 	return c.open.Trouble()
 }
@@ -65,6 +66,16 @@ func (c *Controller) setLeader(name string) {
 		c.deps.Log.Info("leader changed", "leader", name)
 	}
 	c.leader = name
+}
+
+// recordDenied keeps the error that ended a session for Trouble, if an ACL caused it.
+func (c *Controller) recordDenied(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.denied = nil
+	if errors.Is(err, ErrDenied) {
+		c.denied = err
+	}
 }
 
 // Between attempts, when ZooKeeper answers but something is wrong.
@@ -80,6 +91,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	for {
 		err := c.session(ctx, pause)
 		c.setLeader("")
+		c.recordDenied(err)
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // the end was asked for
 		}
@@ -121,6 +133,7 @@ func (c *Controller) session(ctx context.Context, pause *backoff.Backoff) error 
 		if err != nil {
 			return err
 		}
+		c.recordDenied(nil)
 		err = c.term(ctx, s, guard)
 		c.setLeader("") // whoever leads now, it is not this process
 		if err != nil && !errors.Is(err, errSilent) && !errors.Is(err, errNotLeader) {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // errOver is what the library's attempts to connect meet when the session is over.
@@ -22,6 +24,7 @@ const mostDialTime = 5 * time.Second
 // nowhere else; and what has changed between two connections would not always be told, see tap.Read.
 type link struct {
 	watched func() []watchKey // what has a watch at the moment, by whole paths
+	dialer  zkconn.Dialer
 
 	mu      sync.Mutex
 	timeout time.Duration // guarded by mu; of the session: asked for, then granted
@@ -29,22 +32,20 @@ type link struct {
 	refused bool          // guarded by mu
 	conn    net.Conn      // guarded by mu; the newest
 	since   time.Time     // guarded by mu; when conn was there
-	failure error         // guarded by mu; of the last attempt to connect
 }
 
 // dial is the library's dialer.
-func (l *link) dial(network, address string, _ time.Duration) (net.Conn, error) {
+func (l *link) dial(_, address string, _ time.Duration) (net.Conn, error) {
 	l.mu.Lock()
 	refused, timeout := l.refused, min(l.timeout/3, mostDialTime)
 	l.mu.Unlock()
 	if refused {
 		return nil, errOver
 	}
-	dialer := net.Dialer{Timeout: timeout}
-	conn, err := dialer.DialContext(context.Background(), network, address) //nolint:forbidigo // the library gives none; it is bounded
+	conn, err := l.dialer.Dial(context.Background(), address, timeout) //nolint:forbidigo // the library gives none; it is bounded
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.failure = err; err != nil {
+	if err != nil {
 		return nil, err
 	}
 	if l.refused {
@@ -72,11 +73,7 @@ func (l *link) close() {
 }
 
 // trouble is why no server could be reached at the last attempt; nil if one was.
-func (l *link) trouble() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.failure
-}
+func (l *link) trouble() error { return l.dialer.Err() }
 
 // patience is how long a server may say nothing.
 func (l *link) patience() time.Duration {

@@ -163,6 +163,9 @@ func (p *Participant) Run(ctx context.Context) error {
 			joined = true
 			pause.Reset()
 		}
+		if errors.Is(err, ErrDenied) && p.cfg.Waiting != nil {
+			p.cfg.Waiting(err)
+		}
 		p.log.Warn("out of the cluster, joining again", "err", err)
 		_ = pause.Wait(ctx) // its end is seen above
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // AnyVersion as a version means that the znode's version does not matter.
@@ -163,8 +165,6 @@ func (s *Session) watched(ctx context.Context, op string, key watchKey, notify N
 	return err
 }
 
-func world() []zk.ACL { return zk.WorldACL(zk.PermAll) }
-
 // Create creates a persistent znode.
 func (s *Session) Create(ctx context.Context, path string, data []byte) error {
 	return s.create(ctx, path, data, 0)
@@ -180,7 +180,7 @@ func (s *Session) create(ctx context.Context, path string, data []byte, flags in
 		return err
 	}
 	return s.do(ctx, "create", path, false, func() error {
-		_, err := s.conn.Create(s.full(path), data, flags, world())
+		_, err := s.conn.Create(s.full(path), data, flags, s.acl)
 		return err
 	})
 }
@@ -228,9 +228,10 @@ func (s *Session) createChroot(ctx context.Context) error {
 		}
 		part := s.chroot[:i]
 		err := s.do(ctx, "create", part, false, func() error {
-			_, err := s.conn.Create(part, nil, 0, world())
+			_, err := s.conn.Create(part, nil, 0, s.acl)
 			return err
 		})
+		err = s.existsIfDenied(ctx, part, err)
 		if err == nil {
 			s.log.Warn("zookeeper has no such path, and it is created", "path", part)
 		}
@@ -239,6 +240,23 @@ func (s *Session) createChroot(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// existsIfDenied turns the error of a denied create request into ErrExists if the node exists. An administrator may have
+// created it under a parent that this session cannot write to. fullPath includes the chroot.
+func (s *Session) existsIfDenied(ctx context.Context, fullPath string, err error) error {
+	if !errors.Is(err, ErrDenied) {
+		return err
+	}
+	var found bool
+	lookupErr := s.do(ctx, "look for", fullPath, true, func() (err error) {
+		found, err = zkconn.Exists(s.conn, fullPath)
+		return err
+	})
+	if lookupErr == nil && found {
+		return ErrExists
+	}
+	return err
 }
 
 // Set replaces a znode's data and gives its new Stat.
@@ -319,9 +337,9 @@ func (o Op) request(s *Session) any {
 	path := s.full(o.path)
 	switch o.kind {
 	case opCreate:
-		return &zk.CreateRequest{Path: path, Data: o.data, Acl: world()}
+		return &zk.CreateRequest{Path: path, Data: o.data, Acl: s.acl}
 	case opCreateEphemeral:
-		return &zk.CreateRequest{Path: path, Data: o.data, Acl: world(), Flags: zk.FlagEphemeral}
+		return &zk.CreateRequest{Path: path, Data: o.data, Acl: s.acl, Flags: zk.FlagEphemeral}
 	case opSet:
 		return &zk.SetDataRequest{Path: path, Data: o.data, Version: o.version}
 	case opDelete:

@@ -12,6 +12,7 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/internal/zkhosts"
 )
 
@@ -22,7 +23,9 @@ import (
 // whether to look or to repeat.
 type Session struct {
 	log     hclog.Logger
+	address string // the servers and the chroot, as configured
 	chroot  string
+	acl     []zk.ACL // of new nodes
 	conn    *zk.Conn
 	link    *link
 	id      string        // set before first is closed
@@ -49,8 +52,9 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error) {
 	}
 	s := &Session{
 		log: log, chroot: chroot, began: time.Now(), first: make(chan struct{}), done: make(chan struct{}), watches: map[watchKey][]*watch{},
+		address: cfg.ZooKeeper, acl: cfg.Security.ACL(),
 	}
-	s.link = &link{timeout: cfg.SessionTimeout, watched: s.watchKeys}
+	s.link = &link{timeout: cfg.SessionTimeout, watched: s.watchKeys, dialer: zkconn.Dialer{Security: cfg.Security}}
 	conn, events, err := zk.Connect(servers, cfg.SessionTimeout, zk.WithDialer(s.link.dial), zk.WithHostProvider(&zkhosts.Hosts{}),
 		zk.WithEventCallback(s.event), zk.WithLogger(quiet{log}), zk.WithLogInfo(false))
 	if err != nil {
@@ -283,6 +287,9 @@ func (s *Session) do(ctx context.Context, op, path string, repeatable bool, call
 		err := s.once(ctx, call)
 		if errors.Is(err, errUnsent) || repeatable && errors.Is(err, ErrLost) {
 			continue
+		}
+		if errors.Is(err, ErrDenied) {
+			err = s.link.dialer.Security.Denied(s.address, err)
 		}
 		if err != nil {
 			return &OpError{Op: op, Path: path, Err: err}

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -29,7 +31,7 @@ func TestParse(t *testing.T) {
 
 func TestBrokersOfAClusterBelowAChroot(t *testing.T) {
 	z := kafkatest.SharedZooKeeper(t)
-	conn, _, err := zk.Connect([]string{z.Addr()}, 10*time.Second, zk.WithLogger(silent{}))
+	conn, _, err := zk.Connect([]string{z.Addr()}, 10*time.Second, zk.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
 	require.NoError(t, err)
 	defer conn.Close()
 	for _, path := range []string{"/kafka", "/kafka/brokers", "/kafka/brokers/ids"} {
@@ -40,20 +42,30 @@ func TestBrokersOfAClusterBelowAChroot(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	_, err = Brokers(ctx, z.Addr()+"/kafka")
+	_, err = Brokers(ctx, z.Addr()+"/kafka", zkconn.Security{})
 	require.ErrorIs(t, err, ErrNone)
 	for id, data := range map[string]string{"1": `{"host":"b","port":9092}`, "2": `{"host":"a","port":9092}`, "3": `{`} {
 		_, err = conn.Create("/kafka/brokers/ids/"+id, []byte(data), 0, zk.WorldACL(zk.PermAll))
 		require.NoError(t, err)
 	}
-	brokers, err := Brokers(ctx, z.Addr()+"/kafka/")
+	brokers, err := Brokers(ctx, z.Addr()+"/kafka/", zkconn.Security{})
 	require.NoError(t, err)
 	require.Equal(t, []string{"a:9092", "b:9092"}, brokers)
+
+	reader := zkconn.Security{Digest: zkconn.NewDigest("reader", "s3cret")}
+	_, err = conn.SetACL("/kafka/brokers/ids", reader.ACL(), -1)
+	require.NoError(t, err)
+	_, err = Brokers(ctx, z.Addr()+"/kafka", zkconn.Security{AuthKey: "source.auth"})
+	require.ErrorIs(t, err, zk.ErrNoAuth)
+	require.ErrorContains(t, err, "source.auth")
+	brokers, err = Brokers(ctx, z.Addr()+"/kafka", reader)
+	require.NoError(t, err)
+	require.Len(t, brokers, 2)
 }
 
 func TestZooKeeperThatIsNotThereEndsWithTheContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	_, err := Brokers(ctx, "127.0.0.1:1")
+	_, err := Brokers(ctx, "127.0.0.1:1", zkconn.Security{})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }

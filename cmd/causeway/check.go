@@ -220,10 +220,7 @@ func (p *preflight) checkPlaces(ctx context.Context) {
 		p.checkFolder(s.Offsets.Dir)
 		return
 	}
-	p.checkZooKeeper(ctx, "coordination.zookeeper", s.Coordination.ZooKeeper)
-	if other := s.OffsetsZooKeeper(); other != s.Coordination.ZooKeeper {
-		p.checkZooKeeper(ctx, "offsets.zookeeper", other)
-	}
+	p.checkZooKeeperTrees(ctx)
 }
 
 // leastFree is where the alert CausewayDiskFull begins, in bytes.

@@ -20,6 +20,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/loops"
 )
 
@@ -252,7 +253,7 @@ server: {read_only: true}
 		require.Contains(t, stdout, line+"\n")
 	}
 	require.Contains(t, stdout, `error    offsets.zookeeper "127.0.0.1:1": `)
-	require.Contains(t, stdout, "2 errors, 2 warnings\n")
+	require.Contains(t, stdout, "2 errors, 3 warnings\n")
 }
 
 // TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand: such a file names none.
@@ -265,11 +266,23 @@ func TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand(t *testing.T) {
 	require.Equal(t, 0, code, stdout)
 	require.Contains(t, stdout, `warning  route.topics.include (--topics) "": topics are added by hand, so none was looked at; name with --topics those that you will add`+"\n")
 	require.NotContains(t, stdout, "offsets.dir")
-	require.Contains(t, stdout, "\n0 errors, 1 warning\n")
+	require.Equal(t, 2, strings.Count(stdout, `warning  coordination.auth "": `), "the coordination nodes and the offsets are open")
+	require.Contains(t, stdout, "\n0 errors, 3 warnings\n")
 	code, stdout = l.check(t, file, "--topics", "orders")
 	require.Equal(t, 0, code, stdout)
 	require.Contains(t, stdout, `ok       coordination.zookeeper "`+zookeeper.Addr().String()+`": answers as a ZooKeeper`+"\n")
 	require.Contains(t, stdout, "of topic orders: the target does not have it yet and would create it\n")
+}
+
+func TestCheckWarnsOfAZooKeeperPasswordWithoutTLS(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	coordination, offsets := answering(t, "Mode: follower\n"), answering(t, "Mode: follower\n")
+	_, stdout := l.check(t, l.file(t, "", "", fmt.Sprintf(
+		"coordination: {zookeeper: %q, auth: {username: u, password: s3cret}}\noffsets: {zookeeper: %q}\n", coordination.Addr(), offsets.Addr())))
+	require.Contains(t, stdout, `warning  coordination.tls "": `)
+	require.Contains(t, stdout, `warning  offsets.auth "": `, "another ensemble does not inherit the credentials")
+	require.NotContains(t, stdout, "s3cret")
 }
 
 func TestCheckRefusesAWrongFileBeforeItAsksAnybody(t *testing.T) {
@@ -322,7 +335,7 @@ func TestCheckTakesNotEveryOpenPortForAZooKeeper(t *testing.T) {
 		"HTTP/1.1 400 Bad Request\r\n":                                bad,
 	} {
 		var p preflight
-		p.checkZooKeeper(t.Context(), "coordination.zookeeper", answering(t, said).Addr().String())
+		p.checkZooKeeper(t.Context(), "coordination.zookeeper", answering(t, said).Addr().String(), zkconn.Security{})
 		require.Equal(t, want, p.found[0].Severity, said)
 	}
 }

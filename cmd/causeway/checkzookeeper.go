@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// checkZooKeeper wants one address that serves; a client finds the others by itself.
-func (p *preflight) checkZooKeeper(ctx context.Context, key, text string) {
+// checkZooKeeper wants one address that serves; a client finds the others by itself. It reports whether one does.
+func (p *preflight) checkZooKeeper(ctx context.Context, key, text string, security zkconn.Security) bool {
 	list, _, _ := strings.Cut(text, "/")
 	hosts := strings.Split(list, ",")
 	said := make([]string, len(hosts))
@@ -23,8 +25,12 @@ func (p *preflight) checkZooKeeper(ctx context.Context, key, text string) {
 			host += ":2181"
 		}
 		asking.Go(func() {
-			if err := askZooKeeper(ctx, host); err != nil {
-				said[i] = host + ": " + cause(err)
+			err := askZooKeeper(ctx, host, security)
+			if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
+				err = dial.Err // without the address
+			}
+			if err != nil {
+				said[i] = host + ": " + err.Error()
 			}
 		})
 	}
@@ -38,21 +44,22 @@ func (p *preflight) checkZooKeeper(ctx context.Context, key, text string) {
 		at.Severity = bad
 	}
 	p.add(at)
+	return at.Severity != bad
 }
 
 // askZooKeeper says srvr, the one command that is allowed by default. A session would be written to the ensemble's log.
-func askZooKeeper(ctx context.Context, address string) error {
+func askZooKeeper(ctx context.Context, address string, security zkconn.Security) error {
 	const mostRead = 4096
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := security.DialTransport(ctx, address, answerWithin)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if _, err = io.WriteString(conn, "srvr"); err != nil {
-		return fmt.Errorf("ask for its state: %w", err)
+		return fmt.Errorf("ask for its state: %w; %s", err, security.TransportAdvice())
 	}
 	said, _ := io.ReadAll(io.LimitReader(conn, mostRead)) // what came counts, however it ended
 	switch text := string(said); {
@@ -61,6 +68,6 @@ func askZooKeeper(ctx context.Context, address string) error {
 	case strings.Contains(text, "Mode: "), strings.Contains(text, "srvr is not executed"):
 		return nil
 	default:
-		return errors.New("takes connections, but does not answer as a ZooKeeper")
+		return errors.New("takes connections, but does not answer as a ZooKeeper; " + security.TransportAdvice())
 	}
 }

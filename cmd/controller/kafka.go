@@ -67,7 +67,7 @@ func (e endpoint) config(ctx context.Context) (cluster.Config, error) {
 		return cfg, nil
 	}
 	var err error
-	cfg.Bootstrap, err = zkbrokers.Brokers(ctx, e.zookeeper)
+	cfg.Bootstrap, err = zkbrokers.Brokers(ctx, e.zookeeper, e.security)
 	return cfg, err
 }
 

@@ -35,6 +35,7 @@ func options() []classic.Option {
 		{Name: "config", Key: "", Usage: "native YAML file, or properties that hold where no option is given"},
 		{Name: "helixClusterName", Key: "controller.helix.cluster.name", Usage: "Helix cluster; required"},
 		{Name: "zookeeper", Key: "controller.zk.str", Usage: "ZooKeeper of the Helix cluster, HOST:PORT,.../chroot; required"},
+		{Name: "zookeeperSecurityConfig", Key: "controller.zk.security.config", Usage: "YAML file with the credentials and TLS settings for ZooKeeper"},
 		{Name: "port", Key: "controller.port", Usage: "where the REST is served; required"},
 		{Name: "instanceId", Key: "controller.instance.id", Usage: "name of this controller; default: the host's"},
 		{Name: "hostname", Key: "controller.hostname", Usage: "under which others reach this controller; default: the host's"},
@@ -163,7 +164,7 @@ func fromValues(v *classic.Values) (settings, error) {
 	if err := optionTimes(v, &s); err != nil {
 		faults = append(faults, err)
 	}
-	faults = append(faults, optionClusters(v, &s), optionBackup(v, &s))
+	faults = append(faults, optionClusters(v, &s), optionZooKeeperSecurity(v, &s), optionBackup(v, &s))
 	s.compat = api.CompatConfig{
 		Cluster: v.String("helixClusterName"), WorkerCapacity: optionCapacity(v, s.source, s.target), DedicatedRatio: v.Float("maxDedicatedLaggingInstancesRatio"),
 	}
@@ -285,6 +286,27 @@ func optionClusters(v *classic.Values, s *settings) error {
 		}
 	}
 	return errors.Join(faults...)
+}
+
+// optionZooKeeperSecurity reads the credentials and TLS settings for every ZooKeeper address that s already has.
+func optionZooKeeperSecurity(v *classic.Values, s *settings) error {
+	path := v.String("zookeeperSecurityConfig")
+	security, err := native.LoadZooKeeperSecurity(path)
+	if err != nil {
+		return native.Prefixed(err, fmt.Sprintf("-zookeeperSecurityConfig %q: ", path))
+	}
+	f := native.File{Coordination: native.Coordination{
+		ZooKeeper: s.coordination.ZooKeeper, Cluster: string(s.coordination.Cluster), ZooKeeperSecurity: security.Coordination,
+	}}
+	if s.positions.Address != "" {
+		f.Offsets = native.Offsets{
+			Store: native.StoreZooKeeper, ZooKeeper: s.positions.Address, Group: s.positions.Group, ZooKeeperSecurity: security.Offsets,
+		}
+	}
+	var sourceErr, targetErr error
+	s.source.security, sourceErr = security.Source.Resolve("source", s.source.zookeeper, f.Coordination)
+	s.target.security, targetErr = security.Target.Resolve("target", s.target.zookeeper, f.Coordination)
+	return errors.Join(s.secureZooKeeper(&f), sourceErr, targetErr)
 }
 
 // clusterName is what a cluster is called when only its ZooKeeper is known: its chroot's last part.

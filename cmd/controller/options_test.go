@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/cmd/internal/program"
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/graphite"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/route"
 )
 
@@ -276,4 +277,18 @@ func TestOwnFaultHasItsExitCode(t *testing.T) {
 	var out bytes.Buffer
 	require.Equal(t, program.Fault, this().Report(v.run(t.Context()), &out))
 	require.Contains(t, out.String(), "internal fault: serve http on 127.0.0.1:")
+}
+
+func TestOldOptionsCanSecureZooKeeper(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "zookeeper.yaml")
+	text := "coordination: {auth: {username: helix, password: a}}\nsource: {auth: {username: source, password: b}}\n"
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+	s, err := read(least("-zookeeperSecurityConfig", file, "-groupId", "g", "-consumerCommitZkPath", "zk:2181/offsets",
+		"-srcKafkaZkPath", "a:2181/kafka", "-destKafkaZkPath", "b:2181/kafka"))
+	require.NoError(t, err)
+	require.Equal(t, zkconn.NewDigest("helix", "a"), s.coordination.Security.Digest)
+	require.Equal(t, zkconn.NewDigest("helix", "a"), s.positions.Security.Digest)
+	require.Equal(t, zkconn.NewDigest("source", "b"), s.source.security.Digest)
+	require.Nil(t, s.target.security.Digest, "another ensemble does not inherit the credentials")
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
@@ -177,6 +178,7 @@ func (v *service) run(ctx context.Context) error {
 			stopWorking()
 		}
 	})
+	parts.Go(func() { zkconn.Audit(working, v.log.Named("zookeeper"), v.settings.trees.InUse()...) })
 	parts.Go(func() { v.view.look(working, lookEvery) })
 	if v.beginners != nil {
 		parts.Go(func() { v.beginners.run(working) })

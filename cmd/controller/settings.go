@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets/zk"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -35,6 +36,7 @@ type settings struct {
 	committed      bool                      // lag ends at the last stable offset
 	controller     controller.Config
 	positions      zk.Config // without an address lag is not measured
+	trees          native.ZooKeeperTrees
 	compat         api.CompatConfig
 	compares       bool // the old REST knows the source
 	chaperone      string
@@ -47,6 +49,7 @@ type settings struct {
 type endpoint struct {
 	cluster   cluster.Config
 	zookeeper string
+	security  zkconn.Security // for zookeeper
 }
 
 func (e endpoint) known() bool { return len(e.cluster.Bootstrap) > 0 || e.zookeeper != "" }
@@ -114,7 +117,14 @@ func fromNative(path string) (settings, error) {
 	s.coordination.Overlap = r.Handover == native.HandoverOverlap
 	s.positions.Address, s.positions.Group = f.OffsetsZooKeeper(), f.Group()
 	s.compat = api.CompatConfig{Cluster: f.Coordination.Cluster, WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio}
-	return s, native.Prefixed(errors.Join(s.name(&f), s.validate()), path+": ")
+	return s, native.Prefixed(errors.Join(s.name(&f), s.secureZooKeeper(&f), s.validate()), path+": ")
+}
+
+// secureZooKeeper applies the credentials and TLS settings for coordination and for offsets.
+func (s *settings) secureZooKeeper(f *native.File) (err error) {
+	s.trees, err = f.ZooKeeperTrees()
+	s.coordination.Security, s.positions.Security = s.trees.Coordination.Security, s.trees.Offsets.Security
+	return err
 }
 
 // name finds out what topics are called on the target. A mapping file that only the workers have is theirs to tell of.

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/helix"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/route"
 	"github.com/causeway-mirror/causeway/statemodel"
 )
@@ -36,11 +37,12 @@ type member struct {
 
 // memberDeps are what a member acts on.
 type memberDeps struct {
-	log     hclog.Logger
-	reg     prometheus.Registerer
-	model   *statemodel.Model
-	hands   hands
-	address string // of the API; empty if there is none
+	log      hclog.Logger
+	reg      prometheus.Registerer
+	model    *statemodel.Model
+	hands    hands
+	security zkconn.Security
+	address  string // of the API; empty if there is none
 }
 
 // newMember builds the participant; it does no IO.
@@ -49,10 +51,15 @@ func newMember(s *settings, deps memberDeps) (*member, error) {
 	m := &member{log: log.Named("member"), cfg: helix.DefaultParticipantConfig(), model: deps.model, address: deps.address}
 	m.cfg.ZooKeeper, m.cfg.Cluster = s.Coordination.ZooKeeper, helix.Cluster(s.Coordination.Cluster)
 	m.cfg.SessionTimeout, m.cfg.Instance = s.Coordination.SessionTimeout.Duration(), s.id
+	m.cfg.Security = deps.security
 	if err := m.cfg.Validate(); err != nil {
 		return nil, native.Prefixed(err, "coordination: ")
 	}
 	m.cfg.Waiting = func(trouble error) {
+		if errors.Is(trouble, helix.ErrDenied) {
+			m.tell(trouble.Error())
+			return
+		}
 		why := fmt.Sprintf("zookeeper %s does not answer", m.cfg.ZooKeeper)
 		if trouble != nil {
 			why += ": " + trouble.Error()

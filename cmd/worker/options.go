@@ -23,6 +23,7 @@ func options() []classic.Option {
 		{Name: "consumer_config", Default: "consumer.properties", Usage: "properties of the source: a Kafka client's, and the worker's own"},
 		{Name: "producer_config", Default: "producer.properties", Usage: "properties of the target: a Kafka client's, and the worker's own"},
 		{Name: "helix_config", Default: "helix.config", Usage: "properties zkServer, instanceId and helixClusterName"},
+		{Name: "zookeeper_security_config", Usage: "YAML file with the credentials and TLS settings for ZooKeeper"},
 		{Name: "topic_mappings", Usage: "properties file: source topic = target topic"},
 		{Name: "topic_partition_count_observer", Default: "false", Usage: "record of partition p goes to p modulo the target's count, which it does without, too"},
 		{Name: "worker_port", Default: "0", Usage: "where the REST is served; 0 = nowhere"},
@@ -75,12 +76,20 @@ func fromOptions(args []string) (settings, error) {
 	}
 	s.Route.Topics.PartitionMismatch = "modulo"
 	s.Route.Topics.MappingFile = v.String("topic_mappings")
-	err = errors.Join(s.listenOn(v), s.reportTo(v), s.readHelix(v), s.readConsumer(v), s.readProducer(v))
+	err = errors.Join(s.listenOn(v), s.reportTo(v), s.readHelix(v), s.readConsumer(v), s.readProducer(v), s.readZooKeeperSecurity(v))
 	if err == nil {
 		err = errors.Join(s.Route.Topics.Validate(), s.ValidateWorker(), s.ValidateCoordination(), s.ValidateOffsets(native.StoreZooKeeper))
 	}
 	s.warnings = v.Warnings()
 	return s, err
+}
+
+// readZooKeeperSecurity reads the credentials and TLS settings for ZooKeeper.
+func (s *settings) readZooKeeperSecurity(v *classic.Values) error {
+	path := v.String("zookeeper_security_config")
+	f, err := native.LoadZooKeeperSecurity(path)
+	s.Coordination.ZooKeeperSecurity, s.Offsets.ZooKeeperSecurity = f.Coordination, f.Offsets
+	return native.Prefixed(err, fmt.Sprintf("-zookeeper_security_config %q: ", path))
 }
 
 // listenOn reads where HTTP is served.

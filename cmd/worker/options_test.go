@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/cmd/internal/program"
 	"github.com/causeway-mirror/causeway/internal/graphite"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // files are the properties files of a uReplicator worker in a folder of their own.
@@ -232,4 +233,19 @@ func TestWhatCannotBeReadHidesNoWrongValues(t *testing.T) {
 	require.ErrorContains(t, err, "rout: unknown key")
 	require.ErrorContains(t, err, "log.level")
 	require.NotContains(t, err.Error(), "bootstrap", "the misspelt key may name it")
+}
+
+func TestOldOptionsCanSecureZooKeeper(t *testing.T) {
+	t.Parallel()
+	f := newFiles(t)
+	file := f.write("zookeeper.yaml", "coordination: {auth: {username: helix, password: a}}\noffsets: {auth: {username: offsets, password: b}}\n")
+	s, err := f.read("-zookeeper_security_config", file)
+	require.NoError(t, err)
+	trees, err := s.ZooKeeperTrees()
+	require.NoError(t, err)
+	require.Equal(t, zkconn.NewDigest("helix", "a"), trees.Coordination.Security.Digest)
+	require.Equal(t, zkconn.NewDigest("offsets", "b"), trees.Offsets.Security.Digest)
+
+	_, err = f.read("-zookeeper_security_config", f.write("typo.yaml", "coordination: {auht: {username: helix}}\n"))
+	require.ErrorContains(t, err, "coordination.auht")
 }

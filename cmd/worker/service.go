@@ -28,6 +28,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
@@ -52,6 +53,7 @@ type service struct {
 	settings settings
 	log      hclog.Logger
 	listener net.Listener // nil: no HTTP is served
+	trees    native.ZooKeeperTrees
 	store    store
 	registry *prometheus.Registry
 	engine   *engine.Engine
@@ -84,6 +86,9 @@ func openService(ctx context.Context, s settings, log hclog.Logger) (*service, e
 	v := &service{settings: s, log: log, registry: prometheus.NewRegistry()}
 	var faults []error
 	var err error
+	if v.trees, err = s.ZooKeeperTrees(); err != nil {
+		return nil, err
+	}
 	if !s.mute {
 		if v.listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", s.Server.Listen); err != nil {
 			faults = append(faults, native.Fault("server.listen", s.Server.Listen, err.Error()))
@@ -117,6 +122,7 @@ func (v *service) openStore(ctx context.Context) error {
 	}
 	cfg := zk.DefaultConfig()
 	cfg.Address, cfg.Group, cfg.SessionTimeout = s.OffsetsZooKeeper(), s.Group(), max(s.Coordination.SessionTimeout.Duration(), leastSession)
+	cfg.Security = v.trees.Offsets.Security
 	kept, err := zk.Open(ctx, cfg, v.log.Named("offsets"))
 	if err != nil {
 		return native.Prefixed(err, "offsets.")
@@ -149,7 +155,10 @@ func (v *service) assemble(h *handler.Handler) error {
 		return err
 	}
 	v.model = statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: v.engine, Events: log, Log: v.log.Named("states")})
-	if v.member, err = newMember(s, memberDeps{log: v.log, reg: v.registry, model: v.model, hands: v.engine, address: v.address()}); err != nil {
+	v.member, err = newMember(s, memberDeps{
+		log: v.log, reg: v.registry, model: v.model, hands: v.engine, address: v.address(), security: v.trees.Coordination.Security,
+	})
+	if err != nil {
 		return err
 	}
 	v.server, err = api.New(httpd.Config(s.Server), api.Deps{
@@ -197,6 +206,7 @@ func (v *service) run(ctx context.Context) error {
 		parts    sync.WaitGroup
 		serveErr error
 	)
+	parts.Go(func() { zkconn.Audit(working, v.log.Named("zookeeper"), v.trees.InUse()...) })
 	if v.listener != nil {
 		parts.Go(func() {
 			if serveErr = v.server.Run(serving, v.listener); serveErr != nil {

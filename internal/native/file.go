@@ -109,6 +109,8 @@ type Coordination struct {
 	ZooKeeper      string        `yaml:"zookeeper"`       // HOST:PORT,…/chroot; required in a cluster
 	Cluster        string        `yaml:"cluster"`         // the Helix cluster; one a route
 	SessionTimeout conf.Duration `yaml:"session_timeout"` // after how long without a sign a worker or a leader is lost
+
+	ZooKeeperSecurity `yaml:",inline"`
 }
 
 // Offsets is where positions are kept.
@@ -117,6 +119,8 @@ type Offsets struct {
 	ZooKeeper string `yaml:"zookeeper"` // of the offsets, if not that of the coordination
 	Group     string `yaml:"group"`     // the name under which they are kept; empty: causeway-SOURCE-TARGET, by the clusters' names
 	Dir       string `yaml:"dir"`       // the folder, where the store is file
+
+	ZooKeeperSecurity `yaml:",inline"`
 }
 
 // Controller is how assignments are made.

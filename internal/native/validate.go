@@ -228,7 +228,7 @@ const leastSession = conf.Duration(time.Second)
 // ValidateCoordination judges the section coordination.
 func (f *File) ValidateCoordination() error {
 	c := &f.Coordination
-	faults := []error{validateZooKeeper("coordination.zookeeper", c.ZooKeeper)}
+	faults := []error{validateZooKeeper("coordination.zookeeper", c.ZooKeeper), c.validate("coordination")}
 	if c.Cluster == "" || strings.Contains(c.Cluster, "/") {
 		faults = append(faults, Fault("coordination.cluster", c.Cluster, "must name a Helix cluster, without /"))
 	}
@@ -259,7 +259,7 @@ func validateZooKeeper(key, text string) error {
 
 // ValidateOffsets judges the section offsets; stores are those that the program can use.
 func (f *File) ValidateOffsets(stores ...string) error {
-	faults := []error{OneOf("offsets.store", f.Offsets.Store, stores...)}
+	faults := []error{OneOf("offsets.store", f.Offsets.Store, stores...), f.Offsets.validate("offsets")}
 	if f.Offsets.Store == StoreFile && f.Offsets.Dir == "" {
 		faults = append(faults, Fault("offsets.dir (--state)", "", "must name a folder"))
 	}

@@ -6,6 +6,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // defaultPort is ZooKeeper's client port.
@@ -19,6 +21,8 @@ type Config struct {
 	// Address is ZooKeeper's servers and the node below which everything lies, which must be there: "host:port,host:port/chroot". A missing port is
 	// 2181.
 	Address string
+	// Security holds the credentials and TLS settings, and decides the ACL of new nodes.
+	Security zkconn.Security
 	// Group is the consumer group under whose name uReplicator keeps the route's offsets.
 	Group string
 	// SessionTimeout is asked of ZooKeeper; two thirds of it without an answer are a lost connection.

@@ -27,13 +27,13 @@ func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 			return err
 		}
 		path, err := call(ctx, s.session, func(c *zookeeper.Conn) (string, error) {
-			return c.Create(s.at.events()+"/"+eventPrefix, event, zookeeper.FlagSequence, zookeeper.WorldACL(zookeeper.PermAll))
+			return c.Create(s.at.events()+"/"+eventPrefix, event, zookeeper.FlagSequence, s.session.acl)
 		})
 		if rivalry(err) {
 			s.parents.forget() // one of them was removed
 		}
 		if err != nil {
-			return err
+			return fmt.Errorf("create a node in %s: %w", s.at.events(), err)
 		}
 		s.trim(ctx, path)
 		return nil

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	zookeeper "github.com/go-zookeeper/zk"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // parents are nodes that are known to be there.
@@ -55,7 +57,13 @@ func (s *Store) makeParent(ctx context.Context, path string) error {
 		return err
 	}
 	_, err := call(ctx, s.session, func(c *zookeeper.Conn) (string, error) {
-		return c.Create(path, nil, 0, zookeeper.WorldACL(zookeeper.PermAll))
+		created, err := c.Create(path, nil, 0, s.session.acl)
+		if errors.Is(err, zookeeper.ErrNoAuth) {
+			if found, lookupErr := zkconn.Exists(c, path); found || lookupErr != nil {
+				return path, lookupErr
+			}
+		}
+		return created, err
 	})
 	if errors.Is(err, zookeeper.ErrNoNode) && path[:strings.LastIndexByte(path, '/')] == s.root {
 		return s.noRoot()

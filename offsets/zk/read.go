@@ -11,6 +11,7 @@ import (
 	zookeeper "github.com/go-zookeeper/zk"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -60,10 +61,7 @@ func (s *Store) sync(ctx context.Context) error {
 	if err != nil || s.root == "" {
 		return err
 	}
-	found, err := call(ctx, s.session, func(c *zookeeper.Conn) (bool, error) {
-		found, _, err := c.Exists(s.root)
-		return found, err
-	})
+	found, err := call(ctx, s.session, func(c *zookeeper.Conn) (bool, error) { return zkconn.Exists(c, s.root) })
 	if err == nil && !found {
 		err = s.noRoot()
 	}

@@ -54,13 +54,16 @@ func (s *Store) saveRoute(ctx context.Context, r offsets.Route) (bool, error) {
 		return false, err
 	}
 	_, err = call(ctx, s.session, func(c *zookeeper.Conn) ([]zookeeper.MultiResponse, error) {
-		return c.Multi(replace(node{version: version}, s.at.causeway(), text))
+		return c.Multi(s.replace(node{version: version}, s.at.causeway(), text))
 	})
 	if rivalry(err) {
 		s.parents.forget()
 		return false, nil
 	}
-	return err == nil, err
+	if err != nil {
+		return false, fmt.Errorf("write node %s: %w", s.at.causeway(), err)
+	}
+	return true, nil
 }
 
 // readRoute gives the route and the version of its node. A node without data was made as the parent of topics.

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/internal/zkhosts"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -38,6 +39,8 @@ const (
 type session struct {
 	cfg    Config
 	log    hclog.Logger
+	dialer zkconn.Dialer
+	acl    []zookeeper.ACL // of new nodes
 	conn   *zookeeper.Conn
 	events <-chan zookeeper.Event // closed when the library's goroutines have ended
 	stop   context.CancelFunc     // ends a dial
@@ -49,18 +52,23 @@ type session struct {
 	// trouble is why the last operation found ZooKeeper or the store's place out of reach; nil if it did not.
 	trouble   error     // guarded by mu
 	troubleAt time.Time // guarded by mu
+	// denial is the last checkpoint write that an ACL rejected. Successful operations on other nodes do not clear it.
+	denial   error     // guarded by mu
+	denialAt time.Time // guarded by mu
+
+	warnedAt time.Time // of the last failed connection that was logged; only the library's goroutine uses it
 }
 
 // connect begins to connect and does not wait for it.
 func connect(ctx context.Context, cfg Config, servers []string, log hclog.Logger) (*session, error) {
-	s := &session{cfg: cfg, log: log}
+	s := &session{cfg: cfg, log: log, dialer: zkconn.Dialer{Security: cfg.Security}, acl: cfg.Security.ACL()}
 	dialing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s.stop = stop
 	var err error
 	s.conn, s.events, err = zookeeper.Connect(servers, cfg.SessionTimeout,
 		zookeeper.WithHostProvider(&zkhosts.Hosts{}),
-		zookeeper.WithDialer(func(network, address string, timeout time.Duration) (net.Conn, error) {
-			return s.dial(dialing, network, address, timeout)
+		zookeeper.WithDialer(func(_, address string, timeout time.Duration) (net.Conn, error) {
+			return s.dial(dialing, address, timeout)
 		}),
 		zookeeper.WithEventCallback(s.changed),
 		zookeeper.WithLogInfo(false), zookeeper.WithLogger(libraryLog{log}))
@@ -71,9 +79,8 @@ func connect(ctx context.Context, cfg Config, servers []string, log hclog.Logger
 	return s, nil
 }
 
-func (s *session) dial(ctx context.Context, network, address string, timeout time.Duration) (net.Conn, error) {
-	d := net.Dialer{Timeout: timeout}
-	conn, err := d.DialContext(ctx, network, address)
+func (s *session) dial(ctx context.Context, address string, timeout time.Duration) (net.Conn, error) {
+	conn, err := s.dialer.Dial(ctx, address, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -87,9 +94,17 @@ func (s *session) dial(ctx context.Context, network, address string, timeout tim
 	return s.link, nil
 }
 
+// warnInterval is the time between two warnings about failed connections.
+const warnInterval = time.Minute
+
 // changed logs what becomes of the connection. The library waits for it.
 func (s *session) changed(e zookeeper.Event) {
 	switch e.State {
+	case zookeeper.StateConnecting:
+		if err := s.dialer.Err(); err != nil && time.Since(s.warnedAt) >= warnInterval {
+			s.warnedAt = time.Now()
+			s.log.Warn("failed to connect to ZooKeeper; retrying", "zookeeper", s.cfg.Address, "error", err)
+		}
 	case zookeeper.StateHasSession:
 		s.log.Info("connected to zookeeper", "server", e.Server)
 	case zookeeper.StateDisconnected:
@@ -137,6 +152,9 @@ func call[T any](ctx context.Context, s *session, request func(*zookeeper.Conn) 
 	}
 	s.calls.Go(func() {
 		value, err := request(s.conn)
+		if errors.Is(err, zookeeper.ErrNoAuth) {
+			err = s.cfg.Security.Denied(s.cfg.Address, err)
+		}
 		answers <- answer{value, err}
 	})
 	s.mu.Unlock()
@@ -161,10 +179,21 @@ func (s *session) note(err error) {
 	}
 }
 
+// recordDenial makes a rejected checkpoint write visible in Trouble. Save reports it as a conflict, and callers ignore
+// conflicts because they normally mean that another owner is ahead.
+func (s *session) recordDenial(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.denial, s.denialAt = err, time.Now()
+}
+
 // troubled is what keeps the store out of reach; nil if nothing is known to.
 func (s *session) troubled() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.trouble == nil && time.Since(s.denialAt) <= troubleHolds*s.cfg.Timeout {
+		return s.denial
+	}
 	if time.Since(s.troubleAt) > troubleHolds*s.cfg.Timeout {
 		return nil
 	}
@@ -202,6 +231,7 @@ func (s *session) attempt(ctx context.Context, op string, try func(context.Conte
 			return &offsets.StorageError{Op: op, Path: s.cfg.Address, Err: err}
 		}
 		if wait.Wait(within) != nil {
+			err = s.dialer.Explain(err)
 			return fmt.Errorf("%s in zookeeper %s: %w: %v", op, s.cfg.Address, offsets.ErrUnavailable, err) //nolint:errorlint // not the context's error, see above
 		}
 	}

@@ -56,6 +56,7 @@ func (s *Store) Close() error {
 }
 
 // Trouble is why positions could neither be read nor stored at the last try; nil if they could, or if the last try is long ago.
+// It also reports a recent checkpoint write that an ACL rejected.
 func (s *Store) Trouble() error { return s.session.troubled() }
 
 // Load reads checkpoints. Those of partitions whose nodes can't be read are missing from the map and named by the error, which is joined of

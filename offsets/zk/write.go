@@ -195,7 +195,7 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 		if err != nil {
 			return err
 		}
-		if err := s.transact(ctx, replace(node{version: t.version}, s.at.topic(topic), text), some); err != nil {
+		if err := s.transact(ctx, s.replace(node{version: t.version}, s.at.topic(topic), text), some); err != nil {
 			return err
 		}
 	}
@@ -247,6 +247,7 @@ func (s *Store) transactDenied(ctx context.Context, also any, some []write, why 
 			return err
 		}
 		w.change.done, w.change.err = true, e.err
+		s.session.recordDenial(fmt.Errorf("write node %s: %w", s.at.plain(w.next.Partition), why))
 	}
 	return nil
 }
@@ -254,17 +255,17 @@ func (s *Store) transactDenied(ctx context.Context, also any, some []write, why 
 // operations are the two of one partition. A node that stays as it is is checked, so that what is stored is known of both.
 func (s *Store) operations(w write) []any {
 	plain := s.at.plain(w.next.Partition)
-	value := replace(node{version: w.now.plain}, plain, formatPlain(w.next.SourceOffset))
+	value := s.replace(node{version: w.now.plain}, plain, formatPlain(w.next.SourceOffset))
 	if w.now.plain != absent && w.now.offset == w.next.SourceOffset {
 		value = &zookeeper.CheckVersionRequest{Path: plain, Version: w.now.plain}
 	}
-	return []any{value, replace(node{version: w.now.rest}, s.at.rest(w.next.Partition), w.text)}
+	return []any{value, s.replace(node{version: w.now.rest}, s.at.rest(w.next.Partition), w.text)}
 }
 
 // replace makes a node or changes it if it still has that version.
-func replace(now node, path string, data []byte) any {
+func (s *Store) replace(now node, path string, data []byte) any {
 	if now.version == absent {
-		return &zookeeper.CreateRequest{Path: path, Data: data, Acl: zookeeper.WorldACL(zookeeper.PermAll)}
+		return &zookeeper.CreateRequest{Path: path, Data: data, Acl: s.session.acl}
 	}
 	return &zookeeper.SetDataRequest{Path: path, Data: data, Version: now.version}
 }

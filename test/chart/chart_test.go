@@ -51,7 +51,7 @@ func valueSets(t *testing.T) map[string]map[string]any {
 		require.NoError(t, err)
 		sets[strings.TrimSuffix(filepath.Base(file), "-values.yaml")] = values
 	}
-	require.Len(t, sets, 5)
+	require.Len(t, sets, 6)
 	document, err := os.ReadFile("../../docs/deploy.md")
 	require.NoError(t, err)
 	_, text, ok := strings.Cut(string(document), "```yaml sjc1-dca1.yaml\n")

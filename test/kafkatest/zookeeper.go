@@ -46,8 +46,9 @@ func StartZooKeeper(t testing.TB) *ZooKeeper {
 	return z
 }
 
-// openZooKeeper starts a server and its proxy in a new folder below root. A port that was taken meanwhile is replaced.
-func openZooKeeper(ctx context.Context, root string, known classes) (*ZooKeeper, error) {
+// openZooKeeper starts a server and its proxy in a new folder below root. A port that was taken meanwhile is replaced. settings are
+// additional lines for zoo.cfg.
+func openZooKeeper(ctx context.Context, root string, known classes, settings ...string) (*ZooKeeper, error) {
 	var err error
 	for try := range kafkad.StartTries {
 		var ports []int
@@ -55,7 +56,7 @@ func openZooKeeper(ctx context.Context, root string, known classes) (*ZooKeeper,
 			return nil, err
 		}
 		z := &ZooKeeper{port: ports[0], process: &process{Name: "zookeeper", Dir: filepath.Join(root, fmt.Sprintf("zookeeper-%d", try))}}
-		if err := z.configure(known); err != nil {
+		if err := z.configure(known, settings); err != nil {
 			return nil, err
 		}
 		if z.proxy, err = NewProxy(z.Addr()); err != nil {
@@ -72,7 +73,7 @@ func openZooKeeper(ctx context.Context, root string, known classes) (*ZooKeeper,
 	return nil, err
 }
 
-func (z *ZooKeeper) configure(known classes) error {
+func (z *ZooKeeper) configure(known classes, settings []string) error {
 	data := filepath.Join(z.Dir, "data")
 	if err := os.MkdirAll(data, 0o750); err != nil {
 		return fmt.Errorf("create zookeeper folder: %w", err)
@@ -80,6 +81,7 @@ func (z *ZooKeeper) configure(known classes) error {
 	// A short tick lets short sessions be asked for; the ceiling lets long ones be, too.
 	conf := fmt.Sprintf("dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\ntickTime=%d\nmaxSessionTimeout=120000\nmaxClientCnxns=0\n"+
 		"admin.enableServer=false\n4lw.commands.whitelist=*\n", data, z.port, zooKeeperTick.Milliseconds())
+	conf += strings.Join(settings, "\n")
 	file := filepath.Join(z.Dir, "zoo.cfg")
 	if err := os.WriteFile(file, []byte(conf), 0o600); err != nil {
 		return fmt.Errorf("write zookeeper configuration: %w", err)

@@ -22,6 +22,7 @@ config:
     target: {name: target, bootstrap: ["target-kafka:9092"]}
     topics: {include: [".*"]}
   worker: {memory: 256MiB}
+  # Without coordination.auth, any ZooKeeper client can change offsets and topics. ci/zookeeper-values.yaml sets auth and tls from a Secret.
   coordination: {zookeeper: "zookeeper:2181", cluster: causeway}
   log: {format: json}
 
@@ -70,7 +71,8 @@ gateway:
   secretMounts: []
   extraEnv: []
 
-# Secrets with certificates, keys and passwords for Kafka. They are mounted as files; new contents are used without a restart.
+# Secrets with certificates, keys and passwords for Kafka and ZooKeeper. They are mounted as files; new contents are used without a restart,
+# except for the ZooKeeper password.
 secretMounts: []
 #  - {secret: kafka-target, mountPath: /etc/causeway/target}
 

@@ -1,0 +1,58 @@
+package zkconn
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+)
+
+const (
+	// auditLimit bounds the load that a starting process puts on ZooKeeper. A tree that was created without
+	// authentication is open from its top, so a breadth-first walk finds an open node early.
+	auditLimit = 2000
+
+	auditRetryMin = time.Second
+	auditRetryMax = time.Minute
+)
+
+// Audit logs what is still unprotected although authentication is configured. It does nothing if no tree has
+// credentials. It waits for ZooKeeper, and returns when it has inspected every tree once or when ctx ends.
+func Audit(ctx context.Context, log hclog.Logger, trees ...Tree) {
+	if !slices.ContainsFunc(trees, func(t Tree) bool { return t.Security.Digest != nil }) {
+		return
+	}
+	for _, t := range trees {
+		t.audit(ctx, log.With("zookeeper", t.Address, "path", t.Path))
+	}
+}
+
+func (t Tree) audit(ctx context.Context, log hclog.Logger) {
+	if t.Security.Digest == nil {
+		log.Warn("ZooKeeper authentication is not configured for this ensemble; any client can change its nodes",
+			"key", t.Security.authKey())
+		return
+	}
+	if t.Security.TLS == nil {
+		log.Warn("the ZooKeeper password is sent in clear text because TLS is not configured", "key", t.Security.tlsKey())
+	}
+	retry := backoff.New(auditRetryMin, auditRetryMax, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	for {
+		report, err := t.Inspect(ctx, auditLimit)
+		if len(report.Open) > 0 {
+			log.Warn("existing ZooKeeper nodes are open to anonymous clients; run `causeway zookeeper secure` to close them",
+				"open", len(report.Open), "inspected", report.Nodes, "example", report.Open[0])
+		}
+		if AccessDenied(err) {
+			log.Error("ZooKeeper denies access", "error", err)
+			return
+		}
+		if err == nil || len(report.Open) > 0 || retry.Wait(ctx) != nil { // The process's own sessions log connection errors.
+			return
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package zkconn
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+
+	"github.com/go-zookeeper/zk"
+)
+
+// ACL schemes of ZooKeeper.
+const (
+	schemeDigest = "digest"
+	schemeWorld  = "world"
+)
+
+// Security describes how to connect to one ensemble. The zero value uses plaintext, does not authenticate and creates
+// open nodes, as uReplicator does.
+type Security struct {
+	// Digest is the identity of every connection and the owner of every new node. It is nil without authentication.
+	Digest *Digest
+	// WorldReadable lets any client read new nodes. It has no effect without Digest.
+	WorldReadable bool
+	// TLS is called for every new connection, so rotated certificates take effect. It is nil for plaintext.
+	TLS func() (*tls.Config, error)
+	// AuthKey and TLSKey are the config keys that errors name, such as "coordination.auth".
+	AuthKey, TLSKey string
+}
+
+// Digest is a username and a password for ZooKeeper's digest scheme. It prints as the username.
+type Digest struct {
+	username, password string
+}
+
+// NewDigest returns the credentials. The username must not contain a colon.
+func NewDigest(username, password string) *Digest {
+	return &Digest{username: username, password: password}
+}
+
+// Format prints the username for every verb.
+func (d Digest) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(d.username)) }
+
+func (d Digest) credentials() []byte { return []byte(d.username + ":" + d.password) }
+
+// ACL returns the ACL for a new node.
+//
+// The ACL names the digest explicitly. ZooKeeper's "auth" scheme (CREATOR_ALL_ACL) would also grant all permissions to
+// the subject of the TLS client certificate, which other services may share.
+func (s Security) ACL() []zk.ACL {
+	if s.Digest == nil {
+		return zk.WorldACL(zk.PermAll)
+	}
+	acl := zk.DigestACL(zk.PermAll, s.Digest.username, s.Digest.password)
+	if s.WorldReadable {
+		acl = append(acl, zk.WorldACL(zk.PermRead)...)
+	}
+	return acl
+}
+
+// Denied adds the likely cause to err, which reports a NoAuth response from the ensemble at address. ZooKeeper accepts
+// any digest credentials when a client connects, so a wrong password first appears as NoAuth on a node.
+func (s Security) Denied(address string, err error) error {
+	if s.Digest == nil {
+		return fmt.Errorf("%w (NoAuth from ZooKeeper %s for an anonymous client): set %s to credentials that the node's ACL allows",
+			err, address, s.authKey())
+	}
+	return fmt.Errorf("%w (NoAuth from ZooKeeper %s for user %q): check the username and password in %s, and the node's ACL",
+		err, address, s.Digest.username, s.authKey())
+}
+
+// AccessDenied reports whether ZooKeeper rejected the credentials, or an ACL rejected a request.
+func AccessDenied(err error) bool {
+	return errors.Is(err, zk.ErrNoAuth) || errors.Is(err, zk.ErrAuthFailed)
+}
+
+func (s Security) authKey() string { return cmp.Or(s.AuthKey, "auth") }
+
+func (s Security) tlsKey() string { return cmp.Or(s.TLSKey, "tls") }
+
+// Exists reports whether a node exists, even if the client may not read it. Recent servers respond to an exists
+// request for such a node with NoAuth.
+//
+// Use it when a create request fails with NoAuth. ZooKeeper checks the parent's ACL first, so it returns NoAuth instead
+// of NodeExists for a node that an administrator created under a read-only parent.
+func Exists(conn *zk.Conn, path string) (bool, error) {
+	found, _, err := conn.Exists(path)
+	if errors.Is(err, zk.ErrNoAuth) {
+		return true, nil
+	}
+	return found, err
+}

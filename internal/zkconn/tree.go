@@ -1,0 +1,253 @@
+package zkconn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/go-zookeeper/zk"
+	"golang.org/x/sync/errgroup"
+)
+
+// concurrentRequests is the number of requests that a walk keeps in flight.
+const concurrentRequests = 64
+
+// AllNodes is the limit that makes Inspect visit every node.
+const AllNodes = math.MaxInt
+
+// Tree is a node that belongs to a route, with all its descendants: the Helix cluster or the consumer group.
+//
+// Ancestors such as the chroot and /consumers count as part of the tree if they contain nothing else. An ancestor that
+// is shared with Kafka or with another route is never reported or changed. Neither is the root.
+type Tree struct {
+	Address  string // the servers and the chroot
+	Security Security
+	Path     string // includes the chroot
+	// Sibling is the path of the route's other tree, if that has the same ensemble and credentials.
+	Sibling string
+}
+
+// HelixTree returns the tree of a Helix cluster.
+func HelixTree(address string, security Security, cluster string) Tree {
+	_, chroot := SplitAddress(address)
+	return Tree{Address: address, Security: security, Path: chroot + "/" + cluster}
+}
+
+// OffsetsTree returns the tree of a consumer group's offsets, checkpoints and events.
+func OffsetsTree(address string, security Security, group string) Tree {
+	_, chroot := SplitAddress(address)
+	return Tree{Address: address, Security: security, Path: chroot + "/consumers/" + group}
+}
+
+// Link makes two trees siblings if they have the same ensemble and credentials.
+func Link(a, b *Tree) {
+	x, y := a.Security.Digest, b.Security.Digest
+	if x != nil && y != nil && *x == *y && SameEnsemble(b.Address, a.Address) {
+		a.Sibling, b.Sibling = b.Path, a.Path
+	}
+}
+
+// Report is the result of a walk over a tree.
+type Report struct {
+	Nodes int // how many nodes were visited
+	// Open lists, in order, the nodes that give anonymous clients more permissions than a new node would.
+	Open []string
+	// Changed is the number of nodes whose ACL Secure replaced.
+	Changed int
+}
+
+// Inspect checks that the credentials can write to the tree, and lists its open nodes. It changes nothing. It walks
+// breadth-first and stops after limit nodes. The error matches zk.ErrNoAuth if access to a node is denied.
+func (t Tree) Inspect(ctx context.Context, limit int) (Report, error) {
+	w := walker{Tree: t}
+	err := WithSession(ctx, t.Address, t.Security, func(conn *zk.Conn) error {
+		w.conn = conn
+		if err := w.probe(); err != nil {
+			return err
+		}
+		return w.walk(limit)
+	})
+	return w.report, err
+}
+
+// Secure gives every node of the tree the ACL of a new node. It keeps ACL entries for other users. oldPassword is the
+// user's previous password after a password change, and otherwise empty. An interrupted call can be repeated.
+func (t Tree) Secure(ctx context.Context, oldPassword string) (Report, error) {
+	if t.Security.Digest == nil {
+		return Report{}, fmt.Errorf("%s is not set", t.Security.authKey())
+	}
+	w := walker{Tree: t, update: true}
+	err := WithSession(ctx, t.Address, t.Security, func(conn *zk.Conn) error {
+		w.conn = conn
+		if oldPassword != "" {
+			if err := conn.AddAuth(schemeDigest, NewDigest(t.Security.Digest.username, oldPassword).credentials()); err != nil {
+				return err
+			}
+		}
+		return w.walk(AllNodes)
+	})
+	return w.report, err
+}
+
+// walker is one walk over a tree.
+type walker struct {
+	Tree
+
+	conn   *zk.Conn
+	update bool // replace ACLs
+
+	mu     sync.Mutex
+	report Report // guarded by mu
+}
+
+// failed adds the operation and the node to an error. A node that was deleted during the walk is not an error.
+func (w *walker) failed(op, node string, err error) error {
+	switch {
+	case err == nil, errors.Is(err, zk.ErrNoNode):
+		return nil
+	case errors.Is(err, zk.ErrNoAuth):
+		err = w.Security.Denied(w.Address, err)
+	}
+	return fmt.Errorf("%s %s: %w", op, node, err)
+}
+
+// probe checks that the client may create a node in the tree or, if the tree does not exist yet, in its closest
+// ancestor. The transaction always fails, because a new node has version 0. The error shows which step failed.
+func (w *walker) probe() error {
+	for parent := w.Path; ; parent = path.Dir(parent) {
+		node := path.Join(parent, "causeway-access-check")
+		_, err := w.conn.Multi(&zk.CreateRequest{Path: node, Acl: w.Security.ACL()}, &zk.CheckVersionRequest{Path: node, Version: 1})
+		switch {
+		case errors.Is(err, zk.ErrBadVersion):
+			return nil
+		case !errors.Is(err, zk.ErrNoNode) || parent == "/":
+			return w.failed("check write access to", parent, err)
+		}
+	}
+}
+
+// walk visits parents before it lists their children. When Secure has closed a parent, an anonymous client can no
+// longer add a child that the walk would miss. A node that denies access is an error, but the other nodes are still visited.
+func (w *walker) walk(limit int) error {
+	var denied error
+	for ancestor := path.Dir(w.Path); ancestor != "/"; ancestor = path.Dir(ancestor) {
+		exclusive, err := w.exclusive(ancestor)
+		if err == nil && exclusive {
+			err = w.visit(ancestor)
+		}
+		if err != nil && !errors.Is(err, zk.ErrNoAuth) { // An ancestor that denies access belongs to an administrator.
+			return err
+		}
+	}
+	for level := []string{w.Path}; len(level) > 0 && limit > 0; {
+		level = level[:min(len(level), limit)]
+		limit -= len(level)
+		children := make([][]string, len(level))
+		var group errgroup.Group
+		group.SetLimit(concurrentRequests)
+		for i, node := range level {
+			group.Go(func() (err error) {
+				if err = w.visit(node); err == nil {
+					children[i], err = w.children(node)
+				}
+				return err
+			})
+		}
+		if err := group.Wait(); errors.Is(err, zk.ErrNoAuth) {
+			denied = cmp.Or(denied, err)
+		} else if err != nil {
+			return err
+		}
+		level = slices.Concat(children...)
+	}
+	slices.Sort(w.report.Open)
+	return denied
+}
+
+// children returns the full paths of a node's children.
+func (w *walker) children(node string) ([]string, error) {
+	names, _, err := w.conn.Children(node)
+	for i, name := range names {
+		names[i] = node + "/" + name
+	}
+	return names, w.failed("list the children of", node, err)
+}
+
+// exclusive reports whether a node contains nothing but the route's trees.
+func (w *walker) exclusive(node string) (bool, error) {
+	if node == w.Path || node == w.Sibling {
+		return true, nil
+	}
+	if !strings.HasPrefix(w.Path, node+"/") && !strings.HasPrefix(w.Sibling, node+"/") {
+		return false, nil
+	}
+	children, err := w.children(node)
+	for _, child := range children {
+		if exclusive, err := w.exclusive(child); !exclusive {
+			return false, err
+		}
+	}
+	return err == nil, err
+}
+
+// visit reads the ACL of one node, and replaces it if the walk updates ACLs.
+func (w *walker) visit(node string) error {
+	acl, _, err := w.conn.GetACL(node)
+	if err != nil {
+		return w.failed("read the ACL of", node, err)
+	}
+	allowed := anonymousPermissions(w.Security.ACL())
+	if len(node) < len(w.Path) {
+		allowed |= zk.PermRead // An ancestor holds no data, and administrators often leave a chroot readable.
+	}
+	open, changed := anonymousPermissions(acl)&^allowed != 0, false
+	if w.update {
+		next := w.secured(acl)
+		if changed = !slices.Equal(acl, next); changed {
+			if _, err := w.conn.SetACL(node, next, -1); err != nil {
+				return w.failed("set the ACL of", node, err)
+			}
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.report.Nodes++
+	if open {
+		w.report.Open = append(w.report.Open, node)
+	}
+	if changed {
+		w.report.Changed++
+	}
+	return nil
+}
+
+// secured returns the ACL of a new node, followed by the entries of acl that are for other users. It keeps nothing of
+// an ACL that anonymous clients could edit, because an attacker may have added an entry.
+func (w *walker) secured(acl []zk.ACL) []zk.ACL {
+	next := w.Security.ACL()
+	if anonymousPermissions(acl)&zk.PermAdmin != 0 {
+		return next
+	}
+	for _, entry := range acl {
+		own := entry.Scheme == schemeDigest && strings.HasPrefix(entry.ID, w.Security.Digest.username+":")
+		if !own && entry.Scheme != schemeWorld {
+			next = append(next, entry)
+		}
+	}
+	return next
+}
+
+func anonymousPermissions(acl []zk.ACL) (permissions int32) {
+	for _, entry := range acl {
+		if entry.Scheme == schemeWorld {
+			permissions |= entry.Perms
+		}
+	}
+	return permissions
+}

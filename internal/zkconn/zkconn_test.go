@@ -1,0 +1,192 @@
+package zkconn_test
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+func TestMain(m *testing.M) { kafkatest.Main(m) }
+
+const deadline = 30 * time.Second
+
+func user(password string) zkconn.Security {
+	return zkconn.Security{Digest: zkconn.NewDigest("mirror", password), AuthKey: "coordination.auth", TLSKey: "coordination.tls"}
+}
+
+// connect returns a client that has a session.
+func connect(t *testing.T, server string, security zkconn.Security, sessionTimeout time.Duration) *zk.Conn {
+	t.Helper()
+	dialer := &zkconn.Dialer{Security: security}
+	dial := func(_, server string, timeout time.Duration) (net.Conn, error) {
+		return dialer.Dial(context.Background(), server, timeout)
+	}
+	conn, _, err := zk.Connect([]string{server}, sessionTimeout, zk.WithDialer(dial),
+		zk.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
+	require.NoError(t, err)
+	t.Cleanup(conn.Close)
+	require.Eventually(t, func() bool { return conn.State() == zk.StateHasSession }, deadline, 10*time.Millisecond)
+	return conn
+}
+
+func create(t *testing.T, conn *zk.Conn, acl []zk.ACL, nodes ...string) {
+	t.Helper()
+	for _, node := range nodes {
+		_, err := conn.Create(node, nil, 0, acl)
+		require.NoError(t, err, node)
+	}
+}
+
+func TestRequestsAreAuthenticatedAfterReconnectAndExpiry(t *testing.T) {
+	t.Parallel()
+	z := kafkatest.SharedZooKeeper(t)
+	security, node := user("s3cret"), "/"+t.Name()
+	create(t, connect(t, z.Addr(), security, time.Minute), security.ACL(), node)
+	proxy, err := kafkatest.NewProxy(z.Addr())
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
+	conn := connect(t, proxy.Addr(), security, 2*time.Second)
+	// A request is always queued, so it is the first one on each new connection.
+	write := func() {
+		for end := time.Now().Add(deadline); ; {
+			_, err := conn.Set(node, nil, -1)
+			require.NotErrorIs(t, err, zk.ErrNoAuth)
+			if err == nil {
+				return
+			}
+			require.True(t, time.Now().Before(end), err)
+		}
+	}
+	write()
+	proxy.Cut()
+	write()
+	session := conn.SessionID()
+	proxy.Refuse()
+	proxy.Cut()
+	require.Eventually(t, func() bool { return !z.HasSession(t, session) }, deadline, 50*time.Millisecond)
+	require.NoError(t, proxy.Heal())
+	write()
+	require.NotEqual(t, session, conn.SessionID())
+}
+
+func TestOpenNodesAreReportedAndClosed(t *testing.T) {
+	t.Parallel()
+	z := kafkatest.SharedZooKeeper(t)
+	chroot := "/" + t.Name()
+	anonymous := connect(t, z.Addr(), zkconn.Security{}, time.Minute)
+	ours := []string{chroot + "/consumers/g", chroot + "/consumers/g/offsets", chroot + "/consumers/g/offsets/t"}
+	shared := []string{chroot, chroot + "/consumers", chroot + "/consumers/other"}
+	create(t, anonymous, zk.WorldACL(zk.PermAll), append(shared, ours...)...)
+	_, err := anonymous.SetACL(ours[2], append(zk.WorldACL(zk.PermAll), zk.DigestACL(zk.PermAll, "intruder", "x")...), -1)
+	require.NoError(t, err)
+	tree := zkconn.OffsetsTree(z.Addr()+chroot, user("old"), "g")
+	inspect := func() []string {
+		report, err := tree.Inspect(t.Context(), zkconn.AllNodes)
+		require.NoError(t, err)
+		return report.Open
+	}
+	secure := func(oldPassword string) int {
+		report, err := tree.Secure(t.Context(), oldPassword)
+		require.NoError(t, err)
+		return report.Changed
+	}
+	require.Equal(t, ours, inspect())
+
+	tree.Security.WorldReadable = true
+	require.Equal(t, len(ours), secure(""))
+	require.Empty(t, inspect())
+	for _, node := range ours {
+		_, _, err = anonymous.Get(node)
+		require.NoError(t, err)
+		_, err = anonymous.Set(node, nil, -1)
+		require.ErrorIs(t, err, zk.ErrNoAuth)
+	}
+	for _, node := range shared {
+		_, err = anonymous.Set(node, nil, -1)
+		require.NoError(t, err, "a node that is shared with another group stays open")
+	}
+
+	tree.Security = user("new")
+	_, err = tree.Inspect(t.Context(), zkconn.AllNodes)
+	require.ErrorIs(t, err, zk.ErrNoAuth, "a wrong password is detected although the nodes are readable")
+	require.Equal(t, len(ours), secure("old"))
+	require.Zero(t, secure(""))
+	require.Empty(t, inspect())
+	acl, _, err := connect(t, z.Addr(), tree.Security, time.Minute).GetACL(ours[2])
+	require.NoError(t, err)
+	require.Equal(t, tree.Security.ACL(), acl, "the intruder, the old password and world read access are gone")
+	children, _, err := anonymous.Children(path.Dir(ours[0]))
+	require.NoError(t, err)
+	require.ElementsMatch(t, []string{"g", "other"}, children)
+}
+
+func TestForeignNodeDoesNotLeaveTheOthersOpen(t *testing.T) {
+	t.Parallel()
+	z, root := kafkatest.SharedZooKeeper(t), "/"+t.Name()
+	anonymous := connect(t, z.Addr(), zkconn.Security{}, time.Minute)
+	create(t, anonymous, zk.WorldACL(zk.PermAll), root, root+"/a", root+"/a/b")
+	create(t, anonymous, zk.DigestACL(zk.PermAll, "intruder", "x"), root+"/foreign")
+	_, err := zkconn.HelixTree(z.Addr(), user("s3cret"), t.Name()).Secure(t.Context(), "")
+	require.ErrorIs(t, err, zk.ErrNoAuth)
+	require.ErrorContains(t, err, root+"/foreign")
+	_, _, err = anonymous.Get(root + "/a/b")
+	require.ErrorIs(t, err, zk.ErrNoAuth)
+}
+
+func TestTLSMismatchNamesTheServerAndTheKey(t *testing.T) {
+	t.Parallel()
+	z := kafkatest.StartTLSZooKeeper(t)
+	pair, err := tls.LoadX509KeyPair(z.Authority.Files(t, "client"))
+	require.NoError(t, err)
+	valid := &tls.Config{RootCAs: z.Authority.Pool(), Certificates: []tls.Certificate{pair}}
+	secured := func(cfg *tls.Config) zkconn.Security {
+		security := user("s3cret")
+		if cfg != nil {
+			security.TLS = func() (*tls.Config, error) { return cfg.Clone(), nil }
+		}
+		return security
+	}
+	create(t, connect(t, z.SecureAddr, secured(valid), time.Minute), secured(valid).ACL(), "/closed")
+	for name, tc := range map[string]struct {
+		server string
+		tls    *tls.Config
+	}{
+		"plaintext to the TLS port": {z.SecureAddr, nil},
+		"TLS to the plaintext port": {z.Addr(), valid},
+		"unknown CA":                {z.SecureAddr, &tls.Config{RootCAs: testkit.NewAuthority(t).Pool(), Certificates: valid.Certificates}},
+		"wrong server name":         {z.SecureAddr, &tls.Config{RootCAs: valid.RootCAs, Certificates: valid.Certificates, ServerName: "other"}},
+		"no client certificate":     {z.SecureAddr, &tls.Config{RootCAs: valid.RootCAs}},
+	} {
+		_, err := zkconn.HelixTree(tc.server, secured(tc.tls), "closed").Inspect(t.Context(), 1)
+		t.Log(name, err)
+		require.True(t, zkconn.Disconnected(err), "%s: %v", name, err)
+		require.ErrorContains(t, err, tc.server, name)
+		require.ErrorContains(t, err, "coordination.tls", name)
+	}
+	certificateOnly := secured(valid)
+	certificateOnly.Digest = nil
+	_, _, err = connect(t, z.SecureAddr, certificateOnly, time.Minute).Get("/closed")
+	require.ErrorIs(t, err, zk.ErrNoAuth, "the client certificate alone grants nothing")
+}
+
+func TestSecurityNeverPrintsThePassword(t *testing.T) {
+	t.Parallel()
+	security := user("s3cret")
+	nested := struct{ hidden zkconn.Security }{security}
+	text := fmt.Sprintf("%v %+v %#v %s %+v %v", security, security, security, security.Digest, nested, security.Denied("zk:2181", zk.ErrNoAuth))
+	require.NotContains(t, text, "s3cret")
+	require.NotContains(t, text, strings.TrimPrefix(security.ACL()[0].ID, "mirror:"))
+}
