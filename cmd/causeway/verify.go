@@ -56,6 +56,8 @@ type verdict struct {
 	Difference string `json:"first_difference"`
 	// NotCompared says of topics why they could not be compared; then Equal is false, whatever the others are.
 	NotCompared []string `json:"not_compared"`
+	// AtRisk describes the target topics that delete data earlier than their source. Equal is false if there are any.
+	AtRisk []string `json:"at_risk,omitempty"`
 
 	absent []string // topics that the target lacks: a difference, told when there is no other
 }
@@ -70,6 +72,9 @@ func (v verdict) String() string {
 	}
 	if len(v.NotCompared) > 0 {
 		text = strings.TrimPrefix(text+"; not compared: "+strings.Join(v.NotCompared, "; "), "; ")
+	}
+	if len(v.AtRisk) > 0 {
+		text = strings.TrimPrefix(text+"; at risk: "+strings.Join(v.AtRisk, "; "), "; ")
 	}
 	if v.Difference == "" {
 		text += "; otherwise equal: " + v.compared()
@@ -136,6 +141,9 @@ func (v *verifyCommand) run(ctx context.Context) error {
 		fmt.Fprintln(v.stderr, "only what route.topics.include matches is compared: name topics that were added by hand with --topics")
 	}
 	found, err := job.run(ctx)
+	if err == nil {
+		err = job.checkRetention(ctx, s.Route.Sync.Configs, &found, v.stderr)
+	}
 	if err != nil {
 		return &exitError{exitIncomparable, fmt.Errorf("could not compare: %w", err)}
 	}
@@ -143,7 +151,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 		return err
 	}
 	switch {
-	case found.Difference != "":
+	case found.Difference != "" || len(found.AtRisk) > 0:
 		return &exitError{exitFailure, nil}
 	case !found.Equal:
 		return &exitError{exitIncomparable, nil}
