@@ -17,6 +17,7 @@ func (c *Connector) anew(ctx context.Context, t *pair, at, next offsets.Checkpoi
 	tell := func() { c.unsure(at, a.Why) }
 	switch a.Cause {
 	case mirror.Parted:
+		next.SourceMarks = route.LogMarks{}
 		if a.At < at.SourceOffset {
 			next.SourceOffset, next.LeaderEpoch = a.At, -1
 			tell = func() {
@@ -30,7 +31,7 @@ func (c *Connector) anew(ctx context.Context, t *pair, at, next offsets.Checkpoi
 		if err != nil {
 			return at, nil, err
 		}
-		next.LeaderEpoch = -1
+		next.LeaderEpoch, next.SourceMarks = -1, route.LogMarks{}
 		if first >= at.SourceOffset { // if it was deleted, the lane finds that out and tells it
 			break
 		}
@@ -62,6 +63,15 @@ func (c *Connector) anew(ctx context.Context, t *pair, at, next offsets.Checkpoi
 		next.TargetOffset = end // what lies before it is as the lane has told
 	case mirror.Resent:
 		return c.resent(ctx, t, at, next, a.Why)
+	case mirror.ProducerIDForgotten:
+		if a.At != at.SourceOffset { // the lane's last checkpoint was not stored, so the next lane must repeat the takeover
+			return at, nil, nil
+		}
+		tell = func() {
+			c.deps.Log.Info("started a new producer epoch", "topic", at.Partition.Topic, "partition", at.Partition.Partition, "reason", a.Why)
+		}
+	case mirror.RecreatedWithoutID:
+		return c.sourceRecreated(ctx, t, at, next, a.Why)
 	case mirror.Recreated, mirror.Uncounted: // the former shows in the topic's id
 	}
 	return next, tell, nil

@@ -346,6 +346,9 @@ func (c *Connector) retargeted(ctx context.Context, t *pair, at, next offsets.Ch
 	}
 	next.TargetTopicID, next.TargetOffset = t.target.ID, end
 	if c.cfg.On.TargetLost == mirror.Resend {
+		if _, err := c.removeMisplaced(ctx, t, at); err != nil {
+			return at, nil, err
+		}
 		if next.SourceOffset, err = c.beginning(ctx, t, at.Partition); err != nil {
 			return at, nil, err
 		}

@@ -63,6 +63,11 @@ type Config struct {
 	LoopInterval time.Duration
 	// LoopWait is how long a partition without a checkpoint waits for loop detection before it starts unchecked.
 	LoopWait time.Duration
+	// DataLossGracePeriod is how long a target must appear to have lost records before the target_lost policy applies.
+	DataLossGracePeriod time.Duration
+	// TargetRecheckAfter is the idle time after which a partition checks its target before it sends the next batch. It
+	// applies unless the target_lost policy is halt.
+	TargetRecheckAfter time.Duration
 	// Limits are what all partitions of this worker together may take from the source.
 	Limits mirror.Limits
 	// Spill is what goes to disk while the target takes nothing; without MaxBytes nothing does.
@@ -75,6 +80,7 @@ func DefaultConfig() Config {
 		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, ShutdownTimeout: 30 * time.Second,
 		Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true, On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
 		Merge: true, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: spill.DefaultConfig(),
+		DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod, TargetRecheckAfter: 500 * time.Millisecond,
 	}
 }
 
@@ -161,6 +167,7 @@ func (c Config) mirror() mirror.Config {
 	m := mirror.DefaultConfig()
 	m.Streams, m.AckWindow, m.CommitInterval = c.Streams, c.AckWindow, c.CommitInterval
 	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
+	m.DataLossGracePeriod = c.DataLossGracePeriod
 	m.ReadUncommitted = c.Isolation == ReadUncommitted
 	m.LaneBytes = min(m.LaneBytes, int64(float64(c.MemoryBytes)*bufferShare)/4)
 	if c.spills() {

@@ -118,7 +118,8 @@ type partition struct {
 	basis  sighting      // of the target topic, by which the lane was planned
 	origin route.TopicID // of the source topic then
 	slot   *producer.Slot
-	line   *spool.Line // before the lane; nil where nothing spills
+	line   *spool.Line          // before the lane; nil where nothing spills
+	log    *fetcher.LogIdentity // nil if the source topic has an ID, or before the partition is fetched
 	leave  bool
 	gone   bool          // being drained
 	left   chan struct{} // closed when it runs here no longer

@@ -24,6 +24,13 @@ func (e *notYetError) Error() string { return "target: " + e.why }
 func (c *Connector) resent(ctx context.Context, t *pair, at, next offsets.Checkpoint, why string) (offsets.Checkpoint, func(), error) {
 	number, _ := t.align.Target(at.Partition.Partition)
 	to := route.Partition{Topic: t.topic.Target, Partition: number}
+	misplaced, err := c.removeMisplaced(ctx, t, at)
+	if err != nil {
+		return at, nil, err
+	}
+	if misplaced {
+		return c.resendAll(ctx, t, at, next, why)
+	}
 	target, err := survey.Open(ctx, c.target, to, false)
 	if err != nil {
 		return at, nil, fmt.Errorf("target: %w", err)

@@ -184,6 +184,7 @@ func (c *Connector) resetPosition(ctx context.Context, t *pair, p *partition, at
 func (c *Connector) repositioned(t *pair, at offsets.Checkpoint, source, target route.Offset) offsets.Checkpoint {
 	at.SourceOffset, at.TargetOffset, at.LeaderEpoch = source, target, -1
 	at.Fingerprint, at.SourceTopicID, at.TargetTopicID = c.fingerprint(t, at.Partition), t.source.ID, t.target.ID
+	at.SourceMarks = route.LogMarks{}
 	return at
 }
 

@@ -120,7 +120,7 @@ func fetched(line *spool.Line, lane *mirror.Lane) fetcher.Lane {
 func (c *Connector) leaveLine(p *partition) {
 	c.mu.Lock()
 	line := p.line
-	p.line = nil
+	p.line, p.log = nil, nil
 	c.mu.Unlock()
 	if line == nil {
 		return
@@ -178,11 +178,12 @@ func (c *Connector) beginAlone(p *partition, cluster string, at offsets.Checkpoi
 		c.leaveLine(p)
 		return fmt.Errorf("begin at %d: %w", at.SourceOffset, err)
 	}
+	identity := c.logIdentity(p, at)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.parts[p.source] == p {
 		c.holdLineLocked(p)
-		c.fetchers.Add(p.source, at.SourceTopicID, line)
+		c.fetch(at, identity, line)
 	}
 	return nil
 }

@@ -63,6 +63,9 @@ func (c *Connector) startAll(ctx context.Context, parts []*partition) (whole boo
 	}
 	names := slices.Sorted(maps.Keys(byTopic))
 	source, err := c.source.Metadata(ctx, names...)
+	if err == nil {
+		err = source.Unsupported
+	}
 	if err != nil {
 		c.blocked(parts, fmt.Errorf("source: %w", err))
 		return false, err
@@ -163,6 +166,9 @@ func (c *Connector) targets(ctx context.Context, names []string, byTopic map[str
 		return nil
 	}
 	target, err := c.target.Metadata(ctx, wanted...)
+	if err == nil {
+		err = target.Unsupported
+	}
 	if err != nil {
 		return err
 	}
@@ -497,6 +503,13 @@ func (c *Connector) run(ctx context.Context, t *pair, p *partition, at offsets.C
 	if p.anew.Cause == mirror.LeftOut && at.SourceOffset == p.anew.At+1 || p.anew.Cause == mirror.Gone && at.SourceOffset == p.anew.To {
 		plan.Left = p.anew
 	}
+	if c.cfg.On.TargetLost != mirror.Halt {
+		plan.RecheckAfter = c.cfg.TargetRecheckAfter
+	}
+	identity := c.logIdentity(p, at)
+	if identity != nil {
+		plan.SourceMarks = identity.Marks
+	}
 	if c.cfg.Merge {
 		plan.Merge, plan.Replicated = mergeBytes, t.replicas > 1
 		if plan.MaxBatchBytes > 0 {
@@ -523,7 +536,7 @@ func (c *Connector) run(ctx context.Context, t *pair, p *partition, at offsets.C
 		lane.Pause(c.pausedLocked(source))
 		c.holdLineLocked(p)
 		slot.Attach(lane) // with the lock held, so that who finds the lane and takes it away finds it with both ends
-		c.fetchers.Add(source, at.SourceTopicID, fetched(line, lane))
+		c.fetch(at, identity, fetched(line, lane))
 		if p.wish != nil { // a reset that came while it was being started
 			p.gone = true
 			c.drain(ctx, []*partition{p})

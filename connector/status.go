@@ -143,6 +143,9 @@ func running(l mirror.Status) PartitionStatus {
 		LagRecords: l.LagRecords, LagBytes: l.LagBytes, LagSeconds: l.LagSeconds, BytesPerSecond: l.BytesPerSecond, Path: "rewrite", LastError: l.LastError,
 		RecordsTotal: l.Records, BytesTotal: l.Bytes,
 	}
+	if l.TargetSuspect {
+		s.Risk = "the target appears to have lost records: " + l.LastError
+	}
 	if l.Raw {
 		s.Path = "raw"
 	}

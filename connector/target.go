@@ -48,6 +48,8 @@ func (c *Connector) lookAtTargets(ctx context.Context, topics []string, byTarget
 	if err != nil {
 		return err
 	}
+	// The loss check runs last, because it waits for every partition leader.
+	defer c.detectTargetLoss(ctx, target, byTarget)
 	configs, _ := c.admin.target.NamedTopicConfigs(asking, watchedConfigs(), topics...) // what can't be read counts as unchanged
 	for _, topic := range topics {
 		now, parts := sight(target.Topics[topic], configs[topic]), byTarget[topic]

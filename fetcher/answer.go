@@ -88,6 +88,9 @@ func (l *loop) partition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab
 		l.diverged(s, &DivergedError{d.Epoch, route.Offset(d.EndOffset)}, x)
 		return
 	}
+	if !l.verify(s, rp, x, now) {
+		return
+	}
 	s.m.served()
 	news := x != s.extent
 	s.extent, s.limit = x, l.limit(x)
@@ -97,10 +100,10 @@ func (l *loop) partition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab
 		}
 		return
 	}
-	from := s.sent.at.Offset
+	from := max(s.sent.at.Offset, s.probe.position)
 	end, err := l.sift(from, rp)
 	if end.Offset > from {
-		if !s.m.append(l, piece{s.generation, sl, l.batches, end, x}) {
+		if !s.m.append(l, piece{s.generation, sl, l.batches, end, x, l.marks}) {
 			l.drop(s) // somebody else has taken it; what came is fetched there again
 			return
 		}
@@ -150,7 +153,7 @@ func (l *loop) trouble(s *slot, code int16) {
 		l.tell(s, &route.Fault{Class: class, Code: name, Err: err, Extent: noExtent})
 	case measure:
 		if s.m.park(l) {
-			l.ranges = append(l.ranges, outOfRange{m: s.m, broker: l.pair.broker, at: s.sent.at, generation: s.generation})
+			l.ranges = append(l.ranges, outOfRange{m: s.m, broker: l.pair.broker, at: s.sent.at, generation: s.generation, probe: s.probe})
 		}
 		l.drop(s)
 	default:

@@ -57,7 +57,17 @@ func (f *Fetchers) Run(ctx context.Context) error {
 // Add begins to fetch a partition of the topic with that id: another topic of the same name is a fault. A zero id stands for the topic that is
 // there now. A partition that is there already keeps its lane.
 func (f *Fetchers) Add(p route.Partition, id route.TopicID, l Lane) {
-	m := &member{p: p, lane: l, routing: routing{id: id}}
+	f.add(&member{p: p, lane: l, routing: routing{id: id}})
+}
+
+// AddWithoutID is Add for a partition whose topic ID is not known. A recreated topic is detected by identity instead, and
+// is reported to the lane as route.CodeTopicRecreated.
+func (f *Fetchers) AddWithoutID(p route.Partition, identity *LogIdentity, l Lane) {
+	f.add(&member{p: p, lane: l, identity: identity})
+}
+
+func (f *Fetchers) add(m *member) {
+	p := m.p
 	f.mu.Lock()
 	if f.members[p] != nil {
 		f.mu.Unlock()

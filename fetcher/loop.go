@@ -41,9 +41,10 @@ type loop struct {
 	lastData time.Time // of the last answer that brought some, for whichever slot
 
 	aborted wire.Aborted
-	batches []batch.Batch // scratch of one partition's answer
-	ranges  []outOfRange  // of one answer
-	doubts  []doubt       // of one gathering
+	batches []batch.Batch  // scratch of one partition's answer
+	marks   route.LogMarks // the first and the last batch of one partition's response
+	ranges  []outOfRange   // of one answer
+	doubts  []doubt        // of one gathering
 }
 
 func newLoop(p *pair, hot bool) *loop {
@@ -131,6 +132,9 @@ func (l *loop) disconnect() {
 		s.listed = false
 		if s.m == nil {
 			delete(l.slots, p)
+		} else if s.m.identity != nil {
+			s.m.identity.interrupt()
+			l.touch(s)
 		}
 	}
 }
@@ -262,12 +266,14 @@ func (l *loop) ask(s *slot) {
 	}
 	l.withhold(s, w.maxBytes <= 0)
 	if s.withheld {
+		s.m.identity.paused()
 		return
 	}
 	if !l.hot {
 		w.maxBytes = min(w.maxBytes, l.f.cfg.ColdBytes)
 	}
 	at := s.m.place.Load()
+	l.planProbe(s, &w, at)
 	if l.unproven(s.m, w, at) {
 		l.drop(s)
 		return

@@ -25,6 +25,7 @@ type outOfRange struct {
 	broker     int32
 	at         route.Position
 	generation uint32
+	probe      probe
 }
 
 // measure asks for the ends of logs and tells the lanes. Where the position turns out to be in range (a new leader that has caught up), or
@@ -39,7 +40,8 @@ func (f *Fetchers) measure(ctx context.Context, ranges []outOfRange) {
 		x, known := ends.of(r.m.p)
 		if err == nil && known && (r.at.Offset < x.Start || r.at.Offset > x.End) {
 			cause := kerr.OffsetOutOfRange
-			if r.m.fail(nil, r.generation, &route.Fault{Class: route.SourceChanged, Code: cause.Message, Err: cause, Extent: x}) != outdated {
+			fault := r.fault(x, &route.Fault{Class: route.SourceChanged, Code: cause.Message, Err: cause, Extent: x})
+			if fault != nil && r.m.fail(nil, r.generation, fault) != outdated {
 				continue
 			}
 		} else {

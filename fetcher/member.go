@@ -19,6 +19,8 @@ type member struct {
 	p    route.Partition
 	lane Lane
 
+	identity *LogIdentity // nil if the topic ID is known
+
 	owner    atomic.Pointer[loop]  // changed only under call
 	place    atomic.Pointer[place] // where the router wants it; changed only under call
 	refusals atomic.Int32          // answers in a row that sent it back to the router
@@ -176,6 +178,7 @@ type piece struct {
 	batches    []batch.Batch
 	next       route.Position
 	extent     route.Extent
+	marks      route.LogMarks
 }
 
 // append hands over what l fetched, if l still owns the member.
@@ -187,6 +190,9 @@ func (m *member) append(l *loop, p piece) bool {
 	}
 	if len(p.batches) == 0 {
 		p.slab, p.batches = nil, nil
+	}
+	if m.identity != nil {
+		m.identity.read(p.marks)
 	}
 	m.heard.Store(true)
 	m.lane.Append(p.generation, p.slab, p.batches, p.next, p.extent)
@@ -251,6 +257,7 @@ func (m *member) failLocked(generation uint32, f *route.Fault) {
 	m.owner.Store(nil)
 	m.next = nil
 	m.parked = true
+	m.identity.interrupt()
 	m.heard.Store(false)
 	m.trouble.Store(nil)
 	m.lane.Fail(generation, f)
@@ -309,6 +316,7 @@ func (m *member) unpark() bool {
 
 // refused notes an answer that sends the member back to the router.
 func (m *member) refused(code string) {
+	m.identity.interrupt()
 	m.refusals.Add(1)
 	since := time.Now()
 	if t := m.trouble.Load(); t != nil {

@@ -82,6 +82,7 @@ type slot struct {
 	cooling  bool    // offered to the cold loop
 
 	generation uint32
+	probe      probe
 	want       entry // what the lane wants
 	listed     bool  // the session holds it, as sent
 	sent       entry

@@ -13,7 +13,7 @@ import (
 // sift leaves in l.batches what is to be forwarded of a partition's answer, and gives the end of everything that was read. An error is
 // a batch that must not be forwarded; what is before it is good.
 func (l *loop) sift(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (end route.Position, err error) {
-	l.batches = l.batches[:0]
+	l.batches, l.marks = l.batches[:0], route.LogMarks{}
 	l.aborted.Begin(rp.AbortedTransactions, l.f.cfg.ReadCommitted)
 	end = route.Position{Offset: from, LeaderEpoch: -1}
 	for rest := rp.RecordBatches; ; {
@@ -42,6 +42,9 @@ func (l *loop) sift(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (en
 			}
 		}
 		end = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
+		if l.marks.Last = markOf(b); l.marks.First.IsZero() {
+			l.marks.First = l.marks.Last
+		}
 		if keep && b.Records() > 0 {
 			l.batches = append(l.batches, b)
 		}

@@ -24,6 +24,8 @@ type Config struct {
 	HoldFor time.Duration
 	// RetryInterval is the time after which a halted partition is tried again.
 	RetryInterval time.Duration
+	// DataLossGracePeriod is how long the target must appear to have lost records before the target_lost policy applies.
+	DataLossGracePeriod time.Duration
 	// ReadUncommitted says that records of open transactions are copied too, and lack while they are not.
 	ReadUncommitted bool
 }
@@ -32,7 +34,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		Streams: 4, LaneBytes: 32 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, HoldFor: 2 * time.Second,
-		RetryInterval: 10 * time.Second,
+		RetryInterval: 10 * time.Second, DataLossGracePeriod: doubtFor,
 	}
 }
 

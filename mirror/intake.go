@@ -247,7 +247,10 @@ func (l *Lane) Fail(generation uint32, f *route.Fault) {
 		l.divergedLocked(l.in.position, f)
 		f = l.partLocked(f)
 	}
-	if f.Class == route.SourceChanged && (f.Code == codeNoTopic || f.Code == codeOtherTopic) {
+	if f.Code == route.CodeTopicRecreated {
+		l.anewLocked(Anew{Cause: RecreatedWithoutID, Why: f.Error()})
+	}
+	if f.Class == route.SourceChanged && (f.Code == codeNoTopic || f.Code == codeOtherTopic || f.Code == route.CodeTopicRecreated) {
 		l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset // it was another topic's
 	}
 	l.in.fault = f
@@ -318,7 +321,7 @@ func (l *Lane) recoveredLocked() {
 // unmendedLocked says that a halt has a reason which time alone can't have mended.
 func (l *Lane) unmendedLocked() bool {
 	f := l.out.fault
-	return l.refusedLocked() && l.out.excess > 0 || f != nil && f.Code == codeForeign
+	return l.refusedLocked() && l.out.excess > 0 || f != nil && (f.Code == codeForeign || f.Code == codeTargetChanged)
 }
 
 // Retry ends a halt, by an operator's wish.

@@ -24,6 +24,10 @@ type Plan struct {
 	NoZstd bool
 	// IDExpiration is the target's producer.id.expiration.ms; an id that was silent for half of it is asked about again. 0 = unknown.
 	IDExpiration time.Duration
+	// RecheckAfter is the idle time after which the lane checks the target before it sends the next batch. 0 = never.
+	RecheckAfter time.Duration
+	// SourceMarks returns the marks of the source log for the checkpoint. It must not block. nil keeps the stored marks.
+	SourceMarks func() route.LogMarks
 	// Shared: other partitions of the source go to the same target partition, or may.
 	Shared bool
 	// Sieve tells the batches that another mirror brought from where the lane writes to, which are left out; nil: there are none. Then somebody else
@@ -101,6 +105,7 @@ type progress struct {
 	changed     bool         // an event told that the target does not hold what it acknowledged; until it acknowledges something
 	// doubted: the target or the store knows of an owner of another epoch, so what is stored must be read again.
 	doubted   bool
+	warned    bool // duplicates_possible was emitted because the target deleted records after the checkpoint
 	lastError string
 	anew      Anew   // why the lane can't go on from its checkpoint
 	begun     int32  // the leader epoch of the checkpoint that the lane began at
@@ -226,6 +231,9 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	l.pos.dirty = false
 	c := l.pos.checkpoint
 	c.Writer = l.stream.deps.Worker
+	if l.plan.SourceMarks != nil {
+		c.SourceMarks = l.plan.SourceMarks()
+	}
 	c.Clean = l.closing && l.plan.Company == Alone && l.cleanLocked() // another owner may have sent what we know nothing of
 	return c, true
 }

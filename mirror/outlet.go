@@ -47,6 +47,9 @@ type outlet struct {
 	shortAt route.Offset // which ends there
 	cut     bool         // entries were made of others to repeat what an earlier owner has sent; holed, too
 	trail   trail
+
+	rejected     rejection
+	routineCheck bool // the lane is asking only because it was idle, and its state stays mirroring
 	takeover
 }
 
@@ -94,7 +97,7 @@ type takeover struct {
 }
 
 func (l *Lane) enterLocked(p phase) {
-	l.out.phase, l.out.since = p, l.stream.now()
+	l.out.phase, l.out.since, l.out.routineCheck = p, l.stream.now(), false
 	l.stirLocked() // also by a question that finds out that the target has been silent for too long
 }
 
@@ -229,7 +232,7 @@ func (l *Lane) forgottenLocked(i uint64) bool {
 		o.notBefore = o.settled
 	case l.silentSinceLocked(o.heard), l.agedLocked(o.stamp) && l.sinceLocked(o.heard) > agedAfter:
 	default:
-		return false
+		return l.recheckBeforeSendLocked(i)
 	}
 	l.askAgainLocked()
 	l.drainedLocked()
@@ -328,7 +331,10 @@ func (l *Lane) targetChangedLocked(base route.Offset) *route.Fault {
 	why := fmt.Errorf("the target stored a batch at offset %d, although it had acknowledged everything before %d", base, c.TargetOffset) //nolint:err113 // only ever shown
 	l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, "the target does not hold what it acknowledged").
 		Range(c.SourceOffset, c.SourceOffset).Because(why.Error()))
-	return &route.Fault{Class: route.Refused, Code: "TARGET_CHANGED", Err: why}
+	if cause := l.plan.On.lost(); cause != 0 {
+		l.anewLocked(Anew{Cause: cause, Why: why.Error()})
+	}
+	return &route.Fault{Class: route.Refused, Code: codeTargetChanged, Err: why}
 }
 
 // ackedLocked moves `acked` past entry i: an answer with acks=all proves that it and everything before it is replicated. This is the only
@@ -372,6 +378,7 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	}
 	o.failures, o.doubt, o.short, o.fault = 0, time.Time{}, time.Time{}, nil
 	l.pos.changed, o.misses = false, 0
+	o.rejected, l.pos.warned = rejection{}, false
 	l.recoveredLocked()
 	l.trimLocked()
 	l.passLocked()
@@ -407,6 +414,7 @@ func (l *Lane) failedLocked(f *route.Fault) {
 	if o.phase == certifying && f.Class == route.Order && o.certify < o.sent && offsets.Ahead(o.queue.at(o.certify).seq, o.walkTo) > 0 {
 		o.repeated, o.askLog = true, !o.noLog && l.plan.Company == Alone // its boundaries stand in the log, unless another owner has gone on meanwhile
 	}
+	l.noteRejectionLocked(f)
 	l.enterLocked(failing)
 	o.fault = f
 	l.pos.lastError = f.Error()

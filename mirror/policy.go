@@ -119,6 +119,11 @@ const (
 	Gone                       // the source deleted records before they were copied, and all before them is on the target: it goes on behind them
 	Lost                       // the target does not hold what it acknowledged: it goes on from the checkpoint all the same
 	Resent                     // so too: it goes on from the first record that the target lacks
+
+	// ProducerIDForgotten: the target accepts only sequence 0, and has nothing after the checkpoint at source offset At.
+	ProducerIDForgotten
+	// RecreatedWithoutID is Recreated for a source without topic IDs, where only the fetcher can detect it.
+	RecreatedWithoutID
 )
 
 // Anew says that a partition is to be started anew, in a new epoch, and from where.
@@ -146,7 +151,7 @@ func (a Anew) note() string {
 		return fmt.Sprintf("the record at offset %d was left out: %s", a.At, a.Kind)
 	case Gone:
 		return a.Why
-	case Recreated, Uncounted, Parted, Again, Lost, Resent:
+	case Recreated, Uncounted, Parted, Again, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
 	}
 	return ""
 }

@@ -41,6 +41,7 @@ type Status struct {
 	Records, Bytes int64 // acknowledged since the lane began
 	Raw            bool  // how the last batch went
 	LastError      string
+	TargetSuspect  bool // the target appears to have lost acknowledged records
 }
 
 // Status describes the lane.
@@ -55,6 +56,7 @@ func (l *Lane) Status() Status {
 		Records: l.meter.records, Bytes: l.meter.bytes, Raw: l.meter.lastRaw || l.meter.bytes == 0,
 	}
 	s.State, s.Reason = l.stateLocked()
+	s.TargetSuspect = l.targetSuspectLocked()
 	s.BytesPerSecond = l.meter.meanAt(now)
 	if end := l.shownEndLocked(); end >= 0 {
 		s.LagRecords = max(int64(end-c.SourceOffset), 0)
@@ -116,7 +118,7 @@ func (l *Lane) Failing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.out.fault
-	return f != nil && f.Class != route.Order && f.Code != codeLogLong && l.out.phase != walking || l.unsureTooLongLocked()
+	return f != nil && (f.Class != route.Order || f.Code == codeNoTopic) && f.Code != codeLogLong && l.out.phase != walking || l.unsureTooLongLocked()
 }
 
 func (l *Lane) unsureTooLongLocked() bool {
@@ -163,6 +165,9 @@ func (l *Lane) stateLocked() (State, string) {
 			return Starting, "the target holds " + strconv.FormatInt(n, 10) + " records beyond the checkpoint that the source does not show; it is asked again"
 		}
 	case asking, failing:
+		if o.routineCheck && o.failures == 0 {
+			return Mirroring, l.pos.note
+		}
 		if why == "" && l.onlyBehindLocked() {
 			why = "another worker sends; this one is behind it"
 		}

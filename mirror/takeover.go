@@ -78,6 +78,10 @@ func (l *Lane) Hint(h offsets.Hint, f *route.Fault) {
 // unansweredLocked waits for a target that can't be asked. After a while the lane gives its memory to those who can send.
 func (l *Lane) unansweredLocked(f *route.Fault) {
 	o := &l.out
+	if f.Code == codeNoTopic {
+		l.targetMissingLocked()
+		return
+	}
 	o.fault, o.doubt = f, time.Time{}
 	if f.Code == codeLogLong {
 		o.failures = max(o.failures, 1) // however often: how many tries are left to see more in the log is counted by them
@@ -105,6 +109,7 @@ func (l *Lane) hintedLocked(h offsets.Hint) {
 	c := &l.pos.checkpoint
 	log := o.askLog
 	o.askLog, o.heard = false, o.askedAt
+	o.rejected.confirm(h)
 	if h.Known {
 		o.stamp = h.Timestamp
 	}
@@ -114,6 +119,8 @@ func (l *Lane) hintedLocked(h offsets.Hint) {
 	switch ours := c.TargetTopicID; {
 	case h.TopicID != ours && !h.TopicID.IsZero() && !ours.IsZero():
 		l.doubtLocked("INCONSISTENT_TOPIC_ID", fmt.Sprintf("the target topic was made anew: its id is %s, the checkpoint's %s", h.TopicID, ours))
+	case h.Known && h.Epoch == c.ProducerEpoch && l.misplacedLocked(h):
+		l.doubtLocked(codeTargetLost, fmt.Sprintf("the target stored a batch before offset %d, which it had acknowledged earlier", c.TargetOffset))
 	case h.Known && h.Epoch == c.ProducerEpoch:
 		l.standsLocked(h)
 	case h.Known && h.Epoch > c.ProducerEpoch:
@@ -141,7 +148,8 @@ func (l *Lane) unknownLocked(h offsets.Hint) {
 	case c.TargetOffset < 0 && l.knownLocked():
 		l.doubtLocked("TARGET_LOST", "the target does not know our producer id any more")
 	default:
-		if c.Opened && h.Start > c.TargetOffset && c.TargetOffset >= 0 {
+		if c.Opened && h.Start > c.TargetOffset && c.TargetOffset >= 0 && !l.pos.warned {
+			l.pos.warned = true
 			l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
 				"the target forgot our producer id and has deleted the records after the checkpoint: what was in flight may be stored twice").
 				Range(c.SourceOffset, c.SourceOffset))
@@ -162,7 +170,7 @@ func (l *Lane) doubtLocked(code, why string) {
 		o.doubt = now // the first time, or this process slept
 	}
 	o.doubted = now
-	if now.Sub(o.doubt) < doubtFor {
+	if now.Sub(o.doubt) < l.stream.cfg.DataLossGracePeriod {
 		l.retryLocked(0, 50*time.Millisecond)
 		return
 	}
@@ -292,6 +300,10 @@ func (l *Lane) readAgainLocked() {
 }
 
 func (l *Lane) certifyLocked(i uint64) {
+	if l.producerIDForgottenLocked() {
+		l.requestEpochLocked()
+		return
+	}
 	l.out.certify, l.out.sent = i, i
 	l.enterLocked(certifying)
 	l.wake.Sink()
@@ -318,6 +330,8 @@ func (l *Lane) walkLocked() {
 		return
 	}
 	switch {
+	case found && q.at(last).end() == o.walkTo && o.tail.after > 0 && l.producerIDForgottenLocked():
+		l.shownStoredLocked(last)
 	case i < q.tail:
 		if stored := offsets.Ahead(q.at(i).seq, o.walkTo); stored > 0 && !l.cutLocked(i, i, o.walkTo, q.at(i).end()) {
 			return

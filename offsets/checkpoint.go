@@ -9,14 +9,18 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/route"
 )
 
-// Version is the version of the stored form of a checkpoint that this code reads and writes. A field that is added, dropped or given
+// Version is the newest version of the stored form of a checkpoint. A field that is added, dropped or given
 // another meaning makes a new version: a reader that guesses would duplicate or lose records.
-const Version = 1
+const Version = 2
+
+// versionWithoutMarks is written for a checkpoint that has no SourceMarks, so that older releases can still read it.
+const versionWithoutMarks = 1
 
 // Checkpoint is what is stored of one source partition's position. Everything before SourceOffset is on the target, by an acknowledgement
 // with acks=all.
@@ -35,6 +39,8 @@ type Checkpoint struct {
 	ProducerEpoch int16
 	// SourceTopicID tells a recreated source topic from a truncated one (KIP-516). Zero when unknown.
 	SourceTopicID route.TopicID
+	// SourceMarks identify the source log where SourceTopicID is unknown. Zero when there are none.
+	SourceMarks route.LogMarks
 	// TargetTopicID tells a recreated target topic. Zero when unknown.
 	TargetTopicID route.TopicID
 	// LeaderEpoch is the source leader epoch of the last forwarded batch (KIP-320); -1 when unknown.
@@ -76,23 +82,42 @@ type stored struct {
 	AckedAt       *time.Time     `json:"acked_at"`
 }
 
+// storedMarks is the field that version 2 adds.
+type storedMarks struct {
+	SourceMarks *route.LogMarks `json:"source_marks,omitempty"`
+}
+
+// storedAnyVersion has the fields of all versions.
+type storedAnyVersion struct {
+	stored
+	storedMarks
+}
+
 // MarshalJSON writes the versioned form.
 func (c Checkpoint) MarshalJSON() ([]byte, error) {
-	version, acked := Version, c.AckedAt.UTC()
-	return json.Marshal(stored{
+	version, acked := versionWithoutMarks, c.AckedAt.UTC()
+	var marks storedMarks
+	if !c.SourceMarks.IsZero() {
+		version, marks.SourceMarks = Version, &c.SourceMarks
+	}
+	return json.Marshal(storedAnyVersion{stored{
 		V: &version, Topic: &c.Partition.Topic, Partition: &c.Partition.Partition,
 		SourceOffset: &c.SourceOffset, TargetOffset: &c.TargetOffset, Sequence: &c.Sequence,
 		ProducerID: &c.ProducerID, ProducerEpoch: &c.ProducerEpoch,
 		SourceTopicID: &c.SourceTopicID, TargetTopicID: &c.TargetTopicID, LeaderEpoch: &c.LeaderEpoch,
 		Fingerprint: &c.Fingerprint, Writer: &c.Writer, Opened: &c.Opened, Clean: &c.Clean, AckedAt: &acked,
-	})
+	}, marks})
 }
 
 // UnmarshalJSON reads the versioned form, strictly: another version, an unknown field, a missing field or an impossible value is an error,
 // because each of them read as zero would mean "copy everything again".
 func (c *Checkpoint) UnmarshalJSON(text []byte) error {
-	var s stored
-	if err := decodeStrict(text, &s, Version); err != nil {
+	var s storedAnyVersion
+	var into any = &s
+	if checkVersion(text, []int{versionWithoutMarks}) == nil {
+		into = &s.stored
+	}
+	if err := decodeStrict(text, into, versionWithoutMarks, Version); err != nil {
 		return fmt.Errorf("decode checkpoint: %w", err)
 	}
 	read := Checkpoint{
@@ -101,6 +126,9 @@ func (c *Checkpoint) UnmarshalJSON(text []byte) error {
 		ProducerID: *s.ProducerID, ProducerEpoch: *s.ProducerEpoch,
 		SourceTopicID: *s.SourceTopicID, TargetTopicID: *s.TargetTopicID, LeaderEpoch: *s.LeaderEpoch,
 		Fingerprint: *s.Fingerprint, Writer: *s.Writer, Opened: *s.Opened, Clean: *s.Clean, AckedAt: *s.AckedAt,
+	}
+	if s.SourceMarks != nil {
+		read.SourceMarks = *s.SourceMarks
 	}
 	if err := read.Validate(); err != nil {
 		return fmt.Errorf("decode checkpoint: %w", err)
@@ -129,6 +157,10 @@ func (c Checkpoint) Validate() error {
 	least("sequence", int64(c.Sequence), 0)
 	least("producer_id", c.ProducerID, -1)
 	least("leader_epoch", int64(c.LeaderEpoch), -1)
+	if c.SourceMarks != (route.LogMarks{}) {
+		least("source_marks.first.next_offset", int64(c.SourceMarks.First.Next), 1)
+		least("source_marks.last.next_offset", int64(c.SourceMarks.Last.Next), 1)
+	}
 	if c.ProducerID >= 0 {
 		least("producer_epoch", int64(c.ProducerEpoch), 0)
 	} else {
@@ -180,9 +212,10 @@ func checkVersion(text []byte, known []int) error {
 func missing(from any) error {
 	v := reflect.ValueOf(from).Elem()
 	var faults []error
-	for i := range v.NumField() {
-		if v.Field(i).IsNil() {
-			faults = append(faults, fmt.Errorf("no field %s", v.Type().Field(i).Tag.Get("json")))
+	for _, field := range reflect.VisibleFields(v.Type()) {
+		if !field.Anonymous && v.FieldByIndex(field.Index).IsNil() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			faults = append(faults, fmt.Errorf("no field %s", name))
 		}
 	}
 	return errors.Join(faults...)

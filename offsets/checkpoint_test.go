@@ -39,7 +39,7 @@ func TestCheckpointText(t *testing.T) {
 func TestCheckpointIsReadStrictly(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, old, replacement, want string }{
-		{"newer version", `"v":1`, `"v":2`, "format version is 2, this program knows 1 only"},
+		{"newer version", `"v":1`, `"v":3`, "format version is 3, this program knows 2 only"},
 		{"no version", `"v":1,`, ``, "no version field v"},
 		{"null version", `"v":1`, `"v":null`, "no version field v"},
 		{"unknown field", `"v":1`, `"v":1,"shard":4`, "unknown field"},

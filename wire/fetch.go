@@ -26,7 +26,7 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Poo
 	v := c.fetchVersion(req)
 	if v < minFetch {
 		pool.Budget().Return(reserved)
-		return nil, nil, fmt.Errorf("send Fetch: %w", ErrUnsupported)
+		return nil, nil, fmt.Errorf("send Fetch: %w: %w", ErrUnsupported, ErrBrokerTooOld)
 	}
 	req.Version = v
 	w := c.newWaiter(req)

@@ -13,6 +13,12 @@ import (
 	"github.com/causeway-mirror/causeway/route"
 )
 
+// metadataVersion011 is the newest Metadata version of Kafka 0.11.
+const metadataVersion011 = 4
+
+// ErrBrokerTooOld means that a broker has neither record batches nor idempotent producers.
+var ErrBrokerTooOld = errors.New("the broker is older than 0.11, the oldest supported Kafka release; upgrade the brokers")
+
 var errNoBrokers = errors.New("the answer lists no brokers: the one asked has not joined its cluster yet")
 
 // Metadata asks who leads which partition, of the topics named or of all. It asks brokers in turn until one answers: those connected
@@ -50,6 +56,9 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 		return nil, fmt.Errorf("ask for metadata: %w", err)
 	}
 	m := &Metadata{Brokers: make(map[int32]Broker, len(resp.Brokers)), Topics: make(map[string]TopicMetadata, len(resp.Topics))}
+	if resp.Version < metadataVersion011 {
+		m.Unsupported = ErrBrokerTooOld
+	}
 	if resp.ClusterID != nil {
 		m.ClusterID = *resp.ClusterID
 	}

@@ -34,7 +34,7 @@ type ProduceBatch struct {
 func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) error {
 	v := c.MaxVersion(keyProduce)
 	if v < 0 {
-		return fmt.Errorf("send Produce: %w", ErrUnsupported)
+		return fmt.Errorf("send Produce: %w: %w", ErrUnsupported, ErrBrokerTooOld)
 	}
 	if err := req.check(); err != nil {
 		return err

@@ -9,6 +9,8 @@ type Metadata struct {
 	ClusterID string
 	Brokers   map[int32]Broker
 	Topics    map[string]TopicMetadata
+	// Unsupported is ErrBrokerTooOld if the broker that responded is older than Kafka 0.11, and nil otherwise.
+	Unsupported error
 }
 
 // OneCluster says that both ends are the same cluster, whatever addresses were given: it has one id, and a broker in common. (Clusters that were

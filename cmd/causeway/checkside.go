@@ -229,7 +229,7 @@ func (s *checkedSide) reachBrokers(ctx context.Context, r *findings) {
 }
 
 // asked are the requests whose versions matter here.
-var asked = []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.InitProducerID, kmsg.DescribeProducers}
+var asked = []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.InitProducerID, kmsg.DescribeProducers, kmsg.Metadata}
 
 func (s *checkedSide) learn(conn *wire.Conn) {
 	for _, key := range asked {
@@ -249,6 +249,7 @@ func (s *checkedSide) checkVersions(r *findings) {
 	if newest := s.oldest[kmsg.Fetch]; s.part == "source" && newest < 4 {
 		r.add(point{bad, "source Fetch version", decimal(newest), "a broker is older than Kafka 0.11, whose batches are the first that are copied", remedy})
 	}
+	s.checkTopicIDs(r)
 	if s.part != "target" {
 		return
 	}
@@ -259,6 +260,21 @@ func (s *checkedSide) checkVersions(r *findings) {
 	if older && s.rights != unknownRights && !may(s.rights, kmsg.ACLOperationIdempotentWrite) {
 		r.add(point{bad, "target rights", "no IdempotentWrite", s.cfg.Identity().Denial(cluster.ClusterACL("IdempotentWrite")), "grant IdempotentWrite on the cluster"})
 	}
+}
+
+// checkTopicIDs warns about brokers on which a recreated topic can go unnoticed.
+func (s *checkedSide) checkTopicIDs(r *findings) {
+	const firstWithTopicIDs = 10 // Metadata version (KIP-516)
+	if s.oldest[kmsg.Metadata] >= firstWithTopicIDs {
+		return
+	}
+	reason := "a broker is older than Kafka 2.8: a recreated topic is detected by comparing two record batches, " +
+		"which is not possible after retention or compaction has removed both"
+	if s.part == "target" {
+		reason = "a broker is older than Kafka 2.8: a recreated topic is detected by its log end offset, " +
+			"which can miss a topic that other producers have filled"
+	}
+	r.add(point{warn, s.part + " topic IDs", "none", reason, "upgrade the brokers, or run `causeway partitions reset` after you recreate a topic"})
 }
 
 // describe asks for metadata, with what we may do; an empty list is of no topic.

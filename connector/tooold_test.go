@@ -1,0 +1,39 @@
+package connector_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/causeway-mirror/causeway/wire"
+)
+
+func TestBrokerOlderThan011IsNamedAsTheReason(t *testing.T) {
+	t.Parallel()
+	for _, side := range []string{"source", "target"} {
+		t.Run(side, func(t *testing.T) {
+			t.Parallel()
+			addrs := map[string][]string{}
+			for _, name := range []string{"source", "target"} {
+				opts := []kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(name), kfake.SeedTopics(1, "orders")}
+				if name == side {
+					opts = append(opts, kfake.MaxVersions(kversion.V0_10_2()))
+				}
+				kc, err := kfake.NewCluster(opts...)
+				require.NoError(t, err)
+				t.Cleanup(kc.Close)
+				addrs[name] = kc.ListenAddrs()
+			}
+			c, _ := start(t, addrs["source"], addrs["target"], t.TempDir(), nil)
+			c.Add(parts("orders", 1)...)
+			require.Eventually(t, func() bool {
+				reason := c.Status().Partitions[0].Reason
+				return strings.HasPrefix(reason, side) && strings.Contains(reason, wire.ErrBrokerTooOld.Error())
+			}, 20*time.Second, 20*time.Millisecond)
+		})
+	}
+}

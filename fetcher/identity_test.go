@@ -1,0 +1,88 @@
+package fetcher
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/route"
+)
+
+func TestCompactionIsNoEvidenceOfAnotherLog(t *testing.T) {
+	t.Parallel()
+	const deleteHorizon = 1 << 6
+	mark := route.BatchMark{Next: 20, CRC: 1, Timestamp: 1000} // offsets 10 to 19
+	for name, tc := range map[string]struct {
+		change func(*kmsg.RecordBatch)
+		want   evidence
+	}{
+		"unchanged":                {func(b *kmsg.RecordBatch) { b.CRC = 1 }, sameBatch},
+		"some records compacted":   {func(b *kmsg.RecordBatch) { b.NumRecords, b.MaxTimestamp = 3, 900 }, noEvidence},
+		"all records compacted":    {func(b *kmsg.RecordBatch) { b.NumRecords = 0 }, noEvidence},
+		"batch removed":            {func(b *kmsg.RecordBatch) { b.FirstOffset = 20 }, noEvidence},
+		"delete horizon set":       {func(b *kmsg.RecordBatch) { b.Attributes = deleteHorizon }, noEvidence},
+		"other content":            {func(*kmsg.RecordBatch) {}, otherBatch},
+		"other range, compacted":   {func(b *kmsg.RecordBatch) { b.FirstOffset, b.NumRecords = 15, 3 }, otherBatch},
+		"newer records, compacted": {func(b *kmsg.RecordBatch) { b.NumRecords, b.MaxTimestamp = 3, 2000 }, otherBatch},
+	} {
+		b := kmsg.RecordBatch{FirstOffset: 10, Magic: 2, CRC: 2, LastOffsetDelta: 9, NumRecords: 10, MaxTimestamp: 1000}
+		tc.change(&b)
+		require.Equal(t, tc.want, compare(mark, b.AppendTo(nil)), name)
+	}
+}
+
+func TestCompressedMessageSetIsComparedByItsOffsetRange(t *testing.T) {
+	t.Parallel()
+	data, err := os.ReadFile("../batch/testdata/golden/v1-gzip-many.bin")
+	require.NoError(t, err)
+	b, _, err := batch.Next(data)
+	require.NoError(t, err)
+	mark := markOf(b)
+	require.Equal(t, sameBatch, compare(mark, b))
+	mark.CRC++
+	require.Equal(t, noEvidence, compare(mark, b), "compaction rewrites the message set")
+	mark.Next--
+	require.Equal(t, otherBatch, compare(mark, b), "the marked batch ended inside this one")
+}
+
+func TestUncleanElectionIsNotTakenForARecreatedTopic(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		last, first evidence
+		want        probeResult
+	}{
+		"end replaced":                {otherBatch, sameBatch, logTruncated},
+		"end replaced, start deleted": {otherBatch, noEvidence, logTruncated},
+		"end lost":                    {aboveLogEnd, sameBatch, logTruncated},
+		"new leader lags":             {aboveHighWatermark, aboveHighWatermark, logUnchanged},
+		"both deleted":                {noEvidence, noEvidence, logUnchanged},
+		"both replaced":               {otherBatch, otherBatch, logRecreated},
+		"new topic, end compacted":    {noEvidence, otherBatch, logRecreated},
+		"new empty topic":             {aboveLogEnd, aboveHighWatermark, logRecreated},
+	} {
+		id := NewLogIdentity(route.LogMarks{First: route.BatchMark{Next: 1}, Last: route.BatchMark{Next: 20}})
+		require.Equal(t, probeAgain, id.probed(id.nextProbe(20), tc.last), name)
+		require.Equal(t, tc.want, id.probed(id.nextProbe(20), tc.first), name)
+		_, err := id.admit(false)
+		require.Equal(t, tc.last == otherBatch && tc.want == logTruncated, err != nil, name)
+	}
+}
+
+func TestGapBetweenFetchesNeedsAProbeButCannotStarveThePartition(t *testing.T) {
+	t.Parallel()
+	marks := route.LogMarks{First: route.BatchMark{Next: 1}, Last: route.BatchMark{Next: 20}}
+	id, now := NewLogIdentity(marks), time.Now()
+	probeAfterGap := func() probe {
+		now = now.Add(time.Minute)
+		id.hotFetch(now, time.Second)
+		return id.nextProbe(20)
+	}
+	require.Equal(t, logUnchanged, id.probed(probeAfterGap(), sameBatch))
+	require.False(t, probeAfterGap().active, "a second probe before any record was read")
+	id.read(marks)
+	require.True(t, probeAfterGap().active)
+}

@@ -1,0 +1,141 @@
+package fetcher
+
+import (
+	"errors"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/route"
+)
+
+// This file connects LogIdentity to the fetch loops. A probe is an ordinary entry of a fetch request at an earlier
+// offset, so it needs no request of its own.
+
+var errRecreated = errors.New("the source log no longer has the batches that were read from it, and the broker has no topic IDs")
+
+func recreatedFault() *route.Fault {
+	return &route.Fault{Class: route.SourceChanged, Code: route.CodeTopicRecreated, Err: errRecreated, Extent: noExtent}
+}
+
+// planProbe replaces the position in w if the next fetch of the slot must be a probe.
+func (l *loop) planProbe(s *slot, w *wish, at *place) {
+	s.probe = probe{}
+	id := s.m.identity
+	if id == nil {
+		return
+	}
+	switch {
+	case !at.id.IsZero(): // the broker was upgraded after the checkpoint was written; its ID detects later changes
+	case l.hot:
+		id.hotFetch(time.Now(), l.f.cfg.ColdWait)
+	default:
+		id.paused()
+	}
+	if s.probe = id.nextProbe(w.at.Offset); s.probe.active {
+		w.at = route.Position{Offset: s.probe.offset, LeaderEpoch: -1}
+	}
+}
+
+// verify checks a partition's response against its LogIdentity, and reports whether the lane may have the response.
+func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Extent, now time.Time) bool {
+	m := s.m
+	if m.identity == nil {
+		return true
+	}
+	if m.owner.Load() != l {
+		l.drop(s) // the new owner fetches the same offset, and only the owner may change the identity
+		return false
+	}
+	if s.probe.active {
+		return l.probed(s, rp, x, now)
+	}
+	ok, err := m.identity.admit(!l.hot && len(rp.RecordBatches) > 0 && s.sent.id.IsZero())
+	switch {
+	case err != nil:
+		l.tell(s, &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: err, Extent: x})
+	case !ok:
+		l.lastData = now
+		l.warm(s, now)
+	}
+	return ok
+}
+
+// probed handles the response to a probe. It returns true if the response continues at the lane's position.
+func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Extent, now time.Time) bool {
+	m, offset := s.m, s.sent.at.Offset
+	s.limit = l.limit(x)
+	b, err := batchAt(rp.RecordBatches, offset)
+	found := aboveHighWatermark
+	switch {
+	case err != nil:
+		l.damaged(s, offset, codeCorrupt, err)
+		return false
+	case b != nil:
+		found = m.identity.inspect(s.probe, b)
+		l.lastData = now
+	case x.End > offset:
+		// Other partitions have filled the response, or compaction has removed everything from the offset on. The probe
+		// stays in the fetch until it returns a batch.
+		if x.End >= s.probe.position {
+			m.extent(l, x)
+		}
+		return false
+	}
+	l.warm(s, now)
+	result := m.identity.probed(s.probe, found)
+	switch {
+	case result == logRecreated:
+		l.tell(s, recreatedFault())
+	case result == logUnchanged && x.End >= s.probe.position:
+		m.served()
+		s.extent = x
+		m.extent(l, x)
+		return found == sameBatch && b.NextOffset() == s.probe.position
+	case b == nil || result == logTruncated:
+		l.session.renew() // the next fetch needs a response, and a session omits a partition without new records
+	}
+	return false
+}
+
+// batchAt returns the first complete batch that ends at or after offset, or nil if there is none.
+func batchAt(records []byte, offset route.Offset) (batch.Batch, error) {
+	for {
+		b, rest, err := batch.Next(records)
+		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
+			return nil, nil
+		}
+		if err == nil {
+			err = b.Check()
+		}
+		if err != nil {
+			return nil, err
+		}
+		if b.NextOffset() > offset {
+			return b, b.CheckCRC()
+		}
+		records = rest
+	}
+}
+
+// fault handles an offset outside the log, whose extent is x. It returns the fault for the lane, or nil if the
+// partition is to be fetched again.
+func (r outOfRange) fault(x route.Extent, cause *route.Fault) *route.Fault {
+	id, beyondEnd := r.m.identity, r.at.Offset > x.End
+	if !r.probe.active {
+		if beyondEnd && id.beyondLogEnd() {
+			return nil
+		}
+		return cause
+	}
+	found := noEvidence
+	if beyondEnd {
+		found = aboveLogEnd
+	}
+	if id.probed(r.probe, found) == logRecreated {
+		return recreatedFault()
+	}
+	return nil
+}

@@ -1,0 +1,108 @@
+package mirror
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/route"
+)
+
+// afterTwoRecords is a checkpoint with two acknowledged records.
+func afterTwoRecords() offsets.Checkpoint {
+	at := firstAt(2)
+	at.Sequence, at.TargetOffset, at.Opened, at.Clean = 2, 2, true, true
+	return at
+}
+
+// logEndsWith is what an old broker's log shows whose last batch holds the one record with this sequence and number.
+func logEndsWith(sequence int32, after route.Offset) offsets.Hint {
+	h := shows(sequence, int(sequence))
+	h.Forgotten, h.After, h.End = true, after, after
+	return h
+}
+
+func (r *rig) reject(code string) { r.lane.Answer(true, route.NoOffset, fault(route.Order, code)) }
+
+// The previous owner stored record 2 and was killed. The new epoch must not store it again.
+func TestNewEpochForAForgottenProducerIDStartsAfterTheLastStoredRecord(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, afterTwoRecords(), 1, Plan{})
+	source := []made{{base: 2, numbers: []int{2}}, {base: 3, numbers: []int{3}}}
+	r.hint(logEndsWith(2, 3))
+	r.feed(4, source...)
+	r.take(true, 3, 3)
+	r.reject(codeUnknownProducer)
+	require.Zero(t, r.lane.Stale().Cause, "the log must be read again first")
+
+	r.hint(logEndsWith(2, 3))
+	r.feed(4, source...)
+	a := r.lane.Stale()
+	require.Equal(t, ProducerIDForgotten, a.Cause)
+	require.EqualValues(t, 3, a.At)
+	require.EqualValues(t, 3, r.commit().SourceOffset)
+	require.LessOrEqual(t, r.lane.Next(), 0, "a batch is sent in the old epoch")
+}
+
+func TestOutOfOrderSequenceStartsANewEpochOnlyIfItLastsAndTheBrokerHasNoState(t *testing.T) {
+	t.Parallel()
+	for _, forgotten := range []bool{true, false} {
+		r := newRig(t, afterTwoRecords(), 1, Plan{})
+		h := logEndsWith(1, 2)
+		h.Forgotten = forgotten
+		start := r.clock
+		for r.hint(h); r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*doubtFor; r.hint(h) {
+			r.feed(3, made{base: 2, numbers: []int{2}})
+			r.take(true, 2, 2)
+			r.reject(codeOutOfOrder)
+			r.after(5 * time.Second)
+		}
+		require.Equal(t, forgotten, r.lane.Stale().Cause == ProducerIDForgotten)
+		require.GreaterOrEqual(t, r.clock.Sub(start), doubtFor/2)
+	}
+}
+
+func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, afterTwoRecords(), 1, Plan{})
+	emptied := offsets.Hint{First: -1, Timestamp: -1, Read: true, Forgotten: true, Start: 5, End: 5}
+	for range 3 {
+		r.hint(emptied) // the producer state
+		r.hint(emptied) // the log
+		r.feed(3, made{base: 2, numbers: []int{2}})
+		r.take(true, 2, 2)
+		r.reject(codeOutOfOrder)
+	}
+	require.Equal(t, 1, r.told(events.DuplicatesPossible))
+}
+
+func TestBatchInARecreatedTopicDoesNotHideTheLossAfterARestart(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, afterTwoRecords(), 1, Plan{On: Policies{TargetLost: Resend}})
+	for start := r.clock; r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*doubtFor; {
+		r.hint(logEndsWith(2, 1))
+	}
+	require.Equal(t, Resent, r.lane.Stale().Cause)
+}
+
+func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{RecheckAfter: time.Second})
+	r.openAt()
+	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.take(true, 2, 2)
+	r.ok(true, 2)
+
+	r.after(2 * time.Second)
+	r.feed(4, made{base: 3, numbers: []int{3}})
+	require.Negative(t, r.lane.Next())
+	state, _ := r.lane.State()
+	require.Equal(t, Mirroring, state)
+	r.hint(stands(2))
+	r.after(2 * time.Second) // the connection is busy
+	r.take(true, 3, 3)
+	r.ok(true, 3)
+}

@@ -1,0 +1,201 @@
+package versions_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/cluster"
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+const (
+	deadline = 30 * time.Second
+	pollTick = 20 * time.Millisecond
+)
+
+// rig mirrors a topic with one partition to a second topic on the same broker.
+type rig struct {
+	t              *testing.T
+	kafka          *kafkatest.Cluster
+	source, target string
+	state          string
+	cfg            connector.Config
+
+	connector *connector.Connector
+	events    *events.Log
+	stop      func()
+}
+
+// onVersions runs a test in parallel on each Kafka release, with an empty source and target topic.
+func onVersions(t *testing.T, versions []string, test func(t *testing.T, r *rig)) {
+	t.Helper()
+	for _, version := range versions {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			topic := strings.NewReplacer("/", "-", ".", "-").Replace(t.Name())
+			r := &rig{
+				t: t, kafka: kafkatest.Shared(t, version), source: topic, target: topic + "-copy", state: t.TempDir(),
+				cfg: connector.DefaultConfig(),
+			}
+			r.cfg.CommitInterval, r.cfg.LoopInterval = 100*time.Millisecond, 200*time.Millisecond
+			r.cfg.DataLossGracePeriod = time.Second
+			r.kafka.CreateTopic(t, r.source, 1, nil)
+			r.kafka.CreateTopic(t, r.target, 1, nil)
+			test(t, r)
+		})
+	}
+}
+
+func (r *rig) partition() route.Partition { return route.Partition{Topic: r.source} }
+
+// start runs the connector until r.stop is called or the test ends.
+func (r *rig) start() {
+	t := r.t
+	t.Helper()
+	store, err := bolt.Open(r.state)
+	require.NoError(t, err)
+	hc := handler.DefaultConfig()
+	hc.Rename = "{topic}-copy"
+	h, err := handler.New(hc, "src", "dst")
+	require.NoError(t, err)
+	log := hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: t.Output()})
+	reg, id := prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", ID: r.source}
+	r.events = events.NewLog(id, "w1", 100, log, reg)
+	r.events.Keep(store, offsets.MaxEvents)
+	c, err := connector.New(r.cfg, connector.Deps{
+		Log: log, Registerer: reg, Route: id, Worker: "w1", Store: store, Events: r.events, Handler: h,
+		Source: cluster.Config{Name: "src", Bootstrap: r.kafka.Bootstrap()},
+		Target: cluster.Config{Name: "dst", Bootstrap: r.kafka.Bootstrap()},
+	})
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- c.Run(ctx) }()
+	stopped := false
+	r.connector, r.stop = c, func() {
+		if !stopped {
+			stopped = true
+			cancel()
+			require.NoError(t, <-done)
+			require.NoError(t, store.Close())
+		}
+	}
+	t.Cleanup(r.stop)
+	c.Add(r.partition())
+}
+
+// values returns the n record values that start with the number first.
+func values(first, n int) []string {
+	all := make([]string, n)
+	for i := range all {
+		all[i] = fmt.Sprintf("%06d", first+i)
+	}
+	return all
+}
+
+// produce writes values(first, n) to the source topic, in batches of at most 10 records.
+func (r *rig) produce(first, n int) {
+	r.t.Helper()
+	cl := r.kafka.Client(r.t, kgo.DefaultProduceTopic(r.source), kgo.DisableIdempotentWrite(), kgo.ManualFlushing())
+	for i, value := range values(first, n) {
+		cl.Produce(r.t.Context(), &kgo.Record{Key: []byte(value), Value: []byte(value)}, func(_ *kgo.Record, err error) {
+			assert.NoError(r.t, err)
+		})
+		if i%10 == 9 || i == n-1 {
+			require.NoError(r.t, cl.Flush(r.t.Context()))
+		}
+	}
+}
+
+func (r *rig) recreate(topic string) {
+	r.t.Helper()
+	r.kafka.DeleteTopic(r.t, topic)
+	r.kafka.CreateTopic(r.t, topic, 1, nil)
+}
+
+// deleteRecords moves the log start offset of a topic, as retention does.
+func (r *rig) deleteRecords(topic string, before int64) {
+	r.t.Helper()
+	var at kadm.Offsets
+	at.AddOffset(topic, 0, before, -1)
+	deleted, err := kadm.NewClient(r.kafka.Client(r.t)).DeleteRecords(r.t.Context(), at)
+	require.NoError(r.t, err)
+	require.NoError(r.t, deleted.Error())
+}
+
+func (r *rig) status() connector.PartitionStatus { return r.connector.Status().Partitions[0] }
+
+func (r *rig) awaitState(state mirror.State) {
+	r.t.Helper()
+	require.EventuallyWithT(r.t, func(c *assert.CollectT) {
+		assert.EqualValues(c, state, r.status().State, "%+v", r.status())
+	}, deadline, pollTick)
+}
+
+// awaitCopied waits until the partition is mirroring and has committed the source offset.
+func (r *rig) awaitCopied(offset route.Offset) {
+	r.t.Helper()
+	require.EventuallyWithT(r.t, func(c *assert.CollectT) {
+		s := r.status()
+		assert.True(c, s.State == string(mirror.Mirroring) && s.Committed == offset && s.LagRecords == 0, "%+v", s)
+	}, deadline, pollTick)
+}
+
+// count returns the number of events of a type since the last start.
+func (r *rig) count(kind events.Type) (n int) {
+	for _, e := range r.events.Since(0) {
+		if e.Type == kind {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *rig) awaitEvent(kind events.Type) {
+	r.t.Helper()
+	require.Eventually(r.t, func() bool { return r.count(kind) > 0 }, deadline, pollTick, "no %s event", kind)
+}
+
+// awaitTarget waits until the target topic holds exactly these values, in order.
+func (r *rig) awaitTarget(want []string) {
+	r.t.Helper()
+	require.EventuallyWithT(r.t, func(c *assert.CollectT) {
+		assert.Equal(c, want, r.read(c, r.target))
+	}, deadline, 10*pollTick)
+}
+
+// read returns the values that a topic holds now.
+func (r *rig) read(t require.TestingT, topic string) (all []string) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), deadline/2)
+	defer cancel()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(r.kafka.Bootstrap()...), kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
+	require.NoError(t, err)
+	defer cl.Close()
+	starts, err := kadm.NewClient(cl).ListStartOffsets(ctx, topic)
+	require.NoError(t, err)
+	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
+	require.NoError(t, err)
+	for next := starts[topic][0].Offset; next < ends[topic][0].Offset; {
+		cl.PollFetches(ctx).EachRecord(func(rec *kgo.Record) { all, next = append(all, string(rec.Value)), rec.Offset+1 })
+		require.NoError(t, ctx.Err())
+	}
+	return all
+}
