@@ -39,7 +39,21 @@ data:
         include:
         - .*
     server:
+      allowed_hosts:
+      - mirror-causeway
+      - mirror-causeway-peers
+      - '*.mirror-causeway-peers'
+      - mirror-causeway.mirrors
+      - mirror-causeway-peers.mirrors
+      - '*.mirror-causeway-peers.mirrors'
+      - mirror-causeway.mirrors.svc
+      - mirror-causeway-peers.mirrors.svc
+      - '*.mirror-causeway-peers.mirrors.svc'
+      - mirror-causeway.mirrors.svc.cluster.local
+      - mirror-causeway-peers.mirrors.svc.cluster.local
+      - '*.mirror-causeway-peers.mirrors.svc.cluster.local'
       listen: :8080
+      read_only: true
     worker:
       id: ${POD_NAME}
       memory: 256MiB
@@ -114,7 +128,7 @@ spec:
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: controller
       annotations:
-        checksum/config: e2cc0930e32f1bd715a7e941365ad432903bdf387a62b5f39999c3de2359c9fb
+        checksum/config: d014542df0964c64228ca8c721d201536f3e2084642ec6b8dff940aeed36ed3c
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false
@@ -208,7 +222,7 @@ spec:
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: worker
       annotations:
-        checksum/config: e2cc0930e32f1bd715a7e941365ad432903bdf387a62b5f39999c3de2359c9fb
+        checksum/config: d014542df0964c64228ca8c721d201536f3e2084642ec6b8dff940aeed36ed3c
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false
