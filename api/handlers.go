@@ -146,13 +146,15 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 	present := result.lag
 	switch {
 	case err != nil && ctx.Err() == nil:
-		fail(w, http.StatusServiceUnavailable, "unavailable", err.Error())
+		// A topic that does not exist explains why its offsets cannot be listed.
+		fail(w, http.StatusServiceUnavailable, "unavailable", withReason(err.Error(), selectionObstacle(s.deps.Mirror.Snapshot(), topic)))
 	case result.ok:
-		answer(w, http.StatusOK, Waited{Topic: topic, LagRecords: present})
+		answer(w, http.StatusOK, Waited{Topic: topic, LagRecords: present, Warnings: result.warnings})
 	case result.obstacle != "":
 		answer(w, http.StatusRequestTimeout, Waited{Code: "timeout", Message: result.obstacle, Topic: topic, LagRecords: present})
 	default:
-		message := fmt.Sprintf("still %d records behind", present) + standstill(s.partitionsOf(topic))
+		parts := s.partitionsOf(topic)
+		message := fmt.Sprintf("still %d records behind", present) + heldBack(parts) + standstill(parts)
 		if err != nil && present == 0 { // time ran out before it was known how much lacks
 			message, present = err.Error(), -1
 		}
@@ -175,6 +177,8 @@ func (s *Server) failUnknown(w http.ResponseWriter, topic string, mirror Snapsho
 	excluded := s.deps.Mirror.Excluded()
 	if i := slices.IndexFunc(excluded, func(e Excluded) bool { return e.Topic == topic }); i >= 0 {
 		message += ": " + excluded[i].Reason
+	} else if hint := unknownTopicHint(mirror, topic); hint != "" {
+		message += "; " + hint
 	}
 	if mirror.State == StateStarting {
 		message += "; the mirror is still starting: " + mirror.Reason

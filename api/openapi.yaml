@@ -461,7 +461,8 @@ paths:
       summary: Waits until what was in the source at the call is on the target.
       description: >-
         The wait does not succeed while a partition is at risk, has an unknown lag, or is in a state other than mirroring.
-        A paused partition without lag is caught up.
+        A paused partition without lag is caught up. Without topic, the wait also does not succeed while no topic is selected
+        or a literally named topic is not mirrored. Records of open transactions count as lag.
       tags: [look]
       x-roles: [standalone, worker, controller]
       parameters:
@@ -668,7 +669,7 @@ components:
         uptime_seconds: {type: number}
     Route:
       type: object
-      required: [name, state, reason, partitions, lag_records, records_per_second, bytes_per_second, spilled_bytes, warnings]
+      required: [name, state, reason, partitions, lag_records, records_per_second, bytes_per_second, spilled_bytes, held_back_records, warnings]
       properties:
         name: {type: string, example: '@sjc1@dca1@1'}
         state: {$ref: '#/components/schemas/RouteState'}
@@ -678,6 +679,7 @@ components:
         records_per_second: {type: number}
         bytes_per_second: {type: number}
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: What waits for the target on disk.}
+        held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         warnings: {type: array, description: Why data may be missing from the target although the route runs., items: {type: string}}
     RouteState: {type: string, enum: [starting, mirroring, standby, suspended, degraded, draining, stopped, halted, unassigned]}
     TopicList:
@@ -715,7 +717,7 @@ components:
       required:
         [topic, partition, target_topic, target_partition, worker, state, reason, source_start, source_end, source_last_stable, position, acked,
          committed, target_end, lag_records, lag_bytes, lag_seconds, records_per_second, bytes_per_second, spilled_bytes, path,
-         last_error, risk]
+         last_error, risk, held_back_records]
       properties:
         topic: {type: string}
         partition: {type: integer, format: int32}
@@ -739,6 +741,7 @@ components:
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: What its worker has on disk of it while the target takes nothing.}
         path: {type: string, description: 'raw or rewrite; empty before the first batch.', enum: ['', raw, rewrite]}
         last_error: {type: string}
+        held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         risk: {type: string, description: 'Why the data is not safe on the target although the partition may run; usually empty.'}
     Offset: {type: integer, format: int64, minimum: -1}
     ExcludedList:
@@ -778,7 +781,8 @@ components:
          topic_recreated, source_diverged, checkpoint_missing, partition_halted, partition_recovered, target_changed, foreign_writer,
          duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, lease_lost, worker_joined, worker_lost,
          rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, spill_started, spill_drained,
-         spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring]
+         spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
+         pattern_matches_nothing, transaction_stalled]
     History:
       type: object
       required: [metric, topic, interval_seconds, items]
@@ -798,6 +802,7 @@ components:
         message: {type: string}
         topic: {type: string}
         lag_records: {type: integer, format: int64, description: 'What lacks now; -1 if that is not known.'}
+        warnings: {type: array, description: Topics and patterns that are ignored or match nothing. Absent if there are none., items: {type: string}}
     NewTopic:
       type: object
       required: [topic]

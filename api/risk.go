@@ -2,8 +2,8 @@ package api
 
 import "fmt"
 
-// maxRiskWarnings bounds the number of topics whose risks are listed in the status of a route.
-const maxRiskWarnings = 20
+// maxWarnings bounds the number of warnings of one kind in a response.
+const maxWarnings = 20
 
 // DegradedOnlyByRisk reports whether the partition would be mirroring if it had no risk.
 func (p *Partition) DegradedOnlyByRisk() bool {
@@ -23,15 +23,26 @@ func riskWarnings(parts []Partition) (atRisk int, warnings []string) {
 		}
 	}
 	warnings = []string{}
-	for _, p := range firsts[:min(len(firsts), maxRiskWarnings)] {
+	for _, p := range firsts[:min(len(firsts), maxWarnings)] {
 		name := p.id().String()
 		if others := counts[p.Topic] - 1; others > 0 {
 			name += fmt.Sprintf(" and %d more", others)
 		}
 		warnings = append(warnings, name+": "+p.Risk)
 	}
-	if omitted := len(firsts) - maxRiskWarnings; omitted > 0 {
+	if omitted := len(firsts) - maxWarnings; omitted > 0 {
 		warnings = append(warnings, fmt.Sprintf("topics at risk that are not listed here: %d", omitted))
 	}
 	return atRisk, warnings
+}
+
+// selectionWarnings describes the topics and patterns that are ignored or match nothing.
+func selectionWarnings(s Snapshot) (warnings []string) {
+	for _, problem := range s.Selection[:min(len(s.Selection), maxWarnings)] {
+		warnings = append(warnings, problem.String())
+	}
+	if omitted := len(s.Selection) - maxWarnings; omitted > 0 {
+		warnings = append(warnings, fmt.Sprintf("ignored topics and patterns that are not listed here: %d", omitted))
+	}
+	return warnings
 }

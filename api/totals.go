@@ -19,11 +19,12 @@ func totalsOfRoute(name string, s Snapshot) Route {
 		r.LagRecords = plusLag(r.LagRecords, p.LagRecords)
 		r.RecordsPerSecond += p.RecordsPerSecond
 		r.BytesPerSecond += p.BytesPerSecond
+		r.HeldBackRecords += p.HeldBackRecords
 		r.SpilledBytes += p.SpilledBytes
 	}
 	n := len(s.Partitions)
 	atRisk, warnings := riskWarnings(s.Partitions)
-	r.Warnings = warnings
+	r.Warnings = append(warnings, selectionWarnings(s)...)
 	if s.State != StateMirroring {
 		return r
 	}

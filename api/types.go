@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/route"
 )
 
@@ -33,6 +34,8 @@ type Snapshot struct {
 	State      string // one of the State constants
 	Reason     string // why, when State is not StateMirroring
 	Partitions []Partition
+	// Selection lists the topics and patterns that are ignored or match nothing.
+	Selection []selection.Problem
 }
 
 // States of a route and of its partitions.
@@ -68,7 +71,8 @@ type Partition struct {
 	Committed        route.Offset `json:"committed"`
 	TargetEnd        route.Offset `json:"target_end"`
 	LagRecords       int64        `json:"lag_records"`
-	LagBytes         int64        `json:"lag_bytes"` // about
+	LagBytes         int64        `json:"lag_bytes"`         // about
+	HeldBackRecords  int64        `json:"held_back_records"` // by open transactions on the source; not part of the lag
 	LagSeconds       float64      `json:"lag_seconds"`
 	RecordsPerSecond float64      `json:"records_per_second"`
 	BytesPerSecond   float64      `json:"bytes_per_second"`
@@ -118,8 +122,9 @@ type Route struct {
 	LagRecords       int64          `json:"lag_records"` // of the partitions whose lag is known; -1 = of none
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
-	SpilledBytes     int64          `json:"spilled_bytes"` // on the workers' disks
-	Warnings         []string       `json:"warnings"`      // why data may be missing from the target although the route runs
+	SpilledBytes     int64          `json:"spilled_bytes"`     // on the workers' disks
+	HeldBackRecords  int64          `json:"held_back_records"` // by open transactions on the source; not part of the lag
+	Warnings         []string       `json:"warnings"`          // why data may be missing from the target although the route runs
 }
 
 // Excluded is a topic of the source that is not mirrored.
@@ -142,10 +147,11 @@ type Failure struct {
 
 // Waited is the answer of GET /api/v1/wait; with status 408 Code and Message are set too.
 type Waited struct {
-	Code       string `json:"code,omitempty"`
-	Message    string `json:"message,omitempty"`
-	Topic      string `json:"topic"`
-	LagRecords int64  `json:"lag_records"`
+	Code       string   `json:"code,omitempty"`
+	Message    string   `json:"message,omitempty"`
+	Topic      string   `json:"topic"`
+	LagRecords int64    `json:"lag_records"`
+	Warnings   []string `json:"warnings,omitempty"` // topics and patterns that are ignored or match nothing
 }
 
 // Readiness is the answer of GET /readyz.

@@ -3,17 +3,26 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// recheckInterval is the pause between two checks of a wait whose offsets are reached while an obstacle remains.
-const recheckInterval = 250 * time.Millisecond
+// The pause between two checks of a wait whose offsets are reached while an obstacle remains. It grows, because each
+// check sends requests to the source.
+const (
+	minRecheck = 50 * time.Millisecond
+	maxRecheck = 2 * time.Second
+)
 
 // waitResult is the outcome of awaitCaughtUp.
 type waitResult struct {
 	lag      int64
 	ok       bool
 	obstacle string // why the wait failed although the offsets were reached
+	warnings []string
 }
 
 // awaitCaughtUp waits until the mirror has reached the source's log end offsets and no obstacle remains.
@@ -22,7 +31,7 @@ type waitResult struct {
 // was truncated has a checkpoint past the log end offset, and so has no lag.
 func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (waitResult, error) {
 	var last waitResult
-	for {
+	for pause := minRecheck; ; pause = min(2*pause, maxRecheck) {
 		present, ok, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, lag)
 		if err != nil && ctx.Err() != nil && last.obstacle != "" {
 			return last, nil // the timeout interrupted a repeated check
@@ -30,14 +39,15 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (wa
 		if err != nil || !ok {
 			return waitResult{lag: present}, err
 		}
-		last = waitResult{lag: present, obstacle: obstacle(s.deps.Mirror.Snapshot(), topic)}
+		snapshot := s.deps.Mirror.Snapshot()
+		last = waitResult{lag: present, obstacle: obstacle(snapshot, topic), warnings: selectionWarnings(snapshot)}
 		if last.ok = last.obstacle == ""; last.ok {
 			return last, nil
 		}
 		select {
 		case <-ctx.Done():
 			return last, nil
-		case <-time.After(recheckInterval):
+		case <-time.After(pause):
 		}
 	}
 }
@@ -53,6 +63,12 @@ func obstacle(s Snapshot, topic string) string {
 	if topic != "" {
 		parts = partitionsOf(parts, topic)
 	}
+	if reason := selectionObstacle(s, topic); reason != "" {
+		return reason
+	}
+	if len(parts) == 0 {
+		return strings.Join(append([]string{"no partition is mirrored"}, selectionWarnings(s)...), "; ")
+	}
 	first, count := "", 0
 	for i := range parts {
 		if reason := parts[i].obstacle(); reason != "" {
@@ -65,6 +81,25 @@ func obstacle(s Snapshot, topic string) string {
 		return fmt.Sprintf("%s (%d of %d partitions are affected)", first, count, len(parts))
 	}
 	return first
+}
+
+// selectionObstacle returns why a topic that the operator asked for ("" means any) is not completely mirrored, or "".
+func selectionObstacle(s Snapshot, topic string) string {
+	for _, problem := range s.Selection {
+		if problem.Blocking && (topic == "" || topic == problem.Text) {
+			return problem.String()
+		}
+	}
+	return ""
+}
+
+// unknownTopicHint suggests a correction for a topic that is neither mirrored nor known to exist, or returns "".
+func unknownTopicHint(s Snapshot, topic string) string {
+	var names []string
+	for i := range s.Partitions {
+		names = append(names, s.Partitions[i].Topic)
+	}
+	return selection.NameHint(topic, slices.Compact(names))
 }
 
 // obstacle returns why the partition is not caught up, whatever its offsets are, or "".
@@ -85,4 +120,22 @@ func withReason(text, reason string) string {
 		return text
 	}
 	return text + ": " + reason
+}
+
+// heldBack returns a clause about the records that open transactions hold back, or "" if there are none.
+func heldBack(parts []Partition) string {
+	var total int64
+	var largest *Partition
+	for i := range parts {
+		p := &parts[i]
+		total += p.HeldBackRecords
+		if largest == nil || p.HeldBackRecords > largest.HeldBackRecords {
+			largest = p
+		}
+	}
+	if total == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %d records are held back by open transactions on the source (%d in %s, from offset %d)",
+		total, largest.HeldBackRecords, largest.id(), largest.SourceLastStable)
 }

@@ -68,6 +68,9 @@ type Config struct {
 	// TargetRecheckAfter is the idle time after which a partition checks its target before it sends the next batch. It
 	// applies unless the target_lost policy is halt.
 	TargetRecheckAfter time.Duration
+	// TransactionStallTimeout is how long the last stable offset may stay below the log end offset without moving before
+	// the partition is at risk.
+	TransactionStallTimeout time.Duration
 	// Limits are what all partitions of this worker together may take from the source.
 	Limits mirror.Limits
 	// Spill is what goes to disk while the target takes nothing; without MaxBytes nothing does.
@@ -81,6 +84,7 @@ func DefaultConfig() Config {
 		Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true, On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
 		Merge: true, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: spill.DefaultConfig(),
 		DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod, TargetRecheckAfter: 500 * time.Millisecond,
+		TransactionStallTimeout: 30 * time.Second,
 	}
 }
 
@@ -120,6 +124,9 @@ func (c Config) Validate() error {
 	}
 	if c.LoopInterval <= 0 {
 		bad("loop_interval", c.LoopInterval, "must be positive")
+	}
+	if c.TransactionStallTimeout <= 0 {
+		bad("transaction_stall_timeout", c.TransactionStallTimeout, "must be positive")
 	}
 	if c.DropLoops && c.On.ForeignWriter == mirror.Halt {
 		bad("on.foreign_writer", mirror.Halt, "can't be told where loops is drop: both clusters are written to by others")

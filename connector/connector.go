@@ -63,6 +63,8 @@ type Connector struct {
 	risks       risks
 	waits       *purgatory.Purgatory[string] // for acked positions, by source topic
 
+	transactions openTransactions
+
 	mu        sync.Mutex // guards what follows; taken before a lane's and those of the two ends, never while one of them is held
 	parts     map[route.Partition]*partition
 	suspended bool
@@ -169,7 +171,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 		Client: source, Pool: c.pool, Log: deps.Log.Named("fetcher"), Registerer: deps.Registerer, Route: label,
 	})
 	newMetrics(deps.Registerer, label, c.pool.Budget())
-	deps.Registerer.MustRegister(newRiskGauge(label, c))
+	deps.Registerer.MustRegister(newRiskGauge(label, c), newHeldBackGauge(label, &c.transactions))
 	return c, nil
 }
 
@@ -203,6 +205,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	watching.Go(func() { c.configLoop(control) })
 	watching.Go(func() { c.shortLoop(control) })
 	watching.Go(func() { c.lagLoop(control) })
+	watching.Go(func() { c.transactionLoop(control) })
 	watching.Go(func() { c.circleLoop(control) })
 	watching.Go(func() { c.admin.loops.Sift(control) })
 	err := c.control(control)

@@ -88,7 +88,10 @@ func TestC1AbortedAndOpenTransactionsStayAway(t *testing.T) {
 	}
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	c.Add(parts("txn", 1)...)
-	caughtUp(t, c, "txn")
+	require.Eventually(t, func() bool {
+		p := c.Status().Partitions[0]
+		return p.LagRecords == 0 && p.HeldBack == 10
+	}, time.Minute, 20*time.Millisecond)
 	require.Len(t, read(t, k.Bootstrap(), "txn-copy", 100), 100)
 	equal(t, k, "txn")
 

@@ -1,6 +1,8 @@
 package connector
 
 import (
+	"strconv"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
@@ -40,5 +42,28 @@ func (g *riskGauge) Collect(ch chan<- prometheus.Metric) {
 	g.c.mu.Unlock()
 	for labels, n := range counts {
 		ch <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, float64(n), labels[:]...)
+	}
+}
+
+// heldBackGauge has a series only for the partitions that have records held back.
+type heldBackGauge struct {
+	transactions *openTransactions
+	desc         *prometheus.Desc
+}
+
+func newHeldBackGauge(route string, transactions *openTransactions) *heldBackGauge {
+	return &heldBackGauge{transactions: transactions, desc: prometheus.NewDesc("causeway_held_back_records",
+		"Source records held back by open transactions: the log end offset minus the last stable offset.",
+		[]string{"topic", "partition"}, prometheus.Labels{"route": route})}
+}
+
+// Describe implements prometheus.Collector.
+func (g *heldBackGauge) Describe(ch chan<- *prometheus.Desc) { ch <- g.desc }
+
+// Collect implements prometheus.Collector.
+func (g *heldBackGauge) Collect(ch chan<- prometheus.Metric) {
+	for p, t := range g.transactions.all() {
+		ch <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, float64(heldBack(t.extent)),
+			p.Topic, strconv.Itoa(int(p.Partition)))
 	}
 }

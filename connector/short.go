@@ -50,6 +50,12 @@ func (c *Connector) short() map[route.Partition]*mirror.Lane {
 
 // sourceEnds asks the leaders, each once. The metadata tells which topics the ends are of.
 func (c *Connector) sourceEnds(ctx context.Context, lanes map[route.Partition]*mirror.Lane) (map[route.Partition]wire.ListedOffset, *wire.Metadata, error) {
+	return c.listSourceEnds(ctx, lanes, c.cfg.Isolation == ReadCommitted)
+}
+
+// listSourceEnds lists the last stable offsets if stable is true, and otherwise the log end offsets.
+func (c *Connector) listSourceEnds(ctx context.Context, lanes map[route.Partition]*mirror.Lane, stable bool,
+) (map[route.Partition]wire.ListedOffset, *wire.Metadata, error) {
 	topics := map[string]struct{}{}
 	for p := range lanes {
 		topics[p.Topic] = struct{}{}
@@ -64,6 +70,6 @@ func (c *Connector) sourceEnds(ctx context.Context, lanes map[route.Partition]*m
 			leaders[p] = from
 		}
 	}
-	ends, err := c.source.ListOffsets(ctx, leaders, wire.AtEnd, c.cfg.Isolation == ReadCommitted)
+	ends, err := c.source.ListOffsets(ctx, leaders, wire.AtEnd, stable)
 	return ends, m, err
 }

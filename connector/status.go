@@ -37,6 +37,8 @@ type PartitionStatus struct {
 
 	// Risk says why the data is not safe on the target although the partition may run; empty if there is no risk.
 	Risk string
+	// HeldBack is the number of records that open transactions on the source hold back. They are not part of the lag.
+	HeldBack int64
 }
 
 // routeState is the health of the two clusters, as events have told it.
@@ -91,6 +93,7 @@ func (c *Connector) Status() Status {
 	}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
+		c.addHeldBack(p)
 		c.risks.apply(p)
 		s.RecordsTotal += p.RecordsTotal
 		s.BytesTotal += p.BytesTotal
@@ -284,7 +287,9 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	if len(leaders) == 0 {
 		return 0, false, fmt.Errorf("source topic %s: %w", topic, cmpErr(m.Topics[topic].Err))
 	}
-	ends, err := c.source.ListOffsets(ctx, leaders, wire.AtEnd, c.cfg.Isolation == ReadCommitted)
+	acked := c.ackedOffsets(leaders, m.Topics[topic].ID)
+	// The log end offset, not the last stable offset: an open transaction also holds back committed records after it.
+	ends, err := c.source.ListOffsets(ctx, leaders, wire.AtEnd, false)
 	if err != nil {
 		return 0, false, fmt.Errorf("source: %w", err)
 	}
@@ -296,11 +301,34 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 		if end.Err != nil {
 			return 0, false, fmt.Errorf("source: find the end of %s: %w", p, end.Err)
 		}
+		if acked[p] > end.Offset {
+			return 0, false, &route.TruncatedError{Partition: p, Checkpoint: acked[p], End: end.Offset}
+		}
 	}
 	g := &gap{c: c, id: m.Topics[topic].ID, ends: ends, lag: lag}
 	c.waits.Wait(ctx, 0, g.closed, topic)
 	present = g.records()
 	return present, present <= lag, nil
+}
+
+// ackedOffsets returns the acknowledged source offsets of those partitions that run and read the topic with this ID.
+func (c *Connector) ackedOffsets(parts map[route.Partition]int32, id route.TopicID) map[route.Partition]route.Offset {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	acked := make(map[route.Partition]route.Offset, len(parts))
+	for p := range parts {
+		acked[p] = c.ackedOffsetLocked(p, id)
+	}
+	return acked
+}
+
+func (c *Connector) ackedOffsetLocked(p route.Partition, id route.TopicID) route.Offset {
+	if q := c.parts[p]; q != nil && q.lane != nil {
+		if s := q.lane.Status(); !differ(s.SourceTopicID, id) { // otherwise the topic was recreated, and nothing is copied yet
+			return s.Acked
+		}
+	}
+	return 0
 }
 
 var errElsewhere = errors.New("no partition of it runs on this worker")
@@ -356,11 +384,5 @@ func (g *gap) records() (n int64) {
 }
 
 func (g *gap) lackLocked(p route.Partition, end wire.ListedOffset) int64 {
-	acked := route.Offset(0)
-	if q := g.c.parts[p]; q != nil && q.lane != nil {
-		if s := q.lane.Status(); !differ(s.SourceTopicID, g.id) { // else it was made anew, and nothing of it is copied yet
-			acked = s.Acked
-		}
-	}
-	return max(int64(end.Offset-acked), 0)
+	return max(int64(end.Offset-g.c.ackedOffsetLocked(p, g.id)), 0)
 }

@@ -177,6 +177,8 @@ type Kafka interface {
 	// Ends gives the offset that a mirror can reach at the moment: the last stable one under read_committed, else the high watermark.
 	// Partitions that can't be asked are left out.
 	Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)
+	// LogEnds returns the log end offsets, which include the records of open transactions. Otherwise it is like Ends.
+	LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)
 }
 
 // Positions are the committed positions; an offsets.Store has them.

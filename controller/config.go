@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // Config is how a route's cluster is led. Begin with DefaultConfig.
@@ -29,6 +30,8 @@ type Discovery struct {
 	First    time.Duration // until the first run of a term
 	// Refuse says why a topic of the source is not mirrored; empty when it shall be. Without Refuse nothing is found by name.
 	Refuse func(topic string) (reason string)
+	// Lists are the topic lists that Refuse is based on. Entries that match nothing are reported.
+	Lists selection.Lists
 	// NeedTarget leaves out topics that the target does not have.
 	NeedTarget bool
 	// Expand lets a topic grow when the source's has.

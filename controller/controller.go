@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/route"
 )
 
@@ -97,6 +98,9 @@ type Term struct {
 	report  atomic.Pointer[discoveryReport]
 	repairs *repairs
 	lastRun atomic.Int64 // of a balance of load, Unix nanoseconds
+
+	discovering chan struct{} // holds a token during a discovery
+	problems    selection.Reporter
 }
 
 func newTerm(c *Controller, cluster Cluster) *Term {
@@ -106,7 +110,7 @@ func newTerm(c *Controller, cluster Cluster) *Term {
 	}
 	t := &Term{
 		cfg: c.cfg, deps: c.deps, metrics: c.metrics, tallies: c.tallies, cluster: cluster, began: now,
-		turns: make(chan struct{}, 1), kick: make(chan struct{}, 1),
+		turns: make(chan struct{}, 1), kick: make(chan struct{}, 1), discovering: make(chan struct{}, 1),
 		crew: newCrew(c.cfg.Rebalance.Delay), lag: newLagTable(c.cfg), repairs: newRepairs(),
 	}
 	t.turns <- struct{}{}

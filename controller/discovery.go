@@ -29,6 +29,12 @@ func (t *Term) Excluded() map[string]string { return t.report.Load().excluded }
 // discover compares the source with what is mirrored: topics that are wanted and not mirrored are added, those that have grown are expanded.
 // What fails for one topic does not keep the others from being done.
 func (t *Term) discover(ctx context.Context) error {
+	select {
+	case t.discovering <- struct{}{}:
+		defer func() { <-t.discovering }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	source, err := t.deps.Source.Counts(ctx)
 	if err != nil {
 		return fmt.Errorf("list the source's topics: %w", err)
@@ -70,6 +76,7 @@ func (t *Term) discover(ctx context.Context) error {
 			failed += int64(len(found))
 		}
 	}
+	t.checkSelection(source, report.excluded)
 	t.tallies.discoveries.Add(1)
 	t.tallies.failed.Store(failed)
 	return errors.Join(faults...)

@@ -328,6 +328,7 @@ type fakeKafka struct {
 	mu     sync.Mutex
 	counts map[string]int32
 	ends   map[route.Partition]route.Offset
+	held   map[route.Partition]route.Offset // records after the end that open transactions hold back
 	err    error
 	asked  int // topics that counts were given of
 }
@@ -365,6 +366,16 @@ func (k *fakeKafka) Ends(_ context.Context, parts []route.Partition) (map[route.
 		}
 	}
 	return out, k.err
+}
+
+func (k *fakeKafka) LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error) {
+	out, err := k.Ends(ctx, parts)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for p := range out {
+		out[p] += k.held[p]
+	}
+	return out, err
 }
 
 // set changes the fake while it is in use.

@@ -16,6 +16,8 @@ type Sample struct {
 	End       route.Offset // that a mirror could reach; NoOffset when not known
 	Committed route.Offset // next offset to mirror, as stored; NoOffset when not known
 	Records   int64        // End - Committed, at least 0; -1 when one of them is not known
+	// HeldBack is the number of records after End that open transactions hold back.
+	HeldBack int64
 	// Time is how long ago, by own observation, the end first lay beyond the committed position.
 	Time time.Duration
 	// Still is how long the committed position has stayed where it is although there was more; 0 while it advances or is at the end.
@@ -70,6 +72,11 @@ func (t *Term) measure(ctx context.Context) error {
 func (t *Term) takeLags(ctx context.Context) error {
 	state := t.cluster.State()
 	parts := state.partitions()
+	// In the other order, records produced between the two requests would look held back.
+	logEnds, err := t.deps.Source.LogEnds(ctx, parts)
+	if err != nil {
+		return fmt.Errorf("list the log end offsets of the source: %w", err)
+	}
 	ends, err := t.deps.Source.Ends(ctx, parts)
 	if err != nil {
 		return fmt.Errorf("read the source's ends: %w", err)
@@ -87,11 +94,26 @@ func (t *Term) takeLags(ctx context.Context) error {
 	}
 	now := time.Now()
 	t.record(parts, ends, committed, now)
+	t.lag.setHeldBack(logEnds)
 	if slices.ContainsFunc(parts, func(p route.Partition) bool { return !state.Paused(p.Topic) && t.lag.stuck(p, now) }) {
 		t.crew.again(now)
 		t.wake()
 	}
 	return nil
+}
+
+// MeasureLag measures the lag of all partitions now. The controller must have a source and positions.
+func (t *Term) MeasureLag(ctx context.Context) error { return t.takeLags(ctx) }
+
+// setHeldBack completes the latest samples with the records between their ends and the log end offsets.
+func (l *lagTable) setHeldBack(logEnds map[route.Partition]route.Offset) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for p, logEnd := range logEnds {
+		if tr := l.tracks[p]; tr != nil && tr.last.End >= 0 {
+			tr.last.HeldBack = max(0, int64(logEnd-tr.last.End))
+		}
+	}
 }
 
 // askAgain is after how long the position of a partition that was at its end is read although the source has not grown: somebody may have set it
@@ -325,7 +347,7 @@ func (l *lagTable) moved(p route.Partition, now time.Time) {
 // waitEvery is how often a wait for a lag looks.
 const waitEvery = 500 * time.Millisecond
 
-// CaughtUp returns once the committed positions of a topic (all for "") lie within lag offsets of the source's ends as they were at the call.
+// CaughtUp returns once the committed positions of a topic (all for "") lie within lag offsets of the source's log end offsets at the call.
 // When ctx ends first, ok is false and present is what remained. A position that has reached its end is not read again: with thousands of partitions
 // and some who wait, that would be most of what ZooKeeper does. ErrNoSource, ErrNoPositions, *NotFoundError.
 func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
@@ -335,25 +357,34 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 	if t.deps.Positions == nil {
 		return 0, false, ErrNoPositions
 	}
+	if err = t.refreshTopics(ctx); err != nil {
+		return 0, false, err
+	}
 	s := t.cluster.State()
 	if _, there := s.Topics[topic]; topic != "" && !there {
 		return 0, false, &NotFoundError{What: "topic", Name: topic}
 	}
 	parts := slices.DeleteFunc(s.partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
-	ends, err := t.deps.Source.Ends(ctx, parts)
+	// The checkpoints are read first. One that is past a log end offset listed later proves that the log has shrunk.
+	stored, err := t.deps.Positions.Load(ctx, parts)
+	if err != nil {
+		return 0, false, fmt.Errorf("read committed positions: %w", err)
+	}
+	ends, err := t.deps.Source.LogEnds(ctx, parts)
 	if err != nil {
 		return 0, false, fmt.Errorf("read the source's ends: %w", err)
 	}
-	if len(ends) < len(parts) {
-		return 0, false, fmt.Errorf("read the source's ends: %d of %d partitions can't be asked", len(parts)-len(ends), len(parts))
+	for _, p := range parts {
+		switch end, listed := ends[p]; {
+		case !listed:
+			return 0, false, fmt.Errorf("cannot list the log end offset of %s on the source", p)
+		case stored[p].SourceOffset > end:
+			return 0, false, &route.TruncatedError{Partition: p, Checkpoint: stored[p].SourceOffset, End: end}
+		}
 	}
 	ticker := time.NewTicker(waitEvery)
 	defer ticker.Stop()
 	for {
-		stored, err := t.deps.Positions.Load(ctx, parts)
-		if err != nil {
-			return present, false, fmt.Errorf("read committed positions: %w", err)
-		}
 		present = 0
 		parts = slices.DeleteFunc(parts, func(p route.Partition) bool {
 			left := max(0, int64(ends[p]-max(0, stored[p].SourceOffset)))
@@ -367,6 +398,9 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 		case <-ctx.Done():
 			return present, false, nil
 		case <-ticker.C:
+		}
+		if stored, err = t.deps.Positions.Load(ctx, parts); err != nil {
+			return present, false, fmt.Errorf("read committed positions: %w", err)
 		}
 	}
 }

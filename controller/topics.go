@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/route"
 )
 
@@ -49,6 +50,9 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	if err := checkTopic(name, partitions); err != nil {
 		return err
 	}
+	if selection.Internal(name) {
+		return &InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
+	}
 	if t.cluster.State().Excluded[name] {
 		if err := t.cluster.Exclude(ctx, name, false); err != nil {
 			return err
@@ -70,6 +74,9 @@ func (t *Term) AddFromSource(ctx context.Context, name string) (int32, error) {
 func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 	if err := checkTopic(name, 0); err != nil {
 		return 0, err
+	}
+	if selection.Internal(name) {
+		return 0, &InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
 	}
 	if t.deps.Source == nil {
 		return 0, ErrNoSource

@@ -50,6 +50,9 @@ const (
 	SpillFailed          Type = "spill_failed"
 	CheckpointOverridden Type = "checkpoint_overridden"
 	CertificateExpiring  Type = "certificate_expiring"
+
+	PatternMatchesNothing Type = "pattern_matches_nothing"
+	TransactionStalled    Type = "transaction_stalled"
 )
 
 // The types that coordination and federation raise. A mirror in one process raises none of them.
@@ -74,6 +77,7 @@ func Types() []Type {
 		LoopRefused, LoopsUnseen,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
+		PatternMatchesNothing, TransactionStalled,
 	}
 }
 

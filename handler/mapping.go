@@ -151,3 +151,13 @@ func (m *mapping) unrenamed(target string) (string, bool) {
 	topic := target[len(m.prefix):][:length/n]
 	return topic, m.renamed(topic) == target && illegal(topic) == ""
 }
+
+// MappingFileTopics returns the source topics of the mapping file, sorted. It returns none if the file cannot be read,
+// which ValidateNames reports.
+func (c Config) MappingFileTopics() []string {
+	if c.MappingFile == "" {
+		return nil
+	}
+	table, _ := readMapping(c.MappingFile)
+	return slices.Sorted(maps.Keys(table))
+}

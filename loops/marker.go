@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // GroupPrefix begins the names of the consumer groups that hold markers.
@@ -44,10 +46,13 @@ func (s *Selection) Takes(topic string) bool {
 		return true
 	}
 	matches := func(pattern string) bool {
+		if selection.Reserved(topic) {
+			return selection.Named(pattern, topic)
+		}
 		re, err := regexp.Compile(`^(?:` + pattern + `)$`)
 		return err != nil || re.MatchString(topic)
 	}
-	return !strings.HasPrefix(topic, "__") && slices.ContainsFunc(s.Include, matches) && !slices.ContainsFunc(s.Exclude, func(pattern string) bool {
+	return slices.ContainsFunc(s.Include, matches) && !slices.ContainsFunc(s.Exclude, func(pattern string) bool {
 		re, err := regexp.Compile(`^(?:` + pattern + `)$`)
 		return err == nil && re.MatchString(topic)
 	})

@@ -146,7 +146,7 @@ func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
 		`error    target cleanup.policy "compact" of topic compacted: the target topic removes older records of a key that the source keeps, ` +
 			`and rejects records without a key; set it to delete; ` + topicconfig.Remedy,
 		`error    route.topics.create (--create-topics) "false" of topic new: the target does not have it; create it, or let the mirror do it`,
-		`warning  route.topics.include (--topics) "nosuch": does not exist on the source; create it, or mend the name; it is mirrored once it is there`,
+		`warning  route.topics.include (--topics) "nosuch": does not exist on the source; create the topic or correct the name`,
 	} {
 		require.Contains(t, stdout, line+"\n")
 	}

@@ -74,6 +74,7 @@ func (p *preflight) checkTopics(ctx context.Context, source, target *checkedSide
 			p.checkRequestSize(target, t)
 			p.checkTarget(ctx, target, t)
 		}
+		p.checkTransactions(ctx, source, pairs)
 		p.checkOnto(ctx, source, target, pairs)
 		p.checkFilled(ctx, target, pairs)
 		p.checkClocks(ctx, source, target, pairs)
@@ -150,7 +151,6 @@ func (p *preflight) checkLoops(ctx context.Context, source, target *checkedSide,
 
 // selected are the topics that would be mirrored, as discovery would find them. Of those that would not although they are named, it tells why.
 func (p *preflight) selected(ctx context.Context, source *checkedSide, topics map[string]cluster.Topic) []*topicPair {
-	const key = "route.topics.include (--topics)"
 	same := native.SameCluster(p.settings.Route.Source.Bootstrap, p.settings.Route.Target.Bootstrap)
 	d := discovery{mapper: p.handler, filter: p.filter, oneCluster: same}
 	sifted := d.sift(topics)
@@ -165,23 +165,7 @@ func (p *preflight) selected(ctx context.Context, source *checkedSide, topics ma
 			p.add(point{bad, "route.topics.rename (--rename)", p.settings.Route.Topics.Rename, e.Reason, "exclude it, or give it another name"}, e.Topic)
 		}
 	}
-	var missing []string
-	for _, e := range sifted.excluded {
-		if e.Reason == missingReason {
-			missing = append(missing, e.Topic)
-		}
-	}
-	facts, err := source.facts(ctx, missing)
-	if err != nil {
-		p.add(source.refused(point{Key: key, Value: strings.Join(missing, ",")}, err))
-	}
-	for _, name := range missing {
-		if f := facts[name]; f != nil && cluster.Classify(f.err) == cluster.Authorization {
-			p.add(point{bad, "source rights", "no Describe", p.denial("source", onTopic("Describe")), "grant Read and Describe on the topic"}, name)
-			continue
-		}
-		p.add(point{warn, key, name, missingReason, "create it, or mend the name; it is mirrored once it is there"})
-	}
+	p.checkSelection(ctx, source, sifted.problems)
 	return pairs
 }
 

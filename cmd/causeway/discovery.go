@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -64,6 +65,7 @@ type discovery struct {
 	events                 *events.Log
 	log                    hclog.Logger
 	interval               time.Duration
+	problems               selection.Reporter
 
 	mu       sync.Mutex       // guards what follows
 	known    map[string]int32 // partitions by topic
@@ -73,6 +75,7 @@ type discovery struct {
 	asked    question
 	rounds   int           // that succeeded
 	first    chan struct{} // closed by the first round that succeeds; made by firstLocked
+	running  chan struct{} // holds a token during a round; made by exclusiveRound
 }
 
 // question is one that waits for its answer.
@@ -86,7 +89,7 @@ func (d *discovery) run(ctx context.Context) {
 	retry := retryMin
 	for {
 		wait := d.interval
-		if err := d.round(ctx); err != nil && ctx.Err() == nil {
+		if err := d.exclusiveRound(ctx); err != nil && ctx.Err() == nil {
 			d.failed(err)
 			wait = min(retry, d.interval)
 			retry = min(2*retry, retryMax)
@@ -125,6 +128,7 @@ func (d *discovery) round(ctx context.Context) error {
 	if first {
 		d.warnOfShared(s.copies)
 	}
+	d.problems.Update(d.events, s.problems)
 	d.adopt(topics, s)
 	return nil
 }
@@ -170,6 +174,7 @@ type sifted struct {
 	excluded []api.Excluded
 	refused  []api.Partition     // of those excluded ones that should be mirrored and cannot
 	copies   map[string][]string // target → its sources
+	problems []selection.Problem
 }
 
 // sift splits topics into those to mirror and those not to, with the reason.
@@ -192,6 +197,7 @@ func (d *discovery) sift(topics map[string]cluster.Topic) sifted {
 		reason := reasons[name]
 		if of, loop := s.copies[name]; loop && d.oneCluster && reason == "" {
 			reason = "source and target are one cluster, and topic " + of[0] + " is copied here: copies of copies would never end"
+			reasons[name] = reason
 		}
 		if reason == "" {
 			s.found = append(s.found, name)
@@ -199,14 +205,19 @@ func (d *discovery) sift(topics map[string]cluster.Topic) sifted {
 			s.excluded = append(s.excluded, api.Excluded{Topic: name, Reason: reason})
 		}
 	}
-	for _, name := range d.filter.Missing(func(name string) bool { _, ok := topics[name]; return ok }) {
-		s.excluded = append(s.excluded, api.Excluded{Topic: name, Reason: missingReason})
+	s.problems = d.filter.Lists().Check(selection.Source{
+		Topics: sortedKeys(topics), Refusal: func(topic string) string { return reasons[topic] },
+	})
+	for _, problem := range s.problems {
+		if problem.Reason == missingReason {
+			s.excluded = append(s.excluded, api.Excluded{Topic: problem.Text, Reason: missingReason})
+		}
 	}
 	return s
 }
 
 // missingReason is why a topic that is named and not there is left out.
-const missingReason = "does not exist on the source"
+const missingReason = selection.ReasonMissing
 
 // refusedPartitions are those of a topic that should be mirrored and cannot: to whoever looks they are halted.
 func refusedPartitions(t cluster.Topic, err error) []api.Partition {
@@ -271,13 +282,9 @@ func (d *discovery) adopt(topics map[string]cluster.Topic, s sifted) {
 		}
 		d.known[name] = max(had, n)
 	}
-	var missing []string
 	for _, e := range s.excluded {
 		if slices.Contains(d.excluded, e) {
 			continue
-		}
-		if _, exists := topics[e.Topic]; !exists {
-			missing = append(missing, e.Topic)
 		}
 		if slices.ContainsFunc(s.refused, func(p api.Partition) bool { return p.Topic == e.Topic }) {
 			news = append(news, events.Event{Type: events.PartitionHalted, Severity: events.Warning, Topic: e.Topic, Message: "topic cannot be mirrored", Reason: e.Reason})
@@ -296,9 +303,6 @@ func (d *discovery) adopt(topics map[string]cluster.Topic, s sifted) {
 	}
 	for _, e := range news {
 		d.events.Emit(e)
-	}
-	for _, topic := range missing {
-		d.log.Warn("topic is named but does not exist on the source; it is mirrored once it does", "topic", topic)
 	}
 	if len(parts) > 0 {
 		d.mirror.Add(parts...)
@@ -364,14 +368,6 @@ func (d *discovery) lacking(topic string) error {
 	for i := range d.refused {
 		if p := &d.refused[i]; topic == "" || topic == p.Topic {
 			return fmt.Errorf("topic %s cannot be mirrored: %s", p.Topic, p.Reason)
-		}
-	}
-	if topic != "" || len(d.known) > 0 {
-		return nil
-	}
-	for _, e := range d.excluded {
-		if e.Reason == missingReason {
-			return fmt.Errorf("no topic is mirrored: topic %s %s", e.Topic, e.Reason)
 		}
 	}
 	return nil

@@ -148,7 +148,9 @@ func (d discoveryHarness) types() []events.Type {
 	found := d.log.Since(0)
 	var types []events.Type
 	for i := range found {
-		types = append(types, found[i].Type)
+		if found[i].Type != events.PatternMatchesNothing { // selection_test.go covers these
+			types = append(types, found[i].Type)
+		}
 	}
 	return types
 }
@@ -340,13 +342,14 @@ func TestTopicsWithImpossibleNamesAreNotLeftOutSilently(t *testing.T) {
 	}
 }
 
-func TestWaitOverNothingIsNoSuccessWhileNamedTopicsAreMissing(t *testing.T) {
+func TestWaitForAllTopicsIncludesOneCreatedSinceTheLastRound(t *testing.T) {
 	t.Parallel()
-	d := newDiscovery(t, "absent")
+	d := newDiscovery(t, ".*")
 	require.NoError(t, d.round(t.Context()))
-	_, ok, err := (&service{mirror: d.mirror, discovery: d.discovery}).WaitCaughtUp(t.Context(), "", 0)
-	require.False(t, ok)
-	require.EqualError(t, err, "no topic is mirrored: topic absent does not exist on the source")
+	d.source.set(nil, cluster.Topic{Name: "orders", Partitions: 1})
+	_, _, err := (&service{mirror: d.mirror, discovery: d.discovery}).WaitCaughtUp(t.Context(), "", 0)
+	require.NoError(t, err)
+	require.Equal(t, []route.Partition{{Topic: "orders"}}, d.mirror.parts())
 }
 
 func TestTopicsOnOneTargetAreWarnedOfOnce(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/api"
 	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/route"
 )
 
@@ -168,12 +169,13 @@ func TestStatusSaysWhatItDoesNotKnowAndLacks(t *testing.T) {
 	t.Parallel()
 	base, _, mirror := serveAPI(t, 1)
 	_, stdout, _ := command(t.Context(), "status", "--api", base)
-	require.NotContains(t, stdout, "missing")
+	require.NotContains(t, stdout, "warning")
 	mirror.excluded = []api.Excluded{{Topic: "order", Reason: missingReason}}
+	mirror.state.Selection = []selection.Problem{{Entry: selection.Entry{Key: "--topics", Text: "order"}, Reason: missingReason}}
 	mirror.state.Partitions[0].State, mirror.state.Partitions[0].LagRecords = api.StateHalted, -1
 	code, stdout, stderr := command(t.Context(), "status", "--api", base)
 	require.Equal(t, 0, code, stderr)
-	require.Regexp(t, `(?m)^missing +order: does not exist on the source$`, stdout)
+	require.Regexp(t, `(?m)^warning +--topics: "order" does not exist on the source$`, stdout)
 	require.NotContains(t, stdout, "__internal")
 	require.Regexp(t, `(?m)^state +halted: its only partition$`, stdout)
 	require.Regexp(t, `(?m)^lag +unknown$`, stdout)

@@ -240,6 +240,7 @@ func (v *service) Snapshot() api.Snapshot {
 	s := v.mirror.Snapshot()
 	s.Partitions = slices.Concat(s.Partitions, v.discovery.halted())
 	ready, trouble := v.discovery.state()
+	s.Selection = v.discovery.problems.Problems()
 	switch {
 	case v.draining.Load():
 		s.State, s.Reason = api.StateDraining, "shutting down"
@@ -249,6 +250,8 @@ func (v *service) Snapshot() api.Snapshot {
 		s.State, s.Reason = api.StateStarting, trouble
 	case trouble != "" && s.State == api.StateMirroring:
 		s.State, s.Reason = api.StateDegraded, trouble
+	case len(s.Partitions) == 0 && s.State == api.StateMirroring:
+		s.State, s.Reason = api.StateDegraded, nothingSelected(s.Selection)
 	}
 	return s
 }
@@ -271,6 +274,11 @@ func (v *service) WaitCaughtUp(ctx context.Context, topic string, lag int64) (pr
 	}
 	if err = v.discovery.lacking(topic); err != nil {
 		return 0, false, err
+	}
+	if topic == "" { // a topic that was created since the last round counts too
+		if err = v.discovery.exclusiveRound(ctx); err != nil {
+			return 0, false, fmt.Errorf("list the topics of the source: %w", err)
+		}
 	}
 	return v.mirror.WaitCaughtUp(ctx, topic, lag)
 }

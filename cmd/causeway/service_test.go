@@ -93,7 +93,7 @@ func TestSnapshotJoinsMirrorAndDiscovery(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			m := &fakeMirror{state: api.Snapshot{State: row.mirror}}
+			m := &fakeMirror{state: api.Snapshot{State: row.mirror, Partitions: []api.Partition{{Topic: "orders"}}}}
 			if row.mirror == "degraded" {
 				m.state.Reason = "target"
 			}

@@ -81,7 +81,7 @@ func TestStandaloneMirrorsStopsAndResumes(t *testing.T) {
 		code, stdout, stderr := command(t.Context(), "wait", "--topic", "orders", "--timeout", "30s", "--api", api)
 		require.Equal(t, 0, code, stdout+stderr+p.errs.String())
 		fill(t, source, "orders", sampleRecords()...) // while it runs
-		code, stdout, stderr = command(t.Context(), "wait", "--timeout", "10s", "--api", api)
+		code, stdout, stderr = command(t.Context(), "wait", "--topic", "orders", "--timeout", "10s", "--api", api)
 		if code != 0 {
 			_, parts, _ := command(t.Context(), "partitions", "list", "-o", "json", "--api", api)
 			t.Log(round, parts)

@@ -21,8 +21,6 @@ type statusView struct {
 	api.Status
 
 	RecentEvents []events.Event `json:"recent_events"`
-
-	missing []string // topics that are named and do not exist; for the table, api.Excluded has them for programs
 }
 
 func newStatus(stdout io.Writer) *cobra.Command {
@@ -50,21 +48,18 @@ func showStatus(ctx context.Context, c *client, out *output, w io.Writer) error 
 		return err
 	}
 	view.RecentEvents = newest.Items
-	if *out == "table" && view.LeaderAddress == "" { // of a standby another process would have to be asked
-		view.missing = missingTopics(ctx, c)
-	}
 	return out.print(w, view, func(t *table) {
 		r := view.Route
 		t.row("route", routeText(r.Name))
 		t.row("state", t.painted(routeState(r.State, r.Reason, r.Partitions)))
 		t.row("partitions", t.painted(states(r.Partitions)))
-		if len(view.missing) > 0 {
-			t.row("missing", strings.Join(view.missing, ", ")+": "+missingReason)
-		}
 		for _, warning := range r.Warnings {
 			t.row("warning", warning)
 		}
 		t.row("lag", lagText(r.LagRecords))
+		if r.HeldBackRecords > 0 {
+			t.row("held back", plural(r.HeldBackRecords, "record")+", by open transactions on the source")
+		}
 		if r.SpilledBytes > 0 {
 			t.row("spilled", onDisk(r.SpilledBytes)+" wait on disk for the target")
 		}
@@ -94,20 +89,6 @@ func routeState(state, reason string, partitions map[string]int) string {
 		return state
 	}
 	return state + ", but " + states(still)
-}
-
-// missingTopics are those that are named for the mirror and do not exist; none if they cannot be told.
-func missingTopics(ctx context.Context, c *client) (names []string) {
-	var excluded api.List[api.Excluded]
-	if err := c.get(ctx, "/api/v1/excluded-topics", url.Values{"filter": {missingReason}, "limit": {"20"}}, &excluded); err != nil {
-		return nil
-	}
-	for _, e := range excluded.Items {
-		if e.Reason == missingReason {
-			names = append(names, e.Topic)
-		}
-	}
-	return names
 }
 
 // lagText is a lag in words; -1 is one that is not known.

@@ -58,6 +58,8 @@ type verdict struct {
 	NotCompared []string `json:"not_compared"`
 	// AtRisk describes the target topics that delete data earlier than their source. Equal is false if there are any.
 	AtRisk []string `json:"at_risk,omitempty"`
+	// Warnings lists the topics and patterns that are ignored or match nothing.
+	Warnings []string `json:"warnings,omitempty"`
 
 	absent []string // topics that the target lacks: a difference, told when there is no other
 }
@@ -141,6 +143,9 @@ func (v *verifyCommand) run(ctx context.Context) error {
 		fmt.Fprintln(v.stderr, "only what route.topics.include matches is compared: name topics that were added by hand with --topics")
 	}
 	found, err := job.run(ctx)
+	for _, warning := range found.Warnings {
+		fmt.Fprintln(v.stderr, "warning: "+warning)
+	}
 	if err == nil {
 		err = job.checkRetention(ctx, s.Route.Sync.Configs, &found, v.stderr)
 	}
@@ -284,6 +289,11 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	if err != nil {
 		return nil, found, err
 	}
+	held, err := v.heldBack(ctx, source, sortedKeys(topics))
+	if err != nil {
+		return nil, found, err
+	}
+	found.NotCompared = append(found.NotCompared, held...)
 	var names []string
 	for _, t := range topics {
 		names = append(names, t.Target)
@@ -335,9 +345,7 @@ func (v *verification) selected(sourceCounts, targetCounts map[string]int32) (ma
 		topics[name] = t
 		sharing[t.Target] = append(sharing[t.Target], name)
 	}
-	for _, name := range v.topics.Missing(func(name string) bool { _, ok := sourceCounts[name]; return ok }) {
-		found.NotCompared = append(found.NotCompared, fmt.Sprintf("topic %s does not exist on the source", name))
-	}
+	v.checkSelection(sourceCounts, &found)
 	for _, shared := range sortedKeys(sharing) {
 		sources := sharing[shared]
 		_, exists := targetCounts[shared]

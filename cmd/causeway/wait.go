@@ -69,7 +69,12 @@ func (w *waitCommand) run(ctx context.Context) error {
 		asked := time.Now() // the source's ends are read at the call
 		err := w.client.get(ctx, "/api/v1/wait", q, &done)
 		if err == nil {
-			return w.out.print(w.stdout, done, func(t *table) { t.row(caughtUp(done.LagRecords, asked)) })
+			return w.out.print(w.stdout, done, func(t *table) {
+				t.row(caughtUp(done.LagRecords, asked))
+				for _, warning := range done.Warnings {
+					t.row("warning: " + warning)
+				}
+			})
 		}
 		if !transient(err) || ctx.Err() != nil {
 			return err

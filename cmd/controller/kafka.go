@@ -106,6 +106,16 @@ func (k *kafka) Counts(ctx context.Context, topics ...string) (map[string]int32,
 
 // Ends implements controller.Kafka.
 func (k *kafka) Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error) {
+	return k.listEnds(ctx, parts, k.committed)
+}
+
+// LogEnds implements controller.Kafka.
+func (k *kafka) LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error) {
+	return k.listEnds(ctx, parts, false)
+}
+
+// listEnds lists the last stable offsets if stable is true, and otherwise the log end offsets.
+func (k *kafka) listEnds(ctx context.Context, parts []route.Partition, stable bool) (map[route.Partition]route.Offset, error) {
 	out := make(map[route.Partition]route.Offset, len(parts))
 	if len(parts) == 0 {
 		return out, nil
@@ -132,7 +142,7 @@ func (k *kafka) Ends(ctx context.Context, parts []route.Partition) (map[route.Pa
 			}
 		}
 	}
-	listed, err := client.ListOffsets(ctx, leaders, wire.AtEnd, k.committed)
+	listed, err := client.ListOffsets(ctx, leaders, wire.AtEnd, stable)
 	if err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", k.at.cluster.Name, err)
 	}

@@ -57,7 +57,7 @@ func (v *view) Snapshot() api.Snapshot {
 	v.joined.Store(true)
 	s := t.State()
 	known := v.crew.seen()
-	out := api.Snapshot{State: api.StateMirroring}
+	out := api.Snapshot{State: api.StateMirroring, Selection: t.SelectionProblems()}
 	for _, name := range t.Topics() {
 		topic := s.Topics[name]
 		for p := range topic.Partitions {
@@ -95,6 +95,7 @@ func (v *view) partition(t *controller.Term, s *controller.State, topic controll
 	}
 	if lag, ok := t.Lag(p); ok && (!told || one.LagRecords < 0 || one.State == api.StatePaused) { // a paused one may have no lane
 		one.SourceLastStable, one.Committed = lag.End, lag.Committed
+		one.SourceEnd, one.HeldBackRecords = lag.End+route.Offset(lag.HeldBack), lag.HeldBack
 		one.LagRecords, one.LagSeconds = lag.Records, lag.Time.Seconds()
 		if one.LagBytes = 0; lag.Records != 0 {
 			one.LagBytes = -1 // only a worker that has copied some knows about how large they are
@@ -172,5 +173,26 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (prese
 	if err != nil {
 		return 0, false, errors.New("this controller does not lead")
 	}
-	return t.CaughtUp(ctx, topic, lag)
+	if present, ok, err = t.CaughtUp(ctx, topic, lag); ok {
+		err = v.refresh(ctx, t, topic)
+	}
+	return present, ok && err == nil, err
+}
+
+// refresh updates the snapshot, which the API checks for halted partitions and risks before a wait succeeds. It fails if
+// a worker that owns a partition of the topic ("" means any) has stopped responding.
+func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) error {
+	// The error is not returned, because workers may run without an API. Their Helix states are used instead.
+	if _, _ = v.crew.look(ctx); ctx.Err() != nil {
+		return fmt.Errorf("query the workers: %w", ctx.Err())
+	}
+	silent := v.crew.Silent()
+	for name, mirrored := range t.State().Topics {
+		for p := range mirrored.Partitions {
+			if owner := mirrored.Owner(p); (topic == "" || topic == name) && !silent[owner].IsZero() {
+				return fmt.Errorf("the state of %s-%d is unknown: its worker %s does not respond", name, p, owner)
+			}
+		}
+	}
+	return t.MeasureLag(ctx)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/classic"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/offsets/zk"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -235,6 +236,9 @@ func optionTimes(v *classic.Values, s *settings) error {
 	d.First = min(d.Interval, seconds(v.Int("initWaitTimeInSeconds")))
 	d.NeedTarget, d.Expand = true, v.Bool("enableAutoTopicExpansion")
 	if !v.Bool("enableAutoWhitelist") {
+		if v.Given("patternToExcludeTopics") {
+			v.Warn("-patternToExcludeTopics has no effect without -enableAutoWhitelist true")
+		}
 		return nil
 	}
 	text := v.String("patternToExcludeTopics")
@@ -245,6 +249,7 @@ func optionTimes(v *classic.Values, s *settings) error {
 	if err != nil {
 		return fault("patternToExcludeTopics", text, "not a regular expression (RE2): "+err.Error())
 	}
+	d.Lists.Exclude = selection.Entries("-patternToExcludeTopics", text)
 	d.Refuse = func(topic string) string {
 		if exclude.MatchString(topic) {
 			return "matches the exclude pattern " + text

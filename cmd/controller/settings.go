@@ -95,6 +95,7 @@ func fromNative(path string) (settings, error) {
 	}
 	c := controller.DefaultConfig()
 	c.Discovery.Interval = f.Route.Topics.DiscoverInterval.Duration()
+	c.Discovery.Lists = filter.Lists()
 	c.Discovery.NeedTarget = !f.Route.Topics.Create
 	if len(f.Route.Topics.Include) > 0 {
 		c.Discovery.Refuse = func(topic string) string { return filter.Refusal(topic, false) }

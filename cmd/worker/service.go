@@ -28,6 +28,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -62,6 +63,8 @@ type service struct {
 	history  *engine.History
 	server   *api.Server
 	draining atomic.Bool
+	events   *events.Log
+	mappings selection.Reporter
 }
 
 // serve runs until ctx ends.
@@ -143,6 +146,7 @@ func (v *service) assemble(h *handler.Handler) error {
 		v.registry.MustRegister(engine.NewDisk(s.RouteName().String(), s.Offsets.Dir))
 	}
 	log := events.NewLog(s.RouteName(), s.id, engine.KeptEvents, v.log.Named("events"), v.registry)
+	v.events = log
 	v.history = engine.NewHistory(log, v.store, v.log.Named("events"))
 	for _, c := range []cluster.Config{s.Route.Source, s.Route.Target} {
 		if len(c.Ignored) > 0 {
@@ -215,6 +219,7 @@ func (v *service) run(ctx context.Context) error {
 		})
 	}
 	parts.Go(func() { v.remember(serving) })
+	parts.Go(func() { v.checkMappingFile(serving) })
 	if v.settings.graphite.Address != "" {
 		parts.Go(func() {
 			graphite.New(v.settings.graphite, v.log.Named("graphite"), newFigures(v, time.Now()).read).Run(serving)
@@ -320,6 +325,7 @@ func (v *service) close() error {
 // Snapshot is the data path's, seen with what is known of the cluster.
 func (v *service) Snapshot() api.Snapshot {
 	s := v.engine.Snapshot()
+	s.Selection = v.mappings.Problems()
 	joined, why := v.member.state()
 	_, suspended := v.model.Suspended()
 	switch {

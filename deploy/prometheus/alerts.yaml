@@ -62,6 +62,22 @@ groups:
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.route }} on {{ $labels.instance }} have waited for their source or target for ten minutes: their records arrive late."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitionintrouble
+      - alert: CausewayTransactionStalled
+        expr: >-
+          sum by (route, topic) (causeway_held_back_records)
+          and on (route, topic) causeway_partitions_at_risk{kind="open_transaction"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "An open transaction on the source holds back {{ $value }} records of topic {{ $labels.topic }} of {{ $labels.route }}: they are not on the target, and the lag does not count them."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaytransactionstalled
+      - alert: CausewayDataAtRisk
+        expr: sum by (route, topic, kind) (causeway_partitions_at_risk{kind!="open_transaction"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data of topic {{ $labels.topic }} of {{ $labels.route }} is copied, but is not safe on the target ({{ $labels.kind }})."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydataatrisk
       - alert: CausewayPartitionUnmirrored
         expr: >-
           count by (route) (causeway_controller_lag_records > 0 unless on (route, topic, partition) causeway_lag_records) > 0

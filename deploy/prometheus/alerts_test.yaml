@@ -107,6 +107,32 @@ tests:
               summary: "3 partitions of r on w1 have waited for their source or target for ten minutes: their records arrive late."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitionintrouble
 
+  - name: one transaction hangs, others are short, and one topic has another risk
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x60"}
+      - {series: 'causeway_held_back_records{route="r",instance="w1",topic="short",partition="0"}', values: "20x60"}
+      - {series: 'causeway_held_back_records{route="r",instance="w1",topic="t",partition="0"}', values: "5001x20"}
+      - {series: 'causeway_partitions_at_risk{route="r",instance="w1",topic="t",kind="open_transaction"}', values: "_ 1x19"}
+      - {series: 'causeway_partitions_at_risk{route="r",instance="w1",topic="u",kind="config_conflict"}', values: "3x60"}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: CausewayTransactionStalled, exp_alerts: []}
+      - eval_time: 10m
+        alertname: CausewayTransactionStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, route: r, topic: t}
+            exp_annotations:
+              summary: "An open transaction on the source holds back 5001 records of topic t of r: they are not on the target, and the lag does not count them."
+              runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaytransactionstalled
+      - {eval_time: 40m, alertname: CausewayTransactionStalled, exp_alerts: []}
+      - eval_time: 10m
+        alertname: CausewayDataAtRisk
+        exp_alerts:
+          - exp_labels: {severity: warning, route: r, topic: u, kind: config_conflict}
+            exp_annotations:
+              summary: "The data of topic u of r is copied, but is not safe on the target (config_conflict)."
+              runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydataatrisk
+
   - name: the target takes less than the source gives, and then nothing
     interval: 1m
     input_series:

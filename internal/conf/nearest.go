@@ -34,12 +34,12 @@ func nearest(name string, known []string) (best string, near bool) {
 	if len(known) == 0 {
 		return "", false
 	}
-	best = slices.MinFunc(known, func(a, b string) int { return distance(name, a) - distance(name, b) })
-	return best, distance(name, best) <= max(len(name), len(best))/2 || strings.HasPrefix(best, name)
+	best = slices.MinFunc(known, func(a, b string) int { return Distance(name, a) - Distance(name, b) })
+	return best, Distance(name, best) <= max(len(name), len(best))/2 || strings.HasPrefix(best, name)
 }
 
-// distance is how many letters must be inserted, deleted, replaced or swapped with their neighbour; case and the kind of dash don't count.
-func distance(a, b string) int {
+// Distance is how many letters must be inserted, deleted, replaced or swapped with their neighbour; case and the kind of dash don't count.
+func Distance(a, b string) int {
 	plain := strings.NewReplacer("-", "_")
 	a, b = plain.Replace(strings.ToLower(a)), plain.Replace(strings.ToLower(b))
 	rows := make([][]int, len(a)+1)

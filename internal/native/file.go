@@ -46,6 +46,8 @@ type Route struct {
 	DeadLetter DeadLetter        `yaml:"dead_letter"`
 	Loops      string            `yaml:"loops"` // of topics that would go in a circle: refuse, or drop what the other route brought
 	Limits     Limits            `yaml:"limits"`
+
+	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout"` // how long an open transaction on the source may hold back records before the partition is at risk
 }
 
 // Sync is what the route copies in addition to records.
@@ -66,7 +68,7 @@ type Limits struct {
 
 // Topics is which topics, under which names.
 type Topics struct {
-	Include          []string      `yaml:"include"`           // patterns (RE2, whole name) of the topics to copy; internal topics are left out
+	Include          []string      `yaml:"include"`           // patterns (RE2, whole name) of the topics to copy; a topic that starts with __ must be named literally
 	Exclude          []string      `yaml:"exclude"`           // patterns of those among them that are not copied
 	Create           bool          `yaml:"create"`            // whether topics that the target lacks are created
 	DiscoverInterval conf.Duration `yaml:"discover_interval"` // how often new topics and partitions are looked for
@@ -176,6 +178,8 @@ func Default() File {
 			Target: cluster.Config{Name: "target"},
 			Topics: Topics{Create: true, DiscoverInterval: seconds(30), Config: handler.DefaultConfig()},
 			Start:  "earliest", Isolation: "read_committed", Delivery: deliveryExactlyOnce, On: defaultPolicies(), DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}, Loops: "refuse",
+
+			TransactionStallTimeout: seconds(30),
 		},
 		Worker: Worker{
 			Streams: 4, Fetchers: 4, Memory: 256 << 20, InFlight: "auto", AckWindow: 1,

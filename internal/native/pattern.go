@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // Filter decides which topics of the source are mirrored.
 type Filter struct {
 	include, exclude []pattern
+	lists            selection.Lists
 }
 
 // pattern is one RE2 expression that a topic's whole name must match.
@@ -40,16 +43,13 @@ func compilePattern(text string) (pattern, error) {
 	return pattern{text: text, re: re}, nil
 }
 
-// name returns the topic that the pattern names literally, if it does.
-func (p pattern) name() (string, bool) {
-	unescaped := strings.NewReplacer(`\.`, ".", `\-`, "-").Replace(p.text)
-	return unescaped, plainName.MatchString(unescaped)
-}
-
 // Refusal says why a topic is not mirrored; "" means that it is.
 func (f Filter) Refusal(topic string, internal bool) string {
-	if internal || strings.HasPrefix(topic, "__") {
+	if internal || selection.Internal(topic) {
 		return "internal topic"
+	}
+	if selection.Reserved(topic) && !f.named(topic) {
+		return "patterns skip topics that start with __; name the topic literally to mirror it"
 	}
 	for _, p := range f.exclude {
 		if p.re.MatchString(topic) {
@@ -62,17 +62,6 @@ func (f Filter) Refusal(topic string, internal bool) string {
 		}
 	}
 	return "matches no include pattern"
-}
-
-// Missing lists the topics that are named literally and match nothing that exists.
-func (f Filter) Missing(exists func(string) bool) []string {
-	var names []string
-	for _, p := range f.include {
-		if name, literal := p.name(); literal && !exists(name) {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // SplitPatterns cuts a list at its commas, but not at those inside (), [] or {} or after a backslash, which belong to an expression.

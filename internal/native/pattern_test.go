@@ -44,10 +44,14 @@ func TestRefusal(t *testing.T) {
 	}
 }
 
-func TestMissingNamesOnlyLiterals(t *testing.T) {
+func TestLiterallyNamedTopicWithTwoUnderscoresIsMirrored(t *testing.T) {
 	t.Parallel()
-	f := filterOf(t, []string{"orders", "eu.bills", `eu\.pay`, "clicks.*", "there"}, nil)
-	require.Equal(t, []string{"orders", "eu.bills", "eu.pay"}, f.Missing(func(name string) bool { return name == "there" }))
+	f := filterOf(t, []string{".*", "__connect-offsets", "orders|__connect-status", "__consumer_offsets", "__vendor"}, nil)
+	require.Empty(t, f.Refusal("__connect-offsets", false))
+	require.Empty(t, f.Refusal("__connect-status", false))
+	require.NotEmpty(t, f.Refusal("__connect-configs", false), "only a pattern matches it")
+	require.NotEmpty(t, f.Refusal("__consumer_offsets", true))
+	require.NotEmpty(t, f.Refusal("__vendor", true))
 }
 
 func TestCompilePattern(t *testing.T) {

@@ -46,6 +46,7 @@ func (f *File) ValidateRoute() error {
 		validateReplicationFactor(r.Topics.ReplicationFactor),
 		Prefixed(r.Sync.Configs.Validate(), "route.sync.configs."),
 		f.ValidateModes(),
+		Positive("route.transaction_stall_timeout", r.TransactionStallTimeout),
 	}
 	for _, name := range []struct{ key, value string }{
 		{"route.source.name (--source-name)", r.Source.Name}, {"route.target.name (--target-name)", r.Target.Name}, {"route.id", r.ID},
@@ -175,6 +176,7 @@ func (f *File) Filter() (Filter, error) {
 	}
 	filter.include = compile("include", "--topics", f.Route.Topics.Include)
 	filter.exclude = compile("exclude", "--exclude", f.Route.Topics.Exclude)
+	filter.lists = f.topicLists()
 	return filter, errors.Join(faults...)
 }
 

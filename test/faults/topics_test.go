@@ -109,6 +109,7 @@ type place struct {
 	LagSeconds float64 `json:"lag_seconds"`
 
 	SpilledBytes int64 `json:"spilled_bytes"`
+	HeldBack     int64 `json:"held_back_records"`
 }
 
 // places are the partitions of a topic, in order.

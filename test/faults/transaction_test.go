@@ -24,10 +24,14 @@ func TestTransactionOpenOverAKillIsCopiedOnceItIsCommitted(t *testing.T) {
 	require.NoError(t, cl.BeginTransaction())
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("000000000001 first")}).FirstErr())
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500, First: 100})
-	m.caughtUp(t, topic) // as far as a reader could see
+	onlyHeldBackRecordsRemain := func() bool {
+		p := m.places(t, topic)
+		return len(p) == 1 && p[0].LagRecords == 0 && p[0].HeldBack == 501
+	}
+	require.Eventually(t, onlyHeldBackRecordsRemain, caughtWithin, 50*time.Millisecond)
 	m.kill(t)
 	m.start(t)
-	m.caughtUp(t, topic)
+	require.Eventually(t, onlyHeldBackRecordsRemain, caughtWithin, 50*time.Millisecond)
 	require.NoError(t, cl.EndTransaction(t.Context(), kgo.TryCommit))
 	admin := kadm.NewClient(k.Client(t))
 	require.Eventually(t, func() bool { // the marker is written after the answer

@@ -21,6 +21,8 @@ export interface Route {
   records_per_second: number;
   bytes_per_second: number;
   spilled_bytes: number;
+  held_back_records: number;
+  warnings: string[];
 }
 
 export interface Topic {
@@ -54,6 +56,8 @@ export interface Partition {
   records_per_second: number;
   bytes_per_second: number;
   spilled_bytes: number;
+  held_back_records: number;
+  risk: string;
   path: string;
   last_error: string;
 }

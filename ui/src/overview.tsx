@@ -18,6 +18,7 @@ export function Overview({ status, events, workers }: { status: Status; events: 
         <Picture status={status} workers={workers} />
         <dl class="figures">
           <Figure name="Lag" value={records(route.lag_records)} />
+          {route.held_back_records > 0 && <Figure name="Held back" value={records(route.held_back_records)} note="by open transactions on the source" />}
           {route.spilled_bytes > 0 && <Figure name="Spilled" value={bytes(route.spilled_bytes)} note="waits on disk for the target" />}
           <Figure name="Records" value={perSecond(route.records_per_second)} />
           <Figure name="Bytes" value={bytesPerSecond(route.bytes_per_second)} note="as they go over the wire, compressed" />
@@ -55,15 +56,22 @@ export function Overview({ status, events, workers }: { status: Status; events: 
 
 const shown = 10; // partitions of each kind of trouble
 
-/** The partitions that need somebody, each with its reason. Nothing, if there are none. */
+/** The partitions that need somebody, each with its reason, and the warnings of the route. Nothing, if there are none. */
 function Trouble({ status }: { status: Status }): JSX.Element | null {
   const kinds = troubled.filter((s) => status.route.partitions[s]);
-  if (kinds.length === 0) return null;
+  const { warnings } = status.route;
+  if (kinds.length === 0 && warnings.length === 0) return null;
   return (
     <Panel title="Needs attention" id="trouble">
       <ul class="trouble">
         {kinds.map((s) => (
           <Kind key={s} state={s} n={status.route.partitions[s] ?? 0} can={powers(status).topics} />
+        ))}
+        {warnings.map((warning) => (
+          <li key={warning}>
+            <Badge state="warning" />
+            <span class="why">{warning}</span>
+          </li>
         ))}
       </ul>
     </Panel>

@@ -111,6 +111,8 @@ function Row({ of: p, can, workers }: { of: Partition; can: deeds.Powers; worker
       <td data-label="State" class="whole">
         <Badge state={p.state} />
         {trouble && <small class="why">{trouble}</small>}
+        {p.risk && p.risk !== p.reason && <small class="why">{p.risk}</small>}
+        {p.held_back_records > 0 && <small class="why">{records(p.held_back_records)} held back by an open transaction</small>}
         {p.spilled_bytes > 0 && <small class="why">{bytes(p.spilled_bytes)} spilled to disk</small>}
       </td>
       <td data-label="Lag" class="number" title={exact(p.lag_records)}>

@@ -92,6 +92,7 @@ func Config(f *native.File, now time.Time) (connector.Config, error) {
 	cfg.Selection = Selection(f)
 	cfg.DropLoops = f.Route.Loops == native.LoopsDrop
 	cfg.LoopInterval = f.Route.Topics.DiscoverInterval.Duration()
+	cfg.TransactionStallTimeout = f.Route.TransactionStallTimeout.Duration()
 	cfg.On = mirror.PoliciesOf(f.Route.On)
 	cfg.Spill = f.Spill()
 	cfg.DeadLetter = f.Route.DeadLetter.Topic
@@ -134,7 +135,7 @@ func (e *Engine) Snapshot() api.Snapshot {
 			Extent:   api.Extent{SourceStart: p.Extent.Start, SourceEnd: p.Extent.End, SourceLastStable: p.Extent.LastStable},
 			Position: p.Position, Acked: p.Acked, Committed: p.Committed, TargetEnd: p.TargetEnd,
 			LagRecords: p.LagRecords, LagBytes: p.LagBytes, LagSeconds: p.LagSeconds, RecordsPerSecond: p.RecordsPerSecond, BytesPerSecond: p.BytesPerSecond,
-			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, Risk: p.Risk,
+			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, Risk: p.Risk, HeldBackRecords: p.HeldBack,
 		}
 	}
 	return s

@@ -1,0 +1,71 @@
+package connector_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/operator"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// The transaction opens while the partition is idle or paused, so no fetch response contains a record.
+func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"idle", "paused"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			k := kafkatest.Shared(t, kafkatest.Kafka3)
+			topic := "hanging-" + mode
+			k.CreateTopic(t, topic, 1, nil)
+			plain := k.Client(t, kgo.DefaultProduceTopic(topic))
+			produce(t, plain, kgo.StringRecord("before"))
+			store, err := bolt.Open(t.TempDir())
+			require.NoError(t, err)
+			c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) {
+				cfg.TransactionStallTimeout = 200 * time.Millisecond
+			})
+			c.Add(parts(topic, 1)...)
+			caughtUp(t, c, topic)
+			c.Configure(topic, operator.Topic{Settings: operator.Settings{Paused: mode == "paused"}})
+
+			open := k.Client(t, kgo.TransactionalID(topic), kgo.TransactionTimeout(5*time.Minute), kgo.DefaultProduceTopic(topic))
+			require.NoError(t, open.BeginTransaction())
+			produce(t, open, kgo.StringRecord("open"))
+			produce(t, plain, kgo.StringRecord("held back"), kgo.StringRecord("held back"))
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			_, ok, _ := c.WaitCaughtUp(ctx, topic, 0)
+			require.False(t, ok)
+
+			stalls := func() (n int) {
+				for _, e := range log.Since(0) {
+					if e.Type == events.TransactionStalled {
+						n++
+					}
+				}
+				return n
+			}
+			require.Eventually(t, func() bool {
+				p := c.Status().Partitions[0]
+				return p.HeldBack == 3 && p.Risk != "" && p.State != "mirroring" && stalls() > 0
+			}, time.Minute, 20*time.Millisecond)
+
+			require.NoError(t, open.EndTransaction(t.Context(), kgo.TryAbort))
+			c.Configure(topic, operator.Topic{})
+			caughtUp(t, c, topic)
+			require.Eventually(t, func() bool {
+				p := c.Status().Partitions[0]
+				return p.HeldBack == 0 && p.Risk == "" && p.State == "mirroring"
+			}, time.Minute, 20*time.Millisecond)
+			require.Equal(t, 1, stalls())
+			require.Len(t, read(t, k.Bootstrap(), topic+"-copy", 3), 3)
+		})
+	}
+}

@@ -1,0 +1,58 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/selection"
+)
+
+// mirroredKey is how messages name the topics that the cluster has been given, by discovery or through the REST API.
+const mirroredKey = "mirrored topics"
+
+// SelectionProblems returns the topics and patterns that were ignored or matched nothing at the last discovery.
+func (t *Term) SelectionProblems() []selection.Problem { return t.problems.Problems() }
+
+// checkSelection compares the topic lists and the mirrored topics with the partition counts of the source. excluded
+// contains the reasons why discovery did not add topics.
+func (t *Term) checkSelection(source map[string]int32, excluded map[string]string) {
+	s, discovery := t.cluster.State(), t.cfg.Discovery
+	names := slices.Sorted(maps.Keys(source))
+	var incomplete []selection.Problem
+	report := func(topic, reason, hint string) {
+		incomplete = append(incomplete, selection.Problem{
+			Entry: selection.Entry{Key: mirroredKey, Text: topic}, Reason: reason, Hint: hint, Blocking: true,
+		})
+	}
+	for _, name := range names {
+		topic, mirrored := s.Topics[name]
+		switch {
+		case mirrored && topic.Partitions < source[name]:
+			report(name, fmt.Sprintf("has %d partitions on the source, but only %d are mirrored", source[name], topic.Partitions),
+				"expand the topic")
+		case mirrored || excluded[name] == "" || s.Excluded[name]:
+		case len(discovery.Lists.Include) > 0 && discovery.Refuse(name) == "":
+			// uReplicator's auto-whitelist has no include list. It selects only the topics that both clusters have.
+			report(name, "is selected but not mirrored: "+excluded[name], "")
+		}
+	}
+	lists := discovery.Lists
+	lists.Added = selection.Entries(mirroredKey, s.names()...)
+	problems := lists.Check(selection.Source{Topics: names, Refusal: func(topic string) string { return excluded[topic] }})
+	t.problems.Update(t.deps.Events, slices.Concat(incomplete, problems))
+}
+
+// refreshTopics makes sure that the topics and partitions that the source has now are mirrored or reported.
+func (t *Term) refreshTopics(ctx context.Context) error {
+	if t.cfg.Discovery.Interval > 0 {
+		return t.discover(ctx)
+	}
+	source, err := t.deps.Source.Counts(ctx)
+	if err != nil {
+		return fmt.Errorf("list the source's topics: %w", err)
+	}
+	t.checkSelection(source, nil)
+	return nil
+}

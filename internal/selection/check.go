@@ -1,0 +1,184 @@
+package selection
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Entry is one item of a topic list.
+type Entry struct {
+	Key  string // the config key or option that contains the item
+	Text string
+}
+
+// Entries returns the items of one config key or option.
+func Entries(key string, texts ...string) []Entry {
+	entries := make([]Entry, len(texts))
+	for i, text := range texts {
+		entries[i] = Entry{Key: key, Text: text}
+	}
+	return entries
+}
+
+// Lists are all places in which an operator refers to source topics.
+type Lists struct {
+	Include, Exclude []Entry // RE2 patterns that must match the whole name
+	Added            []Entry // names of topics that are mirrored without a pattern
+	Settings         []Entry // names of topics that have a mapping, a filter or another setting
+}
+
+// Source describes the source cluster.
+type Source struct {
+	// Topics are the names of its topics, sorted. Internal topics may be omitted.
+	Topics []string
+	// Refusal returns why one of the topics is not mirrored, or "" if it is mirrored.
+	Refusal func(topic string) string
+}
+
+// Reasons that callers distinguish.
+const (
+	ReasonMissing  = "does not exist on the source"
+	ReasonInternal = "is an internal topic of the brokers and cannot be mirrored"
+)
+
+// Problem is an entry that does not have the effect that the operator probably intended.
+type Problem struct {
+	Entry
+
+	Reason string
+	Hint   string // the likely correction; may be empty
+	// Blocking means that data which the operator asked for is not mirrored, so the route cannot be caught up.
+	// Text is then the name of the topic.
+	Blocking bool
+}
+
+// String returns the problem as one line.
+func (p Problem) String() string {
+	text := p.Key + `: "` + p.Text + `" ` + p.Reason
+	if p.Hint != "" {
+		text += "; " + p.Hint
+	}
+	return text
+}
+
+// maxHints bounds the work of one check: a hint compares its entry with every topic, and a mapping file that several
+// routes share can have thousands of unused entries.
+const maxHints = 20
+
+// Check returns the entries that are ignored or match nothing. Each alternative of a|b is checked separately.
+func (l Lists) Check(source Source) []Problem {
+	c := checker{Source: source, seen: map[Entry]bool{}}
+	for _, e := range l.Include {
+		for _, text := range alternatives(e.Text) {
+			c.include(Entry{Key: e.Key, Text: text})
+		}
+	}
+	for _, e := range l.Added {
+		c.required(e)
+	}
+	for _, e := range l.Exclude {
+		for _, text := range alternatives(e.Text) {
+			c.exclude(Entry{Key: e.Key, Text: text})
+		}
+	}
+	for _, e := range l.Settings {
+		c.setting(e)
+	}
+	return c.problems
+}
+
+type checker struct {
+	Source
+
+	problems []Problem
+	seen     map[Entry]bool
+}
+
+func (c *checker) exists(topic string) bool {
+	_, found := slices.BinarySearch(c.Topics, topic)
+	return found
+}
+
+// add records a problem once. hint may be nil.
+func (c *checker) add(p Problem, hint func(text string, topics []string) string) {
+	id := p.Entry
+	if p.Blocking {
+		id.Key = "" // a topic can be both included and added
+	}
+	if c.seen[id] {
+		return
+	}
+	c.seen[id] = true
+	if hint != nil && len(c.problems) < maxHints {
+		p.Hint = hint(p.Text, c.Topics)
+	}
+	c.problems = append(c.problems, p)
+}
+
+// required checks the name of a topic that must be mirrored.
+func (c *checker) required(e Entry) {
+	switch {
+	case Internal(e.Text):
+		c.add(Problem{Entry: e, Reason: ReasonInternal, Hint: "remove it from the list", Blocking: true}, nil)
+	case !c.exists(e.Text):
+		c.add(Problem{Entry: e, Reason: ReasonMissing, Blocking: true}, NameHint)
+	default:
+		if reason := c.Refusal(e.Text); reason != "" {
+			c.add(Problem{Entry: e, Reason: "is not mirrored: " + reason}, nil)
+		}
+	}
+}
+
+func (c *checker) include(e Entry) {
+	name, isName := literal(e.Text)
+	if isName && c.exists(name) {
+		c.required(Entry{Key: e.Key, Text: name})
+		return
+	}
+	found := matching(e.Text, c.Topics)
+	switch {
+	case isName && len(found) == 0: // otherwise its dots match other characters, so it is a pattern
+		c.required(Entry{Key: e.Key, Text: name})
+	case len(found) == 0:
+		c.add(Problem{Entry: e, Reason: "matches no topic on the source"}, patternHint)
+	case !slices.ContainsFunc(found, func(topic string) bool { return c.Refusal(topic) == "" }):
+		reason := fmt.Sprintf("matches only topics that are not mirrored, such as %s: %s", found[0], c.Refusal(found[0]))
+		c.add(Problem{Entry: e, Reason: reason}, nil)
+	default:
+		c.glob(e, found)
+	}
+}
+
+func (c *checker) exclude(e Entry) {
+	if name, ok := literal(e.Text); ok && c.exists(name) {
+		return
+	}
+	switch found := matching(e.Text, c.Topics); {
+	case len(found) > 0:
+		c.glob(e, found)
+	case len(matching(e.Text, internalTopics())) == 0:
+		c.add(Problem{Entry: e, Reason: "matches no topic on the source"}, patternHint)
+	}
+}
+
+// glob reports a pattern such as orders*, which matches the topic orders but was probably also meant to match orders-eu.
+func (c *checker) glob(e Entry, found []string) {
+	meant, ok := fromGlob(e.Text)
+	if !ok {
+		return
+	}
+	for _, topic := range matching(meant, c.Topics) {
+		if !slices.Contains(found, topic) {
+			c.add(Problem{Entry: e, Reason: "does not match topic " + topic}, patternHint)
+			return
+		}
+	}
+}
+
+func (c *checker) setting(e Entry) {
+	if !c.exists(e.Text) {
+		c.add(Problem{Entry: e, Reason: "has no effect: the source has no such topic"}, NameHint)
+	} else if reason := c.Refusal(e.Text); reason != "" {
+		c.add(Problem{Entry: e, Reason: "has no effect because the topic is not mirrored: " + reason}, nil)
+	}
+}

@@ -1,0 +1,81 @@
+package selection
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// topicName matches every legal topic name. A pattern of this form is meant as a name, even if it contains dots.
+var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+
+// internalTopics are the topics that brokers mark as internal. Many ways of listing topics omit them.
+func internalTopics() []string {
+	return []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
+}
+
+// Internal reports whether Kafka brokers mark the topic as internal.
+func Internal(topic string) bool { return slices.Contains(internalTopics(), topic) }
+
+// Reserved reports whether a topic is mirrored only if it is named literally. By convention, a name that starts with two
+// underscores belongs to infrastructure such as Kafka Connect.
+func Reserved(topic string) bool { return strings.HasPrefix(topic, "__") }
+
+// Named reports whether a pattern, or one of its alternatives, is the literal name of the topic.
+func Named(pattern, topic string) bool {
+	return slices.ContainsFunc(alternatives(pattern), func(text string) bool {
+		name, ok := literal(text)
+		return ok && name == topic
+	})
+}
+
+// literal returns the topic that a pattern names literally, if it does.
+func literal(pattern string) (string, bool) {
+	name := strings.TrimSuffix(strings.TrimPrefix(pattern, "^"), "$")
+	name = strings.ReplaceAll(strings.ReplaceAll(name, `\.`, "."), `\-`, "-")
+	return name, topicName.MatchString(name)
+}
+
+// groupOfAlternatives matches a pattern that is one group without nested groups, such as ^(a|b)$.
+var groupOfAlternatives = regexp.MustCompile(`^\^?\((?:\?:)?([^()]*)\)\$?$`)
+
+// alternatives splits a|b and (a|b) into a and b, which is how MirrorMaker users write a list of topics.
+func alternatives(pattern string) []string {
+	if strings.Contains(strings.ReplaceAll(pattern, "(?:", ""), "(?") {
+		return []string{pattern} // a flag such as (?i) also applies to the alternatives after it
+	}
+	if group := groupOfAlternatives.FindStringSubmatch(pattern); group != nil {
+		pattern = group[1]
+	}
+	var parts []string
+	start, depth := 0, 0
+	for i := 0; i < len(pattern); i++ {
+		switch pattern[i] {
+		case '\\':
+			i++
+		case '(', '[':
+			depth++
+		case ')', ']':
+			depth--
+		case '|':
+			if depth == 0 {
+				parts, start = append(parts, pattern[start:i]), i+1
+			}
+		}
+	}
+	return slices.DeleteFunc(append(parts, pattern[start:]), func(part string) bool { return part == "" })
+}
+
+// matching returns the topics whose whole name matches a pattern. An invalid pattern matches nothing.
+func matching(pattern string, topics []string) (found []string) {
+	re, err := regexp.Compile(`^(?:` + pattern + `)$`)
+	if err != nil {
+		return nil
+	}
+	for _, topic := range topics {
+		if re.MatchString(topic) {
+			found = append(found, topic)
+		}
+	}
+	return found
+}
