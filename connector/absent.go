@@ -43,9 +43,9 @@ func (c *Connector) unknown(t *pair, name string, cause error) error {
 	return err
 }
 
-// leaveOutHiddenTargets halts the topics whose target topic the principal may not describe. Such a topic may exist, so it
+// haltHiddenTargets halts the topics whose target topic the principal may not describe. Such a topic may exist, so it
 // must not be treated as missing.
-func (c *Connector) leaveOutHiddenTargets(byTopic map[string]*pair, target *wire.Metadata) {
+func (c *Connector) haltHiddenTargets(byTopic map[string]*pair, target *wire.Metadata) {
 	for _, t := range byTopic {
 		if err := target.Topics[t.topic.Target].Err; t.topic.Source != "" && cluster.Classify(err) == cluster.Authorization {
 			c.leaveOut(t, err)

@@ -126,7 +126,7 @@ func (q *loopChecks) retain(assigned func() map[string]bool) (topics map[string]
 	return topics, checked
 }
 
-// checkLoops requests a step for the topics that are being started. It leaves out those that must wait for the step and
+// checkLoops requests a step for the topics that are being started. It excludes those that must wait for the step and
 // those that would be copied in a loop. It reports whether any topic remains.
 func (c *Connector) checkLoops(ctx context.Context, step loopStep, ends loops.Ends, byTopic map[string]*pair) bool {
 	topics := make(map[string]string, len(byTopic))
@@ -150,15 +150,15 @@ func (c *Connector) checkLoops(ctx context.Context, step loopStep, ends loops.En
 		case rejected[name] != nil:
 			c.leaveOut(t, &haltError{rejected[name]})
 		case waits:
-			c.leaveOutWaiting(t)
+			c.excludeWaiting(t)
 		}
 		remaining = remaining || byTopic[name].topic.Source != ""
 	}
 	return remaining
 }
 
-// leaveOutWaiting removes the partitions that must wait for the loop check from this start attempt.
-func (c *Connector) leaveOutWaiting(t *pair) {
+// excludeWaiting removes the partitions that must wait for the loop check from this start attempt.
+func (c *Connector) excludeWaiting(t *pair) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t.parts = slices.DeleteFunc(t.parts, func(p *partition) bool {

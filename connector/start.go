@@ -176,7 +176,7 @@ func (c *Connector) targets(ctx context.Context, names []string, byTopic map[str
 		return err
 	}
 	c.leaveOutOnto(names, byTopic, source, target)
-	c.leaveOutHiddenTargets(byTopic, target)
+	c.haltHiddenTargets(byTopic, target)
 	ends, err := c.circleEnds(ctx, source, target)
 	if err != nil {
 		return err

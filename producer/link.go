@@ -322,7 +322,7 @@ func (l *link) answered(r *request, now time.Time, trip time.Duration, ok bool) 
 	}
 	if ok {
 		l.window.answered(now, int64(r.size), trip, r.alone)
-		l.sizes.answered = max(l.sizes.answered, r.size+r.overhead)
+		l.sizes.completed = max(l.sizes.completed, r.size+r.overhead)
 	} else {
 		l.sizes.lost = max(l.sizes.lost, r.size+r.overhead)
 	}

@@ -36,7 +36,7 @@ func (r *request) add(s *Slot, b batch.Batch, all bool) {
 	r.items = append(r.items, item{s, b, all})
 	r.size += len(b)
 	r.overhead += wire.BatchOverhead(s.target.Topic)
-	s.unanswered.Add(1)
+	s.inFlight.Add(1)
 	r.all = r.all || all
 }
 
@@ -96,7 +96,7 @@ func (r *request) answered(resp *kmsg.ProduceResponse, err error) {
 			r.link.p.metrics.errors.WithLabelValues(fault.Code).Inc()
 		}
 		it.slot.lane.Answer(r.all, base, fault)
-		if it.slot.unanswered.Add(-1) == 0 && it.slot.waitsForResponses.Swap(false) {
+		if it.slot.inFlight.Add(-1) == 0 && it.slot.waitsForResponses.Swap(false) {
 			it.slot.Wake()
 		}
 		if it.slot.private.Load() {

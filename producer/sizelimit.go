@@ -40,7 +40,7 @@ type sizeLimit struct {
 }
 
 // connectionSizes are the largest request sizes seen on one connection.
-type connectionSizes struct{ answered, lost int }
+type connectionSizes struct{ completed, lost int }
 
 // bytes returns the limit, or math.MaxInt if none is known.
 func (s *sizeLimit) bytes() int {
@@ -55,7 +55,7 @@ func (s *sizeLimit) bytes() int {
 
 // disconnected records how a connection ended.
 func (s *sizeLimit) disconnected(err error, sizes connectionSizes) {
-	if !closedByPeer(err) || sizes.lost <= max(sizes.answered, smallestLimit) {
+	if !closedByPeer(err) || sizes.lost <= max(sizes.completed, smallestLimit) {
 		s.suspicious = 0
 		return
 	}
@@ -125,7 +125,7 @@ func (p *sizeProbe) accepts(ctx context.Context, size int) bool {
 	return false
 }
 
-// findLimit returns the size of the largest accepted request if it is below suspect, and 0 otherwise or if in doubt.
+// findLimit returns the size of the largest accepted request if it is below suspect, and 0 otherwise or if the result is inconclusive.
 func (p *sizeProbe) findLimit(ctx context.Context, suspect int) int {
 	if p.accepts(ctx, suspect) || !p.accepts(ctx, smallestLimit) {
 		return 0
@@ -186,7 +186,7 @@ func (e *RequestTooLargeError) MaxBatchBytes() int { return e.Limit - e.Overhead
 // order, so while earlier batches are in flight the slot is only marked, and is woken by the last of their responses.
 func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
 	s.waitsForResponses.Store(true)
-	if s.unanswered.Load() > 0 {
+	if s.inFlight.Load() > 0 {
 		return
 	}
 	s.waitsForResponses.Store(false)

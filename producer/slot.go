@@ -39,8 +39,8 @@ type Slot struct {
 	private atomic.Bool // goes over a connection of its own, since its answers were late
 	prompt  atomic.Bool // while it does: the last answer came in time, and the lane has it
 
-	unanswered        atomic.Int32 // batches taken from the lane whose result the lane has not received yet
-	waitsForResponses atomic.Bool  // must be woken when unanswered reaches 0
+	inFlight          atomic.Int32 // batches taken from the lane whose result the lane has not received yet
+	waitsForResponses atomic.Bool  // must be woken when inFlight reaches 0
 
 	flying int    // unanswered batches; belongs to the link and is guarded by its mutex
 	read   found  // of the target's log; belongs to the inquiry under way
