@@ -18,7 +18,7 @@ import (
 var (
 	ErrExists   = errors.New("it exists already")
 	ErrNotFound = errors.New("it does not exist")
-	ErrAbsent   = errors.New("the source cluster does not have it")
+	ErrAbsent   = errors.New("the source cluster does not list the topic")
 	ErrNoSource = errors.New("the source cluster is not configured")
 	ErrAlready  = errors.New("it is so already")
 	ErrInvalid  = errors.New("the request is not valid")

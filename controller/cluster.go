@@ -174,6 +174,8 @@ type Coordinator interface {
 type Kafka interface {
 	// Counts gives the partitions of each topic, internal ones left out: of those named, or of all. A topic that is not there is not in the answer.
 	Counts(ctx context.Context, topics ...string) (map[string]int32, error)
+	// HiddenTopics returns an authorization error for each of the named topics that the principal may not describe.
+	HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error)
 	// Ends gives the offset that a mirror can reach at the moment: the last stable one under read_committed, else the high watermark.
 	// Partitions that can't be asked are left out.
 	Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)

@@ -68,7 +68,7 @@ func (t *Term) discover(ctx context.Context) error {
 		}
 		found = append(found, Topic{Name: name, Partitions: source[name]})
 	}
-	t.missing(s, source, report)
+	t.missing(ctx, s, source, report)
 	t.report.Store(report)
 	if len(found) > 0 {
 		if err = t.adopt(ctx, found); err != nil {
@@ -76,7 +76,7 @@ func (t *Term) discover(ctx context.Context) error {
 			failed += int64(len(found))
 		}
 	}
-	t.checkSelection(source, report.excluded)
+	t.checkSelection(ctx, source, report.excluded)
 	t.tallies.discoveries.Add(1)
 	t.tallies.failed.Store(failed)
 	return errors.Join(faults...)
@@ -164,14 +164,18 @@ func (t *Term) Discrepancy() Discrepancy {
 
 // missing tells, once each, of topics that the source no longer has. They stay: a cluster in trouble may leave topics out, and what a deleted
 // topic means is for its owner to say.
-func (t *Term) missing(s *State, source map[string]int32, report *discoveryReport) {
+func (t *Term) missing(ctx context.Context, s *State, source map[string]int32, report *discoveryReport) {
 	before := t.report.Load().missing
 	for name := range s.Topics {
 		if _, ok := source[name]; ok {
 			continue
 		}
 		report.missing[name] = true
-		if !before[name] {
+		if before[name] {
+			continue
+		}
+		// A topic that is only hidden by an ACL was not deleted. checkSelection reports the ACL.
+		if hidden, _ := t.deps.Source.HiddenTopics(ctx, name); hidden[name] == nil {
 			t.deps.Events.Emit(events.Event{
 				Type: events.TopicDeleted, Severity: events.Warning, Topic: name, Message: "topic " + name + " is mirrored, but the source does not list it",
 			})

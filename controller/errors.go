@@ -30,9 +30,16 @@ type NotFoundError struct {
 func (e *NotFoundError) Error() string { return fmt.Sprintf("%s %q is not known", e.What, e.Name) }
 
 // AbsentError says that a topic does not exist in the source cluster.
-type AbsentError struct{ Topic string }
+type AbsentError struct {
+	Topic string
+	// Denied is set if the principal may not describe the topic. The topic may then exist.
+	Denied error
+}
 
 func (e *AbsentError) Error() string {
+	if e.Denied != nil {
+		return fmt.Sprintf("topic %q cannot be described: %v", e.Topic, e.Denied)
+	}
 	return fmt.Sprintf("topic %q does not exist in the source cluster", e.Topic)
 }
 

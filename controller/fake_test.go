@@ -327,6 +327,7 @@ func (c *fakeCluster) owners() map[string]int {
 type fakeKafka struct {
 	mu     sync.Mutex
 	counts map[string]int32
+	hidden map[string]error
 	ends   map[route.Partition]route.Offset
 	held   map[route.Partition]route.Offset // records after the end that open transactions hold back
 	err    error
@@ -334,6 +335,10 @@ type fakeKafka struct {
 }
 
 var errFake = errors.New("the cluster does not answer")
+
+func (k *fakeKafka) HiddenTopics(context.Context, ...string) (map[string]error, error) {
+	return k.hidden, nil
+}
 
 func (k *fakeKafka) Counts(_ context.Context, topics ...string) (map[string]int32, error) {
 	k.mu.Lock()

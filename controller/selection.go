@@ -17,7 +17,7 @@ func (t *Term) SelectionProblems() []selection.Problem { return t.problems.Probl
 
 // checkSelection compares the topic lists and the mirrored topics with the partition counts of the source. excluded
 // contains the reasons why discovery did not add topics.
-func (t *Term) checkSelection(source map[string]int32, excluded map[string]string) {
+func (t *Term) checkSelection(ctx context.Context, source map[string]int32, excluded map[string]string) {
 	s, discovery := t.cluster.State(), t.cfg.Discovery
 	names := slices.Sorted(maps.Keys(source))
 	var incomplete []selection.Problem
@@ -41,6 +41,7 @@ func (t *Term) checkSelection(source map[string]int32, excluded map[string]strin
 	lists := discovery.Lists
 	lists.Added = selection.Entries(mirroredKey, s.names()...)
 	problems := lists.Check(selection.Source{Topics: names, Refusal: func(topic string) string { return excluded[topic] }})
+	selection.ExplainHidden(ctx, problems, t.deps.Source.HiddenTopics)
 	t.problems.Update(t.deps.Events, slices.Concat(incomplete, problems))
 }
 
@@ -53,6 +54,6 @@ func (t *Term) refreshTopics(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list the source's topics: %w", err)
 	}
-	t.checkSelection(source, nil)
+	t.checkSelection(ctx, source, nil)
 	return nil
 }

@@ -47,6 +47,23 @@ func TestIgnoredTopicsAndPatternsAreReportedOnce(t *testing.T) {
 	})
 }
 
+func TestTopicWithoutDescribeACLIsNotReportedAsMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, discovering("hidden"), "w1")
+		r.source.hidden = map[string]error{"hidden": errFake}
+		term := r.lead(t)
+		_, err := term.InSource(t.Context(), "hidden")
+		require.ErrorContains(t, err, errFake.Error())
+		require.NoError(t, term.Add(t.Context(), "hidden", 1))
+		pass(time.Hour)
+		require.Len(t, term.SelectionProblems(), 1)
+		require.Contains(t, term.SelectionProblems()[0].Reason, errFake.Error())
+		for _, e := range r.deps.Events.Since(0) {
+			require.NotEqual(t, events.TopicDeleted, e.Type)
+		}
+	})
+}
+
 func TestWaitIncludesTopicsCreatedSinceTheLastDiscovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, discovering(""), "w1")

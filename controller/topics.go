@@ -87,7 +87,8 @@ func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 	}
 	n, ok := counts[name]
 	if !ok {
-		return 0, &AbsentError{Topic: name}
+		hidden, _ := t.deps.Source.HiddenTopics(ctx, name) // only improves the message
+		return 0, &AbsentError{Topic: name, Denied: hidden[name]}
 	}
 	return n, nil
 }

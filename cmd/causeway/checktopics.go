@@ -366,7 +366,7 @@ func (s *checkedSide) uncreated(at point, err error, right string) point {
 		if denied, ok := errors.AsType[*cluster.AuthorizationError](err); ok {
 			at.Reason = denied.Denial(onTopic(denied.ACL.Operation))
 		}
-		at.Remedy = "grant "+right+", or do it by hand"
+		at.Remedy = "grant " + right + ", or do it by hand"
 	case cluster.Invalid:
 		at.Remedy = "do it by hand as the broker wants it"
 	case cluster.Unreachable, cluster.Authentication, cluster.NotFound, cluster.Exists, cluster.Other:

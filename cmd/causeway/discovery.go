@@ -34,6 +34,7 @@ const (
 // topicSource lists the topics of a cluster; *cluster.Admin is one.
 type topicSource interface {
 	Topics(ctx context.Context) (map[string]cluster.Topic, error)
+	HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error)
 }
 
 // topicMapper names a topic's target or refuses it; *handler.Handler is one.
@@ -122,6 +123,7 @@ func (d *discovery) round(ctx context.Context) error {
 		}
 	}
 	s := d.sift(topics)
+	s.explainHidden(ctx, d.source)
 	if err = d.remember(ctx, known, topics, s.found); err != nil {
 		return fmt.Errorf("store first discovery: %w", err)
 	}

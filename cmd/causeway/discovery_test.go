@@ -33,6 +33,7 @@ import (
 type fakeCluster struct {
 	mu     sync.Mutex
 	topics map[string]cluster.Topic
+	hidden map[string]error
 	err    error
 }
 
@@ -40,6 +41,10 @@ func (f *fakeCluster) Topics(context.Context) (map[string]cluster.Topic, error) 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.topics, f.err
+}
+
+func (f *fakeCluster) HiddenTopics(context.Context, ...string) (map[string]error, error) {
+	return f.hidden, nil
 }
 
 func (f *fakeCluster) set(err error, topics ...cluster.Topic) {
@@ -163,6 +168,19 @@ func TestAListenerThatIsNoneOfKafkasIsCalledOne(t *testing.T) {
 		"what listens there speaks no Kafka, wants TLS or SASL, or is about to end")
 }
 
+func TestTopicWithoutDescribeACLIsNotReportedAsMissing(t *testing.T) {
+	t.Parallel()
+	d := newDiscovery(t, "hidden", "missing")
+	denied := &cluster.AuthorizationError{ACL: cluster.TopicACL("Describe", "hidden")}
+	d.source.hidden = map[string]error{"hidden": denied}
+	require.NoError(t, d.round(t.Context()))
+	excluded := d.Excluded()
+	require.Len(t, excluded, 2)
+	require.Contains(t, excluded[0].Reason, denied.Error())
+	require.Equal(t, missingReason, excluded[1].Reason)
+	require.Contains(t, d.log.Since(0)[0].Reason, denied.Error())
+}
+
 func TestDiscoveryFindsTopicsAndPartitions(t *testing.T) {
 	t.Parallel()
 	d := newDiscovery(t, ".*", "absent")
@@ -281,7 +299,7 @@ func TestRouteThatWasBegunIsReadWhileItsTargetIsAway(t *testing.T) {
 }
 
 // mute is a cluster that takes questions and answers none.
-type mute struct{}
+type mute struct{ topicSource }
 
 func (mute) Topics(ctx context.Context) (map[string]cluster.Topic, error) {
 	<-ctx.Done()

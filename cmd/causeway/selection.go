@@ -27,6 +27,22 @@ func (d *discovery) exclusiveRound(ctx context.Context) error {
 	}
 }
 
+// explainHidden replaces "does not exist" with the missing ACL for named topics that the principal may not describe.
+func (s *sifted) explainHidden(ctx context.Context, source topicSource) {
+	selection.ExplainHidden(ctx, s.problems, source.HiddenTopics)
+	reasons := map[string]string{}
+	for _, problem := range s.problems {
+		if problem.Blocking {
+			reasons[problem.Text] = problem.Reason
+		}
+	}
+	for i := range s.excluded {
+		if e := &s.excluded[i]; e.Reason == missingReason {
+			e.Reason = cmp.Or(reasons[e.Topic], e.Reason)
+		}
+	}
+}
+
 // nothingSelected returns the reason for the status of a route that has no topic.
 func nothingSelected(problems []selection.Problem) string {
 	if len(problems) == 0 {
@@ -64,12 +80,16 @@ func (p *preflight) checkSelection(ctx context.Context, source *checkedSide, pro
 
 // checkSelection adds the entries of topic lists that are ignored or match nothing to the verdict. A named topic that
 // cannot be compared prevents the result "equal". Other problems are warnings.
-func (v *verification) checkSelection(sourceCounts map[string]int32, found *verdict) {
+func (v *verification) checkSelection(ctx context.Context, sourceCounts map[string]int32, found *verdict) {
 	lists := v.topics.Lists()
 	source := selection.Source{
 		Topics: sortedKeys(sourceCounts), Refusal: func(topic string) string { return v.topics.Refusal(topic, false) },
 	}
-	for _, problem := range lists.Check(source) {
+	problems := lists.Check(source)
+	admin := cluster.NewAdmin(v.source.WithRole(cluster.RoleSource), silent()) // connects only if a topic is missing
+	defer admin.Close()
+	selection.ExplainHidden(ctx, problems, admin.HiddenTopics)
+	for _, problem := range problems {
 		if !problem.Blocking {
 			found.Warnings = append(found.Warnings, problem.String())
 			continue

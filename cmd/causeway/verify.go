@@ -285,7 +285,7 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	if err != nil {
 		return nil, verdict{}, err
 	}
-	topics, found, err := v.selected(sourceCounts, targetCounts)
+	topics, found, err := v.selected(ctx, sourceCounts, targetCounts)
 	if err != nil {
 		return nil, found, err
 	}
@@ -330,7 +330,7 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 
 // selected maps the topics to compare. Those that cannot be compared and those that the target lacks are named in the verdict, so that the
 // others are compared all the same; if there are no others, it is an error.
-func (v *verification) selected(sourceCounts, targetCounts map[string]int32) (map[string]handler.Topic, verdict, error) {
+func (v *verification) selected(ctx context.Context, sourceCounts, targetCounts map[string]int32) (map[string]handler.Topic, verdict, error) {
 	topics, sharing := map[string]handler.Topic{}, map[string][]string{}
 	found := verdict{NotCompared: []string{}}
 	for _, name := range sortedKeys(sourceCounts) {
@@ -345,7 +345,7 @@ func (v *verification) selected(sourceCounts, targetCounts map[string]int32) (ma
 		topics[name] = t
 		sharing[t.Target] = append(sharing[t.Target], name)
 	}
-	v.checkSelection(sourceCounts, &found)
+	v.checkSelection(ctx, sourceCounts, &found)
 	for _, shared := range sortedKeys(sharing) {
 		sources := sharing[shared]
 		_, exists := targetCounts[shared]

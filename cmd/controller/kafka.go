@@ -104,6 +104,23 @@ func (k *kafka) Counts(ctx context.Context, topics ...string) (map[string]int32,
 	return out, nil
 }
 
+// HiddenTopics implements controller.Kafka.
+func (k *kafka) HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	_, m, err := k.metadata(ctx, topics...)
+	if err != nil {
+		return nil, err
+	}
+	hidden := map[string]error{}
+	for name, topic := range m.Topics {
+		if cluster.Classify(topic.Err) == cluster.Authorization {
+			hidden[name] = topic.Err
+		}
+	}
+	return hidden, nil
+}
+
 // Ends implements controller.Kafka.
 func (k *kafka) Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error) {
 	return k.listEnds(ctx, parts, k.committed)

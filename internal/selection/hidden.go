@@ -1,0 +1,26 @@
+package selection
+
+import "context"
+
+// HiddenTopics returns an authorization error for each of the named topics that the principal may not describe.
+type HiddenTopics func(ctx context.Context, topics ...string) (map[string]error, error)
+
+// ExplainHidden corrects the problems of named topics that seem to be missing only because the principal lacks the
+// Describe ACL. Brokers omit such topics from their topic list. If the request fails, the problems stay unchanged.
+func ExplainHidden(ctx context.Context, problems []Problem, hidden HiddenTopics) {
+	var missing []string
+	for _, p := range problems {
+		if p.Reason == ReasonMissing {
+			missing = append(missing, p.Text)
+		}
+	}
+	if len(missing) == 0 {
+		return
+	}
+	denied, _ := hidden(ctx, missing...) // the next discovery tries again
+	for i := range problems {
+		if p := &problems[i]; p.Reason == ReasonMissing && denied[p.Text] != nil {
+			p.Reason, p.Hint = "cannot be described: "+denied[p.Text].Error(), ""
+		}
+	}
+}
