@@ -29,7 +29,7 @@ var errNoToken = errors.New("the file is empty")
 func (g *guard) token() (string, error) { return readToken(g.tokenFile) }
 
 func readToken(file string) (string, error) {
-	text, err := os.ReadFile(file)
+	text, err := os.ReadFile(file) //nolint:gosec // the path is from the configuration, not from a request
 	if err != nil {
 		return "", fmt.Errorf("read the token: %w", err)
 	}

@@ -52,6 +52,7 @@ func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *
 	if requireTLS && peer.Scheme != "https" {
 		return fmt.Errorf("%w %s: the token is not forwarded from TLS to plain HTTP", ErrUnverified, address)
 	}
+	//nolint:gosec // the address is untrusted; this request has no credentials and exists to verify it
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/healthz", http.NoBody)
 	if err != nil {
 		return err
