@@ -90,6 +90,7 @@ func TestNoOutputContainsASecret(t *testing.T) {
 		"git URL with a token":            file(`controller: {backup: {dir: /b, git: "https://SECRET@git.example.com/b.git"}}`),
 		"ZooKeeper password":              file(`coordination: {zookeeper: "127.0.0.1:1", auth: {username: me, password: SECRET }}`),
 		"ZooKeeper password as a file":    file(`coordination: {zookeeper: "127.0.0.1:1", auth: {username: me, password_file: SECRET }}`),
+		"ZooKeeper password given twice":  file(`coordination: {zookeeper: "127.0.0.1:1", auth: {username: me, password: a, password_file: SECRET }}`),
 		"ZooKeeper address with userinfo": file(`coordination: {zookeeper: "me:SECRET@127.0.0.1:1"}`),
 		"properties as --config":          file(sasl + jaas + `password="SECRET";`),
 		"JAAS":                            properties(sasl + jaas + `password="SECRET";`),

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/conf"
 	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 func newZooKeeper(stdout io.Writer) *cobra.Command {
@@ -44,7 +45,8 @@ func secureZooKeeper(ctx context.Context, stdout io.Writer, config, oldPasswordF
 	}
 	oldPassword, err := conf.SecretOr("", oldPasswordFile)
 	if err != nil {
-		return fault("--old-password-file", oldPasswordFile, err.Error())
+		name, cause := redact.SecretFile(oldPasswordFile, err)
+		return fault("--old-password-file", name, cause.Error())
 	}
 	trees, err := f.ZooKeeperTrees()
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/internal/conf"
+	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
@@ -44,7 +45,8 @@ func (a ZooKeeperAuth) digest(key string) (*zkconn.Digest, error) {
 	}
 	password, err := conf.SecretOr(a.Password.Reveal(), a.PasswordFile)
 	if err != nil {
-		errs = append(errs, Fault(key+".password_file", a.PasswordFile, err.Error()))
+		name, cause := redact.SecretFile(a.PasswordFile, err)
+		errs = append(errs, Fault(key+".password_file", name, cause.Error()))
 	} else if password == "" {
 		errs = append(errs, Fault(key+".password", "", "is required; set password or password_file"))
 	}

@@ -63,11 +63,12 @@ func SecretFile(name string, err error) (string, error) {
 	if looksLikePath(name) {
 		return name, err
 	}
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-		err = pathErr.Err
+	pathErr, ok := errors.AsType[*fs.PathError](err)
+	if !ok {
+		return Mask, errors.New(strings.ReplaceAll(err.Error(), name, Mask))
 	}
 	dir, _ := os.Getwd() // only a hint
-	return Mask, fmt.Errorf("%w in %s (the name is masked because it can be the secret itself)", err, dir)
+	return Mask, fmt.Errorf("%w in %s (the name is masked because it can be the secret itself)", pathErr.Err, dir)
 }
 
 // looksLikePath reports whether name exists, or is in a directory that exists, or begins like a path.
