@@ -45,8 +45,8 @@ func TopicACL(operation, topic string) ACL { return ACL{operation, "topic " + to
 // GroupACL is an operation on a consumer group.
 func GroupACL(operation, group string) ACL { return ACL{operation, "group " + group} }
 
-// ClusterACL is an operation on the cluster resource.
-func ClusterACL(operation string) ACL { return ACL{operation, "the cluster resource"} }
+// ACLOnCluster is an operation on the cluster resource.
+func ACLOnCluster(operation string) ACL { return ACL{operation, "the cluster resource"} }
 
 // String returns text such as "Read on topic orders".
 func (a ACL) String() string { return a.Operation + " on " + a.Resource }

@@ -206,7 +206,7 @@ func (a *Admin) BrokerConfig(ctx context.Context) (map[string]string, error) {
 			var settings map[string]string
 			settings, err = s.brokerSettings(strconv.Itoa(int(broker.ID())))
 			if err == nil || Classify(err) == Authorization { // all brokers have the same ACLs
-				return settings, a.denied(ClusterACL("DescribeConfigs"), err)
+				return settings, a.denied(ACLOnCluster("DescribeConfigs"), err)
 			}
 		}
 		return nil, err

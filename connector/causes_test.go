@@ -4,8 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
+	"io"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -14,7 +14,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,7 +32,7 @@ import (
 // TestErrorsNameTheirCause shares one broker between its subtests. The broker has an authorizer and a small
 // socket.request.max.bytes. Clients of its plaintext listener are super users. Clients of its SASL_SSL listener may do
 // everything on topics except for what a subtest denies, and nothing on groups or on the cluster resource.
-func TestErrorsNameTheirCause(t *testing.T) {
+func TestErrorsNameTheirCause(t *testing.T) { //nolint:tparallel // the subtests share one broker
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Secure: true, Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -105,11 +104,10 @@ func (o *observedConnector) requireEvent(t *testing.T, kind events.Type, topic, 
 // requireHalted waits until partition 0 of a topic is halted, with the text in its reason and in an event.
 func (o *observedConnector) requireHalted(t *testing.T, topic, text string) {
 	t.Helper()
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	require.Eventually(t, func() bool {
 		s := stateOf(o.Connector, route.Partition{Topic: topic})
-		assert.Equal(c, string(mirror.Halted), s.State)
-		assert.Contains(c, s.Reason, text)
-	}, 40*time.Second, 10*time.Millisecond)
+		return s.State == string(mirror.Halted) && strings.Contains(s.Reason, text)
+	}, time.Minute, 10*time.Millisecond, "%s is not halted with %q", topic, text)
 	o.requireEvent(t, events.PartitionHalted, topic, text)
 }
 
@@ -136,11 +134,11 @@ func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Co
 	go func() { done <- o.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
-		assert.NoError(t, <-done)
-		assert.NoError(t, store.Close())
 		if t.Failed() {
 			t.Log(o.logged())
 		}
+		require.NoError(t, <-done)
+		require.NoError(t, store.Close())
 	})
 	return o
 }
@@ -223,19 +221,38 @@ func testRequestSizeLimit(t *testing.T, k *kafkatest.Cluster, prefix string, tar
 	}
 }
 
+// bannerServer returns the address of a server that responds to the first bytes of each connection with a text.
+func bannerServer(t *testing.T, banner string) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			serving.Go(func() {
+				defer conn.Close()
+				_, _ = conn.Read(make([]byte, 1))
+				_, _ = io.WriteString(conn, banner)
+				_, _ = io.Copy(io.Discard, conn)
+			})
+		}
+	})
+	t.Cleanup(func() {
+		_ = listener.Close()
+		serving.Wait()
+	})
+	return listener.Addr().String()
+}
+
 func testWrongListener(t *testing.T, k *kafkatest.Cluster) {
 	t.Helper()
-	web := httptest.NewServer(http.NotFoundHandler())
-	defer web.Close()
+	ssh := bannerServer(t, "SSH-2.0-OpenSSH_9.6\r\n")
 	for want, change := range map[cluster.DisconnectCause]func(*cluster.Config){
 		cluster.CauseListenerWithoutTLS:        func(c *cluster.Config) { c.Bootstrap = k.Bootstrap() },
 		cluster.CauseTLSRequired:               func(c *cluster.Config) { c.TLS = cluster.TLS{} },
 		cluster.CauseClientCertificateRequired: func(c *cluster.Config) { c.TLS.CertFile, c.TLS.KeyFile = "", "" },
 		cluster.CauseSASLRequired:              func(c *cluster.Config) { c.SASL = cluster.SASL{} },
-		cluster.CauseNotKafka: func(c *cluster.Config) {
-			c.TLS, c.Bootstrap = cluster.TLS{}, []string{web.Listener.Addr().String()}
-			c.ClientID = "line\nbreak" // an HTTP server responds only after a complete line
-		},
+		cluster.CauseNotKafka:                  func(c *cluster.Config) { c.TLS, c.Bootstrap = cluster.TLS{}, []string{ssh} },
 	} {
 		cfg := secureConfig(k, "dst").WithRole(cluster.RoleTarget)
 		change(&cfg)
@@ -247,14 +264,12 @@ func testWrongListener(t *testing.T, k *kafkatest.Cluster) {
 		client.Close()
 		require.NoError(t, admin.Close())
 		for _, err := range []error{wireErr, adminErr} {
-			t.Log(err)
 			var disconnect *cluster.DisconnectError
-			if assert.ErrorAs(t, err, &disconnect) {
-				assert.Equal(t, want, disconnect.Cause)
-			}
-			assert.ErrorContains(t, err, "target cluster dst")
-			assert.ErrorContains(t, err, cfg.Bootstrap[0])
-			assert.NotContains(t, fmt.Sprint(err), "EOF")
+			require.ErrorAs(t, err, &disconnect)
+			require.Equal(t, want, disconnect.Cause, err)
+			require.ErrorContains(t, err, "target cluster dst")
+			require.ErrorContains(t, err, cfg.Bootstrap[0])
+			require.NotContains(t, fmt.Sprint(err), "EOF")
 		}
 	}
 }

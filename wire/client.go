@@ -84,7 +84,7 @@ func (c *Client) topicError(operation, topic string, code int16) error {
 // ProduceError converts the error code of one partition in a Produce response.
 func (c *Client) ProduceError(topic string, code int16) error {
 	if code == kerr.ClusterAuthorizationFailed.Code {
-		return c.Denied(cluster.ClusterACL("IdempotentWrite"), kerr.ClusterAuthorizationFailed)
+		return c.Denied(cluster.ACLOnCluster("IdempotentWrite"), kerr.ClusterAuthorizationFailed)
 	}
 	return c.topicError("Write", topic, code)
 }

@@ -175,7 +175,7 @@ func (c *Client) InitProducerID(ctx context.Context) (id int64, epoch int16, err
 			return resp.ProducerID, resp.ProducerEpoch, nil
 		}
 		if !errors.Is(err, kerr.CoordinatorLoadInProgress) || wait.Failures() == tries {
-			return 0, 0, fmt.Errorf("take producer id: %w", c.Denied(cluster.ClusterACL("IdempotentWrite"), err))
+			return 0, 0, fmt.Errorf("take producer id: %w", c.Denied(cluster.ACLOnCluster("IdempotentWrite"), err))
 		}
 		if err := wait.Wait(ctx); err != nil {
 			return 0, 0, err

@@ -258,7 +258,7 @@ func (s *checkedSide) checkVersions(r *findings) {
 	}
 	older := s.oldest[kmsg.DescribeProducers] < 0 // than 2.8
 	if older && s.rights != unknownRights && !may(s.rights, kmsg.ACLOperationIdempotentWrite) {
-		r.add(point{bad, "target rights", "no IdempotentWrite", s.cfg.Identity().Denial(cluster.ClusterACL("IdempotentWrite")), "grant IdempotentWrite on the cluster"})
+		r.add(point{bad, "target rights", "no IdempotentWrite", s.cfg.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")), "grant IdempotentWrite on the cluster"})
 	}
 }
 
