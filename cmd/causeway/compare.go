@@ -24,7 +24,7 @@ type pair struct {
 	olderAllowed bool
 	// targetDeleted means that the target has deleted a prefix of its log.
 	targetDeleted bool
-	retention     cleanup // of the source topic
+	retention     cleanup // what the copy must keep
 	judge         func(*batch.Record) (batch.Verdict, error)
 }
 

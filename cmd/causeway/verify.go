@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/native"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/route"
@@ -36,6 +37,7 @@ type verification struct {
 	source, target cluster.Config
 	topics         native.Filter
 	handler        *handler.Handler
+	configs        topicconfig.Policy
 	committed      bool
 	idle           time.Duration
 	sample         float64
@@ -186,7 +188,7 @@ func (v *verifyCommand) settings() (settings, error) {
 func (v *verifyCommand) prepare(s *settings) (job verification, closeStore func(), err error) {
 	closeStore = func() {}
 	job = verification{
-		source: s.Route.Source, target: s.Route.Target,
+		source: s.Route.Source, target: s.Route.Target, configs: s.Route.Sync.Configs,
 		committed: s.Route.Isolation == "read_committed", idle: v.timeout, sample: v.sample,
 	}
 	if job.topics, err = s.filter(); err != nil {
@@ -225,6 +227,10 @@ func (v *verification) run(ctx context.Context) (verdict, error) {
 	if err != nil {
 		return found, err
 	}
+	conflict, err := v.readCleanup(ctx, source, target, pairs)
+	if err != nil {
+		return found, err
+	}
 	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
 		return found, err
 	}
@@ -233,6 +239,9 @@ func (v *verification) run(ctx context.Context) (verdict, error) {
 		if found.Partitions > 0 {
 			found.Difference += "; the other topics are equal: " + found.compared()
 		}
+	}
+	if found.Difference == "" && conflict != "" {
+		found.Difference = "the records are equal, but the target will delete data that the source keeps: " + conflict
 	}
 	if v.checkpoints != nil && found.Records == 0 && found.Difference == "" {
 		return found, fmt.Errorf("nothing came behind the stored positions of %s, and what lies before them is not looked at; "+
@@ -306,19 +315,12 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	if err != nil {
 		return nil, found, err
 	}
-	retentions, err := source.retentions(ctx, slices.Collect(maps.Keys(topics)))
-	if err != nil {
-		return nil, found, err
-	}
 	var pairs []pair
 	for _, name := range sortedKeys(topics) {
 		t := topics[name]
 		some, pairErr := v.pairs(t, sourceCounts[name], targetCounts[t.Target], sourceExtents, targetExtents)
 		if pairErr != nil {
 			return nil, found, pairErr
-		}
-		for i := range some {
-			some[i].retention = retentions[name]
 		}
 		pairs = append(pairs, some...)
 		found.Skipped += int(sourceCounts[name]) - len(some)

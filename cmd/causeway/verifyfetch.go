@@ -66,11 +66,11 @@ func (s *side) read(p route.Partition, from int64) *partitionReader {
 // the log is that long. For noEnd, errIdle means that no record came for the side's idle time and that the log is not longer.
 func (r *partitionReader) peek(ctx context.Context, end int64) (*kgo.Record, error) {
 	for len(r.buffer) == 0 && r.next < end {
-		patience := slowest
+		timeout := slowest
 		if end == noEnd {
-			patience = r.side.idle
+			timeout = r.side.idle
 		}
-		if err := r.poll(ctx, patience); err != nil {
+		if err := r.poll(ctx, timeout); err != nil {
 			return nil, err
 		}
 	}
@@ -115,8 +115,8 @@ func (r *partitionReader) stalled(end int64) error {
 }
 
 // poll fetches until the position advances. It retries retriable errors, so that a slow cluster is not mistaken for a missing record.
-func (r *partitionReader) poll(ctx context.Context, patience time.Duration) error {
-	limited, cancel := context.WithTimeout(ctx, patience+slowest)
+func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error {
+	limited, cancel := context.WithTimeout(ctx, timeout+slowest)
 	defer cancel()
 	began, from := time.Now(), r.next
 	for empty := 0; ; {
@@ -140,7 +140,7 @@ func (r *partitionReader) poll(ctx context.Context, patience time.Duration) erro
 		switch {
 		case r.next > from:
 			return nil
-		case r.end <= r.next && waited >= patience, waited >= max(patience, slowest):
+		case r.end <= r.next && waited >= timeout, waited >= max(timeout, slowest):
 			return errIdle
 		case r.end > r.next && r.compacted && len(p.RecordBatches) == 0:
 			// Old brokers keep no batch at all for a cleaned range, also at the end of the log.

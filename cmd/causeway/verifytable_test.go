@@ -102,6 +102,25 @@ func TestVerifyAllowsForCompactionAndRetention(t *testing.T) {
 	}
 }
 
+func TestVerifyFailsIfTheTargetWillDeleteDataEarlier(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t), embedded(t)
+	require.NoError(t, source.CreateTopic("orders", 1, map[string]string{"retention.ms": "-1"}))
+	require.NoError(t, target.CreateTopic("orders", 1, map[string]string{"retention.ms": "60000"}))
+	at := time.Now().Add(-time.Hour)
+	writeLog(t, source, "orders", "a=1 b=1", at)
+	writeLog(t, target, "orders", "a=1 b=1", at)
+	args := []string{"verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0], "--topics", "orders"}
+	code, stdout, stderr := command(t.Context(), args...)
+	require.Equal(t, exitFailure, code, stdout+stderr)
+	require.Contains(t, stdout, "retention.ms=60000")
+
+	require.NoError(t, target.DeleteRecords("orders", 0, 1))
+	intended := writeFile(t, `route: {sync: {configs: {overrides: {retention.ms: "60000"}}}}`)
+	code, stdout, stderr = command(t.Context(), append(args, "--config", intended)...)
+	require.Equal(t, 0, code, stdout+stderr)
+}
+
 // The target receives the latest value only after verify has listed its end offset. The log cleaner has already removed the value that verify expects.
 func TestVerifyOfTablesFollowsARunningMirror(t *testing.T) {
 	t.Parallel()
