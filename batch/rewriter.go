@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -90,7 +91,7 @@ func (rw *Rewriter) Rewrite(in []Batch, o Options) ([]Piece, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i := len(pieces) - 1; i >= 0; i-- {
+	for i := range slices.Backward(pieces) {
 		pieces[i].Next, next = next, pieces[i].First
 	}
 	return pieces, nil

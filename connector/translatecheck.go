@@ -2,10 +2,7 @@ package connector
 
 import (
 	"context"
-	"errors"
 	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -65,7 +62,7 @@ func (c *Connector) explainUnassigned(ctx context.Context, p route.Partition, el
 func openChecked(ctx context.Context, side string, client *wire.Client, p route.Partition, id route.TopicID, committed bool) (survey.Log, error) { //nolint:revive // each argument differs by side
 	log, err := survey.Open(ctx, client, p, committed)
 	switch {
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
+	case survey.IsMissing(err):
 		return log, untranslatable("%s partition %s does not exist", side, p)
 	case err != nil:
 		return log, fmt.Errorf("%s: %w", side, err)

@@ -2,10 +2,16 @@ package survey
 
 import (
 	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/batch"
 	"github.com/causeway-mirror/causeway/route"
 )
+
+// IsMissing reports whether an error of Open means that the topic or the partition does not exist.
+func IsMissing(err error) bool { return errors.Is(err, kerr.UnknownTopicOrPartition) }
 
 // Stored describes one offset of a log.
 type Stored struct {

@@ -23,7 +23,7 @@ func writeLog(t *testing.T, c *kfake.Cluster, topic, log string, at time.Time) {
 	t.Helper()
 	var records []kgo.Record
 	deleted := 0
-	for _, word := range strings.Fields(log) {
+	for word := range strings.FieldsSeq(log) {
 		if word == "|" {
 			deleted = len(records)
 			continue

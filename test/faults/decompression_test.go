@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -107,14 +105,14 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 	m.committed(t, raw, 240)
 	address := m.api(t) + "/api/v1/offsets/translate?offset=100&topic=" + raw
 	var wg sync.WaitGroup
-	for range 3 {
-		wg.Go(func() {
-			code, body := get(t, address)
-			assert.Equal(t, http.StatusOK, code, body)
-			assert.Contains(t, body, `"target_offset":100`)
-		})
+	bodies := make([]string, 3)
+	for i := range bodies {
+		wg.Go(func() { _, bodies[i] = get(t, address) })
 	}
 	wg.Wait()
+	for _, body := range bodies {
+		require.Contains(t, body, `"target_offset":100`)
+	}
 	t.Logf("peak after translating: %d MiB", m.peak(t)>>20)
 	require.Less(t, m.peak(t), memory*4/3)
 	m.stop(t)
