@@ -40,7 +40,7 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (wa
 			return waitResult{lag: present}, err
 		}
 		snapshot := s.deps.Mirror.Snapshot()
-		last = waitResult{lag: present, obstacle: obstacle(snapshot, topic), warnings: selectionWarnings(snapshot)}
+		last = waitResult{lag: present, obstacle: Obstacle(snapshot, topic), warnings: selectionWarnings(snapshot)}
 		if last.ok = last.obstacle == ""; last.ok {
 			return last, nil
 		}
@@ -52,9 +52,9 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (wa
 	}
 }
 
-// obstacle returns why a topic ("" means all topics) is not caught up, whatever its offsets are. It returns "" if there
+// Obstacle returns why a topic ("" means all topics) is not caught up, whatever its offsets are. It returns "" if there
 // is no such reason.
-func obstacle(s Snapshot, topic string) string {
+func Obstacle(s Snapshot, topic string) string {
 	// A route can be degraded by the partitions of another topic.
 	if s.State != StateMirroring && (topic == "" || s.State != StateDegraded) {
 		return withReason("the route is "+s.State, s.Reason)

@@ -307,8 +307,11 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	}
 	g := &gap{c: c, id: m.Topics[topic].ID, ends: ends, lag: lag}
 	c.waits.Wait(ctx, 0, g.closed, topic)
-	present = g.records()
-	return present, present <= lag, nil
+	if present = g.records(); present > lag {
+		return present, false, nil
+	}
+	err = c.confirmTarget(ctx, leaders)
+	return present, err == nil, err
 }
 
 // ackedOffsets returns the acknowledged source offsets of those partitions that run and read the topic with this ID.

@@ -180,19 +180,31 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (prese
 }
 
 // refresh updates the snapshot, which the API checks for halted partitions and risks before a wait succeeds. It fails if
-// a worker that owns a partition of the topic ("" means any) has stopped responding.
+// a worker that owns a partition of the topic ("" means any) has stopped responding, or finds that the
+// target has lost records.
 func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) error {
 	// The error is not returned, because workers may run without an API. Their Helix states are used instead.
 	if _, _ = v.crew.look(ctx); ctx.Err() != nil {
 		return fmt.Errorf("query the workers: %w", ctx.Err())
 	}
-	silent := v.crew.Silent()
+	owners := map[string]bool{}
 	for name, mirrored := range t.State().Topics {
 		for p := range mirrored.Partitions {
-			if owner := mirrored.Owner(p); (topic == "" || topic == name) && !silent[owner].IsZero() {
-				return fmt.Errorf("the state of %s-%d is unknown: its worker %s does not respond", name, p, owner)
+			if topic == "" || topic == name {
+				owners[mirrored.Owner(p)] = true
 			}
 		}
 	}
-	return t.MeasureLag(ctx)
+	for id := range v.crew.Silent() {
+		if owners[id] {
+			return fmt.Errorf("worker %s does not respond, so the state of its partitions is unknown", id)
+		}
+	}
+	if err := t.MeasureLag(ctx); err != nil {
+		return err
+	}
+	if api.Obstacle(v.Snapshot(), topic) != "" {
+		return nil // the API reports the obstacle and checks again
+	}
+	return v.crew.confirmTargets(ctx, owners, topic)
 }

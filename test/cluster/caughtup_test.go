@@ -45,6 +45,10 @@ func TestControllerIsNotCaughtUpWithAHangingTransactionOrAMistypedTopic(t *testi
 	await("/api/v1/wait?timeout=5s", http.StatusServiceUnavailable, `\"`+topic+`\"`)
 	await("/api/v1/events?type=pattern_matches_nothing", http.StatusOK, "held-bakc")
 	b.caughtUp(t, topic)
+
+	l.kafka.DeleteTopic(t, topic+".copy")
+	code, body = get(t, b.base+"/api/v1/wait?timeout=5s&topic="+topic)
+	require.NotEqual(t, http.StatusOK, code, body)
 	w.stop(t)
 	b.stop(t)
 }

@@ -176,7 +176,7 @@ func (e *Engine) WaitCaughtUp(ctx context.Context, topic string, lag int64) (pre
 		})
 	}
 	if err = group.Wait(); err != nil {
-		return 0, false, fmt.Errorf("read the source's ends: %w", err)
+		return 0, false, fmt.Errorf("check the offsets: %w", err)
 	}
 	ok = true
 	for _, a := range answers {
