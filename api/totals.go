@@ -24,7 +24,8 @@ func totalsOfRoute(name string, s Snapshot) Route {
 	}
 	n := len(s.Partitions)
 	atRisk, warnings := riskWarnings(s.Partitions)
-	r.Warnings = append(warnings, selectionWarnings(s)...)
+	warnings = append(warnings, selectionWarnings(s)...)
+	r.Warnings = warnings
 	if s.State != StateMirroring {
 		return r
 	}

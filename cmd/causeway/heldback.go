@@ -83,8 +83,7 @@ func (p *preflight) checkTransactions(ctx context.Context, source *checkedSide, 
 		p.add(point{warn, key, "unknown", err.Error(), "run the check again"})
 	}
 	for _, h := range held {
-		p.add(point{warn, key, "open", h.String(),
-			"if the transaction does not end, find it with kafka-transactions.sh find-hanging"})
+		p.add(point{warn, key, "open", h.String(), "if it does not end, find it with kafka-transactions.sh find-hanging"})
 	}
 }
 

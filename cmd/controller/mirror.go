@@ -203,7 +203,7 @@ func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) er
 	if err := t.MeasureLag(ctx); err != nil {
 		return err
 	}
-	if api.Obstacle(v.Snapshot(), topic) != "" {
+	if api.Obstacle(v.Snapshot(), topic) != "" { //nolint:contextcheck // api.Mirror.Snapshot takes no context
 		return nil // the API reports the obstacle and checks again
 	}
 	return v.crew.confirmTargets(ctx, owners, topic)
