@@ -140,11 +140,11 @@ func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
 	require.Equal(t, 1, code)
 	for _, line := range []string{
 		`error    target partitions "3" of topic grown: the source has 4, and route.topics.create is false; add partitions, let the mirror do it, or set route.topics.partition_mismatch to modulo`,
-		`warning  target max.message.bytes "1000000" of topic large: the target topic rejects large records that the source accepts; set it to 5000000; ` + topicconfig.Remedy,
+		`warning  target max.message.bytes "1000000" of topic large: the target topic rejects large records that the source accepts; set it to 5000000; ` + topicconfig.IntendedHint,
 		`warning  target message.timestamp.type "LogAppendTime" of topic timed: records get the time of their copy in place of their own; set it to CreateTime`,
 		`warning  target compression.type "gzip" of topic squeezed: its brokers compress each batch anew, at their expense; set it to producer`,
 		`error    target cleanup.policy "compact" of topic compacted: the target topic removes older records of a key that the source keeps, ` +
-			`and rejects records without a key; set it to delete; ` + topicconfig.Remedy,
+			`and rejects records without a key; set it to delete; ` + topicconfig.IntendedHint,
 		`error    route.topics.create (--create-topics) "false" of topic new: the target does not have it; create it, or let the mirror do it`,
 		`warning  route.topics.include (--topics) "nosuch": does not exist on the source; create the topic or correct the name`,
 	} {

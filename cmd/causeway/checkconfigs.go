@@ -59,7 +59,7 @@ func (p *preflight) validateCreation(ctx context.Context, target *checkedSide, t
 	for _, r := range result.Rejected {
 		found := point{
 			warn, "target " + r.Key, r.Value, fmt.Sprintf("the topic would be created without this config, which the target rejects: %v", r.Err),
-			"allow the value on the target; " + topicconfig.Remedy,
+			"allow the value on the target; " + topicconfig.IntendedHint,
 		}
 		if losesData {
 			found.Severity = bad
@@ -89,6 +89,6 @@ func (p *preflight) checkConflicts(t *topicPair) {
 		if c.Effect == topicconfig.DeletesEarlier || c.Effect == topicconfig.RejectsAll {
 			level = bad
 		}
-		p.add(point{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + topicconfig.Remedy}, t.Target)
+		p.add(point{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + topicconfig.IntendedHint}, t.Target)
 	}
 }

@@ -111,10 +111,10 @@ type DataLossError struct {
 	cause    error
 }
 
-// Error names the rejected configs and the remedies.
+// Error names the rejected configs and the possible fixes.
 func (e *DataLossError) Error() string {
 	return fmt.Sprintf("topic %s could delete data earlier than the source, because the target rejects %s; "+
-		"allow the value on the target or create the topic manually; %s", e.Topic, Describe(e.Rejected), topicconfig.Remedy)
+		"allow the value on the target or create the topic manually; %s", e.Topic, Describe(e.Rejected), topicconfig.IntendedHint)
 }
 
 // Unwrap returns the broker's error.

@@ -37,8 +37,8 @@ func (c Conflict) String() string {
 	return fmt.Sprintf("%s=%s %s (set it to %s)", c.Key, c.Value, c.Reason, c.Want)
 }
 
-// Remedy is the advice for a conflict that is intended.
-const Remedy = "if the difference is intended, add the config to route.sync.configs.overrides or route.sync.configs.exclude"
+// IntendedHint is the advice for a conflict that is intended.
+const IntendedHint = "if the difference is intended, add the config to route.sync.configs.overrides or route.sync.configs.exclude"
 
 // Describe returns one line about the conflicts of a target topic, or "" if there are none.
 func Describe(target string, conflicts []Conflict) string {
@@ -49,7 +49,7 @@ func Describe(target string, conflicts []Conflict) string {
 	for i, conflict := range conflicts {
 		texts[i] = conflict.String()
 	}
-	return fmt.Sprintf("target topic %s: %s; %s", target, strings.Join(texts, "; "), Remedy)
+	return fmt.Sprintf("target topic %s: %s; %s", target, strings.Join(texts, "; "), IntendedHint)
 }
 
 // Deleting returns the conflicts with the effect DeletesEarlier.
