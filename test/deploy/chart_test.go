@@ -101,7 +101,8 @@ func TestChartCopies(t *testing.T) {
 	only := []string{`- .*`, "- charted", "cluster: causeway", "cluster: charted"}
 	told := cluster.here(t, together, "check-0", only...).run(t, cluster.commands["check"])
 	require.Contains(t, told, "the target does not have it yet and would create it\n")
-	require.Contains(t, told, "0 errors, 0 warnings\n")
+	require.Contains(t, told, "0 errors, 2 warnings\n")
+	require.Equal(t, 2, strings.Count(told, "warning  coordination.auth "), "the default values leave ZooKeeper open")
 	for _, name := range []string{"controller", "worker"} {
 		start(t, name, cluster.here(t, together, name+"-0", only...).command(t, cluster.commands[name])...)
 	}
