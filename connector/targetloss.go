@@ -5,8 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
+	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -38,7 +37,7 @@ func (c *Connector) detectTargetLoss(ctx context.Context, target *wire.Metadata,
 		switch {
 		case err == nil:
 			leaders[p.target] = broker
-		case noSuchPartition && (topic.Err == nil || errors.Is(topic.Err, kerr.UnknownTopicOrPartition)):
+		case noSuchPartition && (topic.Err == nil || cluster.Classify(topic.Err) == cluster.NotFound):
 			p.lane.RecheckTarget()
 		}
 	}
@@ -91,7 +90,7 @@ func (c *Connector) removeMisplaced(ctx context.Context, t *pair, at offsets.Che
 	}
 	next := survey.Sent{ID: at.ProducerID, Epoch: at.ProducerEpoch, Sequence: at.Sequence}
 	found, prefix, err := log.Misplaced(ctx, next, at.TargetOffset)
-	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if cluster.Classify(err) == cluster.Authorization {
 		return false, nil // a resend to a topic with a new ID works without the Read ACL
 	}
 	if err != nil {

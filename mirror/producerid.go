@@ -27,8 +27,9 @@ const (
 type rejection struct {
 	sequence  int32
 	since     time.Time
-	unknownID bool // the latest error was UNKNOWN_PRODUCER_ID
-	confirmed bool // a later takeover read the log, and the broker reported no state for the producer ID
+	lasted    time.Duration // from the first to the latest rejection
+	unknownID bool          // the latest error was UNKNOWN_PRODUCER_ID
+	confirmed bool          // a later takeover read the log, and the broker reported no state for the producer ID
 }
 
 // noteRejectionLocked records a failed batch. It is called before the lane leaves the phase in which the batch was sent.
@@ -38,9 +39,11 @@ func (l *Lane) noteRejectionLocked(f *route.Fault) {
 		o.rejected = rejection{}
 		return
 	}
-	if o.rejected.since.IsZero() || o.rejected.sequence != o.walkTo {
-		o.rejected = rejection{sequence: o.walkTo, since: l.stream.now()}
+	now := l.stream.now()
+	if !o.rejected.confirmed || o.rejected.sequence != o.walkTo {
+		o.rejected = rejection{sequence: o.walkTo, since: now}
 	}
+	o.rejected.lasted = now.Sub(o.rejected.since)
 	o.rejected.unknownID, o.rejected.confirmed = f.Code == codeUnknownProducer, false
 }
 
@@ -58,7 +61,7 @@ func (l *Lane) producerIDForgottenLocked() bool {
 	if !r.confirmed || r.sequence != l.out.walkTo {
 		return false
 	}
-	return r.unknownID || l.stream.now().Sub(r.since) >= l.stream.cfg.DataLossGracePeriod/2
+	return r.unknownID || r.lasted >= l.stream.cfg.DataLossGracePeriod/2
 }
 
 // requestEpochLocked stops sending and asks the connector to restart the partition in a new producer epoch.

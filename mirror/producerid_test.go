@@ -106,3 +106,15 @@ func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {
 	r.take(true, 3, 3)
 	r.ok(true, 3)
 }
+
+func TestOneOutOfOrderSequenceBeforeALongPauseStartsNoEpoch(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, afterTwoRecords(), 1, Plan{})
+	r.hint(stands(1))
+	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.take(true, 2, 2)
+	r.reject(codeOutOfOrder)
+	r.after(48 * time.Hour)
+	r.hint(logEndsWith(1, 2))
+	require.Zero(t, r.lane.Stale().Cause)
+}

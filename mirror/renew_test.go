@@ -21,7 +21,7 @@ func (w *world) renewed(a Anew) bool {
 		return w.variant.refusals
 	case Gone:
 		return w.variant.truncates
-	case Recreated, Uncounted, Parted, Again, Lost, Resent:
+	case Recreated, Uncounted, Parted, Again, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
 	}
 	return false
 }

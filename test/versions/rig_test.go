@@ -3,13 +3,13 @@ package versions_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -44,7 +44,7 @@ type rig struct {
 }
 
 // onVersions runs a test in parallel on each Kafka release, with an empty source and target topic.
-func onVersions(t *testing.T, versions []string, test func(t *testing.T, r *rig)) {
+func onVersions(t *testing.T, versions []string, test func(r *rig)) {
 	t.Helper()
 	for _, version := range versions {
 		t.Run(version, func(t *testing.T) {
@@ -58,7 +58,7 @@ func onVersions(t *testing.T, versions []string, test func(t *testing.T, r *rig)
 			r.cfg.DataLossGracePeriod = time.Second
 			r.kafka.CreateTopic(t, r.source, 1, nil)
 			r.kafka.CreateTopic(t, r.target, 1, nil)
-			test(t, r)
+			test(r)
 		})
 	}
 }
@@ -114,13 +114,13 @@ func values(first, n int) []string {
 func (r *rig) produce(first, n int) {
 	r.t.Helper()
 	cl := r.kafka.Client(r.t, kgo.DefaultProduceTopic(r.source), kgo.DisableIdempotentWrite(), kgo.ManualFlushing())
-	for i, value := range values(first, n) {
-		cl.Produce(r.t.Context(), &kgo.Record{Key: []byte(value), Value: []byte(value)}, func(_ *kgo.Record, err error) {
-			assert.NoError(r.t, err)
-		})
-		if i%10 == 9 || i == n-1 {
-			require.NoError(r.t, cl.Flush(r.t.Context()))
+	for chunk := range slices.Chunk(values(first, n), 10) {
+		result := kgo.AbortingFirstErrPromise(cl)
+		for _, value := range chunk {
+			cl.Produce(r.t.Context(), &kgo.Record{Key: []byte(value), Value: []byte(value)}, result.Promise())
 		}
+		require.NoError(r.t, cl.Flush(r.t.Context()))
+		require.NoError(r.t, result.Err())
 	}
 }
 
@@ -142,20 +142,35 @@ func (r *rig) deleteRecords(topic string, before int64) {
 
 func (r *rig) status() connector.PartitionStatus { return r.connector.Status().Partitions[0] }
 
+// poll calls check until it reports true. At the deadline, the test fails with the last value that check observed.
+func (r *rig) poll(interval time.Duration, check func() (done bool, observed any)) {
+	r.t.Helper()
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for end := time.Now().Add(deadline); ; <-tick.C {
+		done, observed := check()
+		if done {
+			return
+		}
+		require.True(r.t, time.Now().Before(end), "timed out; last observed: %+v", observed)
+	}
+}
+
 func (r *rig) awaitState(state mirror.State) {
 	r.t.Helper()
-	require.EventuallyWithT(r.t, func(c *assert.CollectT) {
-		assert.EqualValues(c, state, r.status().State, "%+v", r.status())
-	}, deadline, pollTick)
+	r.poll(pollTick, func() (bool, any) {
+		s := r.status()
+		return s.State == string(state), s
+	})
 }
 
 // awaitCopied waits until the partition is mirroring and has committed the source offset.
 func (r *rig) awaitCopied(offset route.Offset) {
 	r.t.Helper()
-	require.EventuallyWithT(r.t, func(c *assert.CollectT) {
+	r.poll(pollTick, func() (bool, any) {
 		s := r.status()
-		assert.True(c, s.State == string(mirror.Mirroring) && s.Committed == offset && s.LagRecords == 0, "%+v", s)
-	}, deadline, pollTick)
+		return s.State == string(mirror.Mirroring) && s.Committed == offset && s.LagRecords == 0, s
+	})
 }
 
 // count returns the number of events of a type since the last start.
@@ -176,14 +191,17 @@ func (r *rig) awaitEvent(kind events.Type) {
 // awaitTarget waits until the target topic holds exactly these values, in order.
 func (r *rig) awaitTarget(want []string) {
 	r.t.Helper()
-	require.EventuallyWithT(r.t, func(c *assert.CollectT) {
-		assert.Equal(c, want, r.read(c, r.target))
-	}, deadline, 10*pollTick)
+	r.poll(10*pollTick, func() (bool, any) {
+		got := r.read(r.target)
+		return slices.Equal(want, got), got
+	})
 }
 
 // read returns the values that a topic holds now.
-func (r *rig) read(t require.TestingT, topic string) (all []string) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), deadline/2)
+func (r *rig) read(topic string) (all []string) {
+	t := r.t
+	t.Helper()
+	ctx, cancel := context.WithTimeout(r.t.Context(), deadline)
 	defer cancel()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(r.kafka.Bootstrap()...), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/connector"
@@ -32,9 +31,9 @@ func TestRecreatedSourceIsNotSkipped(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			onVersions(t, withoutTopicIDs(), func(t *testing.T, r *rig) {
+			onVersions(t, withoutTopicIDs(), func(r *rig) {
 				if tc.spill { // everything goes through the disk
-					r.cfg.Spill.Dir, r.cfg.Spill.MaxBytes, r.cfg.Spill.Limits.MemoryCapacity = t.TempDir(), 1<<30, 0
+					r.cfg.Spill.Dir, r.cfg.Spill.MaxBytes, r.cfg.Spill.Limits.MemoryCapacity = r.t.TempDir(), 1<<30, 0
 				}
 				r.produce(0, 50)
 				r.start()
@@ -49,8 +48,8 @@ func TestRecreatedSourceIsNotSkipped(t *testing.T) {
 				}
 				r.awaitEvent(events.TopicRecreated)
 				r.awaitTarget(slices.Concat(values(0, 50), values(1000, tc.records)))
-				require.Equal(t, 1, r.count(events.TopicRecreated))
-				require.Zero(t, r.count(events.SourceDiverged))
+				require.Equal(r.t, 1, r.count(events.TopicRecreated))
+				require.Zero(r.t, r.count(events.SourceDiverged))
 			})
 		})
 	}
@@ -58,7 +57,7 @@ func TestRecreatedSourceIsNotSkipped(t *testing.T) {
 
 func TestRecreatedSourceHaltsWithoutTrafficUntilReset(t *testing.T) {
 	t.Parallel()
-	onVersions(t, withoutTopicIDs(), func(t *testing.T, r *rig) {
+	onVersions(t, withoutTopicIDs(), func(r *rig) {
 		r.cfg.On.Recreated = mirror.Halt
 		r.produce(0, 1)
 		r.start()
@@ -72,11 +71,11 @@ func TestRecreatedSourceHaltsWithoutTrafficUntilReset(t *testing.T) {
 		r.start()
 		r.awaitEvent(events.TopicRecreated)
 		r.awaitState(mirror.Halted)
-		require.Equal(t, values(0, 1), r.read(t, r.target))
+		require.Equal(r.t, values(0, 1), r.read(r.target))
 
 		earliest, err := operator.ParsePlace("earliest")
-		require.NoError(t, err)
-		require.NoError(t, r.connector.Reset(t.Context(), r.partition(), connector.Reset{To: earliest}))
+		require.NoError(r.t, err)
+		require.NoError(r.t, r.connector.Reset(r.t.Context(), r.partition(), connector.Reset{To: earliest}))
 		r.awaitCopied(30)
 		r.awaitTarget(slices.Concat(values(0, 1), values(1000, 30)))
 	})
@@ -84,7 +83,7 @@ func TestRecreatedSourceHaltsWithoutTrafficUntilReset(t *testing.T) {
 
 func TestSourceRetentionIsNotARecreation(t *testing.T) {
 	t.Parallel()
-	onVersions(t, withoutTopicIDs(), func(t *testing.T, r *rig) {
+	onVersions(t, withoutTopicIDs(), func(r *rig) {
 		r.produce(0, 50)
 		r.start()
 		r.awaitCopied(50)
@@ -93,21 +92,21 @@ func TestSourceRetentionIsNotARecreation(t *testing.T) {
 			r.deleteRecords(r.source, before)
 			r.start()
 			r.awaitCopied(50)
-			require.Empty(t, r.events.Since(0))
+			require.Empty(r.t, r.events.Since(0))
 		}
 		r.produce(50, 10)
 		r.awaitTarget(values(0, 60))
-		require.Empty(t, r.events.Since(0))
+		require.Empty(r.t, r.events.Since(0))
 	})
 }
 
 func TestSourceCompactionIsNotARecreation(t *testing.T) {
 	t.Parallel()
-	onVersions(t, withoutTopicIDs(), func(t *testing.T, r *rig) {
-		r.kafka.DeleteTopic(t, r.target)
-		r.kafka.CreateTopic(t, r.target, 1, map[string]string{"cleanup.policy": "compact"}) // its only segment is never cleaned
-		r.kafka.DeleteTopic(t, r.source)
-		r.kafka.CreateTopic(t, r.source, 1, map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
+	onVersions(t, withoutTopicIDs(), func(r *rig) {
+		r.kafka.DeleteTopic(r.t, r.target)
+		r.kafka.CreateTopic(r.t, r.target, 1, map[string]string{"cleanup.policy": "compact"}) // its only segment is never cleaned
+		r.kafka.DeleteTopic(r.t, r.source)
+		r.kafka.CreateTopic(r.t, r.source, 1, map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
 		r.produce(0, 20)
 		r.start()
 		r.awaitCopied(20)
@@ -115,36 +114,37 @@ func TestSourceCompactionIsNotARecreation(t *testing.T) {
 		r.produce(0, 3)   // replaces records of the first batch
 		r.produce(17, 3)  // replaces records of the last batch
 		r.produce(100, 1) // closes their segment
-		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			assert.Len(c, r.read(c, r.source), 21)
-		}, deadline, 10*pollTick)
+		r.poll(10*pollTick, func() (bool, any) {
+			got := r.read(r.source)
+			return len(got) == 21, got
+		})
 		r.start()
 		r.awaitCopied(27)
 		r.awaitTarget(slices.Concat(values(0, 20), values(0, 3), values(17, 3), values(100, 1)))
-		require.Zero(t, r.count(events.TopicRecreated)+r.count(events.PartitionHalted))
+		require.Zero(r.t, r.count(events.TopicRecreated)+r.count(events.PartitionHalted))
 	})
 }
 
 // The rate limit pauses the partition again and again, so that most fetches start with a probe of the source log.
 func TestProbesDoNotChangeTheCopy(t *testing.T) {
 	t.Parallel()
-	onVersions(t, withoutTopicIDs(), func(t *testing.T, r *rig) {
+	onVersions(t, withoutTopicIDs(), func(r *rig) {
 		r.cfg.Limits.BytesPerSecond = 80 << 10
-		kafkatest.Load(t, r.kafka.Bootstrap(), kafkatest.LoadOptions{
+		kafkatest.Load(r.t, r.kafka.Bootstrap(), kafkatest.LoadOptions{
 			Topic: r.source, Records: 1000, ValueBytes: 400, Codec: "none", TxnRecords: 200, AbortEvery: 3,
 		})
 		r.start()
 		r.awaitCopied(1005) // five transaction markers
-		d := kafkatest.Compare(t, r.kafka.Bootstrap(), r.kafka.Bootstrap(), r.source, r.target)
-		require.True(t, d.Equal(), d.String())
-		require.Empty(t, r.events.Since(0))
+		d := kafkatest.Compare(r.t, r.kafka.Bootstrap(), r.kafka.Bootstrap(), r.source, r.target)
+		require.True(r.t, d.Equal(), d.String())
+		require.Empty(r.t, r.events.Since(0))
 	})
 }
 
 // A paused partition sends no fetch, so it sees no error while the topic is recreated.
 func TestSourceRecreatedDuringAPauseIsNotSkipped(t *testing.T) {
 	t.Parallel()
-	onVersions(t, withoutTopicIDs(), func(t *testing.T, r *rig) {
+	onVersions(t, withoutTopicIDs(), func(r *rig) {
 		r.produce(0, 50)
 		r.start()
 		r.awaitCopied(50)

@@ -18,7 +18,7 @@ func TestRecreatedTargetIsNoticedWithoutTraffic(t *testing.T) {
 	for _, policy := range []mirror.Policy{mirror.Halt, mirror.Resend} {
 		t.Run(string(policy), func(t *testing.T) {
 			t.Parallel()
-			onVersions(t, withAndWithoutTopicIDs(), func(t *testing.T, r *rig) {
+			onVersions(t, withAndWithoutTopicIDs(), func(r *rig) {
 				r.cfg.On.TargetLost, r.cfg.CreateTopics = policy, false
 				r.produce(0, 20)
 				r.start()
@@ -30,7 +30,7 @@ func TestRecreatedTargetIsNoticedWithoutTraffic(t *testing.T) {
 					return
 				}
 				r.awaitState(mirror.Halted)
-				require.Empty(t, r.read(t, r.target))
+				require.Empty(r.t, r.read(r.target))
 			})
 		})
 	}
@@ -38,14 +38,14 @@ func TestRecreatedTargetIsNoticedWithoutTraffic(t *testing.T) {
 
 func TestDeletedTargetDoesNotLookHealthy(t *testing.T) {
 	t.Parallel()
-	onVersions(t, []string{kafkatest.Kafka1, kafkatest.Kafka3}, func(t *testing.T, r *rig) {
+	onVersions(t, []string{kafkatest.Kafka1, kafkatest.Kafka3}, func(r *rig) {
 		r.produce(0, 20)
 		r.start()
 		r.awaitCopied(20)
-		r.kafka.DeleteTopic(t, r.target)
+		r.kafka.DeleteTopic(r.t, r.target)
 		r.awaitEvent(events.TargetChanged)
 		r.awaitState(mirror.Halted)
-		require.NotEmpty(t, r.status().Risk)
+		require.NotEmpty(r.t, r.status().Risk)
 	})
 }
 
@@ -55,7 +55,7 @@ func TestResendDoesNotDuplicateTheFirstBatchAfterRecreation(t *testing.T) {
 	for name, recheckAfter := range map[string]time.Duration{"checked-before-sending": time.Millisecond, "sent-unchecked": time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			onVersions(t, withAndWithoutTopicIDs(), func(t *testing.T, r *rig) {
+			onVersions(t, withAndWithoutTopicIDs(), func(r *rig) {
 				r.cfg.On.TargetLost, r.cfg.LoopInterval = mirror.Resend, time.Hour
 				r.cfg.TargetRecheckAfter = recheckAfter
 				r.produce(0, 100)
@@ -66,7 +66,7 @@ func TestResendDoesNotDuplicateTheFirstBatchAfterRecreation(t *testing.T) {
 				r.awaitTarget(values(0, 110))
 				r.awaitCopied(110)
 				if recheckAfter < time.Hour {
-					require.EqualValues(t, 110, r.status().TargetEnd, "a batch was written before the resend")
+					require.EqualValues(r.t, 110, r.status().TargetEnd, "a batch was written before the resend")
 				}
 			})
 		})
@@ -75,7 +75,7 @@ func TestResendDoesNotDuplicateTheFirstBatchAfterRecreation(t *testing.T) {
 
 func TestForgottenProducerIDDoesNotStallThePartition(t *testing.T) {
 	t.Parallel()
-	onVersions(t, withoutTopicIDs(), func(t *testing.T, r *rig) {
+	onVersions(t, withoutTopicIDs(), func(r *rig) {
 		r.produce(0, 10)
 		r.start()
 		r.awaitCopied(10)
@@ -84,12 +84,12 @@ func TestForgottenProducerIDDoesNotStallThePartition(t *testing.T) {
 		r.awaitTarget(values(10, 10))
 
 		r.awaitCopied(20)
-		require.Empty(t, r.events.Since(0))
+		require.Empty(r.t, r.events.Since(0))
 		r.stop()
 		r.deleteRecords(r.target, 20)
 		r.produce(20, 10)
 		r.start()
 		r.awaitTarget(values(20, 10))
-		require.Empty(t, r.events.Since(0))
+		require.Empty(r.t, r.events.Since(0))
 	})
 }
