@@ -428,7 +428,7 @@ func TestCheckWarnsOfAFilledTargetWithoutPositions(t *testing.T) {
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
 	file := l.file(t, `include: [orders]`, "", "")
 	_, stdout := l.check(t, file, "--state", filepath.Join(t.TempDir(), "none"))
-	require.Contains(t, stdout, "of topic orders: there are no positions, and the target has been written to")
+	require.Contains(t, stdout, "of topic orders: there are no checkpoints, and the target has been written to")
 	_, stdout = l.check(t, file, "--state", t.TempDir())
 	require.Contains(t, stdout, "0 errors, 0 warnings")
 }
