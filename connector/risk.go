@@ -76,7 +76,11 @@ func (r *risks) apply(s *PartitionStatus) {
 	if found == nil {
 		return
 	}
-	s.Risk = strings.Join(slices.Sorted(maps.Values(found)), "; ")
+	reasons := slices.Sorted(maps.Values(found))
+	if s.Risk != "" { // the lane has reported a risk too
+		reasons = slices.Insert(reasons, 0, s.Risk)
+	}
+	s.Risk = strings.Join(reasons, "; ")
 	if s.State == string(mirror.Mirroring) {
 		s.State, s.Reason = string(mirror.Degraded), s.Risk
 	}

@@ -32,6 +32,15 @@ func TestPartitionAtRiskIsNotShownAsMirroring(t *testing.T) {
 	require.Empty(t, r.reasons)
 }
 
+func TestRiskOfATopicDoesNotHideASuspectedTargetLoss(t *testing.T) {
+	t.Parallel()
+	var r risks
+	r.setTopic("a", "orders", "short retention")
+	s := PartitionStatus{Source: route.Partition{Topic: "orders"}, Risk: "lost records"}
+	r.apply(&s)
+	require.Equal(t, "lost records; short retention", s.Risk)
+}
+
 func TestRisksAppearInStatusAndMetrics(t *testing.T) {
 	t.Parallel()
 	c, _ := withLanes(t, 2)
