@@ -113,7 +113,6 @@ type partition struct {
 	anew   mirror.Anew     // why and where the next start begins a new epoch, if it must
 	wish   *wish           // a reset that it is to be started anew with
 	begun  bool            // it ran before, so there must be a checkpoint
-	search *search         // of the target partition, while the partition has not started
 	since  time.Time
 	absent time.Time     // since when the source does not know its topic; zero: it does, or was not asked
 	lane   *mirror.Lane  // nil until it runs
@@ -125,6 +124,8 @@ type partition struct {
 	leave  bool
 	gone   bool          // being drained
 	left   chan struct{} // closed when it runs here no longer
+
+	searches searches // of the target partition, while the partition has not started
 }
 
 // answerTimeout is how long a broker may take over an answer that needs no replication: a dead one must be known as such within half a minute.

@@ -62,7 +62,7 @@ func (c *Connector) findLostCheckpoints(ctx context.Context, t *pair, r offsets.
 	}
 	var unfinished error
 	for _, p := range written {
-		result, err := awaitSearch(ctx, t, p)
+		result, err := awaitSearch(ctx, t, p, searchEvidence)
 		if err != nil {
 			unfinished = err
 		} else if result.evidence != "" {
@@ -100,11 +100,11 @@ func (c *Connector) resume(ctx context.Context, t *pair, p *partition, at offset
 // It returns errSearching while the logs are being read, and a *NoMatchError if the source has no single matching record.
 func (c *Connector) afterTarget(ctx context.Context, t *pair, p *partition, at offsets.Checkpoint) (offsets.Checkpoint, error) {
 	c.startResumeSearch(ctx, t, p, at)
-	result, err := awaitSearch(ctx, t, p)
+	result, err := awaitSearch(ctx, t, p, searchResume)
 	if err != nil {
 		return at, err
 	}
-	p.search = nil // the target may change, so a position is used only once
+	p.searches[searchResume] = nil // the target may change, so a position is used only once
 	next := c.repositioned(t, at, result.resume, result.targetEnd)
 	if _, shared := t.align.Target(p.source.Partition); at.ProducerID < 0 && result.ours && !shared {
 		// A newer epoch of the lost checkpoint's producer ID fences every worker and every backup that still has that checkpoint.

@@ -168,7 +168,7 @@ func (c *Connector) resetPosition(ctx context.Context, t *pair, p *partition, at
 	if to.IsTarget() {
 		next, err := c.afterTarget(ctx, t, p, at)
 		if ResetRejected(err) && c.cfg.Start != StartTarget {
-			p.search = nil // the operator may fix the cause and try again at once
+			p.searches[searchResume] = nil // the operator may fix the cause and try again at once
 		}
 		return next, err
 	}

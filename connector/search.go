@@ -29,13 +29,16 @@ type searchKind int8
 const (
 	searchEvidence searchKind = iota // does the target already have a copy of the partition?
 	searchResume                     // which source offset follows the target's last record?
+	searchKinds
 )
+
+// searches holds a partition's latest search of each kind. A reset to the target needs both: every start attempt looks
+// for evidence first, and that must not cancel the search for the position, which can take many attempts.
+type searches [searchKinds]*search
 
 // search is a running or finished search for one partition. Only the goroutine that starts the partition's topic uses it.
 type search struct {
-	kind   searchKind
-	waited bool // the control loop waits only once for each search
-	cancel context.CancelFunc
+	waited bool          // the control loop waits only once for each search
 	done   chan struct{} // closed when the fields below are set
 
 	result  searchResult
@@ -65,23 +68,18 @@ type topicSearches struct {
 
 // startSearch starts a search for a partition, unless one of that kind is running or has a result that is still valid.
 func (c *Connector) startSearch(ctx context.Context, t *pair, p *partition, kind searchKind, run func(context.Context, *targetSearcher) (searchResult, error)) {
-	old := p.search
-	if old != nil && old.kind == kind && (!old.finished() || time.Now().Before(old.expires)) {
+	old := p.searches[kind]
+	if old != nil && (!old.finished() || time.Now().Before(old.expires)) {
 		return
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	s := &search{kind: kind, cancel: cancel, done: make(chan struct{})}
-	if old != nil {
-		old.cancel()
-		if old.kind == kind && old.halts() {
-			s.previous, old.previous = old, nil
-		}
+	s := &search{done: make(chan struct{})}
+	if old != nil && old.halts() {
+		s.previous, old.previous = old, nil
 	}
-	p.search = s
+	p.searches[kind] = s
 	c.drains.Go(func() {
 		defer c.signal()
 		defer close(s.done)
-		defer cancel()
 		select {
 		case c.searchSlots <- struct{}{}:
 			defer func() { <-c.searchSlots }()
@@ -109,8 +107,8 @@ func (s *search) halts() bool {
 }
 
 // awaitSearch returns the result of a partition's search, or errSearching if there is none yet.
-func awaitSearch(ctx context.Context, t *pair, p *partition) (searchResult, error) {
-	s := p.search
+func awaitSearch(ctx context.Context, t *pair, p *partition, kind searchKind) (searchResult, error) {
+	s := p.searches[kind]
 	if !s.finished() && s.previous != nil {
 		return s.previous.result, s.previous.err
 	}
