@@ -159,7 +159,9 @@ const (
 type targetSearcher struct {
 	from, to route.Partition
 	source   survey.Source
-	target   survey.Log
+	// target includes the records after an open transaction. committed ends at the last stable offset and omits aborted
+	// records; it is searched for the records of another mirror, which may have used transactions.
+	target, committed survey.Log
 	// ours are the producer IDs with which this route may have written the source partition's records, and others those with
 	// which it writes other source partitions into the same target partition.
 	ours, others map[int64]bool
@@ -202,7 +204,10 @@ func (c *Connector) newSearcher(ctx context.Context, t *pair, p route.Partition)
 	if s.source.Log, err = survey.Open(ctx, c.source, p, c.cfg.Isolation == ReadCommitted); err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
-	if s.target, err = survey.Open(ctx, c.target, s.to, true); err != nil { // another mirror may have written transactions
+	if s.committed, err = survey.Open(ctx, c.target, s.to, true); err == nil {
+		s.target, err = survey.Open(ctx, c.target, s.to, false)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("target: %w", err)
 	}
 	return s, nil
@@ -246,7 +251,7 @@ func (s *targetSearcher) last(ctx context.Context) (result searchResult, err err
 		result.ours = result.tail.Found
 	}
 	if err == nil && !result.ours && !s.twoWay {
-		result.tail, err = s.target.Tail(ctx, func(id int64) bool { return !s.others[id] }, producerSearchBytes)
+		result.tail, err = s.committed.Tail(ctx, func(id int64) bool { return !s.others[id] }, producerSearchBytes)
 	}
 	if err != nil {
 		return result, fmt.Errorf("target: %w", err)

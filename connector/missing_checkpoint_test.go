@@ -244,3 +244,20 @@ func TestUnrelatedRecordsOnTheTargetDoNotHaltANewPartition(t *testing.T) {
 	require.NotContains(t, told(r.events, r.part), events.CheckpointMissing)
 	require.True(t, slices.ContainsFunc(r.events.Since(0), func(e events.Event) bool { return e.Type == events.DuplicatesPossible }))
 }
+
+// The search ended at the target's last stable offset, so the records after an open transaction were copied again.
+func TestStartTargetSeesRecordsAfterAnOpenTransactionOnTheTarget(t *testing.T) {
+	t.Parallel()
+	r := newRecovery(t, "open-on-target", nil)
+	r.mirrorOnce(0, 100)
+	open := r.k.Client(t, kgo.TransactionalID(r.part.Topic), kgo.TransactionTimeout(5*time.Minute))
+	require.NoError(t, open.BeginTransaction())
+	produce(t, open, &kgo.Record{Topic: r.part.Topic + "-copy", Value: []byte("open")})
+	r.mirrorOnce(100, 200)
+
+	r.state = t.TempDir()
+	r.write(200, 250)
+	r.start(connector.StartTarget)
+	caughtUp(t, r.c, r.part.Topic)
+	require.Equal(t, 250+1, r.targetEnd())
+}
