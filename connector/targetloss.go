@@ -96,7 +96,7 @@ func (c *Connector) removeMisplaced(ctx context.Context, t *pair, at offsets.Che
 	if err != nil {
 		return false, fmt.Errorf("target: %w", err)
 	}
-	if prefix == 0 {
+	if prefix == 0 || differ(at.SourceTopicID, t.source.ID) { // a recreated source no longer has these records
 		return found, nil
 	}
 	sourceStart, err := c.beginning(ctx, t, at.Partition)
