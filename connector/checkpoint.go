@@ -20,25 +20,9 @@ import (
 // firstCheckpoints makes and stores the checkpoints of partitions that have none, before anything of them is fetched or sent: where a
 // partition begins, under which id, and where its target ended then, is decided once.
 func (c *Connector) firstCheckpoints(ctx context.Context, t *pair, known map[route.Partition]offsets.Checkpoint) error {
-	sources, targets := map[route.Partition]int32{}, map[route.Partition]int32{}
-	for _, p := range t.parts {
-		if _, ok := known[p.source]; ok {
-			continue
-		}
-		number, _ := t.align.Target(p.source.Partition)
-		to := route.Partition{Topic: t.topic.Target, Partition: number}
-		from, err := leader(t.source, p.source)
-		if err != nil {
-			return fmt.Errorf("source: %w", err)
-		}
-		at, err := leader(t.target, to)
-		if err != nil {
-			return fmt.Errorf("target: %w", err)
-		}
-		sources[p.source], targets[to] = from, at
-	}
-	if len(sources) == 0 {
-		return nil
+	sources, targets, err := t.newLeaders(known)
+	if err != nil || len(sources) == 0 {
+		return err
 	}
 	r, err := c.deps.Store.Route(ctx)
 	if err != nil {
@@ -63,12 +47,15 @@ func (c *Connector) firstCheckpoints(ctx context.Context, t *pair, known map[rou
 			return fmt.Errorf("find where %s begins, which its topic's new partitions do together: %w", source, err)
 		}
 	}
-	written := slices.DeleteFunc(slices.Clone(t.parts), func(p *partition) bool {
-		_, begun := known[p.source]
-		end, _ := targetEnd(p.source)
-		return begun || end.Offset == 0
-	})
-	if err := c.findLostCheckpoints(ctx, t, r, written, known); err != nil {
+	var candidates []newPartition
+	for _, p := range t.parts {
+		if _, begun := known[p.source]; !begun {
+			end, _ := targetEnd(p.source)
+			skips := !c.cfg.startsAtFirstRecord() && r.Found(p.source) && begins[p.source].Offset > 0
+			candidates = append(candidates, newPartition{partition: p, written: end.Offset > 0, skips: skips})
+		}
+	}
+	if err := c.findLostCheckpoints(ctx, t, candidates, known); err != nil {
 		return err
 	}
 	inOrder = slices.DeleteFunc(inOrder, func(p route.Partition) bool { return t.missing[p] != nil })
@@ -97,6 +84,24 @@ func (c *Connector) firstCheckpoints(ctx context.Context, t *pair, known map[rou
 	}
 	c.unremembered(t.topic.Source, held)
 	return nil
+}
+
+// newLeaders returns the leaders of the source and target partitions that have no checkpoint.
+func (t *pair) newLeaders(known map[route.Partition]offsets.Checkpoint) (sources, targets map[route.Partition]int32, err error) {
+	sources, targets = map[route.Partition]int32{}, map[route.Partition]int32{}
+	for _, p := range t.parts {
+		if _, ok := known[p.source]; ok {
+			continue
+		}
+		to := t.targetOf(p.source)
+		if sources[p.source], err = leader(t.source, p.source); err != nil {
+			return nil, nil, fmt.Errorf("source: %w", err)
+		}
+		if targets[to], err = leader(t.target, to); err != nil {
+			return nil, nil, fmt.Errorf("target: %w", err)
+		}
+	}
+	return sources, targets, nil
 }
 
 // unremembered warns about new partitions whose target was written to. findLostCheckpoints can miss an earlier copy, for

@@ -152,6 +152,11 @@ func (c Config) Validate() error {
 	return errors.Join(append(faults, c.On.Validate())...)
 }
 
+// startsAtFirstRecord reports whether Start lets a new partition with an empty target begin at its log start offset.
+func (c Config) startsAtFirstRecord() bool {
+	return c.Start == StartEarliest || c.Start == StartTarget || c.Start == ""
+}
+
 // errStart says what start may be.
 var errStart = errors.New("must be earliest, latest, target, or a time such as 2006-01-02T15:04:05Z")
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -44,32 +45,61 @@ type targetHasCopyError struct{ text string }
 func (e *targetHasCopyError) Error() string      { return e.text }
 func (*targetHasCopyError) Is(target error) bool { return target == offsets.ErrMissing }
 
-// findLostCheckpoints examines the partitions in written, which have no checkpoint although records were written to their
-// target partitions, and marks those as missing that are not new. It returns errSearching until all searches have finished.
-func (c *Connector) findLostCheckpoints(ctx context.Context, t *pair, r offsets.Route, written []*partition, known map[route.Partition]offsets.Checkpoint) error {
-	if c.cfg.Start == StartTarget {
-		for _, p := range written {
-			t.markMissing(known, p.source, &targetHasCopyError{fmt.Sprintf("%s has no checkpoint", p.source)})
-		}
-		return nil
+// newPartition is a partition without a checkpoint.
+type newPartition struct {
+	*partition
+
+	written bool // records were written to its target partition
+	skips   bool // route.start would skip records of its source partition
+}
+
+// findLostCheckpoints marks those partitions as missing that have no checkpoint but are not new. It returns errSearching
+// until all searches have finished.
+func (c *Connector) findLostCheckpoints(ctx context.Context, t *pair, parts []newPartition, known map[route.Partition]offsets.Checkpoint) error {
+	lost := func(p newPartition, evidence string) {
+		t.markMissing(known, p.source, &targetHasCopyError{fmt.Sprintf("%s has no checkpoint, but %s", p.source, evidence)})
 	}
-	for _, p := range written { // all searches run at the same time
-		// With `start: latest` or a time, an operator may be taking over from another mirror on purpose.
-		byContent := c.cfg.Start == StartEarliest || c.cfg.Start == "" || !r.Found(p.source)
-		c.startSearch(ctx, t, p, searchEvidence, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
-			return s.evidence(ctx, byContent)
-		})
+	var searched []newPartition
+	for _, p := range parts {
+		switch {
+		case p.written && c.cfg.Start == StartTarget:
+			lost(p, "its target partition was written to")
+		case p.written: // all searches run at the same time
+			searched = append(searched, p)
+			c.startSearch(ctx, t, p.partition, searchEvidence, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
+				return s.evidence(ctx, !p.skips) // an operator who skips records may be taking over from another mirror
+			})
+		}
 	}
 	var unfinished error
-	for _, p := range written {
-		result, err := awaitSearch(ctx, t, p, searchEvidence)
+	for _, p := range searched {
+		result, err := awaitSearch(ctx, t, p.partition, searchEvidence)
 		if err != nil {
 			unfinished = err
 		} else if result.evidence != "" {
-			t.markMissing(known, p.source, &targetHasCopyError{fmt.Sprintf("%s has no checkpoint, but %s", p.source, result.evidence)})
+			lost(p, result.evidence)
+		}
+	}
+	// A partition that was idle has left no records on the target, but it would skip those that arrived after the loss.
+	for _, p := range parts {
+		if !p.skips || t.missing[p.source] != nil {
+			continue
+		}
+		producers, err := c.topicProducers(ctx, t)
+		if err != nil {
+			return err
+		}
+		if producers.predatesStore {
+			lost(p, "the route's marker on the target shows that the topic was mirrored before, and route.start would skip records")
 		}
 	}
 	return unfinished
+}
+
+// topicProducers loads the topic's producer IDs once for each attempt to start the topic.
+func (c *Connector) topicProducers(ctx context.Context, t *pair) (knownProducers, error) {
+	t.searches.once.Do(func() { t.searches.producers, t.searches.err = c.loadProducers(ctx, t) })
+	return t.searches.producers, t.searches.err
 }
 
 // resume returns the checkpoint from which a partition starts if no reset is waiting.
@@ -142,7 +172,7 @@ type NoMatchError struct {
 	Reason         string
 }
 
-// Error names both partitions, the reason and the remedy.
+// Error names both partitions, the reason and what to do.
 func (e *NoMatchError) Error() string {
 	return fmt.Sprintf("cannot find the last record of target partition %s in source partition %s: %s. Restore the state, or choose "+
 		"an offset with `causeway partitions reset --topic %s --partition %d --to OFFSET`", e.Target, e.Source, e.Reason, e.Source.Topic, e.Source.Partition)
@@ -184,8 +214,8 @@ type searchResult struct {
 // reads only the fields of t that do not change after the partitions are aligned.
 func (c *Connector) newSearcher(ctx context.Context, t *pair, p route.Partition) (*targetSearcher, error) {
 	s := &targetSearcher{from: p, to: t.targetOf(p), ours: map[int64]bool{}, others: map[int64]bool{}, twoWay: c.cfg.DropLoops}
-	t.searches.once.Do(func() { t.searches.producers, t.searches.err = c.loadProducers(ctx, t) })
-	marked, stored, err := t.searches.producers.marked, t.searches.producers.stored, t.searches.err
+	producers, err := c.topicProducers(ctx, t)
+	marked, stored := producers.marked, producers.stored
 	if err != nil {
 		return nil, err
 	}
@@ -217,12 +247,15 @@ func (c *Connector) newSearcher(ctx context.Context, t *pair, p route.Partition)
 type knownProducers struct {
 	marked []int64        // according to the route's loop marker on the target
 	stored map[int64]bool // according to the store: the route's own ID and those of the topic's checkpoints
+	// predatesStore is set if the marker has a producer ID that was not taken with the present state. A checkpoint that
+	// was recovered adopts such an ID, but never in epoch 0.
+	predatesStore bool
 }
 
 func (c *Connector) loadProducers(ctx context.Context, t *pair) (knownProducers, error) {
 	// A producer ID is stored in a checkpoint before it is added to the marker, so the marker must be read first. Markers are
-	// optional, and loop detection reports why they cannot be read.
-	marked, _ := c.admin.loops.Producers(ctx, t.topic.Source, t.topic.Target)
+	// optional. Loop detection has read them before a new partition starts, or has reported why it could not.
+	marked := c.admin.loops.Producers(t.topic.Source)
 	r, err := c.deps.Store.Route(ctx)
 	if err != nil {
 		return knownProducers{}, fmt.Errorf("load route: %w", err)
@@ -231,12 +264,14 @@ func (c *Connector) loadProducers(ctx context.Context, t *pair) (knownProducers,
 	if err != nil && !errors.Is(err, offsets.ErrCorrupt) { // a corrupt or missing checkpoint is reported by its own partition
 		return knownProducers{}, fmt.Errorf("load checkpoints: %w", err)
 	}
-	stored := map[int64]bool{r.ProducerID: true}
+	stored, taken := map[int64]bool{r.ProducerID: true}, map[int64]bool{r.ProducerID: true}
 	for _, at := range checkpoints {
 		stored[at.ProducerID] = true
+		taken[at.ProducerID] = taken[at.ProducerID] || at.ProducerEpoch == 0
 	}
 	delete(stored, -1)
-	return knownProducers{marked: marked, stored: stored}, nil
+	predatesStore := slices.ContainsFunc(marked, func(id int64) bool { return !taken[id] })
+	return knownProducers{marked: marked, stored: stored, predatesStore: predatesStore}, nil
 }
 
 // last finds the last record that this route wrote or, if there is none, the last record of any other writer.

@@ -200,6 +200,22 @@ func TestLostStateHaltsAfterTheSourceHasDeletedTheCopiedRecords(t *testing.T) {
 	r.requireTarget(append(numbers(0, 100), numbers(120, 150)...))
 }
 
+// With start: latest, a partition that had been idle skipped what arrived after the loss of the state.
+func TestLostStateHaltsAnIdlePartitionThatWouldSkipRecords(t *testing.T) {
+	t.Parallel()
+	r := newRecovery(t, "lost-idle", nil)
+	r.start(connector.StartLatest)
+	caughtUp(t, r.c, r.part.Topic)
+	r.stop()
+	r.write(0, 10)
+
+	r.state = t.TempDir()
+	r.start(connector.StartLatest)
+	r.requireCheckpointMissing(0)
+	require.NoError(t, r.reset("target"))
+	r.requireTarget(numbers(0, 10))
+}
+
 func TestStartTargetHaltsIfTheMatchIsAmbiguous(t *testing.T) {
 	t.Parallel()
 	t.Run("two equal records", func(t *testing.T) {

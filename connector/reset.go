@@ -120,7 +120,7 @@ func (c *Connector) begin(ctx context.Context, t *pair, p *partition, at offsets
 		c.granted(p, w, nil)
 		return c.resume(ctx, t, p, at)
 	}
-	next, err := c.reset(ctx, t, p, at, w, from)
+	next, err := c.reset(ctx, t, p, at, w)
 	var note *noteError
 	switch {
 	case err == nil:
@@ -145,7 +145,8 @@ func (e *noteError) Error() string { return "note a reset: " + e.err.Error() }
 func (e *noteError) Unwrap() error { return e.err }
 
 // reset stores the position that is wished for, in a new epoch: what was counted up to the old one says nothing of this one.
-func (c *Connector) reset(ctx context.Context, t *pair, p *partition, at offsets.Checkpoint, w *wish, from operator.Epoch) (offsets.Checkpoint, error) {
+func (c *Connector) reset(ctx context.Context, t *pair, p *partition, at offsets.Checkpoint, w *wish) (offsets.Checkpoint, error) {
+	from := operator.Epoch{ProducerID: at.ProducerID, Epoch: at.ProducerEpoch}
 	next, err := c.resetPosition(ctx, t, p, at, w.To)
 	if err != nil {
 		return at, err

@@ -100,6 +100,7 @@ type Watch struct {
 
 	mu        sync.Mutex
 	refused   map[string]*RefusedError // by source topic; guarded by mu
+	producers map[string]ids           // by source topic: the result of Producers; guarded by mu
 	announced map[string]ids           // by source topic: producer IDs that are not in topics yet; guarded by mu
 }
 
@@ -211,6 +212,14 @@ func (w *Watch) Refused() map[string]*RefusedError {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return maps.Clone(w.refused)
+}
+
+// Producers returns the producer IDs with which this route has written a source topic, according to its marker as it was
+// last read. The list is empty if the marker has expired or could not be read. It does no I/O.
+func (w *Watch) Producers(topic string) []int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.producers[topic])
 }
 
 func (w *Watch) among(topics map[string]string) map[string]*RefusedError {
@@ -379,13 +388,14 @@ func (w *Watch) mine(h Hop, topic string) bool {
 
 // judge comes to an answer on every topic.
 func (w *Watch) judge() {
-	refused := map[string]*RefusedError{}
+	refused, producers := map[string]*RefusedError{}, map[string]ids{}
 	for topic, c := range w.topics {
 		w.mu.Lock()
 		c.ids = c.ids.with(w.announced[topic]...)
 		delete(w.announced, topic)
 		w.mu.Unlock()
 		w.remember(topic, c)
+		producers[topic] = c.ids
 		hop := w.own(topic, c)
 		hop.Before = fresh(w.before[topic])
 		if why := Judge(Copying{Hop: hop, Target: Place{w.ends.Target, c.target}}); why != nil {
@@ -393,7 +403,7 @@ func (w *Watch) judge() {
 		}
 	}
 	w.mu.Lock()
-	w.refused = refused
+	w.refused, w.producers = refused, producers
 	w.mu.Unlock()
 }
 

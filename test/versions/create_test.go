@@ -13,7 +13,8 @@ import (
 // Kafka 1.1.1 rejects the replication factor -1. Both releases have only the oldest of the three timestamp bounds.
 func TestTargetTopicIsCreatedWithTheSourceConfigs(t *testing.T) {
 	t.Parallel()
-	onVersions(t, []string{kafkatest.Kafka1, kafkatest.Kafka2}, func(t *testing.T, r *rig) {
+	onVersions(t, []string{kafkatest.Kafka1, kafkatest.Kafka2}, func(r *rig) {
+		t := r.t
 		r.source, r.target = r.source+"-new", r.source+"-new-copy"
 		r.kafka.CreateTopic(t, r.source, 1, map[string]string{
 			"cleanup.policy": "compact", "retention.ms": "-1", "message.timestamp.difference.max.ms": "3600000",

@@ -36,8 +36,8 @@ func TestTranslateRejectsChangedLogs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			onVersions(t, []string{kafkatest.Kafka2, kafkatest.Kafka4}, func(t *testing.T, r *rig) {
-				t.Helper()
+			onVersions(t, []string{kafkatest.Kafka2, kafkatest.Kafka4}, func(r *rig) {
+				t := r.t
 				r.produce(0, copied)
 				r.start()
 				r.awaitCopied(copied)
