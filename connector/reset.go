@@ -161,6 +161,10 @@ func (c *Connector) reset(ctx context.Context, t *pair, p *partition, at offsets
 	if err := c.deps.Events.Flush(ctx); err != nil { // what excuses an offset is stored before it
 		return at, storeError("store events", err)
 	}
+	const reason = "the partition was reset, and the source has no topic ID to show that the spill is from the same topic"
+	if err := c.forgetSourceLog(t, at.Partition, reason); err != nil {
+		return at, err
+	}
 	return c.overrideEpoch(ctx, t, at, next)
 }
 

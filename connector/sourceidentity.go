@@ -49,9 +49,34 @@ func (c *Connector) sourceRecreated(ctx context.Context, t *pair, at, next offse
 	if err != nil {
 		return at, nil, err
 	}
+	if err := c.forgetSourceLog(t, at.Partition, "the source topic was recreated"); err != nil {
+		return at, nil, err
+	}
 	next.SourceOffset, next.SourceTopicID, next.SourceMarks, next.LeaderEpoch = first, t.source.ID, route.LogMarks{}, -1
 	return next, func() {
 		c.deps.Events.Emit(events.Of(at.Partition, events.TopicRecreated, events.Warning, "the source topic was recreated; copying it from its first record").
 			Range(first, at.SourceOffset).Because(why))
 	}, nil
+}
+
+// forgetSourceLog drops the log identity and sets aside the spill of a partition that has no lane, if its source topic
+// has no ID. It must be called before a checkpoint is stored that may refer to a recreated topic. Without an ID, both
+// topics have the same spill origin, so the old records would be sent in place of the new records at their offsets.
+func (c *Connector) forgetSourceLog(t *pair, source route.Partition, reason string) error {
+	if !t.source.ID.IsZero() {
+		return nil
+	}
+	c.mu.Lock()
+	p := c.parts[source]
+	c.mu.Unlock()
+	if p != nil {
+		c.leaveLine(p)
+	}
+	if c.fetchers.spool == nil {
+		return nil
+	}
+	if err := c.fetchers.spool.SetAside(source, reason); err != nil {
+		return fmt.Errorf("set aside the spill of %s: %w", source, err)
+	}
+	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/events"
@@ -39,11 +40,11 @@ type outage struct {
 
 const outageRecord = 10 << 10
 
-func newOutage(t *testing.T) *outage {
+func newOutage(t *testing.T, opts ...kfake.Opt) *outage {
 	t.Helper()
 	o := &outage{t: t, state: t.TempDir(), dir: filepath.Join(t.TempDir(), "spill")}
 	for name, at := range map[string]**kfake.Cluster{"source": &o.source, "target": &o.target} {
-		kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(name), kfake.SeedTopics(1, "orders"))
+		kc, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(name), kfake.SeedTopics(1, "orders")}, opts...)...)
 		require.NoError(t, err)
 		t.Cleanup(kc.Close)
 		*at = kc
@@ -351,9 +352,9 @@ func TestSpillOfAnotherIsolationIsNotSent(t *testing.T) {
 }
 
 // leftOnDisk is an outage in which a worker has spilled 700 records and ended.
-func leftOnDisk(t *testing.T, change func(*connector.Config)) *outage {
+func leftOnDisk(t *testing.T, change func(*connector.Config), opts ...kfake.Opt) *outage {
 	t.Helper()
-	o := newOutage(t)
+	o := newOutage(t, opts...)
 	o.produce(50)
 	c, stop := o.start(change)
 	defer stop()
@@ -465,4 +466,29 @@ func TestHaltEndsAfterAPauseWhereEverythingGoesOverTheDisk(t *testing.T) {
 	o.awaitState(c, mirror.Mirroring)
 	o.produce(20)
 	o.exact()
+}
+
+func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
+	t.Parallel()
+	o := leftOnDisk(t, nil, kfake.MaxVersions(kversion.V2_7_0()))
+	o.remake()
+	o.produce(100)
+	c, stop := o.start(nil)
+	defer stop()
+	require.Eventually(t, func() bool { return c.Status().Partitions[0].Position == 750 }, time.Minute, 20*time.Millisecond)
+	to, err := operator.ParsePlace("60")
+	require.NoError(t, err)
+	results := make(chan error, 2)
+	for range 2 { // the rejection of one reset shows that the other is pending
+		go func() { results <- c.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: to}) }()
+	}
+	require.ErrorIs(t, <-results, connector.ErrBusy)
+	o.away.Store(false)
+	require.NoError(t, <-results)
+	require.Eventually(t, func() bool { return c.Status().Partitions[0].Acked >= 100 }, 30*time.Second, 20*time.Millisecond)
+	copied := read(t, o.target.ListenAddrs(), "orders-copy", 90)
+	require.Equal(t, "00000810", string(copied[50].Value[:8]), "the record at offset 60 of the new topic")
+	o.produce(1)
+	caughtUp(t, c, "orders")
+	o.awaitCopied(91)
 }

@@ -264,6 +264,25 @@ func (q *Queue) SetAside(reason string) error {
 	return nil
 }
 
+// SetAside moves the files of a partition out of the way. It returns ErrBusy if the partition's queue is open.
+func (s *Store) SetAside(p route.Partition, reason string) error {
+	s.mu.Lock()
+	open := s.queues[p] != nil
+	s.mu.Unlock()
+	if open {
+		return fmt.Errorf("%s: %w", p, ErrBusy)
+	}
+	if held, err := s.Holds(p); err != nil || !held {
+		return err
+	}
+	defer s.measure(p)
+	if err := s.disk.moveAside(s.folder(p)); err != nil {
+		return err
+	}
+	s.tell(Notice{Kind: SetAside, Partition: p, First: route.NoOffset, Next: route.NoOffset, Path: s.folder(p), Reason: reason})
+	return nil
+}
+
 func removeEmpty(dir string) error {
 	err := os.Remove(dir)
 	if errors.Is(err, os.ErrNotExist) {

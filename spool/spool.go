@@ -102,6 +102,9 @@ func (s *Spool) Close() error {
 // ClosedBytes is what a partition has on disk that no line has open: before it starts, and while its disk fails. It waits for no disk.
 func (s *Spool) ClosedBytes(p route.Partition) int64 { return s.store.ClosedBytes(p) }
 
+// SetAside moves the files of a partition out of the way. The partition's line must be closed.
+func (s *Spool) SetAside(p route.Partition, reason string) error { return s.store.SetAside(p, reason) }
+
 // look has each line looked after from time to time.
 func (s *Spool) look(ctx context.Context) {
 	tick := time.NewTicker(s.every)
