@@ -13,23 +13,29 @@ import (
 // errTargetLostRecords means that the target no longer has records that it acknowledged.
 var errTargetLostRecords = errors.New("it no longer has all records that it acknowledged")
 
+// acknowledged is what the target has acknowledged of one source partition.
+type acknowledged struct {
+	source, target route.Partition
+	id             route.TopicID // of the target topic
+	sourceEnd, end route.Offset  // the next offsets on the source and on the target
+	copied         bool          // the current lane has copied records
+}
+
 // confirmTarget checks that the target still has the records that it acknowledged for these source partitions.
 //
 // An idle partition detects a deleted, recreated or truncated target topic only at the next periodic check. A wait must
 // not succeed in the meantime.
 func (c *Connector) confirmTarget(ctx context.Context, sources map[route.Partition]int32) error {
-	type expected struct {
-		target route.Partition
-		id     route.TopicID
-		end    route.Offset
-	}
-	var all []expected
+	var all []acknowledged
 	var topics []string
 	c.mu.Lock()
 	for source := range sources {
 		if p := c.parts[source]; p != nil && p.lane != nil {
-			if end := p.lane.Status().TargetEnd; end > 0 {
-				all, topics = append(all, expected{p.target, p.basis.id, end}), append(topics, p.target.Topic)
+			if s := p.lane.Status(); s.TargetEnd > 0 {
+				all = append(all, acknowledged{
+					source: source, target: p.target, id: p.basis.id, sourceEnd: s.Acked, end: s.TargetEnd, copied: s.Records > 0,
+				})
+				topics = append(topics, p.target.Topic)
 			}
 		}
 	}
@@ -67,5 +73,9 @@ func (c *Connector) confirmTarget(ctx context.Context, sources map[route.Partiti
 			return fmt.Errorf("target partition %s ends at offset %d instead of %d: %w", e.target, end.Offset, e.end, errTargetLostRecords)
 		}
 	}
-	return nil
+	emptied, err := c.emptiedTargets(ctx, all, leaders)
+	if err != nil {
+		return err
+	}
+	return c.confirmExpired(ctx, emptied, sources)
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/operator"
 )
 
 func TestWaitDoesNotSucceedRightAfterTheTargetTopicIsDeleted(t *testing.T) {
@@ -34,4 +37,42 @@ func TestWaitDoesNotSucceedRightAfterTheTargetTopicIsDeleted(t *testing.T) {
 	_, ok, err = c.WaitCaughtUp(t.Context(), "orders", 0)
 	require.False(t, ok, "recreated")
 	require.Error(t, err)
+}
+
+func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.T) {
+	t.Parallel()
+	const day, hour = "86400000", "3600000"
+	for name, test := range map[string]struct {
+		retention string // of the source, whose record is two hours old
+		policy    topicconfig.Policy
+		ok        bool
+	}{
+		"retained":         {retention: day},
+		"retained forever": {retention: "-1"},
+		"expired":          {retention: hour, ok: true},
+		"overridden":       {retention: day, policy: topicconfig.Policy{Overrides: map[string]string{"retention.ms": hour}}, ok: true},
+		"excluded":         {retention: day, policy: topicconfig.Policy{Exclude: []string{"retention.ms"}}, ok: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newConfigLab(t)
+			require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": test.retention}))
+			cl, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...))
+			require.NoError(t, err)
+			t.Cleanup(cl.Close)
+			produce(t, cl, &kgo.Record{Topic: "orders", Value: []byte("x"), Timestamp: time.Now().Add(-2 * time.Hour)})
+			l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.TopicConfigs = test.policy })
+			caughtUp(t, l.connector, "orders")
+
+			require.NoError(t, l.target.DeleteRecords("orders-copy", 0, 1))
+			_, ok, err := l.connector.WaitCaughtUp(t.Context(), "orders", 0)
+			require.Equal(t, test.ok, ok, err)
+			require.Equal(t, test.ok, err == nil, err)
+
+			latest, err := operator.ParsePlace("latest")
+			require.NoError(t, err)
+			require.NoError(t, l.connector.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: latest}))
+			caughtUp(t, l.connector, "orders") // the operator has accepted the loss
+		})
+	}
 }

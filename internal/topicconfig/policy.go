@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Policy holds the exceptions to the rule that a target topic has the configs of its source topic.
@@ -80,6 +81,24 @@ func (p Policy) excludes(key string) bool { return slices.Contains(p.Exclude, ke
 // NeedsSource reports whether any value comes from the source. If none does, the source's configs need not be read.
 func (p Policy) NeedsSource() bool {
 	return slices.ContainsFunc(copiedKeys(), func(key string) bool { return p.Overrides[key] == "" && !p.excludes(key) })
+}
+
+// RetainedSince returns the timestamp, in milliseconds, from which time-based retention must keep the copied records of
+// a source topic. It is 0 if all records must be kept. known is false if the policy or the configs allow an empty target.
+func (p Policy) RetainedSince(source map[string]string, now time.Time) (timestamp int64, known bool) {
+	policy, override := source[CleanupPolicy], p.Overrides[CleanupPolicy]
+	switch {
+	case policy == "", override != "" && parseCleanup(override) != parseCleanup(policy):
+		return 0, false
+	case p.excludes(CleanupPolicy), p.excludes(RetentionMs):
+		return 0, false
+	case !parseCleanup(policy).deletes:
+		return 0, true
+	case source[RetentionBytes] == "0", p.Overrides[RetentionBytes] == "0": // any larger limit keeps at least one segment
+		return 0, false
+	}
+	retention, known := limit(source, RetentionMs)
+	return max(0, now.UnixMilli()-min(retention, limitOrUnlimited(p.Overrides, RetentionMs))), known
 }
 
 // DeadLetter returns the policy and the source for a dead-letter topic. A dead letter can be the only remaining copy of
