@@ -726,6 +726,7 @@ components:
         worker: {type: string}
         state: {type: string, enum: [starting, mirroring, paused, suspended, draining, halted, degraded, stopped, unassigned]}
         reason: {type: string}
+        source_topic_id: {type: string, description: The ID of the source topic. Absent if it is unknown or the source has no topic IDs.}
         source_start: {$ref: '#/components/schemas/Offset'}
         source_end: {$ref: '#/components/schemas/Offset'}
         source_last_stable: {$ref: '#/components/schemas/Offset'}

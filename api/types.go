@@ -64,6 +64,8 @@ type Partition struct {
 	Reason          string `json:"reason"`
 	Risk            string `json:"risk"` // why its data is not safe on the target although it may run; usually empty
 
+	SourceTopicID string `json:"source_topic_id,omitempty"` // empty if it is unknown
+
 	Extent
 
 	Position         route.Offset `json:"position"`

@@ -117,7 +117,7 @@ type partition struct {
 	absent time.Time     // since when the source does not know its topic; zero: it does, or was not asked
 	lane   *mirror.Lane  // nil until it runs
 	basis  sighting      // of the target topic, by which the lane was planned
-	origin route.TopicID // of the source topic then
+	origin route.TopicID // of the source topic at the latest start attempt
 	slot   *producer.Slot
 	line   *spool.Line          // before the lane; nil where nothing spills
 	log    *fetcher.LogIdentity // nil if the source topic has an ID, or before the partition is fetched

@@ -236,6 +236,7 @@ func (c *Connector) aim(t *pair, number func(source route.Partition) int32) {
 	defer c.mu.Unlock()
 	for _, p := range t.parts {
 		p.target = route.Partition{Topic: t.topic.Target, Partition: number(p.source)}
+		p.origin = t.source.ID
 	}
 }
 

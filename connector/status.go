@@ -39,6 +39,8 @@ type PartitionStatus struct {
 	Risk string
 	// HeldBack is the number of records that open transactions on the source hold back. They are not part of the lag.
 	HeldBack int64
+	// SourceTopicID is the ID of the topic that the lane reads or, without a lane, that the latest start attempt found.
+	SourceTopicID route.TopicID
 }
 
 // routeState is the health of the two clusters, as events have told it.
@@ -127,6 +129,7 @@ func unstarted(p *partition, paused bool) PartitionStatus {
 	s := PartitionStatus{
 		Source: p.source, Target: p.target, State: string(mirror.Starting), Reason: p.reason, LastError: p.reason, Path: "raw", LagRecords: -1, LagBytes: -1,
 		Extent: route.Extent{Start: -1, LastStable: -1, End: -1}, Position: -1, Acked: -1, Committed: -1, TargetEnd: -1,
+		SourceTopicID: p.origin,
 	}
 	switch {
 	case paused:
@@ -144,7 +147,7 @@ func running(l mirror.Status) PartitionStatus {
 		Source: l.Source, Target: l.Target, State: string(l.State), Reason: l.Reason, Extent: l.Extent,
 		Position: l.Position, Acked: l.Acked, Committed: l.Committed, TargetEnd: l.TargetEnd,
 		LagRecords: l.LagRecords, LagBytes: l.LagBytes, LagSeconds: l.LagSeconds, BytesPerSecond: l.BytesPerSecond, Path: "rewrite", LastError: l.LastError,
-		RecordsTotal: l.Records, BytesTotal: l.Bytes,
+		RecordsTotal: l.Records, BytesTotal: l.Bytes, SourceTopicID: l.SourceTopicID,
 	}
 	if l.TargetSuspect {
 		s.Risk = "the target appears to have lost records: " + l.LastError

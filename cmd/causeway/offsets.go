@@ -35,6 +35,9 @@ type position struct {
 	Topic     string       `json:"topic"`
 	Partition int32        `json:"partition"`
 	Offset    route.Offset `json:"offset"`
+
+	// TopicID is the ID of the source topic that Offset refers to. It is optional.
+	TopicID string `json:"source_topic_id,omitempty"`
 }
 
 func (p position) of() route.Partition {
@@ -60,7 +63,7 @@ func newOffsetsShow(stdout io.Writer) *cobra.Command {
 			}
 			shown := make([]position, 0, len(parts))
 			for i := range parts {
-				shown = append(shown, position{parts[i].Topic, parts[i].Partition, parts[i].Committed})
+				shown = append(shown, position{Topic: parts[i].Topic, Partition: parts[i].Partition, Offset: parts[i].Committed})
 			}
 			return out.print(stdout, shown, func(t *table) {
 				t.row("PARTITION", "STORED", "END")
@@ -127,7 +130,7 @@ func export(ctx context.Context, c *client, topic string) (saved exported, unkno
 	saved = exported{Version: exportVersion, Route: status.Route.Name, Time: time.Now().UTC().Truncate(time.Second), Offsets: []position{}}
 	for i := range parts {
 		if p := &parts[i]; p.Committed >= 0 {
-			saved.Offsets = append(saved.Offsets, position{p.Topic, p.Partition, p.Committed})
+			saved.Offsets = append(saved.Offsets, exportedPosition(p))
 		} else {
 			unknown++
 		}
@@ -143,10 +146,18 @@ func newOffsetsImport(stdout io.Writer) *cobra.Command {
 			if err != nil {
 				return "", err
 			}
+			parts, err := partitionsOf(ctx, c, "", url.Values{})
+			if err != nil {
+				return "", err
+			}
+			if err := checkTopicIDs(saved.Offsets, parts); err != nil {
+				return "", fmt.Errorf("%s was not imported: %w", args[0], err)
+			}
 			if err := resetAll(ctx, c, saved.Offsets); err != nil {
 				return "", fmt.Errorf("not all of %s is imported: %w", some(int64(len(saved.Offsets)), "position"), err)
 			}
-			return fmt.Sprintf("%s: %s reset", args[0], some(int64(len(saved.Offsets)), "partition")), nil
+			done := fmt.Sprintf("%s: %s reset", args[0], some(int64(len(saved.Offsets)), "partition"))
+			return strings.Join(append([]string{done}, importWarnings(saved.Offsets, parts)...), "\n"), nil
 		},
 	}.command(stdout)
 }
