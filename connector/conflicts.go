@@ -130,14 +130,18 @@ func (c *Connector) configLoop(ctx context.Context) {
 		case now := <-all.C:
 			local, _ := c.localTopics()
 			c.admin.configs.forget(local, now, &c.risks)
-			c.compareConfigs(ctx, c.admin.configs.targets(func(configState) bool { return true }))
+			c.compareConfigs(ctx, ctx, c.admin.configs.targets(func(configState) bool { return true }))
 		case <-retry.C:
-			c.compareConfigs(ctx, c.admin.configs.targets(configState.pending))
+			c.compareConfigs(ctx, ctx, c.admin.configs.targets(configState.pending))
 		case <-ctx.Done():
 			return
 		}
 	}
 }
+
+// startComparisonTimeout limits how long the comparisons delay the control loop. A topic that was not compared in time
+// is at risk until configLoop has compared it.
+const startComparisonTimeout = 2 * time.Second
 
 // compareBeforeStart compares the topics that configLoop does not cover yet, so that a partition never appears caught
 // up before its topic has been compared. A failed comparison does not prevent the start.
@@ -149,11 +153,14 @@ func (c *Connector) compareBeforeStart(ctx context.Context, byTopic map[string]*
 			targets[target] = true
 		}
 	}
-	c.compareConfigs(ctx, slices.Collect(maps.Keys(targets)))
+	readCtx, cancel := context.WithTimeout(ctx, startComparisonTimeout)
+	defer cancel()
+	c.compareConfigs(ctx, readCtx, slices.Collect(maps.Keys(targets)))
 }
 
 // compareConfigs compares target topics with their source topics, and reports the conflicts that have changed.
-func (c *Connector) compareConfigs(ctx context.Context, targets []string) {
+// readCtx limits only the requests to Kafka.
+func (c *Connector) compareConfigs(ctx, readCtx context.Context, targets []string) {
 	if len(targets) == 0 {
 		return
 	}
@@ -162,7 +169,7 @@ func (c *Connector) compareConfigs(ctx context.Context, targets []string) {
 	slices.Sort(targets)
 	var reports, denials []events.Event
 	for chunk := range slices.Chunk(targets, topicsPerLook) {
-		for target, next := range c.readConflicts(ctx, chunk, local) {
+		for target, next := range c.readConflicts(readCtx, chunk, local) {
 			next.sources, next.reporter = local[target], reporter[target]
 			switch state, report := c.admin.configs.record(target, next, &c.risks); {
 			case !report:

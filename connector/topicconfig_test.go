@@ -1,6 +1,7 @@
 package connector_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/route"
 )
 
 // configLab is a source and a target cluster in memory, and a connector that compares their configs often.
@@ -276,4 +278,24 @@ func TestDeadLetterTopicIsCreatedWithoutRetention(t *testing.T) {
 		cfg.DeadLetter, cfg.On = "dead", mirror.PoliciesOf(map[string]string{"oversized": "dead-letter"})
 	})
 	l.requireCreated("dead", map[string]string{"retention.ms": "-1", "cleanup.policy": "delete"})
+}
+
+func TestSlowDescribeConfigsDoesNotDelayTheStart(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	require.NoError(t, l.target.CreateTopic("orders-copy", 1, nil))
+	slow, respond := context.WithCancel(t.Context())
+	defer respond()
+	l.source.ControlKey(int16(kmsg.DescribeConfigs), func(kmsg.Request) (kmsg.Response, error, bool) {
+		l.source.KeepControl()
+		l.source.SleepControl(func() { <-slow.Done() })
+		return nil, nil, false
+	})
+	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.LoopInterval = time.Hour })
+	require.Eventually(t, func() bool { return l.connector.Status().Partitions[0].Acked == 0 }, 9*time.Second, 5*time.Millisecond)
+	require.NotEmpty(t, l.risk())
+	require.Equal(t, route.TopicID(l.source.TopicInfo("orders").TopicID), l.connector.Status().Partitions[0].SourceTopicID)
+	respond()
+	require.Eventually(t, func() bool { return l.risk() == "" }, 20*time.Second, 5*time.Millisecond)
 }
