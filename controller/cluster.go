@@ -176,6 +176,8 @@ type Kafka interface {
 	Counts(ctx context.Context, topics ...string) (map[string]int32, error)
 	// HiddenTopics returns an authorization error for each of the named topics that the principal may not describe.
 	HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error)
+	// TopicIDs returns the IDs of the named topics. An ID is zero if the brokers do not report one.
+	TopicIDs(ctx context.Context, topics ...string) (map[string]route.TopicID, error)
 	// Ends gives the offset that a mirror can reach at the moment: the last stable one under read_committed, else the high watermark.
 	// Partitions that can't be asked are left out.
 	Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)
@@ -185,6 +187,7 @@ type Kafka interface {
 
 // Positions are the committed positions; an offsets.Store has them.
 type Positions interface {
+	offsets.RouteStore
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
 }
 

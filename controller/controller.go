@@ -101,6 +101,8 @@ type Term struct {
 
 	discovering chan struct{} // holds a token during a discovery
 	problems    selection.Reporter
+
+	firstDiscoverySaved atomic.Bool
 }
 
 func newTerm(c *Controller, cluster Cluster) *Term {

@@ -70,7 +70,10 @@ func (t *Term) discover(ctx context.Context) error {
 	}
 	t.missing(ctx, s, source, report)
 	t.report.Store(report)
-	if len(found) > 0 {
+	if err = t.saveFirstDiscovery(ctx, s, source, found); err != nil {
+		faults = append(faults, fmt.Errorf("store the first discovery in the offset store before adding topics: %w", err))
+		failed += int64(len(found))
+	} else if len(found) > 0 {
 		if err = t.adopt(ctx, found); err != nil {
 			faults = append(faults, err)
 			failed += int64(len(found))

@@ -332,12 +332,22 @@ type fakeKafka struct {
 	held   map[route.Partition]route.Offset // records after the end that open transactions hold back
 	err    error
 	asked  int // topics that counts were given of
+
+	topicID route.TopicID // of every topic
 }
 
 var errFake = errors.New("the cluster does not answer")
 
 func (k *fakeKafka) HiddenTopics(context.Context, ...string) (map[string]error, error) {
 	return k.hidden, nil
+}
+
+func (k *fakeKafka) TopicIDs(_ context.Context, topics ...string) (map[string]route.TopicID, error) {
+	ids := map[string]route.TopicID{}
+	for _, name := range topics {
+		ids[name] = k.topicID
+	}
+	return ids, nil
 }
 
 func (k *fakeKafka) Counts(_ context.Context, topics ...string) (map[string]int32, error) {
@@ -395,6 +405,25 @@ type fakePositions struct {
 	mu    sync.Mutex
 	at    map[route.Partition]route.Offset
 	reads map[route.Partition]int
+
+	topicID route.TopicID // of every checkpoint
+	stored  offsets.Route
+	saveErr error
+}
+
+func (f *fakePositions) Route(context.Context) (offsets.Route, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.stored, nil
+}
+
+func (f *fakePositions) SaveRoute(_ context.Context, r offsets.Route) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.saveErr == nil {
+		f.stored = r
+	}
+	return f.saveErr
 }
 
 func (f *fakePositions) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
@@ -404,7 +433,7 @@ func (f *fakePositions) Load(_ context.Context, parts []route.Partition) (map[ro
 	for _, p := range parts {
 		f.reads[p]++
 		if at, ok := f.at[p]; ok {
-			out[p] = offsets.Checkpoint{Partition: p, SourceOffset: at}
+			out[p] = offsets.Checkpoint{Partition: p, SourceOffset: at, SourceTopicID: f.topicID}
 		}
 	}
 	return out, nil

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/route"
 )
 
@@ -374,11 +375,16 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 	if err != nil {
 		return 0, false, fmt.Errorf("read the source's ends: %w", err)
 	}
+	// The IDs are read last, so that the ID of a deleted topic is never combined with the offsets of its replacement.
+	ids, err := t.topicIDs(ctx, parts)
+	if err != nil {
+		return 0, false, fmt.Errorf("read the topic IDs of the source: %w", err)
+	}
 	for _, p := range parts {
 		switch end, listed := ends[p]; {
 		case !listed:
 			return 0, false, fmt.Errorf("cannot list the log end offset of %s on the source", p)
-		case stored[p].SourceOffset > end:
+		case copiedUpTo(stored[p], ids[p.Topic]) > end:
 			return 0, false, &route.TruncatedError{Partition: p, Checkpoint: stored[p].SourceOffset, End: end}
 		}
 	}
@@ -387,7 +393,7 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 	for {
 		present = 0
 		parts = slices.DeleteFunc(parts, func(p route.Partition) bool {
-			left := max(0, int64(ends[p]-max(0, stored[p].SourceOffset)))
+			left := max(0, int64(ends[p]-copiedUpTo(stored[p], ids[p.Topic])))
 			present += left
 			return left == 0
 		})
@@ -403,4 +409,26 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 			return present, false, fmt.Errorf("read committed positions: %w", err)
 		}
 	}
+}
+
+// topicIDs returns the current IDs of the source topics of parts.
+func (t *Term) topicIDs(ctx context.Context, parts []route.Partition) (map[string]route.TopicID, error) {
+	if len(parts) == 0 { // a request without names would list all topics
+		return map[string]route.TopicID{}, nil
+	}
+	topics := make([]string, len(parts))
+	for i, p := range parts {
+		topics[i] = p.Topic
+	}
+	slices.Sort(topics)
+	return t.deps.Source.TopicIDs(ctx, slices.Compact(topics)...)
+}
+
+// copiedUpTo returns the committed offset in the source topic with the given ID. It is 0 if the checkpoint belongs to
+// another topic of the same name.
+func copiedUpTo(c offsets.Checkpoint, id route.TopicID) route.Offset {
+	if !id.IsZero() && !c.SourceTopicID.IsZero() && c.SourceTopicID != id {
+		return 0
+	}
+	return max(0, c.SourceOffset)
 }

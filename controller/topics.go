@@ -58,6 +58,10 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 			return err
 		}
 	}
+	if err := t.saveAddedTopic(ctx, name); err != nil {
+		t.deps.Log.Warn("failed to store that route.start applies to the added topic; it may be copied from its first record",
+			"topic", name, "error", err)
+	}
 	return t.change(ctx, func(s *State) error { return t.create(ctx, s, Topic{Name: name, Partitions: partitions}) })
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/route"
 )
 
 // Each look read the positions of all partitions, twice a second and for each who waits: with ten thousand partitions of which one was behind, that
@@ -35,5 +37,28 @@ func TestAWaitDoesNotReadAgainWhatHasReachedItsEnd(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, int64(10), present)
 		require.InDelta(t, time.Minute, time.Since(start), float64(waitEvery))
+	})
+}
+
+func TestWaitDoesNotCountTheCheckpointOfARecreatedTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, DefaultConfig(), "w1")
+		term := newTerm(r.Controller, r.cluster)
+		require.NoError(t, term.Add(t.Context(), "orders", 1))
+		p := part("orders", 0)
+		r.source.ends[p], r.source.topicID = 100, route.TopicID{2}
+		for _, c := range []struct {
+			id        route.TopicID
+			committed route.Offset
+			lag       int64
+		}{{route.TopicID{1}, 100, 100}, {route.TopicID{1}, 150, 100}, {route.TopicID{2}, 100, 0}, {route.TopicID{}, 100, 0}} {
+			r.positions.topicID, r.positions.at[p] = c.id, c.committed
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			lag, ok, err := term.CaughtUp(ctx, "orders", 0)
+			cancel()
+			require.NoError(t, err)
+			require.Equal(t, c.lag, lag)
+			require.Equal(t, c.lag == 0, ok)
+		}
 	})
 }

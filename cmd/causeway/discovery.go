@@ -243,22 +243,13 @@ func (d *discovery) warnOfShared(copies map[string][]string) {
 }
 
 // remember stores the topics of the route's first discovery, with their numbers of partitions, before any of them is mirrored: `start` applies
-// to them alone, and a restart must not take one found later for one of them. The mirror writes the same record, so a conflict is tried again.
-func (d *discovery) remember(ctx context.Context, r offsets.Route, topics map[string]cluster.Topic, found []string) (err error) {
+// to them alone, and a restart must not take one found later for one of them.
+func (d *discovery) remember(ctx context.Context, r offsets.Route, topics map[string]cluster.Topic, found []string) error {
 	first := make(map[string]int32, len(found))
 	for _, name := range found {
 		first[name] = topics[name].Partitions
 	}
-	for !r.Discovered {
-		r.Discovered, r.FirstTopics = true, first
-		if err = d.store.SaveRoute(ctx, r); !errors.Is(err, offsets.ErrConflict) {
-			return err
-		}
-		if r, err = d.store.Route(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	return offsets.SaveFirstDiscovery(ctx, d.store, r, first)
 }
 
 // adopt notes a round that succeeded, tells of what is new and hands it on.

@@ -121,6 +121,24 @@ func (k *kafka) HiddenTopics(ctx context.Context, topics ...string) (map[string]
 	return hidden, nil
 }
 
+// TopicIDs implements controller.Kafka.
+func (k *kafka) TopicIDs(ctx context.Context, topics ...string) (map[string]route.TopicID, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	_, m, err := k.metadata(ctx, topics...)
+	if err != nil {
+		return nil, err
+	}
+	ids := make(map[string]route.TopicID, len(m.Topics))
+	for name, topic := range m.Topics {
+		if topic.Err != nil {
+			return nil, fmt.Errorf("cluster %s: topic %s: %w", k.at.cluster.Name, name, topic.Err)
+		}
+		ids[name] = topic.ID
+	}
+	return ids, nil
+}
+
 // Ends implements controller.Kafka.
 func (k *kafka) Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error) {
 	return k.listEnds(ctx, parts, k.committed)

@@ -1,0 +1,112 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/route"
+)
+
+// addedTopicTimeout limits how long an unreachable offset store delays a request to add a topic.
+const addedTopicTimeout = 5 * time.Second
+
+// saveFirstDiscovery stores which topics route.start applies to, once per route. Workers copy all other partitions from
+// their first record. source has the partition counts of the source, and found the topics that are about to be added.
+func (t *Term) saveFirstDiscovery(ctx context.Context, s *State, source map[string]int32, found []Topic) error {
+	if !t.discovers() || t.deps.Positions == nil || t.firstDiscoverySaved.Load() {
+		return nil
+	}
+	r, err := t.deps.Positions.Route(ctx)
+	if err != nil {
+		return err
+	}
+	if !r.Discovered {
+		first, err := t.firstTopics(ctx, s, source, found)
+		if err != nil {
+			return err
+		}
+		if err := offsets.SaveFirstDiscovery(ctx, t.deps.Positions, r, first); err != nil {
+			return err
+		}
+	}
+	t.firstDiscoverySaved.Store(true)
+	return nil
+}
+
+// firstTopics returns the partition counts of the mirrored and found topics that have no checkpoints. If a mirrored
+// topic has a checkpoint, the route ran before, under an older release or without patterns. The found topics then count
+// as found later.
+func (t *Term) firstTopics(ctx context.Context, s *State, source map[string]int32, found []Topic) (map[string]int32, error) {
+	first := map[string]int32{}
+	for name := range s.Topics {
+		if source[name] > 0 {
+			first[name] = source[name]
+		}
+	}
+	for _, topic := range found {
+		first[topic.Name] = topic.Partitions
+	}
+	started, err := t.startedTopics(ctx, first)
+	if err != nil {
+		return nil, err
+	}
+	ranBefore := slices.ContainsFunc(s.names(), func(name string) bool { return started[name] })
+	maps.DeleteFunc(first, func(name string, _ int32) bool {
+		_, mirrored := s.Topics[name]
+		return started[name] || ranBefore && !mirrored
+	})
+	return first, nil
+}
+
+// startedTopics returns the topics in counts that have a checkpoint. If a checkpoint is corrupt or lost, all topics count
+// as started, so that no record is skipped.
+func (t *Term) startedTopics(ctx context.Context, counts map[string]int32) (map[string]bool, error) {
+	var parts []route.Partition
+	for name, n := range counts {
+		for p := range n {
+			parts = append(parts, route.Partition{Topic: name, Partition: p})
+		}
+	}
+	stored, err := t.deps.Positions.Load(ctx, parts)
+	corrupt := errors.Is(err, offsets.ErrCorrupt)
+	if err != nil && !corrupt {
+		return nil, fmt.Errorf("load checkpoints: %w", err)
+	}
+	started := map[string]bool{}
+	for _, p := range parts {
+		if _, ok := stored[p]; ok || corrupt {
+			started[p.Topic] = true
+		}
+	}
+	return started, nil
+}
+
+// saveAddedTopic makes route.start apply to a topic that an operator adds after the first discovery. A topic that the
+// patterns select is not stored, so that the result does not depend on whether discovery or the operator adds it first.
+func (t *Term) saveAddedTopic(ctx context.Context, name string) error {
+	_, mirrored := t.cluster.State().Topics[name]
+	selected := t.discovers() && t.cfg.Discovery.Refuse(name) == ""
+	if mirrored || selected || t.deps.Positions == nil || t.deps.Source == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, addedTopicTimeout)
+	defer cancel()
+	r, err := t.deps.Positions.Route(ctx)
+	if err != nil || !r.Discovered {
+		return err
+	}
+	counts, err := t.deps.Source.Counts(ctx, name)
+	if err != nil || counts[name] == 0 {
+		return err
+	}
+	started, err := t.startedTopics(ctx, counts)
+	if err != nil || started[name] {
+		return err
+	}
+	return offsets.AddFirstTopic(ctx, t.deps.Positions, r, name, counts[name])
+}
