@@ -25,6 +25,7 @@ const (
 
 	roleStandalone = "standalone"
 	roleWorker     = "worker"
+	roleController = "controller"
 )
 
 // client asks a running mirror over its native API, and tells it what to do.

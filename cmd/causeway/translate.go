@@ -78,7 +78,7 @@ func (t *translation) run(ctx context.Context, stdout io.Writer) error {
 			err = t.client.understand(body, path, &page)
 		}
 		if err != nil {
-			return err
+			return t.explain(ctx, err)
 		}
 		if all = append(all, page.Items...); page.Next == "" {
 			break
@@ -116,4 +116,17 @@ func how(t *api.Translation) string {
 	default:
 		return "there or later"
 	}
+}
+
+// explain replaces the 404 response of a controller, which has no translation endpoint.
+func (t *translation) explain(ctx context.Context, err error) error {
+	if failed, ok := errors.AsType[*apiError](err); !ok || failed.status != http.StatusNotFound {
+		return err
+	}
+	var status api.Status
+	if t.client.get(ctx, "/api/v1/status", nil, &status) == nil && status.Role == roleController {
+		return errors.New("this is a controller, which cannot translate offsets; set --api to the worker that " +
+			"mirrors the partition (see `causeway partitions list`)")
+	}
+	return err
 }
