@@ -127,7 +127,7 @@ func (c *Connector) begin(ctx context.Context, t *pair, p *partition, at offsets
 		c.granted(p, w, nil)
 		return next, nil
 	case ResetRejected(err):
-		c.deps.Events.Emit(events.Of(at.Partition, events.CheckpointOverridden, events.Warning, "a reset was refused: the position stays as it is").
+		c.deps.Events.EmitStored(events.Of(at.Partition, events.CheckpointOverridden, events.Warning, "reset rejected; the position is unchanged").
 			Range(at.SourceOffset, at.SourceOffset).Because(err.Error()))
 		c.granted(p, w, err)
 	case errors.As(err, &note):

@@ -148,6 +148,8 @@ type Log struct {
 	most     int     // that the store keeps
 	unstored []Event // errors, at most `most`
 
+	quotas map[Type]*warningQuota // of the warning types that are stored; guarded by mu
+
 	storing sync.Mutex // one Flush at a time; taken before mu
 }
 
@@ -239,6 +241,7 @@ func (l *Log) emit(e Event, store bool) Event {
 	l.mu.Lock()
 	e.Time, e.Route, e.Worker = time.Now(), l.route, l.worker
 	e = l.keepLocked(e)
+	store = store || e.Severity == Warning && l.quotas[e.Type].take(e.Time)
 	if l.store != nil && store {
 		l.unstored = append(l.unstored, e)
 		l.unstored = l.unstored[max(0, len(l.unstored)-l.most):]

@@ -220,11 +220,17 @@ const (
 // run carries the command out and removes it, unless there is a newer one in its place by then.
 func (t *task) run(ctx context.Context, s *helix.Session) {
 	err := t.carryOut(ctx, s)
+	var rejection error
+	if connector.ResetRejected(err) { // a retry cannot succeed, so the command is removed
+		rejection, err = err, nil
+	}
 	if err == nil {
 		err = s.DeleteUnchanged(ctx, t.path, t.version)
 	}
 	switch {
 	case ctx.Err() != nil:
+	case err == nil && rejection != nil:
+		t.log.Warn("command rejected", "partition", t.partition.String(), "command", t.command.String(), "error", rejection)
 	case err == nil:
 		t.log.Info("command carried out", "partition", t.partition.String(), "command", t.command.String())
 	case errors.Is(err, helix.ErrBadVersion), errors.Is(err, helix.ErrNotFound):
@@ -245,14 +251,10 @@ func (t *task) carryOut(ctx context.Context, s *helix.Session) error {
 		t.hands.Retry(t.partition)
 		return nil
 	}
-	err := t.hands.Reset(ctx, t.partition, connector.Reset{
+	return t.hands.Reset(ctx, t.partition, connector.Reset{
 		To: *t.command.To, From: t.command.From,
 		Note: func(ctx context.Context, from operator.Epoch) error { return t.note(ctx, s, from) },
 	})
-	if connector.ResetRejected(err) {
-		return nil // an event has told it
-	}
-	return err
 }
 
 // note stores in which epoch the reset began: whoever carries it out after us sees by it whether it is done.

@@ -147,6 +147,7 @@ func (v *service) assemble(h *handler.Handler) error {
 	}
 	log := events.NewLog(s.RouteName(), s.id, engine.KeptEvents, v.log.Named("events"), v.registry)
 	v.events = log
+	log.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled) // for the controller
 	v.history = engine.NewHistory(log, v.store, v.log.Named("events"))
 	for _, c := range []cluster.Config{s.Route.Source, s.Route.Target} {
 		if len(c.Ignored) > 0 {

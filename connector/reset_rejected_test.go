@@ -1,0 +1,36 @@
+package connector_test
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/route"
+)
+
+// The controller of a cluster lists only the events that workers have stored.
+func TestRejectedResetIsStoredAsAnEvent(t *testing.T) {
+	t.Parallel()
+	l := newConfigLab(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	l.mirror(nil)
+	caughtUp(t, l.connector, "orders")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	rejection := l.connector.Reset(ctx, route.Partition{Topic: "orders"}, connector.Reset{To: place(t, "5")})
+	require.True(t, connector.ResetRejected(rejection), "%v", rejection)
+
+	require.NoError(t, l.events.Flush(ctx))
+	stored, err := l.store.Events(ctx)
+	require.NoError(t, err)
+	require.Len(t, stored, 1)
+	var e events.Event
+	require.NoError(t, json.Unmarshal(stored[0], &e))
+	require.Equal(t, events.CheckpointOverridden, e.Type)
+	require.Equal(t, rejection.Error(), e.Reason)
+}
