@@ -43,6 +43,8 @@ func missingCheckpointError(p route.Partition, why error) error {
 type targetHasCopyError struct{ text string }
 
 func (e *targetHasCopyError) Error() string      { return e.text }
+
+// Is makes errors.Is(err, offsets.ErrMissing) true.
 func (*targetHasCopyError) Is(target error) bool { return target == offsets.ErrMissing }
 
 // newPartition is a partition without a checkpoint.

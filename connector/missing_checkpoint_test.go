@@ -205,7 +205,7 @@ func TestLostStateHaltsAnIdlePartitionThatWouldSkipRecords(t *testing.T) {
 	t.Parallel()
 	r := newRecovery(t, "lost-idle", nil)
 	r.start(connector.StartLatest)
-	caughtUp(t, r.c, r.part.Topic)
+	awaitState(t, r.c, r.part, mirror.Mirroring)
 	r.stop()
 	r.write(0, 10)
 

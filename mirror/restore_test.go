@@ -163,7 +163,8 @@ func (m *restoreModel) live() {
 		}
 	}
 	m.produce(3)
-	if !m.runWorker(enough) && !m.runWorker(enough) {
+	m.runWorker(enough) // it may halt once
+	if !m.runWorker(enough) {
 		broken("%w: committed %d of %d", errStuck, m.store.now.SourceOffset, m.end())
 	}
 	if got, want := m.target.forwarded(foreignID), m.sourceBefore(m.end()); !m.reported && len(got) > m.written {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/testkit"
@@ -40,7 +39,7 @@ func TestEveryTestPackageChecksForGoroutineLeaks(t *testing.T) {
 	}))
 	require.NotEmpty(t, checked)
 	for dir, ok := range checked {
-		assert.True(t, ok, "%s has tests, but no TestMain that calls testkit.Main or kafkatest.Main", dir)
+		require.True(t, ok, "%s has tests, but no TestMain that calls testkit.Main or kafkatest.Main", dir)
 	}
 }
 

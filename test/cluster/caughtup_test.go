@@ -41,9 +41,9 @@ func TestControllerIsNotCaughtUpWithAHangingTransactionOrAMistypedTopic(t *testi
 	require.NoError(t, open.EndTransaction(t.Context(), kgo.TryAbort))
 	b.caughtUp(t, "")
 
-	b.post(t, "/api/v1/topics", `{"topic":"held-bakc","partitions":1}`, http.StatusCreated)
+	b.post(t, "/api/v1/topics", `{"topic":"held-bacq","partitions":1}`, http.StatusCreated)
 	await("/api/v1/wait?timeout=5s", http.StatusServiceUnavailable, `\"`+topic+`\"`)
-	await("/api/v1/events?type=pattern_matches_nothing", http.StatusOK, "held-bakc")
+	await("/api/v1/events?type=pattern_matches_nothing", http.StatusOK, "held-bacq")
 	b.caughtUp(t, topic)
 
 	l.kafka.DeleteTopic(t, topic+".copy")

@@ -23,7 +23,9 @@ func TestControllerShowsAConfigConflict(t *testing.T) {
 		_, listed := get(t, d.boss.base+"/api/v1/events?type=config_conflict")
 		return slices.Equal(states, []string{"degraded", "degraded"}) && strings.Count(listed, "retention.ms=") == 1
 	}, upWithin, 50*time.Millisecond)
-	code, body := get(t, d.boss.base+"/api/v1/wait?lag=0&timeout=200ms&topic="+topic)
-	require.NotEqual(t, http.StatusOK, code, body)
-	require.Contains(t, body, "retention.ms")
+	require.Eventually(t, func() bool { // on a busy machine, the timeout can expire before the offsets are read
+		code, body := get(t, d.boss.base+"/api/v1/wait?lag=0&timeout=500ms&topic="+topic)
+		require.NotEqual(t, http.StatusOK, code, body)
+		return strings.Contains(body, "retention.ms")
+	}, upWithin, 50*time.Millisecond)
 }

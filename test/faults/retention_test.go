@@ -57,6 +57,7 @@ func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), forever, forever, records)
 
 	t.Run("retention from a broker default in hours is copied", func(t *testing.T) {
+		t.Parallel()
 		const topic = "kept-by-default"
 		dst.CreateTopic(t, topic, 1, nil)
 		back := newMirrorer(t, "back", between(dst.Bootstrap(), src.Bootstrap(), topic)...)

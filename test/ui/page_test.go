@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/api"
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
@@ -26,12 +25,12 @@ func TestThePageInABrowser(t *testing.T) {
 	changed, shown := newCrew(8, 6, true), newCrew(8, 6, true)
 	sites := map[string]string{
 		"DEMO":    demo(t),
-		"CLUSTER": serve(t, changed, "controller", leads{changed}, "s3cret"),
-		"TROUBLE": serve(t, shown, "controller", leads{shown}, ""),
-		"STANDBY": serve(t, newCrew(0, 0, false), "controller", standby{}, ""),
-		"WORKER":  serve(t, newCrew(2, 3, false), "worker", nil, ""),
-		"PRIVATE": serve(t, newCrew(2, 3, false), "standalone", nil, "s3cret", func(c *api.Config) { c.ProtectReads = true }),
-		"MANY":    serve(t, newCrew(2000, 10, false), "standalone", nil, ""),
+		"CLUSTER": serve(t, changed, "controller", leads{changed}, access{token: "s3cret"}),
+		"TROUBLE": serve(t, shown, "controller", leads{shown}, access{}),
+		"STANDBY": serve(t, newCrew(0, 0, false), "controller", standby{}, access{}),
+		"WORKER":  serve(t, newCrew(2, 3, false), "worker", nil, access{}),
+		"PRIVATE": serve(t, newCrew(2, 3, false), "standalone", nil, access{token: "s3cret", protectReads: true}),
+		"MANY":    serve(t, newCrew(2000, 10, false), "standalone", nil, access{}),
 	}
 	look := exec.CommandContext(t.Context(), "node", "browser.mjs")
 	look.Env = append(os.Environ(), "CHROMIUM="+path)
@@ -60,7 +59,7 @@ func TestThePageInABrowser(t *testing.T) {
 // there, and from the press on a button until the next ones are.
 func BenchmarkTopicsOfALargeCluster(b *testing.B) {
 	path := testkit.Browser(b)
-	site := serve(b, newCrew(2000, 10, false), "standalone", nil, "")
+	site := serve(b, newCrew(2000, 10, false), "standalone", nil, access{})
 	look := exec.CommandContext(b.Context(), "node", "paint.mjs")
 	look.Env = append(os.Environ(), "CHROMIUM="+path, "SITE="+site, "ROUNDS="+strconv.Itoa(b.N))
 	look.Stderr = os.Stderr

@@ -216,8 +216,14 @@ func newCrew(topics, partitions int, trouble bool) *crew {
 	return c
 }
 
+// access is how a site is protected. The zero value needs no token.
+type access struct {
+	token        string
+	protectReads bool
+}
+
 // serve runs the API's own server until the test ends, and gives the page's address.
-func serve(t testing.TB, c *crew, role string, lead api.Leadership, token string, change ...func(*api.Config)) string {
+func serve(t testing.TB, c *crew, role string, lead api.Leadership, access access) string {
 	t.Helper()
 	r := route.Route{Source: "sjc1", Target: "dca1", ID: "1"}
 	reg := prometheus.NewRegistry()
@@ -230,13 +236,11 @@ func serve(t testing.TB, c *crew, role string, lead api.Leadership, token string
 	c.log.Emit(events.Event{Type: events.RebalanceFinished, Severity: events.Info, Message: "16 partitions got another owner"})
 	c.log.Emit(events.Of(route.Partition{Topic: "topic-0001", Partition: 2}, events.PartitionHalted, events.Error, "it stands still").Because("MESSAGE_TOO_LARGE"))
 	cfg := api.DefaultConfig()
-	if token != "" {
+	if access.token != "" {
 		cfg.TokenFile = filepath.Join(t.TempDir(), "token")
-		require.NoError(t, os.WriteFile(cfg.TokenFile, []byte(token), 0o600))
+		require.NoError(t, os.WriteFile(cfg.TokenFile, []byte(access.token), 0o600))
 	}
-	for _, apply := range change {
-		apply(&cfg)
-	}
+	cfg.ProtectReads = access.protectReads
 	deps := api.Deps{
 		Log: hclog.NewNullLogger(), Mirror: c, Events: c.log, Registry: reg, Leadership: lead,
 		Identity: api.Identity{Role: role, Version: "v1", Worker: "mirror-1", Route: r, Started: time.Now()},
