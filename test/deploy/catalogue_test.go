@@ -17,8 +17,9 @@ import (
 
 // metric is one that docs/metrics.md lists, the one list of them.
 type metric struct {
-	labels []string // beside route, sorted
-	later  bool     // it need not be there from the start
+	labels  []string // beside route, sorted
+	later   bool     // it need not be there from the start
+	meaning string
 }
 
 // metrics reads the list.
@@ -33,7 +34,7 @@ func metrics(t *testing.T) map[string]metric {
 		later := regexp.MustCompile(`(?i)there from the first one on|only where`).MatchString(meaning)
 		for _, m := range regexp.MustCompile("`?(causeway_[a-z_]+)(?:{([a-z_,]+)})?`").FindAllStringSubmatch("causeway_"+cell, -1) {
 			require.NotContains(t, all, m[1], "twice")
-			one := metric{later: later}
+			one := metric{later: later, meaning: meaning}
 			if m[2] != "" {
 				one.labels = strings.Split(m[2], ",")
 				slices.Sort(one.labels)

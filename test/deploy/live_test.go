@@ -141,6 +141,10 @@ server: {listen: "`+kafkad.Loopback(port)+`"}
 					continue
 				}
 				for _, value := range values {
+					if m := listed[u.name]; m.later && len(served[u.name]) == 0 { // a healthy process has no such series
+						require.Contains(t, m.meaning, "`"+value+"`", "%s looks for a %s of %s that is not documented", r.Alert, label, u.name)
+						continue
+					}
 					require.True(t, slices.ContainsFunc(served[u.name], func(l map[string]string) bool { return l[label] == value }),
 						"%s looks for %s{%s=%q}, which is not served", r.Alert, u.name, label, value)
 				}
