@@ -290,7 +290,16 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+strings.Tri
 		return len(missing) == 0
 	})
 	// Workers are a cluster's, and the clusters here keep one epoch for all partitions, so that a reset would stop the others.
-	consult(t, api, func(words []string) bool { return words[1] != "workers" && !slices.Contains(words, "reset") })
+	consult(t, api, func(words []string) bool {
+		if words[1] == "wait" { // the partitions are degraded, so it must time out and say why
+			run := exec.CommandContext(t.Context(), binary(t, "causeway"), append(words[1:], "--timeout", "1s", "--api", api)...)
+			out, _ := run.CombinedOutput()
+			require.Equal(t, 1, run.ProcessState.ExitCode(), "%s", out)
+			require.Contains(t, string(out), "NOT_ENOUGH_REPLICAS")
+			return false
+		}
+		return words[1] != "workers" && !slices.Contains(words, "reset")
+	})
 }
 
 // consult types the runbook's commands for one mirror, those that are wanted.
