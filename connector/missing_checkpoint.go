@@ -42,7 +42,7 @@ func missingCheckpointError(p route.Partition, why error) error {
 // targetHasCopyError is the reason why a partition without a checkpoint is not new. It matches offsets.ErrMissing.
 type targetHasCopyError struct{ text string }
 
-func (e *targetHasCopyError) Error() string      { return e.text }
+func (e *targetHasCopyError) Error() string { return e.text }
 
 // Is makes errors.Is(err, offsets.ErrMissing) true.
 func (*targetHasCopyError) Is(target error) bool { return target == offsets.ErrMissing }

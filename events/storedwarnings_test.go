@@ -21,8 +21,8 @@ func TestSelectedWarningsAreStoredUpToALimit(t *testing.T) {
 				}
 			}
 			l.Emit(Event{Type: TopicDeleted, Severity: Warning})
-			want = append(want, l.Emit(Event{Type: TopicRecreated, Severity: Warning}).ID)
-			want = append(want, l.Emit(Event{Type: DuplicatesPossible, Severity: Error}).ID)
+			want = append(want, l.Emit(Event{Type: TopicRecreated, Severity: Warning}).ID,
+				l.Emit(Event{Type: DuplicatesPossible, Severity: Error}).ID)
 			<-time.After(warningWindow)
 		}
 		require.NoError(t, l.Flush(t.Context()))
