@@ -8,7 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/cluster"
 	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/wire"
 )
 
 // ready is a lane that always has a batch.
@@ -23,7 +25,12 @@ func (*ready) Answer(bool, route.Offset, *route.Fault) {}
 
 // BenchmarkRequest builds requests of a batch from each of 100 lanes and hands out the answers: what the producer itself costs.
 func BenchmarkRequest(b *testing.B) {
-	p := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
+	client, err := wire.NewClient(cluster.Config{Name: "dst", Bootstrap: []string{"localhost:1"}}, hclog.NewNullLogger())
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(client.Close)
+	p := New(DefaultConfig(), Deps{Client: client, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	l := newLink(p, 0)
 	resp := &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Topic: "t", Partitions: make([]kmsg.ProduceResponseTopicPartition, 100)}}}
 	for i := range int32(100) {
