@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/route"
 )
@@ -72,4 +73,19 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Equal(t, route.Offset(2), r.lane.Status().Acked)
 	require.Zero(t, r.lane.Next())
+}
+
+// While another owner writes, the log never ends at the batch that the broker has named. A standby that started from
+// an unacknowledged checkpoint read the log again and again and then halted.
+func TestStandbyTrailsATargetThatMovesWhileItsLogIsRead(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{Company: Standby})
+	r.hint(stands(0))
+	for last := range int32(2 * haltAfterReads) {
+		moving := stands(last + 1)
+		moving.Read = true
+		r.hint(moving)
+	}
+	require.True(t, r.lane.out.trail.on)
+	require.Zero(t, r.told(events.PartitionHalted))
 }

@@ -234,7 +234,10 @@ func (l *Lane) standsLocked(h offsets.Hint) {
 	}
 	o.doubt = time.Time{}
 	if next != o.walkTo {
-		o.walkTo, o.repeated = next, false
+		if o.misses > 0 && l.plan.Company != Alone && !o.trail.on {
+			l.overtakenLocked() // the other owner is writing, so the log will not end at the last batch until it stops
+		}
+		o.walkTo, o.repeated, o.misses = next, false, 0
 	}
 	o.bounds = -1
 	o.tail = tail{
