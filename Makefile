@@ -5,7 +5,9 @@ CHAOS_FOR ?= 10m
 PKG      ?= ./...
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 REVISION ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
-LDFLAGS  := -s -w -X main.version=$(VERSION) -X main.revision=$(REVISION)
+PROGRAM  := github.com/causeway-mirror/causeway/internal/app/program
+UI       := internal/api/ui
+LDFLAGS  := -s -w -X $(PROGRAM).version=$(VERSION) -X $(PROGRAM).revision=$(REVISION)
 LINT     := bin/golangci-lint
 FUZZER   := bin/schemathesis-4.32.5/bin/st
 
@@ -31,15 +33,15 @@ build: ## build the programs into bin/
 	done
 
 # The page's sources are TypeScript. What they give is checked in, so that only who changes them needs Node.
-ui: ui/node_modules ## build the page into api/web (needs node and npm)
-	cd ui && npm run --silent build
+ui: $(UI)/node_modules ## build the page into internal/api/web (needs node and npm)
+	cd $(UI) && npm run --silent build
 
-ui-check: ui/node_modules ## check that the page in api/web is what its sources give
-	cd ui && npm run --silent check
+ui-check: $(UI)/node_modules ## check that the page in internal/api/web is what its sources give
+	cd $(UI) && npm run --silent check
 
-ui/node_modules: ui/package-lock.json
-	cd ui && npm ci --no-audit --no-fund
-	@touch ui/node_modules
+$(UI)/node_modules: $(UI)/package-lock.json
+	cd $(UI) && npm ci --no-audit --no-fund
+	@touch $(UI)/node_modules
 
 demo: build ## mirror between two embedded clusters, with a page at the address that it prints (Ctrl-C ends it)
 	bin/causeway demo
@@ -78,14 +80,15 @@ kafka-if-possible:
 # The linter's cache belongs to this checkout: what another one left in a common cache names files by paths that the exclusions don't know.
 lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 lint: $(LINT) ## check format, style and layers
+	$(GO) run ./test/cmd/layers
 	$(LINT) run ./...
 
 fmt: $(LINT) ## format all Go files
 	$(LINT) fmt
 
 # Built once: a run through `go tool` would link it anew each time.
-$(LINT): tools/go.mod tools/go.sum
-	cd tools && $(GO) build -trimpath -o ../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+$(LINT): test/tools/go.mod test/tools/go.sum
+	cd test/tools && $(GO) build -trimpath -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 race: ## run the quick tests with the race detector
 	GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(GO) test -race -short -count=1 -timeout 15m $(RACED)

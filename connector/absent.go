@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/causeway-mirror/causeway/cluster"
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // A topic that its source does not have, or that its target refuses, is the trouble of its own partitions: they halt, or stop, and the route is well.

@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // anew moves a checkpoint to where a partition goes on that can't from there, and gives what is to be told of it once that is stored; nil: nothing is

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // A record that is appended while it is being found out where to begin is newer than any time that was asked for, and must not be skipped.

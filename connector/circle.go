@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/causeway-mirror/causeway/loops"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // circleEnds are the two clusters as the markers of loops name them.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // claims writes into checkpoints who works on them now. A claim ends nobody else's: that is what sequences are for; it lets people and other

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/loops"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/producer"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/spill"
 )
 
 // Values of the settings that are words.
@@ -74,7 +74,7 @@ type Config struct {
 	// Limits are what all partitions of this worker together may take from the source.
 	Limits mirror.Limits
 	// Spill is what goes to disk while the target takes nothing; without MaxBytes nothing does.
-	Spill spill.Config
+	Spill queue.Config
 }
 
 // DefaultConfig is what is right without a reason to change it.
@@ -82,7 +82,7 @@ func DefaultConfig() Config {
 	return Config{
 		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, ShutdownTimeout: 30 * time.Second,
 		Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true, On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
-		Merge: true, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: spill.DefaultConfig(),
+		Merge: true, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: queue.DefaultConfig(),
 		DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod, TargetRecheckAfter: 500 * time.Millisecond,
 		TransactionStallTimeout: 30 * time.Second,
 	}

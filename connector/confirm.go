@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // errTargetLostRecords means that the target no longer has records that it acknowledged.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/operator"
 )
 
 func TestWaitDoesNotSucceedRightAfterTheTargetTopicIsDeleted(t *testing.T) {
@@ -69,7 +69,7 @@ func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.
 			require.Equal(t, test.ok, ok, err)
 			require.Equal(t, test.ok, err == nil, err)
 
-			latest, err := operator.ParsePlace("latest")
+			latest, err := control.ParsePlace("latest")
 			require.NoError(t, err)
 			require.NoError(t, l.connector.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: latest}))
 			caughtUp(t, l.connector, "orders") // the operator has accepted the loss

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/survey"
-	"github.com/causeway-mirror/causeway/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // retentionClockSkew is how far the clock of a target broker may be ahead of the worker's clock.
@@ -102,11 +102,11 @@ func (c *Connector) confirmNotCopied(ctx context.Context, a acknowledged, from r
 	if err != nil {
 		return err
 	}
-	log, err := survey.Open(ctx, c.source, a.source, c.cfg.Isolation == ReadCommitted)
+	log, err := logscan.Open(ctx, c.source, a.source, c.cfg.Isolation == ReadCommitted)
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
-	source := survey.Source{Log: log, Records: topic.Records}
+	source := logscan.Source{Log: log, Records: topic.Records}
 	first, _, err := source.First(ctx, from, a.sourceEnd)
 	if err != nil {
 		return fmt.Errorf("source: %w", err)

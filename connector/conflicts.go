@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/cluster"
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 

@@ -12,21 +12,21 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/cluster"
-	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/purgatory"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
-	"github.com/causeway-mirror/causeway/letters"
-	"github.com/causeway-mirror/causeway/loops"
+	"github.com/causeway-mirror/causeway/internal/spill"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/operator"
 	"github.com/causeway-mirror/causeway/producer"
-	"github.com/causeway-mirror/causeway/purgatory"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/spool"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // Deps are what a Connector needs of others.
@@ -68,7 +68,7 @@ type Connector struct {
 	mu        sync.Mutex // guards what follows; taken before a lane's and those of the two ends, never while one of them is held
 	parts     map[route.Partition]*partition
 	suspended bool
-	settings  map[string]operator.Topic // by topic, of those that have any
+	settings  map[string]control.Topic // by topic, of those that have any
 	route     routeState
 }
 
@@ -80,7 +80,7 @@ type administration struct {
 	// markerAdmins are the source and target clients of loops. An Admin runs one call at a time, and a call that waits for
 	// a group coordinator must not block the calls that start partitions.
 	markerAdmins [2]*cluster.Admin
-	letters      *letters.Box
+	letters      *deadletter.Box
 	sightings    *sightings
 	configs      *configWatch
 }
@@ -96,7 +96,7 @@ func administer(cfg Config, deps Deps, target *wire.Client) administration {
 	}
 	a.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Takes: &cfg.Selection, Alone: !cfg.Share, Drop: cfg.DropLoops},
 		a.markerAdmins[0], a.markerAdmins[1], deps.Log.Named("loops"), deps.Events)
-	a.letters = letters.NewBox(deps.Route.String(), target, a.target, func(ctx context.Context, source string, id int64) error {
+	a.letters = deadletter.NewBox(deps.Route.String(), target, a.target, func(ctx context.Context, source string, id int64) error {
 		return a.loops.Announce(ctx, source, id)
 	})
 	return a
@@ -119,7 +119,7 @@ type partition struct {
 	basis  sighting      // of the target topic, by which the lane was planned
 	origin route.TopicID // of the source topic at the latest start attempt
 	slot   *producer.Slot
-	line   *spool.Line          // before the lane; nil where nothing spills
+	line   *spill.Line          // before the lane; nil where nothing spills
 	log    *fetcher.LogIdentity // nil if the source topic has an ID, or before the partition is fetched
 	leave  bool
 	gone   bool          // being drained
@@ -151,7 +151,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 	c := &Connector{
 		cfg: cfg, deps: deps, source: source, target: target, admin: administer(cfg, deps, target),
 		pool: slab.NewPool(slab.NewBudget(buffers), buffers/idleShare), kick: make(chan struct{}, 1), start: time.Now(),
-		parts: map[route.Partition]*partition{}, settings: map[string]operator.Topic{},
+		parts: map[route.Partition]*partition{}, settings: map[string]control.Topic{},
 		claims: newClaims(deps.Store, deps.Worker), renewals: newRenewals(), searchSlots: make(chan struct{}, concurrentSearches),
 	}
 	label := deps.Route.String()
@@ -162,7 +162,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 	})
 	c.mirror.SetLimits(cfg.Limits)
 	for topic := range deps.Handler.Limits() {
-		c.limitTopic(topic, operator.Limits{})
+		c.limitTopic(topic, control.Limits{})
 	}
 	c.producer = producer.New(cfg.producer(), producer.Deps{Client: target, Log: deps.Log.Named("producer"), Registerer: deps.Registerer, Route: label})
 	fc := fetcher.DefaultConfig()
@@ -192,24 +192,24 @@ func (c *Connector) Run(ctx context.Context) error {
 	if c.fetchers.spool != nil {
 		g.Go(func() error { return c.fetchers.spool.Run(work) })
 	}
-	control, ended := context.WithCancelCause(ctx)
+	background, ended := context.WithCancelCause(ctx)
 	g.Go(func() error {
-		<-work.Done() // a part failed: the control loop must not go on
+		<-work.Done() // a part failed: the background loops must not go on
 		ended(context.Cause(work))
 		return nil
 	})
 	var watching sync.WaitGroup
-	watching.Go(func() { c.watchLoop(control) })
-	watching.Go(func() { c.doubtLoop(control) })
-	watching.Go(func() { c.limitLoop(control) })
-	watching.Go(func() { c.targetLoop(control) })
-	watching.Go(func() { c.configLoop(control) })
-	watching.Go(func() { c.shortLoop(control) })
-	watching.Go(func() { c.lagLoop(control) })
-	watching.Go(func() { c.transactionLoop(control) })
-	watching.Go(func() { c.circleLoop(control) })
-	watching.Go(func() { c.admin.loops.Sift(control) })
-	err := c.control(control)
+	watching.Go(func() { c.watchLoop(background) })
+	watching.Go(func() { c.doubtLoop(background) })
+	watching.Go(func() { c.limitLoop(background) })
+	watching.Go(func() { c.targetLoop(background) })
+	watching.Go(func() { c.configLoop(background) })
+	watching.Go(func() { c.shortLoop(background) })
+	watching.Go(func() { c.lagLoop(background) })
+	watching.Go(func() { c.transactionLoop(background) })
+	watching.Go(func() { c.circleLoop(background) })
+	watching.Go(func() { c.admin.loops.Sift(background) })
+	err := c.control(background)
 	ended(nil)
 	watching.Wait()
 	err = errors.Join(err, c.drainAll(work))

@@ -6,18 +6,18 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/causeway-mirror/causeway/batch"
-	"github.com/causeway-mirror/causeway/cluster"
-	"github.com/causeway-mirror/causeway/letters"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // bury writes the record of a to the dead-letter topic of its source topic, and returns that topic's name.
 func (c *Connector) bury(ctx context.Context, t *pair, at offsets.Checkpoint, a mirror.Anew) (topic string, err error) {
-	topic = letters.Topic(c.cfg.DeadLetter, at.Partition.Topic)
+	topic = deadletter.Topic(c.cfg.DeadLetter, at.Partition.Topic)
 	if topic == t.topic.Target {
 		return topic, &haltError{fmt.Errorf("dead_letter.topic: %s is the target topic itself", topic)}
 	}
@@ -25,7 +25,7 @@ func (c *Connector) bury(ctx context.Context, t *pair, at offsets.Checkpoint, a 
 		return topic, nil
 	}
 	number, _ := t.align.Target(at.Partition.Partition)
-	letter, err := letters.Make(a.Record, letters.Origin{
+	letter, err := deadletter.Make(a.Record, deadletter.Origin{
 		Cluster: c.deps.Source.Name, Source: at.Partition, Offset: a.At, Target: route.Partition{Topic: t.topic.Target, Partition: number},
 		Reason: a.Kind + ": " + a.Why,
 	})
@@ -81,14 +81,14 @@ func (c *Connector) post(ctx context.Context, t *pair, topic string, number int3
 }
 
 // DeadLetters lists those of a source topic that were not put back. See letters.Box.
-func (c *Connector) DeadLetters(ctx context.Context, source string) ([]letters.Letter, error) {
-	return c.admin.letters.List(ctx, source, letters.Topic(c.cfg.DeadLetter, source))
+func (c *Connector) DeadLetters(ctx context.Context, source string) ([]deadletter.Letter, error) {
+	return c.admin.letters.List(ctx, source, deadletter.Topic(c.cfg.DeadLetter, source))
 }
 
 // PutBack writes the dead letters of a source topic to where they were refused, and gives the name of the topic that they stand on. See
 // letters.Box.
-func (c *Connector) PutBack(ctx context.Context, source string) (topic string, r letters.Result, err error) {
-	topic = letters.Topic(c.cfg.DeadLetter, source)
+func (c *Connector) PutBack(ctx context.Context, source string) (topic string, r deadletter.Result, err error) {
+	topic = deadletter.Topic(c.cfg.DeadLetter, source)
 	r, err = c.admin.letters.PutBack(ctx, source, topic)
 	return topic, r, err
 }

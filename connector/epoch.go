@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/causeway-mirror/causeway/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/survey"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // A new producer epoch must be one that the target partition has never seen. The epoch after the stored one is not
@@ -89,7 +89,7 @@ func (c *Connector) targetEpoch(ctx context.Context, t *pair, at offsets.Checkpo
 		return -1, false, err
 	}
 	// Before Kafka 2.8, or without the Read ACL, there is no DescribeProducers (KIP-664).
-	log, err := survey.Open(ctx, c.target, to, false)
+	log, err := logscan.Open(ctx, c.target, to, false)
 	if err != nil || log.End == 0 || log.End == at.TargetOffset { // nothing was written after the checkpoint
 		return -1, err == nil, err
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // lagTick is how old the lag of a lane that does not fetch may be.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/operator"
+	"github.com/causeway-mirror/causeway/internal/control"
 )
 
 // A topic under a limit was said to have caught up while it was thousands of records behind: only fetches told where the source ends.
@@ -33,9 +33,9 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 			awaitCopied(t, c, parts("orders", 1)...)
 			switch why {
 			case "limited":
-				c.Configure("orders", operator.Topic{Settings: operator.Settings{Limits: operator.Limits{RecordsPerSecond: 0.001}}})
+				c.Configure("orders", control.Topic{Settings: control.Settings{Limits: control.Limits{RecordsPerSecond: 0.001}}})
 			case "paused":
-				c.Configure("orders", operator.Topic{Settings: operator.Settings{Paused: true}})
+				c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
 			default:
 				target.Close()
 			}

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // limitTick is how often it is looked whether a target that refuses batches for their size has another limit by now.

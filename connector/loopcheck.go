@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/loops"
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // Loop markers are consumer group offsets, so they depend on the group coordinators, which copying does not need. All

@@ -7,10 +7,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/survey"
 )
 
 // A partition without a checkpoint is new, or its checkpoint was lost. Starting a lost one as if it were new would copy
@@ -190,10 +190,10 @@ const (
 // targetSearcher compares the end of one target partition with its source partition.
 type targetSearcher struct {
 	from, to route.Partition
-	source   survey.Source
+	source   logscan.Source
 	// target includes the records after an open transaction. committed ends at the last stable offset and omits aborted
 	// records; it is searched for the records of another mirror, which may have used transactions.
-	target, committed survey.Log
+	target, committed logscan.Log
 	// ours are the producer IDs with which this route may have written the source partition's records, and others those with
 	// which it writes other source partitions into the same target partition.
 	ours, others map[int64]bool
@@ -205,7 +205,7 @@ type targetSearcher struct {
 
 // searchResult is what a targetSearcher has found.
 type searchResult struct {
-	tail      survey.Tail
+	tail      logscan.Tail
 	ours      bool   // the tail has a producer ID of this route
 	evidence  string // why the target already has a copy of the source partition; empty if it has none
 	resume    route.Offset
@@ -233,11 +233,11 @@ func (c *Connector) newSearcher(ctx context.Context, t *pair, p route.Partition)
 		}
 	}
 	s.source.Records = t.topic.Records
-	if s.source.Log, err = survey.Open(ctx, c.source, p, c.cfg.Isolation == ReadCommitted); err != nil {
+	if s.source.Log, err = logscan.Open(ctx, c.source, p, c.cfg.Isolation == ReadCommitted); err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
-	if s.committed, err = survey.Open(ctx, c.target, s.to, true); err == nil {
-		s.target, err = survey.Open(ctx, c.target, s.to, false)
+	if s.committed, err = logscan.Open(ctx, c.target, s.to, true); err == nil {
+		s.target, err = logscan.Open(ctx, c.target, s.to, false)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("target: %w", err)
@@ -282,7 +282,7 @@ func (s *targetSearcher) last(ctx context.Context) (result searchResult, err err
 	if len(s.ours) > 0 {
 		limit := int64(producerSearchBytes)
 		if s.stateLost {
-			limit = survey.Unlimited
+			limit = logscan.Unlimited
 		}
 		result.tail, err = s.target.Tail(ctx, func(id int64) bool { return s.ours[id] }, limit)
 		result.ours = result.tail.Found
@@ -342,7 +342,7 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 	if !result.tail.Found {
 		return result, noMatch("the target partition, which ends at offset %d, has no record that could be a copy", s.target.End)
 	}
-	match, err := s.source.Locate(ctx, result.tail, survey.Unlimited)
+	match, err := s.source.Locate(ctx, result.tail, logscan.Unlimited)
 	switch {
 	case err != nil:
 		return result, fmt.Errorf("source: %w", err)

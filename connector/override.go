@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // overridden goes on from a position that another program has stored: a new epoch begins there, because what was counted up to the old

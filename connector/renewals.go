@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // renewals is what partitions that are started anew leave to be remembered: a beginning that fails is tried again, and must not tell or do twice what

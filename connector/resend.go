@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/survey"
 )
 
 // What a target has lost is copied again, if route.on.target_lost says so: from the first record that it lacks, behind what it has by then, in a new
@@ -31,7 +31,7 @@ func (c *Connector) resent(ctx context.Context, t *pair, at, next offsets.Checkp
 	if misplaced {
 		return c.resendAll(ctx, t, at, next, why)
 	}
-	target, err := survey.Open(ctx, c.target, to, false)
+	target, err := logscan.Open(ctx, c.target, to, false)
 	if err != nil {
 		return at, nil, fmt.Errorf("target: %w", err)
 	}
@@ -54,11 +54,11 @@ func (c *Connector) resent(ctx context.Context, t *pair, at, next offsets.Checkp
 	if last.Known && (last.Epoch > at.ProducerEpoch || lost < 0 || lost == 0 && last.Epoch == at.ProducerEpoch) {
 		return at, nil, nil // it has all again, or somebody sees to it
 	}
-	source, err := survey.Open(ctx, c.source, at.Partition, c.cfg.Isolation == ReadCommitted)
+	source, err := logscan.Open(ctx, c.source, at.Partition, c.cfg.Isolation == ReadCommitted)
 	if err != nil {
 		return at, nil, fmt.Errorf("source: %w", err)
 	}
-	next.SourceOffset, err = firstLost(ctx, &survey.Source{Log: source, Records: t.topic.Records}, at.SourceOffset, last, lost)
+	next.SourceOffset, err = firstLost(ctx, &logscan.Source{Log: source, Records: t.topic.Records}, at.SourceOffset, last, lost)
 	if err != nil {
 		return at, nil, c.renewals.undecide(at.Partition, what, err)
 	}
@@ -111,7 +111,7 @@ func (c *Connector) tellResent(at offsets.Checkpoint, first route.Offset, why st
 }
 
 // replicated refuses to judge a log that does not show yet all that its leader has of ours.
-func (c *Connector) replicated(ctx context.Context, t *pair, to route.Partition, at offsets.Checkpoint, last survey.Last) error {
+func (c *Connector) replicated(ctx context.Context, t *pair, to route.Partition, at offsets.Checkpoint, last logscan.Last) error {
 	broker, err := leader(t.target, to)
 	if err != nil {
 		return fmt.Errorf("target: %w", err)
@@ -134,7 +134,7 @@ func (c *Connector) replicated(ctx context.Context, t *pair, to route.Partition,
 
 // firstLost is the source offset of the first record that a target has lost, whose last of ours is given, and which lacks n records of the newest epoch
 // before the end. Where the source has it no more, the offset is at most where it was.
-func firstLost(ctx context.Context, source *survey.Source, end route.Offset, last survey.Last, n int64) (route.Offset, error) {
+func firstLost(ctx context.Context, source *logscan.Source, end route.Offset, last logscan.Last, n int64) (route.Offset, error) {
 	if !last.Known { // it has nothing of ours
 		return source.Start, nil
 	}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 var (
@@ -39,11 +39,11 @@ func ResetRejected(err error) bool {
 
 // Reset is what an operator wants of a partition's position.
 type Reset struct {
-	To operator.Place
+	To control.Place
 	// From is the epoch in which an earlier try of the same reset found the partition. One that is in another epoch now was reset by that try.
-	From *operator.Epoch
+	From *control.Epoch
 	// Note, if there is one, stores From before anything is changed, so that a reset which is cut off is not done twice. Its error ends the reset.
-	Note func(ctx context.Context, from operator.Epoch) error
+	Note func(ctx context.Context, from control.Epoch) error
 }
 
 // wish is a reset that waits for its partition to be started anew.
@@ -115,7 +115,7 @@ func (c *Connector) begin(ctx context.Context, t *pair, p *partition, at offsets
 	if w == nil {
 		return c.resume(ctx, t, p, at)
 	}
-	from := operator.Epoch{ProducerID: at.ProducerID, Epoch: at.ProducerEpoch}
+	from := control.Epoch{ProducerID: at.ProducerID, Epoch: at.ProducerEpoch}
 	if w.From != nil && *w.From != from && t.missing[p.source] == nil { // an earlier try came so far
 		c.granted(p, w, nil)
 		return c.resume(ctx, t, p, at)
@@ -146,7 +146,7 @@ func (e *noteError) Unwrap() error { return e.err }
 
 // reset stores the position that is wished for, in a new epoch: what was counted up to the old one says nothing of this one.
 func (c *Connector) reset(ctx context.Context, t *pair, p *partition, at offsets.Checkpoint, w *wish) (offsets.Checkpoint, error) {
-	from := operator.Epoch{ProducerID: at.ProducerID, Epoch: at.ProducerEpoch}
+	from := control.Epoch{ProducerID: at.ProducerID, Epoch: at.ProducerEpoch}
 	next, err := c.resetPosition(ctx, t, p, at, w.To)
 	if err != nil {
 		return at, err
@@ -169,7 +169,7 @@ func (c *Connector) reset(ctx context.Context, t *pair, p *partition, at offsets
 }
 
 // resetPosition returns the checkpoint of a reset, without its new epoch yet.
-func (c *Connector) resetPosition(ctx context.Context, t *pair, p *partition, at offsets.Checkpoint, to operator.Place) (offsets.Checkpoint, error) {
+func (c *Connector) resetPosition(ctx context.Context, t *pair, p *partition, at offsets.Checkpoint, to control.Place) (offsets.Checkpoint, error) {
 	if to.IsTarget() {
 		next, err := c.afterTarget(ctx, t, p, at)
 		if ResetRejected(err) && c.cfg.Start != StartTarget {
@@ -194,7 +194,7 @@ func (c *Connector) repositioned(t *pair, at offsets.Checkpoint, source, target 
 }
 
 // place finds a place in a partition's log, up to where a mirror can reach at the moment. *RangeError.
-func (c *Connector) place(ctx context.Context, t *pair, p route.Partition, to operator.Place) (route.Offset, error) {
+func (c *Connector) place(ctx context.Context, t *pair, p route.Partition, to control.Place) (route.Offset, error) {
 	broker, err := leader(t.source, p)
 	if err != nil {
 		return 0, fmt.Errorf("source: %w", err)
@@ -225,7 +225,7 @@ func (c *Connector) place(ctx context.Context, t *pair, p route.Partition, to op
 }
 
 // tellReset tells what a reset does, and what of it is copied a second time or not at all: once, however often it is tried and by how many wishes.
-func (c *Connector) tellReset(was, now offsets.Checkpoint, to operator.Place) {
+func (c *Connector) tellReset(was, now offsets.Checkpoint, to control.Place) {
 	p, from, at := was.Partition, was.SourceOffset, now.SourceOffset
 	if !c.renewals.news(p, fmt.Sprintf("reset of %d/%d from %d to %d", was.ProducerID, was.ProducerEpoch, from, at)) {
 		return

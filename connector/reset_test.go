@@ -13,15 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/events"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-func place(t *testing.T, text string) operator.Place {
+func place(t *testing.T, text string) control.Place {
 	t.Helper()
-	p, err := operator.ParsePlace(text)
+	p, err := control.ParsePlace(text)
 	require.NoError(t, err)
 	return p
 }
@@ -96,12 +96,12 @@ func TestResetSetsThePositionInANewEpoch(t *testing.T) {
 	}
 
 	// what is skipped is told, and nothing in front of it is lost
-	c.Configure(topic, operator.Topic{Settings: operator.Settings{Paused: true}})
+	c.Configure(topic, control.Topic{Settings: control.Settings{Paused: true}})
 	write(t, cl, 10, 20)
 	require.NoError(t, reset("15"))
 	require.Contains(t, told(happened, part), events.RangeSkipped)
 	require.Eventually(t, func() bool { return stateOf(c, part).State == "paused" }, 20*time.Second, 5*time.Millisecond, "a reset ends no pause")
-	c.Configure(topic, operator.Topic{})
+	c.Configure(topic, control.Topic{})
 	caughtUp(t, c, topic)
 	want = append(want, numbers(15, 20)...)
 	require.Equal(t, want, values(t, k, topic, len(want)))
@@ -131,13 +131,13 @@ func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
 	store := newMoodyStore(t)
 	part := route.Partition{Topic: topic}
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
-	c.Configure(topic, operator.Topic{Settings: operator.Settings{Paused: true}})
+	c.Configure(topic, control.Topic{Settings: control.Settings{Paused: true}})
 	c.Add(part)
 	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: place(t, "latest")}))
 	at, _ := store.at(t, part)
 	require.Equal(t, route.Offset(5), at.SourceOffset)
 	require.NoError(t, open.EndTransaction(t.Context(), kgo.TryCommit))
-	c.Configure(topic, operator.Topic{})
+	c.Configure(topic, control.Topic{})
 	caughtUp(t, c, topic)
 	require.Equal(t, []string{"5"}, values(t, k, topic, 1))
 }
@@ -156,11 +156,11 @@ func TestResetThatWasCutOffIsNotDoneTwice(t *testing.T) {
 	caughtUp(t, c, topic)
 
 	cut := errors.New("cut off")
-	var noted operator.Epoch
-	r := connector.Reset{To: place(t, "earliest"), Note: func(_ context.Context, from operator.Epoch) error { noted = from; return cut }}
+	var noted control.Epoch
+	r := connector.Reset{To: place(t, "earliest"), Note: func(_ context.Context, from control.Epoch) error { noted = from; return cut }}
 	require.ErrorIs(t, c.Reset(t.Context(), part, r), cut)
 	at, _ := store.at(t, part)
-	require.Equal(t, operator.Epoch{ProducerID: at.ProducerID, Epoch: 0}, noted)
+	require.Equal(t, control.Epoch{ProducerID: at.ProducerID, Epoch: 0}, noted)
 	require.Zero(t, at.ProducerEpoch, "nothing is done that is not noted")
 
 	r.From, r.Note = &noted, nil
@@ -243,9 +243,9 @@ func TestSettingsHoldForPartitionsThatComeLater(t *testing.T) {
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 2 * records, ValueBytes: 1000, Codec: "none", BatchBytes: 16 << 10})
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	both := parts(topic, 2)
-	set := operator.Topic{}
-	set.Set(0, operator.Settings{Paused: true})
-	set.Set(1, operator.Settings{Limits: operator.Limits{RecordsPerSecond: limit}})
+	set := control.Topic{}
+	set.Set(0, control.Settings{Paused: true})
+	set.Set(1, control.Settings{Limits: control.Limits{RecordsPerSecond: limit}})
 	c.Configure(topic, set)
 	began := time.Now()
 	c.Add(both...)
@@ -253,7 +253,7 @@ func TestSettingsHoldForPartitionsThatComeLater(t *testing.T) {
 	require.Eventually(t, func() bool { return stateOf(c, both[0]).State == "paused" && acked(both[1]) >= 4*limit }, 60*time.Second, 5*time.Millisecond)
 	require.Zero(t, acked(both[0]), "copies although it is paused")
 	require.Less(t, acked(both[1]), int((time.Since(began).Seconds()+2)*limit), "faster than the limit")
-	c.Configure(topic, operator.Topic{})
+	c.Configure(topic, control.Topic{})
 	caughtUp(t, c, topic)
 	equal(t, k, topic)
 }

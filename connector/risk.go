@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // riskKind names the check that found a risk. It is the kind label of causeway_partitions_at_risk.

@@ -3,13 +3,13 @@ package connector
 import (
 	"cmp"
 
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // Configure says what holds for a topic from now on, in place of what held before, also for partitions that are yet to come. It waits for nothing.
-func (c *Connector) Configure(topic string, t operator.Topic) {
+func (c *Connector) Configure(topic string, t control.Topic) {
 	t = t.Clone()
 	c.mu.Lock()
 	was := c.settings[topic]
@@ -39,7 +39,7 @@ func (c *Connector) Configure(topic string, t operator.Topic) {
 }
 
 // limitTopic bounds a topic by an operator's rates, and by the configuration's where the operator has set none.
-func (c *Connector) limitTopic(topic string, set operator.Limits) {
+func (c *Connector) limitTopic(topic string, set control.Limits) {
 	configured := c.deps.Handler.Limits()[topic]
 	c.mirror.SetTopicLimits(topic, mirror.Limits{
 		RecordsPerSecond: cmp.Or(set.RecordsPerSecond, configured.RecordsPerSecond),

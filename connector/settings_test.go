@@ -8,9 +8,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -32,8 +32,8 @@ func TestConfiguredLimitOfATopicHoldsBeneathAnOperators(t *testing.T) {
 		require.Eventually(t, func() bool { return int(stateOf(c, p).Acked) > first }, time.Minute, 20*time.Millisecond)
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, First: first + each, Records: each, BatchBytes: 4096})
 		require.Never(t, func() bool { return int(stateOf(c, p).Acked) == first+2*each }, 2*time.Second, 50*time.Millisecond)
-		c.Configure(p.Topic, operator.Topic{Settings: operator.Settings{Limits: operator.Limits{RecordsPerSecond: 1e6}}})
+		c.Configure(p.Topic, control.Topic{Settings: control.Settings{Limits: control.Limits{RecordsPerSecond: 1e6}}})
 		caughtUp(t, c, p.Topic)
-		c.Configure(p.Topic, operator.Topic{})
+		c.Configure(p.Topic, control.Topic{})
 	}
 }

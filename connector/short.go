@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // shortTick is how often lanes are asked whether their source seems to have less than their target.

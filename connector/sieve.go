@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/survey"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // mostSieved bounds what is read of the source in vain, while the other partitions of the topic wait: where records were changed as well, none is ever
@@ -35,7 +35,7 @@ func (c *Connector) sieved(ctx context.Context, t *pair, at, next offsets.Checkp
 	if at.Clean = at.Clean && last < 0; at.Clean { // a checkpoint from a backup can be clean and out of date
 		return next, unsure, nil
 	}
-	target, err := survey.Open(ctx, c.target, p, false)
+	target, err := logscan.Open(ctx, c.target, p, false)
 	if err != nil {
 		return next, nil, fmt.Errorf("target: %w", err)
 	}
@@ -51,7 +51,7 @@ func (c *Connector) sieved(ctx context.Context, t *pair, at, next offsets.Checkp
 	case !whole || last >= 0 && last+1 != int64(len(stored)):
 		return next, unsure, nil
 	}
-	source, err := survey.Open(ctx, c.source, at.Partition, c.cfg.Isolation == ReadCommitted)
+	source, err := logscan.Open(ctx, c.source, at.Partition, c.cfg.Isolation == ReadCommitted)
 	if err != nil {
 		return next, nil, fmt.Errorf("source: %w", err)
 	}

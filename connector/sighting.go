@@ -5,8 +5,8 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // sighting is a target topic as it was seen at one time. It is not changed.

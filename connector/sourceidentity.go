@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/fetcher"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // logIdentity returns the identity of a partition's source log, or nil if the checkpoint has a topic ID. A partition that

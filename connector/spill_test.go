@@ -20,11 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/fetcher"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
-	"github.com/causeway-mirror/causeway/operator"
 )
 
 // outage is two clusters, of which the target can be away, and a mirror between them with a folder to spill to.
@@ -233,10 +233,10 @@ func TestOutageOfTheTargetHeedsLimitsAndPausesBeforeThereIsALane(t *testing.T) {
 	o.awaitSpilled(1500)
 	const atOnce = 4 << 20 // the largest answer
 	require.Greater(t, time.Since(begun).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
-	c.Configure("orders", operator.Topic{Settings: operator.Settings{Paused: true}})
+	c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
 	o.produce(100)
 	require.Never(t, func() bool { return o.spilled() > 1600*outageRecord }, 3*time.Second, 100*time.Millisecond, "is paused, and was read on")
-	c.Configure("orders", operator.Topic{})
+	c.Configure("orders", control.Topic{})
 	o.awaitSpilled(1600)
 	o.away.Store(false)
 	o.exact()
@@ -459,10 +459,10 @@ func TestHaltEndsAfterAPauseWhereEverythingGoesOverTheDisk(t *testing.T) {
 	caughtUp(t, c, "orders")
 	denied := o.deny()
 	o.awaitState(c, mirror.Halted)
-	c.Configure("orders", operator.Topic{Settings: operator.Settings{Paused: true}})
+	c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
 	o.awaitState(c, mirror.Paused)
 	denied.Remove()
-	c.Configure("orders", operator.Topic{})
+	c.Configure("orders", control.Topic{})
 	o.awaitState(c, mirror.Mirroring)
 	o.produce(20)
 	o.exact()
@@ -476,7 +476,7 @@ func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 	c, stop := o.start(nil)
 	defer stop()
 	require.Eventually(t, func() bool { return c.Status().Partitions[0].Position == 750 }, time.Minute, 20*time.Millisecond)
-	to, err := operator.ParsePlace("60")
+	to, err := control.ParsePlace("60")
 	require.NoError(t, err)
 	results := make(chan error, 2)
 	for range 2 { // the rejection of one reset shows that the other is pending

@@ -6,18 +6,18 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/fetcher"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/spill"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/spool"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // reading is how the source is read: straight into lanes, or past them.
 type reading struct {
 	*fetcher.Fetchers
 
-	spool *spool.Spool // nil: nothing spills
+	spool *spill.Spool // nil: nothing spills
 }
 
 // spillRetry is the time after which a source or a disk that failed a partition that spills is tried again.
@@ -45,7 +45,7 @@ func (c *Connector) openSpool() error {
 	if !c.cfg.spills() {
 		return nil
 	}
-	opened, err := spool.Open(spool.Config{Spill: c.cfg.Spill, Retry: spillRetry}, spool.Deps{
+	opened, err := spill.Open(spill.Config{Spill: c.cfg.Spill, Retry: spillRetry}, spill.Deps{
 		Events: c.deps.Events, Pool: c.pool, Log: c.deps.Log.Named("spool"), Registerer: c.deps.Registerer, Route: c.deps.Route.String(),
 	})
 	c.mu.Lock() // Status may be asked before Run
@@ -101,14 +101,14 @@ func (c *Connector) layLines(ctx context.Context, t *pair, at map[route.Partitio
 	return nil
 }
 
-func (c *Connector) lineOf(p *partition) *spool.Line {
+func (c *Connector) lineOf(p *partition) *spill.Line {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return p.line
 }
 
 // fetched is what the fetcher fetches for: a lane or, where there is one, the line before it, which it joins.
-func fetched(line *spool.Line, lane *mirror.Lane) fetcher.Lane {
+func fetched(line *spill.Line, lane *mirror.Lane) fetcher.Lane {
 	if line == nil {
 		return lane
 	}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // storeError is why something could not be read or stored. A store that is out of reach is waited for; all else must be mended by somebody.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 

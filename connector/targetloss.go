@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/cluster"
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/survey"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // targetPosition is what a running partition expects of its target.
@@ -84,11 +84,11 @@ func (c *Connector) removeMisplaced(ctx context.Context, t *pair, at offsets.Che
 		return false, nil
 	}
 	to := t.targetOf(at.Partition)
-	log, err := survey.Open(ctx, c.target, to, false)
+	log, err := logscan.Open(ctx, c.target, to, false)
 	if err != nil {
 		return false, fmt.Errorf("target: %w", err)
 	}
-	next := survey.Sent{ID: at.ProducerID, Epoch: at.ProducerEpoch, Sequence: at.Sequence}
+	next := logscan.Sent{ID: at.ProducerID, Epoch: at.ProducerEpoch, Sequence: at.Sequence}
 	found, prefix, err := log.Misplaced(ctx, next, at.TargetOffset)
 	if cluster.Classify(err) == cluster.Authorization {
 		return false, nil // a resend to a topic with a new ID works without the Read ACL

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/cluster"
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/provision"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )

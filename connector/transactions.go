@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // With read_committed, a broker returns no record after the first record of an open transaction, not even records of

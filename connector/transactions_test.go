@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
-	"github.com/causeway-mirror/causeway/operator"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -33,7 +33,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			})
 			c.Add(parts(topic, 1)...)
 			caughtUp(t, c, topic)
-			c.Configure(topic, operator.Topic{Settings: operator.Settings{Paused: mode == "paused"}})
+			c.Configure(topic, control.Topic{Settings: control.Settings{Paused: mode == "paused"}})
 
 			open := k.Client(t, kgo.TransactionalID(topic), kgo.TransactionTimeout(5*time.Minute), kgo.DefaultProduceTopic(topic))
 			require.NoError(t, open.BeginTransaction())
@@ -58,7 +58,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			}, time.Minute, 20*time.Millisecond)
 
 			require.NoError(t, open.EndTransaction(t.Context(), kgo.TryAbort))
-			c.Configure(topic, operator.Topic{})
+			c.Configure(topic, control.Topic{})
 			caughtUp(t, c, topic)
 			require.Eventually(t, func() bool {
 				p := c.Status().Partitions[0]

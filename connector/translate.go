@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/survey"
 )
 
 // A source offset is found on the target by the sequence of its record, which is that of the position less the records from it on. As long as each
@@ -71,7 +71,7 @@ func (c *Connector) findOnTarget(ctx context.Context, out *Translation) error {
 	if err != nil {
 		return err
 	}
-	t := translator{from: from, source: survey.Source{Log: source, Records: topic.Records}, target: target, dropsLoops: c.cfg.DropLoops}
+	t := translator{from: from, source: logscan.Source{Log: source, Records: topic.Records}, target: target, dropsLoops: c.cfg.DropLoops}
 	if t.confirmed, err = t.check(ctx); err != nil {
 		return err
 	}
@@ -81,8 +81,8 @@ func (c *Connector) findOnTarget(ctx context.Context, out *Translation) error {
 // translator translates offsets of one partition.
 type translator struct {
 	from       offsets.Checkpoint
-	source     survey.Source
-	target     survey.Log
+	source     logscan.Source
+	target     logscan.Log
 	dropsLoops bool
 	confirmed  bool // the target is known to be the log that the checkpoint describes
 }
@@ -141,7 +141,7 @@ func (t *translator) sent(ctx context.Context, n int64, digest uint64) (route.Of
 	if n >= mostBack || most < t.target.Start {
 		return route.NoOffset, nil
 	}
-	sent := survey.Sent{ID: t.from.ProducerID, Epoch: t.from.ProducerEpoch, Sequence: offsets.Plus(t.from.Sequence, int32(-n))}
+	sent := logscan.Sent{ID: t.from.ProducerID, Epoch: t.from.ProducerEpoch, Sequence: offsets.Plus(t.from.Sequence, int32(-n))}
 	at, found, err := t.target.Find(ctx, sent, most)
 	if err != nil {
 		return route.NoOffset, fmt.Errorf("target: %w", err)

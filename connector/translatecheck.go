@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/survey"
-	"github.com/causeway-mirror/causeway/wire"
 )
 
 // A checkpoint pairs a source offset with a target offset, and every translation starts from that pair. The pair means nothing once either log has
@@ -59,10 +59,10 @@ func (c *Connector) explainUnassigned(ctx context.Context, p route.Partition, el
 }
 
 // openChecked opens one side's log. It fails if the topic is not the one that has the ID in the checkpoint.
-func openChecked(ctx context.Context, side string, client *wire.Client, p route.Partition, id route.TopicID, committed bool) (survey.Log, error) { //nolint:revive // each argument differs by side
-	log, err := survey.Open(ctx, client, p, committed)
+func openChecked(ctx context.Context, side string, client *wire.Client, p route.Partition, id route.TopicID, committed bool) (logscan.Log, error) { //nolint:revive // each argument differs by side
+	log, err := logscan.Open(ctx, client, p, committed)
 	switch {
-	case survey.IsMissing(err):
+	case logscan.IsMissing(err):
 		return log, untranslatable("%s partition %s does not exist", side, p)
 	case err != nil:
 		return log, fmt.Errorf("%s: %w", side, err)
@@ -107,7 +107,7 @@ func (t *translator) check(ctx context.Context) (confirmed bool, err error) {
 
 // locateCheckpoint finds the target offset of a checkpoint that has none. The log end offset is no substitute: the lane may have copied further.
 func (t *translator) locateCheckpoint(ctx context.Context) (route.Offset, error) {
-	last := survey.Sent{ID: t.from.ProducerID, Epoch: t.from.ProducerEpoch, Sequence: offsets.Plus(t.from.Sequence, -1)}
+	last := logscan.Sent{ID: t.from.ProducerID, Epoch: t.from.ProducerEpoch, Sequence: offsets.Plus(t.from.Sequence, -1)}
 	at, _, err := t.target.Find(ctx, last, t.target.End)
 	if err != nil {
 		return route.NoOffset, fmt.Errorf("target: %w", err)

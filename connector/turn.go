@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // Online claims a partition and lets it run here. It waits for the store and for nothing else: what needs a cluster of Kafka is done

@@ -9,12 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/events"
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // A partition that can't be started was counted nowhere, and its target was shown as "-0".
@@ -165,7 +165,7 @@ func TestResetThatIsTriedAgainIsToldOnce(t *testing.T) {
 	was := offsets.Checkpoint{Partition: route.Partition{Topic: "t"}, SourceOffset: 5, ProducerID: 7}
 	next := was
 	next.SourceOffset = 9
-	to := operator.Place{}
+	to := control.Place{}
 	for range 2 {
 		c.tellReset(was, next, to)
 	}

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/replace"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Saved is a backup of the assignment and its settings. It is what Restore takes.
@@ -42,7 +42,7 @@ type SavedTopic struct {
 	// Pins are the workers that partitions were moved to by hand.
 	Pins map[int32]string `json:"pins,omitempty"`
 	// Settings are what operators have set; nil if there is nothing.
-	Settings *operator.Topic `json:"settings,omitempty"`
+	Settings *control.Topic `json:"settings,omitempty"`
 }
 
 // SavedVersion is the version of Saved that this code writes and reads.
@@ -154,7 +154,7 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 			return s.mirrored(saved.Topic)
 		}
 		if saved.Settings != nil && s.Settings[saved.Topic].IsZero() {
-			if err := t.cluster.Configure(ctx, saved.Topic, func(now *operator.Topic) { *now = saved.Settings.Clone() }); err != nil {
+			if err := t.cluster.Configure(ctx, saved.Topic, func(now *control.Topic) { *now = saved.Settings.Clone() }); err != nil {
 				return err
 			}
 		}

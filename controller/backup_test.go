@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // holding gives a term of a cluster that mirrors a topic, without its jobs.
@@ -90,7 +90,7 @@ func TestRestoreBringsNothingOnlineThatIsTakenOff(t *testing.T) {
 	w := &watched{fakeCluster: r.cluster}
 	term := newTerm(r.Controller, w)
 	saved := Saved{Version: SavedVersion, Topics: []SavedTopic{
-		{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}, Off: []int32{1}, Settings: &operator.Topic{Settings: operator.Settings{Paused: true}}},
+		{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}, Off: []int32{1}, Settings: &control.Topic{Settings: control.Settings{Paused: true}}},
 	}}
 	require.NoError(t, term.Restore(t.Context(), saved))
 	require.NoError(t, term.Restore(t.Context(), saved), "again")
@@ -164,7 +164,7 @@ func (w *watched) Create(ctx context.Context, topics ...Topic) error {
 	return w.fakeCluster.Create(ctx, topics...)
 }
 
-func (w *watched) Configure(ctx context.Context, topic string, change func(*operator.Topic)) error {
+func (w *watched) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
 	w.did = append(w.did, "pause "+topic)
 	return w.fakeCluster.Configure(ctx, topic, change)
 }

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/causeway-mirror/causeway/helix"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // States of a partition in an ideal state or an external view, as ZooKeeper holds them.
@@ -106,7 +106,7 @@ type State struct {
 	// Pins name the worker that a partition belongs on whenever that one can work.
 	Pins map[route.Partition]string
 	// Settings are what operators have set for topics, of those that differ from others. Not to be changed.
-	Settings map[string]operator.Topic
+	Settings map[string]control.Topic
 }
 
 // moves says whether partitions may move.
@@ -149,9 +149,9 @@ type Cluster interface {
 	// Pin says which worker a partition belongs on; an empty name takes that back. Repeating is no error.
 	Pin(ctx context.Context, p route.Partition, worker string) error
 	// Configure changes what operators have set for a topic; the workers follow it. change may be called again.
-	Configure(ctx context.Context, topic string, change func(*operator.Topic)) error
+	Configure(ctx context.Context, topic string, change func(*control.Topic)) error
 	// Command leaves a command for the worker that runs the partition, or will, in place of an earlier one.
-	Command(ctx context.Context, p route.Partition, c operator.Command) error
+	Command(ctx context.Context, p route.Partition, c control.Command) error
 	// Reset lets a worker leave ERROR for partitions of a topic: they go to OFFLINE and on to what the ideal state wants. All or none.
 	Reset(ctx context.Context, worker, topic string, partitions ...int32) error
 }

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/events"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // discoveryReport is what the last discovery found.

@@ -15,11 +15,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/events"
-	"github.com/causeway-mirror/causeway/helix"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // fakeCluster keeps ideal states in memory; its live workers do at once what these say. It elects whoever asks.
@@ -34,13 +34,13 @@ type fakeCluster struct {
 	hold    chan struct{}            // if set, Reset waits until it is closed
 	refused bool                     // by Reset: nothing is in ERROR any more
 	failing map[route.Partition]bool // partitions that workers report as ERROR
-	orders  map[route.Partition]operator.Command
+	orders  map[route.Partition]control.Command
 }
 
 func newFakeCluster(workers ...string) *fakeCluster {
-	c := &fakeCluster{changed: make(chan struct{}), failing: map[route.Partition]bool{}, orders: map[route.Partition]operator.Command{}, state: &State{
+	c := &fakeCluster{changed: make(chan struct{}), failing: map[route.Partition]bool{}, orders: map[route.Partition]control.Command{}, state: &State{
 		Topics: map[string]Topic{}, Workers: map[string]Worker{}, Views: map[string]Assignment{}, Balancing: true,
-		Excluded: map[string]bool{}, Pins: map[route.Partition]string{}, Settings: map[string]operator.Topic{},
+		Excluded: map[string]bool{}, Pins: map[route.Partition]string{}, Settings: map[string]control.Topic{},
 	}}
 	for _, id := range workers {
 		c.live(id, true)
@@ -173,7 +173,7 @@ func (c *fakeCluster) Pin(_ context.Context, p route.Partition, worker string) e
 	return nil
 }
 
-func (c *fakeCluster) Configure(_ context.Context, topic string, change func(*operator.Topic)) error {
+func (c *fakeCluster) Configure(_ context.Context, topic string, change func(*control.Topic)) error {
 	c.edit(func(s *State) {
 		now := s.Settings[topic].Clone()
 		change(&now)
@@ -182,7 +182,7 @@ func (c *fakeCluster) Configure(_ context.Context, topic string, change func(*op
 	return nil
 }
 
-func (c *fakeCluster) Command(_ context.Context, p route.Partition, command operator.Command) error {
+func (c *fakeCluster) Command(_ context.Context, p route.Partition, command control.Command) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.orders[p] = command
@@ -190,7 +190,7 @@ func (c *fakeCluster) Command(_ context.Context, p route.Partition, command oper
 }
 
 // ordered is the last command for a partition.
-func (c *fakeCluster) ordered(p route.Partition) (operator.Command, bool) {
+func (c *fakeCluster) ordered(p route.Partition) (control.Command, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	command, ok := c.orders[p]

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // addedTopicTimeout limits how long an unreachable offset store delays a request to add a topic.

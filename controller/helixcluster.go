@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/helix"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Names of uReplicator in a cluster's tree.
@@ -45,9 +45,9 @@ type helixCluster struct {
 	balance  bool
 	excluded map[string]bool
 	pins     map[route.Partition]string
-	settings map[string]operator.Topic // by topic, of those that have any
-	torn     map[string]int32          // topics whose ideal state can't be read any more, with the last version that could
-	odd      map[string]bool           // what was told of ideal states, once
+	settings map[string]control.Topic // by topic, of those that have any
+	torn     map[string]int32         // topics whose ideal state can't be read any more, with the last version that could
+	odd      map[string]bool          // what was told of ideal states, once
 }
 
 // ownWrite is what this term wrote last, or read when a write of its own was refused.
@@ -75,7 +75,7 @@ func newHelixCluster(t *helix.Term, cluster helix.Cluster, log hclog.Logger) *he
 	return &helixCluster{
 		term: t, cluster: cluster, log: log, woken: make(chan struct{}, 1), changed: make(chan struct{}), state: &State{},
 		wrote: map[string]ownWrite{}, tagged: map[string]ownTag{}, seen: map[string]seenTopic{}, balance: true, excluded: map[string]bool{},
-		pins: map[route.Partition]string{}, settings: map[string]operator.Topic{}, torn: map[string]int32{}, odd: map[string]bool{},
+		pins: map[route.Partition]string{}, settings: map[string]control.Topic{}, torn: map[string]int32{}, odd: map[string]bool{},
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/causeway-mirror/causeway/helix"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // readSettings reads what holds for topics. A record that can't be read is told and left out: workers skip it too.
@@ -19,14 +19,14 @@ func (c *helixCluster) readSettings(ctx context.Context) error {
 	if err != nil && !errors.Is(err, helix.ErrNotFound) {
 		return fmt.Errorf("read the topics' settings: %w", err)
 	}
-	settings := make(map[string]operator.Topic, len(topics))
+	settings := make(map[string]control.Topic, len(topics))
 	for _, topic := range topics {
 		record, _, err := session.GetRecord(ctx, folder+"/"+topic, nil)
 		switch {
 		case errors.Is(err, helix.ErrNotFound):
 			continue
 		case err == nil:
-			settings[topic], err = operator.ReadTopic(record.Simple, record.Map)
+			settings[topic], err = control.ReadTopic(record.Simple, record.Map)
 		case !errors.Is(err, helix.ErrMalformed) && !errors.Is(err, helix.ErrEmpty):
 			return fmt.Errorf("read the topics' settings: %w", err)
 		}
@@ -42,10 +42,10 @@ func (c *helixCluster) readSettings(ctx context.Context) error {
 }
 
 // Configure implements Cluster.
-func (c *helixCluster) Configure(ctx context.Context, topic string, change func(*operator.Topic)) error {
-	var now operator.Topic
+func (c *helixCluster) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
+	var now control.Topic
 	err := c.update(ctx, func(r *helix.Record) error {
-		was, err := operator.ReadTopic(r.Simple, r.Map)
+		was, err := control.ReadTopic(r.Simple, r.Map)
 		if err != nil { // what can't be read is not kept
 			c.log.Warn("settings of a topic could not be read and are replaced", "topic", topic, "error", err)
 		}
@@ -77,7 +77,7 @@ func (c *helixCluster) update(ctx context.Context, change func(*helix.Record) er
 }
 
 // publishSettingsLocked shows what holds for a topic now.
-func (c *helixCluster) publishSettingsLocked(topic string, now operator.Topic) {
+func (c *helixCluster) publishSettingsLocked(topic string, now control.Topic) {
 	settings := maps.Clone(c.settings)
 	settings[topic] = now
 	if now.IsZero() {
@@ -90,9 +90,9 @@ func (c *helixCluster) publishSettingsLocked(topic string, now operator.Topic) {
 }
 
 // Command implements Cluster. A reset that waits is not replaced by a retry, which it does anyway.
-func (c *helixCluster) Command(ctx context.Context, p route.Partition, command operator.Command) error {
+func (c *helixCluster) Command(ctx context.Context, p route.Partition, command control.Command) error {
 	err := c.update(ctx, func(r *helix.Record) error {
-		if was, err := operator.ReadCommand(r.Simple); err == nil && was.To != nil && command.To == nil {
+		if was, err := control.ReadCommand(r.Simple); err == nil && was.To != nil && command.To == nil {
 			return nil
 		}
 		command.Write(r.Simple)
@@ -112,6 +112,6 @@ func (c *helixCluster) forget(ctx context.Context, topic string) error {
 	defer c.mu.Unlock()
 	c.pins = maps.Clone(c.pins)
 	maps.DeleteFunc(c.pins, func(p route.Partition, _ string) bool { return p.Topic == topic })
-	c.publishSettingsLocked(topic, operator.Topic{})
+	c.publishSettingsLocked(topic, control.Topic{})
 	return nil
 }

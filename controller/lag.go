@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // Sample is what is known of one partition's lag.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/helix"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // What operators ask of topics and partitions is written into the cluster's tree. The workers follow it there: settings hold for whoever runs a
@@ -41,26 +41,26 @@ func (s *State) Paused(topic string) bool { return s.Settings[topic].Paused }
 // PauseTopic stops the mirroring of all partitions of a topic where they are, or lets them go on; those that are taken off by themselves stay so.
 // *NotFoundError.
 func (t *Term) PauseTopic(ctx context.Context, topic string, on bool) error {
-	return t.configure(ctx, topic, func(s *operator.Topic) { s.Paused = on })
+	return t.configure(ctx, topic, func(s *control.Topic) { s.Paused = on })
 }
 
 // LimitTopic bounds what each worker takes of a topic. *NotFoundError, *InvalidError.
-func (t *Term) LimitTopic(ctx context.Context, topic string, l operator.Limits) error {
+func (t *Term) LimitTopic(ctx context.Context, topic string, l control.Limits) error {
 	if err := invalid(l.Validate()); err != nil {
 		return err
 	}
-	return t.configure(ctx, topic, func(s *operator.Topic) { s.Limits = l })
+	return t.configure(ctx, topic, func(s *control.Topic) { s.Limits = l })
 }
 
 // LimitPartition bounds what is taken of a partition. *NotFoundError, *InvalidError.
-func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l operator.Limits) error {
+func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l control.Limits) error {
 	if err := t.cluster.State().has(p); err != nil {
 		return err
 	}
 	if err := invalid(l.Validate()); err != nil {
 		return err
 	}
-	return t.configure(ctx, p.Topic, func(s *operator.Topic) {
+	return t.configure(ctx, p.Topic, func(s *control.Topic) {
 		own := s.Partitions[p.Partition]
 		own.Limits = l
 		s.Set(p.Partition, own)
@@ -68,7 +68,7 @@ func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l operator
 }
 
 // configure changes what holds for a topic. In turn with others, so that none of it outlives a topic that is just deleted.
-func (t *Term) configure(ctx context.Context, topic string, change func(*operator.Topic)) error {
+func (t *Term) configure(ctx context.Context, topic string, change func(*control.Topic)) error {
 	return t.change(ctx, func(s *State) error {
 		if err := s.mirrored(topic); err != nil {
 			return err
@@ -79,7 +79,7 @@ func (t *Term) configure(ctx context.Context, topic string, change func(*operato
 
 // Reset has the position of a partition set by whoever runs it. Where the source is known an offset beyond its end is refused; what else is out of
 // range the worker refuses, with an event. *NotFoundError, *InvalidError.
-func (t *Term) Reset(ctx context.Context, p route.Partition, to operator.Place) error {
+func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) error {
 	if err := t.cluster.State().has(p); err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (t *Term) Reset(ctx context.Context, p route.Partition, to operator.Place) 
 			return &InvalidError{Key: "to", Value: at, Reason: fmt.Sprintf("the source ends at %d", end)}
 		}
 	}
-	return t.command(ctx, p, operator.Command{To: &to})
+	return t.command(ctx, p, control.Command{To: &to})
 }
 
 // Retry has a partition that stands still tried at once by whoever runs it, and brings it out of ERROR. *NotFoundError.
@@ -108,11 +108,11 @@ func (t *Term) Retry(ctx context.Context, p route.Partition) error {
 			return fmt.Errorf("bring %s out of ERROR on %s: %w", p, owner, err)
 		}
 	}
-	return t.command(ctx, p, operator.Command{})
+	return t.command(ctx, p, control.Command{})
 }
 
 // command leaves a command for whoever runs the partition.
-func (t *Term) command(ctx context.Context, p route.Partition, c operator.Command) error {
+func (t *Term) command(ctx context.Context, p route.Partition, c control.Command) error {
 	return t.change(ctx, func(s *State) error {
 		if err := s.has(p); err != nil {
 			return err
@@ -123,7 +123,7 @@ func (t *Term) command(ctx context.Context, p route.Partition, c operator.Comman
 
 // invalid gives an operator's error the meaning that it has here.
 func invalid(err error) error {
-	var one *operator.InvalidError
+	var one *control.InvalidError
 	if errors.As(err, &one) {
 		return &InvalidError{Key: one.Key, Value: one.Value, Reason: one.Reason}
 	}

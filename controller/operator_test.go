@@ -8,14 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/helix"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func place(t *testing.T, text string) operator.Place {
+func place(t *testing.T, text string) control.Place {
 	t.Helper()
-	p, err := operator.ParsePlace(text)
+	p, err := control.ParsePlace(text)
 	require.NoError(t, err)
 	return p
 }
@@ -45,24 +45,24 @@ func TestLimitsAreSetAndLifted(t *testing.T) {
 		term := r.lead(t)
 		ctx := t.Context()
 		require.NoError(t, term.Add(ctx, "orders", 2))
-		slow, slower := operator.Limits{RecordsPerSecond: 100}, operator.Limits{BytesPerSecond: 10.5}
+		slow, slower := control.Limits{RecordsPerSecond: 100}, control.Limits{BytesPerSecond: 10.5}
 		require.NoError(t, term.LimitTopic(ctx, "orders", slow))
 		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), slower))
-		require.Equal(t, operator.Topic{
-			Settings: operator.Settings{Limits: slow}, Partitions: map[int32]operator.Settings{1: {Limits: slower}},
+		require.Equal(t, control.Topic{
+			Settings: control.Settings{Limits: slow}, Partitions: map[int32]control.Settings{1: {Limits: slower}},
 		}, r.cluster.State().Settings["orders"])
 		var invalid *InvalidError
-		require.ErrorAs(t, term.LimitTopic(ctx, "orders", operator.Limits{RecordsPerSecond: -1}), &invalid)
+		require.ErrorAs(t, term.LimitTopic(ctx, "orders", control.Limits{RecordsPerSecond: -1}), &invalid)
 		require.Equal(t, "records_per_second", invalid.Key)
-		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 1), operator.Limits{BytesPerSecond: math.NaN()}), &invalid)
+		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{BytesPerSecond: math.NaN()}), &invalid)
 		var gone *NotFoundError
 		require.ErrorAs(t, term.LimitTopic(ctx, "nowhere", slow), &gone)
 		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 2), slow), &gone)
 
 		// a backup brings them back where there are none
 		saved := term.Save()
-		require.NoError(t, term.LimitTopic(ctx, "orders", operator.Limits{}))
-		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), operator.Limits{}))
+		require.NoError(t, term.LimitTopic(ctx, "orders", control.Limits{}))
+		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{}))
 		require.True(t, r.cluster.State().Settings["orders"].IsZero())
 		require.Nil(t, term.Save().Topics[0].Settings)
 		require.NoError(t, term.Restore(ctx, saved))
@@ -155,7 +155,7 @@ func TestWishesStandInTheTree(t *testing.T) {
 	term := r.start(t)
 	require.NoError(t, term.Add(ctx, "orders", 2))
 	require.NoError(t, term.PauseTopic(ctx, "orders", true))
-	require.NoError(t, term.LimitPartition(ctx, part("orders", 1), operator.Limits{RecordsPerSecond: 5}))
+	require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{RecordsPerSecond: 5}))
 	record, _, err := r.session.GetRecord(ctx, r.cluster.Property("causeway", "topics", "orders"), nil)
 	require.NoError(t, err)
 	require.Equal(t, "orders", record.ID)
@@ -188,6 +188,6 @@ func TestWishesStandInTheTree(t *testing.T) {
 	}
 	_, err = r.session.Set(ctx, r.cluster.Property("causeway", "epoch"), nil, helix.AnyVersion) // as an election does
 	require.NoError(t, err)
-	require.ErrorIs(t, term.cluster.Configure(ctx, "late", func(t *operator.Topic) { t.Paused = true }), ErrNotLeader)
-	require.ErrorIs(t, term.cluster.Command(ctx, part("late", 0), operator.Command{}), ErrNotLeader)
+	require.ErrorIs(t, term.cluster.Configure(ctx, "late", func(t *control.Topic) { t.Paused = true }), ErrNotLeader)
+	require.ErrorIs(t, term.cluster.Command(ctx, part("late", 0), control.Command{}), ErrNotLeader)
 }

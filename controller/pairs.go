@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // pairs is a Cluster in which each partition of some topics has two workers: the owner, which is decided as that of any other partition, and a hot

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
-	"github.com/causeway-mirror/causeway/events"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // settle is how long the watch waits for more of the same before it moves partitions: workers often come and go together.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/helix"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Bounds of the time between two resets of a partition that a worker reports as ERROR.

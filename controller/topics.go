@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // legalTopic is what Kafka accepts as a topic's name.

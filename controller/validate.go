@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/helix"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
 // Validation compares ideal states with external views.

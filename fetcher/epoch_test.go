@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // reign is one leader epoch of a log.

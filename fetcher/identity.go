@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/batch"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // LogIdentity detects a recreated source topic on brokers without topic IDs. Such a broker serves a fetch offset of the

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/batch"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func TestCompactionIsNoEvidenceOfAnotherLog(t *testing.T) {
@@ -37,7 +37,7 @@ func TestCompactionIsNoEvidenceOfAnotherLog(t *testing.T) {
 
 func TestCompressedMessageSetIsComparedByItsOffsetRange(t *testing.T) {
 	t.Parallel()
-	data, err := os.ReadFile("../batch/testdata/golden/v1-gzip-many.bin")
+	data, err := os.ReadFile("../internal/kafka/batch/testdata/golden/v1-gzip-many.bin")
 	require.NoError(t, err)
 	b, _, err := batch.Next(data)
 	require.NoError(t, err)

@@ -1,7 +1,7 @@
 package fetcher
 
 import (
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Index gives which of a source broker's fetchers a partition belongs to. It is (31·hash(topic)+partition) & 0x7fffffff mod fetchers, the

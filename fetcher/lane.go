@@ -1,9 +1,9 @@
 package fetcher
 
 import (
-	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // Lane takes what is fetched of one partition. Its methods are called one at a time, never while a lock of this package is held that Wake

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // pair is one fetcher: the partitions of one broker that share an index, fetched by two loops.

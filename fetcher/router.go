@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // retryBase is the first wait between two tries; it doubles up to Config.RetryMax.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/conf"
+	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
 // The values of Config.PartitionMismatch.

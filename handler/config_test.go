@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/batch"
-	"github.com/causeway-mirror/causeway/internal/conf"
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
 func TestConfigFromYAML(t *testing.T) {

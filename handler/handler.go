@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
 // Handler answers for one route.

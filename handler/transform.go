@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
 // Transform looks at one record and may change it. It must give the same verdict for the same record always and everywhere, because sequences are

@@ -3,9 +3,9 @@ package mirror
 import (
 	"bytes"
 
-	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // A record that the target refuses may be left out by policy. What it would have counted for is then another record's sequence, so behind it a new

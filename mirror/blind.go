@@ -1,6 +1,6 @@
 package mirror
 
-import "github.com/causeway-mirror/causeway/route"
+import "github.com/causeway-mirror/causeway/internal/route"
 
 // A lane learns where its source ends from what it fetches. One that does not fetch would show the lag that it had then, just while that grows. So
 // the end is listed for it. That is only shown: it is no answer to a fetch, so it must neither end a halt nor say that a new owner can read.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // This is the model of one target partition with three replicas: the rules by which stock brokers take or refuse an idempotent producer's

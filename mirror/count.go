@@ -3,9 +3,9 @@ package mirror
 import (
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // Sequences are counted in records. What was stored beyond the checkpoint is found by counting again in what the source gives now, and that is

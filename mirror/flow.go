@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // Flow is what stands behind a lane's wishes, for who keeps what the lane can't take.

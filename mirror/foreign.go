@@ -3,9 +3,9 @@ package mirror
 import (
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // codeForeign is our name for a target partition to which somebody else writes.

@@ -3,9 +3,9 @@ package mirror
 import (
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // A gap is a range of offsets that the source deleted before the lane read it. Nobody can bring its records back, but it also takes away what

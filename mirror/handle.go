@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // hand is what a stream's loop works with while it makes one lane's batches ready. It is reused from lane to lane.

@@ -3,7 +3,7 @@ package mirror
 import (
 	"errors"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // errSuspended is why a suspended lane stands still.

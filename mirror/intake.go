@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/batch"
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // minFetch is the least that a lane asks for: a broker returns nothing of a partition whose first batch exceeds what is asked, unless it

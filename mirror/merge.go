@@ -3,7 +3,7 @@ package mirror
 import (
 	"time"
 
-	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
 // A broker works one connection's requests through replication one after the other, so a connection with replicas behind it takes some

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
 // Merging costs a compression: it is for lanes that the number of their requests holds back, and for no other.

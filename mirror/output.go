@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // The output of a rewrite can be hundreds of times larger than its input: the target may need another codec, a transform may add headers, and a

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Limits are what those whom they are given to may take from the source together: all lanes of a worker, those of a topic, or one. 0 = no limit.

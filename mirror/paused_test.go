@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // A topic that was paused in the middle of a backlog kept what it had read for as long as it was paused, and the others of the worker had no memory left.

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/batch"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Policy is what becomes of a partition in one kind of trouble.

@@ -3,8 +3,8 @@ package mirror
 import (
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // A broker forgets a producer ID when the producer's last record is deleted or is too old. Current brokers then accept

@@ -3,8 +3,8 @@ package mirror
 import (
 	"fmt"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // A Produce request names its topic by name, and a broker that does not know a producer ID accepts any sequence from

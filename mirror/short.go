@@ -3,8 +3,8 @@ package mirror
 import (
 	"fmt"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // A walk may come to the end of the source before it comes to what the target holds: a cleaner has taken away so much since that was stored, or an

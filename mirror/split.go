@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // requestTooLargeError is the sink's error for a batch that it did not send because no request can hold it.

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // State says in one word what a partition does.

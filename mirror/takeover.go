@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/causeway-mirror/causeway/batch"
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // The take-over procedure. It runs at start, after a move, a lost connection, a new leader and every ambiguous failure:

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // "MESSAGE_TOO_LARGE: MESSAGE_TOO_LARGE: …" named neither the size nor the limit.

@@ -3,8 +3,8 @@ package mirror
 import (
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // Two owners may have a partition at once by intention: a hot standby, or the old and the new one of a planned move (docs/adr/016). Both read, and

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Version is the newest version of the stored form of a checkpoint. A field that is added, dropped or given

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func example() Checkpoint {

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // RouteVersion is the version of the stored form of a Route that this code writes. It reads version 1 too.

@@ -1,6 +1,6 @@
 package offsets
 
-import "github.com/causeway-mirror/causeway/route"
+import "github.com/causeway-mirror/causeway/internal/route"
 
 // Sequences live on a circle of 2³¹: 2³¹-1 is followed by 0 (KIP-98).
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Store keeps checkpoints. Every method may be called from many goroutines; each returns the context's error if that has ended before the

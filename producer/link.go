@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // busyRequests is how many unanswered requests keep a near broker busy; below it nothing waits for company.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/batch"
-	"github.com/causeway-mirror/causeway/route"
-	"github.com/causeway-mirror/causeway/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // item is one lane's batch in a request.

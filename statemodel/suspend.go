@@ -3,7 +3,7 @@ package statemodel
 import (
 	"time"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
 )
 
 // Suspend keeps partitions from moving anything: the coordinator is silent, and another worker may soon be told that they are its own. Their

@@ -3,7 +3,8 @@ package main
 import (
 	"os"
 
-	"github.com/causeway-mirror/causeway/cmd/internal/program"
+	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/cli"
 )
 
-func main() { os.Exit(program.Main(run)) }
+func main() { os.Exit(program.Main(cli.Run)) }

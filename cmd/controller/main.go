@@ -3,7 +3,8 @@ package main
 import (
 	"os"
 
-	"github.com/causeway-mirror/causeway/cmd/internal/program"
+	"github.com/causeway-mirror/causeway/internal/app/controller"
+	"github.com/causeway-mirror/causeway/internal/app/program"
 )
 
-func main() { os.Exit(program.Main(run)) }
+func main() { os.Exit(program.Main(controller.Run)) }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 

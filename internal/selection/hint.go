@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/conf"
+	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
 // globSyntax matches a text that consists only of the characters of topic names and the wildcards of a glob.

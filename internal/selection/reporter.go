@@ -3,7 +3,7 @@ package selection
 import (
 	"sync"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
 )
 
 // maxEvents bounds the events of one update, so that a large mapping file cannot displace other events.

@@ -18,7 +18,7 @@ func Browser(t testing.TB) string {
 		_, err = exec.LookPath("node")
 	}
 	if err == nil {
-		_, err = os.Stat("../../ui/node_modules/playwright-core/package.json")
+		_, err = os.Stat("../../internal/api/ui/node_modules/playwright-core/package.json")
 	}
 	if err == nil {
 		return path

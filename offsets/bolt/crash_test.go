@@ -15,9 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/storetest"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // together is how many partitions the child saves at once: after a kill all must stand at the same offset.

@@ -11,8 +11,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // layoutVersion is stored under meta/layout. It changes when buckets, keys or the seal change; the JSON inside has versions of its own.

@@ -10,8 +10,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // FileName is the one file in the folder.

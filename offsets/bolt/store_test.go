@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/storetest"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 func TestConformance(t *testing.T) {

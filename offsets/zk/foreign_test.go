@@ -13,9 +13,9 @@ import (
 	zookeeper "github.com/go-zookeeper/zk"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/storetest"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // The nodes are read by uReplicator's workers and by operators: what this test says of them is a promise.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // topicVersion is the version of the record of a topic. That of a checkpoint and a route are theirs.

@@ -9,7 +9,7 @@ import (
 
 	zookeeper "github.com/go-zookeeper/zk"
 
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Partitions lists the partitions of which an offset or a checkpoint is stored, by topic and number, uReplicator's included. Nodes whose

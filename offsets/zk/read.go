@@ -11,9 +11,9 @@ import (
 	zookeeper "github.com/go-zookeeper/zk"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // readAhead is how many reads are under way at once. The library keeps their order on one connection, so more only cost memory.

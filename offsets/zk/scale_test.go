@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/storetest"
-	"github.com/causeway-mirror/causeway/route"
 )
 
 // many are first checkpoints of 10 partitions a topic.

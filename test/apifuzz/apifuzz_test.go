@@ -96,7 +96,7 @@ func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 		examples = "100"
 	}
 	args := []string{
-		"--config-file", "schemathesis.toml", "run", "../../api/openapi.yaml", "--url", address, "--checks", "all", "--phases", "examples,coverage,fuzzing",
+		"--config-file", "schemathesis.toml", "run", "../../internal/api/openapi.yaml", "--url", address, "--checks", "all", "--phases", "examples,coverage,fuzzing",
 		"--max-examples", examples, "--request-timeout", "20", "--no-color", "--seed", "1",
 		"--generation-database", "none",
 	}

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	chartDir = "../../deploy/charts/causeway"
+	chartDir = "../../charts/causeway"
 	golden   = "../deploy/testdata/chart" // read by the tests of test/deploy too, which run what stands in them
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/causeway-mirror/causeway/events"
+	"github.com/causeway-mirror/causeway/internal/events"
 )
 
 const runbookURL = "https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#"

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/helix"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
 // config is how our roles reach the lab's cluster through addr.

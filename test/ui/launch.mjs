@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const { chromium } = createRequire(join(dirname(fileURLToPath(import.meta.url)), "../../ui/package.json"))("playwright-core");
+const { chromium } = createRequire(join(dirname(fileURLToPath(import.meta.url)), "../../internal/api/ui/package.json"))("playwright-core");
 
 export const launch = () =>
   chromium.launch({

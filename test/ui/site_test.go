@@ -17,10 +17,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/api"
-	"github.com/causeway-mirror/causeway/events"
-	"github.com/causeway-mirror/causeway/operator"
-	"github.com/causeway-mirror/causeway/route"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // crew is a cluster of workers that is made up: what the API asks of a mirror and of a fleet, in memory. It does at once what it is told.
@@ -119,7 +119,7 @@ func (c *crew) Retry(_ context.Context, p route.Partition) error {
 }
 
 // Reset tells where to.
-func (c *crew) Reset(_ context.Context, p route.Partition, to operator.Place) error {
+func (c *crew) Reset(_ context.Context, p route.Partition, to control.Place) error {
 	return c.each(only(p), func(*api.Partition) {
 		c.log.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "an operator has set the position: "+to.String()))
 	})

@@ -1,0 +1,33 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/loops"
+)
+
+// What is put back under an id that the route back can't know would be copied to where it came from (#5).
+func TestLettersOfATwoWayRouteStayWhereTheirIDCannotBeClaimed(t *testing.T) {
+	t.Parallel()
+	k, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "orders.dead-letter"))
+	require.NoError(t, err)
+	t.Cleanup(k.Close)
+	f := config.Default()
+	f.Route.Target.Bootstrap = k.ListenAddrs()
+	s := settings{route: f.RouteName(), target: endpoint{cluster: f.Route.Target}, deadLetter: f.Route.DeadLetter.Topic}
+	_, err = newPostOffice(&s, hclog.NewNullLogger()).putBack(t.Context(), "orders")
+	require.NoError(t, err)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(k.ListenAddrs()...))
+	require.NoError(t, err)
+	defer cl.Close()
+	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders.dead-letter"}).FirstErr())
+	s.dropsLoops = true
+	_, err = newPostOffice(&s, hclog.NewNullLogger()).putBack(t.Context(), "orders")
+	require.ErrorContains(t, err, loops.ErrUnannounced.Error())
+}

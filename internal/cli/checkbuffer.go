@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net"
+	"strconv"
+	"time"
+)
+
+// Bytes a second over one connection.
+const (
+	slowLink = 10e6  // less is warned of; Kafka's default gives this at 10 ms
+	fastLink = 100e6 // what the advice is good for
+)
+
+// checkBuffer holds the brokers' socket buffer against the distance: a connection carries one buffer a round trip at most.
+func (s *checkedSide) checkBuffer(ctx context.Context, r *findings, host string) {
+	name := "socket.receive.buffer.bytes"
+	if s.part == "source" {
+		name = "socket.send.buffer.bytes"
+	}
+	size, err := strconv.ParseInt(s.configs[name], 10, 64)
+	if err != nil { // not told; the mirror needs no right to it
+		return
+	}
+	at := point{Severity: good, Key: s.part + " " + name, Value: decimal(size)}
+	switch {
+	case size <= 0:
+		at.Reason = "the brokers' system fits it to the distance"
+	case isLoopback(ctx, host): // a late answer tells of a busy machine then
+		at.Reason = "the brokers are on this host"
+	default:
+		if trip, tripErr := s.roundTrip(ctx); tripErr != nil {
+			at = s.refused(at, tripErr)
+		} else {
+			at = judgeBuffer(at, size, trip)
+		}
+	}
+	r.add(at)
+}
+
+func isLoopback(ctx context.Context, host string) bool {
+	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	return err == nil && len(found) > 0 && found[0].IP.IsLoopback()
+}
+
+// roundTrip is the shortest of a few, since load and new connections only add to it.
+func (s *checkedSide) roundTrip(ctx context.Context) (time.Duration, error) {
+	const tries = 7
+	shortest := answerWithin
+	for range tries {
+		began := time.Now()
+		if _, err := describe(ctx, s.client, []string{}); err != nil {
+			return 0, err
+		}
+		shortest = min(shortest, time.Since(began))
+	}
+	return shortest, nil
+}
+
+func judgeBuffer(at point, size int64, trip time.Duration) point {
+	const mebibyte = 1 << 20
+	carried := float64(size) / trip.Seconds()
+	at.Reason = fmt.Sprintf("at a round trip of %s a connection carries about %s", trip.Round(10*time.Microsecond), megabytes(carried))
+	if carried < slowLink {
+		at.Severity = warn
+		at.Remedy = fmt.Sprintf("set it to -1 on the brokers, or to %.0f if their system allows that much", math.Ceil(fastLink*trip.Seconds()/mebibyte)*mebibyte)
+	}
+	return at
+}

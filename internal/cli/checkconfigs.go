@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/provision"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// groupByTarget sets the merged field of each pair.
+func groupByTarget(pairs []*topicPair) {
+	byTarget := map[string][]*topicPair{}
+	for _, t := range pairs {
+		byTarget[t.Target] = append(byTarget[t.Target], t)
+	}
+	for _, t := range pairs {
+		t.merged = byTarget[t.Target]
+	}
+}
+
+// configSources returns the source topics of the pair's target topic, and the largest partition count among them.
+func (t *topicPair) configSources() (sources []topicconfig.Source, partitions int32) {
+	for _, m := range t.merged {
+		sources = append(sources, topicconfig.Source{
+			Name: m.Source, Partitions: m.source.partitions, Configs: m.source.configs, Rewritten: m.Records != nil,
+		})
+		partitions = max(partitions, m.source.partitions)
+	}
+	return sources, max(partitions, 1)
+}
+
+// validateCreation asks the target whether it would create the topic as a worker requests it. If so, it sets the
+// configs that the topic would have. Otherwise it adds a finding with the key and value of at.
+func (p *preflight) validateCreation(ctx context.Context, target *checkedSide, t *topicPair, at point) bool {
+	policy := p.settings.Route.Sync.Configs
+	sources, partitions := t.configSources()
+	if policy.NeedsSource() && slices.ContainsFunc(sources, func(s topicconfig.Source) bool { return s.Configs == nil }) {
+		if t.source.err == nil && t.source.configs == nil {
+			p.add(point{
+				bad, "source rights", "no DescribeConfigs", "the target topic cannot be created without the source topic's configs",
+				"grant DescribeConfigs on the source topic, or create the target topic manually",
+			}, t.Source)
+		}
+		return false
+	}
+	creator := provision.Creator{
+		Admin: target.admin, Policy: policy, ReplicationFactor: int16(p.settings.Route.Topics.ReplicationFactor),
+		Defaults: topicconfig.BrokerDefaults(target.configs), ValidateOnly: true,
+	}
+	result := creator.Create(ctx, []provision.Topic{{Name: t.Target, Partitions: partitions, Sources: sources}})[t.Target]
+	_, losesData := errors.AsType[*provision.DataLossError](result.Err)
+	if result.Err != nil && !losesData {
+		p.add(target.uncreated(at, result.Err, "Create on the topic or the cluster"), t.Target)
+		return false
+	}
+	for _, r := range result.Rejected {
+		found := point{
+			warn, "target " + r.Key, r.Value, fmt.Sprintf("the topic would be created without this config, which the target rejects: %v", r.Err),
+			"allow the value on the target; " + topicconfig.IntendedHint,
+		}
+		if losesData {
+			found.Severity = bad
+			found.Reason = fmt.Sprintf("the topic would not be created, because it could lose data without the configs that the target rejects: %v", r.Err)
+		} else if policy.Overrides[r.Key] != "" {
+			found.Severity, found.Key, found.Remedy = bad, "route.sync.configs.overrides."+r.Key, "correct or remove the override"
+		}
+		p.add(found, t.Target)
+	}
+	t.target.configs = result.Configs
+	return !losesData
+}
+
+// checkConflicts reports the configs with which the target topic deletes data earlier than its source topics, or
+// rejects their records.
+func (p *preflight) checkConflicts(t *topicPair) {
+	if t != t.merged[0] {
+		return // the findings are about the target topic, so they are added once
+	}
+	sources, partitions := t.configSources()
+	if !p.settings.Route.Topics.Create || t.target.partitions > partitions { // otherwise a worker adds the missing partitions
+		partitions = t.target.partitions
+	}
+	target := topicconfig.Target{Partitions: partitions, Configs: t.target.configs}
+	for _, c := range p.settings.Route.Sync.Configs.Conflicts(sources, target) {
+		level := warn
+		if c.Effect == topicconfig.DeletesEarlier || c.Effect == topicconfig.RejectsAll {
+			level = bad
+		}
+		p.add(point{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + topicconfig.IntendedHint}, t.Target)
+	}
+}

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+// problems runs the check and returns the severity of each warning and error by "topic key".
+func (l *checkedLab) problems(t *testing.T, file string) map[string]severity {
+	t.Helper()
+	_, stdout := l.check(t, file, "-o", "json")
+	var found []finding
+	require.NoError(t, json.Unmarshal([]byte(stdout), &found))
+	problems := map[string]severity{}
+	for _, f := range found {
+		for _, topic := range f.Topics {
+			if f.Severity != good {
+				problems[topic+" "+f.Key] = f.Severity
+			}
+		}
+	}
+	return problems
+}
+
+func TestCheckReportsTargetTopicsThatDeleteEarlierOrRejectRecords(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, nil, nil)
+	for topic, configs := range map[string][2]map[string]string{
+		"table":   {{"cleanup.policy": "compact"}, nil},
+		"forever": {{"retention.ms": "-1"}, nil},
+		"legacy":  {nil, {"message.format.version": "0.10.2"}},
+		"recent":  {nil, {"message.timestamp.before.max.ms": "1000"}},
+	} {
+		require.NoError(t, l.source.CreateTopic(topic, 1, configs[0]))
+		require.NoError(t, l.target.CreateTopic(topic, 1, configs[1]))
+	}
+	require.NoError(t, l.source.CreateTopic("new", 1, map[string]string{"cleanup.policy": "compact", "max.message.bytes": "9000000"}))
+	require.Equal(t, map[string]severity{
+		"table target cleanup.policy": bad, "forever target retention.ms": bad, "legacy target message.format.version": bad,
+		"recent target message.timestamp.before.max.ms": warn,
+	}, l.problems(t, l.file(t, `include: [".*"]`, "", "")))
+
+	const intended = "  sync: {configs: {overrides: {retention.ms: 604800000}, exclude: [cleanup.policy]}}\n"
+	require.Empty(t, l.problems(t, l.file(t, `include: [table, forever, new]`, "", intended)))
+}
+
+func TestCheckValidatesTheReplicationFactor(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	require.Empty(t, l.problems(t, l.file(t, `include: [orders], replication_factor: 2`, "", "")))
+	require.Equal(t, map[string]severity{"orders route.topics.create (--create-topics)": bad},
+		l.problems(t, l.file(t, `include: [orders], replication_factor: 3`, "", "")), "the target has two brokers")
+}
+
+// A broker before Kafka 0.11 creates every topic that a Metadata request names.
+func TestCheckNamesNoTopicToABrokerThatWouldCreateIt(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.MaxVersions(kversion.V0_10_2())})
+	l.target.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		l.target.KeepControl()
+		if len(req.(*kmsg.MetadataRequest).Topics) > 0 {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.changes = append(l.changes, "Metadata")
+		}
+		return nil, nil, false
+	})
+	code, stdout := l.check(t, l.file(t, `include: [orders]`, "", ""))
+	require.Equal(t, 1, code, stdout)
+}

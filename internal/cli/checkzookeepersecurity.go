@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
+)
+
+// inspectTimeout bounds the walk over one ZooKeeper tree, so that a huge tree leaves time for the other checks.
+const inspectTimeout = 15 * time.Second
+
+// What an anonymous ZooKeeper client can do to each tree while its nodes are open.
+const (
+	coordinationExposure = "any ZooKeeper client can add topics, reassign partitions and run admin commands, without the API token"
+	offsetsExposure      = "any ZooKeeper client can rewrite committed offsets, which skips or duplicates records"
+)
+
+// checkZooKeeperTrees checks that the ensembles are reachable, that the credentials work, and that the nodes are closed.
+func (p *preflight) checkZooKeeperTrees(ctx context.Context) {
+	trees, err := p.settings.ZooKeeperTrees()
+	if err != nil {
+		p.add(point{bad, "coordination.zookeeper", p.settings.Coordination.ZooKeeper, err.Error(), "correct the setting"})
+		return
+	}
+	coordination, offsets := trees.Coordination, trees.Offsets
+	reachable := p.checkZooKeeper(ctx, "coordination.zookeeper", coordination.Address, coordination.Security)
+	if reachable {
+		p.checkZooKeeperSecurity(ctx, coordination, coordinationExposure)
+	}
+	if offsets.Address == "" {
+		return
+	}
+	if offsets.Address != coordination.Address || offsets.Security.TLSKey != coordination.Security.TLSKey {
+		reachable = p.checkZooKeeper(ctx, "offsets.zookeeper", offsets.Address, offsets.Security)
+	}
+	if reachable {
+		p.checkZooKeeperSecurity(ctx, offsets, offsetsExposure)
+	}
+}
+
+func (p *preflight) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, exposure string) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	security := tree.Security
+	report, err := tree.Inspect(ctx, zkconn.AllNodes)
+	at := point{Severity: warn, Key: security.AuthKey}
+	if security.Digest != nil {
+		at.Value = fmt.Sprint(security.Digest)
+	}
+	switch {
+	case zkconn.AccessDenied(err):
+		at.Severity, at.Reason = bad, err.Error()
+		at.Remedy = "see the ZooKeeper section of docs/security.md"
+	case security.Digest == nil:
+		at.Reason = fmt.Sprintf("is not set, so the nodes in %s are open: %s", tree.Path, exposure)
+		at.Remedy = "set it and run `causeway zookeeper secure`, or restrict network access to ZooKeeper"
+	case len(report.Open) > 0:
+		at.Reason = fmt.Sprintf("%d of %d existing nodes are open, such as %s: %s", len(report.Open), report.Nodes, report.Open[0], exposure)
+		at.Remedy = "run `causeway zookeeper secure`"
+	case err != nil:
+		at.Reason = fmt.Sprintf("failed to check the ACLs in %s: %v", tree.Path, err)
+		at.Remedy = "run the check again"
+	default:
+		at.Severity, at.Reason = good, fmt.Sprintf("can write to %s, and no node in it is open", tree.Path)
+	}
+	p.add(at)
+	if security.Digest != nil && security.TLS == nil {
+		p.add(point{
+			warn, security.TLSKey, "", "is not set, so the ZooKeeper password is sent in clear text",
+			"set it and connect to the servers' secureClientPort",
+		})
+	}
+}

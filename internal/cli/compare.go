@@ -1,0 +1,239 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// pair is one source partition and the target partition that must hold its copy.
+type pair struct {
+	source, target route.Partition
+	// sourceFrom and targetFrom are where reading begins, sourceEnd where it ends. targetEnd was read before sourceEnd, so that nothing below it
+	// can stem from beyond sourceEnd.
+	sourceFrom, sourceEnd int64
+	targetFrom, targetEnd int64
+	// olderAllowed says that the target may hold records before the first one of the source, because the source has deleted them already.
+	olderAllowed bool
+	// targetDeleted means that the target has deleted a prefix of its log.
+	targetDeleted bool
+	retention     cleanup // what the copy must keep
+	judge         func(*batch.Record) (batch.Verdict, error)
+}
+
+// handle returns the record that the target must have for a source record.
+func (p *pair) handle(rec *kgo.Record) (want *kgo.Record, keep bool, err error) {
+	if want, keep, err = handled(rec, p.judge); err != nil {
+		return nil, false, fmt.Errorf("handle %s offset %d: %w", p.source, rec.Offset, err)
+	}
+	return want, keep, nil
+}
+
+func (p *pair) describe(format string, args ...any) string {
+	return fmt.Sprintf("%s -> %s: ", p.source, p.target) + fmt.Sprintf(format, args...)
+}
+
+// outcome is what comparing one pair gave.
+type outcome struct {
+	records, bytes int64
+	older          int64  // records on the target that the source no longer has
+	expired        int64  // records that the target has deleted, and that the source may delete by its own retention
+	tables         int    // 1 if the pair was compared as tables
+	difference     string // the first one; "" when equal
+}
+
+// alignment is a way to find the first record that both sides have, when either side has deleted a prefix of its log.
+type alignment int
+
+const (
+	skipTarget alignment = iota // the source starts later: skip target records until one equals the source's first record
+	skipSource                  // the target starts later: skip source records until one equals the target's first record
+	sameOffset                  // the offsets are the same on both sides; this works where identical records mislead the other two
+)
+
+// alignments returns the alignments to try, the most likely one first.
+func (p *pair) alignments() []alignment {
+	switch {
+	case p.targetDeleted && !p.olderAllowed:
+		return []alignment{skipSource, sameOffset}
+	case p.targetDeleted && p.targetFrom > p.sourceFrom:
+		return []alignment{skipSource, skipTarget, sameOffset}
+	case p.targetDeleted:
+		return []alignment{skipTarget, skipSource, sameOffset}
+	case p.olderAllowed:
+		return []alignment{skipTarget, sameOffset}
+	}
+	return []alignment{skipTarget}
+}
+
+// compare compares a pair as tables if the source is compacted, and otherwise record by record.
+func compare(ctx context.Context, source, target *side, p pair) (outcome, error) {
+	if p.retention.compacted {
+		return compareTables(ctx, source, target, p)
+	}
+	var best outcome
+	for i, align := range p.alignments() {
+		l := &lockstep{pair: p, align: align, from: source.read(p.source, p.sourceFrom), to: target.read(p.target, p.targetFrom)}
+		if err := l.run(ctx); err != nil || l.out.difference == "" {
+			return l.out, err
+		}
+		switch {
+		case l.from.cleaned, l.to.cleaned && !p.retention.known: // the source was compacted in the past, or its configs cannot be read
+			return compareTables(ctx, source, target, p)
+		case l.to.cleaned:
+			l.out.difference += "; the target topic is compacted, but the source topic is not"
+		}
+		if i == 0 || l.out.records > best.records {
+			best = l.out
+		}
+		if l.complete {
+			break
+		}
+	}
+	return best, nil
+}
+
+// lockstep compares a pair record by record, holding no more than one fetch of each side.
+type lockstep struct {
+	pair
+	align    alignment
+	from, to *partitionReader
+	out      outcome
+
+	skipped  *kgo.Record // the first source record that was skipped because the target starts later
+	retained *kgo.Record // the first of those that is within the source's retention.ms
+	complete bool        // the records after the deleted prefixes are equal
+}
+
+func (l *lockstep) run(ctx context.Context) error {
+	for l.out.difference == "" {
+		want, err := l.expected(ctx)
+		if errors.Is(err, io.EOF) {
+			return l.finish(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		if err = l.match(ctx, want); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// expected returns the next record that the target must have.
+func (l *lockstep) expected(ctx context.Context) (*kgo.Record, error) {
+	for {
+		rec, err := l.from.record(ctx, l.sourceEnd)
+		if errors.Is(err, errIdle) {
+			return nil, l.from.stalled(l.sourceEnd)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if want, keep, err := l.handle(rec); keep || err != nil {
+			return want, err
+		}
+	}
+}
+
+// match compares the target's next record with the wanted one. Before the first match, it skips records that the other side has deleted.
+func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
+	for {
+		got, err := l.to.peek(ctx, noEnd)
+		if errors.Is(err, errIdle) {
+			l.differ("source offset %d is missing on the target, which ends at offset %d", want.Offset, l.to.next)
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		diff := difference(want, got)
+		older, newer := l.misaligned(want, got, diff)
+		switch {
+		case older:
+			l.to.skip()
+			l.out.older++
+			continue
+		case newer:
+			l.skipSource(want)
+		case diff != "":
+			l.differ("source offset %d, target offset %d: %s", want.Offset, got.Offset, diff)
+		default:
+			l.to.skip()
+			l.out.records++
+			l.out.bytes += int64(len(want.Key) + len(want.Value))
+		}
+		return nil
+	}
+}
+
+// misaligned reports whether the target's record is taken to be older or newer than the source's record.
+func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer bool) {
+	if l.out.records > 0 {
+		return false, false
+	}
+	switch l.align {
+	case skipTarget:
+		older = diff != ""
+	case skipSource:
+		newer = diff != ""
+	case sameOffset:
+		older, newer = got.Offset < min(want.Offset, l.sourceFrom), want.Offset < min(got.Offset, l.targetFrom)
+	}
+	// The target cannot have deleted more records than its log start offset.
+	return older && l.olderAllowed, newer && l.targetDeleted && l.out.expired < l.targetFrom
+}
+
+func (l *lockstep) skipSource(want *kgo.Record) {
+	l.out.expired++
+	l.skipped = cmp.Or(l.skipped, want)
+	if !l.retention.expires(want.Timestamp.UnixMilli()) {
+		l.retained = cmp.Or(l.retained, want)
+	}
+}
+
+// finish runs at the end of the source. Records that the target has deleted are a difference, unless the source may delete them too: two clusters
+// with the same retention delete their segments at different times.
+func (l *lockstep) finish(ctx context.Context) error {
+	if l.out.records == 0 && l.skipped != nil {
+		l.differ("source offset %d is missing on the target, which starts at offset %d", l.skipped.Offset, l.targetFrom)
+		return nil
+	}
+	if err := l.surplus(ctx); err != nil || l.out.difference != "" {
+		return err
+	}
+	if l.retained != nil && !l.retention.satisfiedBy(l.to.bytes) {
+		l.complete = true
+		l.differ("source offset %d is missing on the target, which has deleted its records before offset %d although the source still retains them; "+
+			"the %s after them are equal", l.retained.Offset, l.targetFrom, plural(l.out.records, "record"))
+	}
+	return nil
+}
+
+// surplus looks for records on the target that no source record explains.
+func (l *lockstep) surplus(ctx context.Context) error {
+	if l.out.records == 0 && l.olderAllowed {
+		return nil // all that the target has is older than what the source still has
+	}
+	extra, err := l.to.record(ctx, l.targetEnd)
+	switch {
+	case errors.Is(err, io.EOF):
+		return nil
+	case errors.Is(err, errIdle):
+		return l.to.stalled(l.targetEnd)
+	case err != nil:
+		return err
+	}
+	l.differ("target offset %d has a record that the source does not have: key %s, value %s", extra.Offset, show(extra.Key), show(extra.Value))
+	return nil
+}
+
+func (l *lockstep) differ(format string, args ...any) { l.out.difference = l.describe(format, args...) }

@@ -1,0 +1,2 @@
+// Package cli implements the commands of the causeway program.
+package cli

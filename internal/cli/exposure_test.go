@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+)
+
+// runningMirror is a standalone process in the test's process.
+type runningMirror struct {
+	address string // HOST:PORT on loopback
+	stop    func() (output string)
+}
+
+// startMirror runs standalone with the flags on a free port of host, and waits for its API.
+func startMirror(t *testing.T, host string, flags ...string) runningMirror {
+	t.Helper()
+	ports, err := kafkad.FreePorts(1)
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	output := make(chan string, 1)
+	args := append([]string{"standalone", "--state", t.TempDir(), "--listen", fmt.Sprintf("%s:%d", host, ports[0])}, flags...)
+	go func() { // stop waits for it
+		_, stdout, stderr := command(ctx, args...)
+		output <- stdout + stderr
+	}()
+	m := runningMirror{kafkad.Loopback(ports[0]), sync.OnceValue(func() string { cancel(); return <-output })}
+	t.Cleanup(func() { m.stop() })
+	require.Eventually(t, func() bool {
+		status, _ := m.request(t, http.MethodGet, "/healthz", "")
+		return status == http.StatusOK
+	}, time.Minute, 10*time.Millisecond)
+	return m
+}
+
+// request returns status 0 if there is no response. An empty host means the mirror's address.
+func (m runningMirror) request(t *testing.T, method, path, host string) (status int, body string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+m.address+path, http.NoBody)
+	require.NoError(t, err)
+	r.Host, r.Close = host, true
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return 0, ""
+	}
+	defer resp.Body.Close()
+	text, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(text)
+}
+
+var unreachableRoute = []string{"--source", "127.0.0.1:1", "--target", "127.0.0.1:2", "--topics", "orders"}
+
+func TestDNSRebindingDoesNotReachTheDefaultAPI(t *testing.T) {
+	t.Parallel()
+	m := startMirror(t, "127.0.0.1", unreachableRoute...)
+	for _, row := range [][2]string{{"POST", "/api/v1/topics/orders/partitions/0/reset"}, {"GET", "/api/v1/status"}, {"GET", "/metrics"}} {
+		status, body := m.request(t, row[0], row[1], "evil.example:8080")
+		require.Equal(t, http.StatusForbidden, status, row)
+		require.Contains(t, body, `"code":"host_not_allowed"`)
+	}
+	status, _ := m.request(t, http.MethodGet, "/api/v1/status", "localhost:8080")
+	require.Equal(t, http.StatusOK, status)
+	require.NotContains(t, m.stop(), "server.auth.token_file", "loopback needs no warning")
+}
+
+func TestWritableAPIWithoutATokenLogsAWarning(t *testing.T) {
+	t.Parallel()
+	require.Regexp(t, `WARN.*server\.auth\.token_file`, startMirror(t, "", unreachableRoute...).stop())
+}
+
+func TestCheckFailsForAWritableAPIWithoutAToken(t *testing.T) {
+	t.Parallel()
+	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	cluster := fmt.Sprintf("coordination: {zookeeper: %q}", answering(t, "Mode: follower\n").Addr())
+	for more, want := range map[string]int{
+		`server: {listen: ":8080"}`:               1,
+		`server: {listen: "[::]:8080"}`:           1,
+		`server: {listen: "10.0.0.5:8080"}`:       1,
+		`server: {listen: "mirror.invalid:8080"}`: 1,
+		cluster:                              1, // a cluster listens on all interfaces by default
+		``:                                   0,
+		`server: {listen: "localhost:8080"}`: 0,
+		`server: {listen: "[::1]:8080"}`:     0,
+		`server: {listen: ":8080", read_only: true}`:                                    0,
+		`server: {listen: ":8080", auth: {token_file: ` + writeFile(t, "s3cret") + `}}`: 0,
+	} {
+		code, stdout := l.check(t, l.file(t, "include: [orders]", "", more+"\n"))
+		require.Equal(t, want, code, "%s\n%s", more, stdout)
+		require.Equal(t, want == 1, strings.Contains(stdout, "error    server.listen"), stdout)
+	}
+}
+
+func TestCLISendsNoTokenToAnUnverifiedRedirectTarget(t *testing.T) {
+	t.Parallel()
+	var leaked atomic.Bool
+	evil := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(fmt.Sprint(r.Header), "s3cret") {
+			leaked.Store(true)
+		}
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	standby := serve(t, http.RedirectHandler(evil+"/api/v1/topics/orders/pause", http.StatusTemporaryRedirect))
+	code, _, stderr := command(t.Context(), "topics", "pause", "orders", "--api", standby, "--token-file", writeFile(t, "s3cret"))
+	require.False(t, leaked.Load())
+	require.Equal(t, 1, code)
+	require.Contains(t, stderr, evil)
+}
+
+func TestGatewayDoesNotLendItsCertificateToAnonymousClients(t *testing.T) {
+	t.Parallel()
+	ca := testkit.NewAuthority(t)
+	cert, key := ca.Files(t, "gateway")
+	pem := func(path string) string {
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		return string(text)
+	}
+	store := filepath.Join(t.TempDir(), "store.pem")
+	require.NoError(t, os.WriteFile(store, []byte(pem(key)+pem(cert)), 0o600))
+	oneLine := strings.NewReplacer("\n", " ").Replace
+	for _, keys := range []string{
+		"ssl.keystore.location=" + store,
+		"ssl.keystore.key=" + oneLine(pem(key)) + "\nssl.keystore.certificate.chain=" + oneLine(pem(cert)),
+	} {
+		// The invalid --listen ends a gateway that would otherwise start.
+		base := []string{
+			"gateway", "--upstream", "kafka:9093", "--advertise", "gate", "--listen", "256.0.0.1:1",
+			"--upstream-config", writeFile(t, "security.protocol=SSL\nssl.keystore.type=PEM\n"+keys),
+		}
+		for _, row := range []struct {
+			flags   []string
+			refused bool
+		}{
+			{nil, true},
+			{[]string{"--tls-cert", cert, "--tls-key", key}, true},
+			{[]string{"--tls-cert", cert, "--tls-key", key, "--tls-client-ca", ca.File}, false},
+			{[]string{"--allow-anonymous-clients"}, false},
+			{[]string{"--config", writeFile(t, "allow_anonymous_clients: true")}, false},
+			{[]string{"--config", writeFile(t, "allow_anonymous_clients: false")}, true},
+		} {
+			code, _, stderr := command(t.Context(), append(base, row.flags...)...)
+			require.Equal(t, 1, code)
+			require.Equal(t, row.refused, strings.Contains(stderr, "--allow-anonymous-clients"), stderr)
+			require.Equal(t, !row.refused, strings.Contains(stderr, "256.0.0.1"), stderr)
+		}
+	}
+}

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+func TestAQuietLogStillHasEveryWrite(t *testing.T) {
+	t.Parallel()
+	for level, want := range map[string]int{"warn": 50, "error": 50, "off": 0} {
+		var (
+			s    settings
+			text bytes.Buffer
+		)
+		s.Log.Level = level
+		log, reg := newLogger(&s, &text), prometheus.NewRegistry()
+		server, err := api.New(api.DefaultConfig(), api.Deps{
+			Log: log.Named("api"), Mirror: &shownMirror{}, Events: events.NewLog(route.Route{}, "w1", 1, log, reg), Registry: reg, Fallback: http.NotFoundHandler(),
+		})
+		require.NoError(t, err)
+		for range 50 {
+			server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/topics", http.NoBody))
+		}
+		log.Info("chatter")
+		require.Equal(t, want, strings.Count(text.String(), "causeway.api.audit: a write was asked for"), level)
+		require.NotContains(t, text.String(), "chatter")
+	}
+}
+
+func TestTheLogLeavesOutRepeatedWarningsButNoEvent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { // so that no timer outlives it
+		var text bytes.Buffer
+		log := newLogger(&settings{}, &text)
+		happened := events.NewLog(route.Route{}, "w1", 1, log.Named("events"), prometheus.NewRegistry())
+		defer happened.Close()
+		for range 50 {
+			happened.Emit(events.Event{Type: events.RangeSkipped, Severity: events.Error})
+			log.Warn("again")
+		}
+		require.Equal(t, 50, strings.Count(text.String(), "range_skipped"))
+		require.Equal(t, 10, strings.Count(text.String(), "again"))
+	})
+}

@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+func TestImportRejectsARecreatedTopicAndReportsRewinds(t *testing.T) {
+	t.Parallel()
+	mirrorAt := func(id string, offset route.Offset) (string, func() int) {
+		alone, mirror := newFakeOperator(), &shownMirror{}
+		mirror.state.Partitions = []api.Partition{{Topic: "orders", SourceTopicID: id, Acked: offset, Committed: offset}}
+		alone.mirror = mirror
+		return serve(t, apiOf(t, roleStandalone, &alone)), func() int { return len(alone.resets) }
+	}
+	file := filepath.Join(t.TempDir(), "offsets.json")
+	base, _ := mirrorAt("old", 120)
+	told(t, base, "offsets export -o "+file)
+	require.NotContains(t, told(t, base, "offsets import "+file), "warning")
+
+	base, resets := mirrorAt("new", 500)
+	code, _, stderr := command(t.Context(), "offsets", "import", file, "--api", base)
+	require.Equal(t, exitFailure, code)
+	require.Contains(t, stderr, "source_topic_id")
+	require.Zero(t, resets())
+	withoutID := writeFile(t, `{"v":1,"offsets":[{"topic":"orders","partition":0,"offset":120}]}`)
+	code, stdout, stderr := command(t.Context(), "offsets", "import", withoutID, "--api", base)
+	require.Equal(t, exitOK, code, stderr)
+	require.Regexp(t, `orders-0 .* 380 offsets`, stdout)
+	require.Equal(t, 1, resets())
+
+	base, _ = mirrorAt("", -1)
+	code, stdout, stderr = command(t.Context(), "offsets", "import", file, "--api", base)
+	require.Equal(t, exitOK, code, stderr)
+	require.Contains(t, stdout, "not compared")
+}

@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/testkit"
+)
+
+// canary is the secret in every case. Some settings change the case of a value, so outputs are searched in lower case.
+const canary = "c4Nary7Qx"
+
+func requireNoCanary(t *testing.T, output string) {
+	t.Helper()
+	require.NotEmpty(t, output)
+	require.NotContains(t, strings.ToLower(output), strings.ToLower(canary))
+}
+
+// TestNoOutputContainsASecret configures a secret in every supported form, and in the forms that typos produce.
+func TestNoOutputContainsASecret(t *testing.T) {
+	t.Setenv("CANARY_SECRET", canary)
+	ca, err := os.ReadFile(testkit.NewAuthority(t).File)
+	require.NoError(t, err)
+	echo := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, secret, _ := r.BasicAuth()
+		w.WriteHeader(http.StatusUnauthorized)
+		fmt.Fprintf(w, `{"error":"wrong secret %s"}`, secret)
+	}))
+	brokers, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", "other"))
+	require.NoError(t, err)
+	t.Cleanup(brokers.Close)
+	fill := strings.NewReplacer("${CANARY_SECRET}", "${CANARY_SECRET}", "SECRET", canary, "ECHO", echo, "CERT", strings.ReplaceAll(string(ca), "\n", " "),
+		"PEMKEY", "-----BEGIN PRIVATE KEY----- AAAA/"+canary+" -----END PRIVATE KEY-----").Replace
+	route := []string{"--source", brokers.ListenAddrs()[0], "--target", "127.0.0.1:2", "--topics", "orders"}
+	// Each form returns the command lines that print it.
+	configured := func(flags ...string) [][]string {
+		return [][]string{
+			append([]string{"config", "show"}, flags...), append([]string{"config", "show", "-o", "json"}, flags...),
+			append([]string{"check", "--timeout", "200ms", "--log-level", "trace"}, flags...),
+		}
+	}
+	file := func(text string) [][]string {
+		return configured(append(route, "--config", writeFile(t, fill(text)))...)
+	}
+	source := func(text string) [][]string { return file("route:\n  source:\n    " + text) }
+	properties := func(text string) [][]string {
+		return configured(append(route, "--source-config", writeFile(t, fill(text)))...)
+	}
+	flags := func(line string) [][]string { return [][]string{strings.Split(fill(line), "|")} }
+	const (
+		plain = "sasl: {mechanism: PLAIN, username: me, "
+		oauth = "sasl: {mechanism: OAUTHBEARER, client_id: me, "
+		sasl  = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
+		jaas  = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=\"me\" "
+	)
+	for name, commands := range map[string][][]string{
+		"password":                        source(plain + "password: SECRET }"),
+		"password from the environment":   source(plain + `password: "${CANARY_SECRET}"}`),
+		"password as a file name":         source(plain + `password_file: "SECRET"}`),
+		"environment as a file name":      source(plain + `password_file: "${CANARY_SECRET}"}`),
+		"password with a comma":           source(plain + "password: abc,SECRET }"),
+		"password without a space":        source(plain + "password:SECRET }"),
+		"password like an alias":          source(plain + "password: *SECRET }"),
+		"password with a tag":             source(plain + "password: !!int SECRET }"),
+		"password like a placeholder":     source(plain + `password: "a${` + canary + `}b"}`),
+		"password in a list":              source(plain + "password: [SECRET]}"),
+		"password under a misspelt key":   source(plain + "pasword: SECRET }"),
+		"text instead of the section":     source("sasl: SECRET"),
+		"token instead of a boolean":      source(plain + "password: a, delegation_token: SECRET }"),
+		"bearer token":                    source("sasl: {mechanism: OAUTHBEARER, token: SECRET }"),
+		"SASL extension":                  source("sasl: {mechanism: OAUTHBEARER, token: a, extensions: {apiKey: SECRET }}"),
+		"client secret that is echoed":    source(oauth + `client_secret: SECRET, token_endpoint: "ECHO"}`),
+		"token endpoint with a query":     source(oauth + `client_secret: a, token_endpoint: "ECHO/token?code=SECRET"}`),
+		"token endpoint with userinfo":    source(oauth + `client_secret: a, token_endpoint: "https://me:SECRET@idp/token"}`),
+		"store passwords":                 source("tls: {key_password: SECRET, keystore: {location: /none, password: SECRET }}"),
+		"inline key":                      source(`tls: {keystore: {certificates: "CERT", key: "PEMKEY"}}`),
+		"key among inline certificates":   source(`tls: {truststore: {certificates: "CERT PEMKEY"}}`),
+		"inline key as a file name":       source(`tls: {cert_file: "CERT PEMKEY", key_file: "PEMKEY"}`),
+		"inline server key as file name":  file(`server: {tls: {cert_file: /none, key_file: "PEMKEY"}}`),
+		"API token as a file name":        file("server: {auth: {token_file: SECRET }}"),
+		"API token instead of a section":  file("server: {auth: SECRET }"),
+		"git URL with a password":         file(`controller: {backup: {dir: /b, git: "https://me:SECRET@git.example.com/b.git"}}`),
+		"git URL with a token":            file(`controller: {backup: {dir: /b, git: "https://SECRET@git.example.com/b.git"}}`),
+		"ZooKeeper password":              file(`coordination: {zookeeper: "127.0.0.1:1", auth: {username: me, password: SECRET }}`),
+		"ZooKeeper password as a file":    file(`coordination: {zookeeper: "127.0.0.1:1", auth: {username: me, password_file: SECRET }}`),
+		"ZooKeeper password given twice":  file(`coordination: {zookeeper: "127.0.0.1:1", auth: {username: me, password: a, password_file: SECRET }}`),
+		"ZooKeeper address with userinfo": file(`coordination: {zookeeper: "me:SECRET@127.0.0.1:1"}`),
+		"properties as --config":          file(sasl + jaas + `password="SECRET";`),
+		"JAAS":                            properties(sasl + jaas + `password="SECRET";`),
+		"JAAS without a closing quote":    properties(sasl + jaas + `password="SECRET;`),
+		"JAAS with a space in it":         properties(sasl + jaas + `password=a SECRET;`),
+		"JAAS joined to the line before":  properties("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN \\\n" + jaas + `password="a SECRET";`),
+		"password joined to the brokers":  properties("bootstrap.servers=a:1,\\\nssl.key.password=SECRET"),
+		"invalid escape":                  properties(`ssl.key.password=\uSECRET`),
+		"unsupported security key":        properties("sasl.kerberos.password=SECRET"),
+		"Java store passwords":            properties("security.protocol=SSL\nssl.keystore.location=/none\nssl.keystore.password=SECRET\nssl.key.password=SECRET"),
+		"Java inline key as a location":   properties("security.protocol=SSL\nssl.keystore.type=PEM\nssl.keystore.location=PEMKEY"),
+		"--source with userinfo":          flags("config|show|--topics|a|--target|b:1|--source|SASL_SSL://me:SECRET@kafka:9092"),
+		"--source with a token":           flags("config|show|--topics|a|--target|b:1|--source|SECRET@kafka:9092"),
+		"properties instead of a file":    flags("config|show|--source-config|ssl.key.password=SECRET"),
+		"unknown flag":                    flags("status|--token=SECRET|--password|SECRET"),
+		"unexpected argument":             flags("check|sasl.password=SECRET"),
+		"token as --token-file":           flags("status|--token-file|SECRET"),
+		"--api with userinfo":             flags("status|--log-level|debug|--api|http://me:SECRET@127.0.0.1:1"),
+		"--api that responds":             flags("status|--log-level|debug|--api|" + strings.Replace(serve(t, http.NotFoundHandler()), "//", "//SECRET:SECRET@", 1)),
+		"--api that is invalid":           flags("status|--api|https://me:a b/SECRET@mirror"),
+		"--api with a query":              flags("status|--log-level|debug|--api|http://127.0.0.1:1/?key=SECRET"),
+		"gateway key as a file name":      flags("gateway|--tls-cert|/none|--tls-key=PEMKEY"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, args := range commands {
+				_, stdout, stderr := command(t.Context(), args...)
+				requireNoCanary(t, stdout+stderr)
+			}
+		})
+	}
+	for name, text := range map[string]string{
+		"running with a rejected password": sasl + jaas + "password=\"SECRET\";\nSECRET\nAAAA/SECRET==\n",
+		"running with a rejected client secret": "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n" +
+			"sasl.oauthbearer.token.endpoint.url=ECHO/?code=SECRET\nsasl.oauthbearer.client.credentials.client.id=me\n" +
+			"sasl.oauthbearer.client.credentials.client.secret=SECRET",
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := startMirror(t, "127.0.0.1", append(route, "--log-level", "trace", "--source-config", writeFile(t, fill(text)),
+				"--config", writeFile(t, "server: {auth: {token_file: "+writeFile(t, canary)+"}}"))...)
+			require.Eventually(t, func() bool {
+				_, body := m.request(t, http.MethodGet, "/readyz", "")
+				return strings.Contains(body, brokers.ListenAddrs()[0])
+			}, time.Minute, 10*time.Millisecond, "the connection error is reported")
+			m.request(t, http.MethodPost, "/api/v1/topics/orders/pause?access_token="+canary, "")
+			for _, path := range []string{"/api/v1/status", "/api/v1/events", "/api/v1/partitions", "/readyz", "/metrics", "/debug/pprof/cmdline", "/debug/vars"} {
+				_, body := m.request(t, http.MethodGet, path, "")
+				requireNoCanary(t, body)
+			}
+			requireNoCanary(t, m.stop())
+		})
+	}
+}

@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+)
+
+func TestTablesFitTheTerminal(t *testing.T) {
+	t.Parallel()
+	name := strings.Repeat("long.", 20)
+	for _, width := range []int{80, 120, 200, 400} {
+		var out bytes.Buffer
+		tab := &table{w: &out, width: width, colours: true}
+		partitionRows(tab, []api.Partition{{Topic: name, Partition: 7, TargetTopic: name, State: api.StateMirroring, LagRecords: 1234567}})
+		require.NoError(t, tab.flush())
+		text := out.String()
+		for line := range strings.SplitSeq(text, "\n") {
+			require.LessOrEqual(t, len([]rune(line))-paintWidth, width, text)
+		}
+		require.Regexp(t, `long\.-7 .* 1,234,567 `, text)
+		require.Equal(t, width == 400, strings.Contains(text, name), text)
+		require.Equal(t, width >= 200, strings.Contains(text, "PATH"), text)
+	}
+}

@@ -1,0 +1,324 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"time"
+
+	"github.com/pierrec/lz4/v4"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+const (
+	// noEnd stands for a partition that may still grow.
+	noEnd = math.MaxInt64
+	// slowest is how long records that are known to be there may take to come. Waiting for ones that may never come has its own limit, side.idle.
+	slowest = time.Minute
+
+	fetchByName  = 12 // the last version of the Fetch request that identifies topics by name (KIP-516)
+	fetchBytes   = 4 << 20
+	fetchWait    = 500 * time.Millisecond
+	fetchBackoff = 250 * time.Millisecond
+	// maxDecompressed is the number of decompressed bytes after which the rest of a fetch response is left for the next fetch.
+	maxDecompressed = 64 << 20
+	// emptyFetches is the number of empty responses after which the rest of a compacted log counts as removed by the log cleaner.
+	emptyFetches = 3
+)
+
+var (
+	// errIdle says that nothing came for as long as the reader may wait.
+	errIdle      = errors.New("no more records came")
+	errFetchFull = errors.New("fetch response is too large to decompress at once")
+)
+
+// partitionReader reads one partition in order.
+//
+// It sends its own Fetch requests and lets kgo decode the responses. The kgo consumer hides three facts that a comparison needs: the position after
+// batches without visible records, the gaps that the log cleaner leaves, and the timestamp of a compressed message in format 1.
+type partitionReader struct {
+	side      *side
+	at        route.Partition
+	compacted bool
+
+	leader *kgo.Broker // nil: look it up
+	next   int64       // the offset of the next fetch
+	end    int64       // the end offset in the last response
+	buffer []*kgo.Record
+
+	cleaned bool  // the log cleaner has removed records from the range that was read
+	bytes   int64 // the size on disk of that range
+}
+
+func (s *side) read(p route.Partition, from int64) *partitionReader {
+	return &partitionReader{side: s, at: p, next: from}
+}
+
+// peek returns the next data record below end without consuming it. It returns io.EOF once end is reached, or errIdle when no record came although
+// the log is that long. For noEnd, errIdle means that no record came for the side's idle time and that the log is not longer.
+func (r *partitionReader) peek(ctx context.Context, end int64) (*kgo.Record, error) {
+	for len(r.buffer) == 0 && r.next < end {
+		timeout := slowest
+		if end == noEnd {
+			timeout = r.side.idle
+		}
+		if err := r.poll(ctx, timeout); err != nil {
+			return nil, err
+		}
+	}
+	if len(r.buffer) == 0 || r.buffer[0].Offset >= end {
+		return nil, io.EOF
+	}
+	return r.buffer[0], nil
+}
+
+// skip consumes the record that peek has returned.
+func (r *partitionReader) skip() { r.buffer = r.buffer[1:] }
+
+// record is peek, and consumes the record.
+func (r *partitionReader) record(ctx context.Context, end int64) (*kgo.Record, error) {
+	rec, err := r.peek(ctx, end)
+	if err == nil {
+		r.skip()
+	}
+	return rec, err
+}
+
+// each consumes the records below end, which the log is known to reach.
+func (r *partitionReader) each(ctx context.Context, end int64, visit func(*kgo.Record) error) error {
+	for {
+		rec, err := r.record(ctx, end)
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.Is(err, errIdle):
+			return r.stalled(end)
+		case err != nil:
+			return err
+		}
+		if err = visit(rec); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *partitionReader) stalled(end int64) error {
+	return fmt.Errorf("read %s of the %s: nothing came from offset %d on, and it ends at %d", r.at, r.side.name, r.next, end)
+}
+
+// poll fetches until the position advances. It retries retriable errors, so that a slow cluster is not mistaken for a missing record.
+func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error {
+	limited, cancel := context.WithTimeout(ctx, timeout+slowest)
+	defer cancel()
+	began, from := time.Now(), r.next
+	for empty := 0; ; {
+		p, err := r.fetch(limited)
+		if err != nil {
+			if !retriableFetch(err) || limited.Err() != nil {
+				return r.explain(err)
+			}
+			r.leader = nil
+			select {
+			case <-time.After(fetchBackoff):
+			case <-limited.Done():
+				return r.explain(err)
+			}
+			continue
+		}
+		if err = r.decode(p); err != nil {
+			return r.explain(err)
+		}
+		waited := time.Since(began)
+		switch {
+		case r.next > from:
+			return nil
+		case r.end <= r.next && waited >= timeout, waited >= max(timeout, slowest):
+			return errIdle
+		case r.end > r.next && r.compacted && len(p.RecordBatches) == 0:
+			// Old brokers keep no batch at all for a cleaned range, also at the end of the log.
+			if empty++; empty == emptyFetches {
+				r.next = r.end
+				return nil
+			}
+		}
+	}
+}
+
+// retriableFetch is true for a retriable Kafka error and for a connection error.
+func retriableFetch(err error) bool {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		return code.Retriable
+	}
+	return true
+}
+
+func (r *partitionReader) explain(err error) error {
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return fmt.Errorf("%s of the %s no longer has offset %d (OFFSET_OUT_OF_RANGE): retention deleted it before it was read, or the log was cut. "+
+			"That says nothing of the copy: verify again, with --from earliest; if it recurs, take fewer --topics at once, or lengthen the retention meanwhile",
+			r.at, r.side.name, r.next)
+	}
+	// The cause is not wrapped: the io.EOF of a closed connection must not look like the end of the partition.
+	return fmt.Errorf("read %s of the %s at offset %d: %s", r.at, r.side.name, r.next, err.Error())
+}
+
+// fetch sends one Fetch request to the leader.
+func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPartition, error) {
+	if r.leader == nil {
+		m, err := r.side.admin.Metadata(ctx, r.at.Topic)
+		if err != nil {
+			return nil, err
+		}
+		p, ok := m.Topics[r.at.Topic].Partitions[r.at.Partition]
+		if !ok || p.Leader < 0 {
+			return nil, errors.Join(m.Topics[r.at.Topic].Err, kerr.LeaderNotAvailable)
+		}
+		r.leader = r.side.client.Broker(int(p.Leader))
+	}
+	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(min(fetchWait, r.side.idle).Milliseconds()), 1, fetchBytes
+	if r.side.committed {
+		req.IsolationLevel = 1
+	}
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = r.at.Partition, r.next, fetchBytes
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.at.Topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	resp, err := req.RequestWith(ctx, r.leader)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 { // a broker that enforces a quota sends an empty response (KIP-219)
+		return nil, kerr.ThrottlingQuotaExceeded
+	}
+	p := &resp.Topics[0].Partitions[0]
+	return p, kerr.ErrorForCode(p.ErrorCode)
+}
+
+// decode fills the buffer from a response and advances the position.
+func (r *partitionReader) decode(p *kmsg.FetchResponseTopicPartition) error {
+	opts := kgo.ProcessFetchPartitionOpts{Offset: r.next, Topic: r.at.Topic, Partition: r.at.Partition, IsolationLevel: kgo.ReadUncommitted()}
+	if r.end = p.HighWatermark; r.side.committed {
+		r.end, opts.IsolationLevel = p.LastStableOffset, kgo.ReadCommitted()
+	}
+	decoded, next := kgo.ProcessFetchPartition(opts, p, &fetchDecompressor{codecs: r.side.codecs}, nil)
+	if decoded.Err != nil && !errors.Is(decoded.Err, errFetchFull) {
+		return decoded.Err
+	}
+	r.buffer = decoded.Records
+	r.inspect(p.RecordBatches, next)
+	r.next = next
+	return nil
+}
+
+// inspect reads the headers of the batches that end before offset end. It notes gaps, and it gives records in the formats 0 and 1 the timestamps
+// that a Java consumer reports.
+func (r *partitionReader) inspect(data []byte, end int64) {
+	records, from := r.buffer, r.next
+	for {
+		h, ok := readBatchHeader(data)
+		if !ok || h.last >= end {
+			return
+		}
+		if data = data[h.size:]; h.last < from {
+			continue
+		}
+		n := 0
+		for ; n < len(records) && records[n].Offset <= h.last; n++ {
+			if h.overridesTime {
+				records[n].Timestamp = time.UnixMilli(h.timestamp)
+			}
+		}
+		if h.legacy {
+			h.first, h.count = from, int64(n)
+		}
+		r.cleaned = r.cleaned || h.first > from || h.count <= h.last-h.first
+		r.bytes += int64(h.size)
+		records, from = records[n:], h.last+1
+	}
+}
+
+// batchHeader describes a record batch, or a message of format 0 or 1.
+type batchHeader struct {
+	size               int
+	first, last, count int64 // a message has only its last offset
+	legacy             bool
+	// overridesTime means that timestamp applies to all records: format 0 has no timestamp (-1), and a message of format 1 with LogAppendTime
+	// overrides the timestamps of the messages compressed inside it (KIP-32).
+	overridesTime bool
+	timestamp     int64
+}
+
+// readBatchHeader returns false if data does not start with a complete batch.
+func readBatchHeader(data []byte) (h batchHeader, ok bool) {
+	const lengthAt, prefix, magicAt, logAppendTime = 8, 12, 16, 0x08
+	if len(data) <= magicAt {
+		return h, false
+	}
+	if h.size = prefix + int(binary.BigEndian.Uint32(data[lengthAt:])); h.size > len(data) {
+		return h, false
+	}
+	switch data[magicAt] {
+	case 0:
+		var m kmsg.MessageV0
+		err := m.ReadFrom(data[:h.size])
+		return batchHeader{size: h.size, last: m.Offset, legacy: true, overridesTime: true, timestamp: -1}, err == nil
+	case 1:
+		var m kmsg.MessageV1
+		err := m.ReadFrom(data[:h.size])
+		return batchHeader{size: h.size, last: m.Offset, legacy: true, overridesTime: m.Attributes&logAppendTime != 0, timestamp: m.Timestamp}, err == nil
+	default:
+		var b kmsg.RecordBatch
+		err := b.ReadFrom(data[:h.size])
+		return batchHeader{size: h.size, first: b.FirstOffset, last: b.FirstOffset + int64(b.LastOffsetDelta), count: int64(b.NumRecords)}, err == nil
+	}
+}
+
+// fetchDecompressor decompresses the batches of one fetch response, up to about maxDecompressed bytes.
+type fetchDecompressor struct {
+	codecs kgo.Decompressor
+	total  int
+}
+
+// Decompress implements kgo.Decompressor.
+func (d *fetchDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if d.total > maxDecompressed {
+		return nil, errFetchFull
+	}
+	if codec == kgo.CodecLz4 {
+		src = repairLz4Header(src)
+	}
+	out, err := d.codecs.Decompress(src, codec)
+	d.total += len(out)
+	return out, err
+}
+
+// repairLz4Header corrects the header checksum of an lz4 frame. Message format 0 computes that byte incorrectly (KAFKA-3160). The CRC of the message
+// has already covered the frame.
+func repairLz4Header(frame []byte) []byte {
+	const flagsAt, contentSizeFlag = 4, 0x08
+	at := flagsAt + 2
+	if len(frame) > flagsAt && frame[flagsAt]&contentSizeFlag != 0 {
+		at += 8
+	}
+	if valid, _ := lz4.ValidFrameHeader(frame); valid || len(frame) <= at {
+		return frame
+	}
+	repaired := bytes.Clone(frame)
+	for checksum := range 256 {
+		repaired[at] = byte(checksum)
+		if valid, _ := lz4.ValidFrameHeader(repaired); valid {
+			return repaired
+		}
+	}
+	return frame
+}

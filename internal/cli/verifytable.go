@@ -1,0 +1,272 @@
+package cli
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// keyHash identifies a record key. Hashes keep the memory per key independent of the size of keys and values.
+type keyHash [2]uint64
+
+// keyState is the latest record of a key on one side. The zero value means that the side has no record with this key.
+type keyState struct {
+	digest            uint64 // of value and headers
+	timestamp, offset int64
+	present           bool
+	live              bool // present, and not a tombstone
+	appendTime        bool // the broker has set the timestamp
+}
+
+// row is one key of a compacted partition.
+type row struct {
+	source, target keyState
+	filtered       bool // the route's filter drops a source record of this key
+	// unverifiable means that the target's record may come from a source record that the log cleaner has removed, and that no later record
+	// replaces on the target.
+	unverifiable bool
+}
+
+// equal reports whether a consumer that builds a table gets the same value from both sides. A tombstone is the same as no record, because each log
+// cleaner removes tombstones at its own time.
+func (r *row) equal() bool {
+	s, t := r.source, r.target
+	switch {
+	case !s.present:
+		return !t.live || r.unverifiable
+	case !s.live:
+		return !t.live
+	}
+	return t.live && s.digest == t.digest && (s.timestamp == t.timestamp || t.appendTime)
+}
+
+// tableComparison compares a pair of compacted partitions by the latest record of each key. The log cleaners of the two clusters run independently,
+// so the records of a correct copy differ from those of its source.
+type tableComparison struct {
+	pair
+	from, to *partitionReader
+	seeds    [2]maphash.Seed
+	rows     map[keyHash]*row
+	out      outcome
+}
+
+func compareTables(ctx context.Context, source, target *side, p pair) (outcome, error) {
+	t := &tableComparison{
+		pair: p, from: source.read(p.source, p.sourceFrom), to: target.read(p.target, p.targetFrom),
+		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, rows: map[keyHash]*row{}, out: outcome{tables: 1},
+	}
+	t.from.compacted, t.to.compacted = true, true
+	err := t.run(ctx)
+	return t.out, err
+}
+
+func (t *tableComparison) run(ctx context.Context) error {
+	if err := t.from.each(ctx, t.sourceEnd, t.addSource); err != nil {
+		return err
+	}
+	if err := t.to.each(ctx, t.targetEnd, func(rec *kgo.Record) error { return t.setTarget(t.row(rec), rec) }); err != nil {
+		return err
+	}
+	t.keepDifferences()
+	if err := t.awaitMirror(ctx); err != nil || len(t.rows) == 0 {
+		return err
+	}
+	if err := t.acceptNewerValues(ctx); err != nil || len(t.rows) == 0 {
+		return err
+	}
+	return t.report(ctx)
+}
+
+func (t *tableComparison) addSource(rec *kgo.Record) error {
+	want, keep, err := t.handle(rec)
+	switch {
+	case err != nil:
+		return err
+	case !keep:
+		t.row(rec).filtered = true
+		return nil
+	}
+	t.row(want).source = t.state(want)
+	t.out.records++
+	t.out.bytes += int64(len(want.Key) + len(want.Value))
+	return nil
+}
+
+func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
+	r.target = t.state(rec)
+	if r.unverifiable = rec.Key == nil; r.source.present || r.unverifiable || t.judge == nil {
+		return nil // the log cleaner removes every record without a key
+	}
+	// The source's log cleaner may have replaced this record with one that the filter drops: another value, or a tombstone that is gone by now.
+	_, passes, err := handled(rec, t.judge)
+	if err != nil {
+		return err
+	}
+	_, keepsTombstone, err := handled(&kgo.Record{Key: rec.Key}, t.judge)
+	r.unverifiable = passes && (r.filtered || !keepsTombstone)
+	return err
+}
+
+// keepDifferences removes the rows that are equal, and those that retention explains (cleanup.policy=compact,delete). Retention deletes a prefix of
+// the log, so it explains only records before the first record that both sides have.
+func (t *tableComparison) keepDifferences() {
+	firstSource, firstTarget := int64(noEnd), int64(noEnd)
+	for key, r := range t.rows {
+		if !r.equal() {
+			continue
+		}
+		if r.source.live {
+			firstSource, firstTarget = min(firstSource, r.source.offset), min(firstTarget, r.target.offset)
+		}
+		delete(t.rows, key)
+	}
+	for key, r := range t.rows {
+		switch {
+		case !r.source.present && t.olderAllowed && r.target.offset < firstTarget:
+			t.out.older++
+		case !r.target.present && t.targetDeleted && firstSource != noEnd && r.source.offset < firstSource &&
+			(t.retention.expires(r.source.timestamp) || t.retention.satisfiedBy(t.to.bytes)):
+			t.out.expired++
+		default:
+			continue
+		}
+		delete(t.rows, key)
+	}
+}
+
+// awaitMirror reads what a running mirror still writes to the target. It ends when no row differs, or when none has become equal for the timeout.
+func (t *tableComparison) awaitMirror(ctx context.Context) error {
+	for progress := time.Now(); len(t.rows) > 0 && time.Since(progress) < t.to.side.idle; {
+		rec, err := t.to.record(ctx, noEnd)
+		if errors.Is(err, errIdle) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		key := t.key(rec)
+		r := t.rows[key]
+		if r == nil {
+			continue
+		}
+		if err = t.setTarget(r, rec); err != nil {
+			return err
+		}
+		if r.equal() {
+			delete(t.rows, key)
+			progress = time.Now()
+		}
+	}
+	return nil
+}
+
+// acceptNewerValues handles keys that were updated during the comparison. A log cleaner may then have removed the record that was to be compared.
+// Such a key is equal if the target has any of the newer values.
+func (t *tableComparison) acceptNewerValues(ctx context.Context) error {
+	extents, err := t.from.side.extents(ctx, []string{t.source.Topic})
+	if err != nil {
+		return err
+	}
+	return t.from.each(ctx, extents[t.source].end, func(rec *kgo.Record) error {
+		want, keep, err := t.handle(rec)
+		if err != nil || !keep {
+			return err
+		}
+		key := t.key(want)
+		if r := t.rows[key]; r != nil && r.target.present && (&row{source: t.state(want), target: r.target}).equal() {
+			delete(t.rows, key)
+		}
+		return nil
+	})
+}
+
+// report describes the differing row with the lowest offset. It reads the row's records again, because the table has only their hashes.
+func (t *tableComparison) report(ctx context.Context) error {
+	var first *row
+	for _, r := range t.rows {
+		if first == nil || r.source.offset < first.source.offset || r.source.offset == first.source.offset && r.target.offset < first.target.offset {
+			first = r
+		}
+	}
+	want, err := reread(ctx, t.from, first.source)
+	if err != nil {
+		return err
+	}
+	got, err := reread(ctx, t.to, first.target)
+	if err != nil {
+		return err
+	}
+	var text string
+	switch {
+	case want == nil:
+		text = fmt.Sprintf("key %s at target offset %d does not exist on the source", show(got.Key), got.Offset)
+	case got == nil:
+		text = fmt.Sprintf("key %s at source offset %d is missing on the target", show(want.Key), want.Offset)
+	default:
+		if want, _, err = t.handle(want); err != nil {
+			return err
+		}
+		text = fmt.Sprintf("key %s, source offset %d, target offset %d: %s", show(want.Key), want.Offset, got.Offset, difference(want, got))
+	}
+	t.out.difference = t.describe("%s (compared as tables; differing keys: %d)", text, len(t.rows))
+	return nil
+}
+
+// reread returns the record of a key state, or nil if the side has no record.
+func reread(ctx context.Context, from *partitionReader, v keyState) (rec *kgo.Record, err error) {
+	if !v.present {
+		return rec, nil
+	}
+	r := from.side.read(from.at, v.offset)
+	r.compacted = true
+	if rec, err = r.record(ctx, v.offset+1); errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("the log cleaner of the %s removed offset %d of %s during the comparison; run verify again", from.side.name, v.offset, from.at)
+	}
+	return rec, err
+}
+
+func (t *tableComparison) row(rec *kgo.Record) *row {
+	key := t.key(rec)
+	r := t.rows[key]
+	if r == nil {
+		r = &row{}
+		t.rows[key] = r
+	}
+	return r
+}
+
+// key identifies a record without a key by its content. Such a record was written before the topic became compacted.
+func (t *tableComparison) key(rec *kgo.Record) keyHash {
+	if rec.Key == nil {
+		return keyHash{t.state(rec).digest}
+	}
+	return keyHash{maphash.Bytes(t.seeds[0], rec.Key), maphash.Bytes(t.seeds[1], rec.Key)}
+}
+
+func (t *tableComparison) state(rec *kgo.Record) keyState {
+	var h maphash.Hash
+	h.SetSeed(t.seeds[0])
+	field := func(b []byte) {
+		size := len(b) + 1
+		if b == nil {
+			size = 0
+		}
+		_, _ = h.Write(binary.AppendUvarint(nil, uint64(size)))
+		_, _ = h.Write(b)
+	}
+	field(rec.Value)
+	for _, header := range rec.Headers {
+		field([]byte(header.Key))
+		field(header.Value)
+	}
+	return keyState{
+		digest: h.Sum64(), timestamp: rec.Timestamp.UnixMilli(), offset: rec.Offset,
+		present: true, live: rec.Value != nil, appendTime: rec.Attrs.TimestampType() == appendTime,
+	}
+}

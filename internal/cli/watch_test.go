@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestListsCanBeWatched(t *testing.T) {
+	t.Parallel()
+	for _, words := range []string{"topics list", "topics describe orders", "partitions list", "workers list", "offsets show", "dead-letters list orders"} {
+		t.Run(words, func(t *testing.T) {
+			t.Parallel()
+			ctx, interrupt := context.WithCancel(t.Context())
+			defer interrupt()
+			var calls atomic.Int32
+			web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				if calls.Add(1) == 2 {
+					interrupt()
+				}
+				_, _ = io.WriteString(w, `{"items":[]}`)
+			}))
+			defer web.Close()
+			code, stdout, stderr := command(ctx, append(strings.Fields(words), "--watch", "--api", web.URL)...)
+			require.Equal(t, 0, code, stderr)
+			require.Equal(t, 2, strings.Count(stdout, "--- "), stdout)
+		})
+	}
+}

@@ -1,0 +1,132 @@
+package config
+
+import (
+	"errors"
+	"os"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
+)
+
+// ZooKeeperSecurity holds the security settings for one ZooKeeper ensemble.
+type ZooKeeperSecurity struct {
+	// Digest authentication for [ZooKeeper](security.md#zookeeper). Without it, any client can change the nodes.
+	Auth ZooKeeperAuth `yaml:"auth,omitempty"`
+	// Encryption of ZooKeeper connections, with the same keys as for a Kafka cluster. Any key turns it on.
+	TLS cluster.TLS `yaml:"tls,omitempty"`
+}
+
+// ZooKeeperAuth holds digest credentials. New nodes get an ACL that allows only these credentials.
+type ZooKeeperAuth struct {
+	Username      string         `yaml:"username,omitempty"`       // the digest user, which owns every new node
+	Password      cluster.Secret `yaml:"password,omitempty"`       // the password of the digest user
+	PasswordFile  string         `yaml:"password_file,omitempty"`  // a file that holds the password instead; read once at startup
+	WorldReadable bool           `yaml:"world_readable,omitempty"` // lets any client read new nodes, for uReplicator's tools
+}
+
+// validate checks the settings and reads their files. section is the key that contains them.
+func (z ZooKeeperSecurity) validate(section string) error {
+	_, err := z.Auth.digest(section + ".auth")
+	return errors.Join(err, Prefixed(z.TLS.Validate(), section+"."))
+}
+
+// digest returns the credentials, or nil if authentication is not configured.
+func (a ZooKeeperAuth) digest(key string) (*zkconn.Digest, error) {
+	if a == (ZooKeeperAuth{}) {
+		return nil, nil //nolint:nilnil // nil credentials mean no authentication
+	}
+	var errs []error
+	if a.Username == "" || strings.Contains(a.Username, ":") {
+		// The value is not shown, because "user:password" is a likely mistake.
+		errs = append(errs, errors.New(key+".username: must be set and must not contain a colon"))
+	}
+	password, err := conf.SecretOr(a.Password.Reveal(), a.PasswordFile)
+	if err != nil {
+		name, cause := redact.SecretFile(a.PasswordFile, err)
+		errs = append(errs, Fault(key+".password_file", name, cause.Error()))
+	} else if password == "" {
+		errs = append(errs, Fault(key+".password", "", "is required; set password or password_file"))
+	}
+	return zkconn.NewDigest(a.Username, password), errors.Join(errs...)
+}
+
+// Resolve returns the effective settings for the ensemble at address. section is the key that contains z.
+//
+// An auth or tls block that z lacks is inherited from the coordination settings, but only if every server in address
+// is also a coordination server. Credentials are never sent to a server that they were not configured for.
+func (z ZooKeeperSecurity) Resolve(section, address string, coordination Coordination) (zkconn.Security, error) {
+	s := zkconn.Security{AuthKey: section + ".auth", TLSKey: section + ".tls"}
+	if zkconn.SameEnsemble(address, coordination.ZooKeeper) {
+		if z.Auth == (ZooKeeperAuth{}) {
+			z.Auth, s.AuthKey = coordination.Auth, "coordination.auth"
+		}
+		if !z.TLS.On() {
+			z.TLS, s.TLSKey = coordination.TLS, "coordination.tls"
+		}
+	}
+	if z.TLS.On() {
+		s.TLS = cluster.Config{TLS: z.TLS}.TLSConfig
+	}
+	var err error
+	s.Digest, err = z.Auth.digest(s.AuthKey)
+	s.WorldReadable = z.Auth.WorldReadable
+	return s, err
+}
+
+// ZooKeeperTrees are the two places in ZooKeeper that a route uses, each with its effective security settings.
+type ZooKeeperTrees struct {
+	Coordination zkconn.Tree
+	Offsets      zkconn.Tree // has no address if the offsets are not stored in ZooKeeper
+}
+
+// InUse returns the trees that have an address.
+func (t ZooKeeperTrees) InUse() []zkconn.Tree {
+	if t.Offsets.Address == "" {
+		return []zkconn.Tree{t.Coordination}
+	}
+	return []zkconn.Tree{t.Coordination, t.Offsets}
+}
+
+// ZooKeeperTrees resolves the ZooKeeper settings and reads the password files.
+func (f *File) ZooKeeperTrees() (ZooKeeperTrees, error) {
+	c := f.Coordination
+	coordination, err := c.Resolve("coordination", c.ZooKeeper, c)
+	trees := ZooKeeperTrees{Coordination: zkconn.HelixTree(c.ZooKeeper, coordination, c.Cluster)}
+	if err != nil || f.Offsets.Store != StoreZooKeeper {
+		return trees, err
+	}
+	offsets, err := f.Offsets.Resolve("offsets", f.OffsetsZooKeeper(), c)
+	trees.Offsets = zkconn.OffsetsTree(f.OffsetsZooKeeper(), offsets, f.Group())
+	zkconn.Link(&trees.Coordination, &trees.Offsets)
+	return trees, err
+}
+
+// ZooKeeperSecurityFile holds the ZooKeeper security settings of a program that is started with uReplicator's options.
+// Workers and controllers can share one file.
+type ZooKeeperSecurityFile struct {
+	Coordination ZooKeeperSecurity `yaml:"coordination"`
+	Offsets      ZooKeeperSecurity `yaml:"offsets"`
+	// Source and Target are for the ensembles in which the controller looks up Kafka brokers.
+	Source ZooKeeperSecurity `yaml:"source"`
+	Target ZooKeeperSecurity `yaml:"target"`
+}
+
+// LoadZooKeeperSecurity reads and validates the file. An empty path gives empty settings.
+func LoadZooKeeperSecurity(path string) (ZooKeeperSecurityFile, error) {
+	var f ZooKeeperSecurityFile
+	if path == "" {
+		return f, nil
+	}
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = conf.Decode(text, &f, os.LookupEnv)
+	}
+	if err != nil {
+		return f, err
+	}
+	return f, errors.Join(f.Coordination.validate("coordination"), f.Offsets.validate("offsets"),
+		f.Source.validate("source"), f.Target.validate("target"))
+}

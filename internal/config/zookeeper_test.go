@@ -1,0 +1,70 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/go-zookeeper/zk"
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+)
+
+func decodeZooKeeper(t *testing.T, text string) File {
+	t.Helper()
+	f := Default()
+	require.NoError(t, conf.Decode([]byte(text), &f, func(string) (string, bool) { return "s3cret", true }))
+	return f
+}
+
+func TestZooKeeperCredentialsAreInheritedOnlyWithinTheEnsemble(t *testing.T) {
+	t.Parallel()
+	const coordination = `coordination: {zookeeper: "a:2181,b:2181/x", auth: {username: u, password: "${PASSWORD}"}, tls: {enabled: true}}` + "\n"
+	file := filepath.Join(t.TempDir(), "password")
+	require.NoError(t, os.WriteFile(file, []byte("other\n"), 0o600))
+	inherited, own, open := zk.DigestACL(zk.PermAll, "u", "s3cret"), zk.DigestACL(zk.PermAll, "o", "other"), zk.WorldACL(zk.PermAll)
+	for offsets, want := range map[string]struct {
+		acl []zk.ACL
+		tls bool
+	}{
+		`{}`:                           {inherited, true},
+		`{zookeeper: "B, a:2181/y"}`:   {inherited, true},
+		`{zookeeper: "c:2181/x"}`:      {open, false},
+		`{zookeeper: "a:2182"}`:        {open, false},
+		`{zookeeper: "a:2181,c:2181"}`: {open, false},
+		`{auth: {username: o, password_file: ` + file + `}}`:               {own, true},
+		`{zookeeper: c, auth: {username: o, password_file: ` + file + `}}`: {own, false},
+	} {
+		f := decodeZooKeeper(t, coordination+"offsets: "+offsets)
+		trees, err := f.ZooKeeperTrees()
+		require.NoError(t, err)
+		require.Equal(t, inherited, trees.Coordination.Security.ACL())
+		require.Equal(t, want.acl, trees.Offsets.Security.ACL(), offsets)
+		require.Equal(t, want.tls, trees.Offsets.Security.TLS != nil, offsets)
+		shown, err := yaml.Marshal(f)
+		require.NoError(t, err)
+		require.NotContains(t, string(shown), "s3cret")
+	}
+}
+
+func TestIncompleteZooKeeperSecurityIsRejected(t *testing.T) {
+	t.Parallel()
+	for settings, key := range map[string]string{
+		`auth: {username: u}`:                                     "auth.password",
+		`auth: {password: s3cret}`:                                "auth.username",
+		`auth: {username: "u:s3cret"}`:                            "auth.username",
+		`auth: {world_readable: true}`:                            "auth.username",
+		`auth: {username: u, password_file: /missing}`:            "auth.password_file",
+		`auth: {username: u, password: s3cret, password_file: f}`: "auth.password_file",
+		`tls: {ca_file: /missing}`:                                "tls.ca_file",
+		`tls: {cert_file: c}`:                                     "tls.key_file",
+	} {
+		f := decodeZooKeeper(t, "coordination: {zookeeper: a, "+settings+"}\noffsets: {"+settings+"}")
+		for section, err := range map[string]error{"coordination": f.ValidateCoordination(), "offsets": f.ValidateOffsets(StoreZooKeeper)} {
+			require.ErrorContains(t, err, section+"."+key, settings)
+			require.NotContains(t, err.Error(), "s3cret")
+		}
+	}
+}

@@ -1,0 +1,23 @@
+package events
+
+import (
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Alert rules could not tell a raised limit from a target that has lost records (#7).
+func TestWarningIsNotCountedAsError(t *testing.T) {
+	t.Parallel()
+	l := NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
+	require.Len(t, Types(), testutil.CollectAndCount(l.errors), "each from 0 on")
+	l.Emit(Event{Type: TargetChanged, Severity: Warning})
+	l.Emit(Event{Type: TargetChanged, Severity: Error})
+	require.InDelta(t, 2, testutil.ToFloat64(l.total.WithLabelValues(string(TargetChanged))), 0)
+	require.InDelta(t, 1, testutil.ToFloat64(l.errors.WithLabelValues(string(TargetChanged))), 0)
+}

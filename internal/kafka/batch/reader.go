@@ -1,0 +1,187 @@
+package batch
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// headerBytes is the size of a Header in memory. A header can take as little as two bytes in a record.
+const headerBytes = 40
+
+// headerRoom is how many headers a record has room for at least, so that to add some costs no allocation a record.
+const headerRoom = 16
+
+// Reader decodes batches of all formats, one after the other, and uses its memory again for each. The zero value is ready. Not for concurrent use.
+//
+// A Reader obeys the size limits of the memory budget, but its buffers are not charged to that budget. Use Each for batches from producers.
+type Reader struct {
+	// MaxDecoded bounds the size in bytes that a batch may decompress to, which bounds the time to decode it. Zero means four times the memory limit.
+	MaxDecoded int
+
+	batch   Batch
+	rest    []byte       // what is not read yet, decompressed
+	left    int32        // records not read yet (format 2)
+	shift   route.Offset // what is added to offsets of a message set
+	last    route.Offset // the offset of the record before; below the base offset at first
+	body    []byte       // the record's body as it stands in the batch; nil for a message set
+	record  Record
+	headers []Header
+	scratch []byte
+	codecs  decompressor
+	stream  stream // the part of the payload that is not decompressed yet; nil if there is none
+	decoded int    // bytes that the stream has produced
+	limits  limits
+	budget  *budget // set if the Reader belongs to a workspace
+	large   bool    // the Reader holds the large-buffer lock of its budget
+}
+
+// Each calls visit for every record of a batch, until visit returns an error. The record is valid during the call. Each waits for its share of the
+// memory budget, so visit must not block and must not decode another batch. The error is a *CorruptError, a *TooLargeError or that of visit.
+func Each(b Batch, visit func(*Record) error) error {
+	w := processBudget().acquire(0)
+	defer w.release()
+	return w.reader.each(b, visit)
+}
+
+func (r *Reader) each(b Batch, visit func(*Record) error) error {
+	if err := r.Reset(b); err != nil {
+		return err
+	}
+	for {
+		record, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = visit(record)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// forget drops every reference to the last batch, which would keep its whole fetch response in memory.
+func (r *Reader) forget() {
+	r.batch, r.rest, r.left, r.body, r.stream, r.record = nil, nil, 0, nil, nil, Record{}
+	clear(r.headers[:cap(r.headers)])
+	r.codecs.source.Reset(nil)
+}
+
+// Reset begins with a batch: checks its header and decompresses its records. The CRC is not looked at. Records of the batch before become invalid. The batch must not change while it is read.
+func (r *Reader) Reset(b Batch) error {
+	r.batch, r.rest, r.left, r.body, r.stream = b, nil, 0, nil, nil
+	r.limits = cmp.Or(r.budget, processBudget()).limits
+	r.limits.decoded = cmp.Or(r.MaxDecoded, r.limits.decoded)
+	if cap(r.scratch) > 2*r.limits.buffer {
+		r.scratch = nil
+	}
+	r.headers = slices.Grow(r.headers[:0], headerRoom)
+	if err := b.Check(); err != nil {
+		return err
+	}
+	if b.legacy() {
+		return r.resetLegacy()
+	}
+	r.left, r.last = b.Records(), b.BaseOffset()-1
+	if r.left == 0 {
+		return nil // whatever a codec makes of no bytes
+	}
+	return r.open(b[HeaderSize:])
+}
+
+// open prepares to read the records in a payload. It decompresses the payload at once if the result fits the buffer, and otherwise as a stream.
+func (r *Reader) open(payload []byte) error {
+	codec := r.batch.Codec()
+	if codec == None {
+		r.rest = payload
+		return nil
+	}
+	out, err := r.codecs.decompress(r.scratch, codec, payload, min(r.limits.buffer, r.limits.decoded))
+	switch {
+	case errors.Is(err, errTooLarge):
+		return r.openStream(payload)
+	case err != nil:
+		return r.failCodec(err)
+	}
+	r.scratch, r.rest = out, out
+	return nil
+}
+
+// Next gives the next record; io.EOF at the end. The record, and all that it points to, is valid until the next call of Next or Reset. After any other error the rest of the batch is lost.
+func (r *Reader) Next() (*Record, error) {
+	if r.batch == nil {
+		return nil, io.EOF
+	}
+	if r.batch.legacy() {
+		return r.nextLegacy()
+	}
+	if r.stream != nil {
+		if err := r.fillRecord(); err != nil {
+			return nil, err
+		}
+	}
+	return r.nextRecord()
+}
+
+// nextRecord parses the next record of format 2.
+func (r *Reader) nextRecord() (*Record, error) {
+	if r.left == 0 {
+		if len(r.rest) > 0 {
+			return nil, r.fail("recordsCount", r.batch.Records(), "bytes are left after the last record")
+		}
+		return nil, io.EOF
+	}
+	size, i := varint(r.rest, 0)
+	if i < 0 || size < minRecordSize-1 || size > int64(len(r.rest)-i) {
+		return nil, r.fail("record length", nil, "does not fit the batch")
+	}
+	end := i + int(size)
+	bytes := r.rest[i:end:end]
+	timestampDelta, i := varint(bytes, 1) // the first byte is the attributes, which mean nothing
+	offsetDelta, i := varint(bytes, i)
+	if i < 0 || offsetDelta < 0 || offsetDelta > int64(r.batch.LastOffsetDelta()) {
+		return nil, r.fail("offset delta", offsetDelta, "outside of the batch")
+	}
+	offset := r.batch.BaseOffset() + route.Offset(offsetDelta)
+	if offset <= r.last {
+		return nil, r.fail("offset delta", offsetDelta, "not larger than the one before")
+	}
+	r.record.Offset, r.record.Timestamp = offset, r.batch.BaseTimestamp()+timestampDelta
+	r.body = bytes[i:]
+	if err := r.decodeBody(); err != nil {
+		return nil, err
+	}
+	r.headers = r.record.Headers // larger than before, perhaps; a handler may put its own slice into the record, so the memory is remembered apart
+	r.rest, r.last, r.left = r.rest[end:], offset, r.left-1
+	return &r.record, nil
+}
+
+// decodeBody parses the key, the value and the headers of the record.
+func (r *Reader) decodeBody() error {
+	count, i, wrong := r.record.decodeKeyValue(r.body)
+	if count > cap(r.headers) {
+		if err := r.reserveUpTo("the list of record headers", count*headerBytes, r.limits.record); err != nil {
+			return err
+		}
+		r.headers = make([]Header, 0, count+headerRoom)
+	}
+	if wrong == "" {
+		wrong = r.record.decodeHeaders(r.body[i:], count, r.headers)
+	}
+	if wrong != "" {
+		return r.fail(wrong, nil, "does not fit the record")
+	}
+	return nil
+}
+
+// fail ends the batch.
+func (r *Reader) fail(field string, value any, reason string) error {
+	err := corrupt(r.batch, field, value, reason)
+	r.batch = nil
+	return err
+}

@@ -1,0 +1,139 @@
+package logscan
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Source is a source partition and what is forwarded of it.
+type Source struct {
+	Log
+
+	// Records judges and changes each record as it is forwarded; nil: all are, as they are.
+	Records func(*batch.Record) (batch.Verdict, error)
+}
+
+// forwarded calls show for each batch that has forwarded records in the range, with the number of those records.
+func (s *Source) forwarded(ctx context.Context, from, to route.Offset, show func(b batch.Batch, n int64) (more bool, err error)) error {
+	return s.each(ctx, from, to, func(b batch.Batch) (bool, error) {
+		var n int64
+		if s.Records == nil && b.Dense() {
+			n = int64(min(to, b.NextOffset()) - max(from, b.BaseOffset()))
+		} else if err := s.decode(b, func(r *batch.Record) {
+			if r.Offset >= from && r.Offset < to {
+				n++
+			}
+		}); err != nil {
+			return false, err
+		}
+		if n <= 0 {
+			return true, nil
+		}
+		return show(b, n)
+	})
+}
+
+// nth returns the offset and the digest of a forwarded record of a batch. n counts from 0, starting at offset from.
+func (s *Source) nth(b batch.Batch, from route.Offset, n int64) (at route.Offset, digest uint64, err error) {
+	err = s.decode(b, func(r *batch.Record) {
+		if r.Offset < from {
+			return
+		}
+		if n == 0 {
+			at, digest = r.Offset, r.Digest()
+		}
+		n--
+	})
+	return at, digest, err
+}
+
+// decode shows the records of a batch that are forwarded, as they are forwarded.
+func (s *Source) decode(b batch.Batch, show func(*batch.Record)) error {
+	return batch.Each(b, func(r *batch.Record) error {
+		if s.Records != nil {
+			at := r.Offset
+			verdict, err := s.Records(r)
+			if err != nil {
+				return fmt.Errorf("map record %d: %w", at, err)
+			}
+			if verdict == batch.Drop {
+				return nil
+			}
+		}
+		show(r)
+		return nil
+	})
+}
+
+// Count is how many records of a range are forwarded.
+func (s *Source) Count(ctx context.Context, from, to route.Offset) (n int64, err error) {
+	err = s.forwarded(ctx, from, to, func(_ batch.Batch, some int64) (bool, error) {
+		n += some
+		return true, nil
+	})
+	return n, err
+}
+
+// First is the first record of a range that is forwarded, and its digest; NoOffset if there is none.
+func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Offset, digest uint64, err error) {
+	at = route.NoOffset
+	err = s.forwarded(ctx, from, to, func(b batch.Batch, _ int64) (bool, error) {
+		at, digest, err = s.nth(b, from, 0)
+		return false, err
+	})
+	return at, digest, err
+}
+
+// Back is where the last n records before an offset begin that are forwarded.
+type Back struct {
+	First  route.Offset // of the first of them; the end itself for n = 0
+	Before uint64       // the digest of the one before them that is forwarded; 0 where the log has none
+	Lacks  int64        // so many of them the log has no more: First is where it begins
+}
+
+// Back counts n records back from an offset.
+func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, error) {
+	if s.End < end {
+		return Back{}, fmt.Errorf("%s ends at %d, before %d", s.partition, s.End, end) //nolint:err113 // only ever shown
+	}
+	have, from := int64(0), end
+	for have <= n {
+		if from <= s.Start {
+			return Back{First: s.Start, Lacks: n - have}, nil
+		}
+		to := from
+		from = max(s.Start, end-max(route.Offset(n+1), 2*(end-to)))
+		more, err := s.Count(ctx, from, to)
+		if err != nil {
+			return Back{}, err
+		}
+		have += more
+	}
+	b, skip := Back{First: end}, have-n-1
+	err := s.forwarded(ctx, from, end, func(in batch.Batch, some int64) (more bool, err error) {
+		if skip >= 0 && skip < some {
+			if _, b.Before, err = s.nth(in, from, skip); err != nil {
+				return false, err
+			}
+		}
+		if skip+1 >= some {
+			skip -= some
+			return true, nil
+		}
+		b.First, _, err = s.nth(in, from, skip+1)
+		return false, err
+	})
+	return b, err
+}
+
+// Has says whether a record with a digest is forwarded of a range.
+func (s *Source) Has(ctx context.Context, digest uint64, from, to route.Offset) (has bool, err error) {
+	err = s.each(ctx, from, to, func(b batch.Batch) (bool, error) {
+		err := s.decode(b, func(r *batch.Record) { has = has || r.Digest() == digest && r.Offset >= from && r.Offset < to })
+		return !has, err
+	})
+	return has, err
+}

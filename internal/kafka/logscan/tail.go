@@ -1,0 +1,146 @@
+package logscan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Unlimited is the byte limit of a search that reads as much of a log as it needs.
+const Unlimited = 1 << 62
+
+// contextOffsets is the number of offsets before a target's last batch whose records confirm a match.
+const contextOffsets = 1000
+
+// Tail describes the last record of a target partition, so that Source.Locate can find it in the source.
+type Tail struct {
+	// Found is false if the log has no matching record. The other fields are then zero.
+	Found bool
+	// ProducerID and ProducerEpoch are those of the record's batch; -1 if it has none.
+	ProducerID    int64
+	ProducerEpoch int16
+	// Offset is the record's offset on the target.
+	Offset route.Offset
+	// Timestamp is the record's timestamp in ms, or -1 if it has none or the target broker has replaced it.
+	Timestamp int64
+
+	digest         uint64
+	earlier        map[uint64]bool // digests of the records shortly before it
+	timestampsVary bool
+}
+
+// Tail finds the last record whose producer ID is accepted. It reads the log backward and gives up after about limit bytes.
+func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit int64) (Tail, error) {
+	first, last := route.NoOffset, route.NoOffset // of the last accepted batch
+	err := l.back(ctx, l.End, func(b batch.Batch) (bool, error) {
+		if limit -= int64(b.Len()); accept(b.ProducerID()) {
+			first, last = b.BaseOffset(), b.LastOffset()
+		}
+		return true, nil
+	}, func() bool { return last >= 0 || limit <= 0 })
+	if err != nil || last < 0 {
+		return Tail{}, err
+	}
+	t := Tail{earlier: map[uint64]bool{}}
+	records := Source{Log: l}
+	err = l.each(ctx, first-contextOffsets, last+1, func(b batch.Batch) (bool, error) {
+		if !accept(b.ProducerID()) {
+			return true, nil
+		}
+		return true, records.decode(b, func(r *batch.Record) { t.add(b, r) })
+	})
+	return t, err
+}
+
+// add makes r the last record.
+func (t *Tail) add(b batch.Batch, r *batch.Record) {
+	timestamp := r.Timestamp
+	if b.AppendTime() {
+		timestamp = -1
+	}
+	if t.Found {
+		if len(t.earlier) >= 2*contextOffsets { // one batch can have millions of records
+			clear(t.earlier)
+		}
+		t.earlier[t.digest] = true
+		t.timestampsVary = t.timestampsVary || timestamp != t.Timestamp
+	}
+	t.Found, t.ProducerID, t.ProducerEpoch = true, b.ProducerID(), b.ProducerEpoch()
+	t.Offset, t.Timestamp, t.digest = r.Offset, timestamp, r.Digest()
+}
+
+// confirmedBy reports whether a source record that equals the tail is the original, given the digest of the source record
+// before it (0 if there is none).
+//
+// Retention or compaction may have removed the original and left a newer record with the same key and value. Resuming
+// after that record would skip everything before it. A timestamp rules this out unless timestamps are missing or
+// constant. In that case the preceding source record must be on the target too.
+func (t *Tail) confirmedBy(previous uint64) bool {
+	return t.IdentifiedByTimestamp() || previous == 0 || t.earlier[previous]
+}
+
+// IdentifiedByTimestamp reports whether the timestamp distinguishes the record from others with the same contents.
+func (t *Tail) IdentifiedByTimestamp() bool {
+	return t.Timestamp >= 0 && (t.timestampsVary || len(t.earlier) == 0)
+}
+
+// Match is the result of a search for a target's last record in the source.
+type Match struct {
+	// Count is the number of source records that equal it. The search stops at the second one.
+	Count int
+	// Confirmed reports that one of them is known to be more than a coincidence of equal contents.
+	Confirmed bool
+	// After is the source offset after the first of them.
+	After route.Offset
+}
+
+// Locate finds the source records whose key, value, headers and timestamp, as they would be mirrored, equal those of the tail.
+// It reads at most about limit bytes.
+func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error) {
+	var m Match
+	from, err := s.searchStart(ctx, t)
+	if err != nil || from < 0 {
+		return m, err
+	}
+	var previous uint64
+	err = s.each(ctx, from, s.End, func(b batch.Batch) (bool, error) {
+		limit -= int64(b.Len())
+		if t.IdentifiedByTimestamp() && b.MaxTimestamp() < t.Timestamp {
+			return limit > 0, nil
+		}
+		err := s.decode(b, func(r *batch.Record) {
+			timestamp, digest := r.Timestamp, r.Digest()
+			if b.AppendTime() {
+				timestamp = b.MaxTimestamp()
+			}
+			if r.Offset < s.Start {
+				return
+			}
+			if digest == t.digest && (t.Timestamp < 0 || timestamp == t.Timestamp) {
+				if m.Count++; m.Count == 1 {
+					m.After = r.Offset + 1
+				}
+				m.Confirmed = m.Confirmed || t.confirmedBy(previous)
+			}
+			previous = digest
+		})
+		return m.Count < 2 && limit > 0, err
+	})
+	return m, err
+}
+
+// searchStart returns the first offset that can hold the tail's record, or a negative offset if none can.
+func (s *Source) searchStart(ctx context.Context, t Tail) (route.Offset, error) {
+	if !t.IdentifiedByTimestamp() {
+		return s.Start, nil
+	}
+	// ListOffsets returns the first offset whose timestamp is not smaller, also if timestamps are out of order (KIP-33).
+	found, err := s.client.ListOffsets(ctx, map[route.Partition]int32{s.partition: s.broker}, t.Timestamp, s.committed)
+	if err = cmp.Or(err, found[s.partition].Err); err != nil {
+		return 0, fmt.Errorf("%s: list the offset of timestamp %d: %w", s.partition, t.Timestamp, err)
+	}
+	return found[s.partition].Offset, nil
+}
