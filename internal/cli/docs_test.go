@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"encoding/json"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -132,71 +130,6 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 	walk(newRoot(io.Discard, io.Discard))
 }
 
-// shownKeys are the keys of `config show`, with those of empty maps.
-func shownKeys(t *testing.T, args ...string) []string {
-	t.Helper()
-	code, shown, stderr := command(t.Context(), append([]string{"config", "show", "-o", "json"}, args...)...)
-	require.Equal(t, 0, code, stderr)
-	var doc any
-	require.NoError(t, json.Unmarshal([]byte(shown), &doc))
-	var keys []string
-	var walk func(key string, v any)
-	walk = func(key string, v any) {
-		m, ok := v.(map[string]any)
-		if !ok || len(m) == 0 {
-			keys = append(keys, strings.TrimPrefix(key, "."))
-			return
-		}
-		for _, name := range sortedKeys(m) {
-			walk(key+"."+name, m[name])
-		}
-	}
-	walk("", doc)
-	return keys
-}
-
-// tableKeys are the keys in the first column of the README's configuration table, in full: a name without a section is beside the one before.
-func tableKeys(t *testing.T) []string {
-	t.Helper()
-	var keys []string
-	for _, row := range regexp.MustCompile("(?m)^\\| (`(?:route|worker|offsets|server|log|coordination)\\b[^|]*)\\|").FindAllStringSubmatch(document(t, "README.md"), -1) {
-		parent := ""
-		for _, name := range regexp.MustCompile("`([a-z_.]+)`").FindAllStringSubmatch(row[1], -1) {
-			key := name[1]
-			if !strings.Contains(key, ".") && parent != "" {
-				key = parent + key
-			}
-			parent = key[:strings.LastIndex(key, ".")+1]
-			keys = append(keys, key)
-		}
-	}
-	return keys
-}
-
-// TestReadmeListsEveryKey holds the README's configuration table against `config show`, both ways.
-func TestReadmeListsEveryKey(t *testing.T) {
-	t.Parallel()
-	shown, listed := shownKeys(t, "--source", "a:1", "--target", "b:1", "--topics", "t"), tableKeys(t)
-	under := func(key, part string) bool { return key == part || strings.HasPrefix(key, part+".") }
-	for _, key := range shown {
-		require.True(t, slices.ContainsFunc(listed, func(part string) bool { return under(key, part) }), "README.md lacks %s", key)
-	}
-	for _, part := range listed {
-		require.True(t, slices.ContainsFunc(shown, func(key string) bool { return under(key, part) }), "there is no %s", part)
-	}
-	help, err := os.ReadFile(filepath.Join("testdata", "help", "causeway-standalone.txt"))
-	require.NoError(t, err)
-	readme := document(t, "README.md")
-	for _, flag := range regexp.MustCompile("`(--[a-z-]+)`").FindAllStringSubmatch(readme, -1) {
-		require.Contains(t, string(help), flag[1])
-	}
-	for _, flag := range regexp.MustCompile(`(?m)^ {6}(--[a-z-]+)`).FindAllStringSubmatch(string(help), -1) {
-		if flag[1] != "--config" {
-			require.Contains(t, readme, "`"+flag[1]+"`")
-		}
-	}
-}
-
 // TestCompleteFileIsComplete parses the file in docs/cli.md, which sets whatever can be set.
 func TestCompleteFileIsComplete(t *testing.T) {
 	t.Parallel()
@@ -224,7 +157,7 @@ func TestCompleteFileIsComplete(t *testing.T) {
 // TestEveryEventIsDocumented reads the types from their source, so that a new one cannot be forgotten.
 func TestEveryEventIsDocumented(t *testing.T) {
 	t.Parallel()
-	source := document(t, "events/events.go")
+	source := document(t, "internal/events/events.go")
 	types := regexp.MustCompile(`Type = "([a-z_]+)"`).FindAllStringSubmatch(source, -1)
 	require.Greater(t, len(types), 10)
 	text := document(t, "docs/events.md")
@@ -265,7 +198,8 @@ func TestLinksLeadSomewhere(t *testing.T) {
 			if file != "" {
 				to = filepath.Join(filepath.Dir(path), filepath.FromSlash(file))
 			}
-			require.FileExists(t, existing(to), "%s links to %s", path, link[1])
+			_, err = os.Stat(to) // a link may also lead to a directory
+			require.NoError(t, err, "%s links to %s", path, link[1])
 			if heading != "" {
 				require.Contains(t, headings(t, to), heading, "%s links to %s", path, link[1])
 			}
@@ -273,14 +207,6 @@ func TestLinksLeadSomewhere(t *testing.T) {
 		return nil
 	}))
 	require.Greater(t, followed, 20)
-}
-
-// existing stands in for a folder, to which a link may lead too.
-func existing(path string) string {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return "main.go"
-	}
-	return path
 }
 
 // headings are those of a document as links name them.

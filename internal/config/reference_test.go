@@ -23,7 +23,7 @@ import (
 var update = flag.Bool("update", false, "write docs/configuration.md anew")
 
 const referenceHead = "# Configuration\n\n" +
-	"<!-- Written from the structs and their comments by `go test ./internal/native -run Reference -update`: change those. -->\n\n" +
+	"<!-- Written from the structs and their comments by `go test ./internal/config -run Reference -update`: change those. -->\n\n" +
 	"Every key of the file that `causeway standalone`, workers and controllers take with `--config` ([an example](cli.md#config); the gateway has\n" +
 	"[its own](gateway.md#a-file)). An unknown key is an error; `${NAME}` is taken from the environment. A size is bytes, or such as `256MiB`; a duration is such\n" +
 	"as `30s`; a secret is text that is shown masked. Where no default stands, it is empty.\n"
@@ -40,7 +40,7 @@ func TestReferenceIsWhatTheStructsSay(t *testing.T) {
 	}
 	have, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.Equal(t, text, string(have), "`go test ./internal/native -run Reference -update` writes it anew")
+	require.Equal(t, text, string(have), "`go test ./internal/config -run Reference -update` writes it anew")
 }
 
 // reference takes keys, types and defaults from a value, and meanings from the sources, since reflection knows no comments.
