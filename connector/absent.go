@@ -12,9 +12,6 @@ import (
 
 // A topic that its source does not have, or that its target refuses, is the trouble of its own partitions: they halt, or stop, and the route is well.
 
-// absentFor is for how long a source must not know a topic before that is believed: a broker that has just started knows none.
-const absentFor = 30 * time.Second
-
 // unknown says why a topic can't be started of which the source tells no partitions.
 func (c *Connector) unknown(t *pair, name string, cause error) error {
 	err := fmt.Errorf("source topic %s: %w", name, cmpErr(cause))
@@ -32,7 +29,7 @@ func (c *Connector) unknown(t *pair, name string, cause error) error {
 		if p.absent.IsZero() {
 			p.absent = now
 		}
-		lasts = lasts || now.Sub(p.absent) >= absentFor
+		lasts = lasts || now.Sub(p.absent) >= c.cfg.Timers.MissingTopicAfter
 	}
 	switch {
 	case lasts && c.cfg.On.Deleted == mirror.Stop:

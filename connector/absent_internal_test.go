@@ -26,7 +26,7 @@ func TestTopicThatTheSourceLacksHaltsItselfAlone(t *testing.T) {
 	look(kerr.UnknownTopicOrPartition)
 	require.False(t, part.halted, "a broker that has just started knows no topic")
 	require.Empty(t, c.unstartedLocked(began))
-	part.absent = began.Add(-absentFor)
+	part.absent = began.Add(-c.cfg.Timers.MissingTopicAfter)
 	look(nil)
 	require.True(t, part.halted)
 	require.Empty(t, c.unstartedLocked(began))
@@ -43,7 +43,7 @@ func TestTopicThatTheSourceLacksStopsByPolicy(t *testing.T) {
 	c := idle(t, io.Discard)
 	c.cfg.On.Deleted = mirror.Stop
 	ends, part := one(t, c, nil)
-	part.absent = time.Now().Add(-absentFor)
+	part.absent = time.Now().Add(-c.cfg.Timers.MissingTopicAfter)
 	for range 2 {
 		c.mapped([]string{"t"}, map[string]*pair{"t": ends}, &wire.Metadata{Topics: map[string]wire.TopicMetadata{"t": {Err: kerr.UnknownTopicOrPartition}}})
 		s := unstarted(part, false)

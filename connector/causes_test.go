@@ -170,7 +170,7 @@ func testMissingACLs(t *testing.T, k *kafkatest.Cluster) {
 		produce(t, client, &kgo.Record{Topic: c.topic, Value: []byte("x")})
 	}
 
-	cfg := connector.DefaultConfig()
+	cfg := testConfig()
 	cfg.On.Refused, cfg.DeadLetter = mirror.DeadLetter, "dlq-{topic}"
 	o := startObserved(t, secureConfig(k, "src"), secureConfig(k, "dst"), cfg)
 	for _, c := range cases {
@@ -206,7 +206,7 @@ func testRequestSizeLimit(t *testing.T, k *kafkatest.Cluster, prefix string, tar
 	produce(t, client, random(record, 10))
 	produce(t, client, random(record, 900_000))
 
-	o := startObserved(t, cluster.Config{Name: "src", Bootstrap: source.Bootstrap()}, target, connector.DefaultConfig())
+	o := startObserved(t, cluster.Config{Name: "src", Bootstrap: source.Bootstrap()}, target, testConfig())
 	o.Add(slices.Concat(parts(backlog, 16), parts(batches, 1), parts(record, 1))...)
 	o.requireHalted(t, record, "socket.request.max.bytes")
 	o.requireHalted(t, record, " 500000 ")

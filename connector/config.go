@@ -75,6 +75,8 @@ type Config struct {
 	Limits mirror.Limits
 	// Spill is what goes to disk while the target takes nothing; without MaxBytes nothing does.
 	Spill queue.Config
+	// Timers are the intervals and grace periods that have no config key.
+	Timers Timers
 }
 
 // DefaultConfig is what is right without a reason to change it.
@@ -84,7 +86,7 @@ func DefaultConfig() Config {
 		Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true, On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
 		Merge: true, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: queue.DefaultConfig(),
 		DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod, TargetRecheckAfter: 500 * time.Millisecond,
-		TransactionStallTimeout: 30 * time.Second,
+		TransactionStallTimeout: 30 * time.Second, Timers: DefaultTimers(),
 	}
 }
 
@@ -149,7 +151,7 @@ func (c Config) Validate() error {
 	if c.spills() {
 		faults = append(faults, c.Spill.Validate())
 	}
-	return errors.Join(append(faults, c.On.Validate())...)
+	return errors.Join(append(faults, c.On.Validate(), c.Timers.validate())...)
 }
 
 // startsAtFirstRecord reports whether Start lets a new partition with an empty target begin at its log start offset.
@@ -179,7 +181,7 @@ func (c Config) mirror() mirror.Config {
 	m := mirror.DefaultConfig()
 	m.Streams, m.AckWindow, m.CommitInterval = c.Streams, c.AckWindow, c.CommitInterval
 	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
-	m.DataLossGracePeriod = c.DataLossGracePeriod
+	m.DataLossGracePeriod, m.RetryInterval = c.DataLossGracePeriod, c.Timers.HaltRetryInterval
 	m.ReadUncommitted = c.Isolation == ReadUncommitted
 	m.LaneBytes = min(m.LaneBytes, int64(float64(c.MemoryBytes)*bufferShare)/4)
 	if c.spills() {
@@ -190,7 +192,7 @@ func (c Config) mirror() mirror.Config {
 
 func (c Config) producer() producer.Config {
 	p := producer.DefaultConfig()
-	p.InFlightBytes = c.InFlightBytes
+	p.InFlightBytes, p.UnresponsiveAfter = c.InFlightBytes, c.Timers.UnresponsiveAfter
 	if c.MaxRequestBytes > 0 {
 		p.MaxRequestBytes = c.MaxRequestBytes
 	}

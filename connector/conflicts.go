@@ -122,7 +122,7 @@ func (w *configWatch) targets(match func(configState) bool) (targets []string) {
 
 // configLoop repeats the comparisons, because the configs can change on either cluster at any time.
 func (c *Connector) configLoop(ctx context.Context) {
-	all, retry := time.NewTicker(c.cfg.LoopInterval), time.NewTicker(min(c.cfg.LoopInterval, healthTick))
+	all, retry := time.NewTicker(c.cfg.LoopInterval), time.NewTicker(min(c.cfg.LoopInterval, c.cfg.Timers.HealthInterval))
 	defer all.Stop()
 	defer retry.Stop()
 	for {

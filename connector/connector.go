@@ -167,6 +167,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 	c.producer = producer.New(cfg.producer(), producer.Deps{Client: target, Log: deps.Log.Named("producer"), Registerer: deps.Registerer, Route: label})
 	fc := fetcher.DefaultConfig()
 	fc.Fetchers, fc.ReadCommitted, fc.Rack = cfg.Fetchers, cfg.Isolation == ReadCommitted, deps.Source.ClientRack
+	fc.RetryMax, fc.GoneAfter, fc.RecreatedAfter = cfg.Timers.RetryBackoffMax, cfg.Timers.MissingTopicAfter, cfg.Timers.RecreatedTopicAfter
 	fc.MaxBytes = int32(min(int64(fc.MaxBytes), buffers/4))
 	c.fetchers.Fetchers = fetcher.New(fc, fetcher.Deps{
 		Client: source, Pool: c.pool, Log: deps.Log.Named("fetcher"), Registerer: deps.Registerer, Route: label,
@@ -237,7 +238,7 @@ func (c *Connector) verdict(err error) error {
 
 // watchLoop looks after the route's health, also while control waits for a cluster that does not answer.
 func (c *Connector) watchLoop(ctx context.Context) {
-	every(ctx, healthTick, func() {
+	every(ctx, c.cfg.Timers.HealthInterval, func() {
 		c.watch()
 		c.drain(ctx, c.stale())
 	})
@@ -290,11 +291,7 @@ func (c *Connector) signal() {
 	}
 }
 
-const (
-	retryLeast = 200 * time.Millisecond
-	retryMost  = 5 * time.Second
-	healthTick = time.Second
-)
+const retryLeast = 200 * time.Millisecond
 
 // control starts partitions. It ends with an error if the store fails.
 func (c *Connector) control(ctx context.Context) error {
@@ -324,7 +321,7 @@ func (c *Connector) control(ctx context.Context) error {
 			continue
 		}
 		retry.Reset(wait)
-		wait = min(2*wait, retryMost)
+		wait = min(2*wait, c.cfg.Timers.RetryBackoffMax)
 	}
 }
 

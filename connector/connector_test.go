@@ -20,6 +20,19 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
+// testConfig is the default configuration with short timers. The timers that declare a problem keep their defaults,
+// because a busy machine would trigger them. A test that waits for one of them sets shortTimers.
+func testConfig() connector.Config {
+	cfg := connector.DefaultConfig()
+	cfg.CommitInterval = 200 * time.Millisecond
+	cfg.Timers.HealthInterval, cfg.Timers.PollInterval = 50*time.Millisecond, 100*time.Millisecond
+	cfg.Timers.RetryBackoffMax, cfg.Timers.RecreatedTopicAfter = time.Second, 500*time.Millisecond
+	return cfg
+}
+
+// shortTimers makes every timer ten times shorter.
+func shortTimers(cfg *connector.Config) { cfg.Timers = connector.DefaultTimers().Divided(10) }
+
 // start runs a connector that copies each topic T to T-copy until stop is called; stop waits for its end.
 func start(t *testing.T, src, dst []string, state string, change func(*connector.Config)) (c *connector.Connector, stop func()) {
 	t.Helper()
@@ -62,8 +75,7 @@ func startLogged(t *testing.T, at ends, store offsets.Store, out io.Writer, chan
 ) {
 	t.Helper()
 	log := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: out})
-	cfg := connector.DefaultConfig()
-	cfg.CommitInterval = 200 * time.Millisecond
+	cfg := testConfig()
 	hc := handler.DefaultConfig()
 	hc.Rename = "{topic}-copy"
 	change(&cfg, &hc)

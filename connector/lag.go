@@ -2,18 +2,14 @@ package connector
 
 import (
 	"context"
-	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// lagTick is how old the lag of a lane that does not fetch may be.
-const lagTick = 2 * time.Second
-
 // lagLoop asks the source where it ends on behalf of lanes that don't fetch: their lag would stand still otherwise.
 func (c *Connector) lagLoop(ctx context.Context) {
-	every(ctx, lagTick, func() {
+	every(ctx, c.cfg.Timers.PollInterval, func() {
 		blind := c.blind()
 		if len(blind) == 0 {
 			return

@@ -6,15 +6,11 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 )
-
-// limitTick is how often it is looked whether a target that refuses batches for their size has another limit by now.
-const limitTick = 2 * time.Second
 
 // maxMessage is the topic's setting for the largest batch (Kafka).
 const maxMessage = "max.message.bytes"
@@ -32,7 +28,7 @@ func batchLimit(config map[string]string) (limit int) {
 // limitLoop starts partitions anew whose target refuses batches for their size and has another limit than when they began: they are split to that
 // one then. Where the limit is the same, a record by itself is too large, and only somebody else can mend that.
 func (c *Connector) limitLoop(ctx context.Context) {
-	every(ctx, limitTick, func() {
+	every(ctx, c.cfg.Timers.PollInterval, func() {
 		refused := c.refused()
 		if len(refused) == 0 {
 			return

@@ -73,7 +73,7 @@ func TestUnavailableGroupCoordinatorDoesNotDelayPartitionsWithCheckpoints(t *tes
 	copied := func(p route.Partition) func() bool {
 		return func() bool { return b.PartitionInfo(p.Topic, 0).HighWatermark == 1 }
 	}
-	c, log, _ := startSameName(t, a, b, dir, func(cfg *connector.Config) { cfg.LoopWait = 6 * time.Second })
+	c, log, _ := startSameName(t, a, b, dir, func(cfg *connector.Config) { cfg.LoopWait = 4 * time.Second })
 	c.Add(old, fresh)
 	require.Eventually(t, copied(old), 5*time.Second, 5*time.Millisecond)
 	c.Add(later) // while loop detection is waiting for the coordinator

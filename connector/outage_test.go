@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/connector"
 )
 
 // A target that was gone was shown ten seconds later, with the route "mirroring" and its partitions degraded.
@@ -30,7 +32,7 @@ func TestOutageOfEitherClusterShowsSoon(t *testing.T) {
 			require.NoError(t, err)
 			t.Cleanup(cl.Close)
 			produce(t, cl, kgo.StringRecord("x"))
-			c, _ := start(t, clusters["source"].ListenAddrs(), clusters["target"].ListenAddrs(), t.TempDir(), nil)
+			c, _ := start(t, clusters["source"].ListenAddrs(), clusters["target"].ListenAddrs(), t.TempDir(), shortTimers)
 			c.Add(parts("orders", 1)...)
 			awaitCopied(t, c, parts("orders", 1)...)
 			require.Equal(t, "mirroring", c.Status().State)
@@ -73,7 +75,10 @@ func TestTargetThatTakesNoNewConnectionsShowsSoon(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(o.target.Close)
 	o.produce(1)
-	c, _ := o.start(nil)
+	c, _ := o.start(func(cfg *connector.Config) {
+		shortTimers(cfg)
+		cfg.Timers.NoProgressAfter = time.Hour // the rejected connections alone must degrade the route
+	})
 	caughtUp(t, c, "orders")
 	d.shut.Store(true)
 	o.target.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) { return nil, net.ErrClosed, true })
@@ -90,7 +95,7 @@ func TestLeaderThatTakesNothingShowsSoon(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(1)
-	c, _ := o.start(nil)
+	c, _ := o.start(shortTimers)
 	caughtUp(t, c, "orders")
 	o.target.ControlKey(kmsg.DescribeProducers.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		o.target.KeepControl()
@@ -105,4 +110,12 @@ func TestLeaderThatTakesNothingShowsSoon(t *testing.T) {
 	o.full.Store(false)
 	o.exact()
 	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
+}
+
+// The tests above use short timers. This test checks the promise for the default timers.
+func TestDefaultTimersReportAStalledRouteWithin30Seconds(t *testing.T) {
+	t.Parallel()
+	timers := connector.DefaultTimers()
+	detection := max(timers.NoProgressAfter, timers.UnresponsiveAfter)
+	require.Less(t, detection+timers.DegradedAfter+2*timers.HealthInterval, 25*time.Second)
 }

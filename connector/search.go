@@ -92,7 +92,7 @@ func (c *Connector) startSearch(ctx context.Context, t *pair, p *partition, kind
 		if searcher, s.err = c.newSearcher(ctx, t, p.source); s.err == nil {
 			s.result, s.err = run(ctx, searcher)
 		}
-		validFor := retryMost // after an error that a retry may fix
+		validFor := c.cfg.Timers.RetryBackoffMax // after an error that a retry may fix
 		if s.err == nil || s.halts() {
 			validFor = max(c.cfg.LoopInterval, searchBackoff*time.Since(began))
 		}

@@ -5,19 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// shortTick is how often lanes are asked whether their source seems to have less than their target.
-const shortTick = 2 * time.Second
-
 // shortLoop asks the source where it ends on behalf of lanes that can't believe what they know of it: an idle partition's fetches don't say.
 func (c *Connector) shortLoop(ctx context.Context) {
-	every(ctx, shortTick, func() {
+	every(ctx, c.cfg.Timers.PollInterval, func() {
 		short := c.short()
 		if len(short) == 0 {
 			return

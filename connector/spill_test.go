@@ -79,6 +79,7 @@ func (o *outage) start(change func(*connector.Config)) (c *connector.Connector, 
 
 func (o *outage) spills(cfg *connector.Config) {
 	cfg.MemoryBytes, cfg.ShutdownTimeout = 64<<20, 2*time.Second
+	cfg.Timers.SpillRetryInterval = 300 * time.Millisecond
 	cfg.Spill.Dir, cfg.Spill.MaxBytes, cfg.Spill.SyncInterval = o.dir, 1<<30, 50*time.Millisecond
 	cfg.Spill.Limits.OverflowTimeout = 100 * time.Millisecond
 }
@@ -235,7 +236,7 @@ func TestOutageOfTheTargetHeedsLimitsAndPausesBeforeThereIsALane(t *testing.T) {
 	require.Greater(t, time.Since(begun).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
 	c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
 	o.produce(100)
-	require.Never(t, func() bool { return o.spilled() > 1600*outageRecord }, 3*time.Second, 100*time.Millisecond, "is paused, and was read on")
+	require.Never(t, func() bool { return o.spilled() > 1600*outageRecord }, 1500*time.Millisecond, 100*time.Millisecond, "is paused, and was read on")
 	c.Configure("orders", control.Topic{})
 	o.awaitSpilled(1600)
 	o.away.Store(false)
@@ -254,7 +255,10 @@ func (o *outage) remake() {
 	o.cl.PurgeTopicsFromClient("orders")
 }
 
-func diskAlone(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = 0 }
+func diskAlone(cfg *connector.Config) {
+	shortTimers(cfg)
+	cfg.Spill.Limits.MemoryCapacity = 0
+}
 
 // Where everything goes over the disk, a lane never heard of a fault of its source: it stood for ever, and was said to mirror.
 func TestRecreatedTopicIsCopiedWhereEverythingGoesOverTheDisk(t *testing.T) {

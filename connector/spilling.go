@@ -20,9 +20,6 @@ type reading struct {
 	spool *spill.Spool // nil: nothing spills
 }
 
-// spillRetry is the time after which a source or a disk that failed a partition that spills is tried again.
-const spillRetry = 3 * time.Second
-
 // spills says that something may go to disk.
 func (c Config) spills() bool { return c.Spill.MaxBytes > 0 && c.Spill.Limits.OverflowCapacity > 0 }
 
@@ -45,7 +42,7 @@ func (c *Connector) openSpool() error {
 	if !c.cfg.spills() {
 		return nil
 	}
-	opened, err := spill.Open(spill.Config{Spill: c.cfg.Spill, Retry: spillRetry}, spill.Deps{
+	opened, err := spill.Open(spill.Config{Spill: c.cfg.Spill, Retry: c.cfg.Timers.SpillRetryInterval}, spill.Deps{
 		Events: c.deps.Events, Pool: c.pool, Log: c.deps.Log.Named("spool"), Registerer: c.deps.Registerer, Route: c.deps.Route.String(),
 	})
 	c.mu.Lock() // Status may be asked before Run

@@ -165,15 +165,10 @@ func running(l mirror.Status) PartitionStatus {
 const troubleAfter = 5 * time.Second
 
 const (
-	// degradedAfter is how long a cluster may be out of reach before the route is called degraded: longer than a leader's election takes.
-	degradedAfter = 4 * time.Second
 	// unstartedAfter is how long a partition may take to begin before that counts as the route's trouble.
 	unstartedAfter = 10 * time.Second
 	// slowStartAfter replaces unstartedAfter for a partition whose start is slow but has not failed.
 	slowStartAfter = time.Minute
-	// troubledAfter is how long a running partition may try in vain before that counts as the route's trouble. With degradedAfter it stays below
-	// the 30 s within which a route must show that nothing moves.
-	troubledAfter = 15 * time.Second
 	// undecidedAfter is the same for one whose target answers, and which is finding out where it stands: longer than a doubt, which ends in a halt
 	// with its own event.
 	undecidedAfter = 90 * time.Second
@@ -211,7 +206,7 @@ func (c *Connector) watch() {
 		r.badSince = time.Time{}
 	case r.badSince.IsZero():
 		r.badSince, r.reason = now, reason
-	case !r.told && now.Sub(r.badSince) >= degradedAfter:
+	case !r.told && now.Sub(r.badSince) >= c.cfg.Timers.DegradedAfter:
 		r.told, r.reason = true, reason
 		tell = &events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: "something is tried in vain, and goes on being tried", Reason: reason}
 	default:
@@ -257,7 +252,7 @@ func (c *Connector) troubledLocked(now time.Time) (reason string) {
 			began = now
 		}
 		since[p.source] = began
-		if d := now.Sub(began); d < troubledAfter || d < undecidedAfter && !p.lane.Failing() {
+		if d := now.Sub(began); d < c.cfg.Timers.NoProgressAfter || d < undecidedAfter && !p.lane.Failing() {
 			continue
 		}
 		if n++; n == 1 || p.source.Compare(first) < 0 {

@@ -74,7 +74,7 @@ func (c *Connector) transactionLoop(ctx context.Context) {
 		return
 	}
 	timeout := c.cfg.TransactionStallTimeout
-	every(ctx, min(lagTick, timeout), func() {
+	every(ctx, min(c.cfg.Timers.PollInterval, timeout), func() {
 		before, after := c.transactions.observe(c.sourceExtents(ctx), time.Now(), timeout)
 		for p := range before {
 			if !after[p].stalled {

@@ -29,8 +29,8 @@ func TestPartitionsThatTryInVainDegradeTheRoute(t *testing.T) {
 	fail("t2")
 	fail("t1")
 	require.Empty(t, c.troubledLocked(now), "it may yet go well")
-	require.Empty(t, c.troubledLocked(now.Add(troubledAfter-time.Second)))
-	require.Contains(t, c.troubledLocked(now.Add(troubledAfter)), "2 partitions make no progress, such as t1-0: NOT_LEADER")
+	require.Empty(t, c.troubledLocked(now.Add(c.cfg.Timers.NoProgressAfter-time.Second)))
+	require.Contains(t, c.troubledLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "2 partitions make no progress, such as t1-0: NOT_LEADER")
 	lane := c.parts[route.Partition{Topic: "t1"}].lane
 	require.Eventually(t, func() bool {
 		q, _ := lane.Inquiry()
@@ -38,7 +38,7 @@ func TestPartitionsThatTryInVainDegradeTheRoute(t *testing.T) {
 	}, 10*time.Second, time.Millisecond)
 	lane.Hint(offsets.Hint{Known: true, Last: 4, First: -1, Timestamp: -1, End: 5}, nil)
 	lane.Extent(route.Extent{LastStable: 5, End: 5}) // nobody mirrors before the source has answered
-	require.Contains(t, c.troubledLocked(now.Add(troubledAfter)), "1 partitions make no progress, such as t2-0")
+	require.Contains(t, c.troubledLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "1 partitions make no progress, such as t2-0")
 }
 
 // A lane that reads a long log, or doubts what it hears, is at work: the route was called degraded for it, and recovered when the lane halted.

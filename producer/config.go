@@ -18,12 +18,15 @@ type Config struct {
 	Linger time.Duration
 	// Late is the least time after which an answer that holds up others is called late.
 	Late time.Duration
+	// UnresponsiveAfter is how long a broker may not respond, or reject connections, before Reachable reports it.
+	UnresponsiveAfter time.Duration
 }
 
 // DefaultConfig is what is right without a reason to change it.
 func DefaultConfig() Config {
 	return Config{
 		MaxRequestBytes: 1 << 20, RequestTimeout: 30 * time.Second, Linger: time.Millisecond, Late: time.Second,
+		UnresponsiveAfter: 5 * time.Second,
 	}
 }
 

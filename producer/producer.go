@@ -117,15 +117,12 @@ func (p *Producer) Reachable() (since time.Time, err error) {
 	return p.downAt, p.down
 }
 
-// silentAfter is how long a broker may leave requests unanswered before the cluster counts as out of reach.
-const silentAfter = 5 * time.Second
-
 // listen notes whether a broker has stopped answering, or taking connections.
 func (p *Producer) listen(links []*link) {
 	var silent error
 	since := time.Now()
 	for _, l := range links {
-		if w := l.oldestWait(); w > silentAfter && time.Now().Add(-w).Before(since) {
+		if w := l.oldestWait(); w > p.cfg.UnresponsiveAfter && time.Now().Add(-w).Before(since) {
 			since = time.Now().Add(-w)
 			silent = fmt.Errorf("broker %d has not answered a produce request since %s", l.broker, since.UTC().Format(time.RFC3339)) //nolint:err113 // only ever shown
 		}
@@ -135,7 +132,7 @@ func (p *Producer) listen(links []*link) {
 	for broker, r := range p.shut {
 		if time.Since(r.last) > refusalsLast {
 			delete(p.shut, broker)
-		} else if r.last.Sub(r.first) > silentAfter && r.first.Before(since) {
+		} else if r.last.Sub(r.first) > p.cfg.UnresponsiveAfter && r.first.Before(since) {
 			silent, since = r.err, r.first
 		}
 	}
