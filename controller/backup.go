@@ -88,7 +88,7 @@ func (t *Term) Save() Saved {
 // *InvalidError.
 func (t *Term) Restore(ctx context.Context, saved Saved) error {
 	if saved.Version != SavedVersion {
-		return &InvalidError{Key: "v", Value: saved.Version, Reason: fmt.Sprintf("must be %d", SavedVersion)}
+		return &control.InvalidError{Key: "v", Value: saved.Version, Reason: fmt.Sprintf("must be %d", SavedVersion)}
 	}
 	for _, topic := range saved.Topics {
 		if err := topic.check(); err != nil {
@@ -131,16 +131,16 @@ func (s SavedTopic) check() error {
 	}
 	for _, p := range slices.Concat(s.Off, slices.Collect(maps.Keys(s.Owners)), slices.Collect(maps.Keys(s.Pins))) {
 		if p < 0 || p >= s.Partitions {
-			return &InvalidError{Key: "partition", Value: p, Reason: fmt.Sprintf("topic %s has %d", s.Topic, s.Partitions)}
+			return &control.InvalidError{Key: "partition", Value: p, Reason: fmt.Sprintf("topic %s has %d", s.Topic, s.Partitions)}
 		}
 	}
 	for p, worker := range s.Pins {
 		if worker == "" {
-			return &InvalidError{Key: "pins", Value: p, Reason: "must name a worker"}
+			return &control.InvalidError{Key: "pins", Value: p, Reason: "must name a worker"}
 		}
 	}
 	if s.Settings != nil {
-		if err := invalid(s.Settings.Validate()); err != nil {
+		if err := s.Settings.Validate(); err != nil {
 			return fmt.Errorf("settings of topic %s: %w", s.Topic, err)
 		}
 	}
@@ -173,9 +173,9 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 		if exists {
 			return t.cluster.Write(ctx, []Topic{topic})
 		}
-		var there *ExistsError
+		var there *control.ExistsError
 		if err = t.cluster.Create(ctx, topic); errors.As(err, &there) {
-			return fmt.Errorf("%w: %w", ErrConflict, err)
+			return fmt.Errorf("%w: %w", control.ErrConflict, err)
 		}
 		return err
 	})
@@ -193,7 +193,7 @@ func (t *Term) restored(s *State, topic Topic, saved SavedTopic) (Topic, error) 
 	for _, p := range saved.Off {
 		owner := cmp.Or(topic.Owner(p), saved.Owners[p])
 		if owner == "" {
-			return Topic{}, &InvalidError{Key: "partition", Value: p, Reason: "no worker is there to note at that it is taken off"}
+			return Topic{}, &control.InvalidError{Key: "partition", Value: p, Reason: "no worker is there to note at that it is taken off"}
 		}
 		topic.Assigned[p] = map[string]string{owner: Offline}
 	}

@@ -143,7 +143,7 @@ func TestRestoreKeepsPartitionsWhereTheyWereMovedByHand(t *testing.T) {
 	require.NoError(t, term.Restore(t.Context(), saved))
 	require.Equal(t, map[route.Partition]string{part("orders", 0): "w2", part("orders", 1): "w1"}, term.State().Pins, "nothing is taken away")
 
-	var invalid *InvalidError
+	var invalid *control.InvalidError
 	saved.Topics[0].Pins = map[int32]string{3: "w1"}
 	require.ErrorAs(t, term.Restore(t.Context(), saved), &invalid)
 	saved.Topics[0].Pins = map[int32]string{0: ""}
@@ -177,7 +177,7 @@ func TestRestoreRefusesWhatIsNoTopicAndNoPartition(t *testing.T) {
 		"off":       {Version: SavedVersion, Topics: []SavedTopic{{Topic: "t", Partitions: 1, Off: []int32{1}}}},
 		"owner":     {Version: SavedVersion, Topics: []SavedTopic{{Topic: "t", Partitions: 1, Owners: map[int32]string{-1: "w1"}}}},
 	} {
-		var invalid *InvalidError
+		var invalid *control.InvalidError
 		require.ErrorAs(t, term.Restore(t.Context(), saved), &invalid, name)
 	}
 	require.Empty(t, term.State().Topics)

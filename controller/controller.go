@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -60,7 +61,7 @@ func (c *Controller) Term() (*Term, error) {
 	if t := c.term.Load(); t != nil {
 		return t, nil
 	}
-	return nil, ErrNotLeader
+	return nil, control.ErrNotLeader
 }
 
 // Leader says who leads at the moment.
@@ -183,7 +184,7 @@ func (t *Term) change(ctx context.Context, do func(s *State) error) error {
 	}
 	defer release()
 	for range conflictTries {
-		if err = do(t.cluster.State()); !errors.Is(err, ErrConflict) {
+		if err = do(t.cluster.State()); !errors.Is(err, control.ErrConflict) {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -32,7 +33,7 @@ func pass(d time.Duration) {
 func TestNobodyLeadsBeforeTheElectionAndAfterTheTerm(t *testing.T) {
 	r := newRig(t, DefaultConfig())
 	_, err := r.Term()
-	require.ErrorIs(t, err, ErrNotLeader)
+	require.ErrorIs(t, err, control.ErrNotLeader)
 	t.Run("term", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r = newRig(t, DefaultConfig(), "w1")
@@ -40,7 +41,7 @@ func TestNobodyLeadsBeforeTheElectionAndAfterTheTerm(t *testing.T) {
 		})
 	})
 	_, err = r.Term()
-	require.ErrorIs(t, err, ErrNotLeader)
+	require.ErrorIs(t, err, control.ErrNotLeader)
 }
 
 // Somebody had made an ideal state by hand whose name no topic can have: it was listed and assigned, and could not be removed.
@@ -68,9 +69,9 @@ func TestTopicsAreAddedGrownAndDeleted(t *testing.T) {
 		require.NoError(t, term.Add(ctx, "orders", 3))
 		require.NoError(t, term.Add(ctx, "payments", 1))
 		require.Equal(t, map[string]int{"w1": 2, "w2": 2}, r.cluster.owners())
-		var exists *ExistsError
+		var exists *control.ExistsError
 		require.ErrorAs(t, term.Add(ctx, "orders", 3), &exists)
-		var invalid *InvalidError
+		var invalid *control.InvalidError
 		require.ErrorAs(t, term.Add(ctx, "neg", -1), &invalid)
 		require.ErrorAs(t, term.Add(ctx, "a/b", 1), &invalid)
 		require.ErrorAs(t, term.Add(ctx, "..", 1), &invalid)
@@ -106,7 +107,7 @@ func TestATopicIsAddedWithTheSourcesPartitions(t *testing.T) {
 		require.NoError(t, err)
 		require.EqualValues(t, 4, n)
 		require.Equal(t, 1, r.source.asked, "one topic is asked about, whatever else there is")
-		var absent *AbsentError
+		var absent *control.AbsentError
 		_, err = term.AddFromSource(t.Context(), "nosuch")
 		require.ErrorAs(t, err, &absent)
 	})
@@ -146,7 +147,7 @@ func TestWhatIsTakenOffStaysOffThroughMovesAndExpansion(t *testing.T) {
 		ctx := t.Context()
 		require.NoError(t, term.Add(ctx, "orders", 2))
 		require.NoError(t, term.TakeOff(ctx, part("orders", 0), true))
-		var already *AlreadyError
+		var already *control.AlreadyError
 		require.ErrorAs(t, term.TakeOff(ctx, part("orders", 0), true), &already)
 		require.Equal(t, Offline, already.State)
 		require.ErrorAs(t, term.TakeOff(ctx, part("orders", 1), false), &already)
@@ -323,7 +324,7 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 		for n := range int32(4) {
 			require.NotEqual(t, "w2", r.cluster.State().Topics["clicks"].Owner(n))
 		}
-		var invalid *InvalidError
+		var invalid *control.InvalidError
 		require.ErrorAs(t, term.Move(t.Context(), part("clicks", 0), "w2"), &invalid)
 		r.cluster.live("w2", false)
 		pass(time.Second)
@@ -638,7 +639,7 @@ func TestWithoutTheirStorePositionsAreWhatIsMissing(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		r.Controller.deps.Positions = nil
 		_, _, err := r.lead(t).CaughtUp(t.Context(), "", 0)
-		require.ErrorIs(t, err, ErrNoPositions)
+		require.ErrorIs(t, err, control.ErrNoPositions)
 	})
 }
 

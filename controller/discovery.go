@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -112,7 +113,7 @@ func (t *Term) adopt(ctx context.Context, found []Topic) error {
 		found = slices.DeleteFunc(found, func(topic Topic) bool { return s.Excluded[topic.Name] })
 		return t.create(ctx, s, found...)
 	})
-	var exists *ExistsError
+	var exists *control.ExistsError
 	if errors.As(err, &exists) && len(found) > 1 {
 		var faults []error
 		for _, topic := range found {

@@ -112,7 +112,7 @@ func (c *fakeCluster) Create(_ context.Context, topics ...Topic) error {
 	c.overtake()
 	for _, topic := range topics {
 		if _, ok := c.State().Topics[topic.Name]; ok {
-			return &ExistsError{Topic: topic.Name}
+			return &control.ExistsError{Topic: topic.Name}
 		}
 		c.edit(func(s *State) { c.writes++; s.Topics[topic.Name] = topic.Clone() })
 	}
@@ -124,7 +124,7 @@ func (c *fakeCluster) Write(_ context.Context, topics []Topic) error {
 	for _, topic := range topics {
 		was, ok := c.State().Topics[topic.Name]
 		if !ok || was.Version != topic.Version {
-			return ErrConflict
+			return control.ErrConflict
 		}
 		topic = topic.Clone()
 		topic.Version++
@@ -141,7 +141,7 @@ func (c *fakeCluster) Drop(_ context.Context, topic string) error {
 func (c *fakeCluster) Drain(_ context.Context, worker string, on bool) error {
 	w, ok := c.State().Workers[worker]
 	if !ok {
-		return &NotFoundError{What: "worker", Name: worker}
+		return &control.NotFoundError{What: "worker", Name: worker}
 	}
 	w.Draining = on
 	c.edit(func(s *State) { s.Workers[worker] = w })

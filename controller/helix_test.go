@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -161,7 +162,7 @@ func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 	term := r.start(t)
 	r.join(t, "w_1")
 	require.Eventually(t, func() bool { return term.State().Workers["w_1"].usable() }, limit, 10*time.Millisecond)
-	var invalid *InvalidError
+	var invalid *control.InvalidError
 	require.ErrorAs(t, term.Expand(ctx, "before", 2), &invalid, "as discovery does")
 	require.ErrorAs(t, term.Add(ctx, "before", 2), &invalid)
 	require.ErrorAs(t, term.Move(ctx, part("before", 0), "w_1"), &invalid)
@@ -240,8 +241,8 @@ func TestADeposedControllerExcludesNothing(t *testing.T) {
 	require.NoError(t, err)
 	_, err = r.session.Set(ctx, at, text, helix.AnyVersion) // as the next one does
 	require.NoError(t, err)
-	require.ErrorIs(t, term.Exclude(ctx, "x", true), ErrNotLeader)
-	require.ErrorIs(t, term.Exclude(ctx, "before", false), ErrNotLeader)
+	require.ErrorIs(t, term.Exclude(ctx, "x", true), control.ErrNotLeader)
+	require.ErrorIs(t, term.Exclude(ctx, "before", false), control.ErrNotLeader)
 	names, err := r.session.Children(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS", nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"before"}, names)

@@ -467,7 +467,7 @@ func (c *helixCluster) Create(ctx context.Context, topics ...Topic) error {
 		err := c.term.Admin().AddResource(ctx, ideal)
 		if errors.Is(err, helix.ErrExists) {
 			c.reread(ctx, ideal)
-			return &ExistsError{Topic: ideal.Resource()}
+			return &control.ExistsError{Topic: ideal.Resource()}
 		}
 		return translate(err)
 	})
@@ -477,7 +477,7 @@ func (c *helixCluster) Create(ctx context.Context, topics ...Topic) error {
 func (c *helixCluster) Write(ctx context.Context, topics []Topic) error {
 	return c.each(ctx, topics, func(ctx context.Context, ideal *helix.IdealState) error {
 		err := translate(c.term.Admin().SetIdealState(ctx, ideal))
-		if errors.Is(err, ErrConflict) {
+		if errors.Is(err, control.ErrConflict) {
 			c.reread(ctx, ideal)
 		}
 		return err
@@ -548,7 +548,7 @@ func (c *helixCluster) Drain(ctx context.Context, worker string, on bool) error 
 	}
 	err := change(ctx, worker, drainTag)
 	if errors.Is(err, helix.ErrNotFound) {
-		return &NotFoundError{What: "worker", Name: worker}
+		return &control.NotFoundError{What: "worker", Name: worker}
 	}
 	if err != nil {
 		return translate(err)
@@ -658,7 +658,7 @@ func (c *helixCluster) guarded(ctx context.Context, op helix.Op) error {
 		var failed *helix.MultiError
 		switch {
 		case errors.As(err, &failed) && failed.Index == 0:
-			return fmt.Errorf("%w: %w", ErrNotLeader, err)
+			return fmt.Errorf("%w: %w", control.ErrNotLeader, err)
 		case !errors.Is(err, helix.ErrLost):
 			return err
 		}
@@ -671,9 +671,9 @@ func translate(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, helix.ErrDeposed), errors.Is(err, helix.ErrExpired), errors.Is(err, helix.ErrClosed):
-		return fmt.Errorf("%w: %w", ErrNotLeader, err)
+		return fmt.Errorf("%w: %w", control.ErrNotLeader, err)
 	case errors.Is(err, helix.ErrBadVersion), errors.Is(err, helix.ErrNotFound):
-		return fmt.Errorf("%w: %w", ErrConflict, err)
+		return fmt.Errorf("%w: %w", control.ErrConflict, err)
 	}
 	return err
 }

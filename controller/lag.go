@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -353,17 +354,17 @@ const waitEvery = 500 * time.Millisecond
 // and some who wait, that would be most of what ZooKeeper does. ErrNoSource, ErrNoPositions, *NotFoundError.
 func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
 	if t.deps.Source == nil {
-		return 0, false, ErrNoSource
+		return 0, false, control.ErrNoSource
 	}
 	if t.deps.Positions == nil {
-		return 0, false, ErrNoPositions
+		return 0, false, control.ErrNoPositions
 	}
 	if err = t.refreshTopics(ctx); err != nil {
 		return 0, false, err
 	}
 	s := t.cluster.State()
 	if _, there := s.Topics[topic]; topic != "" && !there {
-		return 0, false, &NotFoundError{What: "topic", Name: topic}
+		return 0, false, &control.NotFoundError{What: "topic", Name: topic}
 	}
 	parts := slices.DeleteFunc(s.partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
 	// The checkpoints are read first. One that is past a log end offset listed later proves that the log has shrunk.

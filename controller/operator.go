@@ -19,9 +19,9 @@ func (s *State) mirrored(topic string) error {
 		return nil
 	}
 	if s.Torn[topic] {
-		return &InvalidError{Key: "topic", Value: topic, Reason: "its ideal state in ZooKeeper can't be read: repair it, or remove the topic and add it again"}
+		return &control.InvalidError{Key: "topic", Value: topic, Reason: "its ideal state in ZooKeeper can't be read: repair it, or remove the topic and add it again"}
 	}
-	return &NotFoundError{What: "topic", Name: topic}
+	return &control.NotFoundError{What: "topic", Name: topic}
 }
 
 // has says whether a partition is there.
@@ -30,7 +30,7 @@ func (s *State) has(p route.Partition) error {
 		return s.mirrored(p.Topic)
 	}
 	if topic, ok := s.Topics[p.Topic]; !ok || p.Partition < 0 || p.Partition >= topic.Partitions {
-		return &NotFoundError{What: "partition", Name: p.String()}
+		return &control.NotFoundError{What: "partition", Name: p.String()}
 	}
 	return nil
 }
@@ -46,7 +46,7 @@ func (t *Term) PauseTopic(ctx context.Context, topic string, on bool) error {
 
 // LimitTopic bounds what each worker takes of a topic. *NotFoundError, *InvalidError.
 func (t *Term) LimitTopic(ctx context.Context, topic string, l control.Limits) error {
-	if err := invalid(l.Validate()); err != nil {
+	if err := l.Validate(); err != nil {
 		return err
 	}
 	return t.configure(ctx, topic, func(s *control.Topic) { s.Limits = l })
@@ -57,7 +57,7 @@ func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l control.
 	if err := t.cluster.State().has(p); err != nil {
 		return err
 	}
-	if err := invalid(l.Validate()); err != nil {
+	if err := l.Validate(); err != nil {
 		return err
 	}
 	return t.configure(ctx, p.Topic, func(s *control.Topic) {
@@ -89,7 +89,7 @@ func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) e
 			return fmt.Errorf("read the source's end: %w", err)
 		}
 		if end, known := ends[p]; known && at > end {
-			return &InvalidError{Key: "to", Value: at, Reason: fmt.Sprintf("the source ends at %d", end)}
+			return &control.InvalidError{Key: "to", Value: at, Reason: fmt.Sprintf("the source ends at %d", end)}
 		}
 	}
 	return t.command(ctx, p, control.Command{To: &to})
@@ -119,13 +119,4 @@ func (t *Term) command(ctx context.Context, p route.Partition, c control.Command
 		}
 		return t.cluster.Command(ctx, p, c)
 	})
-}
-
-// invalid gives an operator's error the meaning that it has here.
-func invalid(err error) error {
-	var one *control.InvalidError
-	if errors.As(err, &one) {
-		return &InvalidError{Key: one.Key, Value: one.Value, Reason: one.Reason}
-	}
-	return err
 }

@@ -34,7 +34,7 @@ func TestPauseOfATopicLeavesPartitionsThatArePausedAlone(t *testing.T) {
 		require.NoError(t, term.PauseTopic(ctx, "orders", false))
 		require.False(t, r.cluster.State().Paused("orders"))
 		require.Equal(t, []route.Partition{part("orders", 1)}, term.Off())
-		var gone *NotFoundError
+		var gone *control.NotFoundError
 		require.ErrorAs(t, term.PauseTopic(ctx, "nowhere", true), &gone)
 	})
 }
@@ -51,11 +51,11 @@ func TestLimitsAreSetAndLifted(t *testing.T) {
 		require.Equal(t, control.Topic{
 			Settings: control.Settings{Limits: slow}, Partitions: map[int32]control.Settings{1: {Limits: slower}},
 		}, r.cluster.State().Settings["orders"])
-		var invalid *InvalidError
+		var invalid *control.InvalidError
 		require.ErrorAs(t, term.LimitTopic(ctx, "orders", control.Limits{RecordsPerSecond: -1}), &invalid)
 		require.Equal(t, "records_per_second", invalid.Key)
 		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{BytesPerSecond: math.NaN()}), &invalid)
-		var gone *NotFoundError
+		var gone *control.NotFoundError
 		require.ErrorAs(t, term.LimitTopic(ctx, "nowhere", slow), &gone)
 		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 2), slow), &gone)
 
@@ -88,7 +88,7 @@ func TestCommandsAreLeftForTheWorkers(t *testing.T) {
 			left, _ := r.cluster.ordered(p)
 			require.Equal(t, "reset to "+text, left.String())
 		}
-		var invalid *InvalidError
+		var invalid *control.InvalidError
 		require.ErrorAs(t, term.Reset(ctx, p, place(t, "51")), &invalid)
 		require.Equal(t, "to: 51: the source ends at 50", invalid.Error())
 		require.NoError(t, term.Reset(ctx, part("orders", 0), place(t, "51")), "where the end is not known the worker decides")
@@ -107,7 +107,7 @@ func TestCommandsAreLeftForTheWorkers(t *testing.T) {
 		require.NoError(t, term.Retry(ctx, p))
 		require.Contains(t, r.cluster.reset(), p, "one in ERROR is brought out of it")
 
-		var gone *NotFoundError
+		var gone *control.NotFoundError
 		require.ErrorAs(t, term.Reset(ctx, part("orders", 2), place(t, "earliest")), &gone)
 		require.ErrorAs(t, term.Retry(ctx, part("nowhere", 0)), &gone)
 	})
@@ -188,6 +188,6 @@ func TestWishesStandInTheTree(t *testing.T) {
 	}
 	_, err = r.session.Set(ctx, r.cluster.Property("causeway", "epoch"), nil, helix.AnyVersion) // as an election does
 	require.NoError(t, err)
-	require.ErrorIs(t, term.cluster.Configure(ctx, "late", func(t *control.Topic) { t.Paused = true }), ErrNotLeader)
-	require.ErrorIs(t, term.cluster.Command(ctx, part("late", 0), control.Command{}), ErrNotLeader)
+	require.ErrorIs(t, term.cluster.Configure(ctx, "late", func(t *control.Topic) { t.Paused = true }), control.ErrNotLeader)
+	require.ErrorIs(t, term.cluster.Command(ctx, part("late", 0), control.Command{}), control.ErrNotLeader)
 }

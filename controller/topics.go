@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
@@ -20,10 +21,10 @@ const mostPartitions = 100_000
 
 func checkTopic(topic string, partitions int32) error {
 	if !legalTopic.MatchString(topic) || topic == "." || topic == ".." {
-		return &InvalidError{Key: "topic", Value: topic, Reason: "is no legal topic name"}
+		return &control.InvalidError{Key: "topic", Value: topic, Reason: "is no legal topic name"}
 	}
 	if partitions < 0 || partitions > mostPartitions {
-		return &InvalidError{Key: "partitions", Value: partitions, Reason: "must be 0 to 100000"}
+		return &control.InvalidError{Key: "partitions", Value: partitions, Reason: "must be 0 to 100000"}
 	}
 	return nil
 }
@@ -39,7 +40,7 @@ func (t *Term) Topic(name string) (Topic, Assignment, error) {
 	s := t.cluster.State()
 	topic, ok := s.Topics[name]
 	if !ok {
-		return Topic{}, nil, &NotFoundError{What: "topic", Name: name}
+		return Topic{}, nil, &control.NotFoundError{What: "topic", Name: name}
 	}
 	return topic, s.Views[name], nil
 }
@@ -51,7 +52,7 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 		return err
 	}
 	if selection.Internal(name) {
-		return &InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
+		return &control.InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
 	}
 	if t.cluster.State().Excluded[name] {
 		if err := t.cluster.Exclude(ctx, name, false); err != nil {
@@ -80,10 +81,10 @@ func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 		return 0, err
 	}
 	if selection.Internal(name) {
-		return 0, &InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
+		return 0, &control.InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
 	}
 	if t.deps.Source == nil {
-		return 0, ErrNoSource
+		return 0, control.ErrNoSource
 	}
 	counts, err := t.deps.Source.Counts(ctx, name)
 	if err != nil {
@@ -92,7 +93,7 @@ func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 	n, ok := counts[name]
 	if !ok {
 		hidden, _ := t.deps.Source.HiddenTopics(ctx, name) // only improves the message
-		return 0, &AbsentError{Topic: name, Denied: hidden[name]}
+		return 0, &control.AbsentError{Topic: name, Denied: hidden[name]}
 	}
 	return n, nil
 }
@@ -101,7 +102,7 @@ func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 func (t *Term) create(ctx context.Context, s *State, topics ...Topic) error {
 	for _, topic := range topics {
 		if _, ok := s.Topics[topic.Name]; ok {
-			return &ExistsError{Topic: topic.Name}
+			return &control.ExistsError{Topic: topic.Name}
 		}
 		if s.Torn[topic.Name] {
 			return s.mirrored(topic.Name)
@@ -163,7 +164,7 @@ func (t *Term) Delete(ctx context.Context, name string) error {
 	}
 	return t.change(ctx, func(s *State) error {
 		if _, ok := s.Topics[name]; !ok && !s.Torn[name] {
-			return &NotFoundError{What: "topic", Name: name}
+			return &control.NotFoundError{What: "topic", Name: name}
 		}
 		return t.cluster.Drop(ctx, name)
 	})
@@ -191,11 +192,11 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 		}
 		owner := topic.Owner(p.Partition)
 		if owner != "" && topic.Off(p.Partition) == off {
-			return &AlreadyError{State: state}
+			return &control.AlreadyError{State: state}
 		}
 		topic = t.place(s, []Topic{topic})[0]
 		if owner = topic.Owner(p.Partition); owner == "" {
-			return &InvalidError{Key: "partition", Value: p.String(), Reason: "no worker can take it at the moment"}
+			return &control.InvalidError{Key: "partition", Value: p.String(), Reason: "no worker can take it at the moment"}
 		}
 		topic.Assigned[p.Partition] = map[string]string{owner: state}
 		return t.cluster.Write(ctx, []Topic{topic})
@@ -222,14 +223,14 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 		case worker == "":
 			return t.cluster.Pin(ctx, p, "")
 		case !ok:
-			return &NotFoundError{What: "worker", Name: worker}
+			return &control.NotFoundError{What: "worker", Name: worker}
 		case !w.usable():
-			return &InvalidError{Key: "worker", Value: worker, Reason: "can't take partitions at the moment"}
+			return &control.InvalidError{Key: "worker", Value: worker, Reason: "can't take partitions at the moment"}
 		case !t.silent()[worker].IsZero():
-			return &InvalidError{Key: "worker", Value: worker, Reason: "does not answer"}
+			return &control.InvalidError{Key: "worker", Value: worker, Reason: "does not answer"}
 		}
 		if owner := topic.Owner(p.Partition); owner != worker && t.spills(owner, p) {
-			return &InvalidError{Key: "worker", Value: worker, Reason: "worker " + owner + " has records of " + p.String() +
+			return &control.InvalidError{Key: "worker", Value: worker, Reason: "worker " + owner + " has records of " + p.String() +
 				" on its disk that the target has not, and the source may have them no more: they are sent first"}
 		}
 		if err := t.cluster.Pin(ctx, p, worker); err != nil {
@@ -255,6 +256,6 @@ func (t *Term) spills(worker string, p route.Partition) bool {
 
 // isGone says whether err means that what was asked about is not there.
 func isGone(err error) bool {
-	var gone *NotFoundError
+	var gone *control.NotFoundError
 	return errors.As(err, &gone)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
@@ -57,7 +58,7 @@ type Discrepancy struct {
 // Compare asks the source and compares; it changes nothing. ErrNoSource.
 func (t *Term) Compare(ctx context.Context) (Discrepancy, error) {
 	if t.deps.Source == nil {
-		return Discrepancy{}, ErrNoSource
+		return Discrepancy{}, control.ErrNoSource
 	}
 	s := t.cluster.State()
 	d := Discrepancy{Mismatched: map[string]int32{}}

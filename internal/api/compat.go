@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -12,18 +11,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/route"
-)
-
-// What a Fleet refuses; compare with errors.Is.
-var (
-	ErrExists   = errors.New("it exists already")
-	ErrNotFound = errors.New("it does not exist")
-	ErrAbsent   = errors.New("the source cluster does not list the topic")
-	ErrNoSource = errors.New("the source cluster is not configured")
-	ErrAlready  = errors.New("it is so already")
-	ErrInvalid  = errors.New("the request is not valid")
-	// ErrImpossible is of what this process never does, whatever the request.
-	ErrImpossible = errors.New("it is not possible here")
 )
 
 // Fleet is a route's cluster of workers as its leader sees and changes it. Errors beside those named are ErrNoLeader and whatever keeps a change

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/control"
 )
 
 // compatText answers as uReplicator does: everything is plain text, JSON too.
@@ -24,7 +26,7 @@ func compatText(w http.ResponseWriter, code int, format string, args ...any) {
 
 // compatFailed answers what went wrong: 503 if this process leads no longer, so that the client tries again.
 func compatFailed(w http.ResponseWriter, err error, format string, args ...any) {
-	if errors.Is(err, ErrNoLeader) {
+	if errors.Is(err, control.ErrNotLeader) {
 		noLeader(w)
 		return
 	}

@@ -17,9 +17,6 @@ const passedOn = "Causeway-Passed-On"
 // passTimeout bounds a call that is passed on.
 const passTimeout = 30 * time.Second
 
-// ErrNoLeader is what a Fleet answers when its process leads no longer.
-var ErrNoLeader = errors.New("no controller leads the cluster at the moment")
-
 // forwarder passes calls on to the leader, signed by a name.
 type forwarder struct {
 	name   string

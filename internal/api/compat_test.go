@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -142,12 +143,12 @@ func (deposed) Rebalance(context.Context) error             { return errDeposed 
 func (deposed) Drain(context.Context, string, bool) error   { return errDeposed }
 func (deposed) SetBalancing(context.Context, bool) error    { return errDeposed }
 func (deposed) InSource(context.Context, string) (int32, error) {
-	return 0, ErrNoSource
+	return 0, control.ErrNoSource
 }
 
 func (deposed) TakeOff(context.Context, route.Partition, bool) error { return errDeposed }
 
-var errDeposed = fmt.Errorf("%w: not the leader: the epoch has another version", ErrNoLeader)
+var errDeposed = fmt.Errorf("%w: not the leader: the epoch has another version", control.ErrNotLeader)
 
 // A client of the old REST was told of a fault of the server, instead of to try again.
 func TestACallToALeaderThatIsNoneAnyMoreIsUnavailable(t *testing.T) {
@@ -184,7 +185,7 @@ func (small) Topic(string) (FleetTopic, bool) { return FleetTopic{Partitions: 2}
 func (small) InSource(_ context.Context, topic string) (int32, error) {
 	switch topic {
 	case "absent":
-		return 0, ErrAbsent
+		return 0, control.ErrAbsent
 	case "away":
 		return 0, errors.New("the source does not answer")
 	}

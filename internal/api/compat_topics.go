@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -115,19 +116,19 @@ func (*Compat) postTopic(w http.ResponseWriter, call compatCall) {
 		compatError(w, call.Request, http.StatusInternalServerError)
 		return
 	case body.partitions < 0:
-		err = ErrInvalid
+		err = control.ErrInvalid
 	default:
 		err = call.fleet.Add(call.Context(), body.topic, body.partitions)
 	}
 	switch {
 	case err == nil:
 		compatText(w, http.StatusOK, "Successfully add new topic: %s", describe(body.topic, body.partitions))
-	case errors.Is(err, ErrAbsent):
+	case errors.Is(err, control.ErrAbsent):
 		const text = "Failed to add new topic: %s, it's not exsited in source kafka cluster!" //nolint:misspell // clients parse it as it is
 		compatText(w, http.StatusBadRequest, text, body.topic)
-	case errors.Is(err, ErrExists):
+	case errors.Is(err, control.ErrExists):
 		compatText(w, http.StatusNotFound, "Failed to add new topic: %s, it is already existed!", body.topic)
-	case errors.Is(err, ErrInvalid), errors.Is(err, ErrNoSource):
+	case errors.Is(err, control.ErrInvalid), errors.Is(err, control.ErrNoSource):
 		compatError(w, call.Request, http.StatusInternalServerError)
 	default:
 		compatFailed(w, err, "Failed to add new topic, with exception: %s", err)
@@ -142,7 +143,7 @@ func (*Compat) putTopic(w http.ResponseWriter, call compatCall) {
 	switch {
 	case err == nil:
 		compatText(w, http.StatusOK, "Successfully expand topic: %s", describe(body.topic, body.partitions))
-	case errors.Is(err, ErrNotFound):
+	case errors.Is(err, control.ErrNotFound):
 		compatText(w, http.StatusNotFound, "Failed to expand topic, topic: %s is not existed!", body.topic)
 	default:
 		compatFailed(w, err, "Failed to expand topic, with exception: %s", err)
@@ -158,7 +159,7 @@ func (*Compat) deleteTopic(w http.ResponseWriter, call compatCall) {
 	switch err := call.fleet.Delete(call.Context(), name); {
 	case err == nil:
 		compatText(w, http.StatusOK, "Successfully finished delete topic: %s", name)
-	case errors.Is(err, ErrNotFound):
+	case errors.Is(err, control.ErrNotFound):
 		compatText(w, http.StatusNotFound, "Failed to delete not existed topic: %s", name)
 	default:
 		compatFailed(w, err, "Failed to delete topic: %s, with exception: %s", name, err)
@@ -177,7 +178,7 @@ func (*Compat) getValidation(w http.ResponseWriter, call compatCall) {
 	if call.arg(0) == "srcKafka" {
 		d, err := call.fleet.Compare(call.Context())
 		switch {
-		case errors.Is(err, ErrNoSource):
+		case errors.Is(err, control.ErrNoSource):
 			compatText(w, http.StatusOK, "SrcKafkaValidationManager is not been initialized!")
 		case err != nil:
 			compatFailed(w, err, "Failed to compare with the source kafka cluster, with exception: %s", err)
@@ -285,9 +286,9 @@ func (*Compat) postBlacklist(w http.ResponseWriter, call compatCall) {
 	switch err = call.fleet.TakeOff(call.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off); {
 	case err == nil:
 		compatText(w, http.StatusOK, "OK")
-	case errors.Is(err, ErrAlready):
+	case errors.Is(err, control.ErrAlready):
 		compatText(w, http.StatusBadRequest, "Topic %s, partition %d already set %s", topic, n, state)
-	case errors.Is(err, ErrNotFound):
+	case errors.Is(err, control.ErrNotFound):
 		compatText(w, http.StatusBadRequest, "Topic %s, partition %d not exists in current route.", topic, n)
 	default:
 		compatFailed(w, err, "%s", err)

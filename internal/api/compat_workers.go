@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -56,7 +57,7 @@ func (c *Compat) postInstance(w http.ResponseWriter, call compatCall) {
 	worker := call.arg(0)
 	if worker == "" {
 		switch err := call.fleet.Rebalance(call.Context()); {
-		case errors.Is(err, ErrNoLeader):
+		case errors.Is(err, control.ErrNotLeader):
 			noLeader(w)
 			return
 		case err != nil:
@@ -88,7 +89,7 @@ func (c *Compat) deleteInstance(w http.ResponseWriter, call compatCall) {
 }
 
 func (c *Compat) workerFault(worker string, err error) string {
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, control.ErrNotFound) {
 		return fmt.Sprintf("cluster %s instance %s is not setup yet", c.cfg.Cluster, worker)
 	}
 	return err.Error()
@@ -116,7 +117,7 @@ func (*Compat) postAdmin(w http.ResponseWriter, call compatCall) {
 		return
 	}
 	switch err := call.fleet.SetBalancing(call.Context(), on); {
-	case errors.Is(err, ErrNoLeader):
+	case errors.Is(err, control.ErrNotLeader):
 		noLeader(w)
 		return
 	case err != nil:

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -136,7 +137,7 @@ func (s *Server) toLeader(w http.ResponseWriter, r *http.Request) {
 
 // refuseLeaderless answers where there is no leader to be reached.
 func refuseLeaderless(w http.ResponseWriter) {
-	fail(w, http.StatusServiceUnavailable, "no_leader", ErrNoLeader.Error())
+	fail(w, http.StatusServiceUnavailable, "no_leader", "no controller leads the cluster at the moment")
 }
 
 // usualWait is how long a call waits that does not say.
@@ -161,14 +162,14 @@ func refuseWrite(w http.ResponseWriter, err error) {
 		code int
 		name string
 	}{
-		{ErrNotFound, http.StatusNotFound, "not_found"},
-		{ErrAbsent, http.StatusNotFound, "not_found"},
-		{ErrExists, http.StatusConflict, "conflict"},
-		{ErrAlready, http.StatusConflict, "conflict"},
-		{ErrImpossible, http.StatusConflict, "conflict"},
-		{ErrInvalid, http.StatusUnprocessableEntity, "invalid"},
-		{ErrNoSource, http.StatusUnprocessableEntity, "invalid"},
-		{ErrNoLeader, http.StatusServiceUnavailable, "no_leader"},
+		{control.ErrNotFound, http.StatusNotFound, "not_found"},
+		{control.ErrAbsent, http.StatusNotFound, "not_found"},
+		{control.ErrExists, http.StatusConflict, "conflict"},
+		{control.ErrAlready, http.StatusConflict, "conflict"},
+		{control.ErrImpossible, http.StatusConflict, "conflict"},
+		{control.ErrInvalid, http.StatusUnprocessableEntity, "invalid"},
+		{control.ErrNoSource, http.StatusUnprocessableEntity, "invalid"},
+		{control.ErrNotLeader, http.StatusServiceUnavailable, "no_leader"},
 	} {
 		if errors.Is(err, kind.of) {
 			fail(w, kind.code, kind.name, strings.TrimPrefix(err.Error(), kind.of.Error()+": "))
@@ -232,9 +233,9 @@ func addTopic(w http.ResponseWriter, r *http.Request, fleet Fleet) {
 	var err error
 	switch {
 	case body.Topic == "":
-		err = fmt.Errorf("%w: topic is missing", ErrInvalid)
+		err = fmt.Errorf("%w: topic is missing", control.ErrInvalid)
 	case body.Partitions < 0:
-		err = fmt.Errorf("%w: partitions: %d: must be at least 1", ErrInvalid, body.Partitions)
+		err = fmt.Errorf("%w: partitions: %d: must be at least 1", control.ErrInvalid, body.Partitions)
 	case body.Partitions == 0:
 		body.Partitions, err = fleet.AddFromSource(r.Context(), body.Topic)
 	default:
@@ -249,12 +250,12 @@ func addTopic(w http.ResponseWriter, r *http.Request, fleet Fleet) {
 func beyondSource(ctx context.Context, fleet Fleet, topic string, partitions int32) error {
 	n, err := fleet.InSource(ctx, topic)
 	switch {
-	case errors.Is(err, ErrNoSource), errors.Is(err, ErrAbsent):
+	case errors.Is(err, control.ErrNoSource), errors.Is(err, control.ErrAbsent):
 		return nil
 	case err != nil:
 		return err
 	case partitions > n:
-		return fmt.Errorf("%w: partitions: %d: the source has %d", ErrInvalid, partitions, n)
+		return fmt.Errorf("%w: partitions: %d: the source has %d", control.ErrInvalid, partitions, n)
 	}
 	return nil
 }
@@ -274,9 +275,9 @@ func expandTopic(w http.ResponseWriter, r *http.Request, fleet Fleet) {
 	var err error
 	switch {
 	case !ok:
-		err = fmt.Errorf("%w: topic %q is not mirrored", ErrNotFound, r.PathValue("topic"))
+		err = fmt.Errorf("%w: topic %q is not mirrored", control.ErrNotFound, r.PathValue("topic"))
 	case body.Partitions < topic.Partitions:
-		err = fmt.Errorf("%w: partitions: %d: it has %d, and topics do not shrink", ErrInvalid, body.Partitions, topic.Partitions)
+		err = fmt.Errorf("%w: partitions: %d: it has %d, and topics do not shrink", control.ErrInvalid, body.Partitions, topic.Partitions)
 	default:
 		if err = beyondSource(r.Context(), fleet, r.PathValue("topic"), body.Partitions); err == nil {
 			err = fleet.Expand(r.Context(), r.PathValue("topic"), body.Partitions)
@@ -289,7 +290,7 @@ func expandTopic(w http.ResponseWriter, r *http.Request, fleet Fleet) {
 func partitionOf(r *http.Request) (route.Partition, error) {
 	n, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
 	if err != nil {
-		return route.Partition{}, fmt.Errorf("%w: partition %q is no number", ErrInvalid, r.PathValue("partition"))
+		return route.Partition{}, fmt.Errorf("%w: partition %q is no number", control.ErrInvalid, r.PathValue("partition"))
 	}
 	return route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)}, nil
 }
@@ -305,7 +306,7 @@ func movePartition(w http.ResponseWriter, r *http.Request, fleet Fleet) {
 	switch {
 	case err != nil:
 	case body.Worker == nil:
-		err = fmt.Errorf("%w: worker is missing; an empty one frees the partition", ErrInvalid)
+		err = fmt.Errorf("%w: worker is missing; an empty one frees the partition", control.ErrInvalid)
 	default:
 		err = fleet.Move(r.Context(), p, *body.Worker)
 	}

@@ -65,7 +65,7 @@ type answeringFleet struct {
 }
 
 func (f answeringFleet) Topic(string) (FleetTopic, bool) {
-	return FleetTopic{Partitions: 3}, !errors.Is(f.err, ErrNotFound)
+	return FleetTopic{Partitions: 3}, !errors.Is(f.err, control.ErrNotFound)
 }
 
 func (f answeringFleet) Add(context.Context, string, int32) error { return f.err }
@@ -109,7 +109,7 @@ type dictionary struct{}
 func (dictionary) Translate(_ context.Context, p route.Partition, offset route.Offset) (Translation, error) {
 	t := Translation{Topic: p.Topic, Partition: p.Partition, Offset: int64(offset), TargetTopic: p.Topic, TargetPartition: p.Partition, TargetOffset: int64(offset) - 1, Exact: true}
 	if p.Topic != "orders" {
-		return t, ErrNotFound
+		return t, control.ErrNotFound
 	}
 	return t, nil
 }
@@ -277,11 +277,11 @@ func causing(t *testing.T, o operation, status int) request {
 	case http.StatusTemporaryRedirect:
 		r.lead = standby{"http://c1:8080"}
 	case http.StatusNotFound:
-		r.lead = leader{answeringFleet{err: ErrNotFound}}
+		r.lead = leader{answeringFleet{err: control.ErrNotFound}}
 	case http.StatusConflict:
-		r.lead = leader{answeringFleet{err: ErrExists}}
+		r.lead = leader{answeringFleet{err: control.ErrExists}}
 	case http.StatusUnprocessableEntity:
-		r.lead = leader{answeringFleet{err: ErrInvalid}}
+		r.lead = leader{answeringFleet{err: control.ErrInvalid}}
 		if o.method == http.MethodGet && !strings.Contains(r.path, "?") {
 			r.path += "?limit=x"
 		}

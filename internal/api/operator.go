@@ -114,7 +114,7 @@ func readLimits(r *http.Request) (control.Limits, error) {
 		return limits, err
 	}
 	if body.Records == nil && body.Bytes == nil {
-		return limits, fmt.Errorf("%w: records_per_second and bytes_per_second are missing; 0 = none", ErrInvalid)
+		return limits, fmt.Errorf("%w: records_per_second and bytes_per_second are missing; 0 = none", control.ErrInvalid)
 	}
 	if body.Records != nil {
 		limits.RecordsPerSecond = *body.Records
@@ -122,10 +122,7 @@ func readLimits(r *http.Request) (control.Limits, error) {
 	if body.Bytes != nil {
 		limits.BytesPerSecond = *body.Bytes
 	}
-	if err := limits.Validate(); err != nil {
-		return limits, fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	return limits, nil
+	return limits, limits.Validate()
 }
 
 func retryPartition(r *http.Request, o Operator, p route.Partition) error {
@@ -141,7 +138,7 @@ func (s *Server) resetPartition(r *http.Request, o Operator, p route.Partition) 
 	if at, ok := to.Offset(); ok {
 		for _, one := range s.deps.Mirror.Snapshot().Partitions {
 			if one.id() == p && at < one.SourceStart {
-				return fmt.Errorf("%w: to: %d: the source begins at %d", ErrInvalid, at, one.SourceStart)
+				return fmt.Errorf("%w: to: %d: the source begins at %d", control.ErrInvalid, at, one.SourceStart)
 			}
 		}
 	}
@@ -157,17 +154,17 @@ func readPlace(r *http.Request) (control.Place, error) {
 		return control.Place{}, err
 	}
 	if len(body.To) == 0 {
-		return control.Place{}, fmt.Errorf("%w: to is missing: must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", ErrInvalid)
+		return control.Place{}, fmt.Errorf("%w: to is missing: must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", control.ErrInvalid)
 	}
 	text := string(body.To)
 	if text[0] == '"' {
 		if err := json.Unmarshal(body.To, &text); err != nil {
-			return control.Place{}, fmt.Errorf("%w: to: %w", ErrInvalid, err)
+			return control.Place{}, fmt.Errorf("%w: to: %w", control.ErrInvalid, err)
 		}
 	}
 	to, err := control.ParsePlace(text)
 	if err != nil {
-		return control.Place{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return control.Place{}, fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	return to, nil
 }
@@ -183,16 +180,16 @@ func decode(r *http.Request, into any) error {
 	case err == nil:
 		return alone(decoder)
 	case errors.As(err, &wrong) && wrong.Field != "":
-		return fmt.Errorf("%w: %s: %s: must be a number", ErrInvalid, wrong.Field, wrong.Value)
+		return fmt.Errorf("%w: %s: %s: must be a number", control.ErrInvalid, wrong.Field, wrong.Value)
 	default:
-		return fmt.Errorf("%w: %s", ErrInvalid, misread(err))
+		return fmt.Errorf("%w: %s", control.ErrInvalid, misread(err))
 	}
 }
 
 // alone is a fault if something stands behind the value that was read.
 func alone(decoder *json.Decoder) error {
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: something stands behind the JSON of the body", ErrInvalid)
+		return fmt.Errorf("%w: something stands behind the JSON of the body", control.ErrInvalid)
 	}
 	return nil
 }

@@ -157,7 +157,7 @@ func TestWhatOperatorsAskIsPassedOn(t *testing.T) {
 			require.Empty(t, body)
 			require.Equal(t, []string{row.want}, o.asked)
 			for err, want := range map[error]int{
-				ErrNotFound: 404, ErrInvalid: 422, ErrAlready: 409, ErrImpossible: 409, errors.New("zookeeper is away"): 503,
+				control.ErrNotFound: 404, control.ErrInvalid: 422, control.ErrAlready: 409, control.ErrImpossible: 409, errors.New("zookeeper is away"): 503,
 			} {
 				o.err = err
 				code, body = call(t, s, row.method, row.path, row.body)
@@ -181,7 +181,7 @@ func TestDeadLettersAreAnsweredWithCounts(t *testing.T) {
 		require.Equal(t, http.StatusOK, code)
 		require.JSONEq(t, `{"topic":"orders","dead_letter_topic":"","put_back":2,"refused":0,"foreign":0}`, body)
 		require.Equal(t, []string{"letters orders"}, o.asked)
-		o.err = fmt.Errorf("%w: this is why", ErrNotFound)
+		o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
 		code, body = call(t, s, "POST", "/api/v1/dead-letters/orders/retry", "")
 		require.Equal(t, http.StatusNotFound, code)
 		require.Contains(t, body, "this is why")
@@ -204,7 +204,7 @@ func TestDeadLettersAreListedByPages(t *testing.T) {
 		asked := len(o.asked)
 		code, _ = call(t, s, "GET", "/api/v1/dead-letters/orders?sort=colour", "")
 		require.Equal(t, []any{http.StatusUnprocessableEntity, asked}, []any{code, len(o.asked)})
-		o.err = fmt.Errorf("%w: this is why", ErrNotFound)
+		o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
 		code, body = call(t, s, "GET", "/api/v1/dead-letters/orders", "")
 		require.Equal(t, http.StatusNotFound, code)
 		require.Contains(t, body, "this is why")

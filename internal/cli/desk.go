@@ -122,7 +122,7 @@ func (d *desk) Reset(ctx context.Context, p route.Partition, to control.Place) e
 		return err
 	}
 	if d.noResets != nil {
-		return fmt.Errorf("%w: %w", api.ErrImpossible, d.noResets)
+		return fmt.Errorf("%w: %w", control.ErrImpossible, d.noResets)
 	}
 	r := &askedReset{partition: p, to: to, done: make(chan error, 1)}
 	select {
@@ -142,11 +142,11 @@ func (d *desk) Reset(ctx context.Context, p route.Partition, to control.Place) e
 	}
 	switch {
 	case connector.ResetRejected(err):
-		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	case errors.Is(err, connector.ErrBusy):
-		return fmt.Errorf("%w: %w", api.ErrAlready, err)
+		return fmt.Errorf("%w: %w", control.ErrAlready, err)
 	case errors.Is(err, connector.ErrElsewhere):
-		return fmt.Errorf("%w: %w", api.ErrNotFound, err)
+		return fmt.Errorf("%w: %w", control.ErrNotFound, err)
 	}
 	return err
 }
@@ -253,5 +253,5 @@ func (d *desk) has(p route.Partition) error {
 }
 
 func unknown(what, name string) error {
-	return fmt.Errorf("%w: %s %q is not mirrored", api.ErrNotFound, what, name)
+	return fmt.Errorf("%w: %s %q is not mirrored", control.ErrNotFound, what, name)
 }

@@ -81,7 +81,7 @@ func TestSettingsSurviveTheProcess(t *testing.T) {
 		d.PauseTopic(ctx, "nowhere", true), d.LimitTopic(ctx, "nowhere", control.Limits{}), d.PausePartition(ctx, orders(2), true),
 		d.LimitPartition(ctx, orders(2), control.Limits{}), d.Retry(ctx, orders(2)), d.Reset(ctx, orders(2), control.Place{}),
 	} {
-		require.ErrorIs(t, err, api.ErrNotFound)
+		require.ErrorIs(t, err, control.ErrNotFound)
 	}
 	require.NoError(t, d.Retry(ctx, orders(1)))
 }
@@ -129,7 +129,7 @@ func TestResetIsAnsweredWhenItIsDoneRefusedOrTakesLong(t *testing.T) {
 		go func() { defer close(done); d.run(ctx) }() // owned by the test, which waits for done
 		require.NoError(t, d.Reset(ctx, orders(0), control.Place{}))
 		for verdict, want := range map[error]error{
-			&connector.RangeError{To: 5}: api.ErrInvalid, connector.ErrBusy: api.ErrAlready, connector.ErrElsewhere: api.ErrNotFound,
+			&connector.RangeError{To: 5}: control.ErrInvalid, connector.ErrBusy: control.ErrAlready, connector.ErrElsewhere: control.ErrNotFound,
 		} {
 			m.verdict = verdict
 			require.ErrorIs(t, d.Reset(ctx, orders(0), control.Place{}), want)

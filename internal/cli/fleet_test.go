@@ -45,7 +45,7 @@ func newFakeOperator() fakeOperator {
 // known says whether there is such a partition.
 func (f *fakeOperator) known(p route.Partition) error {
 	if p.Partition >= f.topics[p.Topic] {
-		return fmt.Errorf("%w: partition %q is not known", api.ErrNotFound, p)
+		return fmt.Errorf("%w: partition %q is not known", control.ErrNotFound, p)
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func (f *fakeOperator) configure(topic string, change func(*control.Topic)) erro
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.topics[topic]; !ok {
-		return fmt.Errorf("%w: topic %q is not known", api.ErrNotFound, topic)
+		return fmt.Errorf("%w: topic %q is not known", control.ErrNotFound, topic)
 	}
 	t := f.settings[topic].Clone()
 	change(&t)
@@ -91,14 +91,14 @@ func (f *fakeOperator) LimitPartition(_ context.Context, p route.Partition, l co
 
 func (*fakeOperator) RetryDeadLetters(_ context.Context, topic string) (api.DeadLetters, error) {
 	if topic != "orders" {
-		return api.DeadLetters{}, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", api.ErrNotFound, topic)
+		return api.DeadLetters{}, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", control.ErrNotFound, topic)
 	}
 	return api.DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", PutBack: 3, Refused: 1}, nil
 }
 
 func (*fakeOperator) DeadLetters(_ context.Context, topic string) ([]api.DeadLetter, error) {
 	if topic != "orders" {
-		return nil, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", api.ErrNotFound, topic)
+		return nil, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", control.ErrNotFound, topic)
 	}
 	return []api.DeadLetter{{
 		DeadLetterTopic: topic + ".dead-letter", DeadLetterOffset: 4, Topic: topic, Partition: 3, Offset: 1006, TargetTopic: topic, TargetPartition: 3,
@@ -164,7 +164,7 @@ func (f *fakeFleet) Add(_ context.Context, topic string, partitions int32) error
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.topics[topic]; ok {
-		return fmt.Errorf("%w: topic %q is mirrored already", api.ErrExists, topic)
+		return fmt.Errorf("%w: topic %q is mirrored already", control.ErrExists, topic)
 	}
 	f.topics[topic] = partitions
 	return nil
@@ -181,7 +181,7 @@ func (f *fakeFleet) AddFromSource(ctx context.Context, topic string) (int32, err
 func (f *fakeFleet) InSource(_ context.Context, topic string) (int32, error) {
 	n, ok := f.source[topic]
 	if !ok {
-		return 0, fmt.Errorf("%w: topic %q does not exist in the source cluster", api.ErrAbsent, topic)
+		return 0, fmt.Errorf("%w: topic %q does not exist in the source cluster", control.ErrAbsent, topic)
 	}
 	return n, nil
 }
@@ -197,7 +197,7 @@ func (f *fakeFleet) Delete(_ context.Context, topic string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.topics[topic]; !ok {
-		return fmt.Errorf("%w: topic %q is not known", api.ErrNotFound, topic)
+		return fmt.Errorf("%w: topic %q is not known", control.ErrNotFound, topic)
 	}
 	delete(f.topics, topic)
 	return nil
@@ -221,7 +221,7 @@ func (f *fakeFleet) Drain(_ context.Context, worker string, on bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.drained[worker]; !ok {
-		return fmt.Errorf("%w: worker %q is not known", api.ErrNotFound, worker)
+		return fmt.Errorf("%w: worker %q is not known", control.ErrNotFound, worker)
 	}
 	f.drained[worker] = on
 	return nil
@@ -234,7 +234,7 @@ func (f *fakeFleet) Move(_ context.Context, p route.Partition, worker string) er
 		return err
 	}
 	if _, ok := f.drained[worker]; !ok && worker != "" {
-		return fmt.Errorf("%w: worker %q is not known", api.ErrNotFound, worker)
+		return fmt.Errorf("%w: worker %q is not known", control.ErrNotFound, worker)
 	}
 	f.pins[p] = worker
 	return nil
@@ -257,7 +257,7 @@ func (f *fakeFleet) Backup() ([]byte, error) {
 func (f *fakeFleet) Restore(_ context.Context, backup []byte) error {
 	var saved savedFleet
 	if err := json.Unmarshal(backup, &saved); err != nil || saved.Version != 1 {
-		return fmt.Errorf("%w: v: %d: must be 1", api.ErrInvalid, saved.Version)
+		return fmt.Errorf("%w: v: %d: must be 1", control.ErrInvalid, saved.Version)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

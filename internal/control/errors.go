@@ -1,13 +1,77 @@
 package control
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
-// InvalidError says that something can't be meant.
+// The kinds of error of the control plane. Compare with errors.Is: the REST API chooses its status code by the kind.
+var (
+	// ErrNotLeader means that another controller is the leader, or that there is no leader.
+	ErrNotLeader = errors.New("this controller is not the leader")
+	// ErrConflict means that a conditional write failed because another writer changed the record first.
+	ErrConflict = errors.New("changed concurrently by another writer")
+	// ErrNoSource means that the controller has no connection settings for the source cluster.
+	ErrNoSource = errors.New("the source cluster is not configured")
+	// ErrNoPositions means that the controller has no access to the workers' checkpoints.
+	ErrNoPositions = errors.New("the checkpoint store is not configured, so the lag is unknown")
+	// ErrImpossible means that this process cannot run the command, whatever its arguments are.
+	ErrImpossible = errors.New("not supported by this process")
+
+	// ErrExists is the kind of ExistsError.
+	ErrExists = errors.New("already exists")
+	// ErrNotFound is the kind of NotFoundError.
+	ErrNotFound = errors.New("not found")
+	// ErrAbsent is the kind of AbsentError.
+	ErrAbsent = errors.New("the source cluster does not list the topic")
+	// ErrInvalid is the kind of InvalidError.
+	ErrInvalid = errors.New("invalid request")
+	// ErrAlready is the kind of AlreadyError.
+	ErrAlready = errors.New("already in the requested state")
+)
+
+// ExistsError means that a topic is mirrored already.
+type ExistsError struct{ Topic string }
+
+func (e *ExistsError) Error() string { return fmt.Sprintf("topic %q is mirrored already", e.Topic) }
+func (*ExistsError) Unwrap() error   { return ErrExists }
+
+// NotFoundError means that the route has no such topic, partition or worker.
+type NotFoundError struct {
+	What string // topic, partition or worker
+	Name string
+}
+
+func (e *NotFoundError) Error() string { return fmt.Sprintf("%s %q is not known", e.What, e.Name) }
+func (*NotFoundError) Unwrap() error   { return ErrNotFound }
+
+// AbsentError means that a topic does not exist in the source cluster.
+type AbsentError struct {
+	Topic string
+	// Denied is set if the principal may not describe the topic. The topic may then exist.
+	Denied error
+}
+
+func (e *AbsentError) Error() string {
+	if e.Denied != nil {
+		return fmt.Sprintf("topic %q cannot be described: %v", e.Topic, e.Denied)
+	}
+	return fmt.Sprintf("topic %q does not exist in the source cluster", e.Topic)
+}
+func (*AbsentError) Unwrap() error { return ErrAbsent }
+
+// InvalidError means that a value was rejected. Nothing was changed.
 type InvalidError struct {
 	Key    string
 	Value  any
 	Reason string
 }
 
-// Error names key, value and reason.
 func (e *InvalidError) Error() string { return fmt.Sprintf("%s: %v: %s", e.Key, e.Value, e.Reason) }
+func (*InvalidError) Unwrap() error   { return ErrInvalid }
+
+// AlreadyError means that a partition has the requested state already.
+type AlreadyError struct{ State string }
+
+func (e *AlreadyError) Error() string { return "already " + e.State }
+func (*AlreadyError) Unwrap() error   { return ErrAlready }

@@ -77,7 +77,7 @@ func (c *crew) each(match func(*api.Partition) bool, change func(*api.Partition)
 		}
 	}
 	if !found {
-		return fmt.Errorf("%w: nothing is like that", api.ErrNotFound)
+		return fmt.Errorf("%w: nothing is like that", control.ErrNotFound)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/httpd"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -31,7 +32,7 @@ func newPostOffice(s *settings, log hclog.Logger) *postOffice {
 func (o *postOffice) putBack(ctx context.Context, topic string) (api.DeadLetters, error) {
 	did := api.DeadLetters{Topic: topic, DeadLetterTopic: deadletter.Topic(o.pattern, topic)}
 	if !o.target.known() {
-		return did, fmt.Errorf("%w: the controller was not told where the target is", api.ErrImpossible)
+		return did, fmt.Errorf("%w: the controller was not told where the target is", control.ErrImpossible)
 	}
 	select {
 	case o.turn <- struct{}{}:
@@ -50,7 +51,7 @@ func (o *postOffice) putBack(ctx context.Context, topic string) (api.DeadLetters
 // list gives the letters of a source topic that were not put back.
 func (o *postOffice) list(ctx context.Context, topic string) ([]api.DeadLetter, error) {
 	if !o.target.known() {
-		return nil, fmt.Errorf("%w: the controller was not told where the target is", api.ErrImpossible)
+		return nil, fmt.Errorf("%w: the controller was not told where the target is", control.ErrImpossible)
 	}
 	var found []deadletter.Letter
 	err := o.open(ctx, func(box *deadletter.Box) (err error) {

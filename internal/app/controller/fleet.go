@@ -50,89 +50,25 @@ type fleet struct {
 	interval time.Duration
 }
 
-// meaning gives the controller's errors the API's meaning.
-func meaning(err error) error {
-	var (
-		exists  *controller.ExistsError
-		gone    *controller.NotFoundError
-		absent  *controller.AbsentError
-		already *controller.AlreadyError
-		invalid *controller.InvalidError
-	)
-	var kind error
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &exists):
-		kind = api.ErrExists
-	case errors.As(err, &gone):
-		kind = api.ErrNotFound
-	case errors.As(err, &absent):
-		kind = api.ErrAbsent
-	case errors.As(err, &already):
-		kind = api.ErrAlready
-	case errors.As(err, &invalid):
-		kind = api.ErrInvalid
-	case errors.Is(err, controller.ErrNoSource):
-		kind = api.ErrNoSource
-	case errors.Is(err, controller.ErrNotLeader):
-		kind = api.ErrNoLeader
-	default:
-		return err
-	}
-	return fmt.Errorf("%w: %w", kind, err)
-}
-
 // Topic implements api.Fleet.
 func (f *fleet) Topic(name string) (api.FleetTopic, bool) {
 	topic, view, err := f.Term.Topic(name)
 	return api.FleetTopic{Partitions: topic.Partitions, Ideal: topic.Assigned, External: view}, err == nil
 }
 
-// Add implements api.Fleet.
-func (f *fleet) Add(ctx context.Context, topic string, partitions int32) error {
-	return meaning(f.Term.Add(ctx, topic, partitions))
-}
-
 // AddFromSource implements api.Fleet.
 func (f *fleet) AddFromSource(ctx context.Context, topic string) (int32, error) {
 	if !f.compares {
-		return 0, api.ErrNoSource
+		return 0, control.ErrNoSource
 	}
 	n, err := f.Term.AddFromSource(ctx, topic)
-	return n, meaning(err)
-}
-
-// InSource implements api.Fleet.
-func (f *fleet) InSource(ctx context.Context, topic string) (int32, error) {
-	n, err := f.Term.InSource(ctx, topic)
-	return n, meaning(err)
-}
-
-// SetBalancing implements api.Fleet.
-func (f *fleet) SetBalancing(ctx context.Context, on bool) error {
-	return meaning(f.Term.SetBalancing(ctx, on))
-}
-
-// Expand implements api.Fleet.
-func (f *fleet) Expand(ctx context.Context, topic string, partitions int32) error {
-	return meaning(f.Term.Expand(ctx, topic, partitions))
-}
-
-// Delete implements api.Fleet.
-func (f *fleet) Delete(ctx context.Context, topic string) error {
-	return meaning(f.Term.Delete(ctx, topic))
-}
-
-// TakeOff implements api.Fleet.
-func (f *fleet) TakeOff(ctx context.Context, p route.Partition, off bool) error {
-	return meaning(f.Term.TakeOff(ctx, p, off))
+	return n, err
 }
 
 // RetryDeadLetters implements api.Operator.
 func (f *fleet) RetryDeadLetters(ctx context.Context, topic string) (api.DeadLetters, error) {
 	if _, _, err := f.Term.Topic(topic); err != nil {
-		return api.DeadLetters{}, meaning(err)
+		return api.DeadLetters{}, err
 	}
 	return f.office.putBack(ctx, topic)
 }
@@ -140,58 +76,23 @@ func (f *fleet) RetryDeadLetters(ctx context.Context, topic string) (api.DeadLet
 // DeadLetters implements api.Operator.
 func (f *fleet) DeadLetters(ctx context.Context, topic string) ([]api.DeadLetter, error) {
 	if _, _, err := f.Term.Topic(topic); err != nil {
-		return nil, meaning(err)
+		return nil, err
 	}
 	return f.office.list(ctx, topic)
 }
 
 // PausePartition implements api.Operator.
 func (f *fleet) PausePartition(ctx context.Context, p route.Partition, on bool) error {
-	if err := f.TakeOff(ctx, p, on); !errors.Is(err, api.ErrAlready) { // else what is asked for holds
+	if err := f.TakeOff(ctx, p, on); !errors.Is(err, control.ErrAlready) { // else what is asked for holds
 		return err
 	}
 	return nil
 }
 
-// PauseTopic implements api.Operator.
-func (f *fleet) PauseTopic(ctx context.Context, topic string, on bool) error {
-	return meaning(f.Term.PauseTopic(ctx, topic, on))
-}
-
-// LimitTopic implements api.Operator.
-func (f *fleet) LimitTopic(ctx context.Context, topic string, l control.Limits) error {
-	return meaning(f.Term.LimitTopic(ctx, topic, l))
-}
-
-// LimitPartition implements api.Operator.
-func (f *fleet) LimitPartition(ctx context.Context, p route.Partition, l control.Limits) error {
-	return meaning(f.Term.LimitPartition(ctx, p, l))
-}
-
-// Reset implements api.Operator.
-func (f *fleet) Reset(ctx context.Context, p route.Partition, to control.Place) error {
-	return meaning(f.Term.Reset(ctx, p, to))
-}
-
-// Retry implements api.Operator.
-func (f *fleet) Retry(ctx context.Context, p route.Partition) error {
-	return meaning(f.Term.Retry(ctx, p))
-}
-
-// Drain implements api.Fleet.
-func (f *fleet) Drain(ctx context.Context, worker string, on bool) error {
-	return meaning(f.Term.Drain(ctx, worker, on))
-}
-
 // Rebalance implements api.Fleet.
 func (f *fleet) Rebalance(ctx context.Context) error {
 	_, err := f.Term.Rebalance(ctx)
-	return meaning(err)
-}
-
-// Move implements api.Fleet.
-func (f *fleet) Move(ctx context.Context, p route.Partition, worker string) error {
-	return meaning(f.Term.Move(ctx, p, worker))
+	return err
 }
 
 // Backup implements api.Fleet.
@@ -201,9 +102,9 @@ func (f *fleet) Backup() ([]byte, error) { return json.Marshal(f.Save()) }
 func (f *fleet) Restore(ctx context.Context, backup []byte) error {
 	var saved controller.Saved
 	if err := json.Unmarshal(backup, &saved); err != nil {
-		return fmt.Errorf("%w: it is no backup: %w", api.ErrInvalid, err)
+		return fmt.Errorf("%w: it is no backup: %w", control.ErrInvalid, err)
 	}
-	return meaning(f.Term.Restore(ctx, saved))
+	return f.Term.Restore(ctx, saved)
 }
 
 // Workers implements api.Fleet.
@@ -240,10 +141,10 @@ func (f *fleet) Validation() api.FleetValidation {
 // Compare implements api.Fleet.
 func (f *fleet) Compare(ctx context.Context) (api.FleetDiscrepancy, error) {
 	if !f.compares {
-		return api.FleetDiscrepancy{}, api.ErrNoSource
+		return api.FleetDiscrepancy{}, control.ErrNoSource
 	}
 	d, err := f.Term.Compare(ctx)
-	return api.FleetDiscrepancy{Missing: d.Missing, Partitions: d.Partitions, Mismatched: d.Mismatched}, meaning(err)
+	return api.FleetDiscrepancy{Missing: d.Missing, Partitions: d.Partitions, Mismatched: d.Mismatched}, err
 }
 
 // Lag implements api.Fleet.

@@ -7,13 +7,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 )
 
 // ListDeadLetters gives the letters of a source topic in the API's words.
 func ListDeadLetters(found []deadletter.Letter, err error) ([]api.DeadLetter, error) {
 	if errors.Is(err, deadletter.ErrNone) {
-		return nil, fmt.Errorf("%w: %w", api.ErrNotFound, err)
+		return nil, fmt.Errorf("%w: %w", control.ErrNotFound, err)
 	}
 	all := make([]api.DeadLetter, 0, len(found))
 	for i := range found {
@@ -37,9 +38,9 @@ func DeadLetters(log hclog.Logger, did api.DeadLetters, r deadletter.Result, err
 	case err == nil:
 		return did, nil
 	case errors.Is(err, deadletter.ErrBusy):
-		return did, fmt.Errorf("%w: %w", api.ErrAlready, err)
+		return did, fmt.Errorf("%w: %w", control.ErrAlready, err)
 	case errors.Is(err, deadletter.ErrNone):
-		return did, fmt.Errorf("%w: %w", api.ErrNotFound, err)
+		return did, fmt.Errorf("%w: %w", control.ErrNotFound, err)
 	case r.PutBack > 0 || r.Refused > 0:
 		return did, fmt.Errorf("after %d that were put back and %d that are refused again: %w", r.PutBack, r.Refused, err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -23,7 +24,7 @@ type Translator struct{ Dictionary Dictionary }
 func (t Translator) Translate(ctx context.Context, p route.Partition, at route.Offset) (api.Translation, error) {
 	one, err := t.Dictionary.Translate(ctx, p, at)
 	if errors.Is(err, connector.ErrElsewhere) {
-		err = fmt.Errorf("%w: %w", api.ErrNotFound, err)
+		err = fmt.Errorf("%w: %w", control.ErrNotFound, err)
 	}
 	return translated(one), err
 }
