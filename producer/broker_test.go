@@ -36,6 +36,7 @@ type target struct {
 	addrs []string
 
 	maxRequest atomic.Uint32 // socket.request.max.bytes, which DescribeConfigs does not report; 0 = unlimited
+	oversized  atomic.Int32  // connections closed because a Produce request exceeded maxRequest
 
 	mu       sync.Mutex
 	leaders  map[route.Partition]int32
@@ -116,6 +117,9 @@ func (k *target) serve(id, conn int32, in *bufio.Reader, out io.Writer) error {
 		return err
 	}
 	if limit := k.maxRequest.Load(); limit > 0 && binary.BigEndian.Uint32(size[:]) > limit {
+		if key, err := in.Peek(2); err == nil && kmsg.Key(binary.BigEndian.Uint16(key)) == kmsg.Produce {
+			k.oversized.Add(1)
+		}
 		return io.EOF
 	}
 	b := make([]byte, binary.BigEndian.Uint32(size[:]))

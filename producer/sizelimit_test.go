@@ -3,6 +3,7 @@ package producer
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -22,7 +23,7 @@ func (l *fakeLane) tooLarge() (found *RequestTooLargeError) {
 
 func TestRequestsShrinkAfterDisconnectsCausedByTheirSize(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 1, nil)
+	r := newRig(t, 1, func(c *Config) { c.Late = time.Hour }) // a late response would close the connection too
 	r.k.maxRequest.Store(50_000)
 	var lanes []*fakeLane
 	for i := range int32(40) {
@@ -37,8 +38,10 @@ func TestRequestsShrinkAfterDisconnectsCausedByTheirSize(t *testing.T) {
 	r.finish(lanes...)
 	for _, l := range lanes {
 		require.Nil(t, l.tooLarge())
-		require.LessOrEqual(t, len(l.faults), 2*probeAfter)
 	}
+	// A lane gets one error for each batch in flight, so only the broker can count the disconnects.
+	require.Positive(t, r.k.oversized.Load())
+	require.LessOrEqual(t, int(r.k.oversized.Load()), probeAfter)
 }
 
 func TestBatchAboveTheRequestLimitFailsAloneUntilTheLimitIsRaised(t *testing.T) {

@@ -305,13 +305,14 @@ func (r *rig) spilled(batches int) {
 	r.start = r.end
 }
 
-// drained has the target back until all has arrived.
+// drained lets the target accept batches again, until it has acknowledged the whole source log. The lane's position is
+// not enough: a worker can append the last batches right after ack, and the spill must keep them until the next ack.
 func (r *rig) drained() {
 	r.t.Helper()
 	r.lane.back()
 	r.until("not all arrived", func() bool {
 		r.lane.ack()
-		return r.lane.where() == r.end
+		return r.lane.Flow().Acked.Offset == r.end
 	})
 }
 
