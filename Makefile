@@ -11,18 +11,16 @@ LDFLAGS  := -s -w -X $(PROGRAM).version=$(VERSION) -X $(PROGRAM).revision=$(REVI
 LINT     := bin/golangci-lint
 FUZZER   := bin/schemathesis-4.32.5/bin/st
 
-# Java servers are heavy: packages that start many stand below test/ and run one at a time, two tests at once.
 UNIT      = $$($(GO) list ./... | grep -v /test/)
-BROKERS   = $$($(GO) list ./test/...)
 # Of the packages below test/ these alone do something without brokers that could race, and these have benchmarks: what is not linked costs nothing.
 RACED     = $(if $(filter ./...,$(PKG)),$(UNIT) ./test/kafkatest ./test/bench,$(PKG))
 BENCHED   = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help build ui ui-check demo test test-short test-long chaos kafka kafka-if-possible lint fmt race fuzz api-fuzz api-fuzzer bench bench-kafka dashboard chart-lint image clean
+.PHONY: help build ui ui-check demo test test-integration test-short test-long chaos kafka kafka-if-possible lint fmt race fuzz api-fuzz api-fuzzer bench bench-kafka dashboard chart-lint image clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build the programs into bin/
 	@mkdir -p bin
@@ -46,16 +44,17 @@ $(UI)/node_modules: $(UI)/package-lock.json
 demo: build ## mirror between two embedded clusters, with a page at the address that it prints (Ctrl-C ends it)
 	bin/causeway demo
 
-test: kafka-if-possible ## run all tests, those on real brokers included (needs java, mvn for the first time)
-	@status=0; \
-	$(GO) test -shuffle=on -timeout 20m $(UNIT) || status=1; \
-	$(GO) test -shuffle=on -timeout 20m -p 1 -parallel 2 $(BROKERS) || status=1; \
-	exit $$status
+# Every test belongs to exactly one of test and test-integration; test/cmd/suite says how.
+test: kafka-if-possible ## run the tests without a JVM and the core guarantees on real brokers (needs java, mvn for the first time)
+	$(GO) run ./test/cmd/suite default $(PKG)
 
-test-short: ## run the quick tests: no real brokers, little randomness
-	$(GO) test -short -shuffle=on -timeout 5m $(PKG)
+test-integration: kafka-if-possible ## run the other tests: broker faults, TLS and SASL, Java Helix, old brokers, browser, documented commands
+	$(GO) run ./test/cmd/suite integration $(PKG)
 
-test-long: kafka-if-possible ## run all tests at full length
+test-short: ## run the quick tests: no JVM, little randomness
+	$(GO) test -short -vet=off -shuffle=on -timeout 5m -p 4 -parallel 8 $(PKG)
+
+test-long: kafka-if-possible ## run the tests of all tiers at full length
 	CAUSEWAY_LONG=1 $(GO) test -shuffle=on -count=1 -timeout 2h -p 1 $(PKG)
 	$(if $(filter ./...,$(PKG)),CAUSEWAY_LONG=1 $(MAKE) api-fuzz)
 

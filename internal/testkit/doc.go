@@ -1,6 +1,5 @@
-// Package testkit holds what tests of every package share: the search for leaked goroutines, the length of the run, certificates and the
-// programs under test. Its own test walks the whole module and fails on what no linter sees: goroutines without an owner, packages without a
-// purpose.
+// Package testkit holds what the tests of every package share: the check for leaked goroutines, the marks that assign a
+// test to a tier, certificates, and the programs under test.
 //
 // It starts no goroutines, is imported by tests only, and imports nothing of Causeway.
 package testkit

@@ -11,9 +11,17 @@ import (
 	"testing"
 )
 
-// Build makes a program of the module: causeway, or causeway-worker, which may be called worker.
+// ProgramsVariable is the environment variable that names the directory in which test/cmd/suite built the programs.
+const ProgramsVariable = "CAUSEWAY_PROGRAMS"
+
+// Build puts a program of the module at a path: causeway, or causeway-worker, which may be called worker. It links to
+// the program that test/cmd/suite built if there is one.
 func Build(ctx context.Context, name, at string) error {
-	folder := "github.com/causeway-mirror/causeway/cmd/" + strings.TrimPrefix(name, "causeway-")
+	name = strings.TrimPrefix(name, "causeway-")
+	if dir := os.Getenv(ProgramsVariable); dir != "" && os.Link(filepath.Join(dir, name), at) == nil {
+		return nil
+	}
+	folder := "github.com/causeway-mirror/causeway/cmd/" + name
 	if out, err := exec.CommandContext(ctx, "go", "build", "-o", at, folder).CombinedOutput(); err != nil { //nolint:gosec // our own programs
 		return fmt.Errorf("build %s: %w\n%s", name, err, out)
 	}

@@ -101,6 +101,13 @@ func libsHome() (string, error) { return kafkad.Cache(os.Getenv("CAUSEWAY_KAFKA_
 // JDK returns the path of a program of the Java installation, such as java or javac: of JAVA_HOME if set, else of the search path.
 func JDK(program string) (string, error) { return kafkad.JDK(os.Getenv("JAVA_HOME"), program) }
 
+// briefJVMs is set by UseBriefJVMs.
+var briefJVMs bool //nolint:gochecknoglobals // a property of the process, like testing.Testing
+
+// UseBriefJVMs makes a program start servers as a test binary does: with less JIT compilation, which saves CPU time but
+// lowers the peak throughput. Call it before the first server starts.
+func UseBriefJVMs() { briefJVMs = true }
+
 // install is what servers of a Kafka release are run from. CAUSEWAY_KAFKA_LOG sets their log level.
 func install(version, role string, known classes) (kafkad.Install, error) {
 	java, err := JDK("java")
@@ -109,7 +116,7 @@ func install(version, role string, known classes) (kafkad.Install, error) {
 	}
 	libs, err := Libs(version)
 	return kafkad.Install{
-		Java: java, Libs: libs, LogLevel: os.Getenv("CAUSEWAY_KAFKA_LOG"), Brief: testing.Testing() && !testkit.Long(), Flags: known.flags(role),
+		Java: java, Libs: libs, LogLevel: os.Getenv("CAUSEWAY_KAFKA_LOG"), Brief: (testing.Testing() || briefJVMs) && !testkit.Long(), Flags: known.flags(role),
 	}, err
 }
 

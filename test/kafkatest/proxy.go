@@ -14,7 +14,8 @@ import (
 // a limit of throughput.
 const inFlight = 1 << 13
 
-// Proxy forwards TCP connections to one address and misbehaves on demand. It changes how bytes travel, never the bytes.
+// Proxy forwards TCP connections to one address and misbehaves on demand. It changes how bytes travel, and the bytes only
+// as rewrite.go describes.
 // All methods may be called at any time from any goroutine.
 type Proxy struct {
 	target string
@@ -28,7 +29,8 @@ type Proxy struct {
 	open  [2]chan struct{}   // guarded by mu; by direction; closed while bytes flow
 	ended bool               // guarded by mu
 
-	newest map[int16]int16 // guarded by mu; see LimitVersions
+	newest     map[int16]int16 // guarded by mu; see LimitVersions
+	brokerPort int             // guarded by mu; see advertiseInsteadOf
 }
 
 // Directions of a proxied connection.
@@ -164,7 +166,7 @@ func (p *Proxy) connect(client net.Conn) {
 	if !l.join(server) { // cut while dialing
 		return
 	}
-	fromClient, fromServer := p.limited(client, server)
+	fromClient, fromServer := p.rewriting(client, server)
 	var pumps sync.WaitGroup
 	pumps.Go(func() { p.pump(l, toServer, server, fromClient) })
 	pumps.Go(func() { p.pump(l, toClient, client, fromServer) })

@@ -2,123 +2,196 @@ package kafkatest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// shared is the servers that the tests of this binary use together. It is global because TestMain, which ends them, and the
-// tests, which use them, share nothing else.
+// serversVariable is the environment variable through which test binaries learn of servers that StartShared started.
+const serversVariable = "CAUSEWAY_SHARED_SERVERS"
+
+// zooKeeperKey names the shared ZooKeeper in the registry. A broker's key is its Kafka version.
+const zooKeeperKey = "zookeeper"
+
+// shared holds the servers that the tests of this process use together. It is global because TestMain, which stops
+// them, and the tests share nothing else.
 var shared registry //nolint:gochecknoglobals // see above
 
-type registry struct {
-	mu            sync.Mutex
-	clusters      map[string]*Cluster // guarded by mu; by version
-	zooKeeper     *ZooKeeper          // guarded by mu; nil until it is asked for
-	zooKeeperRoot string              // guarded by mu; its folder
+// server locates a shared server, which may belong to another process.
+type server struct {
+	Port int
+	Dir  string // holds its logs
 }
 
-// Shared returns a one-broker cluster of that release which all tests of the binary share: it starts at the first call and ends in
-// Main. A test must not stop or pause it, and must use topics and groups that no other test uses. There is a proxy before it for tests
-// that make trouble on the way to it, one at a time.
+type registry struct {
+	mu      sync.Mutex
+	servers map[string]func() (server, error) // guarded by mu; each function starts its server at most once
+	stops   []func() error                    // guarded by mu; of the servers that this process started
+}
+
+// Shared returns a one-broker cluster of that Kafka version. Under `make test` all packages share the broker; in a plain
+// `go test` it starts at the first call and stops in Main. A test must not reconfigure the broker and cannot stop it.
+// It must use topics and groups that no other test of the module uses (see Name), and select no others.
+//
+// The proxy (ProxyBootstrap, Broker(0).Proxy()) is private to this call, so link faults affect no other test.
 func Shared(t testing.TB, version string) *Cluster {
 	t.Helper()
-	Require(t)
-	c, err := shared.get(version)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(c.Logs())
-		}
-	})
+	s := useShared(t, version)
+	c := &Cluster{opts: Options{Version: version, Brokers: 1}}
+	b := &Broker{cluster: c, port: s.Port}
+	b.proxy = testProxy(t, b.Addr())
+	b.proxy.advertiseInsteadOf(s.Port)
+	c.brokers = []*Broker{b}
 	return c
 }
 
-func (r *registry) get(version string) (*Cluster, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if c := r.clusters[version]; c != nil {
-		return c, nil
-	}
-	c, err := Open(context.Background(), Options{Version: version, Proxy: true}) // the cluster outlives the test that asks first
-	if err != nil {
-		return nil, err
-	}
-	if r.clusters == nil {
-		r.clusters = map[string]*Cluster{}
-	}
-	r.clusters[version] = c
-	return c, nil
-}
-
-// SharedZooKeeper returns a ZooKeeper server that all tests of the binary share: it starts at the first call and ends in Main. A test must
-// not stop or pause it, and must keep to a chroot or names of its own. One that makes trouble on the way to it uses a NewProxy of its own.
+// SharedZooKeeper returns a ZooKeeper server that is shared like the broker of Shared. A test cannot stop it, and must
+// keep to a chroot or names of its own. Its Proxy is private to this call.
 func SharedZooKeeper(t testing.TB) *ZooKeeper {
 	t.Helper()
+	z := &ZooKeeper{port: useShared(t, zooKeeperKey).Port}
+	z.proxy = testProxy(t, z.Addr())
+	return z
+}
+
+// Name returns a name for a topic, group or Helix cluster that no other test uses. It consists of the test's name, the
+// process ID and the suffix, and contains only lower-case letters, digits and hyphens besides the suffix.
+func Name(t testing.TB, suffix string) string {
+	name := regexp.MustCompile(`[^a-z0-9]+`).ReplaceAllString(strings.ToLower(strings.TrimPrefix(t.Name(), "Test")), "-")
+	return fmt.Sprintf("%s-%d-%s", name, os.Getpid(), suffix)
+}
+
+func useShared(t testing.TB, key string) server {
+	t.Helper()
 	Require(t)
-	z, err := shared.getZooKeeper()
+	s, err := shared.get(key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(z.Tail())
+			t.Log((&process{Name: "shared " + key, Dir: s.Dir}).Tail())
 		}
 	})
-	return z
+	return s
 }
 
-func (r *registry) getZooKeeper() (z *ZooKeeper, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.zooKeeper != nil {
-		return r.zooKeeper, nil
+func testProxy(t testing.TB, target string) *Proxy {
+	t.Helper()
+	p, err := NewProxy(target)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if r.zooKeeperRoot == "" {
-		if r.zooKeeperRoot, err = newFolder(); err != nil {
-			return nil, err
+	t.Cleanup(func() { _ = p.Close() }) // never fails
+	return p
+}
+
+// StartShared starts the servers that most packages use: Kafka3, Kafka4 and ZooKeeper. It returns the environment entry
+// (NAME=value) that makes Shared and SharedZooKeeper use them in child processes. Call StopShared even after an error.
+func StartShared() (string, error) {
+	keys := []string{Kafka3, Kafka4, zooKeeperKey}
+	var wg sync.WaitGroup
+	for _, key := range keys {
+		wg.Go(func() { _, _ = shared.get(key) }) // the result is collected below
+	}
+	wg.Wait()
+	servers := map[string]server{}
+	for _, key := range keys {
+		s, err := shared.get(key)
+		if err != nil {
+			return "", err
 		}
+		servers[key] = s
 	}
-	r.zooKeeper, err = OpenZooKeeper(context.Background(), r.zooKeeperRoot) // it outlives the test that asks first
-	return r.zooKeeper, err
+	text, err := json.Marshal(servers)
+	return serversVariable + "=" + string(text), err
 }
 
-func (r *registry) close() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+// StopShared stops the shared servers that this process started and removes their data.
+func StopShared() error {
+	shared.mu.Lock()
+	defer shared.mu.Unlock()
 	var err error
-	if r.zooKeeper != nil {
-		err = r.zooKeeper.close()
-		r.zooKeeper = nil
+	for _, stop := range shared.stops {
+		err = errors.Join(err, stop())
 	}
-	if r.zooKeeperRoot != "" {
-		err = errors.Join(err, os.RemoveAll(r.zooKeeperRoot))
-		r.zooKeeperRoot = ""
-	}
-	for _, c := range r.clusters {
-		err = errors.Join(err, c.Close())
-	}
-	r.clusters = nil
+	shared.servers, shared.stops = nil, nil
 	return err
 }
 
-// Main is for TestMain of packages that use Shared or SharedZooKeeper: it runs the tests, ends the shared servers and fails if goroutines are left.
+func (r *registry) get(key string) (server, error) {
+	if text := os.Getenv(serversVariable); text != "" {
+		var inherited map[string]server
+		if err := json.Unmarshal([]byte(text), &inherited); err != nil {
+			return server{}, fmt.Errorf("parse %s: %w", serversVariable, err)
+		}
+		if s, ok := inherited[key]; ok {
+			return s, nil
+		}
+	}
+	r.mu.Lock()
+	if r.servers == nil {
+		r.servers = map[string]func() (server, error){}
+	}
+	if r.servers[key] == nil {
+		r.servers[key] = sync.OnceValues(func() (server, error) { return r.start(key) })
+	}
+	start := r.servers[key]
+	r.mu.Unlock()
+	return start()
+}
+
+func (r *registry) start(key string) (server, error) {
+	ctx := context.Background() // the server outlives the test that asks first
+	if key == zooKeeperKey {
+		root, err := newFolder()
+		if err != nil {
+			return server{}, err
+		}
+		z, err := OpenZooKeeper(ctx, root)
+		if err != nil {
+			return server{}, errors.Join(err, os.RemoveAll(root))
+		}
+		r.onStop(func() error { return errors.Join(z.close(), os.RemoveAll(root)) })
+		return server{Port: z.port, Dir: z.Dir}, nil
+	}
+	c, err := Open(ctx, Options{Version: key, Heap: "1g", Config: map[string]string{
+		// No test kills this broker, and it must not lose its session on a busy machine.
+		"zookeeper.session.timeout.ms": "60000",
+		"broker.session.timeout.ms":    "60000",
+	}})
+	if err != nil {
+		return server{}, err
+	}
+	r.onStop(c.Close)
+	return server{Port: c.brokers[0].port, Dir: c.brokers[0].Dir}, nil
+}
+
+func (r *registry) onStop(stop func() error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stops = append(r.stops, stop)
+}
+
+// Main is for TestMain of packages that use Shared or SharedZooKeeper: it runs the tests, stops the shared servers that
+// this process started, and fails if goroutines are left.
 func Main(m testkit.Runner) { testkit.Main(endShared{m}) }
 
-// endShared runs tests and ends the shared servers before the search for leaked goroutines.
+// endShared runs tests and stops the shared servers before the check for leaked goroutines.
 type endShared struct{ m testkit.Runner }
 
 // Run runs the tests and returns their exit code.
 func (e endShared) Run() int {
 	code := e.m.Run()
-	if err := shared.close(); err != nil {
-		fmt.Fprintln(os.Stderr, "end shared servers:", err)
+	if err := StopShared(); err != nil {
+		fmt.Fprintln(os.Stderr, "stop shared servers:", err)
 		code = max(code, 1)
 	}
 	return code

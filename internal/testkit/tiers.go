@@ -1,0 +1,41 @@
+package testkit
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// MarksVariable is the environment variable in which test/cmd/suite lists the marks, separated by commas, of the tests
+// that it selected. It is not set in a plain `go test`, which runs every test.
+const MarksVariable = "CAUSEWAY_TEST_MARKS"
+
+// Integration moves a test from `make test` to `make test-integration`, and skips it in short mode. Call it directly in
+// the body of a top-level test function, because test/cmd/suite finds the call in the source code.
+func Integration(t *testing.T) {
+	t.Helper()
+	checkMark(t, "Integration")
+	if testing.Short() {
+		t.Skip("integration tests do not run in short mode")
+	}
+}
+
+// Alone marks a test with a tight timing bound: its tier runs it last, while no other test uses the machine. Call it
+// directly in the body of a top-level test function, instead of t.Parallel.
+func Alone(t *testing.T) {
+	t.Helper()
+	checkMark(t, "Alone")
+}
+
+// checkMark fails a test whose mark the suite did not find, so that the test cannot run in the wrong tier unnoticed.
+func checkMark(t *testing.T, mark string) {
+	t.Helper()
+	if marks, set := os.LookupEnv(MarksVariable); set && !slices.Contains(strings.Split(marks, ","), mark) {
+		t.Fatalf("call testkit.%s directly in the body of a top-level test function, not in a subtest or helper", mark)
+	}
+}
+
+// Long says whether tests are to run at full length (CAUSEWAY_LONG=1, as make test-long sets it): longer chaos, more seeds, more
+// deaths. Without it, a test tries the same things fewer times; it never skips what it is named for.
+func Long() bool { return os.Getenv("CAUSEWAY_LONG") == "1" }

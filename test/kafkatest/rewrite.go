@@ -1,0 +1,157 @@
+package kafkatest
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"io"
+	"net"
+	"net/netip"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// LimitVersions makes the broker behind the proxy look older to clients that connect from now on: the newest version of each request
+// named is at most what the map says, and a request with a negative version does not exist. nil ends it.
+func (p *Proxy) LimitVersions(newest map[int16]int16) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.newest = newest
+}
+
+// advertiseInsteadOf makes the proxy replace the broker's port with its own in responses, so that clients keep using
+// the proxy although the broker has no listener for it. It works for plaintext connections only.
+func (p *Proxy) advertiseInsteadOf(port int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.brokerPort = port
+}
+
+// rewriter changes one response frame, which includes its size. version is that of the request.
+type rewriter func(frame []byte, version int16) []byte
+
+// rewriting wraps the two ends of a connection so that responses are changed as LimitVersions and advertiseInsteadOf ask.
+func (p *Proxy) rewriting(client, server net.Conn) (c, s net.Conn) {
+	rewriters := map[kmsg.Key]rewriter{}
+	p.mu.Lock()
+	if p.newest != nil {
+		rewriters[kmsg.ApiVersions] = limitVersions(p.newest)
+	}
+	if p.brokerPort != 0 {
+		replace := replacePort(p.brokerPort, int(netip.MustParseAddrPort(p.addr).Port()))
+		rewriters[kmsg.Metadata], rewriters[kmsg.FindCoordinator], rewriters[kmsg.DescribeCluster] = replace, replace, replace
+	}
+	p.mu.Unlock()
+	if len(rewriters) == 0 {
+		return client, server
+	}
+	pending := &sync.Map{} // correlation ID (uint32) to func([]byte) []byte
+	return &requestTap{Conn: client, in: bufio.NewReader(client), rewriters: rewriters, pending: pending},
+		&responseTap{Conn: server, in: bufio.NewReader(server), pending: pending}
+}
+
+// requestTap notes the requests whose responses are to be changed.
+type requestTap struct {
+	net.Conn
+
+	in        *bufio.Reader
+	rewriters map[kmsg.Key]rewriter
+	pending   *sync.Map
+	left      int // bytes of the current frame that were not read yet
+}
+
+// Read passes frames on unchanged.
+func (r *requestTap) Read(b []byte) (int, error) {
+	if r.left == 0 {
+		head, err := r.in.Peek(12)
+		if err != nil {
+			return 0, err
+		}
+		r.left = 4 + int(binary.BigEndian.Uint32(head))
+		if rewrite := r.rewriters[kmsg.Key(binary.BigEndian.Uint16(head[4:]))]; rewrite != nil {
+			version := int16(binary.BigEndian.Uint16(head[6:]))
+			r.pending.Store(binary.BigEndian.Uint32(head[8:]), func(frame []byte) []byte { return rewrite(frame, version) })
+		}
+	}
+	n, err := r.in.Read(b[:min(len(b), r.left)])
+	r.left -= n
+	return n, err
+}
+
+// responseTap changes the responses that requestTap noted.
+type responseTap struct {
+	net.Conn
+
+	in      *bufio.Reader
+	pending *sync.Map
+	left    int    // bytes of an unchanged frame that were not read yet
+	changed []byte // the rest of a changed frame
+}
+
+// Read passes all other frames on unchanged.
+func (r *responseTap) Read(b []byte) (int, error) {
+	if len(r.changed) == 0 && r.left == 0 {
+		if err := r.next(); err != nil {
+			return 0, err
+		}
+	}
+	if len(r.changed) > 0 {
+		n := copy(b, r.changed)
+		r.changed = r.changed[n:]
+		return n, nil
+	}
+	n, err := r.in.Read(b[:min(len(b), r.left)])
+	r.left -= n
+	return n, err
+}
+
+func (r *responseTap) next() error {
+	head, err := r.in.Peek(8)
+	if err != nil {
+		return err
+	}
+	size := 4 + int(binary.BigEndian.Uint32(head))
+	noted, _ := r.pending.LoadAndDelete(binary.BigEndian.Uint32(head[4:]))
+	rewrite, ok := noted.(func([]byte) []byte)
+	if !ok {
+		r.left = size
+		return nil
+	}
+	frame := make([]byte, size)
+	if _, err := io.ReadFull(r.in, frame); err != nil {
+		return err
+	}
+	r.changed = rewrite(frame)
+	return nil
+}
+
+// replacePort needs no decoding: in every version of these responses a broker's port follows its host as an int32.
+func replacePort(from, to int) rewriter {
+	encode := func(port int) []byte { return binary.BigEndian.AppendUint32([]byte("127.0.0.1"), uint32(port)) }
+	return func(frame []byte, _ int16) []byte { return bytes.ReplaceAll(frame, encode(from), encode(to)) }
+}
+
+// limitVersions leaves a response that it cannot decode unchanged. The header of ApiVersions is never flexible (KIP-511).
+func limitVersions(newest map[int16]int16) rewriter {
+	return func(frame []byte, version int16) []byte {
+		resp := kmsg.NewPtrApiVersionsResponse()
+		resp.Version = version
+		if err := resp.ReadFrom(frame[8:]); err != nil {
+			return frame
+		}
+		keys := resp.ApiKeys[:0]
+		for _, k := range resp.ApiKeys {
+			if most, ok := newest[k.ApiKey]; ok {
+				k.MaxVersion = min(k.MaxVersion, most)
+			}
+			if k.MaxVersion >= 0 {
+				keys = append(keys, k)
+			}
+		}
+		resp.ApiKeys = keys
+		out := resp.AppendTo(bytes.Clone(frame[:8]))
+		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
+		return out
+	}
+}
