@@ -52,7 +52,7 @@ const SavedVersion = 1
 func (t *Term) Save() Saved {
 	s := t.cluster.State()
 	out := Saved{Version: SavedVersion, Route: t.deps.Route.String(), Time: time.Now().UTC(), Topics: []SavedTopic{}, Excluded: []string{}, Draining: []string{}, BalancingOff: !s.Balancing}
-	for _, name := range s.names() {
+	for _, name := range s.TopicNames() {
 		topic := s.Topics[name]
 		saved := SavedTopic{Topic: name, Partitions: topic.Partitions, Owners: map[int32]string{}}
 		for p := range topic.Partitions {
@@ -151,7 +151,7 @@ func (s SavedTopic) check() error {
 func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 	return t.change(ctx, func(s *State) error {
 		if s.Torn[saved.Topic] {
-			return s.mirrored(saved.Topic)
+			return s.CheckTopic(saved.Topic)
 		}
 		if saved.Settings != nil && s.Settings[saved.Topic].IsZero() {
 			if err := t.cluster.Configure(ctx, saved.Topic, func(now *control.Topic) { *now = saved.Settings.Clone() }); err != nil {
@@ -185,7 +185,7 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 func (t *Term) restored(s *State, topic Topic, saved SavedTopic) (Topic, error) {
 	topic.Name, topic.Partitions = saved.Topic, max(topic.Partitions, saved.Partitions)
 	for p, owner := range saved.Owners {
-		if topic.Owner(p) == "" && s.Workers[owner].usable() {
+		if topic.Owner(p) == "" && s.Workers[owner].Usable() {
 			topic.Assigned[p] = map[string]string{owner: Online}
 		}
 	}
@@ -259,7 +259,7 @@ func (t *Term) backupFiles(saved Saved) map[string]any {
 	}
 	s := t.cluster.State()
 	ideals, views := []ideal{}, []view{}
-	for _, name := range s.names() {
+	for _, name := range s.TopicNames() {
 		ideals = append(ideals, ideal{Topic: name, Meta: s.Topics[name].Assigned})
 		views = append(views, view{Topic: name, Ideal: s.Topics[name].Assigned, External: s.Views[name]})
 	}

@@ -29,7 +29,7 @@ func (c *crew) observe(s *State, now time.Time) (joined, lost []string) {
 	defer c.mu.Unlock()
 	for id, w := range s.Workers {
 		was, known := c.members[id]
-		is := member{live: w.Live, usable: w.usable(), until: was.until}
+		is := member{live: w.Live, usable: w.Usable(), until: was.until}
 		switch {
 		case !c.started && w.Live:
 			is.until = now

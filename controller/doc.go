@@ -1,5 +1,5 @@
 // Package controller leads one route's cluster: which topics are mirrored, by which worker each of their partitions, and how far behind each
-// is. It writes ideal states; the Helix controller in room helix turns them into transitions of the workers.
+// is. It writes assignments to a coordination.Cluster, and the backend turns them into transitions of the workers.
 //
 // It promises:
 //   - only the leader acts, and all it knows it keeps in memory: adding a topic reads one topic's metadata and nothing else;

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -208,7 +208,7 @@ func (c *fakeCluster) Reset(_ context.Context, _, topic string, partitions ...in
 	defer c.mu.Unlock()
 	c.calls++
 	if c.refused {
-		return fmt.Errorf("reset: %w: not in state ERROR", helix.ErrRefused)
+		return fmt.Errorf("reset: %w: not in state ERROR", coordination.ErrNotFailed)
 	}
 	for _, p := range partitions {
 		c.resets = append(c.resets, route.Partition{Topic: topic, Partition: p})
@@ -222,6 +222,10 @@ func (c *fakeCluster) Campaign(ctx context.Context, lead func(ctx context.Contex
 
 func (*fakeCluster) Leader(context.Context) (Leader, error) {
 	return Leader{ID: "c1", Address: "http://c1"}, nil
+}
+
+func (*fakeCluster) Workers(context.Context) (map[string]coordination.Endpoint, error) {
+	return map[string]coordination.Endpoint{}, nil
 }
 
 // written counts the topics that were written.
@@ -317,7 +321,7 @@ func (p *fakePulse) silence(ids ...string) {
 func (c *fakeCluster) owners() map[string]int {
 	out := map[string]int{}
 	s := c.State()
-	for _, p := range s.partitions() {
+	for _, p := range s.Partitions() {
 		out[s.Topics[p.Topic].Owner(p.Partition)]++
 	}
 	return out

@@ -55,7 +55,7 @@ func (t *Term) firstTopics(ctx context.Context, s *State, source map[string]int3
 	if err != nil {
 		return nil, err
 	}
-	ranBefore := slices.ContainsFunc(s.names(), func(name string) bool { return started[name] })
+	ranBefore := slices.ContainsFunc(s.TopicNames(), func(name string) bool { return started[name] })
 	maps.DeleteFunc(first, func(name string, _ int32) bool {
 		_, mirrored := s.Topics[name]
 		return started[name] || ranBefore && !mirrored

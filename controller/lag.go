@@ -73,7 +73,7 @@ func (t *Term) measure(ctx context.Context) error {
 
 func (t *Term) takeLags(ctx context.Context) error {
 	state := t.cluster.State()
-	parts := state.partitions()
+	parts := state.Partitions()
 	// In the other order, records produced between the two requests would look held back.
 	logEnds, err := t.deps.Source.LogEnds(ctx, parts)
 	if err != nil {
@@ -366,7 +366,7 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 	if _, there := s.Topics[topic]; topic != "" && !there {
 		return 0, false, &control.NotFoundError{What: "topic", Name: topic}
 	}
-	parts := slices.DeleteFunc(s.partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
+	parts := slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
 	// The checkpoints are read first. One that is past a log end offset listed later proves that the log has shrunk.
 	stored, err := t.deps.Positions.Load(ctx, parts)
 	if err != nil {

@@ -6,37 +6,12 @@ import (
 	"fmt"
 
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // What operators ask of topics and partitions is written into the cluster's tree. The workers follow it there: settings hold for whoever runs a
 // partition, a command is carried out by the one who does, and removed by him.
-
-// mirrored says whether a topic is there.
-func (s *State) mirrored(topic string) error {
-	if _, ok := s.Topics[topic]; ok {
-		return nil
-	}
-	if s.Torn[topic] {
-		return &control.InvalidError{Key: "topic", Value: topic, Reason: "its ideal state in ZooKeeper can't be read: repair it, or remove the topic and add it again"}
-	}
-	return &control.NotFoundError{What: "topic", Name: topic}
-}
-
-// has says whether a partition is there.
-func (s *State) has(p route.Partition) error {
-	if s.Torn[p.Topic] {
-		return s.mirrored(p.Topic)
-	}
-	if topic, ok := s.Topics[p.Topic]; !ok || p.Partition < 0 || p.Partition >= topic.Partitions {
-		return &control.NotFoundError{What: "partition", Name: p.String()}
-	}
-	return nil
-}
-
-// Paused says whether a topic as a whole is paused.
-func (s *State) Paused(topic string) bool { return s.Settings[topic].Paused }
 
 // PauseTopic stops the mirroring of all partitions of a topic where they are, or lets them go on; those that are taken off by themselves stay so.
 // *NotFoundError.
@@ -54,7 +29,7 @@ func (t *Term) LimitTopic(ctx context.Context, topic string, l control.Limits) e
 
 // LimitPartition bounds what is taken of a partition. *NotFoundError, *InvalidError.
 func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l control.Limits) error {
-	if err := t.cluster.State().has(p); err != nil {
+	if err := t.cluster.State().CheckPartition(p); err != nil {
 		return err
 	}
 	if err := l.Validate(); err != nil {
@@ -70,7 +45,7 @@ func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l control.
 // configure changes what holds for a topic. In turn with others, so that none of it outlives a topic that is just deleted.
 func (t *Term) configure(ctx context.Context, topic string, change func(*control.Topic)) error {
 	return t.change(ctx, func(s *State) error {
-		if err := s.mirrored(topic); err != nil {
+		if err := s.CheckTopic(topic); err != nil {
 			return err
 		}
 		return t.cluster.Configure(ctx, topic, change)
@@ -80,7 +55,7 @@ func (t *Term) configure(ctx context.Context, topic string, change func(*control
 // Reset has the position of a partition set by whoever runs it. Where the source is known an offset beyond its end is refused; what else is out of
 // range the worker refuses, with an event. *NotFoundError, *InvalidError.
 func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) error {
-	if err := t.cluster.State().has(p); err != nil {
+	if err := t.cluster.State().CheckPartition(p); err != nil {
 		return err
 	}
 	if at, ok := to.Offset(); ok && t.deps.Source != nil {
@@ -98,13 +73,13 @@ func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) e
 // Retry has a partition that stands still tried at once by whoever runs it, and brings it out of ERROR. *NotFoundError.
 func (t *Term) Retry(ctx context.Context, p route.Partition) error {
 	s := t.cluster.State()
-	if err := s.has(p); err != nil {
+	if err := s.CheckPartition(p); err != nil {
 		return err
 	}
 	topic := s.Topics[p.Topic]
 	if owner := topic.Owner(p.Partition); s.Views[p.Topic][p.Partition][owner] == Failed {
 		// Refused: it is not in ERROR any more, or about to leave it.
-		if err := t.cluster.Reset(ctx, owner, p.Topic, p.Partition); err != nil && !errors.Is(err, helix.ErrRefused) {
+		if err := t.cluster.Reset(ctx, owner, p.Topic, p.Partition); err != nil && !errors.Is(err, coordination.ErrNotFailed) {
 			return fmt.Errorf("bring %s out of ERROR on %s: %w", p, owner, err)
 		}
 	}
@@ -114,7 +89,7 @@ func (t *Term) Retry(ctx context.Context, p route.Partition) error {
 // command leaves a command for whoever runs the partition.
 func (t *Term) command(ctx context.Context, p route.Partition, c control.Command) error {
 	return t.change(ctx, func(s *State) error {
-		if err := s.has(p); err != nil {
+		if err := s.CheckPartition(p); err != nil {
 			return err
 		}
 		return t.cluster.Command(ctx, p, c)

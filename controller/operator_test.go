@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -146,48 +145,4 @@ func TestPausedTopicIsNotStuck(t *testing.T) {
 		pass(time.Hour)
 		require.NotEqual(t, owner, r.cluster.State().Topics["orders"].Owner(0), "the test proves nothing: it does not count as stuck")
 	})
-}
-
-// TestWishesStandInTheTree: what operators ask is written where workers look for it, by the leader alone, and outlives the term.
-func TestWishesStandInTheTree(t *testing.T) {
-	r := newStand(t)
-	ctx := t.Context()
-	term := r.start(t)
-	require.NoError(t, term.Add(ctx, "orders", 2))
-	require.NoError(t, term.PauseTopic(ctx, "orders", true))
-	require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{RecordsPerSecond: 5}))
-	record, _, err := r.session.GetRecord(ctx, r.cluster.Property("causeway", "topics", "orders"), nil)
-	require.NoError(t, err)
-	require.Equal(t, "orders", record.ID)
-	require.Equal(t, map[string]string{"paused": "true"}, record.Simple)
-	require.Equal(t, map[string]map[string]string{"1": {"records_per_second": "5"}}, record.Map)
-
-	command := func() map[string]string {
-		record, _, err := r.session.GetRecord(ctx, r.cluster.Property("causeway", "commands", "orders", "0"), nil)
-		require.NoError(t, err)
-		return record.Simple
-	}
-	require.NoError(t, term.Retry(ctx, part("orders", 0)))
-	require.Equal(t, map[string]string{"command": "retry"}, command())
-	require.NoError(t, term.Reset(ctx, part("orders", 0), place(t, "7")))
-	require.NoError(t, term.Retry(ctx, part("orders", 0)))
-	require.Equal(t, map[string]string{"command": "reset", "to": "7"}, command(), "a retry does not replace a reset")
-
-	// others leave what they like
-	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property("causeway", "topics", "cut"), []byte("{")))
-	h := &helixCluster{term: term.cluster.(*helixCluster).term, cluster: r.cluster, log: term.deps.Log}
-	require.NoError(t, h.readSettings(ctx))
-	require.Equal(t, term.State().Settings, h.settings, "the next leader reads the same")
-
-	require.NoError(t, term.Delete(ctx, "orders"))
-	require.Empty(t, term.State().Settings)
-	for _, folder := range []string{"topics", "commands"} {
-		there, _, err := r.session.Exists(ctx, r.cluster.Property("causeway", folder, "orders"), nil)
-		require.NoError(t, err)
-		require.False(t, there, "a topic that is added again begins without them")
-	}
-	_, err = r.session.Set(ctx, r.cluster.Property("causeway", "epoch"), nil, helix.AnyVersion) // as an election does
-	require.NoError(t, err)
-	require.ErrorIs(t, term.cluster.Configure(ctx, "late", func(t *control.Topic) { t.Paused = true }), control.ErrNotLeader)
-	require.ErrorIs(t, term.cluster.Command(ctx, part("late", 0), control.Command{}), control.ErrNotLeader)
 }

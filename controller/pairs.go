@@ -33,18 +33,18 @@ func (c *pairs) completed(topics []Topic) []Topic {
 		return topics
 	}
 	s := c.State()
-	busy := s.held()
+	busy := held(s)
 	out := make([]Topic, len(topics))
 	for i, topic := range topics {
 		if out[i] = topic; concerned(topic) {
-			out[i] = s.paired(topic, c.replicas(topic.Name) > 1, busy)
+			out[i] = paired(s, topic, c.replicas(topic.Name) > 1, busy)
 		}
 	}
 	return out
 }
 
 // held counts what each worker has, as owner or standby.
-func (s *State) held() map[string]int {
+func held(s *State) map[string]int {
 	busy := map[string]int{}
 	for _, topic := range s.Topics {
 		for _, workers := range topic.Assigned {
@@ -58,7 +58,7 @@ func (s *State) held() map[string]int {
 
 // paired gives each partition of a topic that is mirrored a standby, if a worker is there, or with on false takes them away. One that has a standby
 // which can work keeps it; else who had the partition before goes before all others, and then who has least, by busy, which is kept up to date.
-func (s *State) paired(topic Topic, on bool, busy map[string]int) Topic {
+func paired(s *State, topic Topic, on bool, busy map[string]int) Topic {
 	before := s.Topics[topic.Name]
 	topic = topic.Clone()
 	first := map[int32]string{}
@@ -67,7 +67,7 @@ func (s *State) paired(topic Topic, on bool, busy map[string]int) Topic {
 		state := topic.Assigned[p][owner]
 		second := ""
 		if on && state == Online {
-			second = s.second(topic, before, route.Partition{Topic: topic.Name, Partition: p}, owner, busy)
+			second = standbyFor(s, topic, before, route.Partition{Topic: topic.Name, Partition: p}, owner, busy)
 		}
 		topic.Assigned[p] = map[string]string{owner: state}
 		if second != "" {
@@ -80,9 +80,9 @@ func (s *State) paired(topic Topic, on bool, busy map[string]int) Topic {
 	return topic
 }
 
-// second is who stands by for a partition; empty if nobody can.
-func (s *State) second(topic, before Topic, p route.Partition, owner string, busy map[string]int) string {
-	can := func(id string) bool { return id != owner && s.Workers[id].usable() }
+// standbyFor is who stands by for a partition; empty if nobody can.
+func standbyFor(s *State, topic, before Topic, p route.Partition, owner string, busy map[string]int) string {
+	can := func(id string) bool { return id != owner && s.Workers[id].Usable() }
 	had := before.Owner(p.Partition)
 	for _, workers := range []map[string]string{topic.Assigned[p.Partition], before.Assigned[p.Partition]} {
 		for _, id := range slices.Sorted(maps.Keys(workers)) {
@@ -103,7 +103,7 @@ func (s *State) second(topic, before Topic, p route.Partition, owner string, bus
 
 // promoted is the state with standbys in the place of owners that can't work, but for those that are waited for; changed are the topics of which that,
 // a standby that is missing, or that they shall have none any more, must be written.
-func (s *State) promoted(replicas func(topic string) int, waits func(worker string) bool) (next *State, changed map[string]Topic) {
+func promoted(s *State, replicas func(topic string) int, waits func(worker string) bool) (next *State, changed map[string]Topic) {
 	changed = map[string]Topic{}
 	for name, topic := range s.Topics {
 		if replicas(name) < 2 {
@@ -112,7 +112,7 @@ func (s *State) promoted(replicas func(topic string) int, waits func(worker stri
 			}
 			continue
 		}
-		fixed, whole := s.replaced(topic, waits)
+		fixed, whole := replaced(s, topic, waits)
 		if !whole {
 			changed[name] = fixed
 		}
@@ -124,7 +124,7 @@ func (s *State) promoted(replicas func(topic string) int, waits func(worker stri
 	copied.Topics = maps.Clone(s.Topics)
 	maps.Copy(copied.Topics, changed)
 	for name, topic := range changed { // where nobody is there to stand by, nothing changes
-		if done := s.paired(topic, replicas(name) > 1, s.held()); done.sameWorkers(s.Topics[name]) {
+		if done := paired(s, topic, replicas(name) > 1, held(s)); sameWorkers(done, s.Topics[name]) {
 			delete(changed, name)
 		}
 	}
@@ -132,16 +132,16 @@ func (s *State) promoted(replicas func(topic string) int, waits func(worker stri
 }
 
 // replaced is a topic with standbys in the place of owners that can't work and are not waited for; whole says that nothing of it is to be written.
-func (s *State) replaced(topic Topic, waits func(worker string) bool) (fixed Topic, whole bool) {
+func replaced(s *State, topic Topic, waits func(worker string) bool) (fixed Topic, whole bool) {
 	fixed, whole = topic.Clone(), true
 	for p, workers := range topic.Assigned {
 		owner := topic.Owner(p)
-		usable := s.Workers[owner].usable()
+		usable := s.Workers[owner].Usable()
 		for id := range workers {
-			if id != owner && !usable && s.Workers[id].usable() && !waits(owner) {
+			if id != owner && !usable && s.Workers[id].Usable() && !waits(owner) {
 				fixed.First[p], whole = id, false
 			}
-			whole = whole && (id == owner || s.Workers[id].usable())
+			whole = whole && (id == owner || s.Workers[id].Usable())
 		}
 		whole = whole && (len(workers) > 1 || topic.Off(p))
 	}
@@ -149,7 +149,7 @@ func (s *State) replaced(topic Topic, waits func(worker string) bool) (fixed Top
 }
 
 // sameWorkers says that each partition has the same workers, and the same of them as owner.
-func (t Topic) sameWorkers(o Topic) bool {
+func sameWorkers(t, o Topic) bool {
 	for p := range max(t.Partitions, o.Partitions) {
 		if !maps.Equal(t.Assigned[p], o.Assigned[p]) || t.Owner(p) != o.Owner(p) {
 			return false

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
 // crewOf are workers that can take partitions, but for those named with a "-" before.
@@ -56,7 +54,7 @@ func TestHotStandbyIsGiven(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			s := &State{Topics: map[string]Topic{"hot": row.before}, Workers: row.workers}
-			got := s.paired(row.now, true, s.held())
+			got := paired(s, row.now, true, held(s))
 			require.Equal(t, row.owner, got.Owner(0))
 			want := map[string]string{row.owner: Online}
 			if row.standby != "" {
@@ -68,29 +66,29 @@ func TestHotStandbyIsGiven(t *testing.T) {
 	off := hot("a", "")
 	off.Assigned[0]["a"] = Offline
 	s := &State{Topics: map[string]Topic{}, Workers: crewOf("a", "b")}
-	require.Len(t, s.paired(off, true, s.held()).Assigned[0], 1, "a partition that is taken off has a standby")
-	require.Len(t, s.paired(hot("a", "b"), false, s.held()).Assigned[0], 1, "a topic that shall have none keeps its standbys")
+	require.Len(t, paired(s, off, true, held(s)).Assigned[0], 1, "a partition that is taken off has a standby")
+	require.Len(t, paired(s, hot("a", "b"), false, held(s)).Assigned[0], 1, "a topic that shall have none keeps its standbys")
 }
 
 // TestHotStandbyTakesThePlaceOfAnOwnerThatIsGone decides who owns a pair of which one is gone.
 func TestHotStandbyTakesThePlaceOfAnOwnerThatIsGone(t *testing.T) {
 	t.Parallel()
 	s := &State{Topics: map[string]Topic{"hot": hot("a", "c")}, Workers: crewOf("-a", "b", "c")}
-	next, changed := s.promoted(twoOf, nobodyIsWaitedFor)
+	next, changed := promoted(s, twoOf, nobodyIsWaitedFor)
 	require.Equal(t, "c", next.Topics["hot"].Owner(0))
 	require.Equal(t, []string{"hot"}, slices.Collect(maps.Keys(changed)))
 	require.Equal(t, "a", s.Topics["hot"].Owner(0), "a state was changed")
-	next, _ = s.promoted(twoOf, func(string) bool { return true })
+	next, _ = promoted(s, twoOf, func(string) bool { return true })
 	require.Equal(t, "a", next.Topics["hot"].Owner(0), "an owner that is waited for was replaced")
 
 	s.Workers = crewOf("a", "b", "c")
-	_, changed = s.promoted(twoOf, nobodyIsWaitedFor)
+	_, changed = promoted(s, twoOf, nobodyIsWaitedFor)
 	require.Empty(t, changed, "what is well is written again")
 	s.Topics["hot"] = hot("a", "")
-	_, changed = s.promoted(twoOf, nobodyIsWaitedFor)
+	_, changed = promoted(s, twoOf, nobodyIsWaitedFor)
 	require.Len(t, changed, 1, "a standby lacks, and nobody gives one")
 	s.Workers = crewOf("a")
-	_, changed = s.promoted(twoOf, nobodyIsWaitedFor)
+	_, changed = promoted(s, twoOf, nobodyIsWaitedFor)
 	require.Empty(t, changed, "there is nobody, and it is written again and again")
 }
 
@@ -101,26 +99,11 @@ func TestHotStandbyEndsWithItsSetting(t *testing.T) {
 	others.Name, others.First = "others", nil
 	s := &State{Topics: map[string]Topic{"hot": hot("b", "a"), "others": others}, Workers: crewOf("a", "b")}
 	oneOf := func(string) int { return 1 }
-	next, changed := s.promoted(oneOf, nobodyIsWaitedFor)
+	next, changed := promoted(s, oneOf, nobodyIsWaitedFor)
 	require.Equal(t, []string{"hot"}, slices.Collect(maps.Keys(changed)))
-	done := next.paired(changed["hot"], false, next.held())
+	done := paired(next, changed["hot"], false, held(next))
 	require.Equal(t, Assignment{0: {"b": Online}}, done.Assigned)
 	s.Topics["hot"] = done
-	_, changed = s.promoted(oneOf, nobodyIsWaitedFor)
+	_, changed = promoted(s, oneOf, nobodyIsWaitedFor)
 	require.Empty(t, changed, "it is written again and again")
-}
-
-// TestRecordOfATopicWithoutStandbysStaysAsItIs writes records with and without pairs.
-func TestRecordOfATopicWithoutStandbysStaysAsItIs(t *testing.T) {
-	t.Parallel()
-	r := helix.NewIdealState("hot", 1, 1).Record
-	before := r.Clone()
-	setOrder(r, hot("a", ""))
-	require.Equal(t, before, r)
-	setOrder(r, hot("b", "a"))
-	require.Equal(t, []string{"b", "a"}, r.List["0"])
-	require.Equal(t, "2", r.Simple["REPLICAS"])
-	setOrder(r, hot("b", ""))
-	require.Empty(t, r.List)
-	require.Equal(t, "1", r.Simple["REPLICAS"])
 }

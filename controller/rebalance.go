@@ -93,13 +93,13 @@ func (t *Term) rebalance(ctx context.Context, atOnce bool) (int, error) {
 	moved := 0
 	began := time.Now()
 	err := t.change(ctx, func(s *State) error {
-		if !s.moves() {
+		if !s.MovesAllowed() {
 			return nil
 		}
 		spilled := t.spilled(s)
 		var standbys map[string]Topic // whose standbys change
 		if t.cfg.Replicas != nil {
-			s, standbys = s.promoted(t.cfg.Replicas, func(worker string) bool {
+			s, standbys = promoted(s, t.cfg.Replicas, func(worker string) bool {
 				return len(spilled[worker]) > 0 || !atOnce && t.crew.waits(worker, time.Now())
 			})
 		}
@@ -231,7 +231,7 @@ func (t *Term) workers(s *State, atOnce bool) ([]assign.Worker, assign.Options) 
 		if !atOnce && !owners[id] && t.crew.waits(id, now) {
 			continue
 		}
-		if w.usable() {
+		if w.Usable() {
 			usable++
 		}
 		_, quiet := silent[id]
@@ -277,7 +277,7 @@ func (t *Term) spilled(s *State) map[string]map[route.Partition]bool {
 func (t *Term) weighed(s *State) []assign.Partition {
 	now := time.Now()
 	rate := t.rates.Load()
-	parts := s.partitions()
+	parts := s.Partitions()
 	out := make([]assign.Partition, 0, len(parts))
 	for _, p := range parts {
 		topic := s.Topics[p.Topic]

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -81,7 +81,7 @@ func (t *Term) reset(ctx context.Context, worker, topic string, partitions []int
 	switch {
 	case err == nil:
 		t.deps.Log.Warn("partitions in ERROR were reset", "topic", topic, "partitions", partitions, "worker", worker)
-	case errors.Is(err, helix.ErrRefused) && len(partitions) > 1:
+	case errors.Is(err, coordination.ErrNotFailed) && len(partitions) > 1:
 		for _, p := range partitions {
 			t.reset(ctx, worker, topic, []int32{p})
 		}

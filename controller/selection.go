@@ -39,7 +39,7 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, excl
 		}
 	}
 	lists := discovery.Lists
-	lists.Added = selection.Entries(mirroredKey, s.names()...)
+	lists.Added = selection.Entries(mirroredKey, s.TopicNames()...)
 	problems := lists.Check(selection.Source{Topics: names, Refusal: func(topic string) string { return excluded[topic] }})
 	selection.ExplainHidden(ctx, problems, t.deps.Source.HiddenTopics)
 	t.problems.Update(t.deps.Events, slices.Concat(incomplete, problems))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/assign"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
@@ -16,21 +17,18 @@ import (
 // legalTopic is what Kafka accepts as a topic's name.
 var legalTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
-// mostPartitions is far beyond what a cluster holds and keeps a mistyped number from filling ZooKeeper.
-const mostPartitions = 100_000
-
 func checkTopic(topic string, partitions int32) error {
 	if !legalTopic.MatchString(topic) || topic == "." || topic == ".." {
 		return &control.InvalidError{Key: "topic", Value: topic, Reason: "is no legal topic name"}
 	}
-	if partitions < 0 || partitions > mostPartitions {
+	if partitions < 0 || partitions > coordination.MaxPartitions {
 		return &control.InvalidError{Key: "partitions", Value: partitions, Reason: "must be 0 to 100000"}
 	}
 	return nil
 }
 
 // Topics lists the topics that are mirrored, in order.
-func (t *Term) Topics() []string { return t.cluster.State().names() }
+func (t *Term) Topics() []string { return t.cluster.State().TopicNames() }
 
 // State is the cluster as last seen.
 func (t *Term) State() *State { return t.cluster.State() }
@@ -105,7 +103,7 @@ func (t *Term) create(ctx context.Context, s *State, topics ...Topic) error {
 			return &control.ExistsError{Topic: topic.Name}
 		}
 		if s.Torn[topic.Name] {
-			return s.mirrored(topic.Name)
+			return s.CheckTopic(topic.Name)
 		}
 	}
 	return t.cluster.Create(ctx, t.place(s, topics)...)
@@ -141,7 +139,7 @@ func (t *Term) Expand(ctx context.Context, name string, partitions int32) error 
 		return err
 	}
 	return t.change(ctx, func(s *State) error {
-		if err := s.mirrored(name); err != nil {
+		if err := s.CheckTopic(name); err != nil {
 			return err
 		}
 		topic := s.Topics[name]
@@ -182,7 +180,7 @@ func (t *Term) Exclude(ctx context.Context, name string, on bool) error {
 // worker is there to note it at.
 func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 	return t.change(ctx, func(s *State) error {
-		if err := s.has(p); err != nil {
+		if err := s.CheckPartition(p); err != nil {
 			return err
 		}
 		topic := s.Topics[p.Topic]
@@ -206,7 +204,7 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 // Off lists the partitions that are taken off, in order.
 func (t *Term) Off() []route.Partition {
 	s := t.cluster.State()
-	return slices.DeleteFunc(s.partitions(), func(p route.Partition) bool { return !s.Topics[p.Topic].Off(p.Partition) })
+	return slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return !s.Topics[p.Topic].Off(p.Partition) })
 }
 
 // Move brings a partition to a worker and pins it there, so that no balance takes it away. While that worker drains, is disabled or gone others
@@ -214,7 +212,7 @@ func (t *Term) Off() []route.Partition {
 // *NotFoundError, *InvalidError.
 func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error {
 	return t.change(ctx, func(s *State) error {
-		if err := s.has(p); err != nil {
+		if err := s.CheckPartition(p); err != nil {
 			return err
 		}
 		topic := s.Topics[p.Topic]
@@ -224,7 +222,7 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 			return t.cluster.Pin(ctx, p, "")
 		case !ok:
 			return &control.NotFoundError{What: "worker", Name: worker}
-		case !w.usable():
+		case !w.Usable():
 			return &control.InvalidError{Key: "worker", Value: worker, Reason: "can't take partitions at the moment"}
 		case !t.silent()[worker].IsZero():
 			return &control.InvalidError{Key: "worker", Value: worker, Reason: "does not answer"}

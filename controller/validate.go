@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
 // Validation compares ideal states with external views.
@@ -39,7 +38,7 @@ func validation(s *State) Validation {
 					v.Online++
 				case Offline:
 					v.Offline++
-				case string(helix.Error):
+				case Failed:
 					v.Error++
 				}
 			}
@@ -65,7 +64,7 @@ func (t *Term) Compare(ctx context.Context) (Discrepancy, error) {
 	if len(s.Topics) == 0 {
 		return d, nil
 	}
-	counts, err := t.deps.Source.Counts(ctx, s.names()...)
+	counts, err := t.deps.Source.Counts(ctx, s.TopicNames()...)
 	if err != nil {
 		return d, fmt.Errorf("list the source's topics: %w", err)
 	}

@@ -23,7 +23,7 @@ func (t *Term) Drain(ctx context.Context, worker string, on bool) error {
 }
 
 // Balancing says whether partitions may move.
-func (t *Term) Balancing() bool { return t.cluster.State().moves() }
+func (t *Term) Balancing() bool { return t.cluster.State().MovesAllowed() }
 
 // SetBalancing turns the moving of partitions on or off; what nobody mirrored meanwhile is placed when it is on again.
 func (t *Term) SetBalancing(ctx context.Context, on bool) error {
@@ -48,7 +48,7 @@ type Load struct {
 func (t *Term) Loads() []Load {
 	s := t.cluster.State()
 	owned := map[string][]route.Partition{}
-	for _, p := range s.partitions() {
+	for _, p := range s.Partitions() {
 		if owner := s.Topics[p.Topic].Owner(p.Partition); owner != "" {
 			owned[owner] = append(owned[owner], p)
 		}
@@ -56,7 +56,7 @@ func (t *Term) Loads() []Load {
 	_, options := t.workers(s, true)
 	active := 0
 	for id := range owned {
-		if s.Workers[id].usable() {
+		if s.Workers[id].Usable() {
 			active++
 		}
 	}
@@ -64,7 +64,7 @@ func (t *Term) Loads() []Load {
 	for _, id := range slices.Sorted(maps.Keys(s.Workers)) {
 		w := s.Workers[id]
 		l := Load{Worker: w, Partitions: owned[id]}
-		if options.MaxActive > 0 && len(owned[id]) == 0 && w.usable() {
+		if options.MaxActive > 0 && len(owned[id]) == 0 && w.Usable() {
 			if l.Standby = active >= options.MaxActive; !l.Standby {
 				active++
 			}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -120,7 +120,7 @@ func (b *beginners) ask(ctx context.Context) {
 	asking.Wait()
 }
 
-func (b *beginners) askOne(ctx context.Context, worker, topic string, at controller.Whereabouts) {
+func (b *beginners) askOne(ctx context.Context, worker, topic string, at coordination.Endpoint) {
 	var list api.List[api.Partition]
 	query := url.Values{"topic": {topic}, "limit": {strconv.Itoa(pageSize)}}
 	header, err := getJSON(ctx, b.client, at.Address+"/api/v1/partitions?"+query.Encode(), &list)

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/httpd"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
@@ -36,7 +37,7 @@ type service struct {
 	settings   settings
 	log        hclog.Logger
 	listener   net.Listener
-	helix      *controller.Helix
+	helix      *zookeeper.Coordinator
 	peers      *http.Transport // the way to the APIs of workers and other controllers
 	kafkas     []*kafka
 	positions  *zk.Store
@@ -89,7 +90,7 @@ func (v *service) assemble(ctx context.Context) error {
 	if s.coordination.Overlap {
 		s.coordination.Begun = func(topic, partition, worker string) bool { return v.beginners.Begun(topic, partition, worker) }
 	}
-	v.helix = controller.NewHelix(s.coordination, v.address(), v.log.Named("helix"), labelled)
+	v.helix = zookeeper.NewCoordinator(s.coordination, v.address(), v.log.Named("helix"), labelled)
 	v.peers = api.NewPeers(s.server.TLS.CAFile)
 	workerClient := &http.Client{Timeout: workerTimeout, Transport: api.WithToken(v.peers, httpd.Config(s.server))}
 	workers := newCrew(v.helix, workerClient, v.log.Named("workers"))

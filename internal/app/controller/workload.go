@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -31,9 +32,9 @@ const (
 	windowBehind  = 10 * time.Minute
 )
 
-// directory knows where the workers' APIs are; controller.Helix is one.
+// directory knows where the workers' APIs are; a coordination.Coordinator is one.
 type directory interface {
-	Workers(ctx context.Context) (map[string]controller.Whereabouts, error)
+	Workers(ctx context.Context) (map[string]coordination.Endpoint, error)
 }
 
 // crew asks the workers what they do.
@@ -174,7 +175,7 @@ func (c *crew) quiet(id string) time.Duration {
 }
 
 // ask asks workers at once and compares with what was seen last.
-func (c *crew) ask(ctx context.Context, addresses map[string]controller.Whereabouts) (*sight, []error) {
+func (c *crew) ask(ctx context.Context, addresses map[string]coordination.Endpoint) (*sight, []error) {
 	var (
 		mu     sync.Mutex
 		now    = &sight{parts: map[route.Partition]reports{}, answered: map[string]time.Time{}, silent: map[string]time.Time{}, excluded: map[string]string{}}
@@ -229,7 +230,7 @@ func (c *crew) ask(ctx context.Context, addresses map[string]controller.Whereabo
 var errSuccessor = errors.New("another process answers at its address")
 
 // pages reads all pages of a worker's list.
-func pages[T any](ctx context.Context, client *http.Client, at controller.Whereabouts, path string) ([]T, error) {
+func pages[T any](ctx context.Context, client *http.Client, at coordination.Endpoint, path string) ([]T, error) {
 	var all []T
 	after := ""
 	for {

@@ -15,16 +15,17 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // addresses are workers' APIs by id.
 type addresses map[string]string
 
-func (a addresses) Workers(context.Context) (map[string]controller.Whereabouts, error) {
-	out := map[string]controller.Whereabouts{}
+func (a addresses) Workers(context.Context) (map[string]coordination.Endpoint, error) {
+	out := map[string]coordination.Endpoint{}
 	for id, address := range a {
-		out[id] = controller.Whereabouts{Address: address, Session: "session-" + id}
+		out[id] = coordination.Endpoint{Address: address, Session: "session-" + id}
 	}
 	return out, nil
 }

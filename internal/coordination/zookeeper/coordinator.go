@@ -1,4 +1,4 @@
-package controller
+package zookeeper
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
@@ -28,8 +29,8 @@ const (
 	fieldWorker       = "worker"
 )
 
-// Helix is the Coordinator over ZooKeeper.
-type Helix struct {
+// Coordinator implements coordination.Coordinator with a Helix controller.
+type Coordinator struct {
 	cfg     helix.ControllerConfig
 	address string
 	log     hclog.Logger
@@ -44,24 +45,24 @@ type Helix struct {
 	trouble    error // why the cluster could not be set up at the last attempt
 }
 
-// NewHelix gives a coordinator that does nothing until Campaign. address is the base URL under which others reach this controller's API. The
+// NewCoordinator gives a coordinator that does nothing until Campaign. address is the base URL under which others reach this controller's API. The
 // config must be valid.
-func NewHelix(cfg helix.ControllerConfig, address string, log hclog.Logger, reg prometheus.Registerer) *Helix {
-	h := &Helix{cfg: cfg, address: address, log: log, reg: reg, connecting: make(chan struct{}, 1)}
+func NewCoordinator(cfg helix.ControllerConfig, address string, log hclog.Logger, reg prometheus.Registerer) *Coordinator {
+	h := &Coordinator{cfg: cfg, address: address, log: log, reg: reg, connecting: make(chan struct{}, 1)}
 	h.cfg.Waiting = h.suffer
 	h.connecting <- struct{}{}
 	return h
 }
 
 // suffer notes why ZooKeeper can't be reached.
-func (h *Helix) suffer(trouble error) {
+func (h *Coordinator) suffer(trouble error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.trouble = trouble
 }
 
 // Close ends what Leader and Workers use.
-func (h *Helix) Close() {
+func (h *Coordinator) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.closed = true
@@ -79,8 +80,8 @@ const (
 	setUpPatience = 10 * time.Second
 )
 
-// Campaign implements Coordinator. It waits for ZooKeeper for as long as it takes, and makes the cluster if it is not there.
-func (h *Helix) Campaign(ctx context.Context, lead func(ctx context.Context, c Cluster) error) error {
+// Campaign implements coordination.Coordinator. It waits for ZooKeeper for as long as it takes, and makes the cluster if it is not there.
+func (h *Coordinator) Campaign(ctx context.Context, lead func(ctx context.Context, c coordination.Cluster) error) error {
 	pause := backoff.New(setUpBase, setUpLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	for denied := false; ; {
 		err := h.setUp(ctx)
@@ -107,7 +108,7 @@ func (h *Helix) Campaign(ctx context.Context, lead func(ctx context.Context, c C
 }
 
 // setUp makes what is missing of the cluster.
-func (h *Helix) setUp(ctx context.Context) error {
+func (h *Coordinator) setUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, setUpPatience)
 	defer cancel()
 	s, err := h.look(ctx)
@@ -125,7 +126,7 @@ func (h *Helix) setUp(ctx context.Context) error {
 }
 
 // look gives a session for looking; a new one when the last is over. One caller connects, and the others wait for him or for their ctx's end.
-func (h *Helix) look(ctx context.Context) (*helix.Session, error) {
+func (h *Coordinator) look(ctx context.Context) (*helix.Session, error) {
 	if s := h.looking(); s != nil {
 		return s, nil
 	}
@@ -156,7 +157,7 @@ func (h *Helix) look(ctx context.Context) (*helix.Session, error) {
 }
 
 // looking is the session for looking; nil when there is none that lives.
-func (h *Helix) looking() *helix.Session {
+func (h *Coordinator) looking() *helix.Session {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.session != nil && h.session.Err() == nil {
@@ -166,8 +167,8 @@ func (h *Helix) looking() *helix.Session {
 }
 
 // lead is a term.
-func (h *Helix) lead(ctx context.Context, t *helix.Term, lead func(ctx context.Context, c Cluster) error) error {
-	c := newHelixCluster(t, h.cfg.Cluster, h.log)
+func (h *Coordinator) lead(ctx context.Context, t *helix.Term, lead func(ctx context.Context, c coordination.Cluster) error) error {
+	c := newCluster(t, h.cfg.Cluster, h.log)
 	if err := c.prepare(ctx); err != nil {
 		return err
 	}
@@ -183,7 +184,7 @@ func (h *Helix) lead(ctx context.Context, t *helix.Term, lead func(ctx context.C
 }
 
 // publish says where the leader's API is, for as long as its session lives.
-func (h *Helix) publish(ctx context.Context, s *helix.Session) error {
+func (h *Coordinator) publish(ctx context.Context, s *helix.Session) error {
 	record := helix.NewRecord(h.cfg.Name)
 	record.Simple[fieldAddress] = h.address
 	text, err := record.Encode()
@@ -206,49 +207,43 @@ func (h *Helix) publish(ctx context.Context, s *helix.Session) error {
 	return nil
 }
 
-// Leader implements Coordinator.
-func (h *Helix) Leader(ctx context.Context) (Leader, error) {
+// Leader implements coordination.Coordinator.
+func (h *Coordinator) Leader(ctx context.Context) (coordination.Leader, error) {
 	h.mu.Lock()
 	c, trouble := h.controller, h.trouble
 	h.mu.Unlock()
 	if c == nil {
-		return Leader{}, trouble
+		return coordination.Leader{}, trouble
 	}
 	id := c.Leader()
 	switch id {
 	case "":
-		return Leader{}, c.Trouble()
+		return coordination.Leader{}, c.Trouble()
 	case h.cfg.Name:
-		return Leader{ID: id, Address: h.address}, nil
+		return coordination.Leader{ID: id, Address: h.address}, nil
 	}
 	s, err := h.look(ctx)
 	if err != nil {
-		return Leader{ID: id}, err
+		return coordination.Leader{ID: id}, err
 	}
 	at, err := h.addressAt(ctx, s, controllersFolder, id)
-	return Leader{ID: id, Address: at.Address}, err
-}
-
-// Whereabouts are where a worker's API is, and who said so.
-type Whereabouts struct {
-	Address string // base URL
-	Session string // the worker's id with ZooKeeper at that time
+	return coordination.Leader{ID: id, Address: at.Address}, err
 }
 
 // Workers gives the APIs of live workers that published theirs, by id.
-func (h *Helix) Workers(ctx context.Context) (map[string]Whereabouts, error) {
+func (h *Coordinator) Workers(ctx context.Context) (map[string]coordination.Endpoint, error) {
 	s, err := h.look(ctx)
 	if err != nil {
 		return nil, err
 	}
 	names, err := s.Children(ctx, h.cfg.Cluster.Property(propertyFolder, workersFolder), nil)
 	if errors.Is(err, helix.ErrNotFound) {
-		return map[string]Whereabouts{}, nil
+		return map[string]coordination.Endpoint{}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list the workers' addresses: %w", err)
 	}
-	out := make(map[string]Whereabouts, len(names))
+	out := make(map[string]coordination.Endpoint, len(names))
 	for _, name := range names {
 		at, err := h.addressAt(ctx, s, workersFolder, name)
 		if err != nil {
@@ -262,13 +257,13 @@ func (h *Helix) Workers(ctx context.Context) (map[string]Whereabouts, error) {
 }
 
 // addressAt reads a published address; empty when there is none that can be read.
-func (h *Helix) addressAt(ctx context.Context, s *helix.Session, folder, id string) (Whereabouts, error) {
+func (h *Coordinator) addressAt(ctx context.Context, s *helix.Session, folder, id string) (coordination.Endpoint, error) {
 	record, stat, err := s.GetRecord(ctx, h.cfg.Cluster.Property(propertyFolder, folder, id), nil)
 	switch {
 	case errors.Is(err, helix.ErrNotFound), errors.Is(err, helix.ErrMalformed), errors.Is(err, helix.ErrEmpty):
-		return Whereabouts{}, nil
+		return coordination.Endpoint{}, nil
 	case err != nil:
-		return Whereabouts{}, fmt.Errorf("read the address of %s: %w", id, err)
+		return coordination.Endpoint{}, fmt.Errorf("read the address of %s: %w", id, err)
 	}
-	return Whereabouts{Address: record.Simple[fieldAddress], Session: stat.Owner}, nil
+	return coordination.Endpoint{Address: record.Simple[fieldAddress], Session: stat.Owner}, nil
 }

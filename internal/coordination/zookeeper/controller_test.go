@@ -1,9 +1,10 @@
-package controller
+package zookeeper
 
 import (
 	"context"
 	"encoding/json"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,7 +12,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -32,8 +35,9 @@ func (idle) Resume()                                            {}
 
 // stand is a controller on a real ZooKeeper.
 type stand struct {
-	*Controller
+	*controller.Controller
 
+	backend   *spy
 	zookeeper string
 	cluster   helix.Cluster
 	session   *helix.Session // to look, and to write as others do
@@ -54,17 +58,18 @@ func newStand(t *testing.T) *stand {
 }
 
 // start lets the controller lead until the test ends.
-func (r *stand) start(t *testing.T) *Term {
+func (r *stand) start(t *testing.T) *controller.Term {
 	t.Helper()
 	cfg := helix.DefaultControllerConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Name = r.zookeeper, r.cluster, "c1"
-	h := NewHelix(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
+	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
 	t.Cleanup(h.Close)
+	r.backend = &spy{Coordinator: h}
 	registry := prometheus.NewRegistry()
 	who := route.Route{Source: "a", Target: "b", ID: "1"}
 	var err error
-	r.Controller, err = New(DefaultConfig(), Deps{
-		Log: hclog.NewNullLogger(), Registerer: registry, Route: who, ID: "c1", Coordinator: h,
+	r.Controller, err = controller.New(controller.DefaultConfig(), controller.Deps{
+		Log: hclog.NewNullLogger(), Registerer: registry, Route: who, ID: "c1", Coordinator: r.backend,
 		Events: events.NewLog(who, "c1", 100, hclog.NewNullLogger(), registry),
 	})
 	require.NoError(t, err)
@@ -75,7 +80,7 @@ func (r *stand) start(t *testing.T) *Term {
 		cancel()
 		require.NoError(t, <-done)
 	})
-	var term *Term
+	var term *controller.Term
 	require.Eventually(t, func() bool {
 		term, err = r.Term()
 		return err == nil
@@ -99,7 +104,7 @@ func (r *stand) join(t *testing.T, name string) {
 }
 
 // online waits until so many partitions are.
-func online(t *testing.T, term *Term, partitions int) {
+func online(t *testing.T, term *controller.Term, partitions int) {
 	t.Helper()
 	require.Eventually(t, func() bool { return term.Validate().Online == partitions }, limit, 20*time.Millisecond, "%d partitions online", partitions)
 }
@@ -125,7 +130,7 @@ func TestWhatUReplicatorLeftIsTakenOver(t *testing.T) {
 	term := r.start(t)
 	require.Eventually(t, func() bool {
 		topic, view, err := term.Topic("orders")
-		return err == nil && topic.Owner(2) == "w_1" && view[0]["w_1"] == Online && view[2]["w_1"] == Online
+		return err == nil && topic.Owner(2) == "w_1" && view[0]["w_1"] == coordination.Online && view[2]["w_1"] == coordination.Online
 	}, limit, 20*time.Millisecond, "a partition without a worker gets one")
 	require.Equal(t, []route.Partition{part("orders", 1)}, term.Off())
 	require.Equal(t, map[string]bool{"gone": true}, term.State().Excluded)
@@ -161,7 +166,7 @@ func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/IDEALSTATES/before", []byte(torn)))
 	term := r.start(t)
 	r.join(t, "w_1")
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].usable() }, limit, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
 	var invalid *control.InvalidError
 	require.ErrorAs(t, term.Expand(ctx, "before", 2), &invalid, "as discovery does")
 	require.ErrorAs(t, term.Add(ctx, "before", 2), &invalid)
@@ -173,7 +178,7 @@ func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 	_, err := r.session.Set(ctx, r.cluster.Root()+"/IDEALSTATES/later", []byte(torn), helix.AnyVersion)
 	require.NoError(t, err)
 	r.join(t, "w_2")
-	require.Eventually(t, func() bool { return term.State().Workers["w_2"].usable() }, limit, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return term.State().Workers["w_2"].Usable() }, limit, 10*time.Millisecond)
 	require.NoError(t, term.Drain(ctx, "w_1", true))
 	_, err = term.Rebalance(ctx)
 	require.NoError(t, err)
@@ -200,7 +205,7 @@ func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 
 // One typing error filled the leader's memory.
 func TestAnIdealStateOfTwoBillionPartitionsIsBounded(t *testing.T) {
-	c := &helixCluster{odd: map[string]bool{}, log: hclog.NewNullLogger()}
+	c := &cluster{odd: map[string]bool{}, log: hclog.NewNullLogger()}
 	ideal := helix.NewIdealState("t", 2_000_000_000, 1)
 	ideal.Assign("2", "w1", helix.Online)
 	ideal.Assign("2000000000", "w1", helix.Online)
@@ -215,7 +220,7 @@ func TestWishesReplaceRecordsThatCannotBeRead(t *testing.T) {
 	ctx := t.Context()
 	term := r.start(t)
 	r.join(t, "w_1")
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].usable() }, limit, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
 	require.NoError(t, term.Add(ctx, "orders", 1))
 	for _, path := range []string{"topics/orders", "commands/orders/0", "pins/orders/0"} {
 		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property(propertyFolder)+"/"+path, []byte(`{"id":"x"`)))
@@ -252,7 +257,7 @@ func TestADeposedControllerExcludesNothing(t *testing.T) {
 func TestWhoLeadsIsAnsweredInTimeWithoutZooKeeper(t *testing.T) {
 	cfg := helix.DefaultControllerConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Name = "127.0.0.1:1", "mirrors", "c1"
-	h := NewHelix(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
+	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
 	<-h.connecting // somebody connects
 	short, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer stop()
@@ -293,7 +298,7 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	require.NoError(t, term.Exclude(ctx, "x", false))
 	require.NoError(t, term.Delete(ctx, "orders"))
 	require.NoError(t, term.Add(ctx, "orders", 1), "a topic may be added again at once")
-	require.True(t, isGone(term.Drain(ctx, "nosuch", true)))
+	require.ErrorIs(t, term.Drain(ctx, "nosuch", true), control.ErrNotFound)
 }
 
 // A partition could not be moved to a worker that had just been enabled: what a watch told of its drain came later than the answer.
@@ -301,11 +306,11 @@ func TestEnabledWorkerDoesNotDrainAgain(t *testing.T) {
 	r := newStand(t)
 	term := r.start(t)
 	r.join(t, "w_1")
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].usable() }, limit, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 20*time.Millisecond)
 	for range 20 {
 		require.NoError(t, term.Drain(t.Context(), "w_1", true))
 		require.NoError(t, term.Drain(t.Context(), "w_1", false))
-		term.cluster.(*helixCluster).refresh() // what the watches have told so far
+		r.backend.cluster.Load().refresh() // what the watches have told so far
 		require.False(t, term.State().Workers["w_1"].Draining)
 	}
 	require.NoError(t, helix.NewAdmin(r.session, r.cluster).AddTag(t.Context(), "w_1", drainTag))
@@ -321,7 +326,7 @@ func TestPinsOutliveATerm(t *testing.T) {
 		r.join(t, "w_2")
 		require.Eventually(t, func() bool {
 			s := term.State()
-			return s.Workers["w_1"].usable() && s.Workers["w_2"].usable()
+			return s.Workers["w_1"].Usable() && s.Workers["w_2"].Usable()
 		}, limit, 20*time.Millisecond)
 		require.NoError(t, term.Add(ctx, "orders", 4))
 		for p := range int32(4) {
@@ -346,7 +351,7 @@ func TestPinsGoWithTheirTopic(t *testing.T) {
 	r := newStand(t)
 	term := r.start(t)
 	r.join(t, "w_1")
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].usable() }, limit, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
 	for _, name := range []string{"orders", "payments"} {
 		require.NoError(t, term.Add(t.Context(), name, 1))
 		require.NoError(t, term.Move(t.Context(), part(name, 0), "w_1"))
@@ -370,14 +375,14 @@ func TestManyTopicsComeOnlineAndOneMoreDisturbsNone(t *testing.T) {
 	}
 	require.Eventually(t, func() bool {
 		s := term.State()
-		return s.Workers["w_1"].usable() && s.Workers["w_2"].usable() && s.Workers["w_3"].usable()
+		return s.Workers["w_1"].Usable() && s.Workers["w_2"].Usable() && s.Workers["w_3"].Usable()
 	}, limit, 20*time.Millisecond)
-	var all []Topic
+	all := controller.Saved{Version: controller.SavedVersion}
 	for i := range topics {
-		all = append(all, Topic{Name: "topic-" + partitionName(int32(i)), Partitions: partitions})
+		all.Topics = append(all.Topics, controller.SavedTopic{Topic: "topic-" + partitionName(int32(i)), Partitions: partitions})
 	}
 	began := time.Now()
-	require.NoError(t, term.adopt(t.Context(), all))
+	require.NoError(t, term.Restore(t.Context(), all))
 	placed := time.Since(began)
 	require.Eventually(t, func() bool { return term.Validate().Online == topics*int(partitions) }, bound, 20*time.Millisecond)
 	t.Logf("%d topics: placed in %s, online in %s", topics, placed, time.Since(began))
@@ -404,4 +409,95 @@ func TestSettingsThatAreMadeAnewAreSeen(t *testing.T) {
 	}
 	require.NoError(t, r.session.CreateAll(ctx, settings, []byte(`{"id":"mirrors","simpleFields":{"AutoBalancing":"disable"},"mapFields":{},"listFields":{}}`)))
 	require.Eventually(t, func() bool { return !term.Balancing() }, limit, 20*time.Millisecond)
+}
+
+// TestWishesStandInTheTree: what operators ask is written where workers look for it, by the leader alone, and outlives the term.
+func TestWishesStandInTheTree(t *testing.T) {
+	r := newStand(t)
+	ctx := t.Context()
+	term := r.start(t)
+	require.NoError(t, term.Add(ctx, "orders", 2))
+	require.NoError(t, term.PauseTopic(ctx, "orders", true))
+	require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{RecordsPerSecond: 5}))
+	record, _, err := r.session.GetRecord(ctx, r.cluster.Property("causeway", "topics", "orders"), nil)
+	require.NoError(t, err)
+	require.Equal(t, "orders", record.ID)
+	require.Equal(t, map[string]string{"paused": "true"}, record.Simple)
+	require.Equal(t, map[string]map[string]string{"1": {"records_per_second": "5"}}, record.Map)
+
+	command := func() map[string]string {
+		record, _, err := r.session.GetRecord(ctx, r.cluster.Property("causeway", "commands", "orders", "0"), nil)
+		require.NoError(t, err)
+		return record.Simple
+	}
+	require.NoError(t, term.Retry(ctx, part("orders", 0)))
+	require.Equal(t, map[string]string{"command": "retry"}, command())
+	require.NoError(t, term.Reset(ctx, part("orders", 0), place(t, "7")))
+	require.NoError(t, term.Retry(ctx, part("orders", 0)))
+	require.Equal(t, map[string]string{"command": "reset", "to": "7"}, command(), "a retry does not replace a reset")
+
+	// others leave what they like
+	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property("causeway", "topics", "cut"), []byte("{")))
+	h := &cluster{term: r.backend.cluster.Load().term, cluster: r.cluster, log: hclog.NewNullLogger()}
+	require.NoError(t, h.readSettings(ctx))
+	require.Equal(t, term.State().Settings, h.settings, "the next leader reads the same")
+
+	require.NoError(t, term.Delete(ctx, "orders"))
+	require.Empty(t, term.State().Settings)
+	for _, folder := range []string{"topics", "commands"} {
+		there, _, err := r.session.Exists(ctx, r.cluster.Property("causeway", folder, "orders"), nil)
+		require.NoError(t, err)
+		require.False(t, there, "a topic that is added again begins without them")
+	}
+	_, err = r.session.Set(ctx, r.cluster.Property("causeway", "epoch"), nil, helix.AnyVersion) // as an election does
+	require.NoError(t, err)
+	require.ErrorIs(t, r.backend.cluster.Load().Configure(ctx, "late", func(t *control.Topic) { t.Paused = true }), control.ErrNotLeader)
+	require.ErrorIs(t, r.backend.cluster.Load().Command(ctx, part("late", 0), control.Command{}), control.ErrNotLeader)
+}
+
+// TestRecordOfATopicWithoutStandbysStaysAsItIs writes records with and without pairs.
+func TestRecordOfATopicWithoutStandbysStaysAsItIs(t *testing.T) {
+	t.Parallel()
+	r := helix.NewIdealState("hot", 1, 1).Record
+	before := r.Clone()
+	setOrder(r, hot("a", ""))
+	require.Equal(t, before, r)
+	setOrder(r, hot("b", "a"))
+	require.Equal(t, []string{"b", "a"}, r.List["0"])
+	require.Equal(t, "2", r.Simple["REPLICAS"])
+	setOrder(r, hot("b", ""))
+	require.Empty(t, r.List)
+	require.Equal(t, "1", r.Simple["REPLICAS"])
+}
+
+// hot returns a topic with one partition, its owner and an optional standby.
+func hot(owner, standby string) coordination.Topic {
+	topic := coordination.Topic{Name: "hot", Partitions: 1, Assigned: coordination.Assignment{0: {owner: coordination.Online}}}
+	if standby != "" {
+		topic.Assigned[0][standby], topic.First = coordination.Online, map[int32]string{0: owner}
+	}
+	return topic
+}
+
+func part(topic string, p int32) route.Partition { return route.Partition{Topic: topic, Partition: p} }
+
+func place(t *testing.T, text string) control.Place {
+	t.Helper()
+	p, err := control.ParsePlace(text)
+	require.NoError(t, err)
+	return p
+}
+
+// spy records the cluster of the latest term.
+type spy struct {
+	*Coordinator
+
+	cluster atomic.Pointer[cluster]
+}
+
+func (s *spy) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
+	return s.Coordinator.Campaign(ctx, func(ctx context.Context, c coordination.Cluster) error {
+		s.cluster.Store(c.(*cluster))
+		return lead(ctx, c)
+	})
 }

@@ -1,10 +1,12 @@
-package controller
+package zookeeper
 
 import (
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller"
 )
 
 // Helix's maintenance mode was read and nobody cared: partitions moved all the same.
@@ -33,7 +35,7 @@ func TestNothingMovesInHelixMaintenanceMode(t *testing.T) {
 }
 
 // owned counts the partitions of topic orders that a worker has.
-func owned(term *Term, worker string) (n int) {
+func owned(term *controller.Term, worker string) (n int) {
 	for p := range int32(4) {
 		if term.State().Topics["orders"].Owner(p) == worker {
 			n++

@@ -1,4 +1,4 @@
-package controller
+package zookeeper
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 )
 
 // readSettings reads what holds for topics. A record that can't be read is told and left out: workers skip it too.
-func (c *helixCluster) readSettings(ctx context.Context) error {
+func (c *cluster) readSettings(ctx context.Context) error {
 	session := c.term.Session()
 	folder := c.cluster.Property(propertyFolder, topicsFolder)
 	topics, err := session.Children(ctx, folder, nil)
@@ -41,8 +41,8 @@ func (c *helixCluster) readSettings(ctx context.Context) error {
 	return nil
 }
 
-// Configure implements Cluster.
-func (c *helixCluster) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
+// Configure implements coordination.Cluster.
+func (c *cluster) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
 	var now control.Topic
 	err := c.update(ctx, func(r *helix.Record) error {
 		was, err := control.ReadTopic(r.Simple, r.Map)
@@ -64,7 +64,7 @@ func (c *helixCluster) Configure(ctx context.Context, topic string, change func(
 }
 
 // update changes a record of the property store. One that can't be read is replaced: nobody could do what it asks for.
-func (c *helixCluster) update(ctx context.Context, change func(*helix.Record) error, at ...string) error {
+func (c *cluster) update(ctx context.Context, change func(*helix.Record) error, at ...string) error {
 	err := c.term.Admin().UpdateProperty(ctx, change, at...)
 	if !errors.Is(err, helix.ErrMalformed) {
 		return err
@@ -77,7 +77,7 @@ func (c *helixCluster) update(ctx context.Context, change func(*helix.Record) er
 }
 
 // publishSettingsLocked shows what holds for a topic now.
-func (c *helixCluster) publishSettingsLocked(topic string, now control.Topic) {
+func (c *cluster) publishSettingsLocked(topic string, now control.Topic) {
 	settings := maps.Clone(c.settings)
 	settings[topic] = now
 	if now.IsZero() {
@@ -89,8 +89,8 @@ func (c *helixCluster) publishSettingsLocked(topic string, now control.Topic) {
 	c.publishLocked(&next)
 }
 
-// Command implements Cluster. A reset that waits is not replaced by a retry, which it does anyway.
-func (c *helixCluster) Command(ctx context.Context, p route.Partition, command control.Command) error {
+// Command implements coordination.Cluster. A reset that waits is not replaced by a retry, which it does anyway.
+func (c *cluster) Command(ctx context.Context, p route.Partition, command control.Command) error {
 	err := c.update(ctx, func(r *helix.Record) error {
 		if was, err := control.ReadCommand(r.Simple); err == nil && was.To != nil && command.To == nil {
 			return nil
@@ -102,7 +102,7 @@ func (c *helixCluster) Command(ctx context.Context, p route.Partition, command c
 }
 
 // forget removes what operators asked of a topic that is no more.
-func (c *helixCluster) forget(ctx context.Context, topic string) error {
+func (c *cluster) forget(ctx context.Context, topic string) error {
 	for _, folder := range []string{topicsFolder, commandsFolder, pinsFolder} {
 		if err := c.term.Admin().RemoveProperty(ctx, propertyFolder, folder, topic); err != nil {
 			return translate(err)

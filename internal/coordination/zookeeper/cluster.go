@@ -1,4 +1,4 @@
-package controller
+package zookeeper
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -29,15 +30,18 @@ const (
 	replicas         = 1
 )
 
-// helixCluster is a Cluster in a term of Helix. It answers from memory: what watches tell, and what it wrote itself until they tell it too.
-type helixCluster struct {
+// keyOrigin is the simple field of an ideal state that holds coordination.Topic.Origin.
+const keyOrigin = "CAUSEWAY_ORIGIN"
+
+// cluster is a coordination.Cluster in a term of Helix. It answers from memory: what watches tell, and what it wrote itself until they tell it too.
+type cluster struct {
 	term    *helix.Term
 	cluster helix.Cluster
 	log     hclog.Logger
 	woken   chan struct{}
 
 	mu       sync.Mutex
-	state    *State
+	state    *coordination.State
 	changed  chan struct{}
 	wrote    map[string]ownWrite // topics whose last write may not have come back by watch
 	tagged   map[string]ownTag   // the same of workers' tags
@@ -52,7 +56,7 @@ type helixCluster struct {
 
 // ownWrite is what this term wrote last, or read when a write of its own was refused.
 type ownWrite struct {
-	topic  Topic
+	topic  coordination.Topic
 	record *helix.Record // nil when it is gone
 	gone   bool
 	at     time.Time
@@ -68,19 +72,19 @@ type ownTag struct {
 type seenTopic struct {
 	record  *helix.Record
 	version int32
-	topic   Topic
+	topic   coordination.Topic
 }
 
-func newHelixCluster(t *helix.Term, cluster helix.Cluster, log hclog.Logger) *helixCluster {
-	return &helixCluster{
-		term: t, cluster: cluster, log: log, woken: make(chan struct{}, 1), changed: make(chan struct{}), state: &State{},
+func newCluster(t *helix.Term, name helix.Cluster, log hclog.Logger) *cluster {
+	return &cluster{
+		term: t, cluster: name, log: log, woken: make(chan struct{}, 1), changed: make(chan struct{}), state: &coordination.State{},
 		wrote: map[string]ownWrite{}, tagged: map[string]ownTag{}, seen: map[string]seenTopic{}, balance: true, excluded: map[string]bool{},
 		pins: map[route.Partition]string{}, settings: map[string]control.Topic{}, torn: map[string]int32{}, odd: map[string]bool{},
 	}
 }
 
 // prepare reads what the term itself does not follow.
-func (c *helixCluster) prepare(ctx context.Context) error {
+func (c *cluster) prepare(ctx context.Context) error {
 	if err := errors.Join(c.readBalancing(ctx), c.readExcluded(ctx), c.readPins(ctx), c.readSettings(ctx)); err != nil {
 		return err
 	}
@@ -89,7 +93,7 @@ func (c *helixCluster) prepare(ctx context.Context) error {
 }
 
 // follow publishes a new state after each change, until ctx ends.
-func (c *helixCluster) follow(ctx context.Context) {
+func (c *cluster) follow(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -112,7 +116,7 @@ func (c *helixCluster) follow(ctx context.Context) {
 }
 
 // holdEnds is when an own tag is laid over what watches tell no longer; nil while none is.
-func (c *helixCluster) holdEnds() <-chan time.Time {
+func (c *cluster) holdEnds() <-chan time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.tagged) == 0 {
@@ -126,20 +130,20 @@ func (c *helixCluster) holdEnds() <-chan time.Time {
 }
 
 // wake is the Notify of what is read here.
-func (c *helixCluster) wake(helix.Event) {
+func (c *cluster) wake(helix.Event) {
 	select {
 	case c.woken <- struct{}{}:
 	default:
 	}
 }
 
-func (c *helixCluster) configPath() string {
+func (c *cluster) configPath() string {
 	return c.cluster.Root() + "/CONFIGS/CLUSTER/" + string(c.cluster)
 }
 
-func (c *helixCluster) excludedPath() string { return c.cluster.Root() + "/" + excludedFolder }
+func (c *cluster) excludedPath() string { return c.cluster.Root() + "/" + excludedFolder }
 
-func (c *helixCluster) readBalancing(ctx context.Context) error {
+func (c *cluster) readBalancing(ctx context.Context) error {
 	record, _, err := c.term.Session().GetRecord(ctx, c.configPath(), c.wake)
 	if errors.Is(err, helix.ErrNotFound) {
 		return c.watchForCreation(ctx, c.configPath())
@@ -158,7 +162,7 @@ func (c *helixCluster) readBalancing(ctx context.Context) error {
 }
 
 // watchForCreation has a znode that was not found read again once it is there: a read that fails leaves no watch.
-func (c *helixCluster) watchForCreation(ctx context.Context, path string) error {
+func (c *cluster) watchForCreation(ctx context.Context, path string) error {
 	found, _, err := c.term.Session().Exists(ctx, path, c.wake)
 	if found { // it came in between
 		c.wake(helix.Event{})
@@ -166,7 +170,7 @@ func (c *helixCluster) watchForCreation(ctx context.Context, path string) error 
 	return err
 }
 
-func (c *helixCluster) readExcluded(ctx context.Context) error {
+func (c *cluster) readExcluded(ctx context.Context) error {
 	names, err := c.term.Session().Children(ctx, c.excludedPath(), c.wake)
 	if errors.Is(err, helix.ErrNotFound) {
 		err = c.watchForCreation(ctx, c.excludedPath())
@@ -183,7 +187,7 @@ func (c *helixCluster) readExcluded(ctx context.Context) error {
 	return nil
 }
 
-func (c *helixCluster) readPins(ctx context.Context) error {
+func (c *cluster) readPins(ctx context.Context) error {
 	session := c.term.Session()
 	folder := c.cluster.Property(propertyFolder, pinsFolder)
 	topics, err := session.Children(ctx, folder, nil)
@@ -216,7 +220,7 @@ func (c *helixCluster) readPins(ctx context.Context) error {
 }
 
 // readPin reads one pin; empty if there is none. One that can't be read is told and holds nothing.
-func (c *helixCluster) readPin(ctx context.Context, path string) (worker string, err error) {
+func (c *cluster) readPin(ctx context.Context, path string) (worker string, err error) {
 	record, _, err := c.term.Session().GetRecord(ctx, path, nil)
 	switch {
 	case err == nil:
@@ -229,22 +233,22 @@ func (c *helixCluster) readPin(ctx context.Context, path string) (worker string,
 	return "", nil
 }
 
-// State implements Cluster.
-func (c *helixCluster) State() *State {
+// State implements coordination.Cluster.
+func (c *cluster) State() *coordination.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state
 }
 
-// Changed implements Cluster.
-func (c *helixCluster) Changed() <-chan struct{} {
+// Changed implements coordination.Cluster.
+func (c *cluster) Changed() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.changed
 }
 
 // refresh makes the state anew.
-func (c *helixCluster) refresh() {
+func (c *cluster) refresh() {
 	instances := c.term.Instances()
 	names := c.term.Resources()
 	resources := make([]helix.Resource, 0, len(names))
@@ -255,13 +259,13 @@ func (c *helixCluster) refresh() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := &State{
-		Topics: make(map[string]Topic, len(resources)), Torn: map[string]bool{}, Workers: make(map[string]Worker, len(instances)),
-		Views: make(map[string]Assignment, len(resources)), Balancing: c.balance, Maintenance: c.term.Maintenance(), Excluded: c.excluded, Pins: c.pins,
+	s := &coordination.State{
+		Topics: make(map[string]coordination.Topic, len(resources)), Torn: map[string]bool{}, Workers: make(map[string]coordination.Worker, len(instances)),
+		Views: make(map[string]coordination.Assignment, len(resources)), Balancing: c.balance, Maintenance: c.term.Maintenance(), Excluded: c.excluded, Pins: c.pins,
 		Settings: c.settings,
 	}
 	for _, i := range instances {
-		s.Workers[i.Name] = Worker{ID: i.Name, Live: i.Live(), Draining: slices.Contains(i.Tags, drainTag), Disabled: !i.Enabled}
+		s.Workers[i.Name] = coordination.Worker{ID: i.Name, Live: i.Live(), Draining: slices.Contains(i.Tags, drainTag), Disabled: !i.Enabled}
 	}
 	seen := make(map[string]seenTopic, len(resources))
 	for _, r := range resources {
@@ -284,7 +288,7 @@ func (c *helixCluster) refresh() {
 }
 
 // publishLocked lays own writes over a state and makes it the present one.
-func (c *helixCluster) publishLocked(s *State) {
+func (c *cluster) publishLocked(s *coordination.State) {
 	if len(c.wrote) > 0 {
 		s.Topics = maps.Clone(s.Topics) // readers may have them from an earlier state
 	}
@@ -310,7 +314,7 @@ func (c *helixCluster) publishLocked(s *State) {
 }
 
 // classifyLocked puts a resource into the state: a topic, one that is torn, or nothing of ours.
-func (c *helixCluster) classifyLocked(s *State, seen map[string]seenTopic, r helix.Resource) {
+func (c *cluster) classifyLocked(s *coordination.State, seen map[string]seenTopic, r helix.Resource) {
 	last, torn := c.torn[r.Name]
 	switch {
 	case torn && last == r.Ideal.Version, r.Ideal.Blank():
@@ -323,7 +327,7 @@ func (c *helixCluster) classifyLocked(s *State, seen map[string]seenTopic, r hel
 }
 
 // tearLocked notes in a state that a topic's ideal state can't be read, and says so once.
-func (c *helixCluster) tearLocked(s *State, topic string) {
+func (c *cluster) tearLocked(s *coordination.State, topic string) {
 	s.Torn[topic] = true
 	if c.newLocked(topic) {
 		c.log.Warn("an ideal state can't be read: nothing is done for its topic until it is repaired or the topic is removed", "topic", topic)
@@ -331,14 +335,14 @@ func (c *helixCluster) tearLocked(s *State, topic string) {
 }
 
 // newLocked says whether something was not told yet.
-func (c *helixCluster) newLocked(key string) bool {
+func (c *cluster) newLocked(key string) bool {
 	told := c.odd[key]
 	c.odd[key] = true
 	return !told
 }
 
 // readLocked gives a resource as a topic, from the last time if its record is the same.
-func (c *helixCluster) readLocked(r helix.Resource) seenTopic {
+func (c *cluster) readLocked(r helix.Resource) seenTopic {
 	if was, ok := c.seen[r.Name]; ok && was.record == r.Ideal.Record && was.version == r.Ideal.Version {
 		return was
 	}
@@ -346,9 +350,9 @@ func (c *helixCluster) readLocked(r helix.Resource) seenTopic {
 }
 
 // topicLocked reads an ideal state.
-func (c *helixCluster) topicLocked(resource string, ideal *helix.IdealState) Topic {
-	topic := Topic{Name: resource, Version: ideal.Version, Assigned: Assignment{}}
-	if n := ideal.Partitions(); n <= mostPartitions {
+func (c *cluster) topicLocked(resource string, ideal *helix.IdealState) coordination.Topic {
+	topic := coordination.Topic{Name: resource, Origin: ideal.Record.Simple[keyOrigin], Version: ideal.Version, Assigned: coordination.Assignment{}}
+	if n := ideal.Partitions(); n <= coordination.MaxPartitions {
 		topic.Partitions = int32(n)
 	} else if c.newLocked(resource + "/") {
 		c.log.Warn("no topic has so many partitions: those that are assigned count", "topic", resource, "partitions", n)
@@ -376,8 +380,8 @@ func (c *helixCluster) topicLocked(resource string, ideal *helix.IdealState) Top
 	return topic
 }
 
-func (*helixCluster) viewLocked(r helix.Resource) Assignment {
-	view := make(Assignment, len(r.States))
+func (*cluster) viewLocked(r helix.Resource) coordination.Assignment {
+	view := make(coordination.Assignment, len(r.States))
 	for name, states := range r.States {
 		if p, ok := parsePartition(name); ok {
 			view[p] = make(map[string]string, len(states))
@@ -390,7 +394,7 @@ func (*helixCluster) viewLocked(r helix.Resource) Assignment {
 }
 
 // own notes what was written, so that the next change builds on it.
-func (c *helixCluster) own(writes ...ownWrite) {
+func (c *cluster) own(writes ...ownWrite) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range writes {
@@ -402,7 +406,7 @@ func (c *helixCluster) own(writes ...ownWrite) {
 }
 
 // idealState is a topic's new record; what an old one holds beside is kept.
-func (c *helixCluster) idealState(t Topic) *helix.IdealState {
+func (c *cluster) idealState(t coordination.Topic) *helix.IdealState {
 	ideal := helix.NewIdealState(t.Name, int(t.Partitions), replicas)
 	c.mu.Lock()
 	if was := c.recordLocked(t); was != nil {
@@ -416,6 +420,9 @@ func (c *helixCluster) idealState(t Topic) *helix.IdealState {
 	}
 	c.mu.Unlock()
 	ideal.Version = t.Version
+	if t.Origin != "" {
+		ideal.Record.Simple[keyOrigin] = t.Origin
+	}
 	for p, workers := range t.Assigned {
 		ideal.Record.Map[partitionName(p)] = workers
 	}
@@ -425,7 +432,7 @@ func (c *helixCluster) idealState(t Topic) *helix.IdealState {
 
 // setOrder writes which of two workers is the owner, as a preference list, and that two may be ONLINE. The record of a topic that never had standbys stays
 // as it is.
-func setOrder(r *helix.Record, t Topic) {
+func setOrder(r *helix.Record, t coordination.Topic) {
 	if len(r.List) == 0 && len(t.First) == 0 {
 		return
 	}
@@ -438,7 +445,7 @@ func setOrder(r *helix.Record, t Topic) {
 	for p, workers := range t.Assigned {
 		if owner := t.First[p]; owner != "" {
 			order := []string{owner}
-			for _, id := range sortedKeys(workers) {
+			for _, id := range slices.Sorted(maps.Keys(workers)) {
 				if id != owner {
 					order = append(order, id)
 				}
@@ -451,7 +458,7 @@ func setOrder(r *helix.Record, t Topic) {
 }
 
 // recordLocked is the record that a topic was made from, if it is still known.
-func (c *helixCluster) recordLocked(t Topic) *helix.Record {
+func (c *cluster) recordLocked(t coordination.Topic) *helix.Record {
 	if own, ok := c.wrote[t.Name]; ok && own.record != nil && own.topic.Version == t.Version {
 		return own.record
 	}
@@ -461,8 +468,8 @@ func (c *helixCluster) recordLocked(t Topic) *helix.Record {
 	return nil
 }
 
-// Create implements Cluster.
-func (c *helixCluster) Create(ctx context.Context, topics ...Topic) error {
+// Create implements coordination.Cluster.
+func (c *cluster) Create(ctx context.Context, topics ...coordination.Topic) error {
 	return c.each(ctx, topics, func(ctx context.Context, ideal *helix.IdealState) error {
 		err := c.term.Admin().AddResource(ctx, ideal)
 		if errors.Is(err, helix.ErrExists) {
@@ -473,8 +480,8 @@ func (c *helixCluster) Create(ctx context.Context, topics ...Topic) error {
 	})
 }
 
-// Write implements Cluster.
-func (c *helixCluster) Write(ctx context.Context, topics []Topic) error {
+// Write implements coordination.Cluster.
+func (c *cluster) Write(ctx context.Context, topics []coordination.Topic) error {
 	return c.each(ctx, topics, func(ctx context.Context, ideal *helix.IdealState) error {
 		err := translate(c.term.Admin().SetIdealState(ctx, ideal))
 		if errors.Is(err, control.ErrConflict) {
@@ -485,7 +492,7 @@ func (c *helixCluster) Write(ctx context.Context, topics []Topic) error {
 }
 
 // reread looks at what another writer left in place of what was refused, so that the next try builds on it even if the watch is late.
-func (c *helixCluster) reread(ctx context.Context, refused *helix.IdealState) {
+func (c *cluster) reread(ctx context.Context, refused *helix.IdealState) {
 	topic := refused.Resource()
 	ideal, err := c.term.Admin().IdealState(ctx, topic)
 	switch {
@@ -500,7 +507,7 @@ func (c *helixCluster) reread(ctx context.Context, refused *helix.IdealState) {
 		c.tearLocked(&next, topic)
 		c.publishLocked(&next)
 	case errors.Is(err, helix.ErrNotFound), err == nil && !ideal.Usable():
-		c.own(ownWrite{topic: Topic{Name: topic}, gone: true})
+		c.own(ownWrite{topic: coordination.Topic{Name: topic}, gone: true})
 	case err == nil:
 		c.mu.Lock()
 		read := c.topicLocked(topic, ideal)
@@ -510,7 +517,7 @@ func (c *helixCluster) reread(ctx context.Context, refused *helix.IdealState) {
 }
 
 // each writes many ideal states at once, and notes those that were written, also when others failed.
-func (c *helixCluster) each(ctx context.Context, topics []Topic, write func(context.Context, *helix.IdealState) error) error {
+func (c *cluster) each(ctx context.Context, topics []coordination.Topic, write func(context.Context, *helix.IdealState) error) error {
 	var mu sync.Mutex
 	written := make([]ownWrite, 0, len(topics))
 	err := c.term.Session().Each(ctx, len(topics), func(ctx context.Context, i int) error {
@@ -531,17 +538,17 @@ func (c *helixCluster) each(ctx context.Context, topics []Topic, write func(cont
 	return err
 }
 
-// Drop implements Cluster.
-func (c *helixCluster) Drop(ctx context.Context, topic string) error {
+// Drop implements coordination.Cluster.
+func (c *cluster) Drop(ctx context.Context, topic string) error {
 	if err := c.term.Admin().DropResource(ctx, topic); err != nil {
 		return translate(err)
 	}
-	c.own(ownWrite{topic: Topic{Name: topic}, gone: true})
+	c.own(ownWrite{topic: coordination.Topic{Name: topic}, gone: true})
 	return c.forget(ctx, topic)
 }
 
-// Drain implements Cluster.
-func (c *helixCluster) Drain(ctx context.Context, worker string, on bool) error {
+// Drain implements coordination.Cluster.
+func (c *cluster) Drain(ctx context.Context, worker string, on bool) error {
 	change := c.term.Admin().RemoveTag
 	if on {
 		change = c.term.Admin().AddTag
@@ -562,8 +569,8 @@ func (c *helixCluster) Drain(ctx context.Context, worker string, on bool) error 
 	return nil
 }
 
-// SetBalancing implements Cluster.
-func (c *helixCluster) SetBalancing(ctx context.Context, on bool) error {
+// SetBalancing implements coordination.Cluster.
+func (c *cluster) SetBalancing(ctx context.Context, on bool) error {
 	value := balancingOff
 	if on {
 		value = balancingOn
@@ -580,8 +587,8 @@ func (c *helixCluster) SetBalancing(ctx context.Context, on bool) error {
 	return nil
 }
 
-// Exclude implements Cluster.
-func (c *helixCluster) Exclude(ctx context.Context, topic string, on bool) error {
+// Exclude implements coordination.Cluster.
+func (c *cluster) Exclude(ctx context.Context, topic string, on bool) error {
 	at := c.excludedPath() + "/" + topic
 	op, done := helix.DeleteOp(at, helix.AnyVersion), helix.ErrNotFound
 	if on {
@@ -610,8 +617,8 @@ func (c *helixCluster) Exclude(ctx context.Context, topic string, on bool) error
 	return nil
 }
 
-// Pin implements Cluster.
-func (c *helixCluster) Pin(ctx context.Context, p route.Partition, worker string) error {
+// Pin implements coordination.Cluster.
+func (c *cluster) Pin(ctx context.Context, p route.Partition, worker string) error {
 	at := []string{propertyFolder, pinsFolder, p.Topic, partitionName(p.Partition)}
 	var err error
 	if worker == "" {
@@ -640,18 +647,22 @@ func (c *helixCluster) Pin(ctx context.Context, p route.Partition, worker string
 	return nil
 }
 
-// Reset implements Cluster.
-func (c *helixCluster) Reset(ctx context.Context, worker, topic string, partitions ...int32) error {
+// Reset implements coordination.Cluster.
+func (c *cluster) Reset(ctx context.Context, worker, topic string, partitions ...int32) error {
 	names := make([]string, 0, len(partitions))
 	for _, p := range partitions {
 		names = append(names, partitionName(p))
 	}
-	return translate(c.term.Admin().ResetPartitions(ctx, worker, topic, names...))
+	err := c.term.Admin().ResetPartitions(ctx, worker, topic, names...)
+	if errors.Is(err, helix.ErrRefused) {
+		return fmt.Errorf("%w: %w", coordination.ErrNotFailed, err)
+	}
+	return translate(err)
 }
 
 // guarded makes one change that fails with ErrNotLeader once the term is over. A lost answer is asked for again: what is repeated must say by its
 // error that it was done.
-func (c *helixCluster) guarded(ctx context.Context, op helix.Op) error {
+func (c *cluster) guarded(ctx context.Context, op helix.Op) error {
 	guard := c.term.Guard()
 	for {
 		err := c.term.Session().Multi(ctx, helix.CheckOp(guard.Path, guard.Version), op)
@@ -676,4 +687,13 @@ func translate(err error) error {
 		return fmt.Errorf("%w: %w", control.ErrConflict, err)
 	}
 	return err
+}
+
+// partitionName is the name of a partition in Helix records: its number.
+func partitionName(p int32) string { return strconv.Itoa(int(p)) }
+
+// parsePartition is the inverse of partitionName. It returns false for other names and for numbers that are too large.
+func parsePartition(name string) (int32, bool) {
+	n, err := strconv.ParseInt(name, 10, 32)
+	return int32(n), err == nil && n >= 0 && n < coordination.MaxPartitions && strconv.FormatInt(n, 10) == name
 }

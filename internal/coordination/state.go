@@ -1,0 +1,161 @@
+package coordination
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// States of a partition on a worker. Backends store these strings.
+const (
+	Online  = "ONLINE"
+	Offline = "OFFLINE"
+	Dropped = "DROPPED" // the worker has forgotten the partition; only in transitions
+	Failed  = "ERROR"   // a transition failed; only in views and transitions
+)
+
+// Values of Topic.Origin. Backends store these strings.
+const (
+	OriginDiscovered = "discovered"
+	OriginManual     = "manual"
+)
+
+// MaxPartitions limits the partitions of a topic, so that a mistyped number cannot fill the backend.
+const MaxPartitions = 100_000
+
+// Assignment maps partition → worker → state.
+type Assignment map[int32]map[string]string
+
+// Topic is the desired assignment of one topic. The topics of a State are shared: Clone before a change.
+type Topic struct {
+	Name       string
+	Partitions int32
+	// Assigned has no entry for a partition without a worker. The state Offline means that the partition is paused.
+	Assigned Assignment
+	First    map[int32]string // the owner of each partition that also has a hot standby
+	Origin   string           // OriginDiscovered, OriginManual, or empty if an older release or another tool added it
+	Version  int32            // for compare-and-set
+}
+
+// Clone returns a deep copy.
+func (t Topic) Clone() Topic {
+	assigned := make(Assignment, len(t.Assigned))
+	for p, workers := range t.Assigned {
+		assigned[p] = maps.Clone(workers)
+	}
+	t.Assigned = assigned
+	if t.First = maps.Clone(t.First); t.First == nil {
+		t.First = map[int32]string{}
+	}
+	return t
+}
+
+// Owner returns the worker that partition p is assigned to, or "". Of several workers, it returns the one in First, or
+// else the first by name.
+func (t Topic) Owner(p int32) string {
+	if _, has := t.Assigned[p][t.First[p]]; has {
+		return t.First[p]
+	}
+	if workers := t.Assigned[p]; len(workers) > 0 {
+		return slices.Min(slices.Collect(maps.Keys(workers)))
+	}
+	return ""
+}
+
+// Standby returns the hot standby of partition p, or "".
+func (t Topic) Standby(p int32) string {
+	owner := t.Owner(p)
+	for _, id := range slices.Sorted(maps.Keys(t.Assigned[p])) {
+		if id != owner {
+			return id
+		}
+	}
+	return ""
+}
+
+// Off reports whether partition p is paused: it has a worker, but must not be mirrored.
+func (t Topic) Off(p int32) bool {
+	for _, state := range t.Assigned[p] {
+		if state != Offline {
+			return false
+		}
+	}
+	return len(t.Assigned[p]) > 0
+}
+
+// Worker is a worker that has joined at some time.
+type Worker struct {
+	ID       string
+	Live     bool
+	Draining bool // its partitions move to other workers, and it gets no new ones
+	Disabled bool // by another tool that administers the backend
+}
+
+// Usable reports whether the worker can take partitions.
+func (w Worker) Usable() bool { return w.Live && !w.Draining && !w.Disabled }
+
+// State is an immutable snapshot of a route's coordination state.
+type State struct {
+	Topics map[string]Topic
+	// Torn lists the topics whose stored assignment is unreadable. They are not in Topics, so nothing overwrites them.
+	Torn    map[string]bool
+	Workers map[string]Worker
+	// Views holds the partition states that the live workers report, by topic.
+	Views map[string]Assignment
+	// Balancing is false if an operator has disabled partition moves.
+	Balancing bool
+	// Maintenance is true while another tool that administers the backend has frozen the assignment.
+	Maintenance bool
+	// Excluded lists the topics that an operator has removed. Discovery ignores them.
+	Excluded map[string]bool
+	// Pins names the worker that a partition must run on whenever that worker is usable.
+	Pins map[route.Partition]string
+	// Settings holds the settings of the topics that have any.
+	Settings map[string]control.Topic
+}
+
+// MovesAllowed reports whether partitions may move.
+func (s *State) MovesAllowed() bool { return s.Balancing && !s.Maintenance }
+
+// TopicNames returns the topics in sorted order.
+func (s *State) TopicNames() []string { return slices.Sorted(maps.Keys(s.Topics)) }
+
+// Partitions returns every partition of every topic, in sorted order.
+func (s *State) Partitions() []route.Partition {
+	var all []route.Partition
+	for _, name := range s.TopicNames() {
+		for p := range s.Topics[name].Partitions {
+			all = append(all, route.Partition{Topic: name, Partition: p})
+		}
+	}
+	return all
+}
+
+// Paused reports whether the whole topic is paused.
+func (s *State) Paused(topic string) bool { return s.Settings[topic].Paused }
+
+// CheckTopic returns nil if the topic is mirrored. Errors: *control.NotFoundError, and *control.InvalidError for a
+// topic in Torn.
+func (s *State) CheckTopic(topic string) error {
+	if _, ok := s.Topics[topic]; ok {
+		return nil
+	}
+	if s.Torn[topic] {
+		const reason = "its stored assignment is unreadable: repair it, or remove the topic and add it again"
+		return &control.InvalidError{Key: "topic", Value: topic, Reason: reason}
+	}
+	return &control.NotFoundError{What: "topic", Name: topic}
+}
+
+// CheckPartition is CheckTopic for a partition.
+func (s *State) CheckPartition(p route.Partition) error {
+	if s.Torn[p.Topic] {
+		return s.CheckTopic(p.Topic)
+	}
+	if topic, ok := s.Topics[p.Topic]; !ok || p.Partition < 0 || p.Partition >= topic.Partitions {
+		return &control.NotFoundError{What: "partition", Name: p.String()}
+	}
+	return nil
+}
