@@ -70,6 +70,8 @@ type Connector struct {
 	suspended bool
 	settings  map[string]control.Topic // by topic, of those that have any
 	route     routeState
+
+	sourceProbe, targetProbe probe
 }
 
 // administration is what is asked of the two clusters beside the data path.
@@ -201,6 +203,8 @@ func (c *Connector) Run(ctx context.Context) error {
 	})
 	var watching sync.WaitGroup
 	watching.Go(func() { c.watchLoop(background) })
+	watching.Go(func() { c.sourceProbe.run(background, c.source, c.cfg.Timers.PollInterval) })
+	watching.Go(func() { c.targetProbe.run(background, c.target, c.cfg.Timers.PollInterval) })
 	watching.Go(func() { c.doubtLoop(background) })
 	watching.Go(func() { c.limitLoop(background) })
 	watching.Go(func() { c.targetLoop(background) })

@@ -21,6 +21,9 @@ type Status struct {
 	RecordsTotal, BytesTotal         int64
 	RecordsPerSecond, BytesPerSecond float64
 	Uptime                           time.Duration
+
+	// Unreachable is "source" or "target" while the route is degraded because that cluster cannot be reached.
+	Unreachable string
 }
 
 // PartitionStatus is one partition. Offsets are route.NoOffset when not known, LagRecords and LagBytes -1.
@@ -51,6 +54,8 @@ type routeState struct {
 	records  int64 // of the last tick
 	ticked   time.Time
 	rate     float64
+	// unreachable is "source", "target" or "".
+	unreachable string
 	// troubled is since when partitions have been trying in vain.
 	troubled map[route.Partition]time.Time
 }
@@ -66,7 +71,7 @@ func (c *Connector) Status() Status {
 	s.Partitions = make([]PartitionStatus, len(parts))
 	c.mu.Lock()
 	if c.route.told {
-		s.State, s.Reason = "degraded", c.route.reason
+		s.State, s.Reason, s.Unreachable = "degraded", c.route.reason, c.route.unreachable
 	}
 	s.RecordsPerSecond = c.route.rate
 	for i, p := range parts {
@@ -176,17 +181,15 @@ const (
 
 // watch looks at the two clusters and tells when the route becomes degraded and when it recovers.
 func (c *Connector) watch() {
-	reason := ""
-	if err := c.fetchers.Reachable(); err != nil {
-		reason = "source: " + err.Error()
-	}
-	if _, err := c.producer.Reachable(); err != nil {
+	side, reason := c.unreachable()
+	if _, err := c.producer.Reachable(); err != nil && side != "source" {
 		reason = "target: " + err.Error()
 	}
 	now := time.Now()
 	records := c.mirror.Records()
 	c.mu.Lock()
 	r := &c.route
+	r.unreachable = side
 	if reason == "" && c.mirror.Len() < len(c.parts) {
 		reason = c.unstartedLocked(now)
 	}

@@ -1,0 +1,52 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+)
+
+// probe checks that a cluster responds. The data path cannot tell: an idle route sends nothing to the target, and a
+// paused route fetches nothing from the source.
+type probe struct {
+	failure atomic.Pointer[error] // of the latest request
+}
+
+// run sends a Metadata request without topics at every interval, until ctx ends.
+func (p *probe) run(ctx context.Context, client *wire.Client, interval time.Duration) {
+	every(ctx, interval, func() {
+		request, cancel := context.WithTimeout(ctx, answerTimeout)
+		defer cancel()
+		if _, err := client.Metadata(request, []string{}...); err == nil { // nil would list all topics
+			p.failure.Store(nil)
+		} else if ctx.Err() == nil {
+			p.failure.Store(new(fmt.Errorf("%s is unreachable: %w", client.Label(), err)))
+		}
+	})
+}
+
+// err returns why the latest request failed, or nil.
+func (p *probe) err() error {
+	if err := p.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// unreachable returns the cluster ("source" or "target") that cannot be reached and the reason, or empty strings.
+//
+// One source broker is enough, because the log end offsets of its partitions are then stale. The failure of one target
+// broker shows in the states and the lag of its partitions.
+func (c *Connector) unreachable() (side, reason string) {
+	if err := cmp.Or(c.fetchers.Reachable(), c.sourceProbe.err()); err != nil {
+		return "source", "source: " + err.Error()
+	}
+	if err := c.targetProbe.err(); err != nil {
+		return "target", "target: " + err.Error()
+	}
+	return "", ""
+}
