@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
@@ -203,18 +203,7 @@ func catchUp(ctx context.Context, service *service) error {
 
 // judge compares the clusters with an independent reader and prints the verdict. It also counts: sent records must be there, -1 for any number.
 func judge(ctx context.Context, s settings, sent int64, screen *screen) error {
-	filter, err := s.filter()
-	if err != nil {
-		return err
-	}
-	h, err := handler.New(s.Route.Topics.Config, s.Route.Source.Name, s.Route.Target.Name)
-	if err != nil {
-		return err
-	}
-	job := verification{
-		source: s.Route.Source, target: s.Route.Target, topics: filter, handler: h, committed: true, idle: 30 * time.Second, sample: 1,
-	}
-	found, err := job.run(ctx)
+	found, err := verify.Run(ctx, verify.Config{File: &s.File, Timeout: 30 * time.Second, Sample: 1})
 	if err != nil {
 		return fmt.Errorf("could not compare: %w", err)
 	}

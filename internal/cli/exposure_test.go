@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 	"github.com/causeway-mirror/causeway/internal/testkit"
@@ -80,28 +79,6 @@ func TestDNSRebindingDoesNotReachTheDefaultAPI(t *testing.T) {
 func TestWritableAPIWithoutATokenLogsAWarning(t *testing.T) {
 	t.Parallel()
 	require.Regexp(t, `WARN.*server\.auth\.token_file`, startMirror(t, "", unreachableRoute...).stop())
-}
-
-func TestCheckFailsForAWritableAPIWithoutAToken(t *testing.T) {
-	t.Parallel()
-	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
-	cluster := fmt.Sprintf("coordination: {zookeeper: %q}", answering(t, "Mode: follower\n").Addr())
-	for more, want := range map[string]int{
-		`server: {listen: ":8080"}`:               1,
-		`server: {listen: "[::]:8080"}`:           1,
-		`server: {listen: "10.0.0.5:8080"}`:       1,
-		`server: {listen: "mirror.invalid:8080"}`: 1,
-		cluster:                              1, // a cluster listens on all interfaces by default
-		``:                                   0,
-		`server: {listen: "localhost:8080"}`: 0,
-		`server: {listen: "[::1]:8080"}`:     0,
-		`server: {listen: ":8080", read_only: true}`:                                    0,
-		`server: {listen: ":8080", auth: {token_file: ` + writeFile(t, "s3cret") + `}}`: 0,
-	} {
-		code, stdout := l.check(t, l.file(t, "include: [orders]", "", more+"\n"))
-		require.Equal(t, want, code, "%s\n%s", more, stdout)
-		require.Equal(t, want == 1, strings.Contains(stdout, "error    server.listen"), stdout)
-	}
 }
 
 func TestCLISendsNoTokenToAnUnverifiedRedirectTarget(t *testing.T) {

@@ -74,7 +74,7 @@ func TestJSONIsNotEscapedForBrowsers(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	form := output("json")
-	require.NoError(t, form.print(&out, verdict{Difference: "a-0 -> b-0"}, nil))
+	require.NoError(t, form.print(&out, "a-0 -> b-0", nil))
 	require.Contains(t, out.String(), `"a-0 -> b-0"`)
 }
 

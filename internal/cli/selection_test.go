@@ -121,8 +121,8 @@ func TestRecordsHeldBackByATransactionAreReported(t *testing.T) {
 	require.Regexp(t, `(?m)^causeway_held_back_records\{.*topic="orders"\} 2$`, metrics)
 	require.Regexp(t, `(?m)^causeway_partitions_at_risk\{kind="open_transaction".* 1$`, metrics)
 	r.require(t, exitFailure, "2 records are held back", "wait", "--timeout", "1s")
-	r.require(t, exitIncomparable, "2 records of orders-0 held back", "verify", "--timeout", "2s")
-	r.require(t, exitOK, "2 records of orders-0 held back", "check")
+	r.require(t, exitIncomparable, "2 records of orders-0 held back", "verify", "--timeout", "100ms")
+	r.require(t, exitOK, "2 records of orders-0 held back", "check", "--timeout", "10s")
 
 	require.NoError(t, open.EndTransaction(t.Context(), kgo.TryCommit))
 	r.require(t, exitOK, "caught up", "wait")

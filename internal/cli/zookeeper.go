@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -59,7 +60,7 @@ func secureZooKeeper(ctx context.Context, stdout io.Writer, path, oldPasswordFil
 			errs = append(errs, fmt.Errorf("failed to secure %s in ZooKeeper %s: %w", tree.Path, tree.Address, err))
 			continue
 		}
-		fmt.Fprintf(stdout, "%s: changed the ACL of %d of %s\n", tree.Path, report.Changed, counted(report.Nodes, "node"))
+		fmt.Fprintf(stdout, "%s: changed the ACL of %d of %s\n", tree.Path, report.Changed, human.Plural(report.Nodes, "node"))
 	}
 	return errors.Join(errs...)
 }

@@ -1,4 +1,4 @@
-package cli
+package verify
 
 import (
 	"bytes"
@@ -54,17 +54,17 @@ func show(b []byte) string {
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z07:00") }
 
-// handled is what the mirror's handler makes of a source record: the record to expect on the target, or none.
-func handled(r *kgo.Record, judge func(*batch.Record) (batch.Verdict, error)) (expected *kgo.Record, keep bool, err error) {
-	if judge == nil {
+// applyFilter is what the mirror's handler makes of a source record: the record to expect on the target, or none.
+func applyFilter(r *kgo.Record, filter func(*batch.Record) (batch.Verdict, error)) (expected *kgo.Record, keep bool, err error) {
+	if filter == nil {
 		return r, true, nil
 	}
 	in := &batch.Record{Offset: route.Offset(r.Offset), Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
 		in.Headers = append(in.Headers, batch.Header{Key: h.Key, Value: h.Value})
 	}
-	verdict, err := judge(in)
-	if err != nil || verdict == batch.Drop {
+	decision, err := filter(in)
+	if err != nil || decision == batch.Drop {
 		return nil, false, err
 	}
 	out := *r

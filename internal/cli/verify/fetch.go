@@ -1,4 +1,4 @@
-package cli
+package verify
 
 import (
 	"bytes"
@@ -15,14 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const (
 	// noEnd stands for a partition that may still grow.
 	noEnd = math.MaxInt64
-	// slowest is how long records that are known to be there may take to come. Waiting for ones that may never come has its own limit, side.idle.
-	slowest = time.Minute
+	// readTimeout is how long records that are known to be there may take to come. Waiting for ones that may never come has its own limit, side.idle.
+	readTimeout = time.Minute
 
 	fetchByName  = 12 // the last version of the Fetch request that identifies topics by name (KIP-516)
 	fetchBytes   = 4 << 20
@@ -66,7 +67,7 @@ func (s *side) read(p route.Partition, from int64) *partitionReader {
 // the log is that long. For noEnd, errIdle means that no record came for the side's idle time and that the log is not longer.
 func (r *partitionReader) peek(ctx context.Context, end int64) (*kgo.Record, error) {
 	for len(r.buffer) == 0 && r.next < end {
-		timeout := slowest
+		timeout := readTimeout
 		if end == noEnd {
 			timeout = r.side.idle
 		}
@@ -116,7 +117,7 @@ func (r *partitionReader) stalled(end int64) error {
 
 // poll fetches until the position advances. It retries retriable errors, so that a slow cluster is not mistaken for a missing record.
 func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error {
-	limited, cancel := context.WithTimeout(ctx, timeout+slowest)
+	limited, cancel := context.WithTimeout(ctx, timeout+readTimeout)
 	defer cancel()
 	began, from := time.Now(), r.next
 	for empty := 0; ; {
@@ -126,9 +127,7 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 				return r.explain(err)
 			}
 			r.leader = nil
-			select {
-			case <-time.After(fetchBackoff):
-			case <-limited.Done():
+			if !backoff.Sleep(limited, fetchBackoff) {
 				return r.explain(err)
 			}
 			continue
@@ -140,7 +139,7 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 		switch {
 		case r.next > from:
 			return nil
-		case r.end <= r.next && waited >= timeout, waited >= max(timeout, slowest):
+		case r.end <= r.next && waited >= timeout, waited >= max(timeout, readTimeout):
 			return errIdle
 		case r.end > r.next && r.compacted && len(p.RecordBatches) == 0:
 			// Old brokers keep no batch at all for a cleaned range, also at the end of the log.

@@ -1,4 +1,4 @@
-package cli
+package check
 
 import (
 	"fmt"
@@ -9,10 +9,10 @@ import (
 )
 
 // denial describes a missing ACL in the same words as a running mirror.
-func (p *preflight) denial(role string, acl cluster.ACL) string {
-	cfg := p.settings.Route.Source
+func (p *checker) denial(role string, acl cluster.ACL) string {
+	cfg := p.file.Route.Source
 	if role == cluster.RoleTarget {
-		cfg = p.settings.Route.Target
+		cfg = p.file.Route.Target
 	}
 	return cfg.WithRole(role).Identity().Denial(acl)
 }
@@ -23,11 +23,11 @@ func onTopic(operation string) cluster.ACL {
 }
 
 // checkRequestSize warns if the source topic accepts records that do not fit into a request to the target.
-func (p *preflight) checkRequestSize(target *checkedSide, t *topicPair) {
+func (p *checker) checkRequestSize(target *clusterInfo, t *topicPair) {
 	limit, err := strconv.ParseInt(target.configs[wire.MaxRequestSizeKey], 10, 64)
 	if largest, known := t.source.setting("max.message.bytes"); err == nil && known && limit < largest {
-		p.add(point{
-			warn, "target " + wire.MaxRequestSizeKey, decimal(limit),
+		p.add(result{
+			Warning, "target " + wire.MaxRequestSizeKey, decimal(limit),
 			fmt.Sprintf("the source accepts records of up to %d bytes; a record above this limit halts its partition", largest),
 			"raise it on the target brokers and restart them",
 		}, t.Source)

@@ -1,4 +1,4 @@
-package cli
+package check
 
 import (
 	"context"
@@ -18,10 +18,10 @@ const (
 )
 
 // checkZooKeeperTrees checks that the ensembles are reachable, that the credentials work, and that the nodes are closed.
-func (p *preflight) checkZooKeeperTrees(ctx context.Context) {
-	trees, err := p.settings.ZooKeeperTrees()
+func (p *checker) checkZooKeeperTrees(ctx context.Context) {
+	trees, err := p.file.ZooKeeperTrees()
 	if err != nil {
-		p.add(point{bad, "coordination.zookeeper", p.settings.Coordination.ZooKeeper, err.Error(), "correct the setting"})
+		p.add(result{Error, "coordination.zookeeper", p.file.Coordination.ZooKeeper, err.Error(), "correct the setting"})
 		return
 	}
 	coordination, offsets := trees.Coordination, trees.Offsets
@@ -40,18 +40,18 @@ func (p *preflight) checkZooKeeperTrees(ctx context.Context) {
 	}
 }
 
-func (p *preflight) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, exposure string) {
+func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, exposure string) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	security := tree.Security
 	report, err := tree.Inspect(ctx, zkconn.AllNodes)
-	at := point{Severity: warn, Key: security.AuthKey}
+	at := result{Severity: Warning, Key: security.AuthKey}
 	if security.Digest != nil {
 		at.Value = fmt.Sprint(security.Digest)
 	}
 	switch {
 	case zkconn.AccessDenied(err):
-		at.Severity, at.Reason = bad, err.Error()
+		at.Severity, at.Reason = Error, err.Error()
 		at.Remedy = "see the ZooKeeper section of docs/security.md"
 	case security.Digest == nil:
 		at.Reason = fmt.Sprintf("is not set, so the nodes in %s are open: %s", tree.Path, exposure)
@@ -63,12 +63,12 @@ func (p *preflight) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree
 		at.Reason = fmt.Sprintf("failed to check the ACLs in %s: %v", tree.Path, err)
 		at.Remedy = "run the check again"
 	default:
-		at.Severity, at.Reason = good, fmt.Sprintf("can write to %s, and no node in it is open", tree.Path)
+		at.Severity, at.Reason = OK, fmt.Sprintf("can write to %s, and no node in it is open", tree.Path)
 	}
 	p.add(at)
 	if security.Digest != nil && security.TLS == nil {
-		p.add(point{
-			warn, security.TLSKey, "", "is not set, so the ZooKeeper password is sent in clear text",
+		p.add(result{
+			Warning, security.TLSKey, "", "is not set, so the ZooKeeper password is sent in clear text",
 			"set it and connect to the servers' secureClientPort",
 		})
 	}

@@ -1,4 +1,4 @@
-package cli
+package check
 
 import (
 	"context"
@@ -10,10 +10,10 @@ import (
 )
 
 // checkAPI reports an API through which anyone on the network could reset offsets or remove topics.
-func (p *preflight) checkAPI(ctx context.Context) {
-	s := &p.settings.Server
+func (p *checker) checkAPI(ctx context.Context) {
+	s := &p.file.Server
 	if s.Auth.TokenFile == "" && !s.ReadOnly && !listensOnLoopback(ctx, s.Listen) {
-		p.add(point{bad, "server.listen (--listen)", s.Listen, api.OpenWrites, api.OpenWritesFix})
+		p.add(result{Error, "server.listen (--listen)", s.Listen, api.OpenWrites, api.OpenWritesFix})
 	}
 }
 

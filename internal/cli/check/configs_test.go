@@ -1,25 +1,23 @@
-package cli
+package check
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/causeway-mirror/causeway/internal/config"
 )
 
 // problems runs the check and returns the severity of each warning and error by "topic key".
-func (l *checkedLab) problems(t *testing.T, file string) map[string]severity {
+func (l *lab) problems(t *testing.T, file *config.File) map[string]Severity {
 	t.Helper()
-	_, stdout := l.check(t, file, "-o", "json")
-	var found []finding
-	require.NoError(t, json.Unmarshal([]byte(stdout), &found))
-	problems := map[string]severity{}
-	for _, f := range found {
+	problems := map[string]Severity{}
+	for _, f := range l.check(t, file).Findings {
 		for _, topic := range f.Topics {
-			if f.Severity != good {
+			if f.Severity != OK {
 				problems[topic+" "+f.Key] = f.Severity
 			}
 		}
@@ -29,7 +27,7 @@ func (l *checkedLab) problems(t *testing.T, file string) map[string]severity {
 
 func TestCheckReportsTargetTopicsThatDeleteEarlierOrRejectRecords(t *testing.T) {
 	t.Parallel()
-	l := newCheckedLab(t, nil, nil)
+	l := newLab(t, nil, nil)
 	for topic, configs := range map[string][2]map[string]string{
 		"table":   {{"cleanup.policy": "compact"}, nil},
 		"forever": {{"retention.ms": "-1"}, nil},
@@ -40,9 +38,9 @@ func TestCheckReportsTargetTopicsThatDeleteEarlierOrRejectRecords(t *testing.T) 
 		require.NoError(t, l.target.CreateTopic(topic, 1, configs[1]))
 	}
 	require.NoError(t, l.source.CreateTopic("new", 1, map[string]string{"cleanup.policy": "compact", "max.message.bytes": "9000000"}))
-	require.Equal(t, map[string]severity{
-		"table target cleanup.policy": bad, "forever target retention.ms": bad, "legacy target message.format.version": bad,
-		"recent target message.timestamp.before.max.ms": warn,
+	require.Equal(t, map[string]Severity{
+		"table target cleanup.policy": Error, "forever target retention.ms": Error, "legacy target message.format.version": Error,
+		"recent target message.timestamp.before.max.ms": Warning,
 	}, l.problems(t, l.file(t, `include: [".*"]`, "", "")))
 
 	const intended = "  sync: {configs: {overrides: {retention.ms: 604800000}, exclude: [cleanup.policy]}}\n"
@@ -51,16 +49,16 @@ func TestCheckReportsTargetTopicsThatDeleteEarlierOrRejectRecords(t *testing.T) 
 
 func TestCheckValidatesTheReplicationFactor(t *testing.T) {
 	t.Parallel()
-	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
 	require.Empty(t, l.problems(t, l.file(t, `include: [orders], replication_factor: 2`, "", "")))
-	require.Equal(t, map[string]severity{"orders route.topics.create (--create-topics)": bad},
+	require.Equal(t, map[string]Severity{"orders route.topics.create (--create-topics)": Error},
 		l.problems(t, l.file(t, `include: [orders], replication_factor: 3`, "", "")), "the target has two brokers")
 }
 
 // A broker before Kafka 0.11 creates every topic that a Metadata request names.
 func TestCheckNamesNoTopicToABrokerThatWouldCreateIt(t *testing.T) {
 	t.Parallel()
-	l := newCheckedLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.MaxVersions(kversion.V0_10_2())})
+	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.MaxVersions(kversion.V0_10_2())})
 	l.target.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		l.target.KeepControl()
 		if len(req.(*kmsg.MetadataRequest).Topics) > 0 {
@@ -70,6 +68,6 @@ func TestCheckNamesNoTopicToABrokerThatWouldCreateIt(t *testing.T) {
 		}
 		return nil, nil, false
 	})
-	code, stdout := l.check(t, l.file(t, `include: [orders]`, "", ""))
-	require.Equal(t, 1, code, stdout)
+	r := l.check(t, l.file(t, `include: [orders]`, "", ""))
+	require.NotZero(t, r.Count(Error), r.Findings)
 }

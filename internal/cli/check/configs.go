@@ -1,4 +1,4 @@
-package cli
+package check
 
 import (
 	"context"
@@ -34,61 +34,61 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 
 // validateCreation asks the target whether it would create the topic as a worker requests it. If so, it sets the
 // configs that the topic would have. Otherwise it adds a finding with the key and value of at.
-func (p *preflight) validateCreation(ctx context.Context, target *checkedSide, t *topicPair, at point) bool {
-	policy := p.settings.Route.Sync.Configs
+func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *topicPair, at result) bool {
+	policy := p.file.Route.Sync.Configs
 	sources, partitions := t.configSources()
 	if policy.NeedsSource() && slices.ContainsFunc(sources, func(s topicconfig.Source) bool { return s.Configs == nil }) {
 		if t.source.err == nil && t.source.configs == nil {
-			p.add(point{
-				bad, "source rights", "no DescribeConfigs", "the target topic cannot be created without the source topic's configs",
+			p.add(result{
+				Error, "source rights", "no DescribeConfigs", "the target topic cannot be created without the source topic's configs",
 				"grant DescribeConfigs on the source topic, or create the target topic manually",
 			}, t.Source)
 		}
 		return false
 	}
 	creator := provision.Creator{
-		Admin: target.admin, Policy: policy, ReplicationFactor: int16(p.settings.Route.Topics.ReplicationFactor),
+		Admin: target.admin, Policy: policy, ReplicationFactor: int16(p.file.Route.Topics.ReplicationFactor),
 		Defaults: topicconfig.BrokerDefaults(target.configs), ValidateOnly: true,
 	}
-	result := creator.Create(ctx, []provision.Topic{{Name: t.Target, Partitions: partitions, Sources: sources}})[t.Target]
-	_, losesData := errors.AsType[*provision.DataLossError](result.Err)
-	if result.Err != nil && !losesData {
-		p.add(target.uncreated(at, result.Err, "Create on the topic or the cluster"), t.Target)
+	created := creator.Create(ctx, []provision.Topic{{Name: t.Target, Partitions: partitions, Sources: sources}})[t.Target]
+	_, losesData := errors.AsType[*provision.DataLossError](created.Err)
+	if created.Err != nil && !losesData {
+		p.add(target.creationRejected(at, created.Err, "Create on the topic or the cluster"), t.Target)
 		return false
 	}
-	for _, r := range result.Rejected {
-		found := point{
-			warn, "target " + r.Key, r.Value, fmt.Sprintf("the topic would be created without this config, which the target rejects: %v", r.Err),
+	for _, r := range created.Rejected {
+		found := result{
+			Warning, "target " + r.Key, r.Value, fmt.Sprintf("the topic would be created without this config, which the target rejects: %v", r.Err),
 			"allow the value on the target; " + topicconfig.IntendedHint,
 		}
 		if losesData {
-			found.Severity = bad
+			found.Severity = Error
 			found.Reason = fmt.Sprintf("the topic would not be created, because it could lose data without the configs that the target rejects: %v", r.Err)
 		} else if policy.Overrides[r.Key] != "" {
-			found.Severity, found.Key, found.Remedy = bad, "route.sync.configs.overrides."+r.Key, "correct or remove the override"
+			found.Severity, found.Key, found.Remedy = Error, "route.sync.configs.overrides."+r.Key, "correct or remove the override"
 		}
 		p.add(found, t.Target)
 	}
-	t.target.configs = result.Configs
+	t.target.configs = created.Configs
 	return !losesData
 }
 
 // checkConflicts reports the configs with which the target topic deletes data earlier than its source topics, or
 // rejects their records.
-func (p *preflight) checkConflicts(t *topicPair) {
+func (p *checker) checkConflicts(t *topicPair) {
 	if t != t.merged[0] {
 		return // the findings are about the target topic, so they are added once
 	}
 	sources, partitions := t.configSources()
-	if !p.settings.Route.Topics.Create || t.target.partitions > partitions { // otherwise a worker adds the missing partitions
+	if !p.file.Route.Topics.Create || t.target.partitions > partitions { // otherwise a worker adds the missing partitions
 		partitions = t.target.partitions
 	}
 	target := topicconfig.Target{Partitions: partitions, Configs: t.target.configs}
-	for _, c := range p.settings.Route.Sync.Configs.Conflicts(sources, target) {
-		level := warn
+	for _, c := range p.file.Route.Sync.Configs.Conflicts(sources, target) {
+		level := Warning
 		if c.Effect == topicconfig.DeletesEarlier || c.Effect == topicconfig.RejectsAll {
-			level = bad
+			level = Error
 		}
-		p.add(point{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + topicconfig.IntendedHint}, t.Target)
+		p.add(result{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + topicconfig.IntendedHint}, t.Target)
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package check
 
 import (
 	"context"
@@ -7,49 +7,50 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// clockSlack is how far a record may lie ahead unremarked. It is more than answerWithin, so that what is written while we ask is not taken for it.
+// clockSlack is how far a record may lie ahead unremarked. It is more than requestTimeout, so that what is written while we ask is not taken for it.
 const clockSlack = 30 * time.Second
 
 // checkClocks looks for records from the future. No request tells a broker's time, and a clock that is behind looks like a quiet topic.
-func (p *preflight) checkClocks(ctx context.Context, source, target *checkedSide, pairs []*topicPair) {
-	sources, stamped := map[string]*topicFacts{}, map[string]*topicFacts{}
-	bounded := map[int64]map[string]*topicFacts{} // topics of the source, by how far ahead their copies may be
+func (p *checker) checkClocks(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
+	sources, stamped := map[string]*topicInfo{}, map[string]*topicInfo{}
+	bounded := map[int64]map[string]*topicInfo{} // topics of the source, by how far ahead their copies may be
 	for _, t := range pairs {
 		sources[t.Source] = &t.source
 		if t.target.configs["message.timestamp.type"] == "LogAppendTime" { // only these times are the target's own
 			stamped[t.Target] = &t.target
-		} else if bound, ok := t.target.mostAhead(); ok {
+		} else if bound, ok := t.target.maxTimestampAhead(); ok {
 			if bounded[bound] == nil {
-				bounded[bound] = map[string]*topicFacts{}
+				bounded[bound] = map[string]*topicInfo{}
 			}
 			bounded[bound][t.Source] = &t.source
 		}
 	}
 	reason := fmt.Sprintf("records lie more than %s in the future of this host", clockSlack)
 	if topics, answered := source.ahead(ctx, sources, clockSlack); len(topics) > 0 {
-		p.add(point{warn, "source clock", "ahead", reason, "compare the clocks of its producers, its brokers and this host"}, topics...)
+		p.add(result{Warning, "source clock", "ahead", reason, "compare the clocks of its producers, its brokers and this host"}, topics...)
 	} else if answered > 0 {
-		p.add(point{good, "source clock", "not ahead", "no record of " + plural(answered, "partition") + " lies in the future; a clock that is behind can't be told", ""})
+		p.add(result{OK, "source clock", "not ahead", "no record of " + human.Plural(answered, "partition") + " lies in the future; a clock that is behind can't be told", ""})
 	}
 	if topics, _ := target.ahead(ctx, stamped, clockSlack); len(topics) > 0 {
-		p.add(point{warn, "target clock", "ahead", reason, "compare the clocks of its brokers and this host"}, topics...)
+		p.add(result{Warning, "target clock", "ahead", reason, "compare the clocks of its brokers and this host"}, topics...)
 	}
 	for _, bound := range slices.Sorted(maps.Keys(bounded)) {
 		by := time.Duration(bound) * time.Millisecond
 		if topics, _ := source.ahead(ctx, bounded[bound], max(by, clockSlack)); len(topics) > 0 {
-			p.add(point{
-				warn, "target timestamp bound", by.String(), "the source has records farther ahead of this host, which halt their partition (route.on.refused)",
+			p.add(result{
+				Warning, "target timestamp bound", by.String(), "the source has records farther ahead of this host, which halt their partition (route.on.refused)",
 				"raise message.timestamp.after.max.ms (before Kafka 3.6: message.timestamp.difference.max.ms)",
 			}, topics...)
 		}
 	}
 }
 
-// mostAhead is how many milliseconds a record may lie in the future, if that is bounded.
-func (t *topicFacts) mostAhead() (int64, bool) {
+// maxTimestampAhead is how many milliseconds a record may lie in the future, if that is bounded.
+func (t *topicInfo) maxTimestampAhead() (int64, bool) {
 	const unbounded = 100 * 365 * 24 * time.Hour // Kafka says it with the greatest number, which no Duration holds
 	for _, name := range []string{"message.timestamp.after.max.ms", "message.timestamp.difference.max.ms"} {
 		if bound, ok := t.setting(name); ok && bound < unbounded.Milliseconds() {
@@ -60,12 +61,12 @@ func (t *topicFacts) mostAhead() (int64, bool) {
 }
 
 // ahead names the topics with a record that lies so far in the future, and counts the partitions that answered.
-func (s *checkedSide) ahead(ctx context.Context, topics map[string]*topicFacts, by time.Duration) (names []string, answered int) {
+func (s *clusterInfo) ahead(ctx context.Context, topics map[string]*topicInfo, by time.Duration) (names []string, answered int) {
 	leaders := map[route.Partition]int32{}
 	for _, f := range topics {
 		maps.Copy(leaders, f.leaders)
 	}
-	limited, cancel := context.WithTimeout(ctx, answerWithin)
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	from := time.Now().Add(by).UnixMilli()
 	listed, _ := s.client.ListOffsets(limited, leaders, from, false) // each partition has its own error

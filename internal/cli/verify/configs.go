@@ -1,13 +1,14 @@
-package cli
+package verify
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -15,11 +16,12 @@ import (
 
 // checkRetention adds the target topics that will delete data earlier than their source topics to the verdict. Such a
 // copy can be equal now and incomplete after the target's next retention check.
-func (v *verification) checkRetention(ctx context.Context, policy topicconfig.Policy, found *verdict, warnings io.Writer) error {
+func (v *verification) checkRetention(ctx context.Context, found *Result) error {
+	policy := v.File.Route.Sync.Configs
 	if !policy.NeedsSource() {
 		return nil
 	}
-	source, target := cluster.NewAdmin(v.source, silent()), cluster.NewAdmin(v.target, silent())
+	source, target := cluster.NewAdmin(v.File.Route.Source, hclog.NewNullLogger()), cluster.NewAdmin(v.File.Route.Target, hclog.NewNullLogger())
 	defer source.Close()
 	defer target.Close()
 	sourceTopics, sourceErr := source.Topics(ctx)
@@ -29,7 +31,7 @@ func (v *verification) checkRetention(ctx context.Context, policy topicconfig.Po
 	}
 	var names []string
 	sourcesOf := map[string][]string{} // by target topic
-	for _, name := range sortedKeys(sourceTopics) {
+	for _, name := range slices.Sorted(maps.Keys(sourceTopics)) {
 		t, err := v.handler.Topic(name)
 		if _, exists := targetTopics[t.Target]; err == nil && exists && v.topics.Refusal(name, sourceTopics[name].Internal) == "" {
 			names, sourcesOf[t.Target] = append(names, name), append(sourcesOf[t.Target], name)
@@ -46,7 +48,7 @@ func (v *verification) checkRetention(ctx context.Context, policy topicconfig.Po
 			sources = append(sources, topicconfig.Source{Name: s, Partitions: sourceTopics[s].Partitions, Configs: sourceConfigs[s]})
 		}
 		if class := cluster.Classify(err); class == cluster.Authorization || class == cluster.Invalid {
-			fmt.Fprintf(warnings, "warning: the retention of target topic %s was not compared: %v\n", name, err)
+			found.Warnings = append(found.Warnings, fmt.Sprintf("the retention of target topic %s was not compared: %v", name, err))
 			continue
 		} else if err != nil {
 			return err

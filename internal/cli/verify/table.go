@@ -1,4 +1,4 @@
-package cli
+package verify
 
 import (
 	"context"
@@ -100,15 +100,15 @@ func (t *tableComparison) addSource(rec *kgo.Record) error {
 
 func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 	r.target = t.state(rec)
-	if r.unverifiable = rec.Key == nil; r.source.present || r.unverifiable || t.judge == nil {
+	if r.unverifiable = rec.Key == nil; r.source.present || r.unverifiable || t.filter == nil {
 		return nil // the log cleaner removes every record without a key
 	}
 	// The source's log cleaner may have replaced this record with one that the filter drops: another value, or a tombstone that is gone by now.
-	_, passes, err := handled(rec, t.judge)
+	_, passes, err := applyFilter(rec, t.filter)
 	if err != nil {
 		return err
 	}
-	_, keepsTombstone, err := handled(&kgo.Record{Key: rec.Key}, t.judge)
+	_, keepsTombstone, err := applyFilter(&kgo.Record{Key: rec.Key}, t.filter)
 	r.unverifiable = passes && (r.filtered || !keepsTombstone)
 	return err
 }
@@ -169,11 +169,11 @@ func (t *tableComparison) awaitMirror(ctx context.Context) error {
 // acceptNewerValues handles keys that were updated during the comparison. A log cleaner may then have removed the record that was to be compared.
 // Such a key is equal if the target has any of the newer values.
 func (t *tableComparison) acceptNewerValues(ctx context.Context) error {
-	extents, err := t.from.side.extents(ctx, []string{t.source.Topic})
+	listOffsets, err := t.from.side.listOffsets(ctx, []string{t.source.Topic})
 	if err != nil {
 		return err
 	}
-	return t.from.each(ctx, extents[t.source].end, func(rec *kgo.Record) error {
+	return t.from.each(ctx, listOffsets[t.source].end, func(rec *kgo.Record) error {
 		want, keep, err := t.handle(rec)
 		if err != nil || !keep {
 			return err

@@ -1,4 +1,4 @@
-package cli
+package check
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 )
 
 // checkZooKeeper wants one address that serves; a client finds the others by itself. It reports whether one does.
-func (p *preflight) checkZooKeeper(ctx context.Context, key, text string, security zkconn.Security) bool {
+func (p *checker) checkZooKeeper(ctx context.Context, key, text string, security zkconn.Security) bool {
 	list, _, _ := strings.Cut(text, "/")
 	hosts := strings.Split(list, ",")
 	said := make([]string, len(hosts))
@@ -25,7 +25,7 @@ func (p *preflight) checkZooKeeper(ctx context.Context, key, text string, securi
 			host += ":2181"
 		}
 		asking.Go(func() {
-			err := askZooKeeper(ctx, host, security)
+			err := probeZooKeeper(ctx, host, security)
 			if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
 				err = dial.Err // without the address
 			}
@@ -36,23 +36,23 @@ func (p *preflight) checkZooKeeper(ctx context.Context, key, text string, securi
 	}
 	asking.Wait()
 	failures := slices.DeleteFunc(said, func(failure string) bool { return failure == "" })
-	at := point{good, key, text, "answers as a ZooKeeper", ""}
+	at := result{OK, key, text, "answers as a ZooKeeper", ""}
 	if len(failures) > 0 {
-		at = point{warn, key, text, strings.Join(failures, "; "), "start it, or mend the address or the way to it"}
+		at = result{Warning, key, text, strings.Join(failures, "; "), "start it, or mend the address or the way to it"}
 	}
 	if len(failures) == len(hosts) {
-		at.Severity = bad
+		at.Severity = Error
 	}
 	p.add(at)
-	return at.Severity != bad
+	return at.Severity != Error
 }
 
-// askZooKeeper says srvr, the one command that is allowed by default. A session would be written to the ensemble's log.
-func askZooKeeper(ctx context.Context, address string, security zkconn.Security) error {
-	const mostRead = 4096
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+// probeZooKeeper says srvr, the one command that is allowed by default. A session would be written to the ensemble's log.
+func probeZooKeeper(ctx context.Context, address string, security zkconn.Security) error {
+	const maxResponse = 4096
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	conn, err := security.DialTransport(ctx, address, answerWithin)
+	conn, err := security.DialTransport(ctx, address, requestTimeout)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func askZooKeeper(ctx context.Context, address string, security zkconn.Security)
 	if _, err = io.WriteString(conn, "srvr"); err != nil {
 		return fmt.Errorf("ask for its state: %w; %s", err, security.TransportAdvice())
 	}
-	said, _ := io.ReadAll(io.LimitReader(conn, mostRead)) // what came counts, however it ended
+	said, _ := io.ReadAll(io.LimitReader(conn, maxResponse)) // what came counts, however it ended
 	switch text := string(said); {
 	case strings.Contains(text, "not currently serving"), strings.Contains(text, "Mode: read-only"):
 		return errors.New("is a ZooKeeper without a quorum")

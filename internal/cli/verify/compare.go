@@ -1,4 +1,4 @@
-package cli
+package verify
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -25,12 +26,12 @@ type pair struct {
 	// targetDeleted means that the target has deleted a prefix of its log.
 	targetDeleted bool
 	retention     cleanup // what the copy must keep
-	judge         func(*batch.Record) (batch.Verdict, error)
+	filter        func(*batch.Record) (batch.Verdict, error)
 }
 
 // handle returns the record that the target must have for a source record.
 func (p *pair) handle(rec *kgo.Record) (want *kgo.Record, keep bool, err error) {
-	if want, keep, err = handled(rec, p.judge); err != nil {
+	if want, keep, err = applyFilter(rec, p.filter); err != nil {
 		return nil, false, fmt.Errorf("handle %s offset %d: %w", p.source, rec.Offset, err)
 	}
 	return want, keep, nil
@@ -213,7 +214,7 @@ func (l *lockstep) finish(ctx context.Context) error {
 	if l.retained != nil && !l.retention.satisfiedBy(l.to.bytes) {
 		l.complete = true
 		l.differ("source offset %d is missing on the target, which has deleted its records before offset %d although the source still retains them; "+
-			"the %s after them are equal", l.retained.Offset, l.targetFrom, plural(l.out.records, "record"))
+			"the %s after them are equal", l.retained.Offset, l.targetFrom, human.Plural(l.out.records, "record"))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package cli
+package verify
 
 import (
 	"os"
@@ -43,7 +43,7 @@ func writeLog(t *testing.T, c *kfake.Cluster, topic, log string, at time.Time) {
 
 func TestVerifyAllowsForCompactionAndRetention(t *testing.T) {
 	t.Parallel()
-	const equal, different = 0, 1
+	const equal, different = true, false
 	compact := map[string]string{"cleanup.policy": "compact"}
 	both := map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "60000"}
 	short, forever := map[string]string{"retention.ms": "60000"}, map[string]string{"retention.ms": "-1"}
@@ -55,7 +55,7 @@ func TestVerifyAllowsForCompactionAndRetention(t *testing.T) {
 		configs        map[string]string
 		source, target string
 		filter         string
-		code           int
+		equal          bool
 	}{
 		{"source cleaned", compact, "b=1 a=2", "a=1 b=1 a=2", "", equal},
 		{"target cleaned", compact, "a=1 b=1 a=2", "b=1 a=2", "", equal},
@@ -92,12 +92,13 @@ func TestVerifyAllowsForCompactionAndRetention(t *testing.T) {
 			require.NoError(t, target.CreateTopic(topic, 1, row.configs))
 			writeLog(t, source, topic, row.source, at)
 			writeLog(t, target, topic, row.target, at)
-			args := []string{"verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0], "--topics", topic, "--timeout", "50ms"}
+			route := ""
 			if row.filter != "" {
-				args = append(args, "--config", writeFile(t, "route: {topics: {overrides: {"+topic+": {filter: "+row.filter+"}}}}"))
+				route = "topics: {overrides: {" + topic + ": {filter: " + row.filter + "}}}"
 			}
-			code, stdout, stderr := command(t.Context(), args...)
-			require.Equal(t, row.code, code, stdout+stderr)
+			found := mustRun(t, source, target, topic, route)
+			require.Equal(t, row.equal, found.Equal, found)
+			require.Equal(t, row.equal, found.Difference == "", found)
 		})
 	}
 }
@@ -110,15 +111,13 @@ func TestVerifyFailsIfTheTargetWillDeleteDataEarlier(t *testing.T) {
 	at := time.Now().Add(-time.Hour)
 	writeLog(t, source, "orders", "a=1 b=1", at)
 	writeLog(t, target, "orders", "a=1 b=1", at)
-	args := []string{"verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0], "--topics", "orders"}
-	code, stdout, stderr := command(t.Context(), args...)
-	require.Equal(t, exitFailure, code, stdout+stderr)
-	require.Contains(t, stdout, "retention.ms=60000")
+	found := mustRun(t, source, target, "orders", "")
+	require.False(t, found.Equal)
+	require.Contains(t, found.String(), "retention.ms=60000")
 
 	require.NoError(t, target.DeleteRecords("orders", 0, 1))
-	intended := writeFile(t, `route: {sync: {configs: {overrides: {retention.ms: "60000"}}}}`)
-	code, stdout, stderr = command(t.Context(), append(args, "--config", intended)...)
-	require.Equal(t, 0, code, stdout+stderr)
+	found = mustRun(t, source, target, "orders", `sync: {configs: {overrides: {retention.ms: "60000"}}}`)
+	require.True(t, found.Equal, found)
 }
 
 // The target receives the latest value only after verify has listed its end offset. The log cleaner has already removed the value that verify expects.
@@ -147,7 +146,7 @@ func testSide(t *testing.T, c *kfake.Cluster) *side {
 // The golden batches were written by Kafka's Java client, in every format and codec. verify must read each of them as it reads the mirror's copy.
 func TestVerifyReadsEveryRecordFormat(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("../kafka/batch/testdata/golden/*.bin")
+	files, err := filepath.Glob("../../kafka/batch/testdata/golden/*.bin")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	decode := func(t *testing.T, data []byte) []*kgo.Record {

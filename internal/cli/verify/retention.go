@@ -1,4 +1,4 @@
-package cli
+package verify
 
 import (
 	"cmp"
@@ -99,7 +99,7 @@ func (v *verification) readCleanup(ctx context.Context, source, target *side, pa
 	for i := range pairs {
 		targetOf[pairs[i].source.Topic] = pairs[i].target.Topic
 	}
-	sources, err := source.configs(ctx, sortedKeys(targetOf))
+	sources, err := source.configs(ctx, slices.Sorted(maps.Keys(targetOf)))
 	if err != nil {
 		return "", err
 	}
@@ -108,11 +108,11 @@ func (v *verification) readCleanup(ctx context.Context, source, target *side, pa
 		return "", err
 	}
 	for i := range pairs {
-		pairs[i].retention = expectedCleanup(sources[pairs[i].source.Topic], v.configs.Overrides, time.Now())
+		pairs[i].retention = expectedCleanup(sources[pairs[i].source.Topic], v.File.Route.Sync.Configs.Overrides, time.Now())
 	}
-	for _, name := range sortedKeys(sources) {
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		from := []topicconfig.Source{{Name: name, Partitions: 1, Configs: sources[name]}}
-		conflicts := topicconfig.Deleting(v.configs.Conflicts(from, topicconfig.Target{Partitions: 1, Configs: targets[targetOf[name]]}))
+		conflicts := topicconfig.Deleting(v.File.Route.Sync.Configs.Conflicts(from, topicconfig.Target{Partitions: 1, Configs: targets[targetOf[name]]}))
 		conflicts = slices.DeleteFunc(conflicts, func(c topicconfig.Conflict) bool {
 			return c.Key != topicconfig.CleanupPolicy && c.Key != topicconfig.RetentionMs && c.Key != topicconfig.RetentionBytes
 		})

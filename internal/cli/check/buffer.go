@@ -1,4 +1,4 @@
-package cli
+package check
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"net"
 	"strconv"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/human"
 )
 
 // Bytes a second over one connection.
@@ -16,16 +18,16 @@ const (
 )
 
 // checkBuffer holds the brokers' socket buffer against the distance: a connection carries one buffer a round trip at most.
-func (s *checkedSide) checkBuffer(ctx context.Context, r *findings, host string) {
+func (s *clusterInfo) checkBuffer(ctx context.Context, r *Report, host string) {
 	name := "socket.receive.buffer.bytes"
-	if s.part == "source" {
+	if s.role == "source" {
 		name = "socket.send.buffer.bytes"
 	}
 	size, err := strconv.ParseInt(s.configs[name], 10, 64)
 	if err != nil { // not told; the mirror needs no right to it
 		return
 	}
-	at := point{Severity: good, Key: s.part + " " + name, Value: decimal(size)}
+	at := result{Severity: OK, Key: s.role + " " + name, Value: decimal(size)}
 	switch {
 	case size <= 0:
 		at.Reason = "the brokers' system fits it to the distance"
@@ -33,7 +35,7 @@ func (s *checkedSide) checkBuffer(ctx context.Context, r *findings, host string)
 		at.Reason = "the brokers are on this host"
 	default:
 		if trip, tripErr := s.roundTrip(ctx); tripErr != nil {
-			at = s.refused(at, tripErr)
+			at = s.failure(at, tripErr)
 		} else {
 			at = judgeBuffer(at, size, trip)
 		}
@@ -47,9 +49,9 @@ func isLoopback(ctx context.Context, host string) bool {
 }
 
 // roundTrip is the shortest of a few, since load and new connections only add to it.
-func (s *checkedSide) roundTrip(ctx context.Context) (time.Duration, error) {
+func (s *clusterInfo) roundTrip(ctx context.Context) (time.Duration, error) {
 	const tries = 7
-	shortest := answerWithin
+	shortest := requestTimeout
 	for range tries {
 		began := time.Now()
 		if _, err := describe(ctx, s.client, []string{}); err != nil {
@@ -60,12 +62,12 @@ func (s *checkedSide) roundTrip(ctx context.Context) (time.Duration, error) {
 	return shortest, nil
 }
 
-func judgeBuffer(at point, size int64, trip time.Duration) point {
+func judgeBuffer(at result, size int64, trip time.Duration) result {
 	const mebibyte = 1 << 20
 	carried := float64(size) / trip.Seconds()
-	at.Reason = fmt.Sprintf("at a round trip of %s a connection carries about %s", trip.Round(10*time.Microsecond), megabytes(carried))
+	at.Reason = fmt.Sprintf("at a round trip of %s a connection carries about %s", trip.Round(10*time.Microsecond), human.Throughput(carried))
 	if carried < slowLink {
-		at.Severity = warn
+		at.Severity = Warning
 		at.Remedy = fmt.Sprintf("set it to -1 on the brokers, or to %.0f if their system allows that much", math.Ceil(fastLink*trip.Seconds()/mebibyte)*mebibyte)
 	}
 	return at

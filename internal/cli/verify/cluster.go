@@ -1,4 +1,4 @@
-package cli
+package verify
 
 import (
 	"context"
@@ -67,13 +67,13 @@ func (s *side) partitionCounts(ctx context.Context) (map[string]int32, error) {
 	return counts, nil
 }
 
-// extent is where a partition begins and ends.
-type extent struct{ start, end int64 }
+// logOffsets is where a partition begins and ends.
+type logOffsets struct{ start, end int64 }
 
-// extents reads start and end offsets of topics. The end is the last stable offset where only committed data counts.
-func (s *side) extents(ctx context.Context, topics []string) (map[route.Partition]extent, error) {
+// listOffsets reads start and end offsets of topics. The end is the last stable offset where only committed data counts.
+func (s *side) listOffsets(ctx context.Context, topics []string) (map[route.Partition]logOffsets, error) {
 	if len(topics) == 0 {
-		return map[route.Partition]extent{}, nil
+		return map[route.Partition]logOffsets{}, nil
 	}
 	starts, err := s.admin.ListStartOffsets(ctx, topics...)
 	if err == nil {
@@ -93,10 +93,10 @@ func (s *side) extents(ctx context.Context, topics []string) (map[route.Partitio
 	if err != nil {
 		return nil, fmt.Errorf("list end offsets of the %s: %w", s.name, err)
 	}
-	out := map[route.Partition]extent{}
+	out := map[route.Partition]logOffsets{}
 	ends.Each(func(o kadm.ListedOffset) {
 		start, _ := starts.Lookup(o.Topic, o.Partition)
-		out[route.Partition{Topic: o.Topic, Partition: o.Partition}] = extent{start: start.Offset, end: o.Offset}
+		out[route.Partition{Topic: o.Topic, Partition: o.Partition}] = logOffsets{start: start.Offset, end: o.Offset}
 	})
 	return out, nil
 }

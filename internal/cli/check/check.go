@@ -1,0 +1,97 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/app/engine"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+)
+
+// stateKey is how findings name the state directory.
+const stateKey = "offsets.dir (--state)"
+
+// Config describes one run of the checks.
+type Config struct {
+	// File is the validated configuration of the mirror.
+	File *config.File
+	// TransactionWait is how long an open transaction on the source may take to end before it is reported.
+	TransactionWait time.Duration
+}
+
+// checker holds the inputs and the report of one run.
+type checker struct {
+	Report
+
+	file            *config.File
+	handler         *handler.Handler
+	filter          config.Filter
+	transactionWait time.Duration
+}
+
+// Run runs all checks, except those that need an unreachable cluster. A request that ctx interrupts becomes a finding.
+// An error means that the configuration is invalid.
+func Run(ctx context.Context, cfg Config) (*Report, error) {
+	p, r := &checker{file: cfg.File, transactionWait: cfg.TransactionWait}, &cfg.File.Route
+	var err error
+	if p.handler, err = handler.New(r.Topics.Config, r.Source.Name, r.Target.Name); err != nil {
+		return nil, config.TopicFaults(err)
+	}
+	if p.filter, err = cfg.File.Filter(); err != nil {
+		return nil, err
+	}
+	source, err := newClusterInfo(cluster.RoleSource, r.Source)
+	if err != nil {
+		return nil, err
+	}
+	defer source.close()
+	target, err := newClusterInfo(cluster.RoleTarget, r.Target)
+	if err != nil {
+		return nil, err
+	}
+	defer target.close()
+	p.checkAPI(ctx)
+	source.reach(ctx, &p.Report)
+	target.reach(ctx, &p.Report)
+	if p.clustered() {
+		p.checkZooKeeperTrees(ctx)
+	} else {
+		p.checkStateDir(p.file.Offsets.Dir)
+	}
+	p.checkSpill()
+	if source.reachable && target.reachable {
+		p.checkTopics(ctx, source, target)
+	}
+	return &p.Report, nil
+}
+
+// clustered reports whether the route is mirrored by workers that coordinate through ZooKeeper.
+func (p *checker) clustered() bool { return p.file.Coordination.ZooKeeper != "" }
+
+// minFreeBytes is where the alert CausewayDiskFull begins, in bytes.
+const minFreeBytes = 100e6
+
+func (p *checker) checkStateDir(dir string) {
+	at := result{OK, stateKey, dir, "", ""}
+	info, err := os.Stat(dir)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		at.Reason = "is not there yet; the mirror begins at route.start (" + p.file.Route.Start + ")"
+	case err != nil:
+		at.Severity, at.Reason, at.Remedy = Error, err.Error(), "let the mirror's user read and write it"
+	case !info.IsDir():
+		at.Severity, at.Reason, at.Remedy = Error, "is not a folder", "name a folder of which the mirror keeps its positions"
+	default:
+		at.Reason = "is there; a mirror goes on from the positions in it"
+		if free, freeErr := engine.FreeBytes(dir); freeErr == nil && free < minFreeBytes {
+			at.Severity, at.Reason = Warning, fmt.Sprintf("only %.0f MB are free on its disk", free/1e6)
+			at.Remedy = "make room: a mirror that can't store positions stops"
+		}
+	}
+	p.add(at)
+}

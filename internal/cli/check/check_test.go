@@ -1,0 +1,449 @@
+package check
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
+)
+
+// lab is two clusters that note every request that would change something.
+type lab struct {
+	source, target *kfake.Cluster
+
+	reads []string // requests that only ask here, as the group is there already
+
+	mu      sync.Mutex
+	changes []string // guarded by mu
+}
+
+func newLab(t *testing.T, source, target []kfake.Opt) *lab {
+	t.Helper()
+	l := &lab{}
+	for _, at := range []struct {
+		place **kfake.Cluster
+		opts  []kfake.Opt
+	}{{&l.source, source}, {&l.target, target}} {
+		c, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(2)}, at.opts...)...)
+		require.NoError(t, err)
+		t.Cleanup(c.Close)
+		*at.place = c
+		c.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			l.note(req)
+			return nil, nil, false
+		})
+	}
+	return l
+}
+
+// note keeps the name of a request unless it only asks.
+func (l *lab) note(req kmsg.Request) {
+	switch r := req.(type) {
+	case *kmsg.CreateTopicsRequest:
+		if r.ValidateOnly {
+			return
+		}
+	case *kmsg.CreatePartitionsRequest:
+		if r.ValidateOnly {
+			return
+		}
+	case *kmsg.ApiVersionsRequest, *kmsg.MetadataRequest, *kmsg.DescribeClusterRequest, *kmsg.DescribeConfigsRequest,
+		*kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest, *kmsg.ListGroupsRequest, *kmsg.DescribeGroupsRequest, *kmsg.ListOffsetsRequest:
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if name := kmsg.NameForKey(req.Key()); !slices.Contains(l.reads, name) {
+		l.changes = append(l.changes, name)
+	}
+}
+
+// file returns a configuration for the two clusters, with more keys for the topics, the clusters and the file.
+func (l *lab) file(t *testing.T, topics, security, more string) *config.File {
+	t.Helper()
+	addresses := func(c *kfake.Cluster) string { return `"` + strings.Join(c.ListenAddrs(), `", "`) + `"` }
+	return parse(t, fmt.Sprintf("route:\n  source: {name: a, bootstrap: [%s]%s}\n  target: {name: b, bootstrap: [%s]%s}\n  topics: {%s}\n%s",
+		addresses(l.source), security, addresses(l.target), security, topics, more))
+}
+
+func parse(t *testing.T, text string) *config.File {
+	t.Helper()
+	f := config.Default()
+	f.Server.Listen = "127.0.0.1:8080"
+	require.NoError(t, conf.Decode([]byte(text), &f, nil))
+	return &f
+}
+
+// check runs the checks and requires that they change nothing.
+func (l *lab) check(t *testing.T, file *config.File) *Report {
+	t.Helper()
+	report, err := Run(t.Context(), Config{File: file})
+	require.NoError(t, err)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	require.Empty(t, l.changes, "the check changed something")
+	return report
+}
+
+// requireFinding requires a finding with these fields. A problem must also have a reason and a remedy.
+func requireFinding(t *testing.T, r *Report, severity Severity, key, value string, topics ...string) *Finding {
+	t.Helper()
+	i := slices.IndexFunc(r.Findings, func(f *Finding) bool {
+		return f.Severity == severity && f.Key == key && f.Value == value && slices.Equal(f.Topics, topics)
+	})
+	require.GreaterOrEqual(t, i, 0, "no %s for %s %q of %v in %v", severity, key, value, topics, r.Findings)
+	require.NotEmpty(t, r.Findings[i].Reason)
+	require.Equal(t, severity == OK, r.Findings[i].Remedy == "")
+	return r.Findings[i]
+}
+
+func requireCounts(t *testing.T, r *Report, errs, warnings int) {
+	t.Helper()
+	require.Equal(t, [2]int{errs, warnings}, [2]int{r.Count(Error), r.Count(Warning)}, "%v", r.Findings)
+}
+
+func TestCheckOfSoundClustersFindsNothing(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, nil, nil)
+	require.NoError(t, l.source.CreateTopic("orders", 4, nil))
+	require.NoError(t, l.source.CreateTopic("bills", 2, nil))
+	require.NoError(t, l.target.CreateTopic("bills", 2, nil))
+	state := filepath.Join(t.TempDir(), "none")
+	r := l.check(t, l.file(t, `include: [".*"]`, "", "offsets: {dir: "+state+"}\n"))
+	require.Zero(t, r.Count(Error), r.Findings)
+	requireFinding(t, r, OK, "route.source.bootstrap", l.source.ListenAddrs()[0])
+	requireFinding(t, r, OK, "target brokers", "2")
+	requireFinding(t, r, OK, "offsets.dir (--state)", state)
+	requireFinding(t, r, OK, "route.topics.create (--create-topics)", "true", "orders")
+	requireFinding(t, r, OK, "route.topics", "2")
+	requireCounts(t, r, 0, 0)
+	require.Nil(t, l.target.TopicInfo("orders"), "nothing was created")
+	require.NoDirExists(t, state)
+}
+
+// TestCheckNamesWhatWouldStopTheMirror has each line name key, value, reason and remedy.
+func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, nil, nil)
+	for _, topic := range []string{"grown", "large", "timed", "squeezed", "compacted", "doubted"} {
+		require.NoError(t, l.source.CreateTopic(topic, 4, map[string]string{"max.message.bytes": "5000000"}))
+	}
+	same := map[string]string{"max.message.bytes": "5000000"}
+	with := func(key, value string) map[string]string {
+		return map[string]string{"max.message.bytes": "5000000", key: value}
+	}
+	require.NoError(t, l.target.CreateTopic("grown", 3, same))
+	require.NoError(t, l.target.CreateTopic("large", 4, map[string]string{"max.message.bytes": "1000000"}))
+	require.NoError(t, l.target.CreateTopic("timed", 4, with("message.timestamp.type", "LogAppendTime")))
+	require.NoError(t, l.target.CreateTopic("squeezed", 4, with("compression.type", "gzip")))
+	require.NoError(t, l.target.CreateTopic("compacted", 4, with("cleanup.policy", "compact")))
+	require.NoError(t, l.target.CreateTopic("doubted", 4, with("min.insync.replicas", "9")))
+	require.NoError(t, l.source.CreateTopic("new", 1, same))
+	r := l.check(t, l.file(t, `include: [".*", nosuch], create: false`, "", ""))
+	require.NotZero(t, r.Count(Error), r.Findings)
+	requireFinding(t, r, Error, "target partitions", "3", "grown")
+	requireFinding(t, r, Warning, "target max.message.bytes", "1000000", "large")
+	requireFinding(t, r, Warning, "target message.timestamp.type", "LogAppendTime", "timed")
+	requireFinding(t, r, Warning, "target compression.type", "gzip", "squeezed")
+	requireFinding(t, r, Error, "target cleanup.policy", "compact", "compacted")
+	requireFinding(t, r, Error, "route.topics.create (--create-topics)", "false", "new")
+	requireFinding(t, r, Warning, "route.topics.include (--topics)", "nosuch")
+	requireFinding(t, r, Error, "target min.insync.replicas", "9", "doubted")
+	requireCounts(t, r, 4, 4)
+
+	r = l.check(t, l.file(t, `include: [grown, new, large]`, "", ""))
+	require.Zero(t, r.Count(Error), r.Findings)
+	requireFinding(t, r, OK, "target partitions", "3", "grown")
+}
+
+// TestCheckNamesTopicsThatWouldGoInACircle: a mirror of the other direction has left its marker where this one would read.
+func TestCheckNamesTopicsThatWouldGoInACircle(t *testing.T) {
+	t.Parallel()
+	here, there := kfake.ClusterID("here"), kfake.ClusterID("there")
+	l := newLab(t, []kfake.Opt{here, kfake.SeedTopics(1, "orders", "bills")}, []kfake.Opt{there, kfake.SeedTopics(1, "orders", "bills")})
+	now := time.Now().UnixMilli()
+	marker, _ := loops.Format([]loops.Hop{{Route: "@b@a@1", Cluster: "there", Topic: "orders", Since: now, Renewed: now}}, loops.MaxBytes)
+	admin := cluster.NewAdmin(cluster.Config{Name: "a", Bootstrap: l.source.ListenAddrs()}, hclog.NewNullLogger())
+	require.NoError(t, admin.SaveGroupNotes(t.Context(), loops.Group("@b@a@1"), map[string]string{"orders": marker}))
+	require.NoError(t, admin.Close())
+	l.mu.Lock()
+	l.changes = nil
+	l.mu.Unlock()
+	l.reads = []string{"FindCoordinator", "OffsetFetch"}
+	r := l.check(t, l.file(t, `include: [orders, bills]`, "", ""))
+	require.NotZero(t, r.Count(Error), r.Findings)
+	requireFinding(t, r, Error, "route.loops", "refuse", "orders")
+	requireCounts(t, r, 1, 0)
+}
+
+// TestCheckNamesRightsThatLack: what docs/security.md asks for, one right at a time.
+func TestCheckNamesRightsThatLack(t *testing.T) {
+	t.Parallel()
+	on := func(topic string, ops ...kmsg.ACLOperation) (all []kfake.ACL) {
+		for _, op := range ops {
+			all = append(all, kfake.ACL{
+				Resource: kmsg.ACLResourceTypeTopic, Name: topic, Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: op, Allow: true,
+			})
+		}
+		return all
+	}
+	const read, write, describe, configs = kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs
+	opts := func(acls ...[]kfake.ACL) []kfake.Opt {
+		var all []kfake.ACL
+		for _, some := range acls {
+			all = append(all, some...)
+		}
+		return []kfake.Opt{
+			kfake.EnableSASL(), kfake.EnableACLs(), kfake.Superuser("PLAIN", "admin", "admin"), kfake.User("SCRAM-SHA-256", "mirror", "s3cret", all...),
+			kfake.SeedTopics(2, "sound", "unread", "unwritten", "blind", "hidden"),
+		}
+	}
+	l := newLab(t,
+		append(opts(on("sound", read, describe, configs), on("unread", describe, configs), on("unwritten", read, describe, configs),
+			on("blind", read, describe), on("fresh", read, describe, configs)), kfake.SeedTopics(2, "fresh")),
+		opts(on("sound", read, write, describe, configs), on("unread", read, write, describe, configs), on("unwritten", describe, configs),
+			on("blind", read, write, describe, configs)))
+	sasl := ", sasl: {mechanism: SCRAM-SHA-256, username: mirror, password: s3cret}"
+	r := l.check(t, l.file(t, `include: [sound, unread, unwritten, blind, fresh, hidden]`, sasl, ""))
+	require.NotZero(t, r.Count(Error), r.Findings)
+	require.Contains(t, requireFinding(t, r, Error, "source rights", "no Read", "unread").Reason, "User:mirror")
+	requireFinding(t, r, Error, "source rights", "no Describe", "hidden")
+	requireFinding(t, r, Error, "target rights", "no Write", "unwritten")
+	requireFinding(t, r, Error, "target rights", "no Read", "unwritten")
+	requireFinding(t, r, Warning, "source rights", "no DescribeConfigs", "blind")
+	requireFinding(t, r, Error, "target rights", "no Describe", "fresh")
+	require.NotContains(t, fmt.Sprint(r.Findings), "sound")
+	require.NotContains(t, fmt.Sprint(r.Findings), "s3cret")
+
+	r = l.check(t, l.file(t, `include: [sound]`, strings.Replace(sasl, "s3cret", "0ther", 1), ""))
+	require.NotZero(t, r.Count(Error), r.Findings)
+	require.Contains(t, requireFinding(t, r, Error, "route.target.bootstrap", l.target.ListenAddrs()[0]).Remedy, "sasl")
+	require.NotContains(t, fmt.Sprint(r.Findings), "0ther")
+}
+
+func TestCheckTellsWhoCantBeReached(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	zookeeper := answering(t, "Mode: follower\n")
+	file := parse(t, fmt.Sprintf(`
+route:
+  source: {name: a, bootstrap: ["127.0.0.1:1", %q]}
+  target: {name: b, bootstrap: ["127.0.0.1:2"]}
+coordination: {zookeeper: "%s,127.0.0.1:1/mirrors"}
+offsets: {zookeeper: "127.0.0.1:1"}
+server: {read_only: true}
+`, l.source.ListenAddrs()[0], zookeeper.Addr()))
+	r := l.check(t, file)
+	require.NotZero(t, r.Count(Error), r.Findings)
+	requireFinding(t, r, Warning, "route.source.bootstrap", "127.0.0.1:1")
+	requireFinding(t, r, OK, "route.source.bootstrap", l.source.ListenAddrs()[0])
+	requireFinding(t, r, Error, "route.target.bootstrap", "127.0.0.1:2")
+	requireFinding(t, r, Warning, "coordination.zookeeper", zookeeper.Addr().String()+",127.0.0.1:1/mirrors")
+	requireFinding(t, r, Error, "offsets.zookeeper", "127.0.0.1:1")
+	requireCounts(t, r, 2, 3)
+}
+
+// TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand: such a file names none.
+func TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	zookeeper := answering(t, "Mode: follower\n")
+	file := l.file(t, "", "", fmt.Sprintf("coordination: {zookeeper: %q}\nserver: {read_only: true}\n", zookeeper.Addr()))
+	r := l.check(t, file)
+	require.Zero(t, r.Count(Error), r.Findings)
+	requireFinding(t, r, Warning, "route.topics.include (--topics)", "")
+	require.NotContains(t, fmt.Sprint(r.Findings), "offsets.dir")
+	require.Equal(t, 2, strings.Count(fmt.Sprint(r.Findings), `warning  coordination.auth "": `), "the coordination nodes and the offsets are open")
+	requireCounts(t, r, 0, 3)
+	file.Route.Topics.Include = []string{"orders"}
+	r = l.check(t, file)
+	require.Zero(t, r.Count(Error), r.Findings)
+	requireFinding(t, r, OK, "coordination.zookeeper", zookeeper.Addr().String())
+	requireFinding(t, r, OK, "route.topics.create (--create-topics)", "true", "orders")
+}
+
+func TestCheckWarnsOfAZooKeeperPasswordWithoutTLS(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	coordination, offsets := answering(t, "Mode: follower\n"), answering(t, "Mode: follower\n")
+	r := l.check(t, l.file(t, "", "", fmt.Sprintf(
+		"coordination: {zookeeper: %q, auth: {username: u, password: s3cret}}\noffsets: {zookeeper: %q}\n", coordination.Addr(), offsets.Addr())))
+	requireFinding(t, r, Warning, "coordination.tls", "")
+	requireFinding(t, r, Warning, "offsets.auth", "")
+	require.NotContains(t, fmt.Sprint(r.Findings), "s3cret")
+}
+
+func TestFindingsOfManyTopicsShareALine(t *testing.T) {
+	t.Parallel()
+	var r Report
+	for i := range 7 {
+		r.add(result{Warning, "target rights", "none", "why", "cure"}, fmt.Sprintf("t%d", i))
+	}
+	require.Len(t, r.Findings, 1)
+	require.Equal(t, `warning  target rights "none" of topics t0, t1, t2 and 4 others: why; cure`, r.Findings[0].String())
+	require.Len(t, r.Findings[0].Topics, 7)
+}
+
+// answering is a port that says text to a command of four letters.
+func answering(t *testing.T, text string) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			_, _ = io.CopyN(io.Discard, conn, 4)
+			_, _ = io.WriteString(conn, text)
+			_ = conn.Close()
+		}
+	})
+	t.Cleanup(func() {
+		_ = l.Close()
+		serving.Wait()
+	})
+	return l
+}
+
+func TestCheckTakesNotEveryOpenPortForAZooKeeper(t *testing.T) {
+	t.Parallel()
+	for said, want := range map[string]Severity{
+		"Zookeeper version: 3.8.4\nMode: leader\n":                    OK,
+		"srvr is not executed because it is not in the whitelist.\n":  OK,
+		"This ZooKeeper instance is not currently serving requests\n": Error,
+		"Zookeeper version: 3.8.4\nMode: read-only\n":                 Error,
+		"HTTP/1.1 400 Bad Request\r\n":                                Error,
+	} {
+		var p checker
+		p.checkZooKeeper(t.Context(), "coordination.zookeeper", answering(t, said).Addr().String(), zkconn.Security{})
+		require.Equal(t, want, p.Findings[0].Severity, said)
+	}
+}
+
+func TestCheckJudgesATopicAsItWouldBeCreated(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.BrokerConfigs(map[string]string{
+		"message.max.bytes": "1000", "min.insync.replicas": "2", "default.replication.factor": "1", "log.message.timestamp.type": "LogAppendTime",
+	})})
+	r := l.check(t, l.file(t, "include: [orders]", "", ""))
+	requireFinding(t, r, Warning, "target default.replication.factor", "1", "orders")
+	requireCounts(t, r, 0, 1)
+	const defaults = "  sync: {configs: {exclude: [message.timestamp.type]}}\n"
+	r = l.check(t, l.file(t, "include: [orders], replication_factor: 2", "", defaults))
+	requireFinding(t, r, Warning, "target message.timestamp.type", "LogAppendTime", "orders")
+	requireCounts(t, r, 0, 1)
+}
+
+func TestCheckFindsRecordsFromTheFuture(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "now", "soon", "late")}, nil)
+	for _, topic := range []string{"now", "soon", "late"} {
+		require.NoError(t, l.target.CreateTopic(topic, 1, map[string]string{"message.timestamp.after.max.ms": "3600000"}))
+	}
+	writer, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...), kgo.DisableClientMetrics())
+	require.NoError(t, err)
+	t.Cleanup(writer.Close)
+	for topic, by := range map[string]time.Duration{"now": 0, "soon": 30 * time.Minute, "late": 2 * time.Hour} {
+		require.NoError(t, writer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Timestamp: time.Now().Add(by)}).FirstErr())
+	}
+	l.mu.Lock()
+	l.changes = nil
+	l.mu.Unlock()
+	r := l.check(t, l.file(t, `include: [".*"]`, "", ""))
+	requireFinding(t, r, Warning, "source clock", "ahead", "late", "soon")
+	requireFinding(t, r, Warning, "target timestamp bound", "1h0m0s", "late")
+}
+
+func TestCheckWantsRoomForSpill(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, nil, nil)
+	dir := filepath.Join(t.TempDir(), "not", "yet")
+	if _, err := availableBytes(t.TempDir()); err != nil {
+		t.Skip("this system does not tell the room on a disk")
+	}
+	for most, want := range map[string]Severity{"64MiB": OK, "900000000GiB": Warning} {
+		r := l.check(t, l.file(t, "include: [orders]", "", "worker: {spill: {dir: "+dir+", max_bytes: "+most+"}}\n"))
+		requireFinding(t, r, want, "worker.spill.dir", dir)
+	}
+	require.NoDirExists(t, dir)
+}
+
+func TestCheckHoldsTheSocketBufferAgainstTheDistance(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, nil, []kfake.Opt{kfake.BrokerConfigs(map[string]string{"socket.receive.buffer.bytes": "1"})})
+	r := l.check(t, l.file(t, "include: [orders]", "", ""))
+	requireFinding(t, r, OK, "target socket.receive.buffer.bytes", "1")
+
+	side, err := newClusterInfo("target", cluster.Config{Name: "b", Bootstrap: l.target.ListenAddrs()})
+	require.NoError(t, err)
+	defer side.close()
+	side.configs = map[string]string{"socket.receive.buffer.bytes": "1"}
+	r = &Report{}
+	side.checkBuffer(t.Context(), r, "192.0.2.1")
+	require.Equal(t, 1, r.Count(Warning))
+
+	require.Equal(t, OK, judgeBuffer(result{Severity: OK}, 102400, time.Millisecond).Severity)
+	far := judgeBuffer(result{Severity: OK}, 102400, 100*time.Millisecond)
+	require.Equal(t, "at a round trip of 100ms a connection carries about 1.02 MB/s", far.Reason)
+	require.Contains(t, far.Remedy, "10485760")
+}
+
+func TestCheckSeesOneClusterUnderTwoAddresses(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, nil, nil)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	at := l.source.ListenAddrs()
+	file := l.file(t, `include: [orders]`, "", "")
+	file.Route.Source.Bootstrap, file.Route.Target.Bootstrap = at[:1], at[1:]
+	requireFinding(t, l.check(t, file), Error, "route.topics.rename (--rename)", file.Route.Topics.Rename, "orders")
+}
+
+func TestCheckWarnsOfAFilledTargetWithoutPositions(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.SeedTopics(1, "orders")})
+	l.reads = []string{"Produce"} // the test's own
+	cl, err := kgo.NewClient(kgo.SeedBrokers(l.target.ListenAddrs()...), kgo.DisableIdempotentWrite(), kgo.DisableClientMetrics())
+	require.NoError(t, err)
+	defer cl.Close()
+	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	file := l.file(t, `include: [orders]`, "", "")
+	file.Offsets.Dir = filepath.Join(t.TempDir(), "none")
+	requireFinding(t, l.check(t, file), Warning, stateKey, file.Offsets.Dir, "orders")
+	file.Offsets.Dir = t.TempDir()
+	requireCounts(t, l.check(t, file), 0, 0)
+}
+
+func TestCheckFailsForAWritableAPIWithoutAToken(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	for more, want := range map[string]int{
+		`server: {listen: ":8080"}`:               1,
+		`server: {listen: "[::]:8080"}`:           1,
+		`server: {listen: "10.0.0.5:8080"}`:       1,
+		`server: {listen: "mirror.invalid:8080"}`: 1,
+		``:                                   0,
+		`server: {listen: "localhost:8080"}`: 0,
+		`server: {listen: "[::1]:8080"}`:     0,
+		`server: {listen: ":8080", read_only: true}`:            0,
+		`server: {listen: ":8080", auth: {token_file: /token}}`: 0,
+	} {
+		requireCounts(t, l.check(t, l.file(t, "include: [orders]", "", more+"\n")), want, 0)
+	}
+}

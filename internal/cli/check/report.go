@@ -1,0 +1,82 @@
+package check
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/human"
+)
+
+// Severity is what a finding means for the mirror.
+type Severity string
+
+// The severities.
+const (
+	OK      Severity = "ok"
+	Warning Severity = "warning" // the mirror runs, but not for all data or not for long
+	Error   Severity = "error"   // the mirror would halt a partition or lose data
+)
+
+// result is the outcome of one check. Topics with the same result share one finding.
+type result struct {
+	Severity Severity `json:"severity"`
+	Key      string   `json:"key"`
+	Value    string   `json:"value"`
+	Reason   string   `json:"reason"`
+	Remedy   string   `json:"remedy"` // empty if nothing is wrong
+}
+
+// Finding is the result of one check and the topics that it applies to. Topics is empty for a whole cluster.
+type Finding struct {
+	result
+
+	Topics []string `json:"topics"`
+}
+
+// String returns the finding as one line.
+func (f *Finding) String() string {
+	const shown = 3
+	text := fmt.Sprintf("%-7s  %s %q", f.Severity, f.Key, f.Value)
+	switch n := len(f.Topics); {
+	case n == 1:
+		text += " of topic " + f.Topics[0]
+	case n > shown+1:
+		text += fmt.Sprintf(" of topics %s and %d others", strings.Join(f.Topics[:shown], ", "), n-shown)
+	case n > 1:
+		text += " of topics " + human.And(f.Topics)
+	}
+	text += ": " + strings.ReplaceAll(f.Reason, "\n", "; ")
+	if f.Remedy != "" {
+		text += "; " + f.Remedy
+	}
+	return text
+}
+
+// Report holds the findings in the order in which the checks ran.
+type Report struct {
+	Findings []*Finding
+	byResult map[result]*Finding
+}
+
+// add records a result for the given topics, or for a whole cluster if there are none.
+func (r *Report) add(res result, topics ...string) {
+	if r.byResult == nil {
+		r.byResult = map[result]*Finding{}
+	}
+	f, ok := r.byResult[res]
+	if !ok {
+		f = &Finding{result: res, Topics: []string{}}
+		r.byResult[res], r.Findings = f, append(r.Findings, f)
+	}
+	f.Topics = append(f.Topics, topics...)
+}
+
+// Count returns the number of findings with a severity.
+func (r *Report) Count(severity Severity) (n int) {
+	for _, f := range r.Findings {
+		if f.Severity == severity {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func embedded(t *testing.T, topics ...string) *kfake.Cluster {
+	t.Helper()
+	c, err := newEmbedded(t.Context(), kfake.NumBrokers(1))
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	for _, topic := range topics {
+		require.NoError(t, c.CreateTopic(topic, 2, nil))
+	}
+	return c
+}
+
+func fill(t *testing.T, c *kfake.Cluster, topic string, records ...kgo.Record) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	require.NoError(t, err)
+	defer client.Close()
+	for i := range records {
+		r := records[i]
+		r.Topic = topic
+		require.NoError(t, client.ProduceSync(t.Context(), &r).FirstErr())
+	}
+}
+
+func sampleRecords() []kgo.Record {
+	at := time.UnixMilli(1_700_000_000_000)
+	return []kgo.Record{
+		{Key: []byte("a"), Value: []byte("1"), Timestamp: at},
+		{Key: []byte("b"), Value: nil, Timestamp: at.Add(time.Second)},
+		{Key: nil, Value: []byte{}, Timestamp: at},
+		{Key: []byte("c"), Value: []byte("3"), Timestamp: at, Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("x")}, {Key: "h", Value: nil}}},
+		{Key: []byte("d"), Value: []byte("4"), Timestamp: at, Partition: 1},
+	}
+}

@@ -1,0 +1,123 @@
+package verify
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+func TestVerifyFindsEveryDifference(t *testing.T) {
+	t.Parallel()
+	source := embedded(t, "orders")
+	fill(t, source, "orders", sampleRecords()...)
+	change := func(i int, f func(*kgo.Record)) func() []kgo.Record {
+		return func() []kgo.Record {
+			all := sampleRecords()
+			f(&all[i])
+			return all
+		}
+	}
+	for _, row := range []struct {
+		name    string
+		records func() []kgo.Record
+		has     string
+	}{
+		{"equal", sampleRecords, ""},
+		{"value", change(0, func(r *kgo.Record) { r.Value = []byte("2") }), `orders-0 -> a.orders-0: source offset 0, target offset 0: value differs: source "1", target "2"`},
+		{"key", change(3, func(r *kgo.Record) { r.Key = nil }), `source offset 3, target offset 3: key differs: source "c", target null`},
+		{"null became empty", change(1, func(r *kgo.Record) { r.Value = []byte{} }), `value differs: source null, target ""`},
+		{"empty became null", change(2, func(r *kgo.Record) { r.Value = nil }), `value differs: source "", target null`},
+		{"timestamp", change(1, func(r *kgo.Record) { r.Timestamp = r.Timestamp.Add(time.Millisecond) }), "timestamp differs: source 2023-11-14T22:13:21.000Z, target 2023-11-14T22:13:21.001Z"},
+		{"header order", change(3, func(r *kgo.Record) { r.Headers[0], r.Headers[1] = r.Headers[1], r.Headers[0] }), "header 0 differs"},
+		{"header lost", change(3, func(r *kgo.Record) { r.Headers = r.Headers[:1] }), "number of headers differs: source 2, target 1"},
+		{"record lost", func() []kgo.Record { return sampleRecords()[:4] }, "orders-1 -> a.orders-1: source offset 0 is missing on the target, which ends at offset 0"},
+		{"record twice", func() []kgo.Record { all := sampleRecords(); return append(all, all[4]) }, `orders-1 -> a.orders-1: target offset 1 has a record that the source does not have: key "d"`},
+		{"order", func() []kgo.Record { all := sampleRecords(); all[0], all[1] = all[1], all[0]; return all }, "source offset 0, target offset 0: key differs"},
+		{"older on the target", func() []kgo.Record { return append([]kgo.Record{{Key: []byte("old")}}, sampleRecords()...) }, "source offset 0, target offset 0"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			t.Parallel()
+			target := embedded(t, "a.orders")
+			fill(t, target, "a.orders", row.records()...)
+			found := mustRun(t, source, target, "orders", `topics: {rename: "{source}.{topic}"}`)
+			require.Equal(t, row.has == "", found.Equal, found)
+			require.Contains(t, found.Difference, row.has)
+		})
+	}
+}
+
+// Records in a partition of the target that its source does not have went unseen.
+func TestVerifyLooksIntoPartitionsThatTheSourceDoesNotHave(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders"), embedded(t)
+	require.NoError(t, target.CreateTopic("orders", 4, nil))
+	fill(t, source, "orders", sampleRecords()...)
+	fill(t, target, "orders", sampleRecords()...)
+	require.True(t, mustRun(t, source, target, "orders", "").Equal)
+	fill(t, target, "orders", kgo.Record{Key: []byte("stray"), Partition: 3})
+	require.Contains(t, mustRun(t, source, target, "orders", "").Difference, "orders-3")
+}
+
+func TestVerifyPassesOverWhatTheSourceHasDeleted(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders"), embedded(t, "orders")
+	fill(t, source, "orders", sampleRecords()...)
+	fill(t, target, "orders", sampleRecords()...)
+	require.NoError(t, source.DeleteRecords("orders", 0, 2))
+	found := mustRun(t, source, target, "orders", "")
+	require.True(t, found.Equal, found)
+	require.EqualValues(t, 3, found.Records)
+	require.EqualValues(t, 2, found.Older)
+}
+
+func TestVerifyCannotCompare(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders"), embedded(t)
+	for _, topics := range []string{"nothing", "none.*"} {
+		_, err := run(t, source, target, topics, "")
+		require.Error(t, err, topics)
+	}
+	require.Contains(t, mustRun(t, source, target, "orders", "").Difference, "orders", "a missing target topic is a difference")
+}
+
+// A topic that cannot be compared must neither pass as equal nor hide the result for the other topics.
+func TestVerifyComparesTheOthers(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders", "a", "b", "lost"), embedded(t, "orders", "both")
+	fill(t, source, "orders", sampleRecords()...)
+	fill(t, target, "orders", sampleRecords()...)
+	const merged = "topics: {mapping: {a: both, b: both}}"
+	check := func(topics string, different bool, notCompared int) Result {
+		found := mustRun(t, source, target, topics, merged)
+		require.False(t, found.Equal, topics)
+		require.Equal(t, different, found.Difference != "", found)
+		require.Len(t, found.NotCompared, notCompared, found)
+		return found
+	}
+	require.EqualValues(t, 5, check("orders,nothing", false, 1).Records)
+	require.EqualValues(t, 5, check("orders,lost", true, 0).Records)
+	require.EqualValues(t, 5, check("orders,a,b", false, 1).Records)
+	_, err := run(t, source, target, "a,b", merged)
+	require.Error(t, err, "no topic can be compared")
+	fill(t, source, "orders", sampleRecords()[:1]...)
+	check("orders,nothing", true, 1)
+}
+
+// A comparison that retention overtook ended with a bare OFFSET_OUT_OF_RANGE.
+func TestVerifyThatRetentionOvertakesSaysWhatToDo(t *testing.T) {
+	t.Parallel()
+	c := embedded(t, "orders")
+	fill(t, c, "orders", sampleRecords()...)
+	s, err := openSide("source", cluster.Config{Bootstrap: c.ListenAddrs()}, true, time.Second)
+	require.NoError(t, err)
+	defer s.close()
+	require.NoError(t, c.DeleteRecords("orders", 0, 2))
+	_, err = s.read(route.Partition{Topic: "orders"}, 0).record(t.Context(), 4)
+	require.ErrorContains(t, err, "orders-0 of the source no longer has offset 0")
+	require.ErrorContains(t, err, "verify again")
+}

@@ -1,0 +1,6 @@
+// Package verify reads both clusters of a route and compares them record by record. It implements `causeway verify`.
+//
+// It decodes records with franz-go and not with the mirror's own decoder, so that a bug in the mirror cannot hide
+// itself. It allows for retention and compaction, which run independently on the two clusters, and it reports a target
+// topic that will delete data earlier than its source. It writes nothing.
+package verify

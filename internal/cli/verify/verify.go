@@ -1,0 +1,396 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// maxConcurrentPartitions is how many partitions are read at the same time.
+const maxConcurrentPartitions = 4
+
+// Config describes one comparison of two clusters.
+type Config struct {
+	// File is the validated configuration of the mirror.
+	File    *config.File
+	Timeout time.Duration // how long to wait for a record that is missing on the target
+	Sample  float64       // the share of each topic's partitions to compare, more than 0 and at most 1
+	// Checkpoints loads the offsets at which the comparison starts. If it is nil, whole logs are compared.
+	Checkpoints func(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+}
+
+// verification is one run of a comparison.
+type verification struct {
+	Config
+
+	topics    config.Filter
+	handler   *handler.Handler
+	committed bool // the route mirrors only committed records
+}
+
+// Result is what a comparison found.
+type Result struct {
+	Equal      bool   `json:"equal"`
+	Topics     int    `json:"topics"`
+	Partitions int    `json:"partitions"`
+	Skipped    int    `json:"skipped_partitions"` // left out by --sample
+	Records    int64  `json:"records"`
+	Bytes      int64  `json:"bytes"`
+	Older      int64  `json:"older_on_target"`   // records that the source has deleted since
+	Expired    int64  `json:"expired_on_target"` // records that the target has deleted and that are past the source's retention
+	Tables     int    `json:"table_partitions"`  // compacted partitions, which are compared as tables
+	Difference string `json:"first_difference"`
+	// NotCompared says of topics why they could not be compared; then Equal is false, whatever the others are.
+	NotCompared []string `json:"not_compared"`
+	// AtRisk describes the target topics that delete data earlier than their source. Equal is false if there are any.
+	AtRisk []string `json:"at_risk,omitempty"`
+	// Warnings lists the topics and patterns that are ignored or match nothing.
+	Warnings []string `json:"warnings,omitempty"`
+
+	absent []string // topics that the target lacks: a difference, told when there is no other
+}
+
+// String returns the result as one line.
+func (v Result) String() string {
+	text := ""
+	switch {
+	case v.Difference != "":
+		text = "different: " + v.Difference
+	case v.Equal:
+		return "equal: " + v.compared()
+	}
+	if len(v.NotCompared) > 0 {
+		text = strings.TrimPrefix(text+"; not compared: "+strings.Join(v.NotCompared, "; "), "; ")
+	}
+	if len(v.AtRisk) > 0 {
+		text = strings.TrimPrefix(text+"; at risk: "+strings.Join(v.AtRisk, "; "), "; ")
+	}
+	if v.Difference == "" {
+		text += "; otherwise equal: " + v.compared()
+	}
+	return text
+}
+
+// compared counts what was found equal.
+func (v Result) compared() string {
+	text := fmt.Sprintf("%s in %s of %s", human.Plural(v.Records, "record"), human.Plural(v.Partitions, "partition"), human.Plural(v.Topics, "topic"))
+	if v.Older > 0 {
+		text += fmt.Sprintf(", and %s older ones that the source no longer has", human.Count(v.Older))
+	}
+	if v.Expired > 0 {
+		text += fmt.Sprintf("; the target has deleted %s past the source's retention", human.Plural(v.Expired, "record"))
+	}
+	if v.Tables > 0 {
+		text += fmt.Sprintf("; %s compared by the latest value of each key", human.Plural(v.Tables, "compacted partition"))
+	}
+	if v.Skipped > 0 {
+		text += fmt.Sprintf("; %d more were left out by --sample", v.Skipped)
+	}
+	return text
+}
+
+// Run compares the selected topics and stops at the first difference. An error means that they could not be compared.
+// The result's Warnings are set even then.
+func Run(ctx context.Context, cfg Config) (Result, error) {
+	r := &cfg.File.Route
+	topics, filterErr := cfg.File.Filter()
+	h, handlerErr := handler.New(r.Topics.Config, r.Source.Name, r.Target.Name)
+	if err := errors.Join(filterErr, handlerErr); err != nil {
+		return Result{}, err
+	}
+	v := &verification{Config: cfg, topics: topics, handler: h, committed: r.Isolation == "read_committed"}
+	found, err := v.run(ctx)
+	if err == nil {
+		err = v.checkRetention(ctx, &found)
+	}
+	return found, err
+}
+
+func (v *verification) run(ctx context.Context) (Result, error) {
+	source, err := openSide("source", v.File.Route.Source, v.committed, v.Timeout)
+	if err != nil {
+		return Result{}, err
+	}
+	defer source.close()
+	target, err := openSide("target", v.File.Route.Target, v.committed, v.Timeout)
+	if err != nil {
+		return Result{}, err
+	}
+	defer target.close()
+	pairs, found, err := v.plan(ctx, source, target)
+	if err != nil {
+		return found, err
+	}
+	conflict, err := v.readCleanup(ctx, source, target, pairs)
+	if err != nil {
+		return found, err
+	}
+	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
+		return found, err
+	}
+	if found.Difference == "" && len(found.absent) > 0 {
+		found.Difference = fmt.Sprintf("topic %s does not exist on the target", strings.Join(found.absent, ", "))
+		if found.Partitions > 0 {
+			found.Difference += "; the other topics are equal: " + found.compared()
+		}
+	}
+	if found.Difference == "" && conflict != "" {
+		found.Difference = "the records are equal, but the target will delete data that the source keeps: " + conflict
+	}
+	if v.Checkpoints != nil && found.Records == 0 && found.Difference == "" {
+		return found, fmt.Errorf("nothing came behind the stored positions of %s, and what lies before them is not looked at; "+
+			"--from earliest compares all that the source has", human.Plural(found.Partitions, "partition"))
+	}
+	found.Equal = found.Difference == "" && len(found.NotCompared) == 0
+	return found, nil
+}
+
+func (*verification) compareAll(ctx context.Context, source, target *side, pairs []pair, found Result) (Result, error) {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrentPartitions)
+	var mu sync.Mutex // guards found
+	for _, p := range pairs {
+		group.Go(func() error {
+			out, err := compare(ctx, source, target, p)
+			mu.Lock()
+			defer mu.Unlock()
+			found.Records += out.records
+			found.Bytes += out.bytes
+			found.Older += out.older
+			found.Expired += out.expired
+			found.Tables += out.tables
+			if out.difference != "" {
+				if found.Difference == "" {
+					found.Difference = out.difference
+				}
+				return errDifferent // ends the others
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	if found.Difference != "" {
+		return found, nil
+	}
+	found.Equal = err == nil
+	return found, err
+}
+
+var errDifferent = errors.New("different")
+
+// plan pairs the partitions and reads where they begin and end: the target's ends first, see pair.
+func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, Result, error) {
+	sourceCounts, err := source.partitionCounts(ctx)
+	if err != nil {
+		return nil, Result{}, err
+	}
+	targetCounts, err := target.partitionCounts(ctx)
+	if err != nil {
+		return nil, Result{}, err
+	}
+	topics, found, err := v.selected(ctx, sourceCounts, targetCounts)
+	if err != nil {
+		return nil, found, err
+	}
+	held, err := v.heldBack(ctx, source, slices.Sorted(maps.Keys(topics)))
+	if err != nil {
+		return nil, found, err
+	}
+	found.NotCompared = append(found.NotCompared, held...)
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Target)
+	}
+	targetOffsets, err := target.listOffsets(ctx, names)
+	if err != nil {
+		return nil, found, err
+	}
+	sourceOffsets, err := source.listOffsets(ctx, slices.Collect(maps.Keys(topics)))
+	if err != nil {
+		return nil, found, err
+	}
+	var pairs []pair
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		t := topics[name]
+		some, pairErr := v.pairs(t, sourceCounts[name], targetCounts[t.Target], sourceOffsets, targetOffsets)
+		if pairErr != nil {
+			return nil, found, pairErr
+		}
+		pairs = append(pairs, some...)
+		found.Skipped += int(sourceCounts[name]) - len(some)
+		pairs = append(pairs, v.extraTargetPartitions(t, sourceCounts[name], targetCounts[t.Target], targetOffsets)...)
+	}
+	found.Partitions = len(pairs)
+	return pairs, found, v.fromCheckpoints(ctx, pairs)
+}
+
+// selected maps the topics to compare. Those that cannot be compared and those that the target lacks are named in the verdict, so that the
+// others are compared all the same; if there are no others, it is an error.
+func (v *verification) selected(ctx context.Context, sourceCounts, targetCounts map[string]int32) (map[string]handler.Topic, Result, error) {
+	topics, sharing := map[string]handler.Topic{}, map[string][]string{}
+	found := Result{NotCompared: []string{}}
+	for _, name := range slices.Sorted(maps.Keys(sourceCounts)) {
+		if v.topics.Refusal(name, false) != "" {
+			continue
+		}
+		t, err := v.handler.Topic(name)
+		if err != nil {
+			found.NotCompared = append(found.NotCompared, err.Error())
+			continue
+		}
+		topics[name] = t
+		sharing[t.Target] = append(sharing[t.Target], name)
+	}
+	v.checkSelection(ctx, sourceCounts, &found)
+	for _, shared := range slices.Sorted(maps.Keys(sharing)) {
+		sources := sharing[shared]
+		_, exists := targetCounts[shared]
+		switch {
+		case !exists:
+			found.absent = append(found.absent, shared)
+		case len(sources) > 1:
+			found.NotCompared = append(found.NotCompared, fmt.Sprintf("topics %s share %s and cannot be compared", human.And(sources), shared))
+		default:
+			continue
+		}
+		for _, name := range sources {
+			delete(topics, name)
+		}
+	}
+	found.Topics = len(topics)
+	switch {
+	case len(topics) > 0 || len(found.absent) > 0:
+		return topics, found, nil
+	case len(found.NotCompared) > 0:
+		return nil, found, errors.New(strings.Join(found.NotCompared, "; "))
+	default:
+		return nil, found, errors.New("no topic of the source matches --topics")
+	}
+}
+
+func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[route.Partition]logOffsets) ([]pair, error) {
+	align, err := v.handler.Align(t.Source, n, m)
+	if err != nil {
+		return nil, err
+	}
+	var all []pair
+	for p := range n {
+		q, shared := align.Target(p)
+		if shared && n > m {
+			return nil, fmt.Errorf("several partitions of topic %s share one on the target, where their order is mixed", t.Source)
+		}
+		s, d := route.Partition{Topic: t.Source, Partition: p}, route.Partition{Topic: t.Target, Partition: q}
+		all = append(all, pair{
+			source: s, target: d, filter: t.Records,
+			sourceFrom: sources[s].start, sourceEnd: sources[s].end, targetFrom: targets[d].start, targetEnd: targets[d].end,
+			olderAllowed: sources[s].start > 0, targetDeleted: targets[d].start > 0,
+		})
+	}
+	if v.Sample < 1 {
+		rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		all = all[:max(1, int(float64(len(all))*v.Sample))]
+	}
+	return all, nil
+}
+
+// extraTargetPartitions are partitions that hold something on a target which has more of them than its source: each is compared with nothing.
+func (v *verification) extraTargetPartitions(t handler.Topic, n, m int32, targets map[route.Partition]logOffsets) (all []pair) {
+	for q := n; q < m && v.Checkpoints == nil; q++ {
+		s, d := route.Partition{Topic: t.Source, Partition: q}, route.Partition{Topic: t.Target, Partition: q}
+		if x := targets[d]; x.end > x.start {
+			all = append(all, pair{source: s, target: d, targetFrom: x.start, targetEnd: x.end})
+		}
+	}
+	return all
+}
+
+// fromCheckpoints moves the beginnings to the stored positions, where it is known which offsets belong together.
+func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error {
+	if v.Checkpoints == nil {
+		return nil
+	}
+	parts := make([]route.Partition, len(pairs))
+	for i := range pairs {
+		parts[i] = pairs[i].source
+	}
+	stored, err := v.Checkpoints(ctx, parts)
+	if err != nil {
+		return fmt.Errorf("load checkpoints: %w", err)
+	}
+	for i := range pairs {
+		c, ok := stored[pairs[i].source]
+		if !ok || c.SourceOffset < 0 || c.TargetOffset < 0 {
+			return fmt.Errorf("no checkpoint of %s says where its copy stands on the target", pairs[i].source)
+		}
+		pairs[i].sourceFrom, pairs[i].targetFrom, pairs[i].olderAllowed = int64(c.SourceOffset), int64(c.TargetOffset), false
+		pairs[i].targetDeleted = false
+	}
+	return nil
+}
+
+// checkSelection adds the entries of topic lists that are ignored or match nothing to the verdict. A named topic that
+// cannot be compared prevents the result "equal". Other problems are warnings.
+func (v *verification) checkSelection(ctx context.Context, sourceCounts map[string]int32, found *Result) {
+	lists := v.topics.Lists()
+	source := selection.Source{
+		Topics: slices.Sorted(maps.Keys(sourceCounts)), Refusal: func(topic string) string { return v.topics.Refusal(topic, false) },
+	}
+	problems := lists.Check(source)
+	admin := cluster.NewAdmin(v.File.Route.Source.WithRole(cluster.RoleSource), hclog.NewNullLogger()) // connects only if a topic is missing
+	defer admin.Close()
+	selection.ExplainHidden(ctx, problems, admin.HiddenTopics)
+	for _, problem := range problems {
+		if !problem.Blocking {
+			found.Warnings = append(found.Warnings, problem.String())
+			continue
+		}
+		text := "topic " + problem.Text + " " + problem.Reason
+		if problem.Hint != "" {
+			text += " (" + problem.Hint + ")"
+		}
+		found.NotCompared = append(found.NotCompared, text)
+	}
+}
+
+// heldBack waits for open transactions in the source topics, and describes the records that cannot be compared yet.
+func (v *verification) heldBack(ctx context.Context, source *side, topics []string) (notCompared []string, err error) {
+	if !v.committed || len(topics) == 0 {
+		return nil, nil
+	}
+	held, err := logscan.AwaitTransactions(ctx, func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
+		list := source.admin.ListEndOffsets
+		if stable {
+			list = source.admin.ListCommittedOffsets
+		}
+		listed, err := list(ctx, topics...)
+		if err != nil {
+			return nil, err
+		}
+		offsets := map[route.Partition]int64{}
+		listed.Each(func(o kadm.ListedOffset) { offsets[route.Partition{Topic: o.Topic, Partition: o.Partition}] = o.Offset })
+		return offsets, listed.Error()
+	}, v.Timeout)
+	for _, h := range held {
+		notCompared = append(notCompared, h.String())
+	}
+	return notCompared, err
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+)
+
+func TestVerifyFromCheckpoint(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders"), embedded(t, "orders")
+	fill(t, source, "orders", sampleRecords()...)
+	// The target began with the source's third record, behind one of its own.
+	fill(t, target, "orders", kgo.Record{Key: []byte("foreign")})
+	fill(t, target, "orders", sampleRecords()[2:]...)
+	dir := filepath.Join(t.TempDir(), "state")
+	verify := func() (int, string, string) {
+		return command(t.Context(), "verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0],
+			"--topics", "orders", "--from", "checkpoint", "--state", dir)
+	}
+	code, _, stderr := verify()
+	require.Equal(t, exitIncomparable, code)
+	require.Contains(t, stderr, "no checkpoints in --state "+dir)
+	require.NoDirExists(t, dir, "looking must not leave a folder")
+	store, err := bolt.Open(dir)
+	require.NoError(t, err)
+	require.NoError(t, store.Close())
+	code, _, stderr = verify()
+	require.Equal(t, exitIncomparable, code)
+	require.Contains(t, stderr, "no checkpoint of orders-0")
+	store, err = bolt.Open(dir)
+	require.NoError(t, err)
+	for p, at := range map[int32]route.Offset{0: 2, 1: 0} {
+		require.NoError(t, store.Begin(t.Context(), nil, offsets.Checkpoint{
+			Partition: route.Partition{Topic: "orders", Partition: p}, SourceOffset: at, TargetOffset: at / 2, ProducerID: 1, LeaderEpoch: -1,
+		}))
+	}
+	code, _, stderr = verify()
+	require.Equal(t, exitIncomparable, code, "a folder in use cannot be read")
+	require.Contains(t, stderr, "another process uses this folder")
+	require.NoError(t, store.Close())
+	code, stdout, stderr := verify()
+	require.Equal(t, 0, code, stdout+stderr)
+	require.Contains(t, stdout, "equal: 3 records in 2 partitions of 1 topic\n")
+}
+
+// TestVerifyOfNothingIsNotEqual: after a clean stop nothing lies behind the stored positions, and `equal: 0 records` passed for a check of the copy.
+func TestVerifyOfNothingIsNotEqual(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders"), embedded(t, "orders")
+	fill(t, source, "orders", sampleRecords()...)
+	fill(t, target, "orders", kgo.Record{Key: []byte("something else")})
+	dir := filepath.Join(t.TempDir(), "state")
+	store, err := bolt.Open(dir)
+	require.NoError(t, err)
+	for p, at := range map[int32]route.Offset{0: 4, 1: 1} {
+		require.NoError(t, store.Begin(t.Context(), nil, offsets.Checkpoint{
+			Partition: route.Partition{Topic: "orders", Partition: p}, SourceOffset: at, TargetOffset: 1 - route.Offset(p), ProducerID: 1, LeaderEpoch: -1,
+		}))
+	}
+	require.NoError(t, store.Close())
+	code, stdout, stderr := command(t.Context(), "verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0],
+		"--topics", "orders", "--from", "checkpoint", "--state", dir)
+	require.Equal(t, exitIncomparable, code, stdout+stderr)
+	require.Contains(t, stderr, "could not compare: nothing came behind the stored positions of 2 partitions, and what lies before them is not looked at")
+	require.Empty(t, stdout)
+}
+
+// With a cluster's file it said "equal" of ten partitions of thirteen: the others' topic had been added by hand, and nothing told that it was left out.
+func TestVerifySaysThatItDoesNotKnowTopicsAddedByHand(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "causeway.yaml")
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders]}}\n"+
+		"coordination: {zookeeper: zk1}\n", embedded(t, "orders").ListenAddrs()[0], embedded(t, "orders").ListenAddrs()[0]), 0o600))
+	_, _, stderr := command(t.Context(), "verify", "--config", file)
+	require.Contains(t, stderr, "added by hand")
+	_, _, stderr = command(t.Context(), "verify", "--config", file, "--topics", "orders")
+	require.NotContains(t, stderr, "added by hand")
+}
+
+func TestVerifySamplesPartitions(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders"), embedded(t, "orders")
+	code, stdout, stderr := command(t.Context(), "verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0],
+		"--topics", "orders", "--sample", "0.1", "-o", "yaml")
+	require.Equal(t, 0, code, stdout+stderr)
+	require.Contains(t, stdout, "partitions: 1\nskipped_partitions: 1")
+}
+
+func TestVerifyFailsForAnEqualCopyThatTheTargetWillDelete(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t), embedded(t, "orders")
+	require.NoError(t, source.CreateTopic("orders", 2, map[string]string{"retention.ms": "-1"}))
+	fill(t, source, "orders", sampleRecords()...)
+	fill(t, target, "orders", sampleRecords()...)
+	args := []string{"verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0], "--topics", "orders"}
+
+	code, stdout, stderr := command(t.Context(), append(args, "-o", "json")...)
+	require.Equal(t, 1, code, stdout+stderr)
+	var found struct {
+		Equal  bool     `json:"equal"`
+		AtRisk []string `json:"at_risk"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(stdout), &found))
+	require.False(t, found.Equal)
+	require.Len(t, found.AtRisk, 1)
+
+	_, stdout, _ = command(t.Context(), args...)
+	require.Contains(t, stdout, "retention.ms=604800000")
+
+	intended := writeFile(t, "route: {sync: {configs: {exclude: [retention.ms]}}}\n")
+	code, stdout, stderr = command(t.Context(), append(args, "--config", intended)...)
+	require.Equal(t, 0, code, stdout+stderr)
+}

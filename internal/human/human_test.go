@@ -1,0 +1,18 @@
+package human
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+func TestFormats(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, []string{"-", "0", "999", "1,234,567"}, []string{Count(-1), Count(0), Count(999), Count(1234567)})
+	require.Equal(t, []string{"1 topic", "2,000 topics"}, []string{Plural(1, "topic"), Plural(2000, "topic")})
+	require.Equal(t, []string{"", "a", "a, b and c"}, []string{And(nil), And([]string{"a"}), And([]string{"a", "b", "c"})})
+}
