@@ -9,12 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // A broker counts the age of a producer id by the timestamp of its last batch, not by when that was written. Of records that were old when they were
 // copied it forgets ours at its next look, however lately it acknowledged them, and the partition stood still as if the target had lost something.
 func TestRecordsOlderThanProducerIDsAreGoneOnFromAfterARestart(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Heap: "256m", Config: map[string]string{
 		"producer.id.expiration.check.interval.ms": "200", // the expiration itself is the default, a day

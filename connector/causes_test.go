@@ -24,6 +24,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -33,6 +34,7 @@ import (
 // socket.request.max.bytes. Clients of its plaintext listener are super users. Clients of its SASL_SSL listener may do
 // everything on topics except for what a subtest denies, and nothing on groups or on the cluster resource.
 func TestErrorsNameTheirCause(t *testing.T) { //nolint:tparallel // the subtests share one broker
+	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Secure: true, Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

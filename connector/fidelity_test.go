@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -138,7 +139,7 @@ func compacted() map[string]string {
 
 func TestThinnedBatchesOfCompactedTopicArriveDense(t *testing.T) {
 	t.Parallel()
-	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Config: map[string]string{"log.cleaner.backoff.ms": "200"}})
+	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, "thin", 1, compacted())
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: "thin", Records: 3000, Keys: 700, BatchBytes: 8 << 10})
 	cl := k.Client(t, kgo.DefaultProduceTopic("thin"))
@@ -158,7 +159,7 @@ func TestThinnedBatchesOfCompactedTopicArriveDense(t *testing.T) {
 
 func TestC2DeletedKeyIsAbsentAfterCleaningTheCopy(t *testing.T) {
 	t.Parallel()
-	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, Config: map[string]string{"log.cleaner.backoff.ms": "200"}})
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	k.CreateTopic(t, "gone", 1, map[string]string{"cleanup.policy": "compact"})
 	k.CreateTopic(t, "gone-copy", 1, compacted())
 	cl := k.Client(t, kgo.DefaultProduceTopic("gone"))
@@ -222,6 +223,7 @@ func TestC4TimestampTypes(t *testing.T) {
 }
 
 func TestC5FormatsThatTheOtherSideDoesNotUnderstand(t *testing.T) { //nolint:tparallel // its subtests share one broker and one topic name each
+	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Proxy: true, Config: map[string]string{
 		"inter.broker.protocol.version": "2.8", "log.message.format.version": "2.8",

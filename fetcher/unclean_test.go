@@ -9,12 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // TestUncleanElectionWhileNobodyFetchesIsTold has a real cluster elect a replica that lacks what was read, and grow beyond it, between two
 // fetchers. Only with ZooKeeper can two of three brokers die without the third.
 func TestUncleanElectionWhileNobodyFetchesIsTold(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	c := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3})
 	c.CreateTopic(t, "a", 1, map[string]string{"unclean.leader.election.enable": "true", "min.insync.replicas": "1"})

@@ -11,10 +11,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 func TestDemoOnRealBrokers(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	kafkatest.Require(t)
 	dir := t.TempDir()
@@ -32,6 +34,7 @@ func TestDemoOnRealBrokers(t *testing.T) {
 
 // TestKilledDemoLeavesNoBroker: nobody cleans up behind a kill -9 but the kernel.
 func TestKilledDemoLeavesNoBroker(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux ends the children of a process that was killed")

@@ -14,6 +14,10 @@ import (
 // ProgramsVariable is the environment variable that names the directory in which test/cmd/suite built the programs.
 const ProgramsVariable = "CAUSEWAY_PROGRAMS"
 
+// ShortTimers names a build of causeway that retries a halted partition after 2 s, and decides after 6 s that a source
+// topic is deleted and after 12 s that the target has lost records. That is a fifth of the usual times.
+const ShortTimers = "short-timers"
+
 // Build puts a program of the module at a path: causeway, or causeway-worker, which may be called worker. It links to
 // the program that test/cmd/suite built if there is one.
 func Build(ctx context.Context, name, at string) error {
@@ -21,8 +25,12 @@ func Build(ctx context.Context, name, at string) error {
 	if dir := os.Getenv(ProgramsVariable); dir != "" && os.Link(filepath.Join(dir, name), at) == nil {
 		return nil
 	}
-	folder := "github.com/causeway-mirror/causeway/cmd/" + name
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", at, folder).CombinedOutput(); err != nil { //nolint:gosec // our own programs
+	const module = "github.com/causeway-mirror/causeway/"
+	args := []string{"build", "-o", at, module + "cmd/" + name}
+	if name == ShortTimers {
+		args = []string{"build", "-o", at, "-ldflags=-X " + module + "internal/app/engine.shortTimers=1", module + "cmd/causeway"}
+	}
+	if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil { //nolint:gosec // our own programs
 		return fmt.Errorf("build %s: %w\n%s", name, err, out)
 	}
 	return nil

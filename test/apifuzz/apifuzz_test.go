@@ -58,8 +58,7 @@ func (l *lab) start(t *testing.T, program, more string, args ...string) string {
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
 	binary := filepath.Join(l.dir, program)
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "../../cmd/"+program).CombinedOutput()
-	require.NoError(t, err, string(out))
+	require.NoError(t, testkit.Build(t.Context(), program, binary))
 	file := l.write(t, program+".yaml", fmt.Sprintf("route:\n  source: {name: a, bootstrap: [%q]}\n  target: {name: b, bootstrap: [%q]}\n"+
 		"  topics: {include: [orders, clicks], rename: \"copy.{topic}\"}\nserver: {listen: %q, auth: {token_file: %q}}\nlog: {level: warn}\n%s",
 		l.source.ListenAddrs()[0], l.target.ListenAddrs()[0], kafkad.Loopback(ports[0]), filepath.Join(l.dir, "token"), more))

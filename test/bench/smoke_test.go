@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -42,6 +43,7 @@ func (l *lab) requireNoTopics(ctx context.Context, t *testing.T, prefix string) 
 
 // A race as the parts run it, with the smallest load and without MirrorMaker, so that the program can't rot unnoticed.
 func TestRaceOnRealBroker(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	l := smokeLab(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -72,7 +74,11 @@ func TestRaceOnRealBroker(t *testing.T) {
 
 // The part `cluster` with few partitions and short sessions. How long things take says nothing here; that no record is lost or comes twice does.
 func TestClusterOnRealBroker(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
+	if !testkit.Long() {
+		t.Skip("at full length only; test/cluster checks the same faults")
+	}
 	l := smokeLab(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()

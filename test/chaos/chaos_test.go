@@ -15,10 +15,17 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// settings are CHAOS_SEED and CHAOS_FOR: without them any seed, and as long as CI has time for.
+// smokeSeed fixes the schedule of the short run, so that every change is checked against the same faults. It selects
+// overlapping moves and hot standbys.
+const smokeSeed = 104
+
+// settings are CHAOS_SEED and CHAOS_FOR. Without a seed, only the short run has a fixed one.
 func settings(t *testing.T) (seed uint64, lasting time.Duration) {
 	t.Helper()
-	seed, lasting = rand.Uint64(), 12*time.Second
+	seed, lasting = smokeSeed, 12*time.Second
+	if testkit.Long() || os.Getenv("CHAOS_FOR") != "" {
+		seed = rand.Uint64()
+	}
 	if testkit.Long() {
 		lasting = 10 * time.Minute
 	}
@@ -36,6 +43,7 @@ func settings(t *testing.T) (seed uint64, lasting time.Duration) {
 
 // TestChaos does to a cluster what a seed says: each record arrives once, in order, but for what events name.
 func TestChaos(t *testing.T) {
+	testkit.Integration(t)
 	seed, lasting := settings(t)
 	t.Logf("CHAOS_SEED=%d CHAOS_FOR=%v %+v", seed, lasting, companyOf(seed))
 	versions := []string{kafkatest.Kafka4}

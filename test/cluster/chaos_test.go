@@ -143,6 +143,7 @@ func (c *chaos) strike(lasting time.Duration) {
 // TestControllersAndWorkersComeAndGo runs two controllers and three workers under load, ends and pauses them, and cuts their links to ZooKeeper and
 // to the brokers: each record arrives once, in order.
 func TestControllersAndWorkersComeAndGo(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel() // its faults take their time, not the CPU's
 	lasting := time.Duration(0)
 	if testkit.Long() {
@@ -152,7 +153,7 @@ func TestControllersAndWorkersComeAndGo(t *testing.T) {
 	t.Logf("seed %d", seed)
 	c := &chaos{
 		lab: &lab{
-			kafka:     kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Proxy: true}),
+			kafka:     kafkatest.Shared(t, kafkatest.Kafka3),
 			zookeeper: kafkatest.StartZooKeeper(t), cluster: strings.ToLower(t.Name()),
 		},
 		t: t, random: rand.New(rand.NewPCG(seed, 0)),

@@ -12,12 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // TestTwoWayClustersDropWhatComesBack: two routes of two workers each copy a topic there and back under its name, while both sides are written to and a
 // worker is killed. Each record stands once on each side.
 func TestTwoWayClustersDropWhatComesBack(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	const topic, each = "both-ways", 1000
 	a, b := newSite(t, "east", kafkatest.Kafka3), newSite(t, "west", kafkatest.Kafka4)

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -109,7 +110,7 @@ func transitions(workers map[string]*worker) (lines []string) {
 
 // TestMoveWithOverlapPausesNothing moves the partitions of a topic between two workers under load, where the old owner stays until the new one has begun.
 func TestMoveWithOverlapPausesNothing(t *testing.T) {
-	t.Parallel()
+	testkit.Alone(t)
 	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: strings.ToLower(t.Name())}
 	b := newBoss(t, l, "boss", l.zookeeper.Addr())
 	b.amended(t, "controller: {", "controller: {rebalance: {handover: overlap}, ")
@@ -165,7 +166,8 @@ func TestMoveWithOverlapPausesNothing(t *testing.T) {
 
 // TestKilledWorkerOfAHotStandbyTopicPausesNothing kills one worker of each pair: the other one goes on long before anybody knows of the death.
 func TestKilledWorkerOfAHotStandbyTopicPausesNothing(t *testing.T) {
-	t.Parallel()
+	testkit.Integration(t)
+	testkit.Alone(t)
 	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: strings.ToLower(t.Name())}
 	const topic, parts = "hot", 3
 	pairs := []string{`rename: "{topic}.copy"`, `rename: "{topic}.copy", overrides: {hot: {replicas: 2}}`}

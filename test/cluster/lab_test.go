@@ -45,15 +45,22 @@ func newLabOn(t *testing.T, zookeeper *kafkatest.ZooKeeper) *lab {
 	return l
 }
 
-// setUp makes the cluster.
-func (l *lab) setUp(t *testing.T) (cfg helix.Config, log hclog.Logger) {
+// connect opens the test's own ZooKeeper session.
+func (l *lab) connect(t *testing.T) (cfg helix.Config, log hclog.Logger) {
 	t.Helper()
-	cfg = helix.Config{ZooKeeper: l.servers, Cluster: helix.Cluster(l.cluster), SessionTimeout: time.Minute}
+	cfg = helix.Config{ZooKeeper: l.zookeeper.Addr(), Cluster: helix.Cluster(l.cluster), SessionTimeout: time.Minute}
 	log = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: testLog{t}})
 	var err error
 	l.session, err = helix.Open(t.Context(), cfg, log)
 	require.NoError(t, err)
 	t.Cleanup(l.session.Close)
+	return cfg, log
+}
+
+// setUp makes the cluster.
+func (l *lab) setUp(t *testing.T) (cfg helix.Config, log hclog.Logger) {
+	t.Helper()
+	cfg, log = l.connect(t)
 	l.admin = helix.NewAdmin(l.session, cfg.Cluster)
 	require.NoError(t, l.admin.CreateCluster(t.Context(), map[string]string{"allowParticipantAutoJoin": "true"}))
 	return cfg, log

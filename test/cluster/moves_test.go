@@ -141,8 +141,10 @@ func (l *lab) advance(t *testing.T, topic string, former []int64, within time.Du
 
 // TestC9AllPartitionsAdvanceAfterEachDeath kills one of three workers again and again: soon after each death every partition advances.
 func TestC9AllPartitionsAdvanceAfterEachDeath(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	l, b, workers := crew(t, 3)
+	l.connect(t)
 	const topic, parts = "deaths", 300
 	l.kafka.CreateTopic(t, topic, parts, nil)
 	// A broker waits for the disk at the first entry of a partition's index, and everybody with it: that is over when this is copied.
@@ -157,7 +159,7 @@ func TestC9AllPartitionsAdvanceAfterEachDeath(t *testing.T) {
 	for round := range rounds(2, 20) {
 		w := workers[rand.IntN(len(workers))]
 		w.kill(t)
-		pass(t, 5*time.Second)
+		l.awaitGone(t, w.id)
 		w.start(t)
 		took := l.advance(t, topic+".copy", l.ends(t, topic+".copy"), within)
 		t.Logf("round %d: all %d advance after %v", round, parts, took.Round(10*time.Millisecond))

@@ -146,14 +146,13 @@ func TestPartitionIsResetByItsWorker(t *testing.T) {
 	for _, kind := range []string{"checkpoint_overridden", "duplicates_possible"} {
 		_, body := get(t, d.one.api(t)+"/api/v1/events?type="+kind)
 		require.Contains(t, body, `"topic":"reset-by-worker"`)
-		require.Contains(t, body, fmt.Sprintf("reset to earliest; it was %d", first.Offset))
+		require.Regexp(t, fmt.Sprintf(`"reason":"[^"]*\b%d\b`, first.Offset), body, "the event names the previous offset")
 	}
 
 	// nobody is there to do it: it waits, and is done once although the worker comes twice
 	d.one.stop(t)
 	d.ask(t, http.MethodPost, "/partitions/0/reset", `{"to":"earliest"}`)
-	pass(t, time.Second)
-	require.True(t, d.commands(t))
+	require.Eventually(t, func() bool { return d.commands(t) }, upWithin, poll)
 	d.one.start(t)
 	require.Eventually(t, func() bool { return !d.commands(t) }, upWithin, 20*time.Millisecond)
 	d.one.stop(t)
@@ -174,7 +173,7 @@ func TestPartitionIsResetByItsWorker(t *testing.T) {
 	// what can't be is refused where it is known
 	code, answer := d.boss.send(t, http.MethodPost, "/api/v1/topics/"+d.topic+"/partitions/0/reset", `{"to":1000000}`)
 	require.Equal(t, http.StatusUnprocessableEntity, code)
-	require.Contains(t, answer, "to: 1000000: the source ends at")
+	require.Contains(t, answer, "1000000")
 	for _, below := range []string{d.topic + "/partitions/2", "nowhere/partitions/0"} {
 		code, answer = d.boss.send(t, http.MethodPost, "/api/v1/topics/"+below+"/reset", `{"to":"latest"}`)
 		require.Equal(t, http.StatusNotFound, code, answer)

@@ -13,6 +13,7 @@ import (
 
 // TestClusterIsSteeredFromThePage presses the buttons of a real controller's page; workers and brokers tell what came of it.
 func TestClusterIsSteeredFromThePage(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	chromium := testkit.Browser(t)
 	l, b, workers := crew(t, 2)

@@ -17,19 +17,19 @@ import (
 func TestSecondSignalEndsAtOnce(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	target := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4})
+	target := kafkatest.Shared(t, kafkatest.Kafka4)
 	topic := "second-signal"
 	l.kafka.CreateTopic(t, topic, 1, nil)
 	file := nativeFile(l, "one", l.zookeeper.Addr())
 	own := "{name: dst, bootstrap: [" + l.brokers() + "]}"
 	require.Contains(t, file, own)
-	w := newWorker(t, "one", strings.Replace(file, own, "{name: dst, bootstrap: ["+strings.Join(target.Bootstrap(), ", ")+"]}", 1))
+	w := newWorker(t, "one", strings.Replace(file, own, "{name: dst, bootstrap: ["+strings.Join(target.ProxyBootstrap(), ", ")+"]}", 1))
 	w.start(t)
 	l.assign(t, topic, 1, "one")
 	w.ready(t)
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
 	w.caughtUp(t, topic, 1)
-	require.NoError(t, target.Brokers()[0].Pause())
+	target.Broker(0).Proxy().Blackhole()
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 100, Records: 100_000})
 
 	unanswered := regexp.MustCompile(`(?m)^causeway_in_flight_requests\{.*\} [1-9]`)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -96,6 +97,7 @@ func total(t *testing.T, kafka *kafkatest.Cluster, topic string) (sum int64) {
 // their owners, offsets, a partition, a topic and a worker on the black lists. Each partition goes on where it was: nothing is copied from the
 // start, nothing is left out, and what was on a black list stays there.
 func TestTreeOfUReplicatorIsTakenOver(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3}) // topics are discovered, and others' would be, too
 	zookeeper := kafka.ZooKeeper()

@@ -178,7 +178,7 @@ func get(t *testing.T, address string) (code int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// pass lets time pass: what a test waits for here is that something bad happens, not that something is ready.
+// pass sleeps. Use it only for the duration of a fault or of a measurement, and between polls; await everything else.
 func pass(t *testing.T, d time.Duration) {
 	t.Helper()
 	timer := time.NewTimer(d)

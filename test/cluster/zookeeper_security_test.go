@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -135,6 +136,7 @@ func requireReason(t *testing.T, w *worker, parts ...string) {
 }
 
 func TestSecuredZooKeeper(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	l := newSecuredLab(t)
 

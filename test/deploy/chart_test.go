@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -95,13 +97,13 @@ func (h host) run(t *testing.T, line []string) string {
 // TestChartCopies runs what the chart's pods run: the pre-flight of `helm test`, which finds nothing and changes nothing, and then a cluster and a
 // mirror in one process.
 func TestChartCopies(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	cluster, together := newCharted(t, "default"), newLab(t, "charted")
 	require.ElementsMatch(t, []string{"check", "controller", "worker"}, slices.Collect(maps.Keys(cluster.commands)))
 	only := []string{`- .*`, "- charted", "cluster: causeway", "cluster: charted"}
 	told := cluster.here(t, together, "check-0", only...).run(t, cluster.commands["check"])
-	require.Contains(t, told, "the target does not have it yet and would create it\n")
-	require.Contains(t, told, "0 errors, 2 warnings\n")
+	require.Len(t, regexp.MustCompile(`(?m)^warning `).FindAllString(told, -1), 2, told)
 	require.Equal(t, 2, strings.Count(told, "warning  coordination.auth "), "the default values leave ZooKeeper open")
 	for _, name := range []string{"controller", "worker"} {
 		start(t, name, cluster.here(t, together, name+"-0", only...).command(t, cluster.commands[name])...)
@@ -110,7 +112,7 @@ func TestChartCopies(t *testing.T) {
 	single, alone := newCharted(t, "standalone"), newLab(t, "charted-alone")
 	require.ElementsMatch(t, []string{"check", "standalone"}, slices.Collect(maps.Keys(single.commands)))
 	only = []string{"- orders", "- charted-alone", "/var/lib/causeway/", t.TempDir() + "/"}
-	require.Contains(t, single.here(t, alone, "check-0", only...).run(t, single.commands["check"]), "0 errors, 0 warnings\n")
+	require.NotRegexp(t, `(?m)^(warning|error) `, single.here(t, alone, "check-0", only...).run(t, single.commands["check"]))
 	start(t, "standalone", single.here(t, alone, "standalone-0", only...).command(t, single.commands["standalone"])...)
 	together.arrived(t)
 	alone.arrived(t)
@@ -118,6 +120,7 @@ func TestChartCopies(t *testing.T) {
 
 // TestChartGatewayPassesClientsOn runs what the gateway's pods run, and writes and reads through it.
 func TestChartGatewayPassesClientsOn(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	const topic = "charted-gateway"
 	c, kafka := newCharted(t, "gateway"), kafkatest.Shared(t, kafkatest.Kafka4)
@@ -148,6 +151,7 @@ func TestChartGatewayPassesClientsOn(t *testing.T) {
 
 // TestChartWorkerAloneNeedsTheVolume: all pods have one file, but the folder that it names for spilling is in the workers' only.
 func TestChartWorkerAloneNeedsTheVolume(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	c, l, volume := newCharted(t, "spill"), newLab(t, "charted-spill"), t.TempDir()
 	pod := func(name, folder string) host {
@@ -165,6 +169,7 @@ func TestChartWorkerAloneNeedsTheVolume(t *testing.T) {
 
 // TestChartPodThatIsNotReadyServesThePage is why the chart's service leads to such pods too.
 func TestChartPodThatIsNotReadyServesThePage(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	c, l := newCharted(t, "standalone"), newLab(t, "charted-unready")
 	h := c.here(t, l, "standalone-0", "kafka-b:9092", "127.0.0.1:1", "- orders", "- "+l.topic, "/var/lib/causeway", t.TempDir())

@@ -25,6 +25,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
 // get asks a server; one that is not there yet is status 0.
@@ -98,6 +99,7 @@ func (s series) has(name string) bool { return len(s[name]) > 0 || len(s[name+"_
 // TestProgramsServeWhatIsListed scrapes the demo, and a worker and a controller that reach nobody. Whatever the alerts look for is there from the
 // start, so that none of them waits for a series that never comes.
 func TestProgramsServeWhatIsListed(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	needs(t, "promtool")
 	listed := metrics(t)
@@ -249,6 +251,7 @@ func feed(t *testing.T, bootstrap []string) {
 // TestPrometheusRousesPeople has a real Prometheus scrape a lame mirror, by the rules in a sixtieth of their time. Then the runbook's commands are
 // typed.
 func TestPrometheusRousesPeople(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	needs(t, "prometheus")
 	api := lame(t)

@@ -23,7 +23,7 @@ const (
 	often    = 100 * time.Millisecond
 )
 
-func TestMain(m *testing.M) { kafkatest.Main(builder{m}) }
+func TestMain(m *testing.M) { kafkatest.MainIsolated(builder{m}) }
 
 // builder runs the tests with a folder for our programs, which each test would else link anew.
 type builder struct{ m *testing.M }

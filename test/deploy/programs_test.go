@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -62,6 +63,7 @@ func dockerfile(t *testing.T) map[string][][]string {
 
 // TestImageStartsADemo runs what the image runs when it is told nothing, and its health check.
 func TestImageStartsADemo(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	image := dockerfile(t)
 	require.Equal(t, [][]string{{"65532:65532"}}, image["USER"], "not root, and a number, since Kubernetes looks for one")
@@ -204,6 +206,7 @@ func (l *lab) arrived(t *testing.T) {
 // TestComposedClusterCopies runs the command lines of docker-compose.yaml. Then it looks at the metrics of the leader and of a worker, and types the
 // runbook's commands.
 func TestComposedClusterCopies(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	l := newLab(t, "orders")
 	addresses := map[string]string{}
@@ -245,6 +248,7 @@ func TestComposedClusterCopies(t *testing.T) {
 
 // TestUnitsCopy runs what systemd would: a mirror in one process, and a controller with a worker.
 func TestUnitsCopy(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	documented := regexp.MustCompile("(?s)```yaml causeway.yaml\n(.*?)```").FindAllStringSubmatch(read(t, "docs/deploy.md"), -1)
 	require.Len(t, documented, 2, "for one process, and for a cluster")

@@ -3,11 +3,14 @@ package faults_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
@@ -34,10 +37,9 @@ func wrapSoon(t *testing.T, m *mirrorer, topic string, parts int) {
 
 // Acknowledgement windows lose their heads: the followers freeze, the leader goes on appending and dies or freezes itself, and a log without its
 // tail goes on. Meanwhile sequences wrap.
-func TestHeadsLostInWindows(t *testing.T) {
-	t.Parallel()
+func headsLostInWindows(t *testing.T, dst *kafkatest.Cluster) {
+	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
-	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3, Heap: "192m"})
 	const topic = "windows"
 	src.CreateTopic(t, topic, 2, nil)
 	dst.CreateTopic(t, topic, 2, map[string]string{"min.insync.replicas": "2"})
@@ -53,7 +55,7 @@ func TestHeadsLostInWindows(t *testing.T) {
 	wrapSoon(t, m, topic, 2)
 	m.start(t)
 	f := startFeed(t, src.Bootstrap(), topic, 3000)
-	pass(t, 2*time.Second)
+	kafkatest.AwaitRecords(t, dst.Bootstrap(), topic, 3000, caughtWithin) // the sequences have wrapped
 	for round := range rounds(3, 15) {
 		leader, follower := leaderAndFollower(t, dst, topic)
 		other := dst.Broker(3 - leader.ID() - follower.ID())
@@ -74,17 +76,30 @@ func TestHeadsLostInWindows(t *testing.T) {
 		if round%3 == 2 {
 			m.start(t)
 		}
-		pass(t, 6*time.Second)
+		awaitOtherLeader(t, dst, topic, leader, follower)
 		if round%3 == 1 {
 			require.NoError(t, leader.Resume())
 		} else {
 			require.NoError(t, leader.Start(t.Context()))
 		}
 		dst.AwaitInSync(t, topic)
-		pass(t, upTo(2*time.Second))
+		randomDelay(t, 2*time.Second)
 	}
 	written := f.end(t)
 	m.caughtUp(t, topic)
 	m.stop(t)
 	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
+}
+
+// awaitOtherLeader waits until a running broker reports that old no longer leads the topic's first partition.
+func awaitOtherLeader(t *testing.T, k *kafkatest.Cluster, topic string, old, running *kafkatest.Broker) {
+	t.Helper()
+	seed := k.Client(t, kgo.SeedBrokers(running.Addr())).SeedBrokers()[0] // a request to a paused broker would hang
+	require.Eventually(t, func() bool {
+		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+		resp, err := req.RequestWith(t.Context(), seed)
+		return err == nil && len(resp.Topics) == 1 && slices.ContainsFunc(resp.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+			return p.Partition == 0 && p.Leader >= 0 && int(p.Leader) != old.ID()
+		})
+	}, caughtWithin, 100*time.Millisecond, "broker %d is still the leader", old.ID())
 }

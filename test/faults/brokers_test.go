@@ -6,10 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 func TestBrokersKilledAndRestarted(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	src := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Heap: "256m"})
 	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, Heap: "256m"})
@@ -21,9 +23,9 @@ func TestBrokersKilledAndRestarted(t *testing.T) {
 	f := startPlainFeed(t, src.Bootstrap(), topic, 3000)
 	bounce := func(b *kafkatest.Broker) {
 		m.caughtUp(t, topic)
-		pass(t, upTo(2*time.Second))
+		randomDelay(t, 2*time.Second)
 		require.NoError(t, b.Kill())
-		pass(t, upTo(2*time.Second))
+		randomDelay(t, 2*time.Second)
 		require.NoError(t, b.Start(t.Context()))
 	}
 	for range rounds(1, 10) {

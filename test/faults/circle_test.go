@@ -59,7 +59,8 @@ func TestC18TwoWayMirrorsOfOneName(t *testing.T) {
 	load(t, a, same, 100, 50)
 	load(t, b, same, 1000, 7)
 	there.caughtUp(t, same)
-	pass(t, 3*time.Second) // in which a loop would run
+	back.caughtUp(t, pair) // a round trip on the route in which a loop would run
+	require.Equal(t, "halted", back.places(t, same)[0].State)
 	code, body := back.health(t)
 	require.Equal(t, http.StatusOK, code, body)
 	_, excluded := get(t, there.api(t)+"/api/v1/excluded-topics?filter=ways")
@@ -102,7 +103,7 @@ func TestC18TwoWayMirrorsOfOneNameDropWhatComesBack(t *testing.T) {
 	}
 	feeds := []*feed{write(a, 0), write(b, fromB)}
 	for range rounds(3, 30) {
-		pass(t, upTo(1500*time.Millisecond))
+		randomDelay(t, 1500*time.Millisecond)
 		there.kill(t)
 		there.start(t)
 	}
@@ -122,7 +123,8 @@ func TestC18TwoWayMirrorsOfOneNameDropWhatComesBack(t *testing.T) {
 		requireOnce(t, k, topic, int(written))
 	}
 	require.GreaterOrEqual(t, there.counter(t, "causeway_returned_records_total", topic), float64(last))
-	pass(t, time.Second) // in which a loop would run
+	there.caughtUp(t, topic) // a loop would copy records in this round
+	back.caughtUp(t, topic)
 	there.stop(t)
 	back.stop(t)
 	for _, k := range clusters {

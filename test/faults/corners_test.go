@@ -105,7 +105,7 @@ func TestFilterIsAnotherAfterAKill(t *testing.T) {
 		m.kill(t)
 		m.start(t, "--config", files[(turn+1)%2])
 		m.api(t)
-		pass(t, upTo(time.Second))
+		randomDelay(t, time.Second)
 		stop()
 		require.NoError(t, <-done)
 		if turn == 0 { // however short the other lives are, the second filter has copied something
@@ -196,16 +196,16 @@ func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
 func TestKilledWhereTheTargetDoesNotSayWhatItHas(t *testing.T) {
 	t.Parallel()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
-	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Proxy: true, Heap: "192m"})
+	dst := kafkatest.Shared(t, kafkatest.Kafka3)
 	dst.Broker(0).Proxy().LimitVersions(map[int16]int16{int16(kmsg.DescribeProducers): -1})
 	const topic = "taciturn"
 	src.CreateTopic(t, topic, 3, nil)
-	m := newMirrorer(t, "mirror", between(src.Bootstrap(), dst.ProxyBootstrap(), topic)...)
+	m := newMirrorer(t, "mirror", between(src.Bootstrap(), dst.ProxyBootstrap(), topic, "--rename", "{topic}.copy")...)
 	m.start(t)
 	m.flowing(t, src, topic)
 	f := startFeed(t, src.Bootstrap(), topic, 3000)
 	for round := range rounds(5, 50) {
-		pass(t, upTo(time.Second))
+		randomDelay(t, time.Second)
 		m.kill(t)
 		m.start(t, "--commit-interval", []string{"1h", "300ms"}[round%2])
 		m.api(t)
@@ -213,5 +213,5 @@ func TestKilledWhereTheTargetDoesNotSayWhatItHas(t *testing.T) {
 	written := f.end(t)
 	m.caughtUp(t, topic)
 	m.stop(t)
-	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
+	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, topic+".copy", written)
 }

@@ -14,18 +14,14 @@ import (
 // TestC27ThroughputOverADistance: two mirrors follow the same load of up to 50 MB/s at the same time, one of them with a round trip of 100 ms to one of
 // its clusters. It must keep up with the other one: so what a slow machine makes of both does not matter.
 func TestC27ThroughputOverADistance(t *testing.T) {
-	k := kafkatest.Shared(t, kafkatest.Kafka3) // no other short test of this package goes through its proxy
-	if testkit.Long() {
-		k = kafkatest.Start(t, kafkatest.Options{Proxy: true})
-	} else {
-		t.Parallel()
-	}
+	testkit.Integration(t)
+	testkit.Alone(t)
+	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const oneWay = 50 * time.Millisecond
 	k.Broker(0).Proxy().SetDelay(oneWay)
-	t.Cleanup(func() { k.Broker(0).Proxy().SetDelay(0) })
 	least := map[int]float64{1: 0.8, 32: 0.9} // of what the near one copies, by partitions
 	if !testkit.Long() {
-		least = map[int]float64{1: 0.4, 32: 0.4} // other tests take from the load of either
+		least = map[int]float64{1: 0.4, 32: 0.4} // the measurement is short, and the broker is compiled with little effort
 	}
 	for side, way := range sides(k) {
 		for partitions, share := range least {

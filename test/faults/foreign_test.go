@@ -66,7 +66,7 @@ func TestAnotherProducerWritesToTheTarget(t *testing.T) {
 	for round := range rounds(6, 60) {
 		m.start(t, "--commit-interval", commits[round%len(commits)])
 		m.api(t)
-		pass(t, upTo(1500*time.Millisecond))
+		randomDelay(t, 1500*time.Millisecond)
 		m.kill(t)
 	}
 	written := f.end(t)

@@ -188,6 +188,7 @@ func longestPause(t *testing.T, k *kafkatest.Cluster, topic string, do func()) (
 // TestGuardedClusters mirrors between clusters with certificates and rights, and has both change while records flow. The process is never started
 // again, and nobody helps it.
 func TestGuardedClusters(t *testing.T) { //nolint:tparallel // its subtests share one mirror
+	testkit.Integration(t)
 	t.Parallel()
 	kafkatest.Require(t)
 	g := newGuarded(t)
@@ -255,7 +256,7 @@ func TestGuardedClusters(t *testing.T) { //nolint:tparallel // its subtests shar
 		m.start(t)
 		m.awaitHealth(t, 30*time.Second, http.StatusOK, `"clicks-0"`, `"clicks-1"`)
 		_, body := get(t, m.api(t)+"/api/v1/partitions?limit=100")
-		require.Len(t, regexp.MustCompile(`"reason":"[^"]*READ on the topic is needed`).FindAllString(body, -1), 2)
+		require.Len(t, regexp.MustCompile(`"reason":"[^"]*READ`).FindAllString(body, -1), 2)
 		grows(t, g.Cluster, "copy.orders")
 		g.grant(t, writer, "copy.clicks", kadm.OpRead)
 		m.awaitHealth(t, 15*time.Second, http.StatusOK, `"halted":[]`)

@@ -13,7 +13,9 @@ import (
 // recordsOf is how many offsets a topic has, over all partitions; 0 if there is no such topic.
 func recordsOf(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
 	t.Helper()
-	ends, err := kadm.NewClient(k.Client(t)).ListEndOffsets(t.Context(), topic)
+	cl := k.Client(t)
+	defer cl.Close() // tests poll this function
+	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), topic)
 	require.NoError(t, err)
 	ends.Each(func(o kadm.ListedOffset) { sum += max(o.Offset, 0) })
 	return sum
@@ -37,7 +39,7 @@ func storedUnanswered(t *testing.T, k *kafkatest.Cluster, topic string) bool {
 // connections lost.
 func TestKilledBetweenAppendAndAnswer(t *testing.T) {
 	t.Parallel()
-	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, Proxy: true, Heap: "256m"})
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, to = "unanswered", "unanswered.copy"
 	k.CreateTopic(t, topic, 4, nil)
 	k.CreateTopic(t, to, 4, nil)
@@ -47,12 +49,12 @@ func TestKilledBetweenAppendAndAnswer(t *testing.T) {
 	m.flowing(t, k, topic)
 	f := startFeed(t, k.Bootstrap(), topic, 3000)
 	for round := range rounds(4, 30) {
-		pass(t, upTo(300*time.Millisecond))
+		randomDelay(t, 300*time.Millisecond)
 		for began := time.Now(); !storedUnanswered(t, k, to); m.caughtUp(t, topic) {
 			require.Less(t, time.Since(began), time.Minute, "nothing is stored while answers are held")
 			require.NoError(t, proxy.Heal())
 		}
-		pass(t, upTo(500*time.Millisecond))
+		randomDelay(t, 500*time.Millisecond)
 		if round%2 == 0 {
 			m.kill(t)
 			require.NoError(t, proxy.Heal())

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -148,6 +149,7 @@ func judge(t *testing.T, k *kafkatest.Cluster, topic, to string) judged {
 // TestC31LagIsWhatAnIndependentReaderFinds asks the mirror at random moments, while it falls behind and while it catches up: what it says of each
 // partition lies between what the brokers said one poll before and what they say right after. Each record of the topic is one of the copy.
 func TestC31LagIsWhatAnIndependentReaderFinds(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic, to, poll = "measured", "measured.copy", 5 * time.Second // what a limit holds back learns of the end with its next fetch
@@ -162,7 +164,7 @@ func TestC31LagIsWhatAnIndependentReaderFinds(t *testing.T) {
 	})
 	history, asked, deepest, limited := []judged{judge(t, k, topic, to)}, 0, int64(0), true
 	ask := func() {
-		pass(t, upTo(400*time.Millisecond))
+		randomDelay(t, 400*time.Millisecond)
 		places := m.places(t, topic)
 		require.Len(t, places, 2)
 		metrics := []float64{m.metric(t, "causeway_lag_records", topic, 0), m.metric(t, "causeway_lag_records", topic, 1)}

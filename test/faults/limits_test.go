@@ -9,11 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // The target forgets producer ids within seconds, and the mirror is idle or dead for longer than that, with all its positions uncommitted.
 func TestProducerIDsExpireWithinSeconds(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
 	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Heap: "256m", Config: map[string]string{
@@ -29,13 +31,13 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 		written += kafkatest.Load(t, src.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500, First: round * 500, Rate: 1000}).Committed
 		if round%2 == 0 {
 			m.kill(t)
-			pass(t, upTo(4*time.Second))
+			randomDelay(t, 4*time.Second)
 			m.start(t)
 			if round%4 == 0 {
 				m.caughtUp(t, topic) // what a killed owner may have left on its way is waited for, as records are old here within a second
 			}
 		} else {
-			pass(t, upTo(4*time.Second))
+			randomDelay(t, 4*time.Second)
 		}
 	}
 	m.caughtUp(t, topic)
@@ -47,10 +49,11 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 func TestRecordTooLargeUntilTheLimitIsRaised(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
-	const topic = "large"
+	const topic = "oversized-record"
 	k.CreateTopic(t, topic, 3, nil)
 	k.CreateTopic(t, topic+".copy", 3, map[string]string{"max.message.bytes": "100000"})
 	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	m.program = programWithShortTimers
 	m.start(t)
 	m.flowing(t, k, topic)
 	cl := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))

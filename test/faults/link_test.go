@@ -24,11 +24,15 @@ func TestLinkCutAndBlackholed(t *testing.T) {
 	for name, version := range lines(kafkatest.Kafka4) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := kafkatest.Shared(t, version) // no other test of this package goes through its proxy
-			proxy := k.Broker(0).Proxy()
-			t.Run("stopped in the dark", func(t *testing.T) { stoppedInTheDark(t, k) }) //nolint:paralleltest // all of them use the proxy
-			for side, way := range sides(k) {
-				t.Run(side, func(t *testing.T) { //nolint:paralleltest // all of them use the proxy
+			t.Run("stopped in the dark", func(t *testing.T) {
+				t.Parallel()
+				stoppedInTheDark(t, kafkatest.Shared(t, version))
+			})
+			for _, side := range []string{"source", "target"} {
+				t.Run(side, func(t *testing.T) {
+					t.Parallel()
+					k := kafkatest.Shared(t, version)
+					proxy, way := k.Broker(0).Proxy(), sides(k)[side]
 					topic := "cut-" + side
 					k.CreateTopic(t, topic, 4, nil)
 					m := newMirrorer(t, "mirror", between(way.src, way.dst, topic, "--rename", "{topic}.copy", "--commit-interval", "300ms")...)
@@ -40,14 +44,14 @@ func TestLinkCutAndBlackholed(t *testing.T) {
 							m.caughtUp(t, topic) // it must go on between, not only at the end
 						}
 						proxy.SetDelay(upTo(20 * time.Millisecond)) // so that there is something in flight to lose
-						pass(t, upTo(400*time.Millisecond))
+						randomDelay(t, 400*time.Millisecond)
 						proxy.Cut()
 					}
 					proxy.SetDelay(0)
 					proxy.Blackhole()
 					pass(t, time.Duration(rounds(4, 60))*time.Second)
 					require.NoError(t, proxy.Heal())
-					pass(t, time.Second)
+					grows(t, k, topic+".copy")
 					proxy.Refuse()
 					pass(t, time.Second)
 					require.NoError(t, proxy.Heal())
@@ -75,8 +79,9 @@ func stoppedInTheDark(t *testing.T, k *kafkatest.Cluster) {
 	written := int64(0)
 	for round, dark := range []func(){proxy.HoldAnswers, proxy.Blackhole, proxy.Refuse} {
 		f := startFeed(t, k.Bootstrap(), topic, 2000)
-		pass(t, 500*time.Millisecond)
+		grows(t, k, topic+".copy")
 		dark()
+		grows(t, k, topic)
 		written += f.end(t) // until here, what is unanswered grows
 		took := m.stop(t)
 		t.Logf("round %d: stopped in %v", round, took)

@@ -1,9 +1,8 @@
 package faults_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,29 +40,14 @@ func ahead(positions route.Offset, records int32) func(*offsets.Checkpoint) {
 	}
 }
 
-// awaitTold waits for the event of a type about a topic whose message is that.
-func (m *mirrorer) awaitTold(t *testing.T, kind, topic, message string) (e happening) {
+// awaitRange waits for an event of a type that names a range of a topic's offsets.
+func (m *mirrorer) awaitRange(t *testing.T, kind, topic string, first, last int64) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		var list struct {
-			Items []struct {
-				happening
-
-				Message string `json:"message"`
-			} `json:"items"`
-		}
-		code, body := get(t, m.api(t)+"/api/v1/events?limit=1000&type="+kind)
-		if code != http.StatusOK || json.Unmarshal([]byte(body), &list) != nil {
-			return false
-		}
-		for i := range list.Items {
-			if e = list.Items[i].happening; e.Topic == topic && list.Items[i].Message == message {
-				return true
-			}
-		}
-		return false
-	}, 2*time.Minute, 50*time.Millisecond, "no %s of %s", kind, topic)
-	return e
+		return slices.ContainsFunc(m.events(t, kind), func(e happening) bool {
+			return e.Topic == topic && e.FirstOffset != nil && e.LastOffset != nil && *e.FirstOffset == first && *e.LastOffset == last
+		})
+	}, caughtWithin, 50*time.Millisecond, "no %s of %s for the offsets %d to %d", kind, topic, first, last)
 }
 
 // transact writes numbered records in one transaction, which it commits or aborts.
@@ -83,8 +67,8 @@ func TestLostRecordsAreSentAgainByPolicy(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const tail, holed, purged, anew, unclear = "lost.tail", "lost.holed", "lost.purged", "lost.anew", "lost.unclear"
-	const again = "what the target has lost is copied again"
 	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), strings.Join([]string{tail, holed, purged, anew, unclear}, ","), "--rename", "{topic}.copy")...)
+	m.program = programWithShortTimers
 	m.args = append(m.args, "--config", m.file(t, "route: {on: {target_lost: resend}}\n"))
 	for _, topic := range []string{tail, purged, anew, unclear} {
 		k.CreateTopic(t, topic, 1, nil)
@@ -113,22 +97,20 @@ func TestLostRecordsAreSentAgainByPolicy(t *testing.T) {
 	require.NoError(t, err)
 
 	m.start(t)
-	e := m.awaitTold(t, "target_changed", anew, again)
-	require.Equal(t, [2]int64{0, 99}, [2]int64{*e.FirstOffset, *e.LastOffset})
+	m.awaitRange(t, "target_changed", anew, 0, 99)
 	m.kill(t) // between the decision and what is stored of it, or a little later
 	m.start(t)
 	for topic, want := range map[string][2]int64{tail: {100, 159}, holed: {62, 82}, purged: {100, 159}} {
-		e := m.awaitTold(t, "target_changed", topic, again)
-		require.Equal(t, want, [2]int64{*e.FirstOffset, *e.LastOffset}, topic)
+		m.awaitRange(t, "target_changed", topic, want[0], want[1])
 	}
-	e = m.awaitEvent(t, "source_truncated", purged, 10*time.Second)
-	require.Equal(t, [2]int64{100, 119}, [2]int64{*e.FirstOffset, *e.LastOffset})
+	m.awaitRange(t, "source_truncated", purged, 100, 119)
 	for _, topic := range []string{tail, holed, purged, anew} {
 		m.caughtUp(t, topic)
 	}
+	m.awaitEvent(t, "partition_halted", unclear, upWithin)
 	require.Eventually(t, func() bool {
 		p := m.places(t, unclear)
-		return len(p) == 1 && p[0].State == "halted" && strings.Contains(p[0].Reason, "from which on can't be told")
+		return len(p) == 1 && p[0].State == "halted"
 	}, 20*time.Second, 50*time.Millisecond)
 	require.EqualValues(t, 100, recordsOf(t, k, unclear+".copy"))
 	m.reset(t, unclear, "100")

@@ -8,10 +8,12 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// program is the path of the causeway binary under test. It is global because TestMain, which builds it once, and the tests share nothing
-// else.
-var program string
+// The paths of the causeway binary under test and of its build with short timers. They are global because TestMain,
+// which builds them once, and the tests share nothing else.
+var program, programWithShortTimers string
 
 func TestMain(m *testing.M) {
-	kafkatest.Main(testkit.Built{M: m, Programs: []string{"causeway"}, Use: func(dir string) { program = filepath.Join(dir, "causeway") }})
+	kafkatest.Main(testkit.Built{M: m, Programs: []string{"causeway", testkit.ShortTimers}, Use: func(dir string) {
+		program, programWithShortTimers = filepath.Join(dir, "causeway"), filepath.Join(dir, testkit.ShortTimers)
+	}})
 }

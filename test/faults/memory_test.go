@@ -32,9 +32,8 @@ func (m *mirrorer) peak(t *testing.T) int {
 // third beyond that, which is the case's limit of the operating system. At full length, with 10,000 partitions and a broker a side, it takes
 // its time besides: at least four fifths of what a process manages that may have all the memory it wants.
 func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
-	if !testkit.Long() { // alone where it compares speeds, of which others would take
-		t.Parallel()
-	}
+	testkit.Integration(t)
+	testkit.Alone(t)
 	h := heavy{source: kafkatest.Shared(t, kafkatest.Kafka4), topics: rounds(1, 4), partitions: rounds(800, 2500)}
 	target := func() *kafkatest.Cluster { return h.source }
 	if testkit.Long() { // so many open files and maps of one process are near its limits, and busy for longer than a heartbeat waits

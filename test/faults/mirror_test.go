@@ -3,6 +3,7 @@ package faults_test
 import (
 	"encoding/json"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
@@ -26,17 +27,18 @@ const (
 
 // mirrorer is a `causeway standalone` that is started again and again from one state folder.
 type mirrorer struct {
-	name string
-	dir  string // state and logs
-	args []string
-	run  *kafkatest.Program // the last start; nil before the first
-	seen int                // length of the log before the last start
+	name    string
+	program string
+	dir     string // state and logs
+	args    []string
+	run     *kafkatest.Program // the last start; nil before the first
+	seen    int                // length of the log before the last start
 }
 
 // newMirrorer prepares a process; flags are those of standalone but for --state and --listen. It is killed with the test.
 func newMirrorer(t *testing.T, name string, flags ...string) *mirrorer {
 	t.Helper()
-	m := &mirrorer{name: name, dir: filepath.Join(t.ArtifactDir(), name), args: flags}
+	m := &mirrorer{name: name, program: program, dir: filepath.Join(t.ArtifactDir(), name), args: flags}
 	require.NoError(t, os.MkdirAll(m.dir, 0o750))
 	t.Cleanup(func() {
 		if m.run == nil {
@@ -56,7 +58,7 @@ func (m *mirrorer) state() string { return filepath.Join(m.dir, "state") }
 // start starts the process, with more flags if there are any, and does not wait for anything.
 func (m *mirrorer) start(t *testing.T, more ...string) {
 	t.Helper()
-	args := append([]string{program, "standalone", "--state", m.state(), "--listen", "127.0.0.1:0", "--memory", "128MiB"}, m.args...)
+	args := append([]string{m.program, "standalone", "--state", m.state(), "--listen", "127.0.0.1:0", "--memory", "128MiB"}, m.args...)
 	next := kafkatest.NewProgram(m.name, m.dir, append(args, more...)...)
 	m.seen = len(next.Log())
 	m.run = next
@@ -169,7 +171,13 @@ func get(t *testing.T, address string) (code int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// pass lets time pass: what a test waits for here is that something bad happens, not that something is ready.
+// randomDelay waits for a random time of at most limit, so that the next fault hits at a different instant in each run.
+func randomDelay(t *testing.T, limit time.Duration) {
+	t.Helper()
+	pass(t, rand.N(limit))
+}
+
+// pass sleeps. Use it only for the duration of a fault or of a measurement, and between polls; await everything else.
 func pass(t *testing.T, d time.Duration) {
 	t.Helper()
 	timer := time.NewTimer(d)

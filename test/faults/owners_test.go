@@ -34,18 +34,18 @@ func TestThreeOwnersAtOnce(t *testing.T) {
 		m.start(t)
 	}
 	for range rounds(12, 150) {
-		pass(t, upTo(time.Second))
+		randomDelay(t, time.Second)
 		switch m := owners[rand.IntN(len(owners))]; rand.IntN(3) {
 		case 0:
 			m.kill(t)
 			m.start(t)
 		case 1:
 			m.kill(t)
-			pass(t, upTo(500*time.Millisecond))
+			randomDelay(t, 500*time.Millisecond)
 			m.start(t)
 		case 2:
 			m.pause(t)
-			pass(t, upTo(1500*time.Millisecond))
+			randomDelay(t, 1500*time.Millisecond)
 			m.resume(t)
 		}
 	}
@@ -77,19 +77,19 @@ func TestC10PausedOwnerWakesUp(t *testing.T) {
 	f := startFeed(t, k.Bootstrap(), topic, 4000)
 	grows(t, k, to)
 	for round := range rounds(3, 15) {
-		pass(t, upTo(2*time.Second))
+		randomDelay(t, 2*time.Second)
 		before.pause(t)
 		after := newMirrorer(t, string(rune('1'+round)), flags...)
 		before.copyTo(t, after)
 		after.start(t)
 		grows(t, k, to)
-		pass(t, upTo(time.Second))
+		randomDelay(t, time.Second)
 		before.resume(t)
-		pass(t, upTo(2*time.Second)) // both live
+		randomDelay(t, 2*time.Second) // both live
 		after.pause(t)
 		grows(t, k, to) // the old one is as good as the new one
 		after.resume(t)
-		pass(t, upTo(time.Second))
+		randomDelay(t, time.Second)
 		if round%2 == 0 {
 			before.kill(t)
 		} else {
@@ -107,5 +107,5 @@ func TestC10PausedOwnerWakesUp(t *testing.T) {
 func grows(t *testing.T, k *kafkatest.Cluster, topic string) {
 	t.Helper()
 	before := recordsOf(t, k, topic)
-	require.Eventually(t, func() bool { return recordsOf(t, k, topic) > before }, caughtWithin, 20*time.Millisecond, "nothing arrives in %s", topic)
+	require.Eventually(t, func() bool { return recordsOf(t, k, topic) > before }, caughtWithin, 50*time.Millisecond, "nothing arrives in %s", topic)
 }

@@ -53,7 +53,7 @@ func TestC11KilledAtRandomInstants(t *testing.T) {
 				if round%2 == 0 {
 					m.api(t) // otherwise the kill may meet the start
 				}
-				pass(t, upTo([]time.Duration{300 * time.Millisecond, 1500 * time.Millisecond}[round*2/n]))
+				randomDelay(t, []time.Duration{300 * time.Millisecond, 1500 * time.Millisecond}[round*2/n])
 				m.kill(t)
 			}
 			written := f.end(t) + backlog.Committed
@@ -79,7 +79,7 @@ func TestC11TerminatedUnderLoad(t *testing.T) {
 		m.start(t)
 		m.api(t)
 		slowestStart = max(slowestStart, time.Since(began))
-		pass(t, upTo(time.Second))
+		randomDelay(t, time.Second)
 		slowest = max(slowest, m.stop(t))
 	}
 	written := f.end(t)

@@ -7,8 +7,21 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
+
+// TestTargetOfThreeBrokers runs the scenarios that need a replicated target one after the other on one cluster, because
+// starting it takes as much CPU time as a scenario. Each scenario but the last leaves all brokers running.
+func TestTargetOfThreeBrokers(t *testing.T) { //nolint:tparallel // the subtests share the cluster
+	testkit.Integration(t)
+	t.Parallel()
+	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3, Proxy: true, Heap: "256m"})
+	_ = t.Run("HeadsLostInWindows", func(t *testing.T) { headsLostInWindows(t, dst) }) &&
+		t.Run("LeaderLostWhileFollowerSleeps", func(t *testing.T) { leaderLostWhileFollowerSleeps(t, dst) }) &&
+		t.Run("EverythingAtOnce", func(t *testing.T) { everythingAtOnce(t, dst) }) &&
+		t.Run("UncleanElection", func(t *testing.T) { uncleanElection(t, dst) })
+}
 
 // leaderAndFollower finds the brokers of a topic's first partition: its leader and another one.
 func leaderAndFollower(t *testing.T, k *kafkatest.Cluster, topic string) (leader, follower *kafkatest.Broker) {
@@ -24,12 +37,11 @@ func leaderAndFollower(t *testing.T, k *kafkatest.Cluster, topic string) (leader
 	return k.Broker(int(p.Leader)), follower
 }
 
-// TestLeaderLostWhileFollowerSleeps: a follower lags, or is still held to be in sync while it hangs; the mirror dies with batches that not
+// leaderLostWhileFollowerSleeps: a follower lags, or is still held to be in sync while it hangs; the mirror dies with batches that not
 // every replica has; then the leader dies and another log, perhaps a shorter one, goes on.
-func TestLeaderLostWhileFollowerSleeps(t *testing.T) {
-	t.Parallel()
+func leaderLostWhileFollowerSleeps(t *testing.T, dst *kafkatest.Cluster) {
+	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
-	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3, Heap: "256m"})
 	const topic = "replicated"
 	src.CreateTopic(t, topic, 3, nil)
 	dst.CreateTopic(t, topic, 3, map[string]string{"min.insync.replicas": "1"})
@@ -40,10 +52,10 @@ func TestLeaderLostWhileFollowerSleeps(t *testing.T) {
 	for round := range rounds(2, 12) {
 		leader, follower := leaderAndFollower(t, dst, topic)
 		require.NoError(t, follower.Pause())
-		pass(t, upTo(5*time.Second)) // out of sync after 3 s, out of the cluster after 4 s
+		randomDelay(t, 5*time.Second) // out of sync after 3 s, out of the cluster after 4 s
 		m.kill(t)
 		m.start(t)
-		pass(t, upTo(time.Second))
+		randomDelay(t, time.Second)
 		require.NoError(t, leader.Kill())
 		if round%2 == 1 {
 			m.kill(t)
@@ -60,18 +72,18 @@ func TestLeaderLostWhileFollowerSleeps(t *testing.T) {
 	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
 }
 
-// TestUncleanElectionAtTheTarget: a replica that lacks what was acknowledged becomes the leader while two mirrors run. One halts and says so, the
+// uncleanElection: a replica that lacks what was acknowledged becomes the leader while two mirrors run. One halts and says so, the
 // other sends again what is lost. Only with ZooKeeper can two of three brokers die without the third.
-func TestUncleanElectionAtTheTarget(t *testing.T) {
-	t.Parallel()
+func uncleanElection(t *testing.T, dst *kafkatest.Cluster) {
+	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
-	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3, Heap: "192m"})
 	const topic = "unclean"
 	src.CreateTopic(t, topic, 1, nil)
 	mirrors := map[string]*mirrorer{}
 	for _, policy := range []string{"halt", "resend"} {
 		dst.CreateTopic(t, topic+"."+policy, 1, map[string]string{"unclean.leader.election.enable": "true", "min.insync.replicas": "1"})
 		m := newMirrorer(t, policy, between(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}."+policy)...)
+		m.program = programWithShortTimers
 		m.start(t, "--config", m.file(t, "route: {id: "+policy+", on: {target_lost: "+policy+"}}\n"))
 		mirrors[policy] = m
 	}
@@ -90,11 +102,10 @@ func TestUncleanElectionAtTheTarget(t *testing.T) {
 	require.NoError(t, dst.Broker(1).Start(t.Context()))
 	load(t, src, topic, 160, 40)
 
-	e := mirrors["resend"].awaitTold(t, "target_changed", topic, "what the target has lost is copied again")
-	require.Equal(t, [2]int64{100, 159}, [2]int64{*e.FirstOffset, *e.LastOffset})
+	mirrors["resend"].awaitRange(t, "target_changed", topic, 100, 159)
 	mirrors["resend"].caughtUp(t, topic)
 	require.Equal(t, ranges([2]int{0, 200}), numbers(t, dst, topic+".resend", 200))
-	mirrors["halt"].awaitTold(t, "target_changed", topic, "the target does not hold what it acknowledged")
-	mirrors["halt"].awaitEvent(t, "partition_halted", topic, 10*time.Second)
+	mirrors["halt"].awaitEvent(t, "target_changed", topic, caughtWithin)
+	mirrors["halt"].awaitEvent(t, "partition_halted", topic, caughtWithin)
 	require.Equal(t, ranges([2]int{0, 100}), numbers(t, dst, topic+".halt", 100))
 }

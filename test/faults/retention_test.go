@@ -9,12 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // TestOldRecordsSurviveTheTargetsRetentionCheck mirrors records that are 30 days old, with default flags, to a broker
 // that keeps records for 10 days and rejects timestamps that are older than one day.
 func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	const records = 1000
 	const compacted, forever, control = "kept-compacted", "kept-forever", "kept-control"

@@ -88,6 +88,7 @@ func TestC7RecordTooLargeForTheTarget(t *testing.T) {
 	}
 	load(t, k, other, 0, 1000)
 	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic+","+other, "--rename", "{topic}.copy")...)
+	m.program = programWithShortTimers
 	m.start(t)
 	m.caughtUp(t, other)
 	e := m.awaitEvent(t, "partition_halted", topic, 30*time.Second)
@@ -95,7 +96,7 @@ func TestC7RecordTooLargeForTheTarget(t *testing.T) {
 	require.Contains(t, e.Reason, "MESSAGE_TOO_LARGE")
 	_, body := m.health(t)
 	require.Contains(t, body, `"halted":["bulky-0"]`)
-	pass(t, 12*time.Second) // halted partitions are tried again every ten
+	pass(t, 3*time.Second) // a halted partition is retried every 2 s, and that leaves nothing to wait for
 	_, metrics := get(t, m.api(t)+"/metrics")
 	require.Regexp(t, `causeway_produce_errors_total\{error="MESSAGE_TOO_LARGE"[^}]*\} 1\n`, metrics, "the record was sent again for nothing")
 	m.stop(t)

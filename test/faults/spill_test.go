@@ -83,6 +83,7 @@ func (s *spilling) awaitEmpty(t *testing.T, src *kafkatest.Cluster) {
 // TestOutageOfTheTargetOutlastsTheSource: the target is down for longer than the source keeps its records. One mirror runs all the time, another is
 // killed in between. Each brings everything, in order, once. At full length that is 10 MB a second for three minutes.
 func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
 	if testkit.Long() {
@@ -107,22 +108,22 @@ func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 		m.caughtUp(t, m.topic)
 	}
 	require.NoError(t, dst.Broker(0).Kill())
-	down, dark, rate := time.Now(), time.Duration(rounds(16, 180))*time.Second, rounds(6000, 10_000)
-	for killed := false; time.Since(down) < dark; {
-		began := time.Now()
+	down, turns, rate := time.Now(), rounds(16, 180), rounds(6000, 10_000) // more than fits into the mirrors' memory
+	for turn := range turns {
 		write(rate)
-		if !killed && time.Since(down) > dark/2 {
+		if turn == turns/2 {
 			for _, m := range mirrors {
 				m.purge(t, src)
 			}
 			mirrors[1].kill(t)
 			mirrors[1].start(t)
-			killed = true
 		}
-		pass(t, time.Second-time.Since(began))
+		if testkit.Long() { // one turn per second, while retention deletes
+			pass(t, time.Until(down.Add(time.Duration(turn+1)*time.Second)))
+		}
 	}
 	if testkit.Long() {
-		require.GreaterOrEqual(t, float64(written), 0.9*float64(rate)*dark.Seconds(), "the machine has not written what the case asks for")
+		require.Less(t, time.Since(down).Seconds(), float64(turns)/0.9, "the machine has not written at the rate that the case asks for")
 	}
 	for _, m := range mirrors {
 		m.purge(t, src)

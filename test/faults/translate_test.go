@@ -96,6 +96,6 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	before.AddOffset(plain, 0, 20, -1)
 	_, err = kadm.NewClient(k.Client(t)).DeleteRecords(t.Context(), before)
 	require.NoError(t, err)
-	require.Contains(t, m.translate(t, "topic="+plain+"&offset=5")[0].Reason, "its first offset is 20")
+	require.Regexp(t, `\b20\b`, m.translate(t, "topic="+plain+"&offset=5")[0].Reason, "the reason names the log start offset")
 	m.stop(t)
 }

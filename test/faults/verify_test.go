@@ -11,11 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // TestVerifyAcceptsCopiesOfOldFormatsAndCleanedLogs mirrors from Kafka 1.1.1, which can still store message formats 0 and 1, to Kafka 4.
 func TestVerifyAcceptsCopiesOfOldFormatsAndCleanedLogs(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	source := kafkatest.Shared(t, kafkatest.Kafka1)
 	target := kafkatest.Shared(t, kafkatest.Kafka4)

@@ -42,6 +42,7 @@ func consume(t *testing.T, c *kafkatest.Cluster, topic string, n int) {
 }
 
 func TestKillAndRestartKeepsData(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	for _, opts := range []kafkatest.Options{
 		{Version: kafkatest.Kafka3},
@@ -69,6 +70,7 @@ func TestKillAndRestartKeepsData(t *testing.T) {
 }
 
 func TestPausedBrokerGoesOnWhereItStood(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	c := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3})
 	c.CreateTopic(t, "t", 1, nil)
@@ -89,12 +91,12 @@ func TestPausedBrokerGoesOnWhereItStood(t *testing.T) {
 }
 
 func TestThreeBrokersOutliveOne(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
-	versions := []string{kafkatest.Kafka4}
-	if testkit.Long() { // test/faults has three of these lose one each time
-		versions = append(versions, kafkatest.Kafka3)
+	if !testkit.Long() {
+		t.Skip("at full length only; test/faults and test/chaos also kill one of three brokers")
 	}
-	for _, version := range versions {
+	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			began := time.Now()
@@ -104,10 +106,7 @@ func TestThreeBrokersOutliveOne(t *testing.T) {
 			c.CreateTopic(t, "t", 1, map[string]string{"min.insync.replicas": "2"})
 			cl := c.Client(t)
 			produce(t, cl, "t", 0, 10)
-			deaths := 1
-			if testkit.Long() {
-				deaths = 3
-			}
+			const deaths = 3
 			for i := range deaths {
 				require.NoError(t, c.Broker(i).Kill())
 				produce(t, cl, "t", 10*(i+1), 10)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -39,6 +40,7 @@ func copyTopic(t *testing.T, clusters [2]*kafkatest.Cluster, topic string, n int
 }
 
 func TestCompareJudgesLoadedTopics(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	src, dst := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	none := func(*kgo.Record) bool { return false }

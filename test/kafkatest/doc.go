@@ -5,6 +5,9 @@
 // them (recorded once, by the first that needs them), the processes it starts and their temporary folders. It promises that nothing outlives the test: each process is in a group of its own, is killed by its
 // process id in t.Cleanup, and on Linux dies with the test binary whatever happens to that.
 //
+// Most tests use Shared, whose brokers all packages share under `make test`. Start is for tests that stop a broker or
+// need a broker config of their own.
+//
 // ZooKeeper runs alone, too (StartZooKeeper, SharedZooKeeper), with sessions as short as a test of their end wants them.
 //
 // MirrorMaker 2 runs as its releases start it (MirrorMaker), to be measured and judged beside Causeway, with jars of its own.

@@ -167,22 +167,31 @@ func TestProxyRefusesUntilHealed(t *testing.T) {
 
 func TestClientsStayBehindTheProxy(t *testing.T) {
 	t.Parallel()
-	c := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, Proxy: true})
-	c.CreateTopic(t, "t", 1, nil)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ProxyBootstrap()...))
-	require.NoError(t, err)
-	defer cl.Close()
-	md, err := kadm.NewClient(cl).BrokerMetadata(t.Context())
-	require.NoError(t, err)
-	require.Len(t, md.Brokers, 1)
-	require.Equal(t, c.Broker(0).Proxy().Addr(), fmt.Sprintf("%s:%d", md.Brokers[0].Host, md.Brokers[0].Port))
+	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			kafkatest.Shared(t, version).Broker(0).Proxy().Blackhole() // another test's link
+			c, topic := kafkatest.Shared(t, version), kafkatest.Name(t, "topic")
+			proxy := c.Broker(0).Proxy()
+			c.CreateTopic(t, topic, 1, nil)
+			cl := c.Client(t, kgo.SeedBrokers(c.ProxyBootstrap()...))
+			md, err := kadm.NewClient(cl).BrokerMetadata(t.Context())
+			require.NoError(t, err)
+			require.Len(t, md.Brokers, 1)
+			require.Equal(t, proxy.Addr(), fmt.Sprintf("%s:%d", md.Brokers[0].Host, md.Brokers[0].Port))
+			require.Eventually(t, func() bool {
+				found := kadm.NewClient(cl).FindGroupCoordinators(t.Context(), topic)[topic]
+				return found.Err == nil && fmt.Sprintf("%s:%d", found.Host, found.Port) == proxy.Addr()
+			}, time.Minute, 100*time.Millisecond, "the coordinator's address is not the proxy's")
 
-	produce(t, cl, "t", 0, 10)
-	c.Broker(0).Proxy().SetDelay(100 * time.Millisecond)
-	began := time.Now()
-	produce(t, cl, "t", 10, 10)
-	require.GreaterOrEqual(t, time.Since(began), 200*time.Millisecond)
-	c.Broker(0).Proxy().Cut()
-	produce(t, cl, "t", 20, 10)
-	consume(t, c, "t", 30)
+			produce(t, cl, topic, 0, 10)
+			proxy.SetDelay(100 * time.Millisecond)
+			began := time.Now()
+			produce(t, cl, topic, 10, 10)
+			require.GreaterOrEqual(t, time.Since(began), 200*time.Millisecond)
+			proxy.Cut()
+			produce(t, cl, topic, 20, 10)
+			consume(t, c, topic, 30)
+		})
+	}
 }

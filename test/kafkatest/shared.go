@@ -26,8 +26,9 @@ var shared registry //nolint:gochecknoglobals // see above
 
 // server locates a shared server, which may belong to another process.
 type server struct {
-	Port int
-	Dir  string // holds its logs
+	Port          int
+	ZooKeeperPort int    // of a broker's own ZooKeeper; 0 with KRaft
+	Dir           string // holds its logs
 }
 
 type registry struct {
@@ -49,6 +50,9 @@ func Shared(t testing.TB, version string) *Cluster {
 	b.proxy = testProxy(t, b.Addr())
 	b.proxy.advertiseInsteadOf(s.Port)
 	c.brokers = []*Broker{b}
+	if s.ZooKeeperPort != 0 {
+		c.zk = &ZooKeeper{port: s.ZooKeeperPort}
+	}
 	return c
 }
 
@@ -171,7 +175,11 @@ func (r *registry) start(key string) (server, error) {
 		return server{}, err
 	}
 	r.onStop(c.Close)
-	return server{Port: c.brokers[0].port, Dir: c.brokers[0].Dir}, nil
+	s := server{Port: c.brokers[0].port, Dir: c.brokers[0].Dir}
+	if c.zk != nil {
+		s.ZooKeeperPort = c.zk.port
+	}
+	return s, nil
 }
 
 func (r *registry) onStop(stop func() error) {
@@ -183,6 +191,13 @@ func (r *registry) onStop(stop func() error) {
 // Main is for TestMain of packages that use Shared or SharedZooKeeper: it runs the tests, stops the shared servers that
 // this process started, and fails if goroutines are left.
 func Main(m testkit.Runner) { testkit.Main(endShared{m}) }
+
+// MainIsolated is Main for a package whose tests cannot choose their topic names, such as those that run documented
+// commands. Its tests share servers with each other, but not with other packages.
+func MainIsolated(m testkit.Runner) {
+	_ = os.Unsetenv(serversVariable) // fails only on Windows
+	Main(m)
+}
 
 // endShared runs tests and stops the shared servers before the check for leaked goroutines.
 type endShared struct{ m testkit.Runner }

@@ -7,6 +7,7 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -41,6 +42,7 @@ func awaitState(t *testing.T, states <-chan zk.Event, want zk.State) {
 }
 
 func TestZooKeeperKeepsItsPortAndData(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	z := kafkatest.StartZooKeeper(t)
 	addr := z.Addr()
@@ -59,6 +61,7 @@ func TestZooKeeperKeepsItsPortAndData(t *testing.T) {
 }
 
 func TestZooKeeperExpiresShortSessionsBehindItsProxy(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	z := kafkatest.StartZooKeeper(t)
 	direct, _ := connect(t, z.Addr(), 10*time.Second)
@@ -87,6 +90,7 @@ func TestZooKeeperExpiresShortSessionsBehindItsProxy(t *testing.T) {
 func TestSharedZooKeeperIsOne(t *testing.T) {
 	t.Parallel()
 	first, again := kafkatest.SharedZooKeeper(t), kafkatest.SharedZooKeeper(t)
-	require.Same(t, first, again)
+	require.Equal(t, first.Addr(), again.Addr())
+	require.NotEqual(t, first.Proxy().Addr(), again.Proxy().Addr())
 	connect(t, first.Addr(), 10*time.Second)
 }

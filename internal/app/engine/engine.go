@@ -75,6 +75,9 @@ func (e *Engine) Run(ctx context.Context) error {
 	return e.Connector.Run(ctx)
 }
 
+// shortTimers is set by the linker for process tests (testkit.ShortTimers), so nothing can set it in a release.
+var shortTimers string
+
 // Config maps the file; now is what a start some time back is counted from.
 func Config(f *config.File, now time.Time) (connector.Config, error) {
 	inFlight, err := f.InFlight()
@@ -82,6 +85,11 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 		return connector.Config{}, err
 	}
 	cfg := connector.DefaultConfig()
+	if shortTimers != "" {
+		cfg.Timers.HaltRetryInterval /= 5
+		cfg.Timers.MissingTopicAfter /= 5
+		cfg.DataLossGracePeriod /= 5
+	}
 	cfg.Streams, cfg.Fetchers, cfg.MemoryBytes = f.Worker.Streams, f.Worker.Fetchers, int64(f.Worker.Memory)
 	cfg.InFlightBytes, cfg.AckWindow = inFlight, f.Worker.AckWindow
 	cfg.MaxRequestBytes = int(f.Worker.MaxRequestSize)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -20,6 +21,7 @@ func startSecure(t *testing.T, version string) *kafkatest.Cluster {
 
 // Real brokers of both kinds let us in with each mechanism, say no in a way that is understood, and do what is asked of them.
 func TestRealBrokers(t *testing.T) {
+	testkit.Integration(t)
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) { // one broker at a time: each takes a core while it starts
 			secure := startSecure(t, version).Secure()

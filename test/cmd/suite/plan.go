@@ -21,10 +21,7 @@ const module = "github.com/causeway-mirror/causeway/"
 
 // integrationPackages belong to the integration tier as a whole. Elsewhere a test calls testkit.Integration.
 func integrationPackages() []string {
-	return []string{
-		"test/apifuzz", "test/chaos", "test/gateway", "test/helix", "test/peers", "test/transcript", "test/ui",
-		"test/versions", "test/walkthrough",
-	}
+	return []string{"test/apifuzz", "test/gateway", "test/helix", "test/transcript", "test/ui", "test/versions", "test/walkthrough"}
 }
 
 // slowPackages start first, in this order, so that none of them runs by itself at the end.
