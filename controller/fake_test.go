@@ -189,6 +189,10 @@ func (c *fakeCluster) Command(_ context.Context, p route.Partition, command cont
 	return nil
 }
 
+func (*fakeCluster) AwaitCommand(context.Context, route.Partition, control.Command) (string, error) {
+	return "", nil
+}
+
 // ordered is the last command for a partition.
 func (c *fakeCluster) ordered(p route.Partition) (control.Command, bool) {
 	c.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -52,8 +53,12 @@ func (t *Term) configure(ctx context.Context, topic string, change func(*control
 	})
 }
 
-// Reset has the position of a partition set by whoever runs it. Where the source is known an offset beyond its end is refused; what else is out of
-// range the worker refuses, with an event. *NotFoundError, *InvalidError.
+// resetWait limits how long Reset waits for the worker. A reset that takes longer stays pending.
+const resetWait = 5 * time.Second
+
+// Reset asks the worker that runs a partition to set its position. If the partition is running, Reset waits up to
+// resetWait for the result. A later rejection is reported only by the worker's event. Errors: *control.NotFoundError,
+// and control.ErrInvalid for a position that the source does not have.
 func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) error {
 	if err := t.cluster.State().CheckPartition(p); err != nil {
 		return err
@@ -67,7 +72,20 @@ func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) e
 			return &control.InvalidError{Key: "to", Value: at, Reason: fmt.Sprintf("the source ends at %d", end)}
 		}
 	}
-	return t.command(ctx, p, control.Command{To: &to})
+	command := control.Command{To: &to}
+	if err := t.command(ctx, p, command); err != nil {
+		return err
+	}
+	s := t.cluster.State()
+	if topic := s.Topics[p.Topic]; topic.Off(p.Partition) || !s.Workers[topic.Owner(p.Partition)].Live {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, resetWait)
+	defer cancel()
+	if rejection, _ := t.cluster.AwaitCommand(ctx, p, command); rejection != "" { // after an error the command stays pending
+		return fmt.Errorf("%w: %s", control.ErrInvalid, rejection)
+	}
+	return nil
 }
 
 // Retry has a partition that stands still tried at once by whoever runs it, and brings it out of ERROR. *NotFoundError.

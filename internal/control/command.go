@@ -22,6 +22,9 @@ func (c Command) String() string {
 	return commandReset + " to " + c.To.String()
 }
 
+// Replaces reports whether c takes the place of a pending command. A retry does not replace a reset, which includes one.
+func (c Command) Replaces(pending Command) bool { return c.To != nil || pending.To == nil }
+
 // Epoch is one reign of a producer id over a partition: within it positions only grow.
 type Epoch struct {
 	ProducerID int64

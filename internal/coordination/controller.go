@@ -58,9 +58,11 @@ type Cluster interface {
 	Pin(ctx context.Context, p route.Partition, worker string) error
 	// Configure changes the settings of a topic. It may call change more than once.
 	Configure(ctx context.Context, topic string, change func(*control.Topic)) error
-	// Command stores a command for the worker that runs the partition, now or later. It replaces a pending command,
-	// except that a retry does not replace a reset, because a reset includes a retry.
+	// Command stores a command for the worker that runs the partition, now or later. If a command is pending,
+	// control.Command.Replaces decides which of the two stays.
 	Command(ctx context.Context, p route.Partition, c control.Command) error
+	// AwaitCommand waits until the partition has no pending command. If the worker rejected c, it returns the reason.
+	AwaitCommand(ctx context.Context, p route.Partition, c control.Command) (rejection string, err error)
 	// Reset moves partitions of a worker from Failed to Offline, and from there to their assigned state. It resets all
 	// of them, or none and returns ErrNotFailed.
 	Reset(ctx context.Context, worker, topic string, partitions ...int32) error

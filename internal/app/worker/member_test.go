@@ -14,10 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -86,7 +85,8 @@ type stage struct {
 
 	cluster string
 	proxy   *kafkatest.Proxy
-	member  *member
+	member  *zookeeper.Member
+	model   *statemodel.Model
 	session *helix.Session
 	admin   *helix.Admin
 	end     func() error
@@ -94,43 +94,44 @@ type stage struct {
 
 const shortSession = 2 * time.Second
 
+func newMember(address, cluster string) *zookeeper.Member {
+	cfg := helix.DefaultParticipantConfig()
+	cfg.ZooKeeper, cfg.Cluster, cfg.SessionTimeout, cfg.Instance = address, helix.Cluster(cluster), shortSession, "w1"
+	return zookeeper.NewMember(cfg, "http://w1:8080", hclog.NewNullLogger(), prometheus.NewRegistry())
+}
+
 func newStage(t *testing.T, cluster string) *stage {
 	t.Helper()
-	zookeeper := kafkatest.SharedZooKeeper(t)
-	proxy, err := kafkatest.NewProxy(zookeeper.Addr())
+	server := kafkatest.SharedZooKeeper(t)
+	proxy, err := kafkatest.NewProxy(server.Addr())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
 	st := &stage{cluster: cluster, proxy: proxy, recorder: &recorder{
 		running: map[route.Partition]bool{}, settings: map[string]control.Topic{}, reset: map[route.Partition]bool{},
 	}}
-	at := helix.Config{ZooKeeper: zookeeper.Addr(), Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}
+	at := helix.Config{ZooKeeper: server.Addr(), Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}
 	st.session, err = helix.Open(t.Context(), at, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(st.session.Close)
 	st.admin = helix.NewAdmin(st.session, at.Cluster)
 
-	s := settings{File: config.Default(), id: "w1"}
-	s.Coordination.ZooKeeper, s.Coordination.Cluster, s.Coordination.SessionTimeout = proxy.Addr(), cluster, conf.Duration(shortSession)
-	happened := events.NewLog(s.RouteName(), s.id, 10, hclog.NewNullLogger(), prometheus.NewRegistry())
-	model := statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: st.recorder, Events: happened, Log: hclog.NewNullLogger()})
-	st.member, err = newMember(&s, memberDeps{
-		log: hclog.NewNullLogger(), reg: prometheus.NewRegistry(), model: model, hands: st.recorder, address: "http://w1:8080",
-	})
-	require.NoError(t, err)
+	happened := events.NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
+	st.model = statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: st.recorder, Events: happened, Log: hclog.NewNullLogger()})
+	st.member = newMember(proxy.Addr(), cluster)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
-	go func() { ended <- st.member.run(ctx) }() // owned by the test: end waits for it
+	go func() { ended <- st.member.Run(ctx, newHandler(st.model, st.recorder, hclog.NewNullLogger())) }() // owned by the test: end waits for it
 	st.end = sync.OnceValue(func() error { cancel(); return <-ended })
 	t.Cleanup(func() { require.NoError(t, st.end()) })
 	return st
 }
 
 // lead sets the cluster up and controls it until the test ends.
-func (st *stage) lead(t *testing.T, zookeeper string) {
+func (st *stage) lead(t *testing.T, address string) {
 	t.Helper()
 	require.NoError(t, st.admin.CreateCluster(t.Context(), map[string]string{"allowParticipantAutoJoin": "true"}))
 	cfg := helix.DefaultControllerConfig()
-	cfg.Config, cfg.Name = helix.Config{ZooKeeper: zookeeper, Cluster: helix.Cluster(st.cluster), SessionTimeout: time.Minute}, "c"
+	cfg.Config, cfg.Name = helix.Config{ZooKeeper: address, Cluster: helix.Cluster(st.cluster), SessionTimeout: time.Minute}, "c"
 	c := helix.NewController(cfg, helix.ControllerDeps{
 		Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry(),
 		Lead: func(ctx context.Context, _ *helix.Term) error { <-ctx.Done(); return nil },
@@ -171,16 +172,14 @@ func TestAZooKeeperThatRefusesIsTheReasonAtOnce(t *testing.T) {
 	t.Parallel()
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
-	s := settings{File: config.Default(), id: "w1"}
-	s.Coordination.ZooKeeper = "127.0.0.1:" + strconv.Itoa(ports[0])
-	m, err := newMember(&s, memberDeps{log: hclog.NewNullLogger(), reg: prometheus.NewRegistry()})
-	require.NoError(t, err)
+	address := "127.0.0.1:" + strconv.Itoa(ports[0])
+	m := newMember(address, "mirrors")
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- m.run(ctx) }() // owned by the test, which waits below
+	go func() { ended <- m.Run(ctx, nil) }() // owned by the test, which waits below
 	require.Eventually(t, func() bool {
-		joined, why := m.state()
-		return !joined && strings.Contains(why, "zookeeper "+s.Coordination.ZooKeeper+" does not answer") && strings.Contains(why, "connection refused")
+		why := m.Status().Reason
+		return strings.Contains(why, "zookeeper "+address+" does not answer") && strings.Contains(why, "connection refused")
 	}, soon, poll)
 	cancel()
 	require.NoError(t, <-ended)
@@ -189,11 +188,10 @@ func TestAZooKeeperThatRefusesIsTheReasonAtOnce(t *testing.T) {
 func TestMemberDoesWhatTheControllerSays(t *testing.T) {
 	t.Parallel()
 	st := newStage(t, "member-does")
-	joined, why := st.member.state()
-	require.False(t, joined)
-	require.Contains(t, why, st.proxy.Addr())
+	require.Empty(t, st.member.Status().Session)
+	require.Contains(t, st.member.Status().Reason, st.proxy.Addr())
 	require.Eventually(t, func() bool {
-		_, why := st.member.state()
+		why := st.member.Status().Reason
 		return strings.Contains(why, "no controller has started yet")
 	}, soon, poll, "does not say what is missing")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
@@ -207,7 +205,7 @@ func TestMemberDoesWhatTheControllerSays(t *testing.T) {
 
 	require.NoError(t, st.admin.DropResource(t.Context(), "orders"))
 	require.Eventually(t, st.runs(0), soon, poll)
-	require.Eventually(t, func() bool { return len(st.member.model.States()) == 0 }, soon, poll, "a dropped topic is not forgotten")
+	require.Eventually(t, func() bool { return len(st.model.States()) == 0 }, soon, poll, "a dropped topic is not forgotten")
 
 	st.assign(t, "again", 3)
 	require.Eventually(t, st.runs(3), soon, poll)
@@ -257,15 +255,4 @@ func TestSilentZooKeeperSuspendsInTime(t *testing.T) {
 	require.NoError(t, st.proxy.Heal())
 	require.Eventually(t, st.runs(3), soon, poll, "does not join again")
 	require.Eventually(t, func() bool { return len(st.states(t, "quiet")) == 3 }, soon, poll)
-}
-
-func TestForeignResourceIsNoTopic(t *testing.T) {
-	t.Parallel()
-	for _, name := range []string{"", "x", "-1", "99999999999", "@a@b@1"} {
-		_, err := partitionOf(helix.Partition{Resource: "t", Name: name})
-		require.Error(t, err, name)
-	}
-	p, err := partitionOf(helix.Partition{Resource: "t", Name: "7"})
-	require.NoError(t, err)
-	require.Equal(t, route.Partition{Topic: "t", Partition: 7}, p)
 }

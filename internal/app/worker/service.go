@@ -24,6 +24,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -59,7 +62,7 @@ type service struct {
 	registry *prometheus.Registry
 	engine   *engine.Engine
 	model    *statemodel.Model
-	member   *member
+	member   coordination.Member
 	history  *engine.History
 	server   *api.Server
 	draining atomic.Bool
@@ -160,14 +163,17 @@ func (v *service) assemble(h *handler.Handler) error {
 		return err
 	}
 	v.model = statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: v.engine, Events: log, Log: v.log.Named("states")})
-	v.member, err = newMember(s, memberDeps{
-		log: v.log, reg: v.registry, model: v.model, hands: v.engine, address: v.address(), security: v.trees.Coordination.Security,
-	})
-	if err != nil {
-		return err
+	cfg := helix.DefaultParticipantConfig()
+	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = s.Coordination.ZooKeeper, helix.Cluster(s.Coordination.Cluster), s.id
+	cfg.SessionTimeout, cfg.Security = s.Coordination.SessionTimeout.Duration(), v.trees.Coordination.Security
+	if err = cfg.Validate(); err != nil {
+		return config.Prefixed(err, "coordination: ")
 	}
+	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.RouteName().String()}, v.registry)
+	v.member = zookeeper.NewMember(cfg, v.address(), v.log, labelled)
+	session := func() string { return v.member.Status().Session }
 	v.server, err = api.New(httpd.Config(s.Server), api.Deps{
-		Log: v.log.Named("api"), Mirror: v, Events: v.history, Registry: v.registry, Fallback: v.fallback(), Session: v.member.session,
+		Log: v.log.Named("api"), Mirror: v, Events: v.history, Registry: v.registry, Fallback: v.fallback(), Session: session,
 		Translator: httpd.Translator{Dictionary: v.engine}, Address: v.address(),
 		Identity: api.Identity{Role: "worker", Version: program.Version(), Revision: program.Revision(), Worker: s.id, Route: s.RouteName(), Started: time.Now()},
 	})
@@ -232,7 +238,8 @@ func (v *service) run(ctx context.Context) error {
 		stopWorking()
 		mirrored <- err
 	}()
-	err := v.takePart(working, v.member.run, stopMirroring, mirrored)
+	member := func(ctx context.Context) error { return v.member.Run(ctx, newHandler(v.model, v.engine, v.log)) }
+	err := v.takePart(working, member, stopMirroring, mirrored)
 	stopServing()
 	parts.Wait()
 	if err = errors.Join(err, serveErr, v.close()); err == nil {
@@ -327,18 +334,18 @@ func (v *service) close() error {
 func (v *service) Snapshot() api.Snapshot {
 	s := v.engine.Snapshot()
 	s.Selection = v.mappings.Problems()
-	joined, why := v.member.state()
+	membership := v.member.Status()
 	_, suspended := v.model.Suspended()
 	switch {
 	case v.draining.Load():
 		s.State, s.Reason = api.StateDraining, "shutting down"
 	case suspended:
 		s.State, s.Reason = api.StateSuspended, "zookeeper is silent, and partitions may be given to another worker"
-		if trouble := v.member.trouble(); trouble != nil {
-			s.Reason += ": " + trouble.Error()
+		if membership.Reason != "" {
+			s.Reason += ": " + membership.Reason
 		}
-	case !joined:
-		s.State, s.Reason = api.StateStarting, why
+	case membership.Session == "":
+		s.State, s.Reason = api.StateStarting, membership.Reason
 	case s.State == api.StateMirroring:
 		if err := v.storeTrouble(); err != nil {
 			s.State, s.Reason = api.StateDegraded, "positions: "+err.Error()

@@ -25,7 +25,10 @@ const (
 	pinsFolder        = "pins"        // <topic>/<partition>: the worker that it belongs on
 	topicsFolder      = "topics"      // <topic>: what operators have set
 	commandsFolder    = "commands"    // <topic>/<partition>: what shall be done once; removed by the worker that did it
-	fieldAddress      = "address"     // base URL
+	rejectionsFolder  = "rejections"  // <topic>/<partition>: why the latest command was rejected
+	fieldRejected     = "command"
+	fieldReason       = "reason"
+	fieldAddress      = "address" // base URL
 	fieldWorker       = "worker"
 )
 
@@ -72,17 +75,17 @@ func (h *Coordinator) Close() {
 	}
 }
 
-// Bounds of the wait for a ZooKeeper that does not answer at the start.
+// Bounds of the backoff between attempts.
 const (
-	setUpBase  = 200 * time.Millisecond
-	setUpLimit = 5 * time.Second
+	retryBase  = 200 * time.Millisecond
+	retryLimit = 5 * time.Second
 	// setUpPatience is how long one attempt may take before it is told that there is no answer.
 	setUpPatience = 10 * time.Second
 )
 
 // Campaign implements coordination.Coordinator. It waits for ZooKeeper for as long as it takes, and makes the cluster if it is not there.
 func (h *Coordinator) Campaign(ctx context.Context, lead func(ctx context.Context, c coordination.Cluster) error) error {
-	pause := backoff.New(setUpBase, setUpLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	pause := backoff.New(retryBase, retryLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	for denied := false; ; {
 		err := h.setUp(ctx)
 		h.suffer(err)
@@ -172,8 +175,8 @@ func (h *Coordinator) lead(ctx context.Context, t *helix.Term, lead func(ctx con
 	if err := c.prepare(ctx); err != nil {
 		return err
 	}
-	if err := h.publish(ctx, t.Session()); err != nil {
-		return err
+	if err := publishAddress(ctx, t.Session(), h.cfg.Cluster.Property(propertyFolder, controllersFolder, h.cfg.Name), h.address); err != nil {
+		return fmt.Errorf("publish the API address: %w", err)
 	}
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
@@ -183,28 +186,22 @@ func (h *Coordinator) lead(ctx context.Context, t *helix.Term, lead func(ctx con
 	return lead(ctx, c)
 }
 
-// publish says where the leader's API is, for as long as its session lives.
-func (h *Coordinator) publish(ctx context.Context, s *helix.Session) error {
-	record := helix.NewRecord(h.cfg.Name)
-	record.Simple[fieldAddress] = h.address
-	text, err := record.Encode()
+// publishAddress writes the address of this process's API to an ephemeral znode. It replaces the znode of an earlier
+// term or session.
+func publishAddress(ctx context.Context, s *helix.Session, at, address string) error {
+	record := helix.NewRecord(path.Base(at))
+	record.Simple[fieldAddress] = address
+	data, err := record.Encode()
 	if err != nil {
 		return err
 	}
-	at := h.cfg.Cluster.Property(propertyFolder, controllersFolder, h.cfg.Name)
 	if err = s.CreateAll(ctx, path.Dir(at), nil); err != nil && !errors.Is(err, helix.ErrExists) {
-		return fmt.Errorf("publish the API's address: %w", err)
+		return err
 	}
-	err = s.CreateEphemeral(ctx, at, text)
-	if errors.Is(err, helix.ErrExists) { // of an earlier term, or of a session that is not forgotten yet
-		if err = s.Delete(ctx, at, helix.AnyVersion); err == nil || errors.Is(err, helix.ErrNotFound) {
-			err = s.CreateEphemeral(ctx, at, text)
-		}
+	if err = s.Delete(ctx, at, helix.AnyVersion); err != nil && !errors.Is(err, helix.ErrNotFound) {
+		return err
 	}
-	if err != nil {
-		return fmt.Errorf("publish the API's address: %w", err)
-	}
-	return nil
+	return s.CreateEphemeral(ctx, at, data)
 }
 
 // Leader implements coordination.Coordinator.

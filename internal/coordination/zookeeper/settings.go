@@ -89,21 +89,9 @@ func (c *cluster) publishSettingsLocked(topic string, now control.Topic) {
 	c.publishLocked(&next)
 }
 
-// Command implements coordination.Cluster. A reset that waits is not replaced by a retry, which it does anyway.
-func (c *cluster) Command(ctx context.Context, p route.Partition, command control.Command) error {
-	err := c.update(ctx, func(r *helix.Record) error {
-		if was, err := control.ReadCommand(r.Simple); err == nil && was.To != nil && command.To == nil {
-			return nil
-		}
-		command.Write(r.Simple)
-		return nil
-	}, propertyFolder, commandsFolder, p.Topic, partitionName(p.Partition))
-	return translate(err)
-}
-
 // forget removes what operators asked of a topic that is no more.
 func (c *cluster) forget(ctx context.Context, topic string) error {
-	for _, folder := range []string{topicsFolder, commandsFolder, pinsFolder} {
+	for _, folder := range []string{topicsFolder, commandsFolder, rejectionsFolder, pinsFolder} {
 		if err := c.term.Admin().RemoveProperty(ctx, propertyFolder, folder, topic); err != nil {
 			return translate(err)
 		}

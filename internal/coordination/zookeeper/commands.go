@@ -1,0 +1,126 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// partitionKey is the path of a partition's record in the property store.
+func partitionKey(folder string, p route.Partition) []string {
+	return []string{propertyFolder, folder, p.Topic, partitionName(p.Partition)}
+}
+
+// Command implements coordination.Cluster.
+func (c *cluster) Command(ctx context.Context, p route.Partition, command control.Command) error {
+	if err := c.term.Admin().RemoveProperty(ctx, partitionKey(rejectionsFolder, p)...); err != nil {
+		return translate(err)
+	}
+	return translate(c.update(ctx, func(r *helix.Record) error {
+		if pending, err := control.ReadCommand(r.Simple); err != nil || command.Replaces(pending) {
+			command.Write(r.Simple)
+		}
+		return nil
+	}, partitionKey(commandsFolder, p)...))
+}
+
+// AwaitCommand implements coordination.Cluster. A worker of an older release does not store rejections.
+func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command control.Command) (string, error) {
+	session := c.term.Session()
+	for {
+		changed := make(chan struct{})
+		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsFolder, p)...), func(helix.Event) { close(changed) })
+		if errors.Is(err, helix.ErrNotFound) {
+			break
+		}
+		if err != nil {
+			return "", translate(err)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+	record, _, err := session.GetRecord(ctx, c.cluster.Property(partitionKey(rejectionsFolder, p)...), nil)
+	if errors.Is(err, helix.ErrNotFound) || err == nil && record.Simple[fieldRejected] != command.String() {
+		return "", nil
+	}
+	if err != nil {
+		return "", translate(err)
+	}
+	return record.Simple[fieldReason], nil
+}
+
+// commands implements coordination.Commands for one session.
+type commands struct {
+	*helix.Subtree
+
+	member  *Member
+	session *helix.Session
+}
+
+func newCommands(m *Member, s *helix.Session) *commands {
+	return &commands{Subtree: helix.NewSubtree(s, m.cfg.Cluster.Property(propertyFolder, commandsFolder), 2, m.log), member: m, session: s}
+}
+
+func (c *commands) path(folder string, p route.Partition) string {
+	return c.member.cfg.Cluster.Property(partitionKey(folder, p)...)
+}
+
+func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) {
+	if err := c.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	var pending []coordination.Command
+	for key, v := range c.Records() {
+		topic, name, _ := strings.Cut(key, "/")
+		p, partitionErr := partitionOf(helix.Partition{Resource: topic, Name: name})
+		command, err := control.ReadCommand(v.Record.Simple)
+		if err = errors.Join(partitionErr, err); err != nil {
+			c.member.logUnreadable(commandsFolder+"/"+key, v.Version, err)
+			continue
+		}
+		pending = append(pending, coordination.Command{Command: command, Partition: p, Version: v.Version})
+	}
+	return pending, nil
+}
+
+func (c *commands) Note(ctx context.Context, command *coordination.Command, from control.Epoch) error {
+	at := c.path(commandsFolder, command.Partition)
+	record, _, err := c.session.GetRecord(ctx, at, nil) // keeps the fields that a newer release has added
+	if err != nil {
+		return translate(err)
+	}
+	control.Command{To: command.To, From: &from}.Write(record.Simple)
+	data, err := record.Encode()
+	if err != nil {
+		return err
+	}
+	stat, err := c.session.Set(ctx, at, data, command.Version)
+	if err == nil {
+		command.Version = stat.Version
+	}
+	return translate(err)
+}
+
+func (c *commands) Complete(ctx context.Context, command coordination.Command, rejection string) error {
+	if rejection != "" { // before the removal, which is what AwaitCommand waits for
+		at := c.path(rejectionsFolder, command.Partition)
+		err := c.session.Update(ctx, at, path.Base(at), func(r *helix.Record) error {
+			r.Simple[fieldRejected], r.Simple[fieldReason] = command.String(), rejection
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("store the rejection: %w", err)
+		}
+	}
+	return translate(c.session.DeleteUnchanged(ctx, c.path(commandsFolder, command.Partition), command.Version))
+}
