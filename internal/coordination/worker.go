@@ -9,9 +9,9 @@ import (
 
 // Member is a worker's connection to the backend, for one route.
 type Member interface {
-	// Run joins the cluster and calls h until ctx ends. Then it resets all partitions, leaves, and returns nil. It waits
-	// for an unreachable backend and joins again after a lost session. It returns an error if a retry cannot help, for
-	// example if another live worker has the same ID.
+	// Run joins the cluster and calls h until ctx ends. Then it resets the partitions that another worker could take,
+	// leaves, and returns nil. The caller stops the remaining partitions. Run waits for an unreachable backend and joins
+	// again after a lost session. It returns an error if a retry cannot help, for example for a duplicate worker ID.
 	Run(ctx context.Context, h Handler) error
 	// Status does no I/O.
 	Status() Membership
@@ -39,7 +39,7 @@ type Handler interface {
 	// Resume reverts Suspend. It must not block.
 	Resume()
 	// Configure receives the settings of all topics that have any, at the start of a session and after each change.
-	// Calls do not overlap. The handler may keep the map but must not change it.
+	// It may receive the same settings again. Calls do not overlap. The handler may keep the map but must not change it.
 	Configure(settings map[string]control.Topic)
 	// ServeCommands executes commands until ctx ends, which it does with the session. If it returns an error earlier,
 	// the backend calls it again.

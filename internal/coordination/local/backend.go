@@ -1,0 +1,180 @@
+package local
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// reportDelay collects the results of many transitions into one snapshot. A snapshot for each transition would make
+// the start of n partitions cost n² steps.
+const reportDelay = 10 * time.Millisecond
+
+// Backend holds the coordination state of one route. It needs no Close.
+type Backend struct {
+	leading chan struct{} // holds a token during a term
+
+	mu        sync.Mutex
+	files     *files
+	data      *data
+	changed   chan struct{} // closed and replaced with data
+	leader    coordination.Leader
+	members   map[string]*member // the live ones
+	serial    int32              // the latest session or command version
+	reporting bool               // a new snapshot of the views is scheduled
+}
+
+// data is an immutable snapshot of everything but the partition states of the members.
+type data struct {
+	coordination.State
+
+	paused     map[route.Partition]bool // also of partitions that are not discovered or assigned yet
+	commands   map[route.Partition]coordination.Command
+	rejections map[route.Partition]rejection
+}
+
+// rejection is the result of a partition's latest command.
+type rejection struct{ command, reason string }
+
+// Open reads the files in the state directory. An unreadable file is an error, because a paused topic must not be
+// copied. If dir is empty, nothing is read or stored.
+func Open(dir string) (*Backend, error) {
+	d := &data{
+		State: coordination.State{
+			Topics: map[string]coordination.Topic{}, Workers: map[string]coordination.Worker{}, Balancing: true,
+			Excluded: map[string]bool{}, Pins: map[route.Partition]string{}, Settings: map[string]control.Topic{},
+		},
+		paused: map[route.Partition]bool{}, commands: map[route.Partition]coordination.Command{},
+		rejections: map[route.Partition]rejection{},
+	}
+	stored, err := load(dir, d)
+	if err != nil {
+		return nil, err
+	}
+	return &Backend{
+		leading: make(chan struct{}, 1), files: stored, data: d, changed: make(chan struct{}), members: map[string]*member{},
+	}, nil
+}
+
+// snapshot returns the current data, and a channel that is closed when it is replaced.
+func (b *Backend) snapshot() (*data, <-chan struct{}) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.data, b.changed
+}
+
+// update applies change to a copy of the data, stores the copy and publishes it. After an error nothing has changed.
+func (b *Backend) update(change func(d *data) error) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	d := *b.data
+	d.Topics, d.Workers, d.Excluded = maps.Clone(d.Topics), maps.Clone(d.Workers), maps.Clone(d.Excluded)
+	d.Pins, d.Settings, d.paused = maps.Clone(d.Pins), maps.Clone(d.Settings), maps.Clone(d.paused)
+	d.commands, d.rejections = maps.Clone(d.commands), maps.Clone(d.rejections)
+	if err := change(&d); err != nil {
+		return err
+	}
+	if err := b.files.save(&d); err != nil {
+		return err
+	}
+	b.publishLocked(&d)
+	return nil
+}
+
+func (b *Backend) publishLocked(d *data) {
+	b.data = d
+	close(b.changed)
+	b.changed = make(chan struct{})
+}
+
+// reportLocked publishes which workers are live, and the states of their partitions.
+func (b *Backend) reportLocked() {
+	d := *b.data
+	d.Workers, d.Views = maps.Clone(d.Workers), map[string]coordination.Assignment{}
+	for id, w := range d.Workers {
+		w.Live = false
+		d.Workers[id] = w
+	}
+	for id, m := range b.members {
+		d.Workers[id] = coordination.Worker{ID: id, Live: true, Draining: d.Workers[id].Draining}
+		for p, state := range m.states {
+			if d.Views[p.Topic] == nil {
+				d.Views[p.Topic] = coordination.Assignment{}
+			}
+			view := d.Views[p.Topic]
+			if view[p.Partition] == nil {
+				view[p.Partition] = map[string]string{}
+			}
+			view[p.Partition][id] = state
+		}
+	}
+	b.publishLocked(&d)
+}
+
+// scheduleReportLocked calls reportLocked after reportDelay.
+func (b *Backend) scheduleReportLocked() {
+	if b.reporting {
+		return
+	}
+	b.reporting = true
+	time.AfterFunc(reportDelay, func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.reporting = false
+		b.reportLocked()
+	})
+}
+
+// Coordinator returns the connection of a controller. address is the base URL of its API.
+func (b *Backend) Coordinator(id, address string) coordination.Coordinator {
+	return &coordinator{backend: b, self: coordination.Leader{ID: id, Address: address}}
+}
+
+type coordinator struct {
+	backend *Backend
+	self    coordination.Leader
+}
+
+func (c *coordinator) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
+	b := c.backend
+	select {
+	case b.leading <- struct{}{}:
+		defer func() { <-b.leading }()
+	case <-ctx.Done():
+		return nil
+	}
+	b.setLeader(c.self)
+	defer b.setLeader(coordination.Leader{})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	return lead(ctx, &term{backend: b, over: ctx.Done()})
+}
+
+func (b *Backend) setLeader(leader coordination.Leader) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.leader = leader
+}
+
+func (c *coordinator) Leader(context.Context) (coordination.Leader, error) {
+	c.backend.mu.Lock()
+	defer c.backend.mu.Unlock()
+	return c.backend.leader, nil
+}
+
+func (c *coordinator) Workers(context.Context) (map[string]coordination.Endpoint, error) {
+	c.backend.mu.Lock()
+	defer c.backend.mu.Unlock()
+	endpoints := map[string]coordination.Endpoint{}
+	for id, m := range c.backend.members {
+		if m.endpoint.Address != "" {
+			endpoints[id] = m.endpoint
+		}
+	}
+	return endpoints, nil
+}

@@ -1,0 +1,199 @@
+package local
+
+import (
+	"context"
+	"maps"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// term implements coordination.Cluster.
+type term struct {
+	backend *Backend
+	over    <-chan struct{}
+}
+
+// update is Backend.update for as long as the term lasts.
+func (t *term) update(change func(d *data) error) error {
+	return t.backend.update(func(d *data) error {
+		select {
+		case <-t.over:
+			return control.ErrNotLeader
+		default:
+			return change(d)
+		}
+	})
+}
+
+func (t *term) State() *coordination.State {
+	d, _ := t.backend.snapshot()
+	return &d.State
+}
+
+func (t *term) Changed() <-chan struct{} {
+	_, changed := t.backend.snapshot()
+	return changed
+}
+
+func (t *term) Create(_ context.Context, topics ...coordination.Topic) error {
+	return t.update(func(d *data) error {
+		for _, topic := range topics {
+			if _, ok := d.Topics[topic.Name]; ok {
+				return &control.ExistsError{Topic: topic.Name}
+			}
+			topic.Version = 0
+			d.put(topic)
+		}
+		return nil
+	})
+}
+
+func (t *term) Write(_ context.Context, topics []coordination.Topic) error {
+	return t.update(func(d *data) error {
+		for _, topic := range topics {
+			if old, ok := d.Topics[topic.Name]; !ok || old.Version != topic.Version {
+				return control.ErrConflict
+			}
+			topic.Version++
+			d.put(topic)
+		}
+		return nil
+	})
+}
+
+// put stores a topic and records which of its partitions are paused. The assignment does not survive a restart, so a
+// partition that was paused before the restart is paused again when it gets its first worker.
+func (d *data) put(topic coordination.Topic) {
+	topic = topic.Clone()
+	for n, workers := range topic.Assigned {
+		p := route.Partition{Topic: topic.Name, Partition: n}
+		if d.paused[p] && len(d.Topics[topic.Name].Assigned[n]) == 0 {
+			for id := range workers {
+				workers[id] = coordination.Offline
+			}
+			continue
+		}
+		setOrDelete(d.paused, p, topic.Off(n))
+	}
+	d.Topics[topic.Name] = topic
+}
+
+func (t *term) Drop(_ context.Context, topic string) error {
+	return t.update(func(d *data) error {
+		delete(d.Topics, topic)
+		delete(d.Settings, topic)
+		deleteTopic(d.Pins, topic)
+		deleteTopic(d.paused, topic)
+		deleteTopic(d.commands, topic)
+		deleteTopic(d.rejections, topic)
+		return nil
+	})
+}
+
+func (t *term) Drain(_ context.Context, worker string, on bool) error {
+	return t.update(func(d *data) error {
+		w, ok := d.Workers[worker]
+		if !ok {
+			return &control.NotFoundError{What: "worker", Name: worker}
+		}
+		w.Draining = on
+		d.Workers[worker] = w
+		return nil
+	})
+}
+
+func (t *term) SetBalancing(_ context.Context, on bool) error {
+	return t.update(func(d *data) error {
+		d.Balancing = on
+		return nil
+	})
+}
+
+func (t *term) Exclude(_ context.Context, topic string, on bool) error {
+	return t.update(func(d *data) error {
+		setOrDelete(d.Excluded, topic, on)
+		return nil
+	})
+}
+
+func (t *term) Pin(_ context.Context, p route.Partition, worker string) error {
+	return t.update(func(d *data) error {
+		setOrDelete(d.Pins, p, worker)
+		return nil
+	})
+}
+
+func (t *term) Configure(_ context.Context, topic string, change func(*control.Topic)) error {
+	return t.update(func(d *data) error {
+		settings := d.Settings[topic].Clone()
+		change(&settings)
+		d.Settings[topic] = settings
+		if settings.IsZero() {
+			delete(d.Settings, topic)
+		}
+		return nil
+	})
+}
+
+func (t *term) Command(_ context.Context, p route.Partition, c control.Command) error {
+	return t.update(func(d *data) error {
+		delete(d.rejections, p)
+		if c.Replaces(d.commands[p].Command) {
+			t.backend.serial++
+			d.commands[p] = coordination.Command{Command: c, Partition: p, Version: t.backend.serial}
+		}
+		return nil
+	})
+}
+
+func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c control.Command) (string, error) {
+	for {
+		d, changed := t.backend.snapshot()
+		if r := d.rejections[p]; r.command == c.String() {
+			return r.reason, nil
+		}
+		if _, pending := d.commands[p]; !pending {
+			return "", nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+}
+
+func (t *term) Reset(_ context.Context, worker, topic string, partitions ...int32) error {
+	return t.update(func(*data) error {
+		m, resets := t.backend.members[worker], map[route.Partition]bool{}
+		if m == nil {
+			return coordination.ErrNotFailed
+		}
+		for _, n := range partitions {
+			p := route.Partition{Topic: topic, Partition: n}
+			if m.states[p] != coordination.Failed {
+				return coordination.ErrNotFailed
+			}
+			resets[p] = true
+		}
+		maps.Copy(m.resets, resets)
+		return nil
+	})
+}
+
+// setOrDelete sets a map entry, or deletes it if the value is the zero value.
+func setOrDelete[K, V comparable](m map[K]V, key K, value V) {
+	var zero V
+	if value == zero {
+		delete(m, key)
+	} else {
+		m[key] = value
+	}
+}
+
+// deleteTopic deletes the entries of all partitions of a topic.
+func deleteTopic[V any](m map[route.Partition]V, topic string) {
+	maps.DeleteFunc(m, func(p route.Partition, _ V) bool { return p.Topic == topic })
+}
