@@ -10,7 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/replace"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/human"
 )
 
 // backupView is what of a backup is told. The rest is the controller's.
@@ -30,53 +31,31 @@ func contents(backup []byte) (string, error) {
 	for _, topic := range view.Topics {
 		partitions += topic.Partitions
 	}
-	return some(int64(len(view.Topics)), "topic") + " with " + some(partitions, "partition"), nil
-}
-
-// some counts things: 1 topic, 2 topics.
-func some(n int64, thing string) string {
-	if n != 1 {
-		thing += "s"
-	}
-	return count(n) + " " + thing
+	return human.Plural(len(view.Topics), "topic") + " with " + human.Plural(partitions, "partition"), nil
 }
 
 func newBackup(stdout io.Writer) *cobra.Command {
-	var (
-		c    client
-		file string
-	)
-	cmd := &cobra.Command{
-		Use: "backup", Short: "Write down which topics are mirrored, by which workers, and their settings", Args: asUsed,
-		RunE: action(func(ctx context.Context) error {
+	var file outputFile
+	return verb{
+		use: "backup", short: "Write down which topics are mirrored, by which workers, and their settings", args: asUsed, flags: file.flag,
+		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
 			var backup json.RawMessage
-			if err := c.get(ctx, "/api/v1/backup", nil, &backup); err != nil {
-				return c.whose(ctx, err)
-			}
-			if file == "" {
-				_, err := fmt.Fprintf(stdout, "%s\n", backup)
-				return err
+			if err := c.Get(ctx, "/api/v1/backup", nil, &backup); err != nil {
+				return "", c.ExplainRole(ctx, err)
 			}
 			held, err := contents(backup)
 			if err != nil {
-				return fmt.Errorf("read backup: %w", err)
+				return "", fmt.Errorf("read backup: %w", err)
 			}
-			if err = replace.File(file, append(backup, '\n')); err != nil {
-				return fault("--output", file, unwritable(err))
-			}
-			_, err = fmt.Fprintf(stdout, "%s: %s written\n", file, held)
-			return err
-		}),
-	}
-	c.flag(cmd)
-	cmd.Flags().VarP((*outputFile)(&file), "output", "o", "`FILE` to write, instead of the standard output")
-	return cmd
+			return file.write(backup, held+" written")
+		},
+	}.command(stdout)
 }
 
 func newRestore(stdout io.Writer) *cobra.Command {
 	return verb{
 		use: "restore FILE", short: "Bring back what a backup has and the cluster has not; nothing is taken away", args: asUsed,
-		do: func(ctx context.Context, c *client, args []string) (string, error) {
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			backup, err := os.ReadFile(args[0])
 			if err != nil {
 				return "", fault("FILE", args[0], unreadable(err))
@@ -85,7 +64,7 @@ func newRestore(stdout io.Writer) *cobra.Command {
 			if err != nil {
 				return "", fault("FILE", args[0], "is no backup: "+err.Error())
 			}
-			err = c.send(ctx, http.MethodPost, "/api/v1/restore", json.RawMessage(backup), nil)
+			err = c.Send(ctx, http.MethodPost, "/api/v1/restore", json.RawMessage(backup), nil)
 			return fmt.Sprintf("%s: restored; it holds %s", args[0], held), err
 		},
 	}.command(stdout)

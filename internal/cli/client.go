@@ -1,210 +1,145 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"strings"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-const (
-	defaultAPI = "http://127.0.0.1:8080"
-	pageSize   = "1000"
+const defaultAPI = "http://127.0.0.1:8080"
 
-	roleStandalone = "standalone"
-	roleWorker     = "worker"
-	roleController = "controller"
-)
-
-// client asks a running mirror over its native API, and tells it what to do.
-type client struct {
-	login  credentials
-	base   string
-	config string // file that says where the mirror listens
-	level  string
-	form   string
-	given  func(flag string) bool
-	stderr func() io.Writer
-	http   *http.Client // from the first call on
-	log    hclog.Logger // from the first call on
+// apiFlags are the flags of every command that calls the API of a running mirror.
+type apiFlags struct {
+	cmd                            *cobra.Command
+	url, config, tokenFile, caFile string
+	log                            config.Log
 }
 
-func (c *client) flag(cmd *cobra.Command) {
-	def := os.Getenv("CAUSEWAY_API")
-	if def == "" {
-		def = defaultAPI
-	}
-	d := defaultSettings()
-	c.given, c.stderr = cmd.Flags().Changed, cmd.ErrOrStderr
-	cmd.Flags().StringVar(&c.base, "api", def, "`URL` of the running mirror's API (or CAUSEWAY_API)")
-	cmd.Flag("api").DefValue = defaultAPI // help is the same whatever the environment says
-	cmd.Flags().StringVar(&c.config, "config", "", "the mirror's native YAML `FILE`: its section server says what is asked and what is needed there; flags win")
-	cmd.Flags().StringVar(&c.level, "log-level", d.Log.Level, "`LEVEL`: trace, debug, info, warn, error or off; debug shows the requests")
-	cmd.Flags().StringVar(&c.form, "log-format", d.Log.Format, "`FORM`: text or json")
+func (f *apiFlags) register(cmd *cobra.Command) {
+	f.cmd = cmd
+	set := cmd.Flags()
+	set.StringVar(&f.url, "api", cmp.Or(os.Getenv("CAUSEWAY_API"), defaultAPI), "`URL` of the running mirror's API (or CAUSEWAY_API)")
+	set.StringVar(&f.config, "config", "", "the mirror's native YAML `FILE`: its section server says what is asked and what is needed there; flags win")
+	set.StringVar(&f.tokenFile, "token-file", os.Getenv("CAUSEWAY_TOKEN_FILE"), "`FILE` that holds the API's bearer token (or CAUSEWAY_TOKEN_FILE)")
+	set.StringVar(&f.caFile, "api-ca", "", "PEM `FILE` of the authorities that signed the API's certificate, instead of the system's")
+	cmd.Flag("api").DefValue, cmd.Flag("token-file").DefValue = defaultAPI, "" // the help does not depend on the environment
+	d := config.Default().Log
+	set.StringVar(&f.log.Level, "log-level", d.Level, "`LEVEL`: trace, debug, info, warn, error or off; debug shows the requests")
+	set.StringVar(&f.log.Format, "log-format", d.Format, "`FORM`: text or json")
 	logChoices(cmd)
-	c.login.flag(cmd)
 }
 
-// get asks for path and reads the JSON answer into v.
-func (c *client) get(ctx context.Context, path string, q url.Values, v any) error {
-	body, err := c.do(ctx, call{method: http.MethodGet, path: path, query: q, wait: waits(q)})
-	if err != nil {
-		return err
+// withClient makes cmd a command that calls the API: it registers the API flags and sets RunE.
+func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Client, args []string) error) {
+	var flags apiFlags
+	flags.register(cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		c, err := flags.open()
+		if err != nil {
+			return asExit(err)
+		}
+		defer c.Close()
+		return ended(cmd.Context(), run(cmd.Context(), c, args))
 	}
-	return c.understand(body, path, v)
 }
 
-// send makes a change: what of JSON it brings is made of body, if that is not nil, and the answer's is read into v, if that is not nil.
-func (c *client) send(ctx context.Context, method, path string, body, v any) error {
-	what := call{method: method, path: path}
-	var err error
-	if body != nil {
-		if what.body, err = json.Marshal(body); err != nil {
-			return fmt.Errorf("write what %s takes: %w", path, err)
+// open returns a client. The mirror's configuration file supplies the values of flags that were not given.
+func (f *apiFlags) open() (*client.Client, error) {
+	given, s := f.cmd.Flags().Changed, defaultSettings()
+	address, err := f.address()
+	if f.config != "" {
+		if fileErr := s.loadFile(f.config); fileErr != nil {
+			return nil, fileErr
+		}
+		if !given("api") {
+			address, err = s.localAPI()
+		}
+		if !given("token-file") {
+			f.tokenFile = cmp.Or(s.Server.Auth.TokenFile, f.tokenFile)
+		}
+		if !given("api-ca") {
+			f.caFile = s.Server.TLS.CAFile
 		}
 	}
-	answered, err := c.do(ctx, what)
-	if err != nil {
-		return c.whose(ctx, err)
-	}
-	if v == nil {
-		return nil
-	}
-	return c.understand(answered, path, v)
-}
-
-func (*client) understand(body []byte, path string, v any) error {
-	if err := json.Unmarshal(body, v); err != nil {
-		return fmt.Errorf("read answer of %s: %w", path, err)
-	}
-	return nil
-}
-
-// waits is for how long a read asks the mirror to wait.
-func waits(q url.Values) time.Duration {
-	longest := time.Duration(0)
-	for _, key := range []string{"wait", "timeout"} {
-		if d, err := time.ParseDuration(q.Get(key)); err == nil {
-			longest = max(longest, d)
-		}
-	}
-	return longest
-}
-
-// whose explains a call that only a controller answers and that came to another process.
-func (c *client) whose(ctx context.Context, err error) error {
-	fault, ok := errors.AsType[*apiError](err)
-	if !ok || (fault.status != http.StatusNotFound && fault.status != http.StatusMethodNotAllowed) {
-		return err
-	}
-	var status api.Status
-	if c.get(ctx, "/api/v1/status", nil, &status) != nil {
-		return err
-	}
-	switch {
-	case status.Role == roleWorker:
-		return fmt.Errorf("this is a worker; ask the controller: %w", err)
-	case status.Role == roleStandalone && (fault.status == http.StatusMethodNotAllowed || strings.HasPrefix(fault.Message, "nothing is at ")):
-		return errors.New("this mirror is one process of its own (standalone); only the controller of a cluster can do that")
-	}
-	return err
-}
-
-// open gives where the API is and the token that it wants ("" for none), and makes what calls need.
-func (c *client) open() (base, token string, err error) {
-	base, login, err := c.mirror()
-	if err != nil {
-		return "", "", err
-	}
-	if token, err = login.token(); err != nil {
-		return "", "", err
-	}
-	if c.http == nil {
-		if c.log, err = c.logger(); err != nil {
-			return "", "", err
-		}
-		if c.http, err = login.client(); err != nil {
-			return "", "", err
-		}
-	}
-	return base, token, nil
-}
-
-// logger writes to stderr; answers go to stdout.
-func (c *client) logger() (hclog.Logger, error) {
-	s := defaultSettings()
-	s.Log.Level, s.Log.Format = c.level, c.form
-	if err := s.ValidateLog(); err != nil {
+	s.Log = f.log
+	roots, caErr := f.rootCAs()
+	if err = errors.Join(err, caErr, s.ValidateLog()); err != nil {
 		return nil, err
 	}
-	return newLogger(&s, c.stderr()), nil
+	return client.New(client.Config{URL: address, Token: f.token, RootCAs: roots}, s.Logger("causeway", f.cmd.ErrOrStderr())), nil
 }
 
-// mirror is where the API is and what is needed there. The mirror's own file knows both; flags win.
-func (c *client) mirror() (base string, login credentials, err error) {
-	if c.config == "" {
-		base, err = c.address()
-		return base, c.login, err
-	}
-	s, login := defaultSettings(), c.login
-	if err = s.loadFile(c.config); err != nil {
-		return "", login, err
-	}
-	if base, err = c.address(); !c.given("api") {
-		base, err = s.localAPI()
-	}
-	if file := s.Server.Auth.TokenFile; file != "" && !c.given("token-file") {
-		login.tokenFile = file
-	}
-	if file := s.Server.TLS.CAFile; file != "" && !c.given("api-ca") {
-		login.caFile = file
-	}
-	return base, login, err
-}
-
-// address is where the flag says.
-func (c *client) address() (string, error) {
-	base := strings.TrimRight(c.base, "/")
+// address returns the value of --api as a URL.
+func (f *apiFlags) address() (string, error) {
+	base := strings.TrimRight(f.url, "/")
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
 	}
 	u, err := url.Parse(base)
 	if err != nil || u.Host == "" || u.RawQuery != "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return "", fmt.Errorf("--api %q: must be an address such as %s", redact.URL(c.base), defaultAPI)
+		return "", fmt.Errorf("--api %q: must be an address such as %s", redact.URL(f.url), defaultAPI)
 	}
 	return base, nil
 }
 
-// getAll reads every page of a list.
-func getAll[T any](ctx context.Context, c *client, path string, q url.Values) ([]T, error) {
-	if q == nil {
-		q = url.Values{}
+// token reads the bearer token; none gives "". It is read for each call, so that a rotated one counts.
+func (f *apiFlags) token() (string, error) {
+	if f.tokenFile == "" {
+		return "", nil
 	}
-	q.Set("limit", pageSize)
-	all := []T{}
-	for {
-		var page api.List[T]
-		if err := c.get(ctx, path, q, &page); err != nil {
-			return nil, err
-		}
-		all = append(all, page.Items...)
-		if page.Next == "" {
-			return all, nil
-		}
-		q.Set("after", page.Next)
+	text, err := os.ReadFile(f.tokenFile)
+	token := strings.TrimSpace(string(text))
+	switch {
+	case err != nil:
+		name, cause := redact.SecretFile(f.tokenFile, err)
+		return "", fault("--token-file", name, unreadable(cause))
+	case token == "":
+		return "", fault("--token-file", f.tokenFile, "is empty")
+	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):
+		return "", fault("--token-file", f.tokenFile, "must hold one token without spaces, of printable ASCII: it is sent in a header")
 	}
+	return token, nil
+}
+
+// rootCAs reads --api-ca. It returns nil, which means the system's authorities, if no file is named.
+func (f *apiFlags) rootCAs() (pool *x509.CertPool, err error) {
+	if f.caFile == "" {
+		return pool, nil
+	}
+	text, err := os.ReadFile(f.caFile)
+	if err != nil {
+		return nil, fault("--api-ca", f.caFile, unreadable(err))
+	}
+	if pool = x509.NewCertPool(); !pool.AppendCertsFromPEM(text) {
+		return nil, fault("--api-ca", f.caFile, "holds no certificate in PEM form")
+	}
+	return pool, nil
+}
+
+// unreadable says why a file cannot be read; the fault names the file already.
+func unreadable(err error) string { return "cannot be read: " + causeOf(err).Error() }
+
+// causeOf is an error of the file system without the names of files.
+func causeOf(err error) error {
+	if e, ok := errors.AsType[*os.PathError](err); ok {
+		return e.Err
+	}
+	if e, ok := errors.AsType[*os.LinkError](err); ok {
+		return e.Err
+	}
+	return err
 }
 
 // pause waits for d or until ctx ends, and says whether the time passed.

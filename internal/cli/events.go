@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
@@ -19,7 +21,6 @@ import (
 const followWait = 30 * time.Second
 
 type eventsCommand struct {
-	client client
 	out    output
 	follow bool
 	since  string
@@ -31,9 +32,8 @@ func newEvents(stdout io.Writer) *cobra.Command {
 	e := &eventsCommand{stdout: stdout}
 	cmd := &cobra.Command{
 		Use: "events", Short: "List what happened: halts, skipped ranges, truncations, changes", Args: asUsed,
-		RunE: action(e.run),
 	}
-	e.client.flag(cmd)
+	withClient(cmd, e.run)
 	e.out.flag(cmd)
 	cmd.Flags().BoolVar(&e.follow, "follow", false, "go on printing new ones until interrupted")
 	cmd.Flags().StringVar(&e.since, "since", "", "only newer ones: a duration back (1h), a time (RFC 3339) or an event's id")
@@ -41,7 +41,7 @@ func newEvents(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-func (e *eventsCommand) run(ctx context.Context) error {
+func (e *eventsCommand) run(ctx context.Context, c *client.Client, _ []string) error {
 	id, from, err := parseSince(e.since, time.Now())
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func (e *eventsCommand) run(ctx context.Context) error {
 	if e.kind != "" {
 		q.Set("type", e.kind)
 	}
-	found, err := getAll[events.Event](ctx, &e.client, "/api/v1/events", q)
+	found, err := client.All[events.Event](ctx, c, "/api/v1/events", q)
 	if err != nil {
 		return err
 	}
@@ -65,11 +65,11 @@ func (e *eventsCommand) run(ctx context.Context) error {
 			}
 		})
 	}
-	return e.tail(ctx, id, found)
+	return e.tail(ctx, c.Waiting(followWait), id, found)
 }
 
 // tail prints events as they come, one line each, also in JSON.
-func (e *eventsCommand) tail(ctx context.Context, id int64, found []events.Event) error {
+func (e *eventsCommand) tail(ctx context.Context, c *client.Client, id int64, found []events.Event) error {
 	for {
 		for i := range found {
 			if err := e.line(&found[i]); err != nil {
@@ -82,14 +82,14 @@ func (e *eventsCommand) tail(ctx context.Context, id int64, found []events.Event
 			q.Set("type", e.kind)
 		}
 		var page api.List[events.Event]
-		if err := e.client.get(ctx, "/api/v1/events", q, &page); err != nil {
+		if err := c.Get(ctx, "/api/v1/events", q, &page); err != nil {
 			if ctx.Err() != nil {
 				return nil //nolint:nilerr // interrupted is how following ends
 			}
-			if !transient(err) {
+			if !client.Retriable(err) {
 				return err
 			}
-			pause(ctx, time.Second) // a mirror that restarts goes on with greater ids
+			backoff.Sleep(ctx, time.Second) // a mirror that restarts goes on with greater ids
 		}
 		found = page.Items
 	}

@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/replace"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -38,6 +40,8 @@ type position struct {
 
 	// TopicID is the ID of the source topic that Offset refers to. It is optional.
 	TopicID string `json:"source_topic_id,omitempty"`
+
+	end route.Offset // the log end offset of the source, for the table
 }
 
 func (p position) of() route.Partition {
@@ -49,78 +53,61 @@ func newOffsets(stdout io.Writer) *cobra.Command {
 }
 
 func newOffsetsShow(stdout io.Writer) *cobra.Command {
-	var (
-		c     client
-		out   output
-		topic string
-	)
-	cmd := &cobra.Command{
-		Use: "show", Short: "Show the stored positions, and how far they are from the end", Args: asUsed,
-		RunE: action(func(ctx context.Context) error {
-			parts, err := partitionsOf(ctx, &c, topic, url.Values{})
-			if err != nil {
-				return err
-			}
-			shown := make([]position, 0, len(parts))
+	var topic string
+	return query[[]position]{
+		use: "show", short: "Show the stored positions, and how far they are from the end",
+		flags: func(set *pflag.FlagSet) { set.StringVar(&topic, "topic", "", "only those of this topic") },
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]position, error) {
+			parts, err := partitionsOf(ctx, c, topic, url.Values{})
+			shown := make([]position, len(parts))
 			for i := range parts {
-				shown = append(shown, position{Topic: parts[i].Topic, Partition: parts[i].Partition, Offset: parts[i].Committed})
+				p := &parts[i]
+				shown[i] = position{Topic: p.Topic, Partition: p.Partition, Offset: p.Committed, end: p.SourceEnd}
 			}
-			return out.print(stdout, shown, func(t *table) {
-				t.row("PARTITION", "STORED", "END")
-				for i, p := range shown {
-					t.row(p.of().String(), count(p.Offset), count(parts[i].SourceEnd))
-				}
-			})
-		}),
-	}
-	c.flag(cmd)
-	out.flag(cmd)
-	watchable(cmd, &out, stdout)
-	cmd.Flags().StringVar(&topic, "topic", "", "only those of this topic")
-	return cmd
+			return shown, err
+		},
+		table: func(t *table, shown []position) {
+			t.row("PARTITION", "STORED", "END")
+			for _, p := range shown {
+				t.row(p.of().String(), count(p.Offset), count(p.end))
+			}
+		},
+	}.command(stdout)
 }
 
 func newOffsetsExport(stdout io.Writer) *cobra.Command {
 	var (
-		c           client
-		topic, file string
+		topic string
+		file  outputFile
 	)
-	cmd := &cobra.Command{
-		Use: "export", Short: "Write the stored positions into a file that import reads", Args: asUsed,
-		RunE: action(func(ctx context.Context) error {
-			saved, unknown, err := export(ctx, &c, topic)
+	return verb{
+		use: "export", short: "Write the stored positions into a file that import reads", args: asUsed,
+		flags: func(cmd *cobra.Command) {
+			cmd.Flags().StringVar(&topic, "topic", "", "only those of this topic")
+			file.flag(cmd)
+		},
+		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
+			saved, unknown, err := export(ctx, c, topic)
 			if err != nil {
-				return err
+				return "", err
 			}
 			text, err := json.MarshalIndent(saved, "", "  ")
 			if err != nil {
-				return fmt.Errorf("write positions: %w", err)
+				return "", fmt.Errorf("encode offsets: %w", err)
 			}
-			if file == "" {
-				_, err = fmt.Fprintf(stdout, "%s\n", text)
-				return err
-			}
-			if err = replace.File(file, append(text, '\n')); err != nil {
-				return fault("--output", file, unwritable(err))
-			}
-			done := fmt.Sprintf("%s: %s written", file, some(int64(len(saved.Offsets)), "position"))
+			summary := human.Plural(len(saved.Offsets), "position") + " written"
 			if unknown > 0 {
-				done += fmt.Sprintf("; of %s none is stored", some(int64(unknown), "partition"))
+				summary += fmt.Sprintf("; of %s none is stored", human.Plural(unknown, "partition"))
 			}
-			_, err = fmt.Fprintln(stdout, done)
-			return err
-		}),
-	}
-	c.flag(cmd)
-	cmd.Flags().StringVar(&topic, "topic", "", "only those of this topic")
-	cmd.Flags().VarP((*outputFile)(&file), "output", "o", "`FILE` to write, instead of the standard output")
-	return cmd
+			return file.write(text, summary)
+		},
+	}.command(stdout)
 }
 
 // export asks for what is stored, and counts the partitions of which nothing is.
-func export(ctx context.Context, c *client, topic string) (saved exported, unknown int, err error) {
+func export(ctx context.Context, c *client.Client, topic string) (saved exported, unknown int, err error) {
 	var status api.Status
-	if err = c.get(ctx, "/api/v1/status", nil, &status); err != nil {
+	if err = c.Get(ctx, "/api/v1/status", nil, &status); err != nil {
 		return saved, 0, err
 	}
 	parts, err := partitionsOf(ctx, c, topic, url.Values{})
@@ -141,7 +128,7 @@ func export(ctx context.Context, c *client, topic string) (saved exported, unkno
 func newOffsetsImport(stdout io.Writer) *cobra.Command {
 	return verb{
 		use: "import FILE", short: "Reset each partition of an exported file to its position in it", args: asUsed,
-		do: func(ctx context.Context, c *client, args []string) (string, error) {
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			saved, err := readExported(args[0])
 			if err != nil {
 				return "", err
@@ -154,21 +141,21 @@ func newOffsetsImport(stdout io.Writer) *cobra.Command {
 				return "", fmt.Errorf("%s was not imported: %w", args[0], err)
 			}
 			if err := resetAll(ctx, c, saved.Offsets); err != nil {
-				return "", fmt.Errorf("not all of %s is imported: %w", some(int64(len(saved.Offsets)), "position"), err)
+				return "", fmt.Errorf("not all of %s is imported: %w", human.Plural(len(saved.Offsets), "position"), err)
 			}
-			done := fmt.Sprintf("%s: %s reset", args[0], some(int64(len(saved.Offsets)), "partition"))
+			done := fmt.Sprintf("%s: %s reset", args[0], human.Plural(len(saved.Offsets), "partition"))
 			return strings.Join(append([]string{done}, importWarnings(saved.Offsets, parts)...), "\n"), nil
 		},
 	}.command(stdout)
 }
 
 // resetAll asks for every reset that is not refused, and names each reason once, with the partitions that have it.
-func resetAll(ctx context.Context, c *client, positions []position) error {
+func resetAll(ctx context.Context, c *client.Client, positions []position) error {
 	var reasons []string // in the order in which they came
 	of := map[string][]string{}
 	for _, p := range positions {
 		body := map[string]any{"to": p.Offset}
-		err := c.send(ctx, http.MethodPost, partitionPath(p.of(), "reset"), body, nil)
+		err := c.Send(ctx, http.MethodPost, partitionPath(p.of(), "reset"), body, nil)
 		if err == nil {
 			continue
 		}
@@ -177,7 +164,7 @@ func resetAll(ctx context.Context, c *client, positions []position) error {
 			reasons = append(reasons, reason)
 		}
 		of[reason] = append(of[reason], p.of().String())
-		if _, refused := errors.AsType[*apiError](err); !refused {
+		if _, refused := errors.AsType[*client.Error](err); !refused {
 			break // the others would not get through either
 		}
 	}

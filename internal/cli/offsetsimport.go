@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -50,7 +51,7 @@ func importWarnings(positions []position, parts []api.Partition) (warnings []str
 	for _, p := range positions {
 		if was := copied[p.of()]; was > p.Offset {
 			warnings = append(warnings, fmt.Sprintf("warning: %s was rewound from offset %d to %d, which copies at least %s again",
-				p.of(), was, p.Offset, some(int64(was-p.Offset), "offset")))
+				p.of(), was, p.Offset, human.Plural(was-p.Offset, "offset")))
 		}
 		if p.TopicID != "" && !handled[p.Topic] {
 			handled[p.Topic] = true

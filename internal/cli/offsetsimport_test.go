@@ -16,7 +16,7 @@ func TestImportRejectsARecreatedTopicAndReportsRewinds(t *testing.T) {
 		alone, mirror := newFakeOperator(), &shownMirror{}
 		mirror.state.Partitions = []api.Partition{{Topic: "orders", SourceTopicID: id, Acked: offset, Committed: offset}}
 		alone.mirror = mirror
-		return serve(t, apiOf(t, roleStandalone, &alone)), func() int { return len(alone.resets) }
+		return serve(t, apiOf(t, "standalone", &alone)), func() int { return len(alone.resets) }
 	}
 	file := filepath.Join(t.TempDir(), "offsets.json")
 	base, _ := mirrorAt("old", 120)

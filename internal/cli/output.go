@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/internal/replace"
 )
 
 // output is the form in which a read prints: table, json or yaml. It is a flag value, so that a wrong form is wrong usage.
@@ -53,6 +55,21 @@ func (f *outputFile) Set(text string) error {
 		*f = outputFile(text)
 		return nil
 	}
+}
+
+func (f *outputFile) flag(cmd *cobra.Command) {
+	cmd.Flags().VarP(f, "output", "o", "`FILE` to write, instead of the standard output")
+}
+
+// write replaces the file and returns the text to print: the summary, or the content if no file was named.
+func (f *outputFile) write(content []byte, summary string) (string, error) {
+	if *f == "" {
+		return string(content), nil
+	}
+	if err := replace.File(f.String(), append(content, '\n')); err != nil {
+		return "", fault("--output", f.String(), "cannot be written: "+causeOf(err).Error())
+	}
+	return f.String() + ": " + summary, nil
 }
 
 func (o *output) flag(cmd *cobra.Command) {

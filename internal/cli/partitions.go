@@ -6,8 +6,10 @@ import (
 	"net/url"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -19,37 +21,28 @@ func newPartitions(stdout io.Writer) *cobra.Command {
 }
 
 func newPartitionsList(stdout io.Writer) *cobra.Command {
-	var (
-		c             client
-		out           output
-		topic, filter string
-	)
-	list := &cobra.Command{
-		Use: "list", Short: "List partitions with state, offsets and lag", Args: asUsed,
-		RunE: action(func(ctx context.Context) error {
-			parts, err := partitionsOf(ctx, &c, topic, filterQuery(filter))
-			if err != nil {
-				return err
-			}
-			return out.print(stdout, parts, func(t *table) { partitionRows(t, parts) })
-		}),
-	}
-	c.flag(list)
-	out.flag(list)
-	watchable(list, &out, stdout)
-	list.Flags().StringVar(&topic, "topic", "", "only partitions of this topic")
-	list.Flags().StringVar(&filter, "filter", "", "only partitions whose name or state contains this text")
-	return list
+	var topic, filter string
+	return query[[]api.Partition]{
+		use: "list", short: "List partitions with state, offsets and lag",
+		flags: func(set *pflag.FlagSet) {
+			set.StringVar(&topic, "topic", "", "only partitions of this topic")
+			set.StringVar(&filter, "filter", "", "only partitions whose name or state contains this text")
+		},
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]api.Partition, error) {
+			return partitionsOf(ctx, c, topic, filterQuery(filter))
+		},
+		table: partitionRows,
+	}.command(stdout)
 }
 
 // partitionsOf are those of a topic, or all. A topic that is not mirrored is an error.
-func partitionsOf(ctx context.Context, c *client, topic string, q url.Values) ([]api.Partition, error) {
+func partitionsOf(ctx context.Context, c *client.Client, topic string, q url.Values) ([]api.Partition, error) {
 	if topic != "" {
 		q.Set("topic", topic)
 	}
-	parts, err := getAll[api.Partition](ctx, c, "/api/v1/partitions", q)
+	parts, err := client.All[api.Partition](ctx, c, "/api/v1/partitions", q)
 	if err == nil && topic != "" && len(parts) == 0 { // the topic is not mirrored, or the filter keeps nothing of it: the API knows
-		err = c.get(ctx, topicPath(topic), nil, &api.Topic{})
+		err = c.Get(ctx, topicPath(topic), nil, &api.Topic{})
 	}
 	return parts, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -17,7 +18,7 @@ type partitionVerb struct {
 	example    string
 	args       cobra.PositionalArgs     // beside those that name the partition
 	flags      func(cmd *cobra.Command) // nil: none of its own
-	do         func(ctx context.Context, c *client, p route.Partition) (done string, err error)
+	do         func(ctx context.Context, c *client.Client, p route.Partition) (done string, err error)
 }
 
 func (v partitionVerb) command(stdout io.Writer) *cobra.Command {
@@ -34,7 +35,7 @@ func (v partitionVerb) command(stdout io.Writer) *cobra.Command {
 				v.flags(cmd)
 			}
 		},
-		do: func(ctx context.Context, c *client, _ []string) (string, error) {
+		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
 			done, err := v.do(ctx, c, p)
 			return p.String() + ": " + done, err
 		},
@@ -50,8 +51,8 @@ func partitionPath(p route.Partition, below string) string {
 func plain(use, short, done string) partitionVerb {
 	return partitionVerb{
 		use: use, short: short,
-		do: func(ctx context.Context, c *client, p route.Partition) (string, error) {
-			return done, c.send(ctx, http.MethodPost, partitionPath(p, use), nil, nil)
+		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
+			return done, c.Send(ctx, http.MethodPost, partitionPath(p, use), nil, nil)
 		},
 	}
 }
@@ -77,12 +78,12 @@ func newPartitionsMove(stdout io.Writer) *cobra.Command {
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&to.Worker, "worker", "", "`ID` of the worker; an empty one lets the partition be placed as balance needs it")
 		},
-		do: func(ctx context.Context, c *client, p route.Partition) (string, error) {
+		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
 			done := "moves to " + to.Worker + ", and stays there until it is freed by an empty --worker"
 			if to.Worker == "" {
 				done = "freed; it goes where balance needs it"
 			}
-			return done, c.send(ctx, http.MethodPost, partitionPath(p, "move"), to, nil)
+			return done, c.Send(ctx, http.MethodPost, partitionPath(p, "move"), to, nil)
 		},
 	}.command(stdout)
 }
@@ -91,8 +92,8 @@ func newPartitionsLimit(stdout io.Writer) *cobra.Command {
 	var l limits
 	return partitionVerb{
 		use: "limit", short: "Copy a partition no faster than so much a second", args: withAny(asUsed, limitFlags()...), flags: l.flag,
-		do: func(ctx context.Context, c *client, p route.Partition) (string, error) {
-			return l.String(), c.send(ctx, http.MethodPut, partitionPath(p, "limits"), l, nil)
+		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
+			return l.String(), c.Send(ctx, http.MethodPut, partitionPath(p, "limits"), l, nil)
 		},
 	}.command(stdout)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -27,19 +28,21 @@ func newPartitionsReset(stdout io.Writer) *cobra.Command {
 			cmd.Flags().Var(&to, "to", "`WHERE`: earliest, latest, target (after the last record of the target partition), an offset of the source or a time (RFC 3339)")
 			choices(cmd, "to", "earliest", "latest", "target")
 		},
-		do: func(ctx context.Context, c *client, p route.Partition) (string, error) { return reset(ctx, c, p, to) },
+		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
+			return reset(ctx, c, p, to)
+		},
 	}.command(stdout)
 }
 
 // reset asks for a reset and tells what is known of it: one process has carried it out when it answers, and has told so in an event; in a
 // cluster it is noted for the worker that has the partition.
-func reset(ctx context.Context, c *client, p route.Partition, to resetPlace) (done string, err error) {
+func reset(ctx context.Context, c *client.Client, p route.Partition, to resetPlace) (done string, err error) {
 	var before api.List[events.Event]
 	newest := url.Values{"sort": {"-id"}, "limit": {"1"}}
-	if err = c.get(ctx, "/api/v1/events", newest, &before); err != nil {
+	if err = c.Get(ctx, "/api/v1/events", newest, &before); err != nil {
 		return "", err
 	}
-	if err = c.send(ctx, http.MethodPost, partitionPath(p, "reset"), map[string]any{"to": to.json()}, nil); err != nil {
+	if err = c.Send(ctx, http.MethodPost, partitionPath(p, "reset"), map[string]any{"to": to.json()}, nil); err != nil {
 		return "", err
 	}
 	done = fmt.Sprintf("reset to %s noted; it is carried out as soon as the partition's clusters answer, "+
@@ -48,7 +51,7 @@ func reset(ctx context.Context, c *client, p route.Partition, to resetPlace) (do
 	for i := range before.Items {
 		since.Set("since", strconv.FormatInt(before.Items[i].ID, 10))
 	}
-	told, err := getAll[events.Event](ctx, c, "/api/v1/events", since)
+	told, err := client.All[events.Event](ctx, c, "/api/v1/events", since)
 	if err != nil {
 		return done, nil //nolint:nilerr // it is noted all the same
 	}

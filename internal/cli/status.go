@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
@@ -24,54 +25,45 @@ type statusView struct {
 }
 
 func newStatus(stdout io.Writer) *cobra.Command {
-	var (
-		c   client
-		out output
-	)
-	cmd := &cobra.Command{
-		Use: "status", Short: "Show the route, its partitions by state, lag, throughput and recent events", Args: asUsed,
-		RunE: action(func(ctx context.Context) error { return showStatus(ctx, &c, &out, stdout) }),
-	}
-	c.flag(cmd)
-	out.flag(cmd)
-	watchable(cmd, &out, stdout)
-	return cmd
+	return query[statusView]{
+		use: "status", short: "Show the route, its partitions by state, lag, throughput and recent events",
+		get: getStatus, table: statusRows,
+	}.command(stdout)
 }
 
-func showStatus(ctx context.Context, c *client, out *output, w io.Writer) error {
-	var view statusView
-	if err := c.get(ctx, "/api/v1/status", nil, &view.Status); err != nil {
-		return err
+func getStatus(ctx context.Context, c *client.Client, _ []string) (view statusView, err error) {
+	if err = c.Get(ctx, "/api/v1/status", nil, &view.Status); err != nil {
+		return view, err
 	}
 	var newest api.List[events.Event]
-	if err := c.get(ctx, "/api/v1/events", url.Values{"sort": {"-id"}, "limit": {recentEvents}}, &newest); err != nil {
-		return err
-	}
+	err = c.Get(ctx, "/api/v1/events", url.Values{"sort": {"-id"}, "limit": {recentEvents}}, &newest)
 	view.RecentEvents = newest.Items
-	return out.print(w, view, func(t *table) {
-		r := view.Route
-		t.row("route", routeText(r.Name))
-		t.row("state", t.painted(routeState(r.State, r.Reason, r.Partitions)))
-		t.row("partitions", t.painted(states(r.Partitions)))
-		for _, warning := range r.Warnings {
-			t.row("warning", warning)
-		}
-		t.row("lag", lagText(r.LagRecords))
-		if r.HeldBackRecords > 0 {
-			t.row("held back", plural(r.HeldBackRecords, "record")+", by open transactions on the source")
-		}
-		if r.SpilledBytes > 0 {
-			t.row("spilled", onDisk(r.SpilledBytes)+" wait on disk for the target")
-		}
-		t.row("throughput", rate(r.RecordsPerSecond)+", "+megabytes(r.BytesPerSecond))
-		t.row("workers", count(view.Workers))
-		t.row("up", seconds(view.UptimeSeconds))
-		t.row("version", view.Role+" "+view.Version)
-		for i := range view.RecentEvents {
-			e := &view.RecentEvents[i]
-			t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+place(e)+" "+eventText(e))
-		}
-	})
+	return view, err
+}
+
+func statusRows(t *table, view statusView) {
+	r := view.Route
+	t.row("route", routeText(r.Name))
+	t.row("state", t.painted(routeState(r.State, r.Reason, r.Partitions)))
+	t.row("partitions", t.painted(states(r.Partitions)))
+	for _, warning := range r.Warnings {
+		t.row("warning", warning)
+	}
+	t.row("lag", lagText(r.LagRecords))
+	if r.HeldBackRecords > 0 {
+		t.row("held back", plural(r.HeldBackRecords, "record")+", by open transactions on the source")
+	}
+	if r.SpilledBytes > 0 {
+		t.row("spilled", onDisk(r.SpilledBytes)+" wait on disk for the target")
+	}
+	t.row("throughput", rate(r.RecordsPerSecond)+", "+megabytes(r.BytesPerSecond))
+	t.row("workers", count(view.Workers))
+	t.row("up", seconds(view.UptimeSeconds))
+	t.row("version", view.Role+" "+view.Version)
+	for i := range view.RecentEvents {
+		e := &view.RecentEvents[i]
+		t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+place(e)+" "+eventText(e))
+	}
 }
 
 // routeState is the line that is read first. A route mirrors while any of its partitions does, so it names those that stand still.

@@ -9,8 +9,10 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 )
 
 func newTopics(stdout io.Writer) *cobra.Command {
@@ -22,79 +24,59 @@ func newTopics(stdout io.Writer) *cobra.Command {
 
 func newTopicsList(stdout io.Writer) *cobra.Command {
 	var (
-		c        client
-		out      output
 		filter   string
 		excluded bool
 	)
-	cmd := &cobra.Command{
-		Use: "list", Short: "List mirrored topics with their totals", Args: asUsed,
-		RunE: action(func(ctx context.Context) error {
+	return query[any]{
+		use: "list", short: "List mirrored topics with their totals",
+		flags: func(set *pflag.FlagSet) {
+			set.StringVar(&filter, "filter", "", "only topics whose name or state contains this text")
+			set.BoolVar(&excluded, "excluded", false, "list the topics that are not mirrored, with the reason")
+		},
+		get: func(ctx context.Context, c *client.Client, _ []string) (any, error) {
 			if excluded {
-				return listExcluded(ctx, &c, &out, stdout, filter)
+				return client.All[api.Excluded](ctx, c, "/api/v1/excluded-topics", filterQuery(filter))
 			}
-			topics, err := getAll[api.Topic](ctx, &c, "/api/v1/topics", filterQuery(filter))
-			if err != nil {
-				return err
-			}
-			return out.print(stdout, topics, func(t *table) {
-				t.spare = []string{"TARGET", "PARTITIONS"}
-				t.row("TOPIC", "TARGET", "PARTITIONS", t.painted("STATES"), "LAG", "BEHIND", "RECORDS", "BYTES")
-				for i := range topics {
-					p := &topics[i]
-					t.row(p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.painted(states(p.States)), count(p.LagRecords),
-						behind(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), megabytes(p.BytesPerSecond))
-				}
-			})
-		}),
-	}
-	c.flag(cmd)
-	out.flag(cmd)
-	watchable(cmd, &out, stdout)
-	cmd.Flags().StringVar(&filter, "filter", "", "only topics whose name or state contains this text")
-	cmd.Flags().BoolVar(&excluded, "excluded", false, "list the topics that are not mirrored, with the reason")
-	return cmd
+			return client.All[api.Topic](ctx, c, "/api/v1/topics", filterQuery(filter))
+		},
+		table: topicRows,
+	}.command(stdout)
 }
 
-func listExcluded(ctx context.Context, c *client, out *output, w io.Writer, filter string) error {
-	topics, err := getAll[api.Excluded](ctx, c, "/api/v1/excluded-topics", filterQuery(filter))
-	if err != nil {
-		return err
-	}
-	return out.print(w, topics, func(t *table) {
+func topicRows(t *table, list any) {
+	switch topics := list.(type) {
+	case []api.Excluded:
 		t.row("TOPIC", "REASON")
 		for _, e := range topics {
 			t.row(e.Topic, e.Reason)
 		}
-	})
+	case []api.Topic:
+		t.spare = []string{"TARGET", "PARTITIONS"}
+		t.row("TOPIC", "TARGET", "PARTITIONS", t.painted("STATES"), "LAG", "BEHIND", "RECORDS", "BYTES")
+		for i := range topics {
+			p := &topics[i]
+			t.row(p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.painted(states(p.States)), count(p.LagRecords),
+				behind(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), megabytes(p.BytesPerSecond))
+		}
+	}
 }
 
 func newTopicsDescribe(stdout io.Writer) *cobra.Command {
-	var (
-		c   client
-		out output
-	)
-	cmd := &cobra.Command{
-		Use: "describe TOPIC", Short: "Show one topic and its partitions", Args: asUsed,
-	}
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		var topic api.Topic
-		if err := c.get(cmd.Context(), topicPath(args[0]), nil, &topic); err != nil {
-			return asExit(err)
-		}
-		return asExit(out.print(stdout, topic, func(t *table) {
+	return query[api.Topic]{
+		use: "describe TOPIC", short: "Show one topic and its partitions",
+		get: func(ctx context.Context, c *client.Client, args []string) (topic api.Topic, err error) {
+			err = c.Get(ctx, topicPath(args[0]), nil, &topic)
+			return topic, err
+		},
+		table: func(t *table, topic api.Topic) {
 			t.row("topic", topic.Topic+" -> "+topic.TargetTopic)
 			t.row("partitions", t.painted(states(topic.States)))
 			t.row("lag", fmt.Sprintf("%s, %s", lagText(topic.LagRecords), behind(topic.LagRecords, topic.LagSeconds)))
 			t.row("throughput", rate(topic.RecordsPerSecond)+", "+megabytes(topic.BytesPerSecond))
 			t.row("")
 			partitionRows(t, topic.Partitions)
-		}))
-	}
-	c.flag(cmd)
-	out.flag(cmd)
-	watchable(cmd, &out, stdout)
-	return cmd
+		},
+	}.command(stdout)
 }
 
 func filterQuery(filter string) url.Values {

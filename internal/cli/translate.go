@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 )
 
 // translation is what `offsets translate` is asked for.
 type translation struct {
-	client client
 	out    output
 	topic  string
 	part   int32
@@ -28,9 +28,8 @@ func newOffsetsTranslate(stdout io.Writer) *cobra.Command {
 	var t translation
 	cmd := &cobra.Command{
 		Use: "translate", Short: "Find source offsets, or a consumer group's, on the target", Args: groupOrOffset,
-		RunE: action(func(ctx context.Context) error { return t.run(ctx, stdout) }),
 	}
-	t.client.flag(cmd)
+	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) error { return t.run(ctx, c, stdout) })
 	t.out.flag(cmd)
 	cmd.Flags().StringVar(&t.topic, "topic", "", "source topic, with --partition and --offset")
 	cmd.Flags().Int32Var(&t.part, "partition", 0, "its partition")
@@ -60,8 +59,8 @@ func groupOrOffset(cmd *cobra.Command, given []string) error {
 	return errors.Join(faults...)
 }
 
-func (t *translation) run(ctx context.Context, stdout io.Writer) error {
-	q := url.Values{"limit": {pageSize}}
+func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Writer) error {
+	q := url.Values{}
 	if t.group != "" {
 		q.Set("group", t.group)
 	} else {
@@ -69,21 +68,9 @@ func (t *translation) run(ctx context.Context, stdout io.Writer) error {
 		q.Set("partition", strconv.Itoa(int(t.part)))
 		q.Set("offset", strconv.FormatInt(t.offset, 10))
 	}
-	all := []api.Translation{}
-	for {
-		const path = "/api/v1/offsets/translate"
-		body, err := t.client.do(ctx, call{method: http.MethodGet, path: path, query: q, wait: puttingBack})
-		var page api.List[api.Translation]
-		if err == nil {
-			err = t.client.understand(body, path, &page)
-		}
-		if err != nil {
-			return t.explain(ctx, err)
-		}
-		if all = append(all, page.Items...); page.Next == "" {
-			break
-		}
-		q.Set("after", page.Next)
+	all, err := client.All[api.Translation](ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q)
+	if err != nil {
+		return explainTranslation(ctx, c, err)
 	}
 	if err := t.out.print(stdout, all, func(table *table) {
 		table.row("SOURCE", "OFFSET", "TARGET", "OFFSET", "IS")
@@ -118,13 +105,13 @@ func how(t *api.Translation) string {
 	}
 }
 
-// explain replaces the 404 response of a controller, which has no translation endpoint.
-func (t *translation) explain(ctx context.Context, err error) error {
-	if failed, ok := errors.AsType[*apiError](err); !ok || failed.status != http.StatusNotFound {
+// explainTranslation replaces the 404 response of a controller, which has no translation endpoint.
+func explainTranslation(ctx context.Context, c *client.Client, err error) error {
+	if failed, ok := errors.AsType[*client.Error](err); !ok || failed.Status != http.StatusNotFound {
 		return err
 	}
 	var status api.Status
-	if t.client.get(ctx, "/api/v1/status", nil, &status) == nil && status.Role == roleController {
+	if c.Get(ctx, "/api/v1/status", nil, &status) == nil && status.Role == "controller" {
 		return errors.New("this is a controller, which cannot translate offsets; set --api to the worker that " +
 			"mirrors the partition (see `causeway partitions list`)")
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/causeway-mirror/causeway/internal/api/client"
 )
 
 // verb is a command that changes something by the API and prints one line that says what was done.
@@ -19,21 +21,18 @@ type verb struct {
 	example    string
 	args       cobra.PositionalArgs
 	flags      func(cmd *cobra.Command) // nil: none of its own
-	do         func(ctx context.Context, c *client, args []string) (done string, err error)
+	do         func(ctx context.Context, c *client.Client, args []string) (done string, err error)
 }
 
 func (v verb) command(stdout io.Writer) *cobra.Command {
-	var c client
 	cmd := &cobra.Command{Use: v.use, Short: v.short, Example: v.example, Args: v.args}
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		done, err := v.do(cmd.Context(), &c, args)
-		if err != nil {
-			return ended(cmd.Context(), err)
+	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		done, err := v.do(ctx, c, args)
+		if err == nil {
+			_, err = fmt.Fprintln(stdout, done)
 		}
-		_, err = fmt.Fprintln(stdout, done)
-		return asExit(err)
-	}
-	c.flag(cmd)
+		return err
+	})
 	if v.flags != nil {
 		v.flags(cmd)
 	}

@@ -34,7 +34,7 @@ func TestVerbsOfTopicsAndPartitions(t *testing.T) {
 	t.Parallel()
 	alone, fleet := newFakeOperator(), newFakeFleet()
 	for base, o := range map[string]*fakeOperator{
-		serve(t, apiOf(t, roleStandalone, &alone)):           &alone,
+		serve(t, apiOf(t, "standalone", &alone)):             &alone,
 		serve(t, apiOf(t, "controller", lead{fleet: fleet})): &fleet.fakeOperator,
 	} {
 		const of = " --topic orders --partition 3"
@@ -86,7 +86,7 @@ func TestAResetTellsWhatHappened(t *testing.T) {
 	t.Parallel()
 	alone, fleet := newFakeOperator(), newFakeFleet()
 	p := route.Partition{Topic: "orders", Partition: 3}
-	base := serve(t, apiOf(t, roleStandalone, &alone))
+	base := serve(t, apiOf(t, "standalone", &alone))
 	for _, to := range []string{"earliest", "latest", "120", "2026-01-02T15:04:05Z"} {
 		require.Equal(t, "orders-3: position set to 120 (reset to "+to+"; it was 5000)", told(t, base, "partitions reset --topic orders --partition 3 --to "+to))
 		require.Equal(t, to, alone.resets[p].String())
@@ -218,7 +218,7 @@ func TestVerbsNeedToBeWholeAndRight(t *testing.T) {
 
 func TestAWorkerSaysThatTheControllerIsToBeAsked(t *testing.T) {
 	t.Parallel()
-	worker := serve(t, apiOf(t, roleWorker, nil))
+	worker := serve(t, apiOf(t, "worker", nil))
 	backup := writeFile(t, `{"v":1}`)
 	for _, line := range []string{
 		"topics add orders", "topics remove orders", "topics expand orders --partitions 3", "workers list", "workers drain w1", "backup", "restore " + backup,
@@ -229,14 +229,14 @@ func TestAWorkerSaysThatTheControllerIsToBeAsked(t *testing.T) {
 		require.Equal(t, exitFailure, code, line)
 		require.Contains(t, stderr, "causeway: this is a worker; ask the controller: ", line)
 	}
-	code, _, stderr := command(t.Context(), "workers", "list", "--api", serve(t, apiOf(t, roleStandalone, nil)))
+	code, _, stderr := command(t.Context(), "workers", "list", "--api", serve(t, apiOf(t, "standalone", nil)))
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "this mirror is one process of its own (standalone)")
 }
 
 func TestTranslateOnAControllerRefersToAWorker(t *testing.T) {
 	t.Parallel()
-	controller := serve(t, apiOf(t, roleController, nil))
+	controller := serve(t, apiOf(t, "controller", nil))
 	code, _, stderr := command(t.Context(), "offsets", "translate", "--group", "billing", "--api", controller)
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "set --api to the worker")
@@ -287,12 +287,12 @@ func TestLeadersThatNameEachOtherAreNotFollowedForEver(t *testing.T) {
 	}))
 	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", base)
 	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "no leader answers")
-	require.Equal(t, mostAsked, asked)
+	require.Contains(t, stderr, "no leader found")
+	require.Equal(t, 3, asked)
 	nowhere := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTemporaryRedirect) }))
 	code, _, stderr = command(t.Context(), "topics", "add", "audit", "--api", nowhere)
 	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, `its answer 307 leads nowhere: Location ""`)
+	require.Contains(t, stderr, `http 307`)
 }
 
 func TestTheTokenIsNotSentUnencryptedWhereItWasNot(t *testing.T) {
@@ -372,7 +372,7 @@ func TestWhatIsNoAPIIsShown(t *testing.T) {
 	}))
 	code, _, stderr := command(t.Context(), "topics", "pause", "orders", "--api", base)
 	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "unexpected answer of "+base+"/api/v1/topics/orders/pause: upstream is down (unexpected, http 502)")
+	require.Contains(t, stderr, base+"/api/v1/topics/orders/pause: upstream is down (unexpected, http 502)")
 	require.NotContains(t, strings.TrimSuffix(stderr, "\n"), "\n")
 }
 
@@ -400,7 +400,7 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{Topic: "orders", Partition: int32(p), Committed: committed, Extent: api.Extent{SourceEnd: 5000}})
 	}
 	alone.mirror = mirror
-	base := serve(t, apiOf(t, roleStandalone, &alone))
+	base := serve(t, apiOf(t, "standalone", &alone))
 	code, stdout, stderr := command(t.Context(), "offsets", "show", "--topic", "orders", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
 	require.Regexp(t, `(?m)^PARTITION +STORED +END\norders-0 +120 +5,000\norders-1 +0 +5,000\norders-2 +- +5,000$`, stdout)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"strconv"
 	"time"
@@ -13,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // waitPoll is the longest single request of `wait`; retryPause lies between attempts at a mirror or topic that is not there yet.
@@ -25,7 +26,6 @@ const (
 const oneLook = 2 * time.Second
 
 type waitCommand struct {
-	client  client
 	out     output
 	topic   string
 	lag     int64
@@ -37,9 +37,8 @@ func newWait(stdout io.Writer) *cobra.Command {
 	w := &waitCommand{stdout: stdout}
 	cmd := &cobra.Command{
 		Use: "wait", Short: "Wait until what is in the source now is on the target: exit 0 when it is, 1 when time ran out", Args: asUsed,
-		RunE: action(w.run),
 	}
-	w.client.flag(cmd)
+	withClient(cmd, w.run)
 	w.out.flag(cmd)
 	cmd.Flags().StringVar(&w.topic, "topic", "", "the topic; all topics if left out")
 	cmd.Flags().Int64Var(&w.lag, "lag", 0, "how many records may be missing")
@@ -47,7 +46,7 @@ func newWait(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-func (w *waitCommand) run(ctx context.Context) error {
+func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) error {
 	var faults []error
 	if w.lag < 0 {
 		faults = append(faults, fault("--lag", strconv.FormatInt(w.lag, 10), "must be 0 or more"))
@@ -67,7 +66,7 @@ func (w *waitCommand) run(ctx context.Context) error {
 		q := url.Values{"topic": {w.topic}, "lag": {strconv.FormatInt(w.lag, 10)}, "timeout": {min(left, waitPoll).String()}}
 		var done api.Waited
 		asked := time.Now() // the source's ends are read at the call
-		err := w.client.get(ctx, "/api/v1/wait", q, &done)
+		err := c.Waiting(min(left, waitPoll)).Get(ctx, "/api/v1/wait", q, &done)
 		if err == nil {
 			return w.out.print(w.stdout, done, func(t *table) {
 				t.row(caughtUp(done.LagRecords, asked))
@@ -76,13 +75,13 @@ func (w *waitCommand) run(ctx context.Context) error {
 				}
 			})
 		}
-		if !transient(err) || ctx.Err() != nil {
+		if !client.Retriable(err) || ctx.Err() != nil {
 			return err
 		}
 		if time.Now().Add(retryPause).After(deadline) {
 			return fmt.Errorf("timed out after %s: %w", w.timeout, err)
 		}
-		pause(ctx, retryPause)
+		backoff.Sleep(ctx, retryPause)
 	}
 }
 
@@ -93,16 +92,4 @@ func caughtUp(behind int64, asked time.Time) string {
 		return plural(behind, "record") + " behind " + then
 	}
 	return "caught up with " + then
-}
-
-// transient says whether asking again may help: the mirror is not up yet, the topic not found yet, or one long request has ended.
-func transient(err error) bool {
-	if e, ok := errors.AsType[*apiError](err); ok {
-		return e.status == http.StatusNotFound || e.status == http.StatusServiceUnavailable || e.status == http.StatusRequestTimeout
-	}
-	_, refused := errors.AsType[interface {
-		error
-		Timeout() bool
-	}](err)
-	return refused
 }

@@ -8,8 +8,10 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 )
 
 func newWorkers(stdout io.Writer) *cobra.Command {
@@ -18,39 +20,31 @@ func newWorkers(stdout io.Writer) *cobra.Command {
 }
 
 func newWorkersList(stdout io.Writer) *cobra.Command {
-	var (
-		c      client
-		out    output
-		filter string
-	)
-	cmd := &cobra.Command{
-		Use: "list", Short: "List workers with state, partitions and throughput", Args: asUsed,
-		RunE: action(func(ctx context.Context) error {
-			workers, err := getAll[api.Worker](ctx, &c, "/api/v1/workers", filterQuery(filter))
-			if err != nil {
-				return c.whose(ctx, err)
+	var filter string
+	return query[[]api.Worker]{
+		use: "list", short: "List workers with state, partitions and throughput",
+		flags: func(set *pflag.FlagSet) {
+			set.StringVar(&filter, "filter", "", "only workers whose name or state contains this text")
+		},
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]api.Worker, error) {
+			workers, err := client.All[api.Worker](ctx, c, "/api/v1/workers", filterQuery(filter))
+			return workers, c.ExplainRole(ctx, err)
+		},
+		table: func(t *table, workers []api.Worker) {
+			t.row("WORKER", t.painted("STATE"), "PARTITIONS", "RECORDS", "BYTES")
+			for i := range workers {
+				w := &workers[i]
+				t.row(w.ID, t.painted(w.State), count(w.Partitions), rate(w.RecordsPerSecond), megabytes(w.BytesPerSecond))
 			}
-			return out.print(stdout, workers, func(t *table) {
-				t.row("WORKER", t.painted("STATE"), "PARTITIONS", "RECORDS", "BYTES")
-				for i := range workers {
-					w := &workers[i]
-					t.row(w.ID, t.painted(w.State), count(w.Partitions), rate(w.RecordsPerSecond), megabytes(w.BytesPerSecond))
-				}
-			})
-		}),
-	}
-	c.flag(cmd)
-	out.flag(cmd)
-	watchable(cmd, &out, stdout)
-	cmd.Flags().StringVar(&filter, "filter", "", "only workers whose name or state contains this text")
-	return cmd
+		},
+	}.command(stdout)
 }
 
 func newWorkersDrain(stdout io.Writer) *cobra.Command {
 	return verb{
 		use: "drain ID", short: "Give all partitions of a worker to the others, and no new ones to it", args: asUsed,
-		do: func(ctx context.Context, c *client, args []string) (string, error) {
-			if err := c.send(ctx, http.MethodPost, workerPath(args[0], "drain"), nil, nil); err != nil {
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			if err := c.Send(ctx, http.MethodPost, workerPath(args[0], "drain"), nil, nil); err != nil {
 				return "", err
 			}
 			return args[0] + ": draining; " + whereTo(ctx, c, args[0]), nil
@@ -59,8 +53,8 @@ func newWorkersDrain(stdout io.Writer) *cobra.Command {
 }
 
 // whereTo says what becomes of the partitions of a worker that drains. While there is no other one they stay, and are mirrored.
-func whereTo(ctx context.Context, c *client, drained string) string {
-	workers, err := getAll[api.Worker](ctx, c, "/api/v1/workers", nil)
+func whereTo(ctx context.Context, c *client.Client, drained string) string {
+	workers, err := client.All[api.Worker](ctx, c, "/api/v1/workers", nil)
 	other := func(w api.Worker) bool {
 		return w.ID != drained && (w.State == api.WorkerActive || w.State == api.WorkerStandby)
 	}
@@ -73,8 +67,8 @@ func whereTo(ctx context.Context, c *client, drained string) string {
 func newWorkersEnable(stdout io.Writer) *cobra.Command {
 	return verb{
 		use: "enable ID", short: "Let a drained worker have its share again", args: asUsed,
-		do: func(ctx context.Context, c *client, args []string) (string, error) {
-			return args[0] + ": enabled; it gets its share again", c.send(ctx, http.MethodPost, workerPath(args[0], "enable"), nil, nil)
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			return args[0] + ": enabled; it gets its share again", c.Send(ctx, http.MethodPost, workerPath(args[0], "enable"), nil, nil)
 		},
 	}.command(stdout)
 }

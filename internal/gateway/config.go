@@ -64,8 +64,8 @@ func DefaultConfig() Config {
 // ConfigError is a setting that cannot be used.
 type ConfigError struct{ Key, Value, Reason string }
 
-// Error names key, value and reason.
-func (e *ConfigError) Error() string { return fmt.Sprintf("%s %q: %s", e.Key, e.Value, e.Reason) }
+// Error names the flag, value and reason.
+func (e *ConfigError) Error() string { return fmt.Sprintf("--%s %q: %s", e.Key, e.Value, e.Reason) }
 
 // Validate reports all faults at once, each a *ConfigError whose key is the name of a flag without its dashes, or one of cluster's.
 func (c Config) Validate() error {

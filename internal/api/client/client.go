@@ -1,0 +1,137 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+)
+
+const (
+	// pageSize is the number of items that All requests at once.
+	pageSize = "1000"
+	// dialTimeout bounds connecting, and again the TLS handshake.
+	dialTimeout = 10 * time.Second
+	// idleTimeout is how long a connection is kept for the next request.
+	idleTimeout = 30 * time.Second
+)
+
+// Config says where the API is and how to authenticate.
+type Config struct {
+	// URL is the scheme, host and port of the API, without a trailing slash.
+	URL string
+	// Token returns the bearer token, or "" for none. It is called for each request, so a rotated token takes effect.
+	Token func() (string, error)
+	// RootCAs verify the server's certificate. If it is nil, the system's authorities do.
+	RootCAs *x509.CertPool
+}
+
+// Client calls one mirror. It is safe for concurrent use.
+type Client struct {
+	cfg  Config
+	http *http.Client
+	log  hclog.Logger
+	wait time.Duration // how long the server may work on a request, in addition to responseTimeout
+}
+
+// New returns a client. It does not connect.
+func New(cfg Config, log hclog.Logger) *Client {
+	return &Client{cfg: cfg, log: log, http: &http.Client{
+		Transport: &http.Transport{
+			Proxy:               http.ProxyFromEnvironment,
+			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+			TLSHandshakeTimeout: dialTimeout,
+			TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cfg.RootCAs},
+			IdleConnTimeout:     idleTimeout,
+		},
+		// do follows redirects, because it must verify their target first.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+}
+
+// Close closes idle connections.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// Waiting returns a client for long requests, such as a long poll. It allows each response d more time.
+func (c *Client) Waiting(d time.Duration) *Client {
+	patient := *c
+	patient.wait = d
+	return &patient
+}
+
+// Get decodes the JSON response into v. An error response is returned as an *Error.
+func (c *Client) Get(ctx context.Context, path string, query url.Values, v any) error {
+	return c.do(ctx, request{method: http.MethodGet, path: path, query: query}, v)
+}
+
+// Send sends body as JSON and decodes the response into v. Both may be nil. An error response wraps an *Error.
+func (c *Client) Send(ctx context.Context, method, path string, body, v any) (err error) {
+	req := request{method: method, path: path}
+	if body != nil {
+		if req.body, err = json.Marshal(body); err != nil {
+			return fmt.Errorf("encode request for %s: %w", path, err)
+		}
+	}
+	return c.ExplainRole(ctx, c.do(ctx, req, v))
+}
+
+// All reads every page of a list.
+func All[T any](ctx context.Context, c *Client, path string, query url.Values) ([]T, error) {
+	q := url.Values{"limit": {pageSize}}
+	maps.Copy(q, query)
+	all := []T{}
+	for {
+		var page api.List[T]
+		if err := c.Get(ctx, path, q, &page); err != nil {
+			return nil, err
+		}
+		if all = append(all, page.Items...); page.Next == "" {
+			return all, nil
+		}
+		q.Set("after", page.Next)
+	}
+}
+
+// ExplainRole adds advice to the error of a request that only a controller serves, if another process received it.
+func (c *Client) ExplainRole(ctx context.Context, err error) error {
+	failed, ok := errors.AsType[*Error](err)
+	if !ok || (failed.Status != http.StatusNotFound && failed.Status != http.StatusMethodNotAllowed) {
+		return err
+	}
+	var status api.Status
+	if c.Get(ctx, "/api/v1/status", nil, &status) != nil {
+		return err
+	}
+	switch {
+	case status.Role == "worker":
+		return fmt.Errorf("this is a worker; ask the controller: %w", err)
+	case status.Role == "standalone" && (failed.Status == http.StatusMethodNotAllowed || strings.HasPrefix(failed.Message, "nothing is at ")):
+		return errors.New("this mirror is one process of its own (standalone); only the controller of a cluster can do that")
+	}
+	return err
+}
+
+// Retriable reports whether a later request may succeed: the mirror is not up yet, has not discovered the topic yet,
+// or a long poll has ended.
+func Retriable(err error) bool {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Status == http.StatusNotFound || e.Status == http.StatusServiceUnavailable || e.Status == http.StatusRequestTimeout
+	}
+	_, network := errors.AsType[interface {
+		error
+		Timeout() bool
+	}](err)
+	return network
+}

@@ -1,0 +1,199 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/redact"
+)
+
+const (
+	// maxResponseBytes bounds what a wrong address can make the client read.
+	maxResponseBytes = 256 << 20
+	// responseTimeout bounds a request that waits for nothing. Servers give up sooner.
+	responseTimeout = time.Minute
+	// maxAttempts is how many addresses one request may reach: a standby, the leader, and a leader that has just replaced it.
+	maxAttempts = 3
+)
+
+type request struct {
+	method, path string
+	query        url.Values
+	body         []byte // JSON; nil for none
+}
+
+type response struct {
+	status    int
+	mediaType string
+	body      []byte
+	redirect  *url.URL // nil unless the response names the leader
+}
+
+// Error is an error response of the API.
+type Error struct {
+	api.Failure
+
+	Status int // the HTTP status code
+}
+
+// Error returns the message, the error code and the status code.
+func (e *Error) Error() string { return fmt.Sprintf("%s (%s, http %d)", e.Message, e.Code, e.Status) }
+
+// do sends a request and decodes the response into v, unless v is nil.
+func (c *Client) do(ctx context.Context, req request, v any) error {
+	body, err := c.follow(ctx, req)
+	if err != nil || v == nil {
+		return err
+	}
+	if err = json.Unmarshal(body, v); err != nil {
+		return fmt.Errorf("decode response of %s: %w", req.path, err)
+	}
+	return nil
+}
+
+// follow returns the body of a successful response. If a standby redirects to the leader, it repeats the request there.
+// The token is sent to the leader only if the leader proves that it has the same token.
+func (c *Client) follow(ctx context.Context, req request) ([]byte, error) {
+	token, err := c.cfg.Token()
+	if err != nil {
+		return nil, err
+	}
+	text := c.cfg.URL + req.path
+	if len(req.query) > 0 {
+		text += "?" + req.query.Encode()
+	}
+	target, err := url.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("request to %s: %w", redact.URL(text), unwrapURL(err))
+	}
+	server := "the mirror at --api " + redact.URL(c.cfg.URL)
+	var withheld error // the reason why the token is not sent to target
+	for range maxAttempts {
+		sent := token
+		if withheld != nil {
+			sent = "" // a leader without a token still accepts the request
+		}
+		got, err := c.exchange(ctx, req, target, sent)
+		if err != nil {
+			return nil, transportError(server, err)
+		}
+		next := got.redirect
+		switch {
+		case next == nil && got.status/100 == 2:
+			return got.body, nil
+		case next == nil && got.status == http.StatusUnauthorized && withheld != nil:
+			return nil, fmt.Errorf("the token was not sent to the leader: %w; if you trust that address, pass it as --api", withheld)
+		case next == nil:
+			return nil, got.asError(target, token)
+		case token != "" && target.Scheme == "https" && next.Scheme != "https":
+			return nil, fmt.Errorf("%s leads to %s: the token is not sent there unencrypted", origin(target), origin(next))
+		}
+		server = fmt.Sprintf("the leader at %s, which %s names", origin(next), origin(target))
+		target = next
+		if withheld = c.verifyLeader(ctx, target, token); withheld != nil && !errors.Is(withheld, api.ErrUnverified) {
+			return nil, transportError(server, withheld)
+		}
+	}
+	return nil, fmt.Errorf("no leader found: %s was the last of %d addresses to redirect; try again", origin(target), maxAttempts)
+}
+
+// verifyLeader checks that the token, if there is one, may be sent to the target of a redirect.
+func (c *Client) verifyLeader(ctx context.Context, leader *url.URL, token string) error {
+	if token == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	return new(api.PeerVerifier).Verify(ctx, c.http.Transport, leader, token, false)
+}
+
+// transportError describes a request without a response, with advice if the connection failed.
+func transportError(server string, err error) error {
+	dial, ok := errors.AsType[*net.OpError](err)
+	if !ok || dial.Op != "dial" {
+		return fmt.Errorf("request to %s: %w", server, err)
+	}
+	err = dial.Err // the address is already in server
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		err = errno
+	}
+	return fmt.Errorf("cannot reach %s: %w; is the controller, or the mirror, running there? try another --api URL", server, err)
+}
+
+// exchange sends one request and reads the whole response.
+func (c *Client) exchange(ctx context.Context, req request, target *url.URL, token string) (response, error) {
+	limit := responseTimeout + c.wait
+	timed, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	r, err := http.NewRequestWithContext(timed, req.method, target.String(), bytes.NewReader(req.body))
+	if err != nil {
+		return response{}, err
+	}
+	if req.body != nil {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	c.log.Debug("request", "method", req.method, "url", withoutUserinfo(target))
+	resp, err := c.http.Do(r)
+	var body []byte
+	if err == nil {
+		body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+		err = errors.Join(err, resp.Body.Close())
+	}
+	switch {
+	case err != nil && ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded):
+		return response{}, fmt.Errorf("no response within %s: %w", limit, unwrapURL(err))
+	case err != nil:
+		return response{}, unwrapURL(err)
+	}
+	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
+	got := response{status: resp.StatusCode, mediaType: kind, body: body}
+	if got.status == http.StatusTemporaryRedirect || got.status == http.StatusPermanentRedirect {
+		if got.redirect, err = resp.Location(); err != nil || got.redirect.Host == "" {
+			return response{}, fmt.Errorf("the redirect (http %d) has an invalid Location %q", got.status, resp.Header.Get("Location"))
+		}
+	}
+	return got, nil
+}
+
+// asError converts an error response into an *Error.
+func (a *response) asError(target *url.URL, token string) error {
+	failed := &Error{Status: a.status}
+	if json.Unmarshal(a.body, &failed.Failure) != nil || failed.Code == "" {
+		failed.Failure = api.Failure{Code: "unexpected", Message: "unexpected response from " + withoutUserinfo(target)}
+		if line, _, _ := strings.Cut(strings.TrimSpace(string(a.body)), "\n"); a.mediaType == "text/plain" && line != "" {
+			failed.Message += ": " + fmt.Sprintf("%.200s", line)
+		}
+	}
+	if a.status == http.StatusUnauthorized && token == "" {
+		failed.Message += "; name the file of the token by --token-file or CAUSEWAY_TOKEN_FILE"
+	}
+	return failed
+}
+
+// origin returns the scheme, host and port of a URL.
+func origin(u *url.URL) string { return u.Scheme + "://" + u.Host }
+
+// withoutUserinfo returns a URL for messages and logs.
+func withoutUserinfo(u *url.URL) string { return origin(u) + u.RequestURI() }
+
+// unwrapURL drops the method and address that net/http puts before a cause; our messages name the address already.
+func unwrapURL(err error) error {
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Err
+	}
+	return err
+}

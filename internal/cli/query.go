@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/redact"
+)
+
+const (
+	watchInterval = 2 * time.Second
+	clearScreen   = "\x1b[H\x1b[2J"
+)
+
+// query is a command that reads a value from the API and prints it as a table, JSON or YAML, once or with --watch.
+type query[T any] struct {
+	use, short string
+	flags      func(set *pflag.FlagSet) // nil if it has none of its own
+	get        func(ctx context.Context, c *client.Client, args []string) (T, error)
+	table      func(t *table, value T)
+}
+
+func (q query[T]) command(stdout io.Writer) *cobra.Command {
+	cmd := &cobra.Command{Use: q.use, Short: q.short, Args: asUsed}
+	var out output
+	out.flag(cmd)
+	watching := cmd.Flags().Bool("watch", false, "show it again every 2 s until interrupted")
+	if q.flags != nil {
+		q.flags(cmd.Flags())
+	}
+	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		show := func() error {
+			value, err := q.get(ctx, c, args)
+			if err != nil {
+				return err
+			}
+			return out.print(stdout, value, func(t *table) { q.table(t, value) })
+		}
+		if !*watching {
+			return show()
+		}
+		watch(ctx, stdout, out, show)
+		return nil
+	})
+	return cmd
+}
+
+// watch calls show at an interval until ctx ends.
+func watch(ctx context.Context, stdout io.Writer, out output, show func() error) {
+	for again := true; again; again = backoff.Sleep(ctx, watchInterval) {
+		if isTerminal(stdout) {
+			fmt.Fprint(stdout, clearScreen)
+		} else if out == "table" { // JSON and YAML are for programs
+			fmt.Fprintf(stdout, "--- %s\n", time.Now().Format(time.RFC3339))
+		}
+		if err := show(); err != nil && ctx.Err() == nil {
+			fmt.Fprintln(stdout, redact.Text(err.Error())) // the mirror may be restarting
+		}
+	}
+}
