@@ -48,8 +48,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int
 			code = exitFault
 		}
 	}()
-	root := newRoot(stdout, stderr) //nolint:contextcheck // cobra carries ctx to the commands
-	tellAllFlags(root, args)
+	root := newRoot(stdout, stderr)           //nolint:contextcheck // cobra carries ctx to the commands
 	root.SetArgs(append([]string{}, args...)) // nil would make cobra look at the process's own arguments
 	return report(root.ExecuteContext(ctx), stderr)
 }
@@ -121,6 +120,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		Version:       program.Version(), // makes --version
 	}
 	root.SetVersionTemplate("causeway " + program.Version() + "  " + program.Revision() + "  " + runtime.Version() + "\n")
+	root.SetFlagErrorFunc(flagError)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	root.AddCommand(

@@ -99,8 +99,6 @@ func (b block) width(most int) int {
 	return total
 }
 
-func shortened(text string) string { return shortenedTo(text, cellWidth) }
-
 // shortenedTo leaves out the middle: names differ at their ends, and partitions have their numbers there.
 func shortenedTo(text string, most int) string {
 	runes := []rune(text)

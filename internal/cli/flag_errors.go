@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+)
+
+// flagError rewrites an error of pflag. It names the flag, and suggests the nearest one for a typo. pflag's own messages
+// repeat the whole argument, which can hold a secret, as in -pSECRET or ---token=SECRET.
+func flagError(cmd *cobra.Command, err error) error {
+	if words := cmd.Flags().Args(); cmd.HasSubCommands() && len(words) > 0 {
+		return knownCommand(cmd, words) // the flags belong to a command whose name is mistyped
+	}
+	if e, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		name := e.GetSpecifiedName()
+		if e.GetSpecifiedShortnames() != "" {
+			return fmt.Errorf("-%s: unknown flag", name)
+		}
+		var known []string
+		cmd.Flags().VisitAll(func(flag *pflag.Flag) { known = append(known, flag.Name) })
+		return fmt.Errorf("--%s: unknown flag%s", name, conf.DidYouMean(name, known, "--"))
+	}
+	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
+		return fmt.Errorf("--%s: needs a value", e.GetFlag().Name)
+	}
+	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		return fault("--"+e.GetFlag().Name, e.GetValue(), reasonOf(e.GetFlag().Value.Type(), e.Unwrap()))
+	}
+	return errors.New("invalid flag syntax: write --NAME, --NAME=VALUE or -X")
+}
+
+// reasonOf replaces the messages of Go's parsers. The program's own value types already give a reason.
+func reasonOf(kind string, err error) string {
+	if errors.Is(err, strconv.ErrRange) {
+		return "is out of range"
+	}
+	switch kind {
+	case "int", "int32", "int64":
+		return "must be a whole number"
+	case "float64":
+		return "must be a number"
+	case "bool":
+		return "must be true or false"
+	case "duration":
+		return "must be a duration such as 30s"
+	default:
+		return withoutValue(err)
+	}
+}
+
+// withoutValue returns the reason of an error without the value, for messages that already quote it.
+func withoutValue(err error) string {
+	if wrong, ok := errors.AsType[*conf.ValueError](err); ok {
+		return wrong.Reason
+	}
+	return err.Error()
+}
