@@ -16,12 +16,19 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// minTLSTimeout is the shortest timeout for a TLS handshake. The client library allows one second for a dial, which is
-// too short for a server that has just started.
-const minTLSTimeout = 3 * time.Second
+const (
+	// maxDialTimeout bounds one attempt to reach a server.
+	maxDialTimeout = 5 * time.Second
+	// minTLSTimeout is the shortest timeout for a TLS handshake. A server that has just started is slow.
+	minTLSTimeout = 3 * time.Second
+	// minHandshakeTimeout is the shortest wait for the connect response, unless the session timeout is very short.
+	minHandshakeTimeout = 500 * time.Millisecond
+	// handshakeShare is the fraction of the read timeout that a server gets for the connect response.
+	handshakeShare = 3
+)
 
 // DialTransport opens a TCP connection to one server and completes the TLS handshake if TLS is configured. It does not
-// authenticate, so it is only suitable for four-letter commands. Sessions use a Dialer.
+// authenticate, so it is only suitable for four-letter commands.
 func (s Security) DialTransport(ctx context.Context, server string, timeout time.Duration) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", server)
 	if err != nil || s.TLS == nil {
@@ -67,81 +74,121 @@ func (s Security) TransportAdvice() string {
 		s.tlsKey()
 }
 
-// Dialer opens the connections of one client. It is safe for concurrent use.
-type Dialer struct {
-	Security Security
-
-	mu  sync.Mutex
-	err error // guarded by mu
+// grant is a server's acceptance of a session.
+type grant struct {
+	session   int64
+	timeout   time.Duration
+	requested time.Time // before the connect request was sent
 }
 
-// Dial returns a connection for the client library. The connection authenticates as soon as the server has granted the
-// session, before the library sees the connect response.
-//
-// The library's own AddAuth is not used. It is queued with other requests, so they can overtake it, and the library
-// forgets the credentials if the first connection is lost before the response.
-func (d *Dialer) Dial(ctx context.Context, server string, timeout time.Duration) (net.Conn, error) {
-	conn, err := d.Security.DialTransport(ctx, server, timeout)
+// dialer opens the connections of one Session.
+type dialer struct {
+	ctx      context.Context //nolint:containedctx // The library passes no context to its dialer.
+	stop     func()          // cancels a dial and prevents new ones; the current connection stays open
+	security Security
+	watches  func() []watchKey
+
+	mu    sync.Mutex
+	grant grant    // guarded by mu; before the first grant it holds the requested timeout
+	conn  net.Conn // guarded by mu; the newest connection
+	err   error    // guarded by mu; the result of the last connection attempt
+}
+
+func newDialer(ctx context.Context, security Security, timeout time.Duration, watches func() []watchKey) *dialer {
+	ctx, stop := context.WithCancel(ctx)
+	return &dialer{ctx: ctx, stop: stop, security: security, watches: watches, grant: grant{timeout: timeout}}
+}
+
+// dial implements zk.Dialer.
+func (d *dialer) dial(_, server string, _ time.Duration) (net.Conn, error) {
+	conn, err := d.security.DialTransport(d.ctx, server, min(d.lastGrant().timeout/3, maxDialTimeout))
 	if err != nil {
-		d.record(err)
+		d.setError(err)
 		return nil, err
 	}
-	return &sessionConn{Conn: conn, dialer: d, server: server}, nil
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.ctx.Err(); err != nil { // closeConn may have run already.
+		_ = conn.Close()
+		return nil, err
+	}
+	d.conn = conn
+	return &serverConn{Conn: conn, dialer: d, server: server, opened: time.Now()}, nil
 }
 
-// Err returns why the last connection attempt failed, or nil if it succeeded. The client library only reports that no
-// server is available.
-func (d *Dialer) Err() error {
+// closeConn closes the newest connection.
+func (d *dialer) closeConn() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.conn != nil {
+		_ = d.conn.Close() // It may be closed already.
+	}
+}
+
+func (d *dialer) lastGrant() grant {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.grant
+}
+
+func (d *dialer) lastError() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.err
 }
 
-// Explain adds the reason for the last failed connection attempt to err.
-func (d *Dialer) Explain(err error) error {
-	if cause := d.Err(); cause != nil {
-		return fmt.Errorf("%w: %w", err, cause)
-	}
-	return err
-}
-
-func (d *Dialer) record(err error) {
-	if errors.Is(err, context.Canceled) || errors.Is(err, net.ErrClosed) {
-		return // The client is shutting down. Keep the error that describes the server.
-	}
+func (d *dialer) setError(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.err = err
+	if d.ctx.Err() == nil { // After the session has ended, keep the error that describes the server.
+		d.err = err
+	}
 }
 
-// sessionConn completes the session handshake in its first Read. The library sends nothing between its connect request
-// and the connect response, and it reads from one goroutine at a time.
-type sessionConn struct {
+// serverConn is one connection. It completes the session handshake in its first Read. The library sends nothing between
+// its connect request and the connect response, and it reads from one goroutine at a time.
+type serverConn struct {
 	net.Conn
 
-	dialer *Dialer
+	dialer *dialer
 	server string
-	reader io.Reader // the connect response, then the connection; nil before the handshake
+	opened time.Time
+	reader io.Reader // the result of the handshake, then the connection; nil before the handshake
 }
 
 // Read implements net.Conn.
-func (c *sessionConn) Read(p []byte) (int, error) {
+func (c *serverConn) Read(p []byte) (int, error) {
 	if c.reader == nil {
-		response, err := c.handshake()
-		c.dialer.record(err)
+		frames, err := c.handshake()
+		c.dialer.setError(err)
 		if err != nil {
 			return 0, err
 		}
-		c.reader = io.MultiReader(bytes.NewReader(response), c.Conn)
+		c.reader = io.MultiReader(bytes.NewReader(frames), c.Conn)
 	}
 	return c.reader.Read(p)
+}
+
+// SetReadDeadline shortens the library's deadline. The library waits for two thirds of the session timeout, which leaves
+// no time to reach another server before work is suspended. It waits ten times longer for the connect response, although
+// a server that is starting accepts connections and never responds to them.
+func (c *serverConn) SetReadDeadline(deadline time.Time) error {
+	timeout := c.dialer.lastGrant().timeout / 2
+	if c.reader == nil {
+		timeout = min(timeout, max(timeout/handshakeShare, minHandshakeTimeout))
+	}
+	if latest := time.Now().Add(timeout); deadline.After(latest) {
+		deadline = latest
+	}
+	return c.Conn.SetReadDeadline(deadline)
 }
 
 // The wire format, from zookeeper.jute. Every frame starts with its length as an int32. A ConnectResponse continues
 // with protocolVersion int32, timeOut int32 and sessionId int64. A ReplyHeader is xid int32, zxid int64 and err int32.
 const (
 	lengthSize      = 4
-	sessionIDOffset = lengthSize + 4 + 4
+	timeoutOffset   = lengthSize + 4
+	sessionIDOffset = timeoutOffset + 4
 	errorCodeOffset = lengthSize + 4 + 8
 	minFrameSize    = 16
 	maxFrameSize    = 1024 // during the handshake; a TLS alert or an HTTP response decodes as a much larger length
@@ -150,9 +197,10 @@ const (
 	opAuth  = 100
 )
 
-// handshake reads the connect response and authenticates. It returns the connect response.
-func (c *sessionConn) handshake() ([]byte, error) {
-	security := c.dialer.Security
+// handshake reads the connect response and authenticates. It returns the frames that the library reads first: the connect
+// response, and an event for every watch. The library's own way to restore watches can miss changes (see DESIGN.md).
+func (c *serverConn) handshake() ([]byte, error) {
+	security := c.dialer.security
 	response, err := readFrame(c.Conn)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil, fmt.Errorf("server %s did not respond to the connect request: %w", c.server, err)
@@ -161,17 +209,46 @@ func (c *sessionConn) handshake() ([]byte, error) {
 		return nil, fmt.Errorf("server %s did not grant a session: %w; the server may have no quorum; %s",
 			c.server, err, security.TransportAdvice())
 	}
-	expired := binary.BigEndian.Uint64(response[sessionIDOffset:]) == 0
-	if security.Digest == nil || expired {
+	session := int64(binary.BigEndian.Uint64(response[sessionIDOffset:]))
+	if session == 0 { // The session has expired.
 		return response, nil
 	}
-	if err := authenticate(c.Conn, security.Digest); err != nil {
-		return nil, fmt.Errorf("digest authentication (%s) with server %s failed: %w", security.authKey(), c.server, err)
+	if security.Digest != nil {
+		if err := authenticate(c.Conn, security.Digest); err != nil {
+			return nil, fmt.Errorf("digest authentication (%s) with server %s failed: %w", security.authKey(), c.server, err)
+		}
+	}
+	timeout := time.Duration(binary.BigEndian.Uint32(response[timeoutOffset:])) * time.Millisecond
+	c.dialer.mu.Lock()
+	c.dialer.grant = grant{session: session, timeout: timeout, requested: c.opened}
+	c.dialer.mu.Unlock()
+	for _, key := range c.dialer.watches() {
+		response = appendWatchEvent(response, key)
 	}
 	return response, nil
 }
 
+// appendWatchEvent appends a WatcherEvent frame: a ReplyHeader whose xid and zxid are -1, then type, state and path.
+func appendWatchEvent(b []byte, key watchKey) []byte {
+	const fixedSize = 4 + 8 + 4 + 4 + 4 + 4
+	kind := zk.EventNodeDataChanged
+	if key.children {
+		kind = zk.EventNodeChildrenChanged
+	}
+	b = binary.BigEndian.AppendUint32(b, uint32(fixedSize+len(key.path)))
+	b = binary.BigEndian.AppendUint32(b, ^uint32(0))
+	b = binary.BigEndian.AppendUint64(b, ^uint64(0))
+	b = binary.BigEndian.AppendUint32(b, 0)
+	b = binary.BigEndian.AppendUint32(b, uint32(kind))
+	b = binary.BigEndian.AppendUint32(b, uint32(zk.StateSyncConnected))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(key.path)))
+	return append(b, key.path...)
+}
+
 // authenticate sends an AuthPacket and waits for the response.
+//
+// The library's own AddAuth is not used. It is queued with other requests, so they can overtake it, and the library
+// forgets the credentials if the first connection is lost before the response.
 func authenticate(conn net.Conn, digest *Digest) error {
 	xid := int32(authXid)
 	request := make([]byte, lengthSize)

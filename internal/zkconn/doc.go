@@ -1,8 +1,13 @@
-// Package zkconn secures connections to ZooKeeper: TLS, digest authentication, and the ACL of the nodes that Causeway
-// creates. Every ZooKeeper client in this module dials through it.
+// Package zkconn is the ZooKeeper client of this module. Helix, the checkpoint store and broker discovery all use it, and
+// no other package imports the client library.
 //
-// A Dialer authenticates each connection before the client library can send a request on it. This also holds after a
-// reconnect and after a session expiry. A Tree finds and closes nodes that were created without authentication.
+// A Session connects to an ensemble and reconnects when the connection is lost. It applies the chroot, TLS, digest
+// authentication and the ACL of new nodes. Its requests take a context and return this package's errors. It also reports
+// why the ensemble is unreachable (Trouble) and for how long it has not responded (Silence).
 //
-// No error and no log line of this package contains a password or its digest.
+// Every connection is authenticated before a request is sent on it, also after a reconnect and after a session expiry.
+// A Tree finds and closes nodes that were created without authentication. No error and no log line of this package
+// contains a password or its digest.
+//
+// DESIGN.md explains the decisions.
 package zkconn

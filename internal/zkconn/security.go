@@ -3,7 +3,6 @@ package zkconn
 import (
 	"cmp"
 	"crypto/tls"
-	"errors"
 	"fmt"
 
 	"github.com/go-zookeeper/zk"
@@ -58,9 +57,9 @@ func (s Security) ACL() []zk.ACL {
 	return acl
 }
 
-// Denied adds the likely cause to err, which reports a NoAuth response from the ensemble at address. ZooKeeper accepts
+// denied adds the likely cause to err, which reports a NoAuth response from the ensemble at address. ZooKeeper accepts
 // any digest credentials when a client connects, so a wrong password first appears as NoAuth on a node.
-func (s Security) Denied(address string, err error) error {
+func (s Security) denied(address string, err error) error {
 	if s.Digest == nil {
 		return fmt.Errorf("%w (NoAuth from ZooKeeper %s for an anonymous client): set %s to credentials that the node's ACL allows",
 			err, address, s.authKey())
@@ -69,24 +68,6 @@ func (s Security) Denied(address string, err error) error {
 		err, address, s.Digest.username, s.authKey())
 }
 
-// AccessDenied reports whether ZooKeeper rejected the credentials, or an ACL rejected a request.
-func AccessDenied(err error) bool {
-	return errors.Is(err, zk.ErrNoAuth) || errors.Is(err, zk.ErrAuthFailed)
-}
-
 func (s Security) authKey() string { return cmp.Or(s.AuthKey, "auth") }
 
 func (s Security) tlsKey() string { return cmp.Or(s.TLSKey, "tls") }
-
-// Exists reports whether a node exists, even if the client may not read it. Recent servers respond to an exists
-// request for such a node with NoAuth.
-//
-// Use it when a create request fails with NoAuth. ZooKeeper checks the parent's ACL first, so it returns NoAuth instead
-// of NodeExists for a node that an administrator created under a read-only parent.
-func Exists(conn *zk.Conn, path string) (bool, error) {
-	found, _, err := conn.Exists(path)
-	if errors.Is(err, zk.ErrNoAuth) {
-		return true, nil
-	}
-	return found, err
-}

@@ -1,89 +1,347 @@
 package zkconn
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"net"
-	"slices"
-	"strings"
+	"fmt"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
-
-	"github.com/causeway-mirror/causeway/internal/zkhosts"
+	"github.com/hashicorp/go-hclog"
 )
 
 const (
-	defaultPort = "2181"
-	// shortSessionTimeout is the session timeout of WithSession.
-	shortSessionTimeout = 10 * time.Second
+	// DefaultSessionTimeout applies if Config.SessionTimeout is 0.
+	DefaultSessionTimeout = 30 * time.Second
+	// heartbeatsPerTimeout keeps Silence short. The library also pings, but it does not report the responses.
+	heartbeatsPerTimeout = 6
+	// firstReport is how long Wait waits before its first report.
+	firstReport = time.Second
+	// reportInterval is the time between two reports that the ensemble is unreachable.
+	reportInterval = 10 * time.Second
 )
 
-// SplitAddress splits "host:port,host:port/chroot". Every server gets a port. The chroot is empty or starts with a slash.
-func SplitAddress(address string) (servers []string, chroot string) {
-	list, chroot, _ := strings.Cut(address, "/")
-	for server := range strings.SplitSeq(list, ",") {
-		server = strings.TrimSpace(server)
-		if _, _, err := net.SplitHostPort(server); err != nil {
-			server = net.JoinHostPort(strings.Trim(server, "[]"), defaultPort)
-		}
-		servers = append(servers, server)
+// Config describes a session.
+type Config struct {
+	// Address lists the servers and an optional chroot: "zk1:2181,zk2:2181/chroot". The default port is 2181.
+	Address  string
+	Security Security
+	// SessionTimeout is the requested timeout. The server may grant a different one.
+	SessionTimeout time.Duration
+	// AbsolutePaths means that the caller's paths already include the chroot.
+	AbsolutePaths bool
+	// Renew continues in a new session after an expiry. It is only safe without ephemeral nodes and watches.
+	Renew bool
+
+	failFast bool // a request fails when no server is reachable, instead of waiting
+}
+
+// Session is a ZooKeeper session. It reconnects as often as necessary. When it expires it ends, and every request fails
+// with ErrExpired, unless Config.Renew is set. It is safe for concurrent use, and concurrent requests are pipelined.
+//
+// A request waits for a connection until its context ends. A read is retried after a lost connection. A write fails with
+// ErrLost instead, because only the caller knows whether it is safe to repeat.
+type Session struct {
+	cfg     Config
+	log     hclog.Logger
+	chroot  string
+	acl     []zk.ACL // of new nodes
+	conn    *zk.Conn
+	dialer  *dialer
+	started time.Time
+
+	lastResponse atomic.Int64 // the start of the last request that got a response, in nanoseconds since started
+	connected    atomic.Bool
+	connections  atomic.Int64
+	established  chan struct{}
+	done         chan struct{}
+	goroutines   sync.WaitGroup
+	lastWarning  time.Time // used only by the library's goroutine
+
+	mu      sync.Mutex
+	grant   grant                 // guarded by mu
+	err     error                 // guarded by mu; why the session ended
+	watches map[watchKey][]*watch // guarded by mu
+}
+
+// Connect starts to connect and returns at once. The caller must call Close. The session outlives ctx.
+func Connect(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error) {
+	if err := ValidateAddress(cfg.Address); err != nil {
+		return nil, err
 	}
-	return servers, strings.TrimSuffix("/"+strings.Trim(chroot, "/"), "/")
-}
-
-// SameEnsemble reports whether every server in address is also listed in trusted. Only then may the credentials for
-// trusted be sent to address. Chroots are ignored.
-func SameEnsemble(address, trusted string) bool {
-	servers, _ := SplitAddress(strings.ToLower(address))
-	known, _ := SplitAddress(strings.ToLower(trusted))
-	return !slices.ContainsFunc(servers, func(server string) bool { return !slices.Contains(known, server) })
-}
-
-// Disconnected reports whether a request failed because the client had no connection.
-func Disconnected(err error) bool {
-	return errors.Is(err, zk.ErrNoServer) || errors.Is(err, zk.ErrConnectionClosed)
-}
-
-// WithSession calls use with a new client and closes the client afterwards. Paths must include the chroot. Requests
-// fail when ctx ends. No goroutine is left when WithSession returns.
-func WithSession(ctx context.Context, address string, security Security, use func(*zk.Conn) error) error {
-	dialing, closeSockets := context.WithCancel(ctx)
-	defer closeSockets()
-	dialer := Dialer{Security: security}
-	dial := func(_, server string, timeout time.Duration) (net.Conn, error) {
-		socket, err := dialer.Dial(dialing, server, timeout)
-		if err == nil {
-			// The library would wait for more than a minute for a server that accepts a connection and never responds.
-			context.AfterFunc(dialing, func() { _ = socket.Close() })
-		}
-		return socket, err
+	ctx = context.WithoutCancel(ctx)
+	s := &Session{
+		cfg: cfg, log: log, acl: cfg.Security.ACL(), started: time.Now(),
+		established: make(chan struct{}), done: make(chan struct{}), watches: map[watchKey][]*watch{},
 	}
-	servers, _ := SplitAddress(address)
-	conn, events, err := zk.Connect(servers, shortSessionTimeout, zk.WithDialer(dial),
-		zk.WithHostProvider(&zkhosts.Hosts{}), zk.WithLogger(discard{}))
+	servers, chroot := SplitAddress(cfg.Address)
+	if !cfg.AbsolutePaths {
+		s.chroot = chroot
+	}
+	timeout := cmp.Or(cfg.SessionTimeout, DefaultSessionTimeout)
+	s.dialer = newDialer(ctx, cfg.Security, timeout, s.watchKeys)
+	conn, events, err := zk.Connect(servers, timeout, zk.WithDialer(s.dialer.dial), zk.WithHostProvider(&hosts{}),
+		zk.WithEventCallback(s.handleEvent), zk.WithLogger(debugLogger{log}), zk.WithLogInfo(false))
 	if err != nil {
+		s.dialer.stop()
+		return nil, fmt.Errorf("connect to zookeeper %s: %w", cfg.Address, err)
+	}
+	s.conn = conn
+	s.goroutines.Go(func() {
+		for open := true; open; { // The library closes the channel when its goroutines have ended.
+			_, open = <-events
+		}
+	})
+	s.goroutines.Go(func() { s.heartbeat(ctx) })
+	return s, nil
+}
+
+// Wait returns when the session is established or ctx ends. Meanwhile it periodically calls report, if that is not nil,
+// with the result of Trouble.
+func (s *Session) Wait(ctx context.Context, report func(error)) error {
+	for delay := firstReport; ; delay = reportInterval {
+		select {
+		case <-s.established:
+			return nil
+		case <-ctx.Done():
+			return fmt.Errorf("connect to zookeeper %s: %w", s.cfg.Address, s.explain(ctx.Err()))
+		case <-time.After(delay):
+			if report != nil {
+				report(s.Trouble())
+			}
+		}
+	}
+}
+
+// formatSessionID formats a session ID as Java does: the unsigned number in lower-case hex.
+func formatSessionID(id int64) string { return strconv.FormatUint(uint64(id), 16) }
+
+// ID returns the ID of an established session, in the format that Helix stores.
+func (s *Session) ID() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return formatSessionID(s.grant.session)
+}
+
+// Timeout returns the timeout that the server granted to an established session.
+func (s *Session) Timeout() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.grant.timeout
+}
+
+// Chroot returns the prefix that is added to every path. It is empty or starts with a slash.
+func (s *Session) Chroot() string { return s.chroot }
+
+// Done is closed when the session has ended.
+func (s *Session) Done() <-chan struct{} { return s.done }
+
+// Err returns ErrExpired or ErrClosed when the session has ended, and nil before that.
+func (s *Session) Err() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.err
+}
+
+// Connected reports whether the session has a connection that is not known to be broken.
+func (s *Session) Connected() bool { return s.connected.Load() }
+
+// Trouble returns why the last connection attempt failed, or nil if it succeeded.
+func (s *Session) Trouble() error { return s.dialer.lastError() }
+
+// Links counts the session's connections. If two calls return the same number, there was no reconnect between them.
+func (s *Session) Links() int64 { return s.connections.Load() }
+
+// Silence returns the time since the start of the last request that got a response. The session cannot have expired
+// while this is shorter than Timeout, because the server restarted its timer when that request arrived.
+func (s *Session) Silence() time.Duration {
+	return time.Since(s.started) - time.Duration(s.lastResponse.Load())
+}
+
+// SilenceLimit is the silence after which work that depends on the session must stop, so that it stops before the expiry.
+func (s *Session) SilenceLimit() time.Duration { return s.Timeout() * 2 / 3 }
+
+// Close ends the session and waits for its goroutines. A reachable server deletes the ephemeral nodes at once. Otherwise
+// Close takes a few seconds, and the nodes remain until the session expires. Close may be called more than once.
+func (s *Session) Close() {
+	s.end(ErrClosed)
+	s.conn.Close()
+	s.dialer.closeConn() // The library would wait for an unresponsive server.
+	s.goroutines.Wait()
+}
+
+// end ends the session. Only the first call has an effect.
+func (s *Session) end(cause error) {
+	s.dialer.stop() // This comes first, or the library would start a new session and send the queued requests in it.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err != nil {
+		return
+	}
+	s.err = cause
+	clear(s.watches)
+	s.connected.Store(false)
+	close(s.done)
+}
+
+// handleEvent runs on the library's goroutine and must not block.
+func (s *Session) handleEvent(e zk.Event) {
+	if e.Type != zk.EventSession {
+		s.notify(e)
+		return
+	}
+	switch e.State { //nolint:exhaustive // The other states are intermediate.
+	case zk.StateConnecting:
+		if err := s.Trouble(); err != nil && s.Err() == nil && time.Since(s.lastWarning) >= reportInterval {
+			s.lastWarning = time.Now()
+			s.log.Warn("failed to connect to ZooKeeper; retrying", "zookeeper", s.cfg.Address, "error", err)
+		}
+	case zk.StateHasSession:
+		s.handleGrant(s.dialer.lastGrant())
+	case zk.StateDisconnected:
+		if s.connected.Swap(false) {
+			s.log.Info("zookeeper connection lost", "session", s.ID(), "server", e.Server)
+		}
+	case zk.StateExpired:
+		s.log.Warn("zookeeper session expired", "session", s.ID())
+		if !s.cfg.Renew {
+			s.end(ErrExpired)
+		}
+	}
+}
+
+// handleGrant records that a server has accepted the session on a new connection.
+func (s *Session) handleGrant(g grant) {
+	s.mu.Lock()
+	previous := s.grant.session
+	if previous == 0 || s.cfg.Renew {
+		s.grant = g
+	}
+	s.mu.Unlock()
+	if previous != 0 && previous != g.session && !s.cfg.Renew {
+		s.end(ErrExpired) // The stopped dialer should prevent this. No write may be sent in a different session.
+		return
+	}
+	s.recordResponse(g.requested)
+	s.connections.Add(1)
+	s.connected.Store(true)
+	if previous != g.session {
+		s.log.Info("zookeeper session established", "session", s.ID(), "timeout", g.timeout.String())
+	}
+	if previous == 0 {
+		close(s.established)
+	}
+}
+
+// heartbeat sends small requests until the session ends, so that Silence stays short while the server responds.
+func (s *Session) heartbeat(ctx context.Context) {
+	select {
+	case <-s.established:
+	case <-s.done:
+		return
+	}
+	interval := s.Timeout() / heartbeatsPerTimeout
+	// The interval counts from the start of a request. A request that waited for a reconnect is followed by the next at once.
+	for start := time.Now(); ; {
+		select {
+		case <-s.done:
+			return
+		case <-time.After(interval - time.Since(start)):
+		}
+		start = time.Now()
+		_ = s.once(ctx, func() error { // Silence reports a failure.
+			_, _, err := s.conn.Exists(s.full("/"))
+			return err
+		})
+	}
+}
+
+// recordResponse records that the request that started at start got a response.
+func (s *Session) recordResponse(start time.Time) {
+	at := int64(start.Sub(s.started))
+	for {
+		old := s.lastResponse.Load()
+		if at <= old || s.lastResponse.CompareAndSwap(old, at) {
+			return
+		}
+	}
+}
+
+// full prepends the chroot to a path.
+func (s *Session) full(path string) string {
+	if s.chroot != "" && path == "/" {
+		return s.chroot
+	}
+	return s.chroot + path
+}
+
+// once sends one request. The library has no contexts, so the request may still be applied after ctx ends.
+func (s *Session) once(ctx context.Context, call func() error) error {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	stop := context.AfterFunc(ctx, conn.Close)
-	err = use(conn)
-	stop()
-	switch {
-	case err != nil && ctx.Err() != nil:
-		err = dialer.Explain(ctx.Err())
-	case Disconnected(err):
-		err = dialer.Explain(err)
+	result, start := make(chan error, 1), time.Now()
+	s.mu.Lock()
+	if s.err == nil { // The lock ensures that Close waits for this goroutine.
+		s.goroutines.Go(func() {
+			err := translate(call())
+			if err == nil || IsResponse(err) {
+				s.recordResponse(start)
+			}
+			result <- err
+		})
 	}
-	conn.Close()
-	closeSockets()
-	for open := true; open; { // The library closes the channel when its goroutines have ended.
-		_, open = <-events
+	s.mu.Unlock()
+	select {
+	case err := <-result:
+		if errors.Is(err, ErrLost) {
+			return cmp.Or(s.Err(), err)
+		}
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-s.done:
+		return s.Err()
+	}
+}
+
+// do sends a request. It retries if the request was not sent, or if the request is idempotent and its response was lost.
+func (s *Session) do(ctx context.Context, op, path string, idempotent bool, call func() error) error {
+	for {
+		err := s.once(ctx, call)
+		retriable := errors.Is(err, errUnreachable) || idempotent && errors.Is(err, ErrLost)
+		switch {
+		case err == nil:
+			return nil
+		case retriable && !s.cfg.failFast:
+			continue
+		case errors.Is(err, ErrDenied):
+			err = s.cfg.Security.denied(s.cfg.Address, err)
+		case retriable, errors.Is(err, context.DeadlineExceeded):
+			err = s.explain(err)
+		}
+		return &OpError{Op: op, Path: path, Err: err}
+	}
+}
+
+// explain adds the cause of the last failed connection attempt to err. The library only reports that it has no server.
+func (s *Session) explain(err error) error {
+	if cause := s.Trouble(); cause != nil {
+		return fmt.Errorf("%w: %w", err, cause)
 	}
 	return err
 }
 
-// discard drops the library's log lines. WithSession returns the errors.
-type discard struct{}
+// debugLogger logs the library's messages, which repeat every second during an outage, at debug level.
+type debugLogger struct{ log hclog.Logger }
 
 // Printf implements zk.Logger.
-func (discard) Printf(string, ...any) {}
+func (l debugLogger) Printf(format string, args ...any) {
+	if l.log.IsDebug() {
+		l.log.Debug("zookeeper client", "message", fmt.Sprintf(format, args...))
+	}
+}

@@ -12,11 +12,8 @@ import (
 	"sync"
 
 	"github.com/go-zookeeper/zk"
-	"golang.org/x/sync/errgroup"
+	"github.com/hashicorp/go-hclog"
 )
-
-// concurrentRequests is the number of requests that a walk keeps in flight.
-const concurrentRequests = 64
 
 // AllNodes is the limit that makes Inspect visit every node.
 const AllNodes = math.MaxInt
@@ -63,16 +60,16 @@ type Report struct {
 }
 
 // Inspect checks that the credentials can write to the tree, and lists its open nodes. It changes nothing. It walks
-// breadth-first and stops after limit nodes. The error matches zk.ErrNoAuth if access to a node is denied.
+// breadth-first and stops after limit nodes. The error matches ErrDenied if access to a node is denied.
 func (t Tree) Inspect(ctx context.Context, limit int) (Report, error) {
-	w := walker{Tree: t}
-	err := WithSession(ctx, t.Address, t.Security, func(conn *zk.Conn) error {
-		w.conn = conn
-		if err := w.probe(); err != nil {
-			return err
-		}
-		return w.walk(limit)
-	})
+	w, err := t.newWalker(ctx)
+	if err != nil {
+		return Report{}, err
+	}
+	defer w.session.Close()
+	if err = w.probe(ctx); err == nil {
+		err = w.walk(ctx, limit)
+	}
 	return w.report, err
 }
 
@@ -82,16 +79,19 @@ func (t Tree) Secure(ctx context.Context, oldPassword string) (Report, error) {
 	if t.Security.Digest == nil {
 		return Report{}, fmt.Errorf("%s is not set", t.Security.authKey())
 	}
-	w := walker{Tree: t, update: true}
-	err := WithSession(ctx, t.Address, t.Security, func(conn *zk.Conn) error {
-		w.conn = conn
-		if oldPassword != "" {
-			if err := conn.AddAuth(schemeDigest, NewDigest(t.Security.Digest.username, oldPassword).credentials()); err != nil {
-				return err
-			}
-		}
-		return w.walk(AllNodes)
-	})
+	w, err := t.newWalker(ctx)
+	if err != nil {
+		return Report{}, err
+	}
+	defer w.session.Close()
+	w.update = true
+	if oldPassword != "" {
+		old := NewDigest(t.Security.Digest.username, oldPassword).credentials()
+		err = w.session.do(ctx, "authenticate for", t.Path, true, func() error { return w.session.conn.AddAuth(schemeDigest, old) })
+	}
+	if err == nil {
+		err = w.walk(ctx, AllNodes)
+	}
 	return w.report, err
 }
 
@@ -99,49 +99,51 @@ func (t Tree) Secure(ctx context.Context, oldPassword string) (Report, error) {
 type walker struct {
 	Tree
 
-	conn   *zk.Conn
-	update bool // replace ACLs
+	session *Session
+	update  bool // replace ACLs
 
 	mu     sync.Mutex
 	report Report // guarded by mu
 }
 
-// failed adds the operation and the node to an error. A node that was deleted during the walk is not an error.
-func (w *walker) failed(op, node string, err error) error {
-	switch {
-	case err == nil, errors.Is(err, zk.ErrNoNode):
+func (t Tree) newWalker(ctx context.Context) (*walker, error) {
+	cfg := Config{Address: t.Address, Security: t.Security, AbsolutePaths: true, failFast: true}
+	session, err := Connect(ctx, cfg, hclog.NewNullLogger())
+	return &walker{Tree: t, session: session}, err
+}
+
+// ignoreDeleted drops the error for a node that was deleted during the walk.
+func ignoreDeleted(err error) error {
+	if errors.Is(err, ErrNotFound) {
 		return nil
-	case errors.Is(err, zk.ErrNoAuth):
-		err = w.Security.Denied(w.Address, err)
 	}
-	return fmt.Errorf("%s %s: %w", op, node, err)
+	return err
 }
 
 // probe checks that the client may create a node in the tree or, if the tree does not exist yet, in its closest
 // ancestor. The transaction always fails, because a new node has version 0. The error shows which step failed.
-func (w *walker) probe() error {
+func (w *walker) probe(ctx context.Context) error {
 	for parent := w.Path; ; parent = path.Dir(parent) {
 		node := path.Join(parent, "causeway-access-check")
-		_, err := w.conn.Multi(&zk.CreateRequest{Path: node, Acl: w.Security.ACL()}, &zk.CheckVersionRequest{Path: node, Version: 1})
-		switch {
-		case errors.Is(err, zk.ErrBadVersion):
+		switch err := w.session.Multi(ctx, CreateOp(node, nil), CheckOp(node, 1)); {
+		case err == nil, errors.Is(err, ErrBadVersion):
 			return nil
-		case !errors.Is(err, zk.ErrNoNode) || parent == "/":
-			return w.failed("check write access to", parent, err)
+		case !errors.Is(err, ErrNotFound) || parent == "/":
+			return &OpError{Op: "check write access to", Path: parent, Err: errors.Unwrap(err)}
 		}
 	}
 }
 
 // walk visits parents before it lists their children. When Secure has closed a parent, an anonymous client can no
 // longer add a child that the walk would miss. A node that denies access is an error, but the other nodes are still visited.
-func (w *walker) walk(limit int) error {
+func (w *walker) walk(ctx context.Context, limit int) error {
 	var denied error
 	for ancestor := path.Dir(w.Path); ancestor != "/"; ancestor = path.Dir(ancestor) {
-		exclusive, err := w.exclusive(ancestor)
+		exclusive, err := w.exclusive(ctx, ancestor)
 		if err == nil && exclusive {
-			err = w.visit(ancestor)
+			err = w.visit(ctx, ancestor)
 		}
-		if err != nil && !errors.Is(err, zk.ErrNoAuth) { // An ancestor that denies access belongs to an administrator.
+		if err != nil && !errors.Is(err, ErrDenied) { // An ancestor that denies access belongs to an administrator.
 			return err
 		}
 	}
@@ -149,20 +151,18 @@ func (w *walker) walk(limit int) error {
 		level = level[:min(len(level), limit)]
 		limit -= len(level)
 		children := make([][]string, len(level))
-		var group errgroup.Group
-		group.SetLimit(concurrentRequests)
-		for i, node := range level {
-			group.Go(func() (err error) {
-				if err = w.visit(node); err == nil {
-					children[i], err = w.children(node)
-				}
+		errs := make([]error, len(level))
+		_ = w.session.Each(ctx, len(level), func(ctx context.Context, i int) error { // One failed node must not stop the others.
+			if errs[i] = w.visit(ctx, level[i]); errs[i] == nil {
+				children[i], errs[i] = w.children(ctx, level[i])
+			}
+			return nil
+		})
+		for _, err := range errs {
+			if err != nil && !errors.Is(err, ErrDenied) {
 				return err
-			})
-		}
-		if err := group.Wait(); errors.Is(err, zk.ErrNoAuth) {
+			}
 			denied = cmp.Or(denied, err)
-		} else if err != nil {
-			return err
 		}
 		level = slices.Concat(children...)
 	}
@@ -171,25 +171,25 @@ func (w *walker) walk(limit int) error {
 }
 
 // children returns the full paths of a node's children.
-func (w *walker) children(node string) ([]string, error) {
-	names, _, err := w.conn.Children(node)
+func (w *walker) children(ctx context.Context, node string) ([]string, error) {
+	names, err := w.session.Children(ctx, node, nil)
 	for i, name := range names {
 		names[i] = node + "/" + name
 	}
-	return names, w.failed("list the children of", node, err)
+	return names, ignoreDeleted(err)
 }
 
 // exclusive reports whether a node contains nothing but the route's trees.
-func (w *walker) exclusive(node string) (bool, error) {
+func (w *walker) exclusive(ctx context.Context, node string) (bool, error) {
 	if node == w.Path || node == w.Sibling {
 		return true, nil
 	}
 	if !strings.HasPrefix(w.Path, node+"/") && !strings.HasPrefix(w.Sibling, node+"/") {
 		return false, nil
 	}
-	children, err := w.children(node)
+	children, err := w.children(ctx, node)
 	for _, child := range children {
-		if exclusive, err := w.exclusive(child); !exclusive {
+		if exclusive, err := w.exclusive(ctx, child); !exclusive {
 			return false, err
 		}
 	}
@@ -197,10 +197,14 @@ func (w *walker) exclusive(node string) (bool, error) {
 }
 
 // visit reads the ACL of one node, and replaces it if the walk updates ACLs.
-func (w *walker) visit(node string) error {
-	acl, _, err := w.conn.GetACL(node)
+func (w *walker) visit(ctx context.Context, node string) error {
+	var acl []zk.ACL
+	err := w.session.do(ctx, "read the ACL of", node, true, func() (err error) {
+		acl, _, err = w.session.conn.GetACL(node)
+		return err
+	})
 	if err != nil {
-		return w.failed("read the ACL of", node, err)
+		return ignoreDeleted(err)
 	}
 	allowed := anonymousPermissions(w.Security.ACL())
 	if len(node) < len(w.Path) {
@@ -210,8 +214,12 @@ func (w *walker) visit(node string) error {
 	if w.update {
 		next := w.secured(acl)
 		if changed = !slices.Equal(acl, next); changed {
-			if _, err := w.conn.SetACL(node, next, -1); err != nil {
-				return w.failed("set the ACL of", node, err)
+			err := w.session.do(ctx, "set the ACL of", node, true, func() error {
+				_, err := w.session.conn.SetACL(node, next, AnyVersion)
+				return err
+			})
+			if err != nil {
+				return ignoreDeleted(err)
 			}
 		}
 	}

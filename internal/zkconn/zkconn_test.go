@@ -1,21 +1,18 @@
-package zkconn_test
+package zkconn
 
 import (
-	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
-	"net"
 	"path"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-zookeeper/zk"
-	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/testkit"
-	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -23,23 +20,14 @@ func TestMain(m *testing.M) { kafkatest.Main(m) }
 
 const deadline = 30 * time.Second
 
-func user(password string) zkconn.Security {
-	return zkconn.Security{Digest: zkconn.NewDigest("mirror", password), AuthKey: "coordination.auth", TLSKey: "coordination.tls"}
+func user(password string) Security {
+	return Security{Digest: NewDigest("mirror", password), AuthKey: "coordination.auth", TLSKey: "coordination.tls"}
 }
 
 // connect returns a client that has a session.
-func connect(t *testing.T, server string, security zkconn.Security, sessionTimeout time.Duration) *zk.Conn {
+func connect(t *testing.T, server string, security Security, sessionTimeout time.Duration) *zk.Conn {
 	t.Helper()
-	dialer := &zkconn.Dialer{Security: security}
-	dial := func(_, server string, timeout time.Duration) (net.Conn, error) {
-		return dialer.Dial(context.Background(), server, timeout)
-	}
-	conn, _, err := zk.Connect([]string{server}, sessionTimeout, zk.WithDialer(dial),
-		zk.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
-	require.NoError(t, err)
-	t.Cleanup(conn.Close)
-	require.Eventually(t, func() bool { return conn.State() == zk.StateHasSession }, deadline, 10*time.Millisecond)
-	return conn
+	return open(t, Config{Address: server, Security: security, SessionTimeout: sessionTimeout, Renew: true}).conn
 }
 
 func create(t *testing.T, conn *zk.Conn, acl []zk.ACL, nodes ...string) {
@@ -86,15 +74,15 @@ func TestOpenNodesAreReportedAndClosed(t *testing.T) {
 	t.Parallel()
 	z := kafkatest.SharedZooKeeper(t)
 	chroot := "/" + t.Name()
-	anonymous := connect(t, z.Addr(), zkconn.Security{}, time.Minute)
+	anonymous := connect(t, z.Addr(), Security{}, time.Minute)
 	ours := []string{chroot + "/consumers/g", chroot + "/consumers/g/offsets", chroot + "/consumers/g/offsets/t"}
 	shared := []string{chroot, chroot + "/consumers", chroot + "/consumers/other"}
 	create(t, anonymous, zk.WorldACL(zk.PermAll), append(shared, ours...)...)
 	_, err := anonymous.SetACL(ours[2], append(zk.WorldACL(zk.PermAll), zk.DigestACL(zk.PermAll, "intruder", "x")...), -1)
 	require.NoError(t, err)
-	tree := zkconn.OffsetsTree(z.Addr()+chroot, user("old"), "g")
+	tree := OffsetsTree(z.Addr()+chroot, user("old"), "g")
 	inspect := func() []string {
-		report, err := tree.Inspect(t.Context(), zkconn.AllNodes)
+		report, err := tree.Inspect(t.Context(), AllNodes)
 		require.NoError(t, err)
 		return report.Open
 	}
@@ -120,8 +108,8 @@ func TestOpenNodesAreReportedAndClosed(t *testing.T) {
 	}
 
 	tree.Security = user("new")
-	_, err = tree.Inspect(t.Context(), zkconn.AllNodes)
-	require.ErrorIs(t, err, zk.ErrNoAuth, "a wrong password is detected although the nodes are readable")
+	_, err = tree.Inspect(t.Context(), AllNodes)
+	require.ErrorIs(t, err, ErrDenied, "a wrong password is detected although the nodes are readable")
 	require.Equal(t, len(ours), secure("old"))
 	require.Zero(t, secure(""))
 	require.Empty(t, inspect())
@@ -136,11 +124,11 @@ func TestOpenNodesAreReportedAndClosed(t *testing.T) {
 func TestForeignNodeDoesNotLeaveTheOthersOpen(t *testing.T) {
 	t.Parallel()
 	z, root := kafkatest.SharedZooKeeper(t), "/"+t.Name()
-	anonymous := connect(t, z.Addr(), zkconn.Security{}, time.Minute)
+	anonymous := connect(t, z.Addr(), Security{}, time.Minute)
 	create(t, anonymous, zk.WorldACL(zk.PermAll), root, root+"/a", root+"/a/b")
 	create(t, anonymous, zk.DigestACL(zk.PermAll, "intruder", "x"), root+"/foreign")
-	_, err := zkconn.HelixTree(z.Addr(), user("s3cret"), t.Name()).Secure(t.Context(), "")
-	require.ErrorIs(t, err, zk.ErrNoAuth)
+	_, err := HelixTree(z.Addr(), user("s3cret"), t.Name()).Secure(t.Context(), "")
+	require.ErrorIs(t, err, ErrDenied)
 	require.ErrorContains(t, err, root+"/foreign")
 	_, _, err = anonymous.Get(root + "/a/b")
 	require.ErrorIs(t, err, zk.ErrNoAuth)
@@ -152,7 +140,7 @@ func TestTLSMismatchNamesTheServerAndTheKey(t *testing.T) {
 	pair, err := tls.LoadX509KeyPair(z.Authority.Files(t, "client"))
 	require.NoError(t, err)
 	valid := &tls.Config{RootCAs: z.Authority.Pool(), Certificates: []tls.Certificate{pair}}
-	secured := func(cfg *tls.Config) zkconn.Security {
+	secured := func(cfg *tls.Config) Security {
 		security := user("s3cret")
 		if cfg != nil {
 			security.TLS = func() (*tls.Config, error) { return cfg.Clone(), nil }
@@ -170,9 +158,9 @@ func TestTLSMismatchNamesTheServerAndTheKey(t *testing.T) {
 		"wrong server name":         {z.SecureAddr, &tls.Config{RootCAs: valid.RootCAs, Certificates: valid.Certificates, ServerName: "other"}},
 		"no client certificate":     {z.SecureAddr, &tls.Config{RootCAs: valid.RootCAs}},
 	} {
-		_, err := zkconn.HelixTree(tc.server, secured(tc.tls), "closed").Inspect(t.Context(), 1)
+		_, err := HelixTree(tc.server, secured(tc.tls), "closed").Inspect(t.Context(), 1)
 		t.Log(name, err)
-		require.True(t, zkconn.Disconnected(err), "%s: %v", name, err)
+		require.True(t, errors.Is(err, errUnreachable), "%s: %v", name, err)
 		require.ErrorContains(t, err, tc.server, name)
 		require.ErrorContains(t, err, "coordination.tls", name)
 	}
@@ -185,8 +173,8 @@ func TestTLSMismatchNamesTheServerAndTheKey(t *testing.T) {
 func TestSecurityNeverPrintsThePassword(t *testing.T) {
 	t.Parallel()
 	security := user("s3cret")
-	nested := struct{ hidden zkconn.Security }{security}
-	text := fmt.Sprintf("%v %+v %#v %s %+v %v", security, security, security, security.Digest, nested, security.Denied("zk:2181", zk.ErrNoAuth))
+	nested := struct{ hidden Security }{security}
+	text := fmt.Sprintf("%v %+v %#v %s %+v %v", security, security, security, security.Digest, nested, security.denied("zk:2181", zk.ErrNoAuth))
 	require.NotContains(t, text, "s3cret")
 	require.NotContains(t, text, strings.TrimPrefix(security.ACL()[0].ID, "mirror:"))
 }

@@ -3,15 +3,11 @@ package zk
 import (
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
-
-// defaultPort is ZooKeeper's client port.
-const defaultPort = "2181"
 
 // leastSession is the shortest session timeout that makes sense: the library waits a second before it connects again.
 const leastSession = 2 * time.Second
@@ -25,7 +21,7 @@ type Config struct {
 	Security zkconn.Security
 	// Group is the consumer group under whose name uReplicator keeps the route's offsets.
 	Group string
-	// SessionTimeout is asked of ZooKeeper; two thirds of it without an answer are a lost connection.
+	// SessionTimeout is asked of ZooKeeper; half of it without a response is a lost connection.
 	SessionTimeout time.Duration
 	// Timeout is how long an operation waits for ZooKeeper, be it for an answer or until it is back, before it is offsets.ErrUnavailable.
 	Timeout time.Duration
@@ -33,14 +29,14 @@ type Config struct {
 
 // DefaultConfig lacks the address and the group.
 func DefaultConfig() Config {
-	return Config{SessionTimeout: 30 * time.Second, Timeout: 10 * time.Second}
+	return Config{SessionTimeout: zkconn.DefaultSessionTimeout, Timeout: 10 * time.Second}
 }
 
 // Validate reports all faults at once.
 func (c Config) Validate() error {
 	var faults []error
-	if _, _, err := c.servers(); err != nil {
-		faults = append(faults, fmt.Errorf("zookeeper: %w", err))
+	if err := zkconn.ValidateAddress(c.Address); err != nil {
+		faults = append(faults, err)
 	}
 	if c.Group == "" || strings.Contains(c.Group, "/") || c.Group == "." || c.Group == ".." {
 		faults = append(faults, fmt.Errorf("group: %q, must be a name without a slash", c.Group))
@@ -52,34 +48,4 @@ func (c Config) Validate() error {
 		faults = append(faults, fmt.Errorf("timeout: %v, must be more than 0", c.Timeout))
 	}
 	return errors.Join(faults...)
-}
-
-// servers splits the address into host:port each and the chroot, which is empty or begins with a slash.
-func (c Config) servers() (servers []string, chroot string, err error) {
-	list, below, _ := strings.Cut(c.Address, "/")
-	for s := range strings.SplitSeq(list, ",") {
-		s = strings.TrimSpace(s)
-		if s == "" {
-			return nil, "", fmt.Errorf("%q has a server without a name", c.Address)
-		}
-		host, _, err := net.SplitHostPort(s)
-		if err != nil {
-			host, s = s, net.JoinHostPort(strings.Trim(s, "[]"), defaultPort)
-			_, _, err = net.SplitHostPort(s)
-		}
-		if err != nil || host == "" {
-			return nil, "", fmt.Errorf("%q has a server without a name", c.Address)
-		}
-		servers = append(servers, s)
-	}
-	for name := range strings.SplitSeq(strings.TrimSuffix(below, "/"), "/") {
-		switch {
-		case name == "" && chroot == "" && strings.Trim(below, "/") == "":
-		case name == "" || name == "." || name == "..":
-			return nil, "", fmt.Errorf("%q has a chroot that is no path", c.Address)
-		default:
-			chroot += "/" + name
-		}
-	}
-	return servers, chroot, nil
 }

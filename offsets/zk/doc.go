@@ -10,8 +10,8 @@
 // A write whose answer was lost is read back before it counts as a rival's. Reads are preceded by a sync, so that a server that lags behind
 // its leader does not answer with the past.
 //
-// Goroutines: those of the library's connection and one per unanswered request; Close ends them and waits for them. No type of the library
-// leaves the package. It must not import anything of this module but offsets, route and internal.
+// Package zkconn provides the connection; Close ends its goroutines and waits for them. This package
+// must not import anything of this module but offsets, route and internal.
 //
 // docs/formats.md draws the nodes.
 package zk

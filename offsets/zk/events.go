@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	zookeeper "github.com/go-zookeeper/zk"
-
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -22,18 +20,16 @@ func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 	if !json.Valid(event) {
 		return errors.New("save event: not JSON")
 	}
-	return s.session.retry(ctx, "save event", func(ctx context.Context) error {
+	return s.retry(ctx, "save event", func(ctx context.Context) error {
 		if err := s.makeParents(ctx, s.at.events()); err != nil {
 			return err
 		}
-		path, err := call(ctx, s.session, func(c *zookeeper.Conn) (string, error) {
-			return c.Create(s.at.events()+"/"+eventPrefix, event, zookeeper.FlagSequence, s.session.acl)
-		})
+		path, err := s.session.CreateSequential(ctx, s.at.events()+"/"+eventPrefix, event)
 		if rivalry(err) {
 			s.parents.forget() // one of them was removed
 		}
 		if err != nil {
-			return fmt.Errorf("create a node in %s: %w", s.at.events(), err)
+			return err
 		}
 		s.trim(ctx, path)
 		return nil
@@ -53,8 +49,7 @@ func (s *Store) trim(ctx context.Context, newest string) {
 		}
 	})
 	for _, name := range drop {
-		_, err := call(ctx, s.session, func(c *zookeeper.Conn) (struct{}, error) { return struct{}{}, c.Delete(s.at.events()+"/"+name, -1) })
-		if err != nil && !errors.Is(err, zookeeper.ErrNoNode) {
+		if err := s.session.DeleteIfExists(ctx, s.at.events()+"/"+name); err != nil {
 			s.log.Debug("an old event stays", "name", name, "err", err)
 			return
 		}
@@ -65,7 +60,6 @@ func (s *Store) trim(ctx context.Context, newest string) {
 func (s *Store) eventNames(ctx context.Context) ([]string, error) {
 	names, err := s.children(ctx, s.at.events())
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, eventPrefix) })
-	slices.Sort(names)
 	return names, err
 }
 
@@ -78,7 +72,7 @@ func (s *Store) Events(ctx context.Context) ([][]byte, error) {
 // EventsAfter reads the kept events that were appended after a mark ("" means all), oldest first, and gives the mark of the newest. Asking again
 // for what is new costs one read.
 func (s *Store) EventsAfter(ctx context.Context, mark string) (found [][]byte, next string, err error) {
-	err = s.session.read(ctx, "load events", func(ctx context.Context) error {
+	err = s.read(ctx, "load events", func(ctx context.Context) error {
 		found, next = nil, mark
 		if err := s.sync(ctx); err != nil {
 			return err
@@ -97,7 +91,7 @@ func (s *Store) EventsAfter(ctx context.Context, mark string) (found [][]byte, n
 		}
 		names = names[first:]
 		nodes := make([]node, len(names))
-		err = each(ctx, len(names), func(ctx context.Context, i int) (err error) {
+		err = s.session.Each(ctx, len(names), func(ctx context.Context, i int) (err error) {
 			nodes[i], err = s.get(ctx, s.at.events()+"/"+names[i])
 			return err
 		})

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
@@ -236,7 +237,7 @@ func TestNodeWithAForeignACLHaltsItsPartitionAlone(t *testing.T) {
 				var conflict *offsets.ConflictError
 				require.ErrorAs(t, err, &conflict, path)
 				require.Len(t, conflict.Refused, 1, path)
-				require.Contains(t, conflict.Refused[0].Reason, "zk: not authenticated")
+				require.Contains(t, conflict.Refused[0].Reason, "NoAuth")
 				require.Equal(t, closed.Partition, conflict.Refused[0].Checkpoint.Partition)
 				closed = advanced(closed, -1)
 			}
@@ -281,7 +282,7 @@ func TestWhatZooKeeperRefusesStopsTheProcess(t *testing.T) {
 	_, err := o.conn.SetACL(o.root+"/causeway", zookeeper.WorldACL(zookeeper.PermAdmin), -1) // the route's: it concerns all partitions
 	require.NoError(t, err)
 	_, err = s.Route(t.Context())
-	require.ErrorContains(t, err, "zk: not authenticated")
+	require.ErrorIs(t, err, fs.ErrPermission)
 	var storage *offsets.StorageError
 	require.ErrorAs(t, err, &storage)
 	require.NotErrorIs(t, err, offsets.ErrUnavailable)

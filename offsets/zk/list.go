@@ -3,20 +3,18 @@ package zk
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 
-	zookeeper "github.com/go-zookeeper/zk"
-
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // Partitions lists the partitions of which an offset or a checkpoint is stored, by topic and number, uReplicator's included. Nodes whose
 // name is no number are not ours and are left out.
 func (s *Store) Partitions(ctx context.Context) ([]route.Partition, error) {
 	var parts []route.Partition
-	err := s.session.read(ctx, "list checkpoints", func(ctx context.Context) error {
+	err := s.read(ctx, "list checkpoints", func(ctx context.Context) error {
 		parts = nil
 		if err := s.sync(ctx); err != nil {
 			return err
@@ -41,7 +39,7 @@ func (s *Store) partitionsBelow(ctx context.Context, root string) (parts []route
 		return nil, err
 	}
 	numbers := make([][]string, len(topics))
-	err = each(ctx, len(topics), func(ctx context.Context, i int) (err error) {
+	err = s.session.Each(ctx, len(topics), func(ctx context.Context, i int) (err error) {
 		numbers[i], err = s.children(ctx, root+"/"+topics[i])
 		return err
 	})
@@ -57,15 +55,9 @@ func (s *Store) partitionsBelow(ctx context.Context, root string) (parts []route
 
 // children names the children of a node, none if it is not there.
 func (s *Store) children(ctx context.Context, path string) ([]string, error) {
-	names, err := call(ctx, s.session, func(c *zookeeper.Conn) ([]string, error) {
-		names, _, err := c.Children(path)
-		return names, err
-	})
-	switch {
-	case errors.Is(err, zookeeper.ErrNoNode):
+	names, err := s.session.Children(ctx, path, nil)
+	if errors.Is(err, zkconn.ErrNotFound) {
 		return nil, nil
-	case err != nil:
-		return nil, fmt.Errorf("list children of node %s: %w", path, err)
 	}
-	return names, nil
+	return names, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/storetest"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -50,14 +52,14 @@ func TestLinkIsCutAndComesBack(t *testing.T) {
 	s, p := proxied(t, newPlace(), 20*time.Second)
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
-	id := s.session.conn.SessionID()
+	id := s.session.ID()
 	for range 3 {
 		p.Cut()
 		c = advanced(c, 1)
 		require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{c}))
 		requireStored(t, s, c)
 	}
-	require.Equal(t, id, s.session.conn.SessionID(), "the session outlives its link")
+	require.Equal(t, id, s.session.ID(), "the session outlives its link")
 }
 
 func TestTroubleIsToldWhileItLasts(t *testing.T) {
@@ -205,17 +207,19 @@ func TestSessionExpires(t *testing.T) {
 	s, p := proxied(t, newPlace(), 20*time.Second)
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
-	id := s.session.conn.SessionID()
+	id := s.session.ID()
 	p.Refuse()
 	c = advanced(c, 1)
 	saved := make(chan error, 1)
 	go func() { saved <- s.Save(t.Context(), []offsets.Checkpoint{c}) }() // owned by the test, which waits for it
 	z := kafkatest.SharedZooKeeper(t)
-	eventually(t, func() bool { return !z.HasSession(t, id) })
+	number, err := strconv.ParseUint(id, 16, 64)
+	require.NoError(t, err)
+	eventually(t, func() bool { return !z.HasSession(t, int64(number)) })
 	require.NoError(t, p.Heal())
 	require.NoError(t, <-saved)
 	requireStored(t, s, c)
-	require.NotEqual(t, id, s.session.conn.SessionID())
+	require.NotEqual(t, id, s.session.ID())
 }
 
 func TestZooKeeperIsKilledAndComesBack(t *testing.T) {
@@ -268,10 +272,10 @@ func TestCloseIsPromptWhateverTheServerDoes(t *testing.T) {
 	began := time.Now()
 	require.NoError(t, s.Close())
 	require.Less(t, time.Since(began), 10*time.Second)
-	require.ErrorIs(t, <-answer, errClosed)
+	require.ErrorIs(t, <-answer, zkconn.ErrClosed)
 	require.NoError(t, s.Close())
 	_, err = s.Route(t.Context())
-	require.ErrorIs(t, err, errClosed)
+	require.ErrorIs(t, err, zkconn.ErrClosed)
 }
 
 // A server that accepts and is silent is left for another after the session timeout. The library tries them in random order, so several

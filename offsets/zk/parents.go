@@ -3,11 +3,8 @@ package zk
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync"
-
-	zookeeper "github.com/go-zookeeper/zk"
 
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
@@ -56,20 +53,12 @@ func (s *Store) makeParent(ctx context.Context, path string) error {
 	if err := s.makeParent(ctx, path[:strings.LastIndexByte(path, '/')]); err != nil {
 		return err
 	}
-	_, err := call(ctx, s.session, func(c *zookeeper.Conn) (string, error) {
-		created, err := c.Create(path, nil, 0, s.session.acl)
-		if errors.Is(err, zookeeper.ErrNoAuth) {
-			if found, lookupErr := zkconn.Exists(c, path); found || lookupErr != nil {
-				return path, lookupErr
-			}
-		}
-		return created, err
-	})
-	if errors.Is(err, zookeeper.ErrNoNode) && path[:strings.LastIndexByte(path, '/')] == s.root {
+	err := s.session.ExistsIfDenied(ctx, path, s.session.Create(ctx, path, nil))
+	if errors.Is(err, zkconn.ErrNotFound) && path[:strings.LastIndexByte(path, '/')] == s.root {
 		return s.noRoot()
 	}
-	if err != nil && !errors.Is(err, zookeeper.ErrNodeExists) {
-		return fmt.Errorf("make node %s: %w", path, err)
+	if err != nil && !errors.Is(err, zkconn.ErrExists) {
+		return err
 	}
 	s.parents.add(path)
 	return nil

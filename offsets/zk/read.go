@@ -8,16 +8,10 @@ import (
 	"maps"
 	"slices"
 
-	zookeeper "github.com/go-zookeeper/zk"
-	"golang.org/x/sync/errgroup"
-
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
 )
-
-// readAhead is how many reads are under way at once. The library keeps their order on one connection, so more only cost memory.
-const readAhead = 128
 
 // absent is the version of a node that is not there.
 const absent = -1
@@ -38,56 +32,36 @@ type entry struct {
 }
 
 func (s *Store) get(ctx context.Context, path string) (node, error) {
-	n, err := call(ctx, s.session, func(c *zookeeper.Conn) (node, error) {
-		data, stat, err := c.Get(path)
-		if err != nil {
-			return node{}, err
-		}
-		return node{data, stat.Version}, nil
-	})
-	switch {
-	case errors.Is(err, zookeeper.ErrNoNode):
+	data, stat, err := s.session.Get(ctx, path, nil)
+	if errors.Is(err, zkconn.ErrNotFound) {
 		return node{version: absent}, nil
-	case err != nil:
-		return n, fmt.Errorf("read node %s: %w", path, err)
 	}
-	return n, nil
+	return node{data, stat.Version}, err
 }
 
 // sync has the server that we are connected to catch up with the leader, and looks whether the place of the store is there: what a slip of the
 // pen names holds nothing, and must not be taken for a store that holds nothing yet.
 func (s *Store) sync(ctx context.Context) error {
-	_, err := call(ctx, s.session, func(c *zookeeper.Conn) (string, error) { return c.Sync(s.at.group) })
-	if err != nil || s.root == "" {
+	if err := s.session.Sync(ctx, s.at.group); err != nil || s.root == "" {
 		return err
 	}
-	found, err := call(ctx, s.session, func(c *zookeeper.Conn) (bool, error) { return zkconn.Exists(c, s.root) })
-	if err == nil && !found {
-		err = s.noRoot()
-	}
-	if err == nil {
+	switch found, _, err := s.session.Exists(ctx, s.root, nil); {
+	case found, errors.Is(err, zkconn.ErrDenied): // A server denies the request only if the node exists.
 		s.rootless.Store(false)
+		return nil
+	case err != nil:
+		return err
 	}
-	return err
+	return s.noRoot()
 }
 
 // noRoot is the error of a place that is not there. It is logged once: who waits for the store does not say why.
 func (s *Store) noRoot() error {
 	err := fmt.Errorf("node %s: %w", s.root, errNoRoot)
 	if !s.rootless.Swap(true) {
-		s.log.Error("positions can be neither read nor stored", "zookeeper", s.session.cfg.Address, "err", err)
+		s.log.Error("positions can be neither read nor stored", "zookeeper", s.cfg.Address, "err", err)
 	}
 	return err
-}
-
-// each calls read for 0 to n-1, many at once, so that their requests share round trips. The first error ends it.
-func each(ctx context.Context, n int, read func(ctx context.Context, i int) error) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(readAhead)
-	for i := range n {
-		group.Go(func() error { return read(ctx, i) })
-	}
-	return group.Wait()
 }
 
 // fetch reads what is stored of partitions, now, and remembers it. Only a lost connection is an error of the whole.
@@ -96,7 +70,7 @@ func (s *Store) fetch(ctx context.Context, parts []route.Partition) (map[route.P
 		return nil, err
 	}
 	read := make([]entry, len(parts))
-	err := each(ctx, len(parts), func(ctx context.Context, i int) (err error) {
+	err := s.session.Each(ctx, len(parts), func(ctx context.Context, i int) (err error) {
 		read[i], err = s.readPartition(ctx, parts[i])
 		return err
 	})
@@ -139,7 +113,7 @@ func (s *Store) readPartition(ctx context.Context, p route.Partition) (entry, er
 
 // denied is the entry of a partition one of whose nodes we may not touch, which is no concern of others; any other error stays one.
 func denied(path string, err error) (entry, error) {
-	if !errors.Is(err, zookeeper.ErrNoAuth) {
+	if !errors.Is(err, zkconn.ErrDenied) {
 		return entry{}, err
 	}
 	return entry{err: &NodeError{Path: path, Err: fmt.Errorf("%w: %w", offsets.ErrCorrupt, err)}}, nil
@@ -195,7 +169,7 @@ func (s *Store) missing(ctx context.Context, entries map[route.Partition]entry) 
 		}
 	}
 	names := slices.Collect(maps.Keys(topics))
-	err := each(ctx, len(names), func(ctx context.Context, i int) (err error) {
+	err := s.session.Each(ctx, len(names), func(ctx context.Context, i int) (err error) {
 		*topics[names[i]], err = s.readTopic(ctx, names[i])
 		return err
 	})

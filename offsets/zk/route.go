@@ -5,15 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 
-	zookeeper "github.com/go-zookeeper/zk"
-
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Route reads the route's state.
 func (s *Store) Route(ctx context.Context) (offsets.Route, error) {
 	r := offsets.NoRoute()
-	err := s.session.read(ctx, "load route", func(ctx context.Context) (err error) {
+	err := s.read(ctx, "load route", func(ctx context.Context) (err error) {
 		r, _, err = s.readRoute(ctx)
 		return err
 	})
@@ -22,7 +20,7 @@ func (s *Store) Route(ctx context.Context) (offsets.Route, error) {
 
 // SaveRoute stores the route's state with the next version, or returns offsets.ErrConflict.
 func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
-	return s.session.retry(ctx, "save route", func(ctx context.Context) error {
+	return s.retry(ctx, "save route", func(ctx context.Context) error {
 		for range rounds {
 			stored, err := s.saveRoute(ctx, r)
 			if err != nil || stored {
@@ -53,17 +51,12 @@ func (s *Store) saveRoute(ctx context.Context, r offsets.Route) (bool, error) {
 	if err := s.makeParents(ctx, s.at.group); err != nil {
 		return false, err
 	}
-	_, err = call(ctx, s.session, func(c *zookeeper.Conn) ([]zookeeper.MultiResponse, error) {
-		return c.Multi(s.replace(node{version: version}, s.at.causeway(), text))
-	})
+	err = s.session.Multi(ctx, replace(version, s.at.causeway(), text))
 	if rivalry(err) {
 		s.parents.forget()
 		return false, nil
 	}
-	if err != nil {
-		return false, fmt.Errorf("write node %s: %w", s.at.causeway(), err)
-	}
-	return true, nil
+	return err == nil, err
 }
 
 // readRoute gives the route and the version of its node. A node without data was made as the parent of topics.

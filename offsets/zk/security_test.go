@@ -30,15 +30,15 @@ func TestNoAuthIsNotAMissingCheckpoint(t *testing.T) {
 		s := openAs(t, cfg, password, false)
 		for _, p := range []route.Partition{stored.Partition, {Topic: "t", Partition: 1}} {
 			_, err := s.Load(t.Context(), []route.Partition{p})
-			require.ErrorIs(t, err, zookeeper.ErrNoAuth)
+			require.ErrorIs(t, err, zkconn.ErrDenied)
 			for _, part := range []string{cfg.Address, "/consumers/" + cfg.Group, "offsets.auth"} {
 				require.ErrorContains(t, err, part)
 			}
 		}
 		_, err := s.Partitions(t.Context())
-		require.ErrorIs(t, err, zookeeper.ErrNoAuth)
+		require.ErrorIs(t, err, zkconn.ErrDenied)
 		_, err = s.Route(t.Context())
-		require.ErrorIs(t, err, zookeeper.ErrNoAuth)
+		require.ErrorIs(t, err, zkconn.ErrDenied)
 		require.Error(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 0, 0)))
 	}
 }
@@ -51,14 +51,15 @@ func TestDeniedSaveIsReportedAsTrouble(t *testing.T) {
 	s := openAs(t, cfg, "wrong", true)
 	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(stored, 1)}), offsets.ErrConflict)
 	requireStored(t, s, stored)
-	require.ErrorIs(t, s.Trouble(), zookeeper.ErrNoAuth)
+	require.ErrorIs(t, s.Trouble(), zkconn.ErrDenied)
 }
 
 func TestNodesAreClosedUnderAReadOnlyParent(t *testing.T) {
 	t.Parallel()
 	s := openAs(t, config(t, newPlace()), "right", false)
-	conn, acl, consumers := s.session.conn, zookeeper.DigestACL(zookeeper.PermAll, "mirror", "right"), s.root+"/consumers"
-	require.NoError(t, s.session.retry(t.Context(), "prepare", func(ctx context.Context) error { return s.makeParents(ctx, consumers) }))
+	conn, acl, consumers := other(t, s.root).conn, zookeeper.DigestACL(zookeeper.PermAll, "mirror", "right"), s.root+"/consumers"
+	require.NoError(t, conn.AddAuth("digest", []byte("mirror:right")))
+	require.NoError(t, s.retry(t.Context(), "prepare", func(ctx context.Context) error { return s.makeParents(ctx, consumers) }))
 	s.parents.forget()
 	_, err := conn.SetACL(s.root, zookeeper.WorldACL(zookeeper.PermRead), -1)
 	require.NoError(t, err)

@@ -1,6 +1,7 @@
 package zk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,13 +12,15 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Store is the store of one group. It is safe for concurrent use, also by several processes.
 type Store struct {
+	cfg     Config
 	log     hclog.Logger
-	session *session
+	session *zkconn.Session
 	root    string // the address's chroot; empty if it has none
 	at      layout
 	cache   cache
@@ -25,6 +28,11 @@ type Store struct {
 	trimmed sync.Once // old events
 
 	rootless atomic.Bool // it was told that root is not there
+
+	unavailable recentError // the error of the last operation, if that was ErrUnavailable
+	// denied is the last checkpoint write that an ACL rejected. Save reports it as a conflict, and callers ignore conflicts
+	// because they normally mean that another owner is ahead. Successful operations on other nodes do not clear it.
+	denied recentError
 }
 
 var (
@@ -38,33 +46,33 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	servers, chroot, err := cfg.servers()
+	// The store has no ephemeral nodes and no watches, so it can continue in a new session. Its errors name absolute paths.
+	session, err := zkconn.Connect(ctx, zkconn.Config{
+		Address: cfg.Address, Security: cfg.Security, SessionTimeout: cfg.SessionTimeout, Renew: true, AbsolutePaths: true,
+	}, log)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := connect(ctx, cfg, servers, log)
-	if err != nil {
-		return nil, err
-	}
-	return &Store{log: log, session: conn, root: chroot, at: layout{chroot + "/consumers/" + cfg.Group}}, nil
+	_, chroot := zkconn.SplitAddress(cfg.Address)
+	return &Store{cfg: cfg, log: log, session: session, root: chroot, at: layout{chroot + "/consumers/" + cfg.Group}}, nil
 }
 
 // Close ends the connection. A request that is under way may still be carried out.
 func (s *Store) Close() error {
-	s.session.close()
+	s.session.Close()
 	return nil
 }
 
 // Trouble is why positions could neither be read nor stored at the last try; nil if they could, or if the last try is long ago.
 // It also reports a recent checkpoint write that an ACL rejected.
-func (s *Store) Trouble() error { return s.session.troubled() }
+func (s *Store) Trouble() error { return cmp.Or(s.unavailable.get(), s.denied.get()) }
 
 // Load reads checkpoints. Those of partitions whose nodes can't be read are missing from the map and named by the error, which is joined of
 // *NodeErrors; the others are good all the same. One whose plain offset was written by another program is marked foreign.
 func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	found := make(map[route.Partition]offsets.Checkpoint, len(parts))
 	var faults []error
-	err := s.session.read(ctx, "load checkpoints", func(ctx context.Context) error {
+	err := s.read(ctx, "load checkpoints", func(ctx context.Context) error {
 		entries, err := s.fetch(ctx, parts)
 		if err != nil {
 			return err

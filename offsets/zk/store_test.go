@@ -51,7 +51,7 @@ type others struct {
 
 func other(t testing.TB, place string) others {
 	t.Helper()
-	conn, states, err := zookeeper.Connect([]string{kafkatest.SharedZooKeeper(t).Addr()}, time.Minute, zookeeper.WithLogger(libraryLog{hclog.NewNullLogger()}))
+	conn, states, err := zookeeper.Connect([]string{kafkatest.SharedZooKeeper(t).Addr()}, time.Minute, zookeeper.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	for e := range states { // it tries for as long as the test may run

@@ -8,10 +8,10 @@ import (
 	"maps"
 	"slices"
 
-	zookeeper "github.com/go-zookeeper/zk"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -45,7 +45,7 @@ type write struct {
 
 // apply carries out changes. Every change ends with done; the error is of the whole, and then those that are not done may be stored or not.
 func (s *Store) apply(ctx context.Context, op string, changes []*change) error {
-	return s.session.retry(ctx, op, func(ctx context.Context) error {
+	return s.retry(ctx, op, func(ctx context.Context) error {
 		for range rounds {
 			todo := undone(changes)
 			if len(todo) == 0 {
@@ -195,7 +195,7 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 		if err != nil {
 			return err
 		}
-		if err := s.transact(ctx, s.replace(node{version: t.version}, s.at.topic(topic), text), some); err != nil {
+		if err := s.transact(ctx, []zkconn.Op{replace(t.version, s.at.topic(topic), text)}, some); err != nil {
 			return err
 		}
 	}
@@ -204,15 +204,12 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 
 // transact stores all of some, together with the change of another node, or nothing. That somebody else was there first is no error: all
 // of them are read again, since where one is out of date the others mostly are, too.
-func (s *Store) transact(ctx context.Context, also any, some []write) error {
-	ops := make([]any, 0, 2*len(some)+1)
-	if also != nil { // first: it is the parent of what follows
-		ops = append(ops, also)
-	}
+func (s *Store) transact(ctx context.Context, also []zkconn.Op, some []write) error {
+	ops := slices.Clone(also) // first: it is the parent of what follows
 	for _, w := range some {
 		ops = append(ops, s.operations(w)...)
 	}
-	_, err := call(ctx, s.session, func(c *zookeeper.Conn) ([]zookeeper.MultiResponse, error) { return c.Multi(ops...) })
+	err := s.session.Multi(ctx, ops...)
 	if err == nil {
 		s.stored(some)
 		return nil
@@ -220,7 +217,7 @@ func (s *Store) transact(ctx context.Context, also any, some []write) error {
 	for _, w := range some {
 		s.cache.forget(w.next.Partition)
 	}
-	if errors.Is(err, zookeeper.ErrNoAuth) {
+	if errors.Is(err, zkconn.ErrDenied) {
 		return s.transactDenied(ctx, also, some, err)
 	}
 	if !rivalry(err) {
@@ -232,7 +229,7 @@ func (s *Store) transact(ctx context.Context, also any, some []write) error {
 
 // transactDenied goes on after a transaction of which we may not touch something: what it is, it does not say. Others go their own ways; a single
 // partition, and those that change their topic's node, are refused.
-func (s *Store) transactDenied(ctx context.Context, also any, some []write, why error) error {
+func (s *Store) transactDenied(ctx context.Context, also []zkconn.Op, some []write, why error) error {
 	if also == nil && len(some) > 1 {
 		for i := range some {
 			if err := s.transact(ctx, nil, some[i:i+1]); err != nil {
@@ -247,27 +244,27 @@ func (s *Store) transactDenied(ctx context.Context, also any, some []write, why 
 			return err
 		}
 		w.change.done, w.change.err = true, e.err
-		s.session.recordDenial(fmt.Errorf("write node %s: %w", s.at.plain(w.next.Partition), why))
+		s.denied.set(why, errorLifetime*s.cfg.Timeout)
 	}
 	return nil
 }
 
 // operations are the two of one partition. A node that stays as it is is checked, so that what is stored is known of both.
-func (s *Store) operations(w write) []any {
+func (s *Store) operations(w write) []zkconn.Op {
 	plain := s.at.plain(w.next.Partition)
-	value := s.replace(node{version: w.now.plain}, plain, formatPlain(w.next.SourceOffset))
+	value := replace(w.now.plain, plain, formatPlain(w.next.SourceOffset))
 	if w.now.plain != absent && w.now.offset == w.next.SourceOffset {
-		value = &zookeeper.CheckVersionRequest{Path: plain, Version: w.now.plain}
+		value = zkconn.CheckOp(plain, w.now.plain)
 	}
-	return []any{value, s.replace(node{version: w.now.rest}, s.at.rest(w.next.Partition), w.text)}
+	return []zkconn.Op{value, replace(w.now.rest, s.at.rest(w.next.Partition), w.text)}
 }
 
 // replace makes a node or changes it if it still has that version.
-func (s *Store) replace(now node, path string, data []byte) any {
-	if now.version == absent {
-		return &zookeeper.CreateRequest{Path: path, Data: data, Acl: s.session.acl}
+func replace(version int32, path string, data []byte) zkconn.Op {
+	if version == absent {
+		return zkconn.CreateOp(path, data)
 	}
-	return &zookeeper.SetDataRequest{Path: path, Data: data, Version: now.version}
+	return zkconn.SetOp(path, data, version)
 }
 
 // stored remembers what a transaction has made of its partitions.
@@ -286,5 +283,5 @@ func (s *Store) stored(some []write) {
 
 // rivalry says whether an error means that a node is not what it was taken for.
 func rivalry(err error) bool {
-	return slices.ContainsFunc([]error{zookeeper.ErrBadVersion, zookeeper.ErrNoNode, zookeeper.ErrNodeExists}, func(e error) bool { return errors.Is(err, e) })
+	return errors.Is(err, zkconn.ErrBadVersion) || errors.Is(err, zkconn.ErrNotFound) || errors.Is(err, zkconn.ErrExists)
 }

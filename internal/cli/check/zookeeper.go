@@ -15,15 +15,10 @@ import (
 
 // checkZooKeeper wants one address that serves; a client finds the others by itself. It reports whether one does.
 func (p *checker) checkZooKeeper(ctx context.Context, key, text string, security zkconn.Security) bool {
-	list, _, _ := strings.Cut(text, "/")
-	hosts := strings.Split(list, ",")
+	hosts, _ := zkconn.SplitAddress(text)
 	said := make([]string, len(hosts))
 	var asking sync.WaitGroup // all at once, or those that are silent use up the time of the check
 	for i, host := range hosts {
-		host = strings.TrimSpace(host)
-		if !strings.Contains(host, ":") {
-			host += ":2181"
-		}
 		asking.Go(func() {
 			err := probeZooKeeper(ctx, host, security)
 			if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {

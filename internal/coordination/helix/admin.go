@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // Admin changes a cluster's configuration. Its writes are compare-and-set or all-or-nothing; ErrLost comes back only where the outcome
@@ -36,7 +38,7 @@ func (a *Admin) transact(ctx context.Context, ops ...Op) error {
 	if a.guard == nil {
 		return a.session.Multi(ctx, ops...)
 	}
-	err := a.session.Multi(ctx, append([]Op{CheckOp(a.guard.Path, a.guard.Version)}, ops...)...)
+	err := a.session.Multi(ctx, append([]Op{zkconn.CheckOp(a.guard.Path, a.guard.Version)}, ops...)...)
 	var failed *MultiError
 	if !errors.As(err, &failed) {
 		return err
@@ -51,14 +53,14 @@ func (a *Admin) transact(ctx context.Context, ops ...Op) error {
 // create creates a persistent znode; what is missing above it too. ErrExists only if somebody else made it.
 func (a *Admin) create(ctx context.Context, path string, data []byte) error {
 	for lost := false; ; {
-		err := a.transact(ctx, CreateOp(path, data))
+		err := a.transact(ctx, zkconn.CreateOp(path, data))
 		switch {
 		case errors.Is(err, ErrDeposed):
 			return err
 		case errors.Is(err, ErrLost):
 			lost = true
 		case errors.Is(err, ErrNotFound):
-			if err := a.session.createParent(ctx, path); err != nil {
+			if err := a.session.CreateParents(ctx, path); err != nil {
 				return err
 			}
 		case errors.Is(err, ErrExists) && lost:
@@ -98,7 +100,7 @@ func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) err
 		data := map[string][]byte{a.cluster.configCluster(): empty, a.cluster.controllerHistory(): past}[path]
 		err := a.create(ctx, path, data)
 		if path == a.cluster.Root() { // Below the root, ErrDenied means that the credentials are wrong.
-			err = a.session.existsIfDenied(ctx, a.session.full(path), err)
+			err = a.session.ExistsIfDenied(ctx, path, err)
 		}
 		if err != nil && !errors.Is(err, ErrExists) {
 			return fmt.Errorf("create cluster %s: %w", a.cluster, err)
@@ -138,13 +140,13 @@ func (s *Session) checkSetUp(ctx context.Context, what string, paths []string) e
 		return nil
 	}
 	missing.Whole = len(missing.Paths) == len(paths)
-	if s.chroot != "" {
+	if s.Chroot() != "" {
 		found, _, err := s.Exists(ctx, "/", nil)
 		if err != nil {
 			return err
 		}
 		if !found {
-			missing.Root = s.chroot
+			missing.Root = s.Chroot()
 		}
 	}
 	return missing
@@ -197,11 +199,11 @@ func (a *Admin) EnableCluster(ctx context.Context, on bool) error {
 // gone already are no error.
 func (a *Admin) remove(ctx context.Context, paths ...string) error {
 	for {
-		all, err := a.session.forest(ctx, paths)
+		ops, err := a.session.DeleteTreeOps(ctx, paths...)
 		if err != nil {
 			return err
 		}
-		for _, chunk := range Chunks(deletions(all), deletesPerTransaction) {
+		for _, chunk := range zkconn.Chunks(ops, zkconn.DeletesPerTransaction) {
 			if err = a.transact(ctx, chunk...); err != nil {
 				break
 			}

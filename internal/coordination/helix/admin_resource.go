@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // AddResource creates a resource with its ideal state and an empty config. ErrExists if it has an ideal state; ErrNotFound if its state model
@@ -83,7 +85,7 @@ func (a *Admin) SetIdealState(ctx context.Context, is *IdealState) error {
 		return err
 	}
 	path := a.cluster.idealState(is.Resource())
-	err = a.transact(ctx, SetOp(path, data, is.Version))
+	err = a.transact(ctx, zkconn.SetOp(path, data, is.Version))
 	if errors.Is(err, ErrLost) {
 		now, stat, readErr := a.session.Get(ctx, path, nil)
 		if readErr != nil {
@@ -202,9 +204,9 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 		if err != nil {
 			return err
 		}
-		ops = append(ops, CreateOp(a.cluster.message(instance, m.ID), data))
+		ops = append(ops, zkconn.CreateOp(a.cluster.message(instance, m.ID), data))
 	}
-	for _, chunk := range Chunks(ops, deletesPerTransaction) {
+	for _, chunk := range zkconn.Chunks(ops, zkconn.DeletesPerTransaction) {
 		if err := a.transact(ctx, chunk...); err != nil {
 			return fmt.Errorf("reset %s on %s: %w", resource, instance, err)
 		}

@@ -3,8 +3,6 @@ package helix
 import (
 	"errors"
 	"fmt"
-	"net"
-	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/zkconn"
@@ -25,18 +23,17 @@ type Config struct {
 }
 
 // DefaultConfig lacks only the address and the cluster.
-func DefaultConfig() Config { return Config{SessionTimeout: 30 * time.Second} }
+func DefaultConfig() Config { return Config{SessionTimeout: zkconn.DefaultSessionTimeout} }
 
 const (
 	minSessionTimeout = time.Second
 	maxSessionTimeout = 10 * time.Minute
-	defaultPort       = "2181"
 )
 
 // Validate reports all faults at once.
 func (c Config) Validate() error {
 	var faults []error
-	if _, _, err := parseAddress(c.ZooKeeper); err != nil {
+	if err := zkconn.ValidateAddress(c.ZooKeeper); err != nil {
 		faults = append(faults, err)
 	}
 	if err := checkName("cluster", string(c.Cluster)); err != nil {
@@ -46,32 +43,4 @@ func (c Config) Validate() error {
 		faults = append(faults, fmt.Errorf("session_timeout: %s: must be 1s to 10m", c.SessionTimeout))
 	}
 	return errors.Join(faults...)
-}
-
-// parseAddress splits an address list; each server gets its port, the chroot has no slash at its end and is empty for the root.
-func parseAddress(address string) (servers []string, chroot string, err error) {
-	bad := func(reason string) error { return fmt.Errorf("zookeeper: %q: %s", address, reason) }
-	list, path, _ := strings.Cut(address, "/")
-	for server := range strings.SplitSeq(list, ",") {
-		server = strings.TrimSpace(server)
-		if server == "" {
-			return nil, "", bad("must be host:port, several with commas between, and at most one path at the end")
-		}
-		if _, _, err := net.SplitHostPort(server); err != nil {
-			server = net.JoinHostPort(strings.Trim(server, "[]"), defaultPort)
-			if _, _, err := net.SplitHostPort(server); err != nil {
-				return nil, "", bad("must be host:port")
-			}
-		}
-		servers = append(servers, server)
-	}
-	if path = strings.Trim(path, "/"); path == "" {
-		return servers, "", nil
-	}
-	for part := range strings.SplitSeq(path, "/") {
-		if checkName("chroot", part) != nil {
-			return nil, "", bad("the path must consist of names")
-		}
-	}
-	return servers, "/" + path, nil
 }

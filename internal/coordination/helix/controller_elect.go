@@ -8,6 +8,8 @@ import (
 	"path"
 	"strconv"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // keyEpoch counts the elections that a Causeway controller won. Its znode's version is what the leader's writes are checked with.
@@ -67,7 +69,7 @@ func (c *Controller) stand(ctx context.Context, s *Session, notify Notify) (Guar
 	switch {
 	case stat.Owner == "" && (err == nil || unreadable): // copied with the tree, or made by hand: it would never go
 		c.deps.Log.Warn("node LEADER is of no session and is removed", "path", c.cfg.Cluster.leader())
-		if err = s.deleteAround(ctx, c.cfg.Cluster.leader(), stat.Version); err == nil {
+		if err = s.DeleteTreeAtVersion(ctx, c.cfg.Cluster.leader(), stat.Version); err == nil {
 			err = ErrBadVersion
 		}
 		return Guard{}, false, err
@@ -91,7 +93,7 @@ func (c *Controller) stand(ctx context.Context, s *Session, notify Notify) (Guar
 	if err != nil {
 		return Guard{}, false, err
 	}
-	err = s.Multi(ctx, SetOp(c.cfg.Cluster.epochPath(), set, version), CreateEphemeralOp(c.cfg.Cluster.leader(), create))
+	err = s.Multi(ctx, zkconn.SetOp(c.cfg.Cluster.epochPath(), set, version), zkconn.CreateEphemeralOp(c.cfg.Cluster.leader(), create))
 	if errors.Is(err, ErrExists) { // looked at again, with a watch
 		return Guard{}, false, ErrBadVersion
 	}
@@ -181,7 +183,7 @@ func (t *Term) install(ctx context.Context) error {
 	if errors.Is(err, ErrMalformed) {
 		var data []byte
 		if data, err = model.Encode(); err == nil {
-			err = t.admin.transact(ctx, SetOp(t.c.cfg.Cluster.stateModel(OnlineOffline), data, AnyVersion))
+			err = t.admin.transact(ctx, zkconn.SetOp(t.c.cfg.Cluster.stateModel(OnlineOffline), data, AnyVersion))
 		}
 	}
 	return err

@@ -615,10 +615,7 @@ func TestStandbyWatchesTheLeaderOnce(t *testing.T) {
 	case err := <-elected:
 		require.Fail(t, "a second leader", err)
 	}
-	s.mu.Lock()
-	watches := len(s.watches[watchKey{r.cfg.Cluster.leader(), false}])
-	s.mu.Unlock()
-	require.Equal(t, 1, watches)
+	require.Equal(t, 1, s.Watches(r.cfg.Cluster.leader()))
 	first.stop()
 	require.NoError(t, <-elected, "and it is told")
 }

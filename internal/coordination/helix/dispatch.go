@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 const (
@@ -123,9 +125,9 @@ func (d *dispatcher) write(ctx context.Context, messages []*Message) error {
 			d.t.log.Error("message can't be written", "resource", m.Resource, "instance", m.Target, "err", err)
 			continue
 		}
-		ops, kept = append(ops, CreateOp(d.t.cluster().message(m.Target, m.ID), data)), append(kept, m)
+		ops, kept = append(ops, zkconn.CreateOp(d.t.cluster().message(m.Target, m.ID), data)), append(kept, m)
 	}
-	chunks := Chunks(ops, messagesPerTransaction)
+	chunks := zkconn.Chunks(ops, messagesPerTransaction)
 	starts := make([]int, len(chunks))
 	for i, n := 0, 0; i < len(chunks); i++ {
 		starts[i] = n

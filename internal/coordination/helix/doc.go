@@ -1,7 +1,7 @@
 // Package helix speaks the Helix protocol over ZooKeeper: records, sessions, and the three roles that Causeway plays in a cluster of the
 // state model OnlineOffline in CUSTOMIZED mode (participant, controller, administrator) beside Java peers of any Helix version.
 //
-// It owns the paths and records below a cluster's root, and the ZooKeeper sessions. It promises:
+// It owns the paths and records below a cluster's root. Package zkconn provides the connection. It promises:
 //   - what it writes, every Java peer can read: no null map, no record without id, session ids in lower-case hex, znode name = record id;
 //   - what it reads may be anything: a record that is malformed, unknown or half gone is logged once and skipped;
 //   - a write belongs to one session. A [Session] never turns into another one: when ZooKeeper has forgotten it, everything that it still
@@ -14,5 +14,5 @@
 // Goroutines: those of a Session end in Close, which waits for them; those of a Participant, a Controller or a
 // Spectator end before its Run returns.
 //
-// No type of the ZooKeeper library leaves the package. It must not import anything of this module but internal packages and route.
+// The package must not import anything of this module but internal packages and route.
 package helix

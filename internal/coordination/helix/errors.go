@@ -7,29 +7,12 @@ import (
 	"time"
 )
 
-// What ZooKeeper may answer; compare with errors.Is.
-var (
-	ErrNotFound   = errors.New("znode does not exist")
-	ErrExists     = errors.New("znode exists already")
-	ErrBadVersion = errors.New("znode has another version")
-	ErrNotEmpty   = errors.New("znode has children")
-	ErrDenied     = errors.New("znode may not be accessed")
-	// ErrLost: the connection was lost after the request was sent. It may or may not have been carried out; the session may go on.
-	ErrLost = errors.New("connection lost, the outcome is unknown")
-	// ErrExpired: ZooKeeper has forgotten the session, and with it its ephemeral nodes. Nothing is sent in it any more.
-	ErrExpired = errors.New("session expired")
-	// ErrClosed: the session was closed here.
-	ErrClosed = errors.New("session closed")
-)
-
 // What the rules of Helix refuse; compare with errors.Is.
 var (
 	// ErrMalformed: a znode's bytes are no record. The error that wraps it names the fault.
 	ErrMalformed = errors.New("malformed record")
 	// ErrEmpty: a znode has no bytes where a record is expected.
 	ErrEmpty = errors.New("empty record")
-	// ErrTooLarge: a record does not fit into a znode, compressed neither.
-	ErrTooLarge = errors.New("record too large")
 	// ErrDeposed: another controller has been elected since the guard's epoch.
 	ErrDeposed = errors.New("no longer the leader")
 	// ErrRefused: the operation's precondition does not hold; nothing was changed.
@@ -42,29 +25,6 @@ var (
 func isUnreadable(err error) bool {
 	return errors.Is(err, ErrMalformed) || errors.Is(err, ErrEmpty) || errors.Is(err, ErrDenied)
 }
-
-// OpError is a failed request to ZooKeeper.
-type OpError struct {
-	Op   string // what was asked: "get", "create"…
-	Path string // of a Multi, that of the operation that failed, or of the first
-	Err  error  // one of the package's, or the library's own
-}
-
-func (e *OpError) Error() string { return fmt.Sprintf("%s %s: %v", e.Op, e.Path, e.Err) }
-
-func (e *OpError) Unwrap() error { return e.Err }
-
-// MultiError is a transaction that failed as a whole because of one operation.
-type MultiError struct {
-	Index int // of the operation that failed
-	Err   error
-}
-
-func (e *MultiError) Error() string {
-	return fmt.Sprintf("operation %d of a transaction: %v", e.Index, e.Err)
-}
-
-func (e *MultiError) Unwrap() error { return e.Err }
 
 // MissingError says which nodes are missing. It is ErrNotSetUp.
 type MissingError struct {

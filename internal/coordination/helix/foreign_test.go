@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // oddNames can't be the name of one znode; some of them make a path that ZooKeeper's library refuses.
@@ -69,11 +71,11 @@ func TestStaleMessageWithAChildIsRemoved(t *testing.T) {
 	msg := foreignStep("p_1", "ffff", "topic")
 	at := r.cfg.Cluster.message("p_1", msg.ID)
 	create := func(ops ...Op) { require.NoError(t, r.session().Multi(t.Context(), ops...)) }
-	create(CreateOp(at, encoded(t, msg.record())), CreateOp(at+"/child", nil), CreateOp(at+"/child/child", nil))
+	create(zkconn.CreateOp(at, encoded(t, msg.record())), zkconn.CreateOp(at+"/child", nil), zkconn.CreateOp(at+"/child/child", nil))
 	p.awaitQueue(0)
 	require.Equal(t, 1.0, l.count(t, "causeway_helix_stale_messages_total"))
 	noOp := r.cfg.Cluster.controllerMessage("odd")
-	create(CreateOp(noOp, encoded(t, (&Message{ID: "odd", Type: msgNoOp}).record())), CreateOp(noOp+"/child", nil))
+	create(zkconn.CreateOp(noOp, encoded(t, (&Message{ID: "odd", Type: msgNoOp}).record())), zkconn.CreateOp(noOp+"/child", nil))
 	eventually(t, func() error {
 		found, _, err := r.session().Exists(t.Context(), noOp, nil)
 		if err == nil && found {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // historyLength is how many joins an instance's history keeps, as newer Java participants do.
@@ -78,7 +80,7 @@ func (t *tenure) enter(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	liveOp := CreateEphemeralOp(t.cluster.liveInstance(t.instance), data)
+	liveOp := zkconn.CreateEphemeralOp(t.cluster.liveInstance(t.instance), data)
 	for {
 		if err := t.awaitName(ctx); err != nil {
 			return err
@@ -101,7 +103,7 @@ func (t *tenure) enter(ctx context.Context) error {
 // there are too many states, or something stands where they belong.
 func (t *tenure) enterWhole(ctx context.Context, liveOp Op, ops []Op) (entered, obstructed bool, err error) {
 	all := append(slices.Clone(ops), liveOp)
-	if len(Chunks(all, len(all))) > 1 {
+	if len(zkconn.Chunks(all, len(all))) > 1 {
 		return false, true, nil
 	}
 	err = t.session.Multi(ctx, all...)
@@ -206,7 +208,7 @@ func (t *tenure) holder(ctx context.Context, notify Notify) (data []byte, stat S
 			return data, stat, err
 		}
 		t.log.Warn("live node of this instance's name is of no session and is removed", "path", path)
-		if err = t.session.deleteAround(ctx, path, stat.Version); err != nil && !overtaken(err) {
+		if err = t.session.DeleteTreeAtVersion(ctx, path, stat.Version); err != nil && !overtaken(err) {
 			return nil, Stat{}, err
 		}
 	}
@@ -235,7 +237,7 @@ func (t *tenure) carryOver(ctx context.Context) ([]Op, error) {
 		}
 	}
 	t.states = map[Partition]State{}
-	ops := []Op{CreateOp(t.cluster.sessionStates(t.instance, t.session.ID()), nil)}
+	ops := []Op{zkconn.CreateOp(t.cluster.sessionStates(t.instance, t.session.ID()), nil)}
 	for resource, r := range t.reports {
 		for partition := range r.record.Map {
 			t.states[Partition{resource, partition}] = Offline

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strconv"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // opsPerCommit bounds a transaction of reports.
@@ -85,7 +87,7 @@ func (t *tenure) reportOps(finished []outcome) []Op {
 		}
 		for _, o := range byResource[resource] {
 			if o.message.ID != "" { // else nobody sent it
-				ops = append(ops, DeleteOp(t.cluster.message(t.instance, o.message.ID), AnyVersion))
+				ops = append(ops, zkconn.DeleteOp(t.cluster.message(t.instance, o.message.ID), AnyVersion))
 			}
 		}
 	}
@@ -125,7 +127,7 @@ func (t *tenure) stateOps(resource string) ([]Op, error) {
 		if !r.stored {
 			return nil, nil
 		}
-		return []Op{DeleteOp(t.cluster.currentState(t.instance, t.session.ID(), resource), AnyVersion)}, nil
+		return []Op{zkconn.DeleteOp(t.cluster.currentState(t.instance, t.session.ID(), resource), AnyVersion)}, nil
 	}
 	op, err := t.reportOp(resource, r)
 	if err != nil {
@@ -142,18 +144,18 @@ func (t *tenure) reportOp(resource string, r *report) (Op, error) {
 	}
 	path := t.cluster.currentState(t.instance, t.session.ID(), resource)
 	if r.stored {
-		return SetOp(path, data, AnyVersion), nil
+		return zkconn.SetOp(path, data, AnyVersion), nil
 	}
-	return CreateOp(path, data), nil
+	return zkconn.CreateOp(path, data), nil
 }
 
 // apply carries out operations in order, in few transactions. What the world is like already is no error: a message that the controller
 // took away, a folder that somebody removed. A lost answer is repeated, since all of them may be.
 func (t *tenure) apply(ctx context.Context, ops []Op) error {
-	for _, chunk := range Chunks(ops, opsPerCommit) {
+	for _, chunk := range zkconn.Chunks(ops, opsPerCommit) {
 		t.p.metrics.commits.Inc()
 		err := t.session.Multi(ctx, chunk...)
-		if isAnswer(err) || errors.Is(err, ErrLost) {
+		if zkconn.IsResponse(err) || errors.Is(err, ErrLost) {
 			err = t.applyEach(ctx, chunk)
 		}
 		if err != nil {
@@ -168,12 +170,12 @@ func (t *tenure) applyEach(ctx context.Context, ops []Op) error {
 	for _, deletions := range []bool{false, true} {
 		err := t.session.Each(ctx, len(ops), func(ctx context.Context, i int) error {
 			switch op := ops[i]; {
-			case (op.kind == opDelete) != deletions:
+			case op.IsDelete() != deletions:
 				return nil
 			case deletions:
-				return t.remove(ctx, op.path)
+				return t.remove(ctx, op.Path)
 			default:
-				return t.session.Put(ctx, op.path, op.data)
+				return t.session.Put(ctx, op.Path, op.Data)
 			}
 		})
 		if err != nil {
@@ -186,7 +188,7 @@ func (t *tenure) applyEach(ctx context.Context, ops []Op) error {
 // remove deletes a message or a state that is done with, and what somebody may have put below it. What can't be deleted stays, and is told: it
 // must not cost the instance its place in the cluster.
 func (t *tenure) remove(ctx context.Context, path string) error {
-	err := t.session.deleteEach(ctx, []Op{DeleteOp(path, AnyVersion)})
+	err := t.session.DeleteIfExists(ctx, path)
 	if errors.Is(err, ErrNotEmpty) {
 		err = t.session.DeleteTree(ctx, path)
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // model is a handler that keeps what it is told and insists on the rules.
@@ -183,9 +185,9 @@ func (m *member) post(messages ...*Message) {
 	for _, msg := range messages {
 		data, err := msg.record().Encode()
 		require.NoError(m.t, err)
-		ops = append(ops, CreateOp(m.cfg.Cluster.message(m.name, msg.ID), data))
+		ops = append(ops, zkconn.CreateOp(m.cfg.Cluster.message(m.name, msg.ID), data))
 	}
-	for _, chunk := range Chunks(ops, opsPerCommit) {
+	for _, chunk := range zkconn.Chunks(ops, opsPerCommit) {
 		require.NoError(m.t, m.session().Multi(m.t.Context(), chunk...))
 	}
 }

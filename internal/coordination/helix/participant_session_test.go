@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 func TestShortSilenceChangesNothing(t *testing.T) {
@@ -246,9 +248,9 @@ func TestTooManyStatesForATransactionAreCarriedOverAfterTheLiveNode(t *testing.T
 		record.Map["0"] = map[string]string{keyCurrentState: "ONLINE"}
 		data, err := record.Encode()
 		require.NoError(t, err)
-		ops = append(ops, CreateOp(r.cfg.Cluster.currentState("a_1", "older", record.ID), data))
+		ops = append(ops, zkconn.CreateOp(r.cfg.Cluster.currentState("a_1", "older", record.ID), data))
 	}
-	for _, chunk := range Chunks(ops, opsPerCommit) {
+	for _, chunk := range zkconn.Chunks(ops, opsPerCommit) {
 		require.NoError(t, r.session().Multi(t.Context(), chunk...))
 	}
 	m := r.join("a_1")

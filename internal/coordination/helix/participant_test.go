@@ -11,11 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-zookeeper/zk"
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 func TestJoinCreatesWhatPeersExpect(t *testing.T) {
@@ -95,7 +96,7 @@ func TestAClusterThatIsNotSetUpIsWaitedForInOneSession(t *testing.T) {
 	require.Eventually(t, func() bool { return m.p.Session() != nil }, 30*time.Second, 10*time.Millisecond)
 	cancel()
 	require.NoError(t, <-ended)
-	require.Equal(t, 1, strings.Count(log.String(), "zookeeper session begins"))
+	require.Equal(t, 1, strings.Count(log.String(), "zookeeper session established"))
 }
 
 // Who only takes part makes no place for a cluster: the path may be a slip of the pen, and whoever sets clusters up says so.
@@ -253,11 +254,12 @@ func TestForeignZnodesInTheQueueThrowNobodyOut(t *testing.T) {
 	for _, target := range []string{session.ID(), "ffff"} { // one to be carried out, one to be refused
 		msg := newTransition(Message{Source: "test", Target: "a_1", TargetSession: target, Resource: "topic", From: Offline, To: Online, Created: time.Now()}, "1")
 		path := r.cfg.Cluster.message("a_1", msg.ID)
-		require.NoError(t, r.session().Multi(t.Context(), CreateOp(path, encoded(t, msg.record())), CreateOp(path+"/child", nil)))
+		require.NoError(t, r.session().Multi(t.Context(), zkconn.CreateOp(path, encoded(t, msg.record())), zkconn.CreateOp(path+"/child", nil)))
 	}
 	m.idle()
-	_, err := r.session().conn.Create(r.session().full(r.cfg.Cluster.message("a_1", "secret")), []byte("{}"), 0, zk.DigestACL(zk.PermAll, "some", "body"))
-	require.NoError(t, err)
+	stranger := r.cfg
+	stranger.Security.Digest = zkconn.NewDigest("some", "body")
+	require.NoError(t, r.open(stranger).Create(t.Context(), r.cfg.Cluster.message("a_1", "secret"), []byte("{}")))
 	m.send("topic", Offline, Online, "2")
 	eventually(t, func() error {
 		if queue := m.queue(); len(queue) != 1 {

@@ -217,31 +217,8 @@ func FuzzDecodeRecord(f *testing.F) {
 	})
 }
 
-func TestAddresses(t *testing.T) {
+func TestValidateReportsAllErrors(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct {
-		address string
-		servers []string
-		chroot  string
-		wantErr string
-	}{
-		{"zk1:2181,zk2:2182/a/b", []string{"zk1:2181", "zk2:2182"}, "/a/b", ""},
-		{"zk1, zk2/", []string{"zk1:2181", "zk2:2181"}, "", ""},
-		{"[::1]:2181", []string{"[::1]:2181"}, "", ""},
-		{"[::1]", []string{"[::1]:2181"}, "", ""},
-		{"", nil, "", `zookeeper: "": must be host:port, several with commas between, and at most one path at the end`},
-		{"zk1:2181/a//b", nil, "", `zookeeper: "zk1:2181/a//b": the path must consist of names`},
-		{"zk1:2181,,zk2", nil, "", `zookeeper: "zk1:2181,,zk2": must be host:port, several with commas between, and at most one path at the end`},
-	} {
-		servers, chroot, err := parseAddress(tc.address)
-		if tc.wantErr != "" {
-			require.EqualError(t, err, tc.wantErr)
-			continue
-		}
-		require.NoError(t, err, tc.address)
-		require.Equal(t, tc.servers, servers)
-		require.Equal(t, tc.chroot, chroot)
-	}
 	cfg := ParticipantConfig{Config: Config{ZooKeeper: "zk", Cluster: "a/b"}, Instance: "", CommitDelay: time.Hour, TakeoverGrace: -1, RetryLeast: -1, RetryMost: -2}
 	require.EqualError(t, cfg.Validate(), strings.Join([]string{
 		`cluster: "a/b": must be the name of one znode`, `session_timeout: 0s: must be 1s to 10m`, `instance: "": must be the name of one znode`,

@@ -24,7 +24,11 @@ func TestClusterIsCreatedUnderAReadOnlyParent(t *testing.T) {
 	}
 	s := openAs("right")
 	require.NoError(t, s.CreateAll(t.Context(), cfg.Cluster.Root(), nil))
-	_, err := s.conn.SetACL(s.chroot, zk.WorldACL(zk.PermRead), -1)
+	admin, _, err := zk.Connect([]string{kafkatest.SharedZooKeeper(t).Addr()}, time.Minute, zk.WithLogInfo(false))
+	require.NoError(t, err)
+	defer admin.Close()
+	require.NoError(t, admin.AddAuth("digest", []byte("mirror:right")))
+	_, err = admin.SetACL(s.Chroot(), zk.WorldACL(zk.PermRead), -1)
 	require.NoError(t, err)
 
 	require.NoError(t, NewAdmin(s, cfg.Cluster).CreateCluster(t.Context(), nil))

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // viewsPerTransaction bounds the external views in a transaction; their size does, too.
@@ -70,7 +72,7 @@ func (w *viewWriter) write(ctx context.Context) error {
 	for i, change := range changes {
 		ops[i] = w.op(change, w.written[change.resource] != nil)
 	}
-	for _, chunk := range Chunks(ops, viewsPerTransaction) {
+	for _, chunk := range zkconn.Chunks(ops, viewsPerTransaction) {
 		if err := w.writeChunk(ctx, changes[:len(chunk)], chunk); err != nil {
 			return err
 		}
@@ -83,11 +85,11 @@ func (w *viewWriter) op(change viewChange, there bool) Op {
 	path := w.t.cluster().externalView(change.resource)
 	switch {
 	case change.record == nil:
-		return DeleteOp(path, AnyVersion)
+		return zkconn.DeleteOp(path, AnyVersion)
 	case there:
-		return SetOp(path, change.data, AnyVersion)
+		return zkconn.SetOp(path, change.data, AnyVersion)
 	}
-	return CreateOp(path, change.data)
+	return zkconn.CreateOp(path, change.data)
 }
 
 func (w *viewWriter) writeChunk(ctx context.Context, changes []viewChange, ops []Op) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
 // Names of uReplicator in a cluster's tree.
@@ -590,9 +591,9 @@ func (c *cluster) SetBalancing(ctx context.Context, on bool) error {
 // Exclude implements coordination.Cluster.
 func (c *cluster) Exclude(ctx context.Context, topic string, on bool) error {
 	at := c.excludedPath() + "/" + topic
-	op, done := helix.DeleteOp(at, helix.AnyVersion), helix.ErrNotFound
+	op, done := zkconn.DeleteOp(at, helix.AnyVersion), helix.ErrNotFound
 	if on {
-		op, done = helix.CreateOp(at, nil), helix.ErrExists
+		op, done = zkconn.CreateOp(at, nil), helix.ErrExists
 		if err := c.term.Session().CreateAll(ctx, c.excludedPath(), nil); err != nil && !errors.Is(err, helix.ErrExists) {
 			return translate(err)
 		}
@@ -665,7 +666,7 @@ func (c *cluster) Reset(ctx context.Context, worker, topic string, partitions ..
 func (c *cluster) guarded(ctx context.Context, op helix.Op) error {
 	guard := c.term.Guard()
 	for {
-		err := c.term.Session().Multi(ctx, helix.CheckOp(guard.Path, guard.Version), op)
+		err := c.term.Session().Multi(ctx, zkconn.CheckOp(guard.Path, guard.Version), op)
 		var failed *helix.MultiError
 		switch {
 		case errors.As(err, &failed) && failed.Index == 0:

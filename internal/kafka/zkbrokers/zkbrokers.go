@@ -10,9 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/go-zookeeper/zk"
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
@@ -23,42 +22,29 @@ var ErrNone = errors.New("no live broker with a plaintext listener")
 // Brokers lists the live brokers' plaintext addresses, HOST:PORT, in order. The address is HOST:PORT,…/chroot. Errors: ErrNone, the context's,
 // ZooKeeper's.
 func Brokers(ctx context.Context, address string, security zkconn.Security) ([]string, error) {
-	_, chroot := zkconn.SplitAddress(address)
-	ids := chroot + "/brokers/ids"
-	var brokers []string
-	err := zkconn.WithSession(ctx, address, security, func(conn *zk.Conn) (err error) {
-		brokers, err = read(conn, ids)
-		for zkconn.Disconnected(err) && ctx.Err() == nil {
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-			}
-			brokers, err = read(conn, ids)
-		}
-		return err
-	})
-	if errors.Is(err, zk.ErrNoAuth) {
-		err = fmt.Errorf("read %s: %w", ids, security.Denied(address, err))
+	session, err := zkconn.Connect(ctx, zkconn.Config{Address: address, Security: security}, hclog.NewNullLogger())
+	if err != nil {
+		return nil, err
 	}
+	defer session.Close()
+	brokers, err := read(ctx, session)
 	if err != nil {
 		return nil, fmt.Errorf("brokers in zookeeper %s: %w", address, err)
 	}
 	return brokers, nil
 }
 
-// pause is the wait before ZooKeeper is asked again.
-const pause = 100 * time.Millisecond
-
-// read lists the brokers below a folder. One that goes meanwhile, or that can't be read, is left out.
-func read(conn *zk.Conn, folder string) ([]string, error) {
-	ids, _, err := conn.Children(folder)
+// read lists the registered brokers. It skips a registration that is deleted meanwhile or cannot be parsed.
+func read(ctx context.Context, session *zkconn.Session) ([]string, error) {
+	const parent = "/brokers/ids"
+	ids, err := session.Children(ctx, parent, nil)
 	if err != nil {
 		return nil, err
 	}
 	var out []string
 	for _, id := range ids {
-		data, _, err := conn.Get(folder + "/" + id)
-		if errors.Is(err, zk.ErrNoNode) {
+		data, _, err := session.Get(ctx, parent+"/"+id, nil)
+		if errors.Is(err, zkconn.ErrNotFound) {
 			continue
 		}
 		if err != nil {

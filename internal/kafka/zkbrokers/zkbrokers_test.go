@@ -56,7 +56,7 @@ func TestBrokersOfAClusterBelowAChroot(t *testing.T) {
 	_, err = conn.SetACL("/kafka/brokers/ids", reader.ACL(), -1)
 	require.NoError(t, err)
 	_, err = Brokers(ctx, z.Addr()+"/kafka", zkconn.Security{AuthKey: "source.auth"})
-	require.ErrorIs(t, err, zk.ErrNoAuth)
+	require.ErrorIs(t, err, zkconn.ErrDenied)
 	require.ErrorContains(t, err, "source.auth")
 	brokers, err = Brokers(ctx, z.Addr()+"/kafka", reader)
 	require.NoError(t, err)

@@ -1,6 +1,7 @@
-package helix
+package zkconn
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/go-zookeeper/zk"
@@ -23,12 +24,12 @@ type Event struct {
 	Path string
 }
 
-// Notify is called at most once per watch, on a goroutine that must not be held up: it may mark something or signal somebody, no more. A
-// call says that something may have changed, and comes before any answer that the change can be seen in; the next change is told only if the
-// znode is read again with a watch. When the session gets a new connection, everybody is called. When it ends, nobody is: see Session.Done.
+// Notify is called at most once per watch. It runs on the library's goroutine and must not block. A call means that the
+// znode may have changed, and it comes before any response that shows the change. To see the next change, read the znode
+// again with a watch. Every watch fires after a reconnect. No watch fires when the session ends; see Session.Done.
 type Notify func(Event)
 
-// watchKey is what one change can touch: a node itself, or its children.
+// watchKey identifies a watch on a znode or on its list of children.
 type watchKey struct {
 	path     string
 	children bool
@@ -36,8 +37,8 @@ type watchKey struct {
 
 type watch struct{ notify Notify }
 
-// arm registers a watch before the request that sets it at the server: an event between the two makes one call too many, never one too few.
-// disarm is for when the server did not set it.
+// arm registers a watch before its request is sent, so an event in between causes an extra call and is not lost. Call
+// disarm if the server did not set the watch.
 func (s *Session) arm(key watchKey, notify Notify) (disarm func()) {
 	w := &watch{notify}
 	s.mu.Lock()
@@ -46,21 +47,21 @@ func (s *Session) arm(key watchKey, notify Notify) (disarm func()) {
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		list := s.watches[key]
-		for i := range list {
-			if list[i] == w {
-				list[i] = list[len(list)-1]
-				s.watches[key] = list[:len(list)-1]
-				break
-			}
-		}
+		s.watches[key] = slices.DeleteFunc(s.watches[key], func(other *watch) bool { return other == w })
 		if len(s.watches[key]) == 0 {
 			delete(s.watches, key)
 		}
 	}
 }
 
-// watchKeys lists what has a watch, by the paths that ZooKeeper knows.
+// Watches returns the number of watches on a znode, not counting those on its children.
+func (s *Session) Watches(path string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.watches[watchKey{path: path}])
+}
+
+// watchKeys lists the watches. Their paths include the chroot.
 func (s *Session) watchKeys() []watchKey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +72,7 @@ func (s *Session) watchKeys() []watchKey {
 	return keys
 }
 
-// notify passes an event of the library on to those who watch.
+// notify fires the watches that match an event.
 func (s *Session) notify(e zk.Event) {
 	event := Event{Path: strings.TrimPrefix(e.Path, s.chroot)}
 	keys := []watchKey{{event.Path, false}}
@@ -89,14 +90,14 @@ func (s *Session) notify(e zk.Event) {
 	default:
 		return
 	}
-	var told []*watch
+	var fired []*watch
 	s.mu.Lock()
 	for _, key := range keys {
-		told = append(told, s.watches[key]...)
+		fired = append(fired, s.watches[key]...)
 		delete(s.watches, key)
 	}
 	s.mu.Unlock()
-	for _, w := range told {
+	for _, w := range fired {
 		w.notify(event)
 	}
 }

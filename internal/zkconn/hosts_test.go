@@ -1,4 +1,4 @@
-package zkhosts
+package zkconn
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 
 func TestHostsAreTriedInTurn(t *testing.T) {
 	t.Parallel()
-	var h Hosts
+	var h hosts
 	require.NoError(t, h.Init([]string{"a", "b"}))
 	require.Equal(t, 2, h.Len())
 	next := func(want string, rest bool) {

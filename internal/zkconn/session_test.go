@@ -1,7 +1,8 @@
-package helix
+package zkconn
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"net"
@@ -14,19 +15,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 func TestSessionReadsAndWritesBelowItsChroot(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	cfg := r.cfg
-	cfg.ZooKeeper += "/chroot-" + string(cfg.Cluster) + "/deep"
-	s := r.open(cfg)
+	cfg.Address += r.root + "/chroot/deep"
+	s := open(t, cfg)
 	ctx := t.Context()
 	require.NoError(t, s.CreateAll(ctx, "/a/b/c", []byte("x")), "with everything above, the chroot too")
 	require.ErrorIs(t, s.CreateAll(ctx, "/a/b/c", nil), ErrExists)
-	data, _, err := r.session().Get(ctx, "/chroot-"+string(cfg.Cluster)+"/deep/a/b/c", nil)
+	data, _, err := r.direct.Get(ctx, r.root+"/chroot/deep/a/b/c", nil)
 	require.NoError(t, err)
 	require.Equal(t, "x", string(data))
 
@@ -50,8 +54,8 @@ func TestSessionReadsAndWritesBelowItsChroot(t *testing.T) {
 
 func TestSessionTransactionNamesWhatFailed(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	s, ctx, root := r.session(), t.Context(), r.cfg.Cluster.Root()
+	r := newFixture(t)
+	s, ctx, root := r.direct, t.Context(), r.root
 	err := s.Multi(ctx, CreateOp(root+"/a", nil), DeleteOp(root+"/absent", AnyVersion), CreateOp(root+"/b", nil))
 	var failed *MultiError
 	require.ErrorAs(t, err, &failed)
@@ -70,9 +74,9 @@ func TestSessionTransactionNamesWhatFailed(t *testing.T) {
 
 func TestSessionOutlivesShortCuts(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	s := r.open(r.through())
-	ctx, root := t.Context(), r.cfg.Cluster.Root()
+	r := newFixture(t)
+	s := open(t, r.proxied())
+	ctx, root := t.Context(), r.root
 	require.NoError(t, s.CreateEphemeral(ctx, root+"/e", nil))
 	events := make(chan Event, 1)
 	_, err := s.Children(ctx, root, func(e Event) { events <- e })
@@ -83,7 +87,7 @@ func TestSessionOutlivesShortCuts(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, s.ID(), stat.Owner)
 	}
-	require.NoError(t, r.session().Create(ctx, root+"/new", nil))
+	require.NoError(t, r.direct.Create(ctx, root+"/new", nil))
 	require.Equal(t, Event{ChildrenChanged, root}, <-events, "the watch goes along")
 	require.NoError(t, s.Err())
 	eventually(t, func() error {
@@ -98,12 +102,12 @@ func TestSessionOutlivesShortCuts(t *testing.T) {
 // waited for the connection moved that point on meanwhile, and what had changed before was never told.
 func TestNoChangeBetweenTwoConnectionsGoesUntold(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	cfg := r.through()
+	r := newFixture(t)
+	cfg := r.proxied()
 	cfg.SessionTimeout = 20 * time.Second
-	s := r.open(cfg)
-	node := r.cfg.Cluster.Property("node")
-	require.NoError(t, r.session().CreateAll(t.Context(), node+"/child", nil))
+	s := open(t, cfg)
+	node := r.root + "/node"
+	require.NoError(t, r.direct.CreateAll(t.Context(), node+"/child", nil))
 	for round := range 3 {
 		var data, children atomic.Bool
 		_, _, err := s.Get(t.Context(), node, func(Event) { data.Store(true) })
@@ -111,9 +115,9 @@ func TestNoChangeBetweenTwoConnectionsGoesUntold(t *testing.T) {
 		_, err = s.Children(t.Context(), node, func(Event) { children.Store(true) })
 		require.NoError(t, err)
 		r.proxy.Refuse()
-		_, err = r.session().Set(t.Context(), node, []byte{byte(round)}, AnyVersion)
+		_, err = r.direct.Set(t.Context(), node, []byte{byte(round)}, AnyVersion)
 		require.NoError(t, err)
-		require.NoError(t, r.session().Create(t.Context(), node+"/"+strconv.Itoa(round), nil))
+		require.NoError(t, r.direct.Create(t.Context(), node+"/"+strconv.Itoa(round), nil))
 		var waiting sync.WaitGroup
 		var early atomic.Int32
 		for range 32 {
@@ -133,12 +137,12 @@ func TestNoChangeBetweenTwoConnectionsGoesUntold(t *testing.T) {
 // Who watches and hears of each new connection watches anew. What he watched with before must not stay with the library.
 func TestWatchesDoNotPileUpOverConnections(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	s := r.open(r.through())
+	r := newFixture(t)
+	s := open(t, r.proxied())
 	const rounds = 5
 	for round := range rounds {
 		told := make(chan struct{})
-		_, _, err := s.Get(t.Context(), r.cfg.Cluster.configCluster(), func(Event) { close(told) })
+		_, _, err := s.Get(t.Context(), r.root, func(Event) { close(told) })
 		require.NoError(t, err)
 		if round < rounds-1 {
 			r.proxy.Cut()
@@ -154,15 +158,15 @@ func TestWatchesDoNotPileUpOverConnections(t *testing.T) {
 
 func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	cfg := r.through()
-	cfg.ZooKeeper += strings.Repeat(","+cfg.ZooKeeper, 7) // so that the library never thinks that it has tried all and drops what waits
-	s := r.open(cfg)
+	r := newFixture(t)
+	cfg := r.proxied()
+	cfg.Address += strings.Repeat(","+cfg.Address, 7) // so that the library never thinks that it has tried all and drops what waits
+	s := open(t, cfg)
 	require.Equal(t, 2*time.Second, s.Timeout())
-	ctx, root := t.Context(), r.cfg.Cluster.Root()
+	ctx, root := t.Context(), r.root
 	gone := make(chan struct{})
 	require.NoError(t, s.CreateEphemeral(ctx, root+"/e", nil))
-	_, _, err := r.session().Get(ctx, root+"/e", func(Event) { close(gone) })
+	_, _, err := r.direct.Get(ctx, root+"/e", func(Event) { close(gone) })
 	require.NoError(t, err)
 	r.proxy.Blackhole()
 	eventually(t, func() error {
@@ -186,15 +190,15 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	}
 	require.ErrorIs(t, s.Create(ctx, root+"/late", nil), ErrExpired)
 	s.Close()
-	found, _, err := r.session().Exists(ctx, root+"/late", nil)
+	found, _, err := r.direct.Exists(ctx, root+"/late", nil)
 	require.NoError(t, err)
 	require.False(t, found, "written in another session's name")
 }
 
 func TestSessionSilenceIsNeverTooShort(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	s := r.open(r.through())
+	r := newFixture(t)
+	s := open(t, r.proxied())
 	const oneWay = 150 * time.Millisecond
 	r.proxy.SetDelay(oneWay)
 	_, err := s.Children(t.Context(), "/", nil)
@@ -220,23 +224,19 @@ func TestSessionSilenceIsNeverTooShort(t *testing.T) {
 
 func TestSessionOpensWhenZooKeeperComes(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	r.proxy.Refuse()
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	_, err := Open(ctx, r.through(), testLog(t))
+	s, err := Connect(ctx, r.proxied(), hclog.NewNullLogger())
+	require.NoError(t, err)
+	err = s.Wait(ctx, nil)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED, "and why")
-	opened := make(chan *Session)
-	go func() {
-		s, err := Open(t.Context(), r.through(), testLog(t))
-		if err != nil {
-			t.Error(err)
-		}
-		opened <- s
-	}()
+	_, _, err = s.Get(ctx, "/", nil)
+	require.ErrorIs(t, err, syscall.ECONNREFUSED, "a request that times out also says why")
 	require.NoError(t, r.proxy.Heal())
-	s := <-opened
+	require.NoError(t, s.Wait(t.Context(), nil))
 	require.NotEmpty(t, s.ID())
 	s.Close()
 	s.Close()
@@ -246,20 +246,20 @@ func TestSessionOpensWhenZooKeeperComes(t *testing.T) {
 
 func TestCloseEndsEphemeralsAtOnce(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	s := r.open(r.cfg)
-	path := r.cfg.Cluster.Root() + "/e"
+	r := newFixture(t)
+	s := open(t, r.cfg)
+	path := r.root + "/e"
 	require.NoError(t, s.CreateEphemeral(t.Context(), path, nil))
 	s.Close()
-	found, _, err := r.session().Exists(t.Context(), path, nil)
+	found, _, err := r.direct.Exists(t.Context(), path, nil)
 	require.NoError(t, err)
 	require.False(t, found)
 }
 
 func TestContextEndsWaiting(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	s := r.open(r.through())
+	r := newFixture(t)
+	s := open(t, r.proxied())
 	r.proxy.Blackhole()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
@@ -268,23 +268,69 @@ func TestContextEndsWaiting(t *testing.T) {
 	require.NoError(t, r.proxy.Heal())
 }
 
+// A server whose ID is 128 or more grants session IDs with the highest bit set.
 func TestSessionIDIsUnsigned(t *testing.T) {
 	t.Parallel()
-	// A server whose id is 128 or more gives session ids with the highest bit set.
 	client, server := net.Pipe()
-	l := &link{timeout: time.Second}
-	granted := &tap{Conn: client, link: l}
+	d := newDialer(t.Context(), Security{}, time.Second, func() []watchKey { return nil })
+	defer d.stop()
 	go func() {
-		for _, part := range [][]byte{{0, 0, 0, 37, 0, 0}, {0, 0, 0, 0, 0x17, 0x70}, {0xf0, 0, 1, 0x87, 0xa8, 0x10, 0, 5, 0, 0}} {
+		for _, part := range [][]byte{{0, 0, 0, 18, 0, 0}, {0, 0, 0, 0, 0x17, 0x70}, {0xf0, 0, 1, 0x87, 0xa8, 0x10, 0, 5, 0, 0}} {
 			_, _ = server.Write(part)
 		}
 		_ = server.Close()
 	}()
-	_, err := io.ReadAll(granted)
+	_, err := io.ReadAll(&serverConn{Conn: client, dialer: d})
 	require.NoError(t, err)
-	id, timeout, _ := l.granted()
-	require.Equal(t, "f0000187a8100005", sessionID(id))
-	require.Equal(t, 6*time.Second, timeout)
-	require.Equal(t, "10000187a810005", sessionID(0x10000187a810005))
-	require.Equal(t, "f00000187a810005", sessionID(-0x0fffffe7857efffb))
+	require.Equal(t, "f0000187a8100005", formatSessionID(d.lastGrant().session))
+	require.Equal(t, 6*time.Second, d.lastGrant().timeout)
+	require.Equal(t, "10000187a810005", formatSessionID(0x10000187a810005))
+}
+
+// fixture is a test's own node on the shared ZooKeeper, a direct session, and a proxy that can inject faults.
+type fixture struct {
+	cfg    Config
+	root   string
+	proxy  *kafkatest.Proxy
+	direct *Session
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	z := kafkatest.SharedZooKeeper(t)
+	proxy, err := kafkatest.NewProxy(z.Addr())
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
+	f := &fixture{cfg: Config{Address: z.Addr()}, root: "/" + t.Name() + "-" + rand.Text(), proxy: proxy}
+	f.direct = open(t, f.cfg)
+	require.NoError(t, f.direct.CreateAll(t.Context(), f.root, nil))
+	return f
+}
+
+// proxied connects through the proxy, with a session timeout that a test can wait for.
+func (f *fixture) proxied() Config {
+	return Config{Address: f.proxy.Addr(), SessionTimeout: 2 * time.Second}
+}
+
+func open(t *testing.T, cfg Config) *Session {
+	t.Helper()
+	s, err := Connect(t.Context(), cfg, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(s.Close)
+	require.NoError(t, s.Wait(t.Context(), nil))
+	return s
+}
+
+func eventually(t *testing.T, check func() error) {
+	t.Helper()
+	require.Eventually(t, func() bool { return check() == nil }, deadline, 10*time.Millisecond)
+}
+
+func await(t *testing.T, what string, done <-chan struct{}) {
+	t.Helper()
+	select {
+	case <-done:
+	case <-time.After(deadline):
+		require.Fail(t, "timed out waiting for "+what)
+	}
 }
