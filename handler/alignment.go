@@ -34,12 +34,13 @@ func (a Alignment) Target(p int32) (target int32, shared bool) {
 // Align maps partition i to partition i. A target with more partitions is as good; one with fewer is refused with an *AlignmentError, or
 // taken modulo if so configured.
 func (h *Handler) Align(topic string, sourcePartitions, targetPartitions int32) (Alignment, error) {
-	target, err := h.mapping.target(topic)
+	r := h.rules.Load()
+	target, err := r.mapping.target(topic)
 	if err != nil {
 		return Alignment{}, err
 	}
-	if sourcePartitions <= 0 || targetPartitions <= 0 || (targetPartitions < sourcePartitions && !h.modulo) {
+	if sourcePartitions <= 0 || targetPartitions <= 0 || (targetPartitions < sourcePartitions && !r.modulo) {
 		return Alignment{}, &AlignmentError{Topic: topic, Target: target, SourcePartitions: sourcePartitions, TargetPartitions: targetPartitions}
 	}
-	return Alignment{source: sourcePartitions, target: targetPartitions, topicShared: h.mapping.shared(topic, target)}, nil
+	return Alignment{source: sourcePartitions, target: targetPartitions, topicShared: r.mapping.shared(topic, target)}, nil
 }

@@ -26,7 +26,7 @@ type Config struct {
 	Rename string `yaml:"rename"`
 	// Mapping is source topic → target topic. It goes before MappingFile, which goes before Rename.
 	Mapping map[string]string `yaml:"mapping"`
-	// MappingFile is a file of Java properties, source=target, as uReplicator has it. Blank targets are ignored. It is read once.
+	// MappingFile is a file of Java properties, source=target, as uReplicator has it. Blank targets are ignored. It is read at the start and on SIGHUP.
 	MappingFile string `yaml:"mapping_file"`
 	// PartitionMismatch is "halt" (also when empty) or "modulo", where the target has fewer partitions.
 	PartitionMismatch string `yaml:"partition_mismatch"`

@@ -7,12 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
-// Handler answers for one route.
-type Handler struct {
+// Handler decides the target and the record processing of each topic of one route. It is safe for concurrent use.
+type Handler struct{ rules atomic.Pointer[rules] }
+
+// rules are a compiled Config. They are immutable.
+type rules struct {
 	mapping *mapping
 	modulo  bool
 	topics  map[string]work
@@ -41,10 +45,10 @@ func New(cfg Config, source, target string) (*Handler, error) {
 	if err = errors.Join(cfg.Validate(), err); err != nil {
 		return nil, err
 	}
-	h := &Handler{mapping: m, modulo: cfg.PartitionMismatch == Modulo, topics: map[string]work{}, limits: map[string]Limits{}}
+	r := &rules{mapping: m, modulo: cfg.PartitionMismatch == Modulo, topics: map[string]work{}, limits: map[string]Limits{}}
 	for topic, tc := range cfg.Overrides {
 		if tc.Limits != (Limits{}) {
-			h.limits[topic] = tc.Limits
+			r.limits[topic] = tc.Limits
 		}
 		chain, err := compile("overrides."+topic, tc)
 		if err != nil {
@@ -57,32 +61,58 @@ func New(cfg Config, source, target string) (*Handler, error) {
 		if err != nil {
 			return nil, fmt.Errorf("fingerprint topic %s: %w", topic, err)
 		}
-		h.topics[topic] = work{records: chained(chain), fingerprint: hash}
+		r.topics[topic] = work{records: chained(chain), fingerprint: hash}
 	}
+	h := &Handler{}
+	h.rules.Store(r)
 	return h, nil
+}
+
+// Replace makes h use the configuration of next. Running partitions keep the Topic and the Alignment that they started
+// with, so the caller must first check their topics with ChangedKey.
+func (h *Handler) Replace(next *Handler) { h.rules.Store(next.rules.Load()) }
+
+// ChangedKey returns the config key (relative to route.topics) through which next changes the target or the records of
+// a topic. It returns "" if next treats the topic as h does, or if h cannot map the topic.
+func (h *Handler) ChangedKey(next *Handler, topic string) string {
+	before, after := h.rules.Load(), next.rules.Load()
+	target, err := before.mapping.target(topic)
+	if err != nil {
+		return ""
+	}
+	nextTarget, _ := after.mapping.target(topic) // empty if next cannot map the topic
+	switch {
+	case nextTarget != target, after.mapping.shared(topic, target) != before.mapping.shared(topic, target):
+		return "mapping"
+	case after.topics[topic].fingerprint != before.topics[topic].fingerprint:
+		return "overrides." + topic
+	}
+	return ""
 }
 
 // Topic says what to do with a source topic, or refuses its mapping with a *MappingError.
 func (h *Handler) Topic(topic string) (Topic, error) {
-	target, err := h.mapping.target(topic)
+	r := h.rules.Load()
+	target, err := r.mapping.target(topic)
 	if err != nil {
 		return Topic{}, err
 	}
-	w := h.topics[topic]
+	w := r.topics[topic]
 	return Topic{Source: topic, Target: target, Records: w.records, Fingerprint: w.fingerprint}, nil
 }
 
 // Sources returns the source topics that map to a target topic, whether or not they exist or are selected: those with
 // an explicit mapping, and the one that the rename pattern maps to it, if any.
 func (h *Handler) Sources(target string) (mapped, renamed []string) {
-	if source, ok := h.mapping.unrenamed(target); ok && h.mapping.table[source] == "" {
+	m := h.rules.Load().mapping
+	if source, ok := m.unrenamed(target); ok && m.table[source] == "" {
 		renamed = []string{source}
 	}
-	return slices.Clone(h.mapping.sources[target]), renamed
+	return slices.Clone(m.sources[target]), renamed
 }
 
 // Limits are those of the configuration, by source topic. The caller does not change the map.
-func (h *Handler) Limits() map[string]Limits { return h.limits }
+func (h *Handler) Limits() map[string]Limits { return h.rules.Load().limits }
 
 // fingerprintVersion changes when the meaning of an unchanged configuration does.
 const fingerprintVersion = "1:"

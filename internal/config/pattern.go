@@ -51,10 +51,8 @@ func (f Filter) Refusal(topic string, internal bool) string {
 	if selection.Reserved(topic) && !f.named(topic) {
 		return "patterns skip topics that start with __; name the topic literally to mirror it"
 	}
-	for _, p := range f.exclude {
-		if p.re.MatchString(topic) {
-			return "matches the exclude pattern " + p.text
-		}
+	if reason := f.Exclusion(topic); reason != "" {
+		return reason
 	}
 	for _, p := range f.include {
 		if p.re.MatchString(topic) {
@@ -62,6 +60,16 @@ func (f Filter) Refusal(topic string, internal bool) string {
 		}
 	}
 	return "matches no include pattern"
+}
+
+// Exclusion names the exclude pattern that matches a topic. It returns "" if none matches.
+func (f Filter) Exclusion(topic string) string {
+	for _, p := range f.exclude {
+		if p.re.MatchString(topic) {
+			return "matches the exclude pattern " + p.text
+		}
+	}
+	return ""
 }
 
 // SplitPatterns cuts a list at its commas, but not at those inside (), [] or {} or after a backslash, which belong to an expression.

@@ -53,9 +53,12 @@ const (
 
 	PatternMatchesNothing Type = "pattern_matches_nothing"
 	TransactionStalled    Type = "transaction_stalled"
+	TopicDeselected       Type = "topic_deselected"
+	ConfigReloaded        Type = "config_reloaded"
+	ConfigReloadFailed    Type = "config_reload_failed"
 )
 
-// The types that coordination and federation raise. A mirror in one process raises none of them.
+// The types that coordination and federation raise.
 const (
 	LeaseLost         Type = "lease_lost"
 	WorkerJoined      Type = "worker_joined"
@@ -77,7 +80,7 @@ func Types() []Type {
 		LoopRefused, LoopsUnseen,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
-		PatternMatchesNothing, TransactionStalled,
+		PatternMatchesNothing, TransactionStalled, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
 	}
 }
 

@@ -3,24 +3,29 @@ package lines
 import (
 	"io"
 	"strings"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 )
 
-// NewLogger is the log of a program; format is text or json. What is named audit below it is written at every level but off: who wants a quiet
-// log has not asked to forget who changed what. Warnings and errors that repeat are left out, and counted.
+// NewLogger returns the logger of a program. format is text or json. SetLevel changes the level of all subloggers too.
+// A sublogger named audit writes at every level except off, so a quiet log still shows who changed what. Repeated
+// warnings and errors are omitted and counted.
 func NewLogger(name, level, format string, w io.Writer) hclog.Logger {
-	least := hclog.LevelFromString(level)
 	seen := &repeats{counts: map[kind]int{}}
-	seen.log = hclog.New(&hclog.LoggerOptions{
-		Name: name, Level: least, JSONFormat: format == "json", Output: w, IndependentLevels: true,
-		SubloggerHook: func(sub hclog.Logger) hclog.Logger {
-			if strings.HasSuffix(sub.Name(), ".audit") && least != hclog.Off {
-				sub.SetLevel(hclog.Info)
-			}
-			return limited{sub, seen}
-		},
-	})
+	options := hclog.LoggerOptions{
+		Name: name, Level: hclog.LevelFromString(level), JSONFormat: format == "json", Output: w, Mutex: &sync.Mutex{},
+	}
+	audit := options
+	audit.Level = hclog.Info
+	audit.Exclude = func(hclog.Level, string, ...any) bool { return seen.log.GetLevel() == hclog.Off }
+	options.SubloggerHook = func(sub hclog.Logger) hclog.Logger {
+		if strings.HasSuffix(sub.Name(), ".audit") {
+			sub = hclog.New(&audit).ResetNamed(sub.Name()).With(sub.ImpliedArgs()...)
+		}
+		return limited{sub, seen}
+	}
+	seen.log = hclog.New(&options)
 	return limited{seen.log, seen}
 }
 

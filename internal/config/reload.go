@@ -1,0 +1,52 @@
+package config
+
+import (
+	"reflect"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/handler"
+)
+
+// RestartKeys returns the keys that differ in next and that a running process cannot apply. It returns no values,
+// because some are secrets.
+func (f *File) RestartKeys(next *File) []string {
+	return changedKeys("", reflect.ValueOf(f.withoutReloadable()), reflect.ValueOf(next.withoutReloadable()))
+}
+
+// withoutReloadable returns a copy in which the keys that SIGHUP reloads are empty. A new key therefore needs a restart
+// until it is listed here.
+func (f *File) withoutReloadable() File {
+	rest := *f
+	rest.Log.Level, rest.Route.Limits = "", Limits{}
+	t := &rest.Route.Topics
+	t.Include, t.Exclude, t.Mapping, t.MappingFile = nil, nil, nil, ""
+	t.Overrides = map[string]handler.TopicConfig{}
+	for topic := range f.Route.Topics.Overrides {
+		if n := f.Replicas(topic); n > 1 {
+			t.Overrides[topic] = handler.TopicConfig{Replicas: n}
+		}
+	}
+	return rest
+}
+
+// changedKeys compares two values of one type and returns the YAML keys of the fields that differ.
+func changedKeys(key string, a, b reflect.Value) []string {
+	if a.Kind() != reflect.Struct {
+		if reflect.DeepEqual(a.Interface(), b.Interface()) {
+			return nil
+		}
+		if key == "route.topics.overrides" {
+			key += ".*.replicas" // withoutReloadable has cleared the other fields
+		}
+		return []string{key}
+	}
+	var keys []string
+	for i := range a.NumField() {
+		field := a.Type().Field(i)
+		name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",") // empty for an inlined struct
+		if field.IsExported() && name != "-" {
+			keys = append(keys, changedKeys(strings.Trim(key+"."+name, "."), a.Field(i), b.Field(i))...)
+		}
+	}
+	return keys
+}
