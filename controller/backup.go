@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/replace"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -37,6 +38,7 @@ type Saved struct {
 type SavedTopic struct {
 	Topic      string           `json:"topic"`
 	Partitions int32            `json:"partitions"`
+	Origin     string           `json:"origin,omitempty"` // see coordination.Topic
 	Owners     map[int32]string `json:"owners"`
 	Off        []int32          `json:"off,omitempty"` // partitions that are taken off
 	// Pins are the workers that partitions were moved to by hand.
@@ -54,7 +56,7 @@ func (t *Term) Save() Saved {
 	out := Saved{Version: SavedVersion, Route: t.deps.Route.String(), Time: time.Now().UTC(), Topics: []SavedTopic{}, Excluded: []string{}, Draining: []string{}, BalancingOff: !s.Balancing}
 	for _, name := range s.TopicNames() {
 		topic := s.Topics[name]
-		saved := SavedTopic{Topic: name, Partitions: topic.Partitions, Owners: map[int32]string{}}
+		saved := SavedTopic{Topic: name, Partitions: topic.Partitions, Origin: topic.Origin, Owners: map[int32]string{}}
 		for p := range topic.Partitions {
 			if owner := topic.Owner(p); owner != "" {
 				saved.Owners[p] = owner
@@ -116,7 +118,12 @@ func (t *Term) Restore(ctx context.Context, saved Saved) error {
 		}
 	}
 	for _, topic := range saved.Topics {
-		if err := t.restoreTopic(ctx, topic); err != nil {
+		if reason := t.discovery.config.Load().stopReason(topic.Topic, topic.Origin); reason != "" {
+			t.deps.Events.Emit(events.Event{
+				Type: events.TopicDeselected, Severity: events.Warning, Topic: topic.Topic, Reason: reason,
+				Message: "topic " + topic.Topic + " of the backup was not restored",
+			})
+		} else if err := t.restoreTopic(ctx, topic); err != nil {
 			return fmt.Errorf("restore topic %s: %w", topic.Topic, err)
 		}
 	}
@@ -184,6 +191,7 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 // restored is a topic with what a backup has of it beside. *InvalidError if nobody is there to note at that a partition is taken off.
 func (t *Term) restored(s *State, topic Topic, saved SavedTopic) (Topic, error) {
 	topic.Name, topic.Partitions = saved.Topic, max(topic.Partitions, saved.Partitions)
+	topic.Origin = cmp.Or(topic.Origin, saved.Origin)
 	for p, owner := range saved.Owners {
 		if topic.Owner(p) == "" && s.Workers[owner].Usable() {
 			topic.Assigned[p] = map[string]string{owner: Online}

@@ -39,7 +39,7 @@ func TestABackupIsWrittenWhenSomethingHasChanged(t *testing.T) {
 	}
 	var saved Saved
 	read("causeway-backup-env-mirrors.json", &saved)
-	require.Equal(t, []SavedTopic{{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}}}, saved.Topics)
+	require.Equal(t, []SavedTopic{{Topic: "orders", Partitions: 2, Origin: "manual", Owners: map[int32]string{0: "w1", 1: "w1"}}}, saved.Topics)
 	var ideals []map[string]any
 	read("idealState-backup-env-mirrors", &ideals)
 	require.Equal(t, []map[string]any{{"topic": "orders", "idealStateMeta": map[string]any{

@@ -32,6 +32,8 @@ const (
 
 // Kafka is what the controller asks a Kafka cluster.
 type Kafka interface {
+	// String names the cluster in messages: its role, name and addresses.
+	String() string
 	// Counts gives the partitions of each topic, internal ones left out: of those named, or of all. A topic that is not there is not in the answer.
 	Counts(ctx context.Context, topics ...string) (map[string]int32, error)
 	// HiddenTopics returns an authorization error for each of the named topics that the principal may not describe.

@@ -30,6 +30,13 @@ type Discovery struct {
 	First    time.Duration // until the first run of a term
 	// Refuse says why a topic of the source is not mirrored; empty when it shall be. Without Refuse nothing is found by name.
 	Refuse func(topic string) (reason string)
+	// Exclusion returns why a topic must not be mirrored even if it was added by hand, or "". If Exclusion is nil, the
+	// selection never stops a topic, as in uReplicator.
+	Exclusion func(topic string) (reason string)
+	// TargetName returns the name of a topic on the target, or "" if it is unknown. It may be nil.
+	TargetName func(topic string) string
+	// SameCluster is true if the source is also the target. Copies are then not discovered.
+	SameCluster bool
 	// Lists are the topic lists that Refuse is based on. Entries that match nothing are reported.
 	Lists selection.Lists
 	// NeedTarget leaves out topics that the target does not have.

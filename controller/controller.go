@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // Deps are what a controller works with. Source, Target, Positions, Workload and Pulse may be nil: what needs them is left out then.
@@ -38,6 +37,8 @@ type Controller struct {
 	metrics *metrics
 	tallies *tallies
 	term    atomic.Pointer[Term]
+
+	discovery atomic.Pointer[Discovery] // replaces cfg.Discovery
 }
 
 // New checks the configuration; nothing is opened before Run.
@@ -45,7 +46,9 @@ func New(cfg Config, deps Deps) (*Controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), tallies: &tallies{}}, nil
+	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), tallies: &tallies{}}
+	c.SetDiscovery(cfg.Discovery)
+	return c, nil
 }
 
 // Run takes part until ctx ends. It returns an error only for what no new attempt can mend.
@@ -96,14 +99,10 @@ type Term struct {
 	crew    *crew
 	lag     *lagTable
 	rates   atomic.Pointer[rates]
-	report  atomic.Pointer[discoveryReport]
 	repairs *repairs
 	lastRun atomic.Int64 // of a balance of load, Unix nanoseconds
 
-	discovering chan struct{} // holds a token during a discovery
-	problems    selection.Reporter
-
-	firstDiscoverySaved atomic.Bool
+	discovery discoveryState
 }
 
 func newTerm(c *Controller, cluster Cluster) *Term {
@@ -113,12 +112,13 @@ func newTerm(c *Controller, cluster Cluster) *Term {
 	}
 	t := &Term{
 		cfg: c.cfg, deps: c.deps, metrics: c.metrics, tallies: c.tallies, cluster: cluster, began: now,
-		turns: make(chan struct{}, 1), kick: make(chan struct{}, 1), discovering: make(chan struct{}, 1),
-		crew: newCrew(c.cfg.Rebalance.Delay), lag: newLagTable(c.cfg), repairs: newRepairs(),
+		turns: make(chan struct{}, 1), kick: make(chan struct{}, 1),
+		discovery: discoveryState{config: &c.discovery, running: make(chan struct{}, 1), wake: make(chan struct{}, 1)},
+		crew:      newCrew(c.cfg.Rebalance.Delay), lag: newLagTable(c.cfg), repairs: newRepairs(),
 	}
 	t.turns <- struct{}{}
 	t.rates.Store(&rates{})
-	t.report.Store(&discoveryReport{})
+	t.discovery.report.Store(&discoveryReport{})
 	return t
 }
 
@@ -128,13 +128,13 @@ func (t *Term) run(ctx context.Context) {
 	defer jobs.Wait()
 	jobs.Go(func() { t.watch(ctx) })
 	jobs.Go(func() { t.repairAll(ctx) })
+	jobs.Go(func() { t.runDiscovery(ctx) })
 	start := func(name string, first, interval time.Duration, needed bool, do func(context.Context) error) {
 		if needed && interval > 0 {
 			jobs.Go(func() { t.every(ctx, name, first, interval, do) })
 		}
 	}
 	start("validation", t.cfg.ValidateInterval, t.cfg.ValidateInterval, true, t.validate)
-	start("discovery", t.cfg.Discovery.First, t.cfg.Discovery.Interval, t.deps.Source != nil, t.discover)
 	start("lag", t.cfg.Lag.First, t.cfg.Lag.Interval, t.deps.Source != nil && t.deps.Positions != nil, t.measure)
 	start("workload", 0, t.cfg.WeighInterval, t.deps.Workload != nil, t.weigh)
 	start("balance", t.cfg.Rebalance.Period, t.cfg.Rebalance.Period, true, t.balanceLoad)

@@ -1,113 +1,332 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// discoveryReport is what the last discovery found.
+const (
+	// Bounds of the delay after a failed discovery round.
+	minDiscoveryRetry = 500 * time.Millisecond
+	maxDiscoveryRetry = 10 * time.Second
+	// slowResponse is how long the first round waits for a cluster before the status names that cluster.
+	slowResponse = 5 * time.Second
+)
+
+// discoveryState is the discovery's state during one term.
+type discoveryState struct {
+	config   *atomic.Pointer[Discovery] // belongs to the Controller; a reload replaces the value
+	running  chan struct{}              // holds a token during a round, so that an older topic list never replaces a newer one
+	wake     chan struct{}
+	problems selection.Reporter
+
+	report     atomic.Pointer[discoveryReport]
+	request    atomic.Pointer[pendingRequest] // nil unless a round is waiting for a topic list
+	failure    atomic.Pointer[string]         // the error of the last round; nil if it succeeded
+	succeeded  atomic.Bool                    // in any round of this term
+	firstSaved atomic.Bool                    // the route's first discovery is known to be stored
+}
+
+type pendingRequest struct {
+	cluster Kafka
+	since   time.Time
+}
+
+// discoveryReport is the result of the last round that could list the source.
 type discoveryReport struct {
-	excluded map[string]string // topic → why it is not mirrored
-	missing  map[string]bool   // topics that are mirrored but not in the source
-	differs  map[string]int32  // topics whose partition count is not the source's, after what could be done, and by how much
+	excluded map[string]string   // topic → why it is not mirrored
+	missing  map[string]bool     // mirrored topics that the source does not list
+	differs  map[string]int32    // topic → difference to the source's partition count that remains after the round
+	sources  map[string][]string // target topic → the source topics that are selected or mirrored into it
 }
 
-// discovers says whether topics are found by name.
+// SetDiscovery replaces the topic selection and starts a discovery round. Interval and First must not change.
+func (c *Controller) SetDiscovery(d Discovery) {
+	c.discovery.Store(&d)
+	if t := c.term.Load(); t != nil {
+		select {
+		case t.discovery.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// discovers reports whether topics are selected by patterns.
 func (t *Term) discovers() bool {
-	return t.cfg.Discovery.Refuse != nil && t.cfg.Discovery.Interval > 0
+	d := t.discovery.config.Load()
+	return d.Refuse != nil && d.Interval > 0
 }
 
-// Excluded gives the topics of the source that are not mirrored, each with the reason, as of the last discovery.
-func (t *Term) Excluded() map[string]string { return t.report.Load().excluded }
+// Excluded returns the topics that are not mirrored, each with the reason, as of the last discovery.
+func (t *Term) Excluded() map[string]string { return t.discovery.report.Load().excluded }
 
-// discover compares the source with what is mirrored: topics that are wanted and not mirrored are added, those that have grown are expanded.
-// What fails for one topic does not keep the others from being done.
+// DiscoveryStatus returns whether the selected topics are known, and why the route may lack some of them ("" if it does
+// not). It does no I/O.
+func (t *Term) DiscoveryStatus() (known bool, problem string) {
+	d := t.discovery.config.Load()
+	known = t.discovery.succeeded.Load() || !t.discovers() || d.First > 0 || t.deps.Source == nil
+	if failure := t.discovery.failure.Load(); failure != nil {
+		return known, *failure
+	}
+	if r := t.discovery.request.Load(); !known && r != nil && time.Since(r.since) > slowResponse {
+		return false, fmt.Sprintf("%s: no response for %s: the brokers are overloaded, or the address is not a Kafka listener",
+			r.cluster, time.Since(r.since).Truncate(time.Second))
+	}
+	if !known || len(d.Lists.Include) == 0 || len(t.cluster.State().Topics) > 0 {
+		return known, ""
+	}
+	if problems := t.SelectionProblems(); len(problems) > 0 {
+		return true, "no topic is selected: " + problems[0].String()
+	}
+	return true, "no topic is selected"
+}
+
+// runDiscovery runs a round at each interval and after each reload, until ctx ends. A failed round is retried sooner.
+func (t *Term) runDiscovery(ctx context.Context) {
+	d := t.discovery.config.Load()
+	if t.deps.Source == nil || d.Interval == 0 {
+		return
+	}
+	for delay, retry := d.First, minDiscoveryRetry; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(delay):
+		case <-t.discovery.wake:
+		}
+		began := time.Now()
+		if err := t.discover(ctx); err != nil {
+			delay, retry = min(retry, d.Interval), min(2*retry, maxDiscoveryRetry)
+		} else {
+			delay, retry = max(d.Interval, patience*time.Since(began)), minDiscoveryRetry
+		}
+	}
+}
+
+// discover runs one round after any round in progress, and records its outcome.
 func (t *Term) discover(ctx context.Context) error {
 	select {
-	case t.discovering <- struct{}{}:
-		defer func() { <-t.discovering }()
+	case t.discovery.running <- struct{}{}:
+		defer func() { <-t.discovery.running }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	source, err := t.deps.Source.Counts(ctx)
-	if err != nil {
-		return fmt.Errorf("list the source's topics: %w", err)
-	}
-	target := map[string]int32{}
-	if t.cfg.Discovery.NeedTarget && t.deps.Target != nil {
-		if target, err = t.deps.Target.Counts(ctx); err != nil {
-			return fmt.Errorf("list the target's topics: %w", err)
+	err := t.reconcileTopics(ctx, t.discovery.config.Load())
+	switch {
+	case err == nil:
+		t.discovery.succeeded.Store(true)
+		if t.discovery.failure.Swap(nil) != nil {
+			t.deps.Events.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "topic discovery has recovered"})
+		}
+	case ctx.Err() == nil:
+		t.metrics.jobErrors.WithLabelValues("discovery").Inc()
+		if reason := err.Error(); t.discovery.failure.Swap(&reason) == nil {
+			t.deps.Events.Emit(events.Event{
+				Type: events.RouteDegraded, Severity: events.Error, Message: "topic discovery failed; retrying", Reason: reason,
+			})
 		}
 	}
+	return err
+}
+
+// reconcileTopics stops the topics that are no longer selected, adds those that are, and expands those that have grown.
+// A failure for one topic does not affect the others.
+func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
+	stopErr := t.stopDeselected(ctx, d)
+	source, err := t.listTopics(ctx, t.deps.Source)
+	var target map[string]int32
+	if err == nil && d.NeedTarget && d.Refuse != nil {
+		target, err = t.listTopics(ctx, t.deps.Target)
+	}
+	if err != nil {
+		return errors.Join(stopErr, err)
+	}
 	s := t.cluster.State()
-	report := &discoveryReport{excluded: map[string]string{}, missing: map[string]bool{}, differs: map[string]int32{}}
+	report := t.newReport(ctx, d, s, source)
 	var found []Topic
-	var faults []error
-	failed := int64(0)
+	errs, failed := []error{stopErr}, 0
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		if topic, ok := s.Topics[name]; ok {
 			grown, err := t.follow(ctx, topic, source[name])
 			if err != nil {
-				faults = append(faults, err)
+				errs = append(errs, err)
 				failed++
 			}
 			if diff := max(source[name]-topic.Partitions, topic.Partitions-source[name]); diff > 0 && !grown {
 				report.differs[name] = diff
 			}
-			continue
-		}
-		if reason := t.refuse(s, name, target); reason != "" {
+		} else if reason := d.refusal(s, name, target, report.sources[name]); reason != "" {
 			report.excluded[name] = reason
-			continue
-		}
-		found = append(found, Topic{Name: name, Partitions: source[name]})
-	}
-	t.missing(ctx, s, source, report)
-	t.report.Store(report)
-	if err = t.saveFirstDiscovery(ctx, s, source, found); err != nil {
-		faults = append(faults, fmt.Errorf("store the first discovery in the offset store before adding topics: %w", err))
-		failed += int64(len(found))
-	} else if len(found) > 0 {
-		if err = t.adopt(ctx, found); err != nil {
-			faults = append(faults, err)
-			failed += int64(len(found))
+		} else {
+			found = append(found, Topic{Name: name, Partitions: source[name], Origin: coordination.OriginDiscovered})
 		}
 	}
-	t.checkSelection(ctx, source, report.excluded)
+	if err = t.saveFirstDiscovery(ctx, s, source, found); err == nil && len(found) > 0 {
+		err = t.adopt(ctx, found)
+	}
+	if err != nil {
+		errs, failed = append(errs, err), failed+len(found)
+	}
+	t.checkSelection(ctx, source, report)
+	for _, p := range t.SelectionProblems() { // topics that are named but that the source does not list
+		if p.Blocking && source[p.Text] == 0 && !report.missing[p.Text] {
+			report.excluded[p.Text] = p.Reason
+		}
+	}
+	t.discovery.report.Store(report)
 	t.tallies.discoveries.Add(1)
-	t.tallies.failed.Store(failed)
-	return errors.Join(faults...)
+	t.tallies.failed.Store(int64(failed))
+	return errors.Join(errs...)
 }
 
-// refuse says why a topic is not mirrored; empty when it shall be.
-func (t *Term) refuse(s *State, name string, target map[string]int32) string {
-	if t.cfg.Discovery.Refuse == nil {
-		return "topics are added by hand"
+// listTopics returns the partition counts of all topics of a cluster. A cluster that is not configured has none.
+func (t *Term) listTopics(ctx context.Context, cluster Kafka) (map[string]int32, error) {
+	if cluster == nil {
+		return map[string]int32{}, nil
 	}
-	if reason := t.cfg.Discovery.Refuse(name); reason != "" {
+	t.discovery.request.Store(&pendingRequest{cluster, time.Now()})
+	defer t.discovery.request.Store(nil)
+	return cluster.Counts(ctx)
+}
+
+// newReport starts the report of a round. It warns once about each deleted source topic and each shared target topic.
+func (t *Term) newReport(ctx context.Context, d *Discovery, s *State, source map[string]int32) *discoveryReport {
+	before := t.discovery.report.Load()
+	report := &discoveryReport{
+		excluded: map[string]string{}, missing: map[string]bool{}, differs: map[string]int32{}, sources: map[string][]string{},
+	}
+	for _, name := range slices.Sorted(maps.Keys(source)) {
+		if _, mirrored := s.Topics[name]; d.TargetName != nil && (mirrored || d.Refuse != nil && d.Refuse(name) == "") {
+			target := d.TargetName(name)
+			report.sources[target] = append(report.sources[target], name)
+		}
+	}
+	for target, names := range report.sources {
+		if target != "" && len(names) > max(1, len(before.sources[target])) {
+			t.deps.Log.Warn("topics share a target topic: their records are mixed there and cannot be compared",
+				"topics", strings.Join(names, ","), "target", target)
+		}
+	}
+	// A topic that the source does not list stays mirrored, because a cluster with a problem may omit topics. The worker
+	// applies route.on.topic_deleted.
+	for name := range s.Topics {
+		if _, listed := source[name]; listed {
+			continue
+		}
+		if report.missing[name] = true; before.missing[name] {
+			continue
+		}
+		// A topic that is only hidden by an ACL was not deleted. checkSelection reports the ACL.
+		if hidden, _ := t.deps.Source.HiddenTopics(ctx, name); hidden[name] == nil {
+			t.deps.Events.Emit(events.Event{
+				Type: events.TopicDeleted, Severity: events.Warning, Topic: name, Message: "topic " + name + " is mirrored, but the source does not list it",
+			})
+		}
+	}
+	return report
+}
+
+// refusal returns why a topic of the source is not added, or "". copyOf lists the topics whose copies have its name.
+// A topic without a legal target name is added: its worker then reports its partitions as halted.
+func (d *Discovery) refusal(s *State, name string, target map[string]int32, copyOf []string) string {
+	if reason := d.unselected(name); reason != "" {
 		return reason
 	}
-	if s.Torn[name] {
+	_, onTarget := target[name]
+	if d.TargetName != nil {
+		_, onTarget = target[cmp.Or(d.TargetName(name), name)]
+	}
+	switch {
+	case s.Torn[name]:
 		return "its ideal state in ZooKeeper can't be read"
-	}
-	if s.Excluded[name] {
+	case s.Excluded[name]:
 		return "it was deleted from the mirror by an operator"
-	}
-	if _, ok := target[name]; t.cfg.Discovery.NeedTarget && !ok {
+	case d.NeedTarget && !onTarget:
 		return "the target does not have it"
+	case d.SameCluster && len(copyOf) > 0:
+		return "source and target are one cluster, and topic " + copyOf[0] + " is copied here: copies of copies would never end"
 	}
 	return ""
 }
 
-// adopt adds topics that were found. Operators may have added or deleted some meanwhile, so all are tried at once and then one by one, and what is
-// excluded by now is left alone.
+// unselected returns why the patterns do not select a topic, or "".
+func (d *Discovery) unselected(name string) string {
+	if d.Refuse == nil {
+		return "topics are added by hand"
+	}
+	return d.Refuse(name)
+}
+
+// stopReason returns why a topic with this origin must not be mirrored, or "". An exclude pattern stops every topic. The
+// include patterns stop only a topic that they added: one of unknown origin may have been added by hand.
+func (d *Discovery) stopReason(name, origin string) string {
+	switch {
+	case d.Exclusion == nil:
+		return ""
+	case origin != coordination.OriginDiscovered:
+		return d.Exclusion(name)
+	case d.Refuse == nil:
+		return "matches no include pattern"
+	}
+	return d.Refuse(name)
+}
+
+// stopDeselected removes the topics that the configuration no longer selects. It depends on names only, so an
+// unreachable source or an incomplete topic list neither causes nor delays a removal. Checkpoints, pauses and limits
+// stay, so a topic that is selected again resumes as it was.
+func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
+	var errs []error
+	for _, name := range t.Topics() {
+		err := t.change(ctx, func(s *State) error {
+			topic, mirrored := s.Topics[name]
+			reason := d.stopReason(name, topic.Origin)
+			if !mirrored || reason == "" {
+				return nil
+			}
+			if err := t.cluster.Drop(ctx, name); err != nil {
+				return err
+			}
+			t.deps.Events.Emit(events.Event{
+				Type: events.TopicDeselected, Severity: events.Warning, Topic: name, Reason: reason,
+				Message: "topic " + name + " is no longer mirrored; its checkpoints are kept",
+			})
+			return t.keepSettings(ctx, topic, s.Settings[name].Clone())
+		})
+		if err != nil && ctx.Err() == nil {
+			errs = append(errs, fmt.Errorf("stop mirroring topic %s: %w", name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// keepSettings stores the settings of a dropped topic again, together with the pauses that were part of its assignment.
+func (t *Term) keepSettings(ctx context.Context, topic Topic, settings control.Topic) error {
+	for p := range topic.Partitions {
+		if topic.Off(p) {
+			settings.Set(p, control.Settings{Paused: true, Limits: settings.Partitions[p].Limits})
+		}
+	}
+	if settings.IsZero() {
+		return nil
+	}
+	return t.cluster.Configure(ctx, topic.Name, func(now *control.Topic) { *now = settings })
+}
+
+// adopt adds discovered topics. An operator may have added or removed some since they were listed, so it tries all at
+// once and then one by one, and skips those that are excluded by now.
 func (t *Term) adopt(ctx context.Context, found []Topic) error {
 	err := t.change(ctx, func(s *State) error {
 		found = slices.DeleteFunc(found, func(topic Topic) bool { return s.Excluded[topic.Name] })
@@ -138,9 +357,10 @@ func (t *Term) adopt(ctx context.Context, found []Topic) error {
 	return nil
 }
 
-// follow lets a topic grow with the source and says whether it did. A smaller source is another topic of that name: nothing is taken away.
+// follow expands a topic to the source's partition count and reports whether it did. It never removes partitions: a source
+// topic with fewer partitions was recreated.
 func (t *Term) follow(ctx context.Context, topic Topic, count int32) (grown bool, err error) {
-	if count <= topic.Partitions || !t.cfg.Discovery.Expand {
+	if count <= topic.Partitions || !t.discovery.config.Load().Expand {
 		return false, nil
 	}
 	if err = t.Expand(ctx, topic.Name, count); err != nil {
@@ -158,33 +378,12 @@ func (t *Term) follow(ctx context.Context, topic Topic, count int32) (grown bool
 
 // Discrepancy is what the last discovery found to differ from the source; nothing before the first. No IO, unlike Compare.
 func (t *Term) Discrepancy() Discrepancy {
-	report := t.report.Load()
+	report := t.discovery.report.Load()
 	d := Discrepancy{Missing: len(report.missing), Mismatched: report.differs}
 	for _, diff := range report.differs {
 		d.Partitions += int(diff)
 	}
 	return d
-}
-
-// missing tells, once each, of topics that the source no longer has. They stay: a cluster in trouble may leave topics out, and what a deleted
-// topic means is for its owner to say.
-func (t *Term) missing(ctx context.Context, s *State, source map[string]int32, report *discoveryReport) {
-	before := t.report.Load().missing
-	for name := range s.Topics {
-		if _, ok := source[name]; ok {
-			continue
-		}
-		report.missing[name] = true
-		if before[name] {
-			continue
-		}
-		// A topic that is only hidden by an ACL was not deleted. checkSelection reports the ACL.
-		if hidden, _ := t.deps.Source.HiddenTopics(ctx, name); hidden[name] == nil {
-			t.deps.Events.Emit(events.Event{
-				Type: events.TopicDeleted, Severity: events.Warning, Topic: name, Message: "topic " + name + " is mirrored, but the source does not list it",
-			})
-		}
-	}
 }
 
 // inState gives the partitions of a view that are in a state, each with the worker that says so.

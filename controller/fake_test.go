@@ -346,6 +346,8 @@ type fakeKafka struct {
 
 var errFake = errors.New("the cluster does not answer")
 
+func (*fakeKafka) String() string { return "fake cluster" }
+
 func (k *fakeKafka) HiddenTopics(context.Context, ...string) (map[string]error, error) {
 	return k.hidden, nil
 }

@@ -18,23 +18,28 @@ const addedTopicTimeout = 5 * time.Second
 // saveFirstDiscovery stores which topics route.start applies to, once per route. Workers copy all other partitions from
 // their first record. source has the partition counts of the source, and found the topics that are about to be added.
 func (t *Term) saveFirstDiscovery(ctx context.Context, s *State, source map[string]int32, found []Topic) error {
-	if !t.discovers() || t.deps.Positions == nil || t.firstDiscoverySaved.Load() {
+	if !t.discovers() || t.deps.Positions == nil || t.discovery.firstSaved.Load() {
 		return nil
 	}
 	r, err := t.deps.Positions.Route(ctx)
 	if err != nil {
-		return err
+		return fmt.Errorf("read the first discovery from the offset store: %w", err)
 	}
 	if !r.Discovered {
+		// Only a new route waits for its target, so that a wrong address shows before anything is stored. A route that has
+		// run before must start without its target, because the source may delete records during a long outage.
+		if _, err = t.listTopics(ctx, t.deps.Target); err != nil {
+			return err
+		}
 		first, err := t.firstTopics(ctx, s, source, found)
 		if err != nil {
 			return err
 		}
 		if err := offsets.SaveFirstDiscovery(ctx, t.deps.Positions, r, first); err != nil {
-			return err
+			return fmt.Errorf("store the first discovery in the offset store before adding topics: %w", err)
 		}
 	}
-	t.firstDiscoverySaved.Store(true)
+	t.discovery.firstSaved.Store(true)
 	return nil
 }
 
@@ -90,7 +95,7 @@ func (t *Term) startedTopics(ctx context.Context, counts map[string]int32) (map[
 // patterns select is not stored, so that the result does not depend on whether discovery or the operator adds it first.
 func (t *Term) saveAddedTopic(ctx context.Context, name string) error {
 	_, mirrored := t.cluster.State().Topics[name]
-	selected := t.discovers() && t.cfg.Discovery.Refuse(name) == ""
+	selected := t.discovers() && t.discovery.config.Load().unselected(name) == ""
 	if mirrored || selected || t.deps.Positions == nil || t.deps.Source == nil {
 		return nil
 	}

@@ -13,12 +13,13 @@ import (
 const mirroredKey = "mirrored topics"
 
 // SelectionProblems returns the topics and patterns that were ignored or matched nothing at the last discovery.
-func (t *Term) SelectionProblems() []selection.Problem { return t.problems.Problems() }
+func (t *Term) SelectionProblems() []selection.Problem { return t.discovery.problems.Problems() }
 
-// checkSelection compares the topic lists and the mirrored topics with the partition counts of the source. excluded
+// checkSelection compares the topic lists and the mirrored topics with the partition counts of the source. found
 // contains the reasons why discovery did not add topics.
-func (t *Term) checkSelection(ctx context.Context, source map[string]int32, excluded map[string]string) {
-	s, discovery := t.cluster.State(), t.cfg.Discovery
+func (t *Term) checkSelection(ctx context.Context, source map[string]int32, found *discoveryReport) {
+	excluded, copies := found.excluded, found.sources
+	s, discovery := t.cluster.State(), t.discovery.config.Load()
 	names := slices.Sorted(maps.Keys(source))
 	var incomplete []selection.Problem
 	report := func(topic, reason, hint string) {
@@ -33,6 +34,7 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, excl
 			report(name, fmt.Sprintf("has %d partitions on the source, but only %d are mirrored", source[name], topic.Partitions),
 				"expand the topic")
 		case mirrored || excluded[name] == "" || s.Excluded[name]:
+		case discovery.SameCluster && copies[name] != nil: // leaving out a copy is intended
 		case len(discovery.Lists.Include) > 0 && discovery.Refuse(name) == "":
 			// uReplicator's auto-whitelist has no include list. It selects only the topics that both clusters have.
 			report(name, "is selected but not mirrored: "+excluded[name], "")
@@ -42,7 +44,24 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, excl
 	lists.Added = selection.Entries(mirroredKey, s.TopicNames()...)
 	problems := lists.Check(selection.Source{Topics: names, Refusal: func(topic string) string { return excluded[topic] }})
 	selection.ExplainHidden(ctx, problems, t.deps.Source.HiddenTopics)
-	t.problems.Update(t.deps.Events, slices.Concat(incomplete, problems))
+	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s)))
+}
+
+// unknownOrigins reports the topics that stay mirrored only because nobody has recorded how they were added. Without this
+// warning, removing such a topic from include would silently have no effect.
+func (d *Discovery) unknownOrigins(s *State) []selection.Problem {
+	if d.Exclusion == nil || d.Refuse == nil {
+		return nil
+	}
+	names := slices.DeleteFunc(s.TopicNames(), func(name string) bool { return s.Topics[name].Origin != "" || d.Refuse(name) == "" })
+	if len(names) == 0 {
+		return nil
+	}
+	return []selection.Problem{{
+		Entry:  selection.Entry{Key: mirroredKey, Text: names[0]},
+		Reason: fmt.Sprintf("matches no include pattern but stays mirrored, because its origin is unknown (topics affected: %d)", len(names)),
+		Hint:   "add it to route.topics.include to keep it, or to route.topics.exclude to stop it",
+	}}
 }
 
 // refreshTopics makes sure that the topics and partitions that the source has now are mirrored or reported.
@@ -54,6 +73,6 @@ func (t *Term) refreshTopics(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list the source's topics: %w", err)
 	}
-	t.checkSelection(ctx, source, nil)
+	t.checkSelection(ctx, source, &discoveryReport{})
 	return nil
 }

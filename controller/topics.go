@@ -52,6 +52,9 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	if selection.Internal(name) {
 		return &control.InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
 	}
+	if reason := t.discovery.config.Load().stopReason(name, coordination.OriginManual); reason != "" {
+		return &control.InvalidError{Key: "topic", Value: name, Reason: reason + "; change route.topics.exclude first"}
+	}
 	if t.cluster.State().Excluded[name] {
 		if err := t.cluster.Exclude(ctx, name, false); err != nil {
 			return err
@@ -61,7 +64,8 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 		t.deps.Log.Warn("failed to store that route.start applies to the added topic; it may be copied from its first record",
 			"topic", name, "error", err)
 	}
-	return t.change(ctx, func(s *State) error { return t.create(ctx, s, Topic{Name: name, Partitions: partitions}) })
+	topic := Topic{Name: name, Partitions: partitions, Origin: coordination.OriginManual}
+	return t.change(ctx, func(s *State) error { return t.create(ctx, s, topic) })
 }
 
 // AddFromSource is Add with as many partitions as the source has, which it returns. *AbsentError, ErrNoSource.
@@ -187,6 +191,12 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 		state := Online
 		if off {
 			state = Offline
+		}
+		if own := s.Settings[p.Topic].Partitions[p.Partition]; !off && own.Paused { // see keepSettings
+			own.Paused = false
+			if err := t.cluster.Configure(ctx, p.Topic, func(now *control.Topic) { now.Set(p.Partition, own) }); err != nil {
+				return err
+			}
 		}
 		owner := topic.Owner(p.Partition)
 		if owner != "" && topic.Off(p.Partition) == off {

@@ -783,7 +783,7 @@ components:
          duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, lease_lost, worker_joined, worker_lost,
          rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
-         pattern_matches_nothing, transaction_stalled]
+         pattern_matches_nothing, transaction_stalled, topic_deselected, config_reloaded, config_reload_failed]
     History:
       type: object
       required: [metric, topic, interval_seconds, items]

@@ -24,7 +24,7 @@ func TestHiddenTopicsAreDistinguishedFromMissingTopics(t *testing.T) {
 	cfg := cluster.Config{
 		Name: "a", Bootstrap: source.ListenAddrs(), SASL: cluster.SASL{Mechanism: "PLAIN", Username: "mirror", Password: "secret"},
 	}.WithRole(cluster.RoleSource)
-	k, admin := newKafka(endpoint{cluster: cfg}, false, hclog.NewNullLogger()), cluster.NewAdmin(cfg, hclog.NewNullLogger())
+	k, admin := newKafka(endpoint{cluster: cfg}, "source", false, hclog.NewNullLogger()), cluster.NewAdmin(cfg, hclog.NewNullLogger())
 	defer k.close()
 	defer admin.Close()
 

@@ -1,8 +1,13 @@
 package controller
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -20,14 +25,16 @@ const askTimeout = 30 * time.Second
 // kafka asks one Kafka cluster. It connects at the first question; where only a ZooKeeper is known, that is asked for the brokers first.
 type kafka struct {
 	at        endpoint
-	committed bool // ends are the last stable offsets
+	role      string // source or target
+	committed bool   // ends are the last stable offsets
 	log       hclog.Logger
 	turn      chan struct{} // held by the one who connects
 	client    atomic.Pointer[wire.Client]
 }
 
-func newKafka(at endpoint, committed bool, log hclog.Logger) *kafka {
-	return &kafka{at: at, committed: committed, log: log, turn: make(chan struct{}, 1)}
+func newKafka(at endpoint, role string, committed bool, log hclog.Logger) *kafka {
+	at.cluster = at.cluster.WithRole(role)
+	return &kafka{at: at, role: role, committed: committed, log: log.Named(role), turn: make(chan struct{}, 1)}
 }
 
 // close ends the connections.
@@ -82,9 +89,37 @@ func (k *kafka) metadata(ctx context.Context, topics ...string) (*wire.Client, *
 		if len(k.at.cluster.Bootstrap) == 0 && ctx.Err() == nil && k.client.CompareAndSwap(client, nil) {
 			client.Close()
 		}
-		return nil, nil, fmt.Errorf("cluster %s: %w", k.at.cluster.Name, err)
+		return nil, nil, fmt.Errorf("%s: %w", k, explain(err))
 	}
 	return client, m, nil
+}
+
+// errClosed replaces a bare EOF.
+var errClosed = errors.New("the connection was closed before a response arrived: the listener is not Kafka, requires TLS or SASL, " +
+	"or is shutting down")
+
+// explain adds the class of an error, and reduces that of an unreachable cluster to its cause.
+func explain(err error) error {
+	class := cluster.Classify(err)
+	cause, network := errors.AsType[*net.OpError](err)
+	_, explained := errors.AsType[*cluster.DisconnectError](err)
+	switch {
+	case class != cluster.Unreachable, explained:
+	case network:
+		err = cause
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+		err = errClosed
+	}
+	return fmt.Errorf("%s: %w", class, err)
+}
+
+// String implements controller.Kafka.
+func (k *kafka) String() string {
+	name := k.at.cluster.Name
+	if name != k.role {
+		name = k.role + " " + name
+	}
+	return name + " (" + cmp.Or(strings.Join(k.at.cluster.Bootstrap, ","), k.at.zookeeper) + ")"
 }
 
 // Counts implements controller.Kafka.

@@ -2,6 +2,8 @@ package controller
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"net"
 	"testing"
 
@@ -15,7 +17,7 @@ func TestNobodyWaitsForAnothersQuestionAboutBrokers(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer silent.Close()
-	k := newKafka(endpoint{zookeeper: silent.Addr().String()}, false, hclog.NewNullLogger())
+	k := newKafka(endpoint{zookeeper: silent.Addr().String()}, "source", false, hclog.NewNullLogger())
 	first, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { // owned by the test, which reads ended
@@ -34,4 +36,10 @@ func TestNobodyWaitsForAnothersQuestionAboutBrokers(t *testing.T) {
 	require.Empty(t, ended, "the first one still asks")
 	stop()
 	require.ErrorIs(t, <-ended, context.Canceled)
+}
+
+// A target that was the port of an HTTP server was reported as "unexpected EOF".
+func TestClosedConnectionIsExplained(t *testing.T) {
+	t.Parallel()
+	require.ErrorIs(t, explain(fmt.Errorf("no broker is left: %w", io.ErrUnexpectedEOF)), errClosed)
 }

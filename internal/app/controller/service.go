@@ -141,8 +141,7 @@ func (v *service) assemble(ctx context.Context) error {
 }
 
 func (v *service) kafka(at endpoint, name string) *kafka {
-	at.cluster = at.cluster.WithRole(name)
-	k := newKafka(at, v.settings.committed, v.log.Named(name))
+	k := newKafka(at, name, v.settings.committed, v.log)
 	v.kafkas = append(v.kafkas, k)
 	return k
 }

@@ -89,17 +89,10 @@ func fromNative(path string) (settings, error) {
 	if err := config.Judged(path, fileErr, judged); err != nil {
 		return settings{}, err
 	}
-	filter, err := f.Filter()
-	if err != nil {
-		return settings{}, err
-	}
 	c := controller.DefaultConfig()
-	c.Discovery.Interval = f.Route.Topics.DiscoverInterval.Duration()
-	c.Discovery.Lists = filter.Lists()
-	c.Discovery.NeedTarget = !f.Route.Topics.Create
-	if len(f.Route.Topics.Include) > 0 {
-		c.Discovery.Refuse = func(topic string) string { return filter.Refusal(topic, false) }
-	}
+	c.Discovery.Interval, c.Discovery.NeedTarget = f.Route.Topics.DiscoverInterval.Duration(), !f.Route.Topics.Create
+	c.Discovery.SameCluster = config.SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
+	c.Discovery = withSelection(c.Discovery, &f)
 	r := f.Controller.Rebalance
 	c.Rebalance.Delay, c.Rebalance.MinInterval = r.Delay.Duration(), r.MinInterval.Duration()
 	c.Rebalance.Threshold, c.Rebalance.Standbys = r.Threshold, f.Controller.StandbyWorkers
@@ -121,6 +114,16 @@ func fromNative(path string) (settings, error) {
 	return s, config.Prefixed(errors.Join(s.name(&f), s.secureZooKeeper(&f), s.validate()), path+": ")
 }
 
+// withSelection returns d with the topic patterns of a validated file.
+func withSelection(d controller.Discovery, f *config.File) controller.Discovery {
+	filter, _ := f.Filter() // ValidateRoute has reported the errors
+	d.Lists, d.Exclusion, d.Refuse = filter.Lists(), filter.Exclusion, nil
+	if len(f.Route.Topics.Include) > 0 {
+		d.Refuse = func(topic string) string { return filter.Refusal(topic, false) }
+	}
+	return d
+}
+
 // secureZooKeeper applies the credentials and TLS settings for coordination and for offsets.
 func (s *settings) secureZooKeeper(f *config.File) (err error) {
 	s.trees, err = f.ZooKeeperTrees()
@@ -139,7 +142,7 @@ func (s *settings) name(f *config.File) error {
 	if err != nil {
 		return config.Prefixed(err, "route.topics.")
 	}
-	s.mapped = mapped
+	s.mapped, s.controller.Discovery.TargetName = mapped, mapped
 	return nil
 }
 

@@ -1,0 +1,252 @@
+package controller
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// selecting is the discovery of a YAML file with these literal topic names in include and exclude.
+func selecting(include []string, exclude ...string) Discovery {
+	d := DefaultConfig().Discovery
+	d.Lists.Include = selection.Entries("include", include...)
+	d.Exclusion = func(topic string) string {
+		if slices.Contains(exclude, topic) {
+			return "excluded"
+		}
+		return ""
+	}
+	if len(include) > 0 {
+		d.Refuse = func(topic string) string {
+			if !slices.Contains(include, topic) {
+				return "not included"
+			}
+			return d.Exclusion(topic)
+		}
+	}
+	return d
+}
+
+func discoveryRig(t *testing.T, d Discovery, topics ...string) *rig {
+	t.Helper()
+	cfg := DefaultConfig()
+	cfg.Discovery = d
+	r := newRig(t, cfg, "w1")
+	for _, name := range topics {
+		r.source.counts[name] = 2
+	}
+	return r
+}
+
+// topicsOf returns the topics of the events of one type.
+func (r *rig) topicsOf(of events.Type) (topics []string) {
+	all := r.events.Since(0)
+	for i := range all {
+		if all[i].Type == of {
+			topics = append(topics, all[i].Topic)
+		}
+	}
+	return topics
+}
+
+func TestDeselectedTopicsStop(t *testing.T) {
+	all := []string{"clicks", "manual", "old", "orders"}
+	legacy := selecting([]string{"orders"})
+	legacy.Exclusion, legacy.Lists = nil, selection.Lists{}
+	for name, row := range map[string]struct {
+		next    Discovery
+		stopped []string
+	}{
+		"removed from include":        {selecting([]string{"orders"}), []string{"clicks"}},
+		"include is emptied":          {selecting(nil), []string{"clicks", "orders"}},
+		"exclude stops every origin":  {selecting(all, "clicks", "manual", "old"), []string{"clicks", "manual", "old"}},
+		"exclude without include":     {selecting(nil, "old"), []string{"clicks", "old", "orders"}},
+		"uReplicator's options never": {legacy, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := discoveryRig(t, selecting([]string{"orders", "clicks", "old"}), all...)
+				require.NoError(t, r.cluster.Create(t.Context(), Topic{Name: "old", Partitions: 2}))
+				term := r.lead(t)
+				require.NoError(t, term.Add(t.Context(), "manual", 2))
+				pass(time.Second)
+				require.Equal(t, all, term.Topics())
+
+				r.source.set(func() { r.source.err = errFake })
+				pass(time.Hour)
+				require.Equal(t, all, term.Topics(), "an unreachable source stops nothing")
+				r.SetDiscovery(row.next)
+				synctest.Wait()
+				require.Equal(t, row.stopped, r.topicsOf(events.TopicDeselected), "and delays nothing")
+				require.ElementsMatch(t, all, append(term.Topics(), row.stopped...))
+			})
+		})
+	}
+}
+
+func TestTopicOfUnknownOriginOutsideIncludeIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := discoveryRig(t, selecting([]string{"orders"}), "orders", "old", "manual")
+		require.NoError(t, r.cluster.Create(t.Context(), Topic{Name: "old", Partitions: 2}))
+		term := r.lead(t)
+		require.NoError(t, term.Add(t.Context(), "manual", 2))
+		pass(time.Minute)
+		require.Equal(t, map[string]bool{"old": false}, blocking(term))
+	})
+}
+
+func TestTypoThatDeselectsEverythingIsLoudAndKeepsPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
+		term := r.lead(t)
+		pass(time.Second)
+		require.NoError(t, term.PauseTopic(t.Context(), "orders", true))
+		require.NoError(t, term.TakeOff(t.Context(), part("orders", 1), true))
+
+		r.SetDiscovery(selecting([]string{"odrers"}))
+		synctest.Wait()
+		_, problem := term.DiscoveryStatus()
+		require.Contains(t, problem, "odrers")
+		require.Equal(t, map[string]bool{"odrers": true}, blocking(term))
+		require.Equal(t, map[string]string{"orders": "not included", "odrers": selection.ReasonMissing}, term.Excluded())
+
+		r.SetDiscovery(selecting([]string{"orders"}))
+		synctest.Wait()
+		require.Equal(t, []string{"orders"}, term.Topics())
+		require.True(t, term.State().Paused("orders"))
+		require.NoError(t, term.PauseTopic(t.Context(), "orders", false))
+		require.True(t, term.State().Settings["orders"].Stopped(1))
+		_ = term.TakeOff(t.Context(), part("orders", 1), false) // the assignment is online already
+		require.False(t, term.State().Settings["orders"].Stopped(1))
+	})
+}
+
+func TestExcludedTopicIsNeitherAddedNorRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		before := discoveryRig(t, selecting([]string{"orders"}), "orders").lead(t)
+		for _, name := range []string{"manual", "secret"} {
+			require.NoError(t, before.Add(t.Context(), name, 1))
+		}
+		pass(time.Second)
+		term := discoveryRig(t, selecting([]string{"orders"}, "secret")).lead(t)
+		require.ErrorIs(t, term.Add(t.Context(), "secret", 1), control.ErrInvalid)
+		require.NoError(t, term.Restore(t.Context(), before.Save()))
+		require.Equal(t, []string{"manual", "orders"}, term.Topics())
+		require.Equal(t, coordination.OriginManual, term.State().Topics["manual"].Origin)
+		require.Equal(t, coordination.OriginDiscovered, term.State().Topics["orders"].Origin)
+	})
+}
+
+// With {source}.{topic} on one cluster, a.orders would become a.a.orders, and so on.
+func TestCopiesAreNotCopiedAgain(t *testing.T) {
+	all := []string{"a.orders", "a.other", "orders"}
+	for same, want := range map[bool][]string{false: all, true: {"a.other", "orders"}} {
+		synctest.Test(t, func(t *testing.T) {
+			d := selecting(all)
+			d.SameCluster, d.TargetName = same, func(topic string) string { return "a." + topic }
+			term := discoveryRig(t, d, all...).lead(t)
+			pass(time.Minute)
+			require.Equal(t, want, term.Topics())
+			require.Len(t, term.Excluded(), len(all)-len(want))
+			require.NotContains(t, slices.Collect(maps.Values(blocking(term))), true, "a copy does not block a wait")
+		})
+	}
+}
+
+func TestRenamedTopicIsFoundOnATargetThatMustHaveIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := selecting([]string{"orders", "clicks"})
+		d.NeedTarget, d.TargetName = true, func(topic string) string { return "a." + topic }
+		r := discoveryRig(t, d, "orders", "clicks")
+		r.target.counts = map[string]int32{"a.orders": 2, "clicks": 2}
+		term := r.lead(t)
+		pass(time.Second)
+		require.Equal(t, []string{"orders"}, term.Topics())
+	})
+}
+
+func TestSharedTargetTopicIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := selecting([]string{"a", "b"})
+		d.TargetName = func(string) string { return "all" }
+		r := discoveryRig(t, d, "a", "b", "c")
+		var text bytes.Buffer
+		r.deps.Log = hclog.New(&hclog.LoggerOptions{Output: &text})
+		term := newTerm(r.Controller, r.cluster)
+		for range 2 {
+			require.NoError(t, term.discover(t.Context()))
+		}
+		require.Equal(t, 1, strings.Count(text.String(), `topics="a,b" target=all`))
+	})
+}
+
+func TestFailedDiscoveryIsReportedAndRetriedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
+		r.target.err = errFake
+		term := r.lead(t)
+		pass(time.Second)
+		known, problem := term.DiscoveryStatus()
+		require.False(t, known)
+		require.Contains(t, problem, errFake.Error())
+		require.Empty(t, term.Topics())
+
+		r.target.set(func() { r.target.err = nil })
+		pass(time.Second)
+		known, problem = term.DiscoveryStatus()
+		require.True(t, known)
+		require.Empty(t, problem)
+		for _, once := range []events.Type{events.RouteDegraded, events.RouteRecovered, events.TopicDiscovered} {
+			require.Len(t, r.topicsOf(once), 1, once)
+		}
+	})
+}
+
+// The source may delete records during the outage, so the worker must be able to spill them.
+func TestRouteThatRanBeforeStartsWithoutItsTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
+		r.positions.stored, r.target.err = offsets.Route{Discovered: true}, errFake
+		term := r.lead(t)
+		pass(time.Second)
+		require.Equal(t, []string{"orders"}, term.Topics())
+	})
+}
+
+// silentKafka accepts requests and never responds.
+type silentKafka struct{ Kafka }
+
+func (silentKafka) String() string { return "silent target" }
+
+func (silentKafka) Counts(ctx context.Context, _ ...string) (map[string]int32, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestSilentClusterIsNamedWithinSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
+		r.deps.Target = silentKafka{}
+		term := r.lead(t)
+		_, problem := term.DiscoveryStatus()
+		require.Empty(t, problem)
+		pass(slowResponse + time.Second)
+		known, problem := term.DiscoveryStatus()
+		require.False(t, known)
+		require.Contains(t, problem, "silent target")
+	})
+}
