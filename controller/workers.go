@@ -37,6 +37,15 @@ func (t *Term) SetBalancing(ctx context.Context, on bool) error {
 	return nil
 }
 
+// SilentFor returns, in whole seconds, for how long a silent worker has not responded. It returns 0 for the first ten
+// seconds, because one late response is not worth reporting.
+func SilentFor(lastResponse time.Time) time.Duration {
+	if d := time.Since(lastResponse); d >= 10*time.Second {
+		return d.Truncate(time.Second)
+	}
+	return 0
+}
+
 // Load is a worker with what it owns.
 type Load struct {
 	Worker     Worker

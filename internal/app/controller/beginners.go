@@ -2,16 +2,15 @@ package controller
 
 import (
 	"context"
-	"net/http"
-	"net/url"
+	"fmt"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -22,10 +21,9 @@ const (
 
 // beginners finds out whether the new owners of partitions that move have begun. While nobody wants to know that of any, nobody is asked.
 type beginners struct {
-	directory directory
-	client    *http.Client
-	log       hclog.Logger
-	kick      chan struct{}
+	workers *workerPool
+	log     hclog.Logger
+	kick    chan struct{}
 
 	mu     sync.Mutex
 	wanted map[beginner]time.Time // guarded by mu; who is asked about, with when somebody wanted to know it last
@@ -38,8 +36,8 @@ type beginner struct {
 	partition route.Partition
 }
 
-func newBeginners(d directory, client *http.Client, log hclog.Logger) *beginners {
-	return &beginners{directory: d, client: client, log: log, kick: make(chan struct{}, 1), wanted: map[beginner]time.Time{}, begun: map[beginner]bool{}}
+func newBeginners(workers *workerPool, log hclog.Logger) *beginners {
+	return &beginners{workers: workers, log: log, kick: make(chan struct{}, 1), wanted: map[beginner]time.Time{}, begun: map[beginner]bool{}}
 }
 
 // Begun says whether a worker is known to mirror a partition, or to have a reason not to that waiting does not mend. It waits for nothing.
@@ -99,42 +97,32 @@ func (b *beginners) ask(ctx context.Context) {
 	if len(questions) == 0 {
 		return
 	}
-	addresses, err := b.directory.Workers(ctx)
+	clients, err := b.workers.clients(ctx)
 	if err != nil {
-		b.log.Debug("nobody knows where the workers are", "err", err)
+		b.log.Debug("failed to query the new owners", "error", err)
 		return
 	}
-	var asking sync.WaitGroup
-	slots := make(chan struct{}, workersAtOnce)
+	var queries errgroup.Group
+	queries.SetLimit(workersAtOnce)
 	for q := range questions {
-		at, known := addresses[q.worker]
-		if !known {
-			continue
+		if c := clients[q.worker]; c != nil {
+			queries.Go(func() error { return b.askOne(ctx, q.worker, q.topic, c) })
 		}
-		asking.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			b.askOne(ctx, q.worker, q.topic, at)
-		})
 	}
-	asking.Wait()
+	if err = queries.Wait(); err != nil {
+		b.log.Debug("failed to query a new owner", "error", err)
+	}
 }
 
-func (b *beginners) askOne(ctx context.Context, worker, topic string, at coordination.Endpoint) {
-	var list api.List[api.Partition]
-	query := url.Values{"topic": {topic}, "limit": {strconv.Itoa(pageSize)}}
-	header, err := getJSON(ctx, b.client, at.Address+"/api/v1/partitions?"+query.Encode(), &list)
+func (b *beginners) askOne(ctx context.Context, worker, topic string, c workerClient) error {
+	parts, err := c.Partitions(ctx, topic)
 	if err != nil {
-		b.log.Debug("a worker can't be asked whether it has begun", "worker", worker, "err", err)
-		return
-	}
-	if says := header.Get(api.SessionHeader); says != "" && says != at.Session {
-		return
+		return fmt.Errorf("worker %s: %w", worker, err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i := range list.Items {
-		p := &list.Items[i]
+	for i := range parts {
+		p := &parts[i]
 		switch p.State {
 		case api.StateMirroring, api.StateHalted, api.StatePaused:
 		default:
@@ -147,4 +135,5 @@ func (b *beginners) askOne(ctx context.Context, worker, topic string, at coordin
 			b.begun[who] = true
 		}
 	}
+	return nil
 }

@@ -26,9 +26,7 @@ func TestNewOwnerIsAskedWhetherItHasBegun(t *testing.T) {
 			{Topic: r.URL.Query().Get("topic"), Partition: 1, State: api.StateStarting},
 		}}
 	})
-	client := &http.Client{Timeout: workerTimeout}
-	t.Cleanup(client.CloseIdleConnections)
-	b := newBeginners(addresses{"w1": w.URL}, client, hclog.NewNullLogger())
+	b := newBeginners(poolOf(t, addresses{"w1": w.URL}), hclog.NewNullLogger())
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { defer close(ended); b.run(ctx) }() // owned by the test, which waits for it
@@ -47,7 +45,7 @@ func TestNewOwnerIsAskedWhetherItHasBegun(t *testing.T) {
 // TestNewOwnerThatHadThePartitionBeforeIsAskedAgain moves a partition away and back.
 func TestNewOwnerThatHadThePartitionBeforeIsAskedAgain(t *testing.T) {
 	t.Parallel()
-	b := newBeginners(addresses{}, nil, hclog.NewNullLogger())
+	b := newBeginners(poolOf(t, addresses{}), hclog.NewNullLogger())
 	require.False(t, b.Begun("orders", "0", "w1"))
 	for who := range b.wanted {
 		b.begun[who] = true

@@ -16,7 +16,7 @@ import (
 // leadership shows the controller to the API.
 type leadership struct {
 	controller *controller.Controller
-	crew       *crew
+	workers    *workerPool
 	office     *postOffice
 	compares   bool
 	interval   time.Duration // between two measurements of lag
@@ -28,7 +28,7 @@ func (l *leadership) Fleet() (api.Fleet, bool) {
 	if err != nil {
 		return nil, false
 	}
-	return &fleet{Term: t, crew: l.crew, office: l.office, compares: l.compares, interval: l.interval}, true
+	return &fleet{Term: t, workers: l.workers, office: l.office, compares: l.compares, interval: l.interval}, true
 }
 
 // Leader implements api.Leadership.
@@ -44,7 +44,7 @@ func (l *leadership) Leader(ctx context.Context) (id, address string) {
 type fleet struct {
 	*controller.Term
 
-	crew     *crew
+	workers  *workerPool
 	office   *postOffice
 	compares bool
 	interval time.Duration
@@ -117,7 +117,7 @@ func (f *fleet) Workers() []api.FleetWorker {
 			Rates: map[route.Partition]api.FleetRate{},
 		}
 		if w.Live {
-			w.Silent = f.crew.quiet(w.ID)
+			w.Silent = f.workers.last.Load().silentFor(w.ID)
 		}
 		for _, p := range l.Partitions {
 			if rate, ok := f.Rate(p); ok && w.Silent == 0 { // what it was is not what it is

@@ -22,7 +22,7 @@ const joinTimeout = 2 * time.Second
 type view struct {
 	controller *controller.Controller
 	mapped     func(topic string) string // a topic's name on the target; empty if only the workers know it
-	crew       *crew
+	workers    *workerPool
 	draining   atomic.Bool
 	joined     atomic.Bool // it has known a leader
 }
@@ -33,7 +33,7 @@ func (v *view) look(ctx context.Context, every time.Duration) {
 	defer ticker.Stop()
 	for {
 		if _, err := v.controller.Term(); err == nil {
-			_, _ = v.crew.look(ctx) // what does not answer is looked at again
+			_ = v.workers.poll(ctx) // the pool logs the workers that stop responding
 		}
 		select {
 		case <-ctx.Done():
@@ -56,7 +56,7 @@ func (v *view) Snapshot() api.Snapshot {
 	}
 	v.joined.Store(true)
 	s := t.State()
-	known := v.crew.seen()
+	known := v.workers.current()
 	out := api.Snapshot{State: api.StateMirroring, Selection: t.SelectionProblems()}
 	for _, name := range t.Topics() {
 		topic := s.Topics[name]
@@ -88,8 +88,8 @@ func (v *view) standingBy(leader controller.Leader, err error) api.Snapshot {
 }
 
 // partition is one as it should be and as it is.
-func (v *view) partition(t *controller.Term, s *controller.State, topic controller.Topic, p route.Partition, known map[route.Partition]reports) api.Partition {
-	one, told := v.shown(s, topic, p, known[p].of(topic.Owner(p.Partition)))
+func (v *view) partition(t *controller.Term, s *controller.State, topic controller.Topic, p route.Partition, known *reports) api.Partition {
+	one, told := v.shown(s, topic, p, known)
 	if other := topic.Standby(p.Partition); other != "" && one.State == api.StateMirroring && one.Reason == "" {
 		one.Reason = "hot standby: " + other
 	}
@@ -106,8 +106,9 @@ func (v *view) partition(t *controller.Term, s *controller.State, topic controll
 
 // shown is a partition by what its worker last said, as long as that is the owner, which told says; else by what should be. Where it goes on the
 // target any worker knows that ever had it.
-func (v *view) shown(s *controller.State, topic controller.Topic, p route.Partition, last api.Partition) (one api.Partition, told bool) {
+func (v *view) shown(s *controller.State, topic controller.Topic, p route.Partition, known *reports) (one api.Partition, told bool) {
 	owner := topic.Owner(p.Partition)
+	last := known.partition(p, owner)
 	if one, told = last, last.Worker != "" && last.Worker == owner; !told {
 		one = api.Partition{
 			Topic: p.Topic, Partition: p.Partition, TargetPartition: p.Partition, Worker: owner,
@@ -116,7 +117,7 @@ func (v *view) shown(s *controller.State, topic controller.Topic, p route.Partit
 			LagRecords: -1, LagBytes: -1,
 		}
 		one.State, one.Reason = standing(s, topic, p, owner)
-		if quiet := v.crew.quiet(owner); quiet > 0 && one.State == api.StateMirroring {
+		if quiet := known.silentFor(owner); quiet > 0 && one.State == api.StateMirroring {
 			one.State, one.Reason = api.StateDegraded, "its worker "+owner+" has not answered for "+quiet.String()
 		}
 		if last.TargetTopic != "" {
@@ -154,9 +155,11 @@ func standing(s *controller.State, topic controller.Topic, p route.Partition, ow
 func (v *view) Excluded() []api.Excluded {
 	out := []api.Excluded{}
 	if t, err := v.controller.Term(); err == nil {
-		reasons := maps.Clone(v.crew.excluded())
-		if reasons == nil {
-			reasons = map[string]string{}
+		reasons := map[string]string{}
+		for _, r := range v.workers.current().byWorker {
+			for _, e := range r.excluded {
+				reasons[e.Topic] = e.Reason
+			}
 		}
 		maps.Copy(reasons, t.Excluded())
 		for topic, reason := range reasons {
@@ -184,7 +187,7 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (prese
 // target has lost records.
 func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) error {
 	// The error is not returned, because workers may run without an API. Their Helix states are used instead.
-	if _, _ = v.crew.look(ctx); ctx.Err() != nil {
+	if _ = v.workers.poll(ctx); ctx.Err() != nil {
 		return fmt.Errorf("query the workers: %w", ctx.Err())
 	}
 	owners := map[string]bool{}
@@ -195,7 +198,7 @@ func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) er
 			}
 		}
 	}
-	for id := range v.crew.Silent() {
+	for id := range v.workers.Silent() {
 		if owners[id] {
 			return fmt.Errorf("worker %s does not respond, so the state of its partitions is unknown", id)
 		}
@@ -206,5 +209,5 @@ func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) er
 	if api.Obstacle(v.Snapshot(), topic) != "" { //nolint:contextcheck // api.Mirror.Snapshot takes no context
 		return nil // the API reports the obstacle and checks again
 	}
-	return v.crew.confirmTargets(ctx, owners, topic)
+	return v.workers.confirmTargets(ctx, owners, topic)
 }

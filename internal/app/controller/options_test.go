@@ -161,20 +161,20 @@ func TestTargetTopicIsNamedBeforeAWorkerTells(t *testing.T) {
 	topic := controller.Topic{Name: "orders", Partitions: 1, Assigned: map[int32]map[string]string{0: {"w1": controller.Online}}}
 	state := &controller.State{Workers: map[string]controller.Worker{"w1": {Live: true}}}
 	p := route.Partition{Topic: "orders"}
-	v := &view{mapped: s.mapped, crew: &crew{}}
-	one, told := v.shown(state, topic, p, api.Partition{})
+	v := &view{mapped: s.mapped}
+	one, told := v.shown(state, topic, p, &reports{})
 	require.False(t, told)
 	require.Equal(t, "sjc1.orders", one.TargetTopic)
 	require.Equal(t, "views", s.mapped("clicks"))
 
 	v.mapped = file(`mapping_file: "only-workers-have-it.properties"`).mapped
-	one, _ = v.shown(state, topic, p, api.Partition{})
+	one, _ = v.shown(state, topic, p, &reports{})
 	require.Empty(t, one.TargetTopic, "not known")
-	one, told = v.shown(state, topic, p, api.Partition{Worker: "w0", TargetTopic: "x", TargetPartition: 7})
+	one, told = v.shown(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w0", TargetTopic: "x", TargetPartition: 7}))
 	require.False(t, told, "it is w1's")
 	require.Equal(t, "x", one.TargetTopic)
 	require.EqualValues(t, 7, one.TargetPartition)
-	one, told = v.shown(state, topic, p, api.Partition{Worker: "w1", State: api.StateMirroring, TargetTopic: "x", LagRecords: 5})
+	one, told = v.shown(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w1", State: api.StateMirroring, TargetTopic: "x", LagRecords: 5}))
 	require.True(t, told)
 	require.EqualValues(t, 5, one.LagRecords)
 }

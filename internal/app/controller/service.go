@@ -92,10 +92,10 @@ func (v *service) assemble(ctx context.Context) error {
 	}
 	v.helix = zookeeper.NewCoordinator(s.coordination, v.address(), v.log.Named("helix"), labelled)
 	v.peers = api.NewPeers(s.server.TLS.CAFile)
-	workerClient := &http.Client{Timeout: workerTimeout, Transport: api.WithToken(v.peers, httpd.Config(s.server))}
-	workers := newCrew(v.helix, workerClient, v.log.Named("workers"))
+	toWorkers := &http.Client{Transport: api.WithToken(v.peers, httpd.Config(s.server))}
+	workers := newWorkerPool(httpWorkers{v.helix, toWorkers}, v.log.Named("workers"))
 	if s.coordination.Overlap {
-		v.beginners = newBeginners(v.helix, workerClient, v.log.Named("beginners"))
+		v.beginners = newBeginners(workers, v.log.Named("beginners"))
 	}
 	deps := controller.Deps{
 		Log: v.log.Named("controller"), Registerer: registry, Route: s.route, ID: s.coordination.Name, Coordinator: v.helix, Events: log,
@@ -126,8 +126,8 @@ func (v *service) assemble(ctx context.Context) error {
 		v.happened = &happened{own: log, store: v.positions, log: v.log.Named("events")}
 		shown = v.happened
 	}
-	v.view = &view{controller: v.controller, crew: workers, mapped: s.mapped}
-	lead := &leadership{controller: v.controller, crew: workers, office: newPostOffice(s, v.log.Named("letters")), compares: s.compares, interval: s.controller.Lag.Interval}
+	v.view = &view{controller: v.controller, workers: workers, mapped: s.mapped}
+	lead := &leadership{controller: v.controller, workers: workers, office: newPostOffice(s, v.log.Named("letters")), compares: s.compares, interval: s.controller.Lag.Interval}
 	if v.positions == nil || !s.source.known() {
 		lead.interval = 0
 	}

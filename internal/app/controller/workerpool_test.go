@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // addresses are workers' APIs by id.
@@ -28,6 +30,61 @@ func (a addresses) Workers(context.Context) (map[string]coordination.Endpoint, e
 		out[id] = coordination.Endpoint{Address: address, Session: "session-" + id}
 	}
 	return out, nil
+}
+
+func poolOf(t *testing.T, workers addresses) *workerPool {
+	t.Helper()
+	client := &http.Client{}
+	t.Cleanup(client.CloseIdleConnections)
+	return newWorkerPool(httpWorkers{workers, client}, hclog.NewNullLogger())
+}
+
+func partitionsSeen(p *workerPool) (all []api.Partition) {
+	for _, r := range p.current().byWorker {
+		all = append(all, r.Partitions...)
+	}
+	return all
+}
+
+// reportsOf returns a poll in which one worker has one partition.
+func reportsOf(p api.Partition) *reports {
+	return &reports{byWorker: map[string]*report{p.Worker: newReport(api.Snapshot{Partitions: []api.Partition{p}}, nil)}}
+}
+
+// fakeWorker is a LocalWorker with a fixed state.
+type fakeWorker struct {
+	LocalWorker
+
+	snapshot api.Snapshot
+}
+
+func (w *fakeWorker) Snapshot() api.Snapshot { return w.snapshot }
+func (*fakeWorker) Excluded() []api.Excluded { return nil }
+
+// checkpoints is a store with fixed content.
+type checkpoints struct {
+	controller.Positions
+
+	stored map[route.Partition]offsets.Checkpoint
+}
+
+func (c checkpoints) Load(context.Context, []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+	return maps.Clone(c.stored), nil
+}
+
+func TestLocalWorkerIsReadWithoutAPoll(t *testing.T) {
+	t.Parallel()
+	p, id := route.Partition{Topic: "orders"}, route.TopicID{1}
+	w := &fakeWorker{}
+	pool := newLocalWorkerPool("w1", w, hclog.NewNullLogger())
+	store := pool.withAcked(checkpoints{stored: map[route.Partition]offsets.Checkpoint{p: {SourceOffset: 5, SourceTopicID: id}}})
+	for topicID, want := range map[route.TopicID]route.Offset{id: 9, {2}: 5} { // the offsets of a recreated topic do not count
+		w.snapshot.Partitions = []api.Partition{{Topic: p.Topic, Worker: "w1", Acked: 9, SourceTopicID: topicID.String()}}
+		require.Equal(t, w.snapshot.Partitions[0], pool.current().partition(p, "w1"))
+		loaded, err := store.Load(t.Context(), []route.Partition{p})
+		require.NoError(t, err)
+		require.Equal(t, want, loaded[p].SourceOffset)
+	}
 }
 
 // serving answers with what handle gives for a call.
@@ -55,23 +112,21 @@ func TestTheWorkersMeasureThemselves(t *testing.T) {
 		return http.StatusOK, pages[r.URL.Query().Get("after")]
 	})
 	bad := serving(t, func(*http.Request) (int, any) { return http.StatusInternalServerError, nil })
-	client := &http.Client{Timeout: workerTimeout}
-	t.Cleanup(client.CloseIdleConnections)
-	c := newCrew(addresses{"w1": good.URL, "w2": bad.URL}, client, hclog.NewNullLogger())
+	c := poolOf(t, addresses{"w1": good.URL, "w2": bad.URL})
 	rates, err := c.Rates(t.Context())
 	require.NoError(t, err, "one worker that does not answer hides no other")
 	require.Equal(t, map[route.Partition]controller.Rate{
 		{Topic: "orders", Partition: 0}: {Bytes: 10, Messages: 1}, {Topic: "orders", Partition: 1}: {Bytes: 20, Messages: 2},
 	}, rates)
-	require.Equal(t, map[string]string{"circling": "a loop"}, c.excluded())
-	c.directory = addresses{"w2": bad.URL}
+	require.Equal(t, left.Items, c.current().byWorker["w1"].excluded)
+	c.clients = poolOf(t, addresses{"w2": bad.URL}).clients
 	again, err := c.Rates(t.Context())
 	require.NoError(t, err, "what was seen a moment ago is not asked for again")
 	require.Equal(t, rates, again)
-	c.last.Store(nil)
+	c.last.Store(&reports{})
 	_, err = c.Rates(t.Context())
 	require.ErrorContains(t, err, "worker w2")
-	c.directory = addresses{}
+	c.clients = poolOf(t, addresses{}).clients
 	rates, err = c.Rates(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, rates)
@@ -90,40 +145,38 @@ func TestAWorkerThatStopsAnsweringIsSilentAndNothingOfItIsKept(t *testing.T) {
 		return http.StatusOK, api.List[api.Partition]{Items: []api.Partition{{Topic: "clicks", Worker: "w2", SpilledBytes: 100}}}
 	})
 	never := serving(t, func(*http.Request) (int, any) { return http.StatusInternalServerError, nil })
-	client := &http.Client{Timeout: workerTimeout}
-	t.Cleanup(client.CloseIdleConnections)
-	c := newCrew(addresses{"w1": w1.URL, "w2": w2.URL, "w3": never.URL}, client, hclog.NewNullLogger())
+	c := poolOf(t, addresses{"w1": w1.URL, "w2": w2.URL, "w3": never.URL})
 	require.NoError(t, c.Take(t.Context()))
-	require.Len(t, c.seen(), 2)
+	require.Len(t, partitionsSeen(c), 2)
 	require.Empty(t, c.Silent(), "of one that never answered nothing is known")
 	require.Equal(t, map[string][]route.Partition{"w2": {{Topic: "clicks"}}}, c.Spilled())
 
 	down.Store(true)
 	require.NoError(t, c.Take(t.Context()))
-	require.Len(t, c.seen(), 1)
+	require.Len(t, partitionsSeen(c), 1)
 	require.Len(t, c.Silent(), 1)
 	require.Contains(t, c.Silent(), "w2")
 	require.Equal(t, map[string][]route.Partition{"w2": {{Topic: "clicks"}}}, c.Spilled(), "what it has on disk is there still")
-	require.Zero(t, c.quiet("w2"), "one answer that is late is no news")
+	require.Zero(t, c.current().silentFor("w2"), "one answer that is late is no news")
 	long := time.Now().Add(-20500 * time.Millisecond)
-	c.last.Load().answered["w2"] = long
+	c.last.Load().byWorker["w2"].at = long
 	require.NoError(t, c.Take(t.Context()))
 	require.Equal(t, long, c.Silent()["w2"], "it is silent since it answered last")
-	require.Equal(t, 20*time.Second, c.quiet("w2"))
-	require.Zero(t, c.quiet("w1"))
+	require.Equal(t, 20*time.Second, c.current().silentFor("w2"))
+	require.Zero(t, c.current().silentFor("w1"))
 
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.Error(t, c.Take(ended))
 	require.Len(t, c.Silent(), 1, "a look that was cut short tells nothing")
 
-	c.directory = addresses{"w2": w2.URL}
+	c.clients = poolOf(t, addresses{"w2": w2.URL}).clients
 	require.NoError(t, c.Take(t.Context()))
-	require.Empty(t, c.seen(), "also when none answers")
+	require.Empty(t, partitionsSeen(c), "also when none answers")
 	down.Store(false)
 	require.NoError(t, c.Take(t.Context()))
 	require.Empty(t, c.Silent())
-	require.Len(t, c.seen(), 1)
+	require.Len(t, partitionsSeen(c), 1)
 }
 
 // A worker that was killed and started again on its port answered for the one that had been killed, whose partitions were called mirroring.
@@ -135,16 +188,14 @@ func TestAWorkerDoesNotAnswerForItsFormerSelf(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(api.List[api.Partition]{Items: []api.Partition{{Topic: "orders", Worker: "w1"}}})
 	}))
 	t.Cleanup(worker.Close)
-	client := &http.Client{Timeout: workerTimeout}
-	t.Cleanup(client.CloseIdleConnections)
-	c := newCrew(addresses{"w1": worker.URL}, client, hclog.NewNullLogger())
+	c := poolOf(t, addresses{"w1": worker.URL})
 	require.NoError(t, c.Take(t.Context()))
 	require.Empty(t, c.Silent())
 	for _, other := range []string{"none", "session-later"} {
 		session.Store(other)
 		require.NoError(t, c.Take(t.Context()))
 		require.Contains(t, c.Silent(), "w1", other)
-		require.Empty(t, c.seen(), other)
+		require.Empty(t, partitionsSeen(c), other)
 	}
 	session.Store("session-w1")
 	require.NoError(t, c.Take(t.Context()))
@@ -153,8 +204,8 @@ func TestAWorkerDoesNotAnswerForItsFormerSelf(t *testing.T) {
 
 // Partitions of a worker that had been killed were mirroring, and not behind, until its session was over.
 func TestWhatASilentWorkerHasIsDegraded(t *testing.T) {
-	c := newCrew(addresses{}, http.DefaultClient, hclog.NewNullLogger())
-	v := &view{crew: c, mapped: unnamed}
+	c := poolOf(t, addresses{})
+	v := &view{workers: c, mapped: unnamed}
 	online := controller.Assignment{0: {"w1": controller.Online}}
 	topic := controller.Topic{Name: "orders", Partitions: 1, Assigned: online}
 	s := &controller.State{
@@ -162,17 +213,17 @@ func TestWhatASilentWorkerHasIsDegraded(t *testing.T) {
 		Workers: map[string]controller.Worker{"w1": {ID: "w1", Live: true}},
 	}
 	p := route.Partition{Topic: "orders"}
-	one, told := v.shown(s, topic, p, api.Partition{})
+	one, told := v.shown(s, topic, p, c.current())
 	require.False(t, told)
 	require.Equal(t, api.StateMirroring, one.State)
 	require.EqualValues(t, -1, one.LagRecords, "nobody has measured it yet, and it was told to be 0")
 	require.EqualValues(t, -1, one.LagBytes)
-	c.last.Store(&sight{silent: map[string]time.Time{"w1": time.Now().Add(-20500 * time.Millisecond)}})
-	one, _ = v.shown(s, topic, p, api.Partition{})
+	c.last.Store(&reports{byWorker: map[string]*report{"w1": {silent: true, at: time.Now().Add(-20500 * time.Millisecond)}}})
+	one, _ = v.shown(s, topic, p, c.current())
 	require.Equal(t, api.StateDegraded, one.State)
 	require.Equal(t, "its worker w1 has not answered for 20s", one.Reason)
 	s.Workers["w1"] = controller.Worker{ID: "w1"}
-	one, _ = v.shown(s, topic, p, api.Partition{})
+	one, _ = v.shown(s, topic, p, c.current())
 	require.Equal(t, api.StateUnassigned, one.State, "now it is gone")
 }
 
@@ -186,22 +237,20 @@ func TestAPartitionThatMovesIsShownAsItsOwnerSeesIt(t *testing.T) {
 			return http.StatusOK, api.List[api.Partition]{Items: []api.Partition{p}}
 		}).URL
 	}
-	client := &http.Client{Timeout: workerTimeout}
-	t.Cleanup(client.CloseIdleConnections)
 	p := route.Partition{Topic: "orders"}
 	said := func(worker, state string, bytes float64) api.Partition {
 		return api.Partition{Topic: p.Topic, Worker: worker, State: state, BytesPerSecond: bytes}
 	}
-	c := newCrew(addresses{
+	c := poolOf(t, addresses{
 		"w1": list(said("w1", api.StateDraining, 3)), "w2": list(said("w2", api.StateStarting, 1)), "w3": list(said("w3", api.StateDraining, 0)),
-	}, client, hclog.NewNullLogger())
+	})
 	for range 20 {
-		c.last.Store(nil)
+		c.last.Store(&reports{})
 		rates, err := c.Rates(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, map[route.Partition]controller.Rate{p: {Bytes: 3}}, rates)
-		require.Equal(t, said("w2", api.StateStarting, 1), c.seen()[p].of("w2"))
-		require.Equal(t, "w1", c.seen()[p].of("w4").Worker)
+		require.Equal(t, said("w2", api.StateStarting, 1), c.current().partition(p, "w2"))
+		require.Equal(t, "w1", c.current().partition(p, "w4").Worker)
 	}
 }
 

@@ -1,0 +1,81 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+const (
+	topicsAtOnce = 100 // in one request to the measuring service
+	windowBehind = 10 * time.Minute
+)
+
+// chaperone asks the measuring service that uReplicator knows: bytes and messages of topics in a time window.
+type chaperone struct {
+	address string // HOST:PORT
+	tier    string // the source cluster as the service calls it
+	client  *http.Client
+	topics  func() map[string]int32 // with their partitions
+}
+
+// Rates implements controller.Workload. A topic's rate is spread evenly over its partitions.
+func (c *chaperone) Rates(ctx context.Context) (map[route.Partition]controller.Rate, error) {
+	type window struct {
+		Start    int64   `json:"startTimeSec"`
+		End      int64   `json:"endTimeSec"`
+		Bytes    float64 `json:"totalBytes"`
+		Messages float64 `json:"totalCount"`
+	}
+	topics := c.topics()
+	out := map[route.Partition]controller.Rate{}
+	end := time.Now().Add(-windowBehind).Truncate(windowBehind)
+	for _, names := range chunks(topics, topicsAtOnce) {
+		q := url.Values{
+			"startSec": {strconv.FormatInt(end.Add(-windowBehind).Unix(), 10)}, "endSec": {strconv.FormatInt(end.Unix(), 10)},
+			"tier": {c.tier}, "topicList": {names},
+		}
+		var answer map[string][]window
+		if _, err := getJSON(ctx, c.client, "http://"+c.address+"/chaperone3/rawmetrics?"+q.Encode(), &answer); err != nil {
+			return nil, fmt.Errorf("measuring service: %w", err)
+		}
+		for topic, windows := range answer {
+			n := topics[topic]
+			for _, w := range windows {
+				seconds := float64(w.End - w.Start)
+				if seconds <= 0 || n == 0 {
+					continue
+				}
+				for p := range n {
+					rate := controller.Rate{Bytes: w.Bytes / seconds / float64(n), Messages: w.Messages / seconds / float64(n)}
+					at := route.Partition{Topic: topic, Partition: p}
+					if rate.Bytes >= out[at].Bytes {
+						out[at] = rate
+					}
+				}
+			}
+		}
+	}
+	return out, nil
+}
+
+// chunks joins names by commas, so many at a time.
+func chunks(topics map[string]int32, size int) []string {
+	var out []string
+	n := 0
+	for name := range topics {
+		if n%size == 0 {
+			out = append(out, name)
+		} else {
+			out[len(out)-1] += "," + name
+		}
+		n++
+	}
+	return out
+}

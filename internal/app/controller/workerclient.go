@@ -1,0 +1,189 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Limits of the requests to workers and to the measuring service.
+const (
+	workerTimeout    = 5 * time.Second
+	translateTimeout = 2 * time.Minute // a translation may scan a log
+	maxResponseBytes = 64 << 20
+	pageSize         = 100_000 // the API's maximum, because a worker builds and sorts its whole list for each page
+)
+
+// workerClient is one worker as the controller queries it.
+type workerClient interface {
+	// Report returns the worker's current state, and the topics that it is assigned but does not mirror.
+	Report(ctx context.Context) (api.Snapshot, []api.Excluded, error)
+	// Partitions returns the worker's partitions of a topic ("" means all topics).
+	Partitions(ctx context.Context, topic string) ([]api.Partition, error)
+	// ConfirmTarget checks that the target still has the records of a topic ("" means all) that it acknowledged.
+	ConfirmTarget(ctx context.Context, topic string) error
+	// Translate finds a source offset of one of the worker's partitions on the target.
+	Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error)
+}
+
+// LocalWorker is a worker that runs in the controller's process.
+type LocalWorker interface {
+	api.Mirror
+	api.Translator
+}
+
+// localClient calls a LocalWorker directly.
+type localClient struct{ LocalWorker }
+
+func (c localClient) Report(context.Context) (api.Snapshot, []api.Excluded, error) {
+	return c.Snapshot(), c.Excluded(), nil
+}
+
+func (c localClient) Partitions(_ context.Context, topic string) ([]api.Partition, error) {
+	return slices.DeleteFunc(c.Snapshot().Partitions, func(p api.Partition) bool { return topic != "" && p.Topic != topic }), nil
+}
+
+func (c localClient) ConfirmTarget(ctx context.Context, topic string) error {
+	if parts, _ := c.Partitions(ctx, topic); len(parts) == 0 {
+		return nil // all are paused; the controller has checked their states itself
+	}
+	_, _, err := c.WaitCaughtUp(ctx, topic, math.MaxInt64)
+	return err
+}
+
+// directory lists the addresses of the live workers; a coordination.Coordinator is one.
+type directory interface {
+	Workers(ctx context.Context) (map[string]coordination.Endpoint, error)
+}
+
+// httpWorkers are the workers of a cluster. The client must have no timeout, because each request has its own.
+type httpWorkers struct {
+	directory directory
+	client    *http.Client
+}
+
+func (h httpWorkers) clients(ctx context.Context) (map[string]workerClient, error) {
+	endpoints, err := h.directory.Workers(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the workers: %w", err)
+	}
+	clients := make(map[string]workerClient, len(endpoints))
+	for id, endpoint := range endpoints {
+		clients[id] = httpClient{endpoint, h.client}
+	}
+	return clients, nil
+}
+
+// httpClient queries a worker's REST API.
+type httpClient struct {
+	endpoint coordination.Endpoint
+	client   *http.Client
+}
+
+// errSuccessor means that the worker was killed, its session has not expired yet, and a new process has its address.
+var errSuccessor = errors.New("another process responds at the worker's address")
+
+func (c httpClient) Report(ctx context.Context) (api.Snapshot, []api.Excluded, error) {
+	parts, err := c.Partitions(ctx, "")
+	if err != nil {
+		return api.Snapshot{}, nil, err
+	}
+	excluded, _ := listAll[api.Excluded](ctx, c, "/api/v1/excluded-topics", url.Values{}) // older workers have no such list
+	return api.Snapshot{Partitions: parts}, excluded, nil
+}
+
+func (c httpClient) Partitions(ctx context.Context, topic string) ([]api.Partition, error) {
+	return listAll[api.Partition](ctx, c, "/api/v1/partitions", url.Values{"topic": {topic}})
+}
+
+// ConfirmTarget runs a wait that allows any lag, so that only its other checks remain.
+func (c httpClient) ConfirmTarget(ctx context.Context, topic string) error {
+	const timeout = workerTimeout * 4 / 5 // the worker must respond before the client gives up
+	query := url.Values{"topic": {topic}, "lag": {strconv.FormatInt(math.MaxInt64, 10)}, "timeout": {timeout.String()}}
+	err := c.get(ctx, workerTimeout, "/api/v1/wait?"+query.Encode(), &api.Waited{})
+	if failed, ok := errors.AsType[*statusError](err); ok {
+		if failed.status == http.StatusNotFound || failed.status == http.StatusRequestTimeout && failed.body.LagRecords >= 0 {
+			return nil // the worker does not run some partitions, such as paused ones; the controller has checked their states
+		}
+	}
+	return err
+}
+
+func (c httpClient) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
+	query := url.Values{"topic": {p.Topic}, "partition": {fmt.Sprint(p.Partition)}, "offset": {fmt.Sprint(int64(offset))}}
+	var list struct{ Items [1]api.Translation }
+	err := c.get(ctx, translateTimeout, "/api/v1/offsets/translate?"+query.Encode(), &list)
+	if err == nil && list.Items[0].Topic != p.Topic {
+		err = fmt.Errorf("the response has no translation of %s", p)
+	}
+	return list.Items[0], err
+}
+
+func (c httpClient) get(ctx context.Context, timeout time.Duration, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	header, err := getJSON(ctx, c.client, c.endpoint.Address+path, into)
+	if session := header.Get(api.SessionHeader); session != "" && session != c.endpoint.Session { // older workers omit it
+		return errSuccessor
+	}
+	return err
+}
+
+// listAll reads all pages of a list.
+func listAll[T any](ctx context.Context, c httpClient, path string, query url.Values) ([]T, error) {
+	var all []T
+	query.Set("limit", strconv.Itoa(pageSize))
+	for {
+		var page api.List[T]
+		if err := c.get(ctx, workerTimeout, path+"?"+query.Encode(), &page); err != nil {
+			return nil, err
+		}
+		if all = append(all, page.Items...); page.Next == "" {
+			return all, nil
+		}
+		query.Set("after", page.Next)
+	}
+}
+
+// statusError is a response with a status other than 200.
+type statusError struct {
+	status int
+	body   api.Waited // a superset of api.Failure
+}
+
+func (e *statusError) Error() string { return fmt.Sprintf("HTTP %d: %s", e.status, e.body.Message) }
+
+// getJSON decodes the response to a GET request, and returns its headers if there was a response.
+func getJSON(ctx context.Context, client *http.Client, address string, into any) (http.Header, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
+	if resp.StatusCode != http.StatusOK {
+		failed := &statusError{status: resp.StatusCode, body: api.Waited{LagRecords: -1}}
+		_ = decoder.Decode(&failed.body) // the status alone is enough
+		return resp.Header, failed
+	}
+	if err = decoder.Decode(into); err != nil {
+		return resp.Header, fmt.Errorf("%s: %w", address, err)
+	}
+	return resp.Header, nil
+}

@@ -1,0 +1,262 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+const (
+	workersAtOnce = 16
+	// maxReportAge is the age up to which the balancer uses the latest poll instead of polling again.
+	maxReportAge = 2 * lookEvery
+)
+
+// workerPool knows the state of the workers. The workers of a cluster are polled. A local worker is read whenever its
+// state is needed.
+type workerPool struct {
+	clients func(context.Context) (map[string]workerClient, error)
+	local   map[string]LocalWorker
+	log     hclog.Logger
+	polling chan struct{}           // holds a token during a poll
+	last    atomic.Pointer[reports] // never nil
+}
+
+func newWorkerPool(workers httpWorkers, log hclog.Logger) *workerPool {
+	p := &workerPool{clients: workers.clients, log: log, polling: make(chan struct{}, 1)}
+	p.last.Store(&reports{})
+	return p
+}
+
+func newLocalWorkerPool(id string, worker LocalWorker, log hclog.Logger) *workerPool {
+	p := newWorkerPool(httpWorkers{}, log)
+	p.local = map[string]LocalWorker{id: worker}
+	p.clients = func(context.Context) (map[string]workerClient, error) {
+		return map[string]workerClient{id: localClient{worker}}, nil
+	}
+	return p
+}
+
+// reports is the result of one poll. It is immutable.
+type reports struct {
+	at time.Time
+	// byWorker has the workers that have ever responded. Nothing is known about the others; they may have no API.
+	byWorker map[string]*report
+}
+
+// report is the state of one worker.
+type report struct {
+	api.Snapshot // empty while the worker is silent, because the worker may be gone
+
+	at       time.Time // of the latest response
+	silent   bool      // the worker did not respond to the latest poll
+	excluded []api.Excluded
+	index    map[route.Partition]*api.Partition
+	spilled  []route.Partition // kept while the worker is silent, because the records are still on its disk
+}
+
+func newReport(s api.Snapshot, excluded []api.Excluded) *report {
+	r := &report{Snapshot: s, at: time.Now(), excluded: excluded, index: make(map[route.Partition]*api.Partition, len(s.Partitions))}
+	for i := range s.Partitions {
+		p := &s.Partitions[i]
+		id := route.Partition{Topic: p.Topic, Partition: p.Partition}
+		if r.index[id] = p; p.SpilledBytes > 0 {
+			r.spilled = append(r.spilled, id)
+		}
+	}
+	return r
+}
+
+// partition returns a partition as its owner reports it. While it moves, only other workers may have it; the first of
+// them by name is used then. The result is zero if no worker has it.
+func (r *reports) partition(p route.Partition, owner string) (found api.Partition) {
+	if own := r.byWorker[owner]; own != nil && own.index[p] != nil {
+		return *own.index[p]
+	}
+	for id, other := range r.byWorker {
+		if other.index[p] != nil && (found.Worker == "" || id < found.Worker) {
+			found = *other.index[p]
+		}
+	}
+	return found
+}
+
+// silentFor returns for how long a worker has not responded, or 0; see controller.SilentFor.
+func (r *reports) silentFor(id string) time.Duration {
+	if w := r.byWorker[id]; w != nil && w.silent {
+		return controller.SilentFor(w.at)
+	}
+	return 0
+}
+
+// current returns the newest state of the workers that is available without I/O.
+func (p *workerPool) current() *reports {
+	for id, w := range p.local {
+		return &reports{at: time.Now(), byWorker: map[string]*report{id: newReport(w.Snapshot(), w.Excluded())}}
+	}
+	return p.last.Load()
+}
+
+// poll queries all workers and stores the result. It fails if the workers cannot be listed, or if none responds.
+func (p *workerPool) poll(ctx context.Context) error {
+	select {
+	case p.polling <- struct{}{}:
+		defer func() { <-p.polling }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	clients, err := p.clients(ctx)
+	if err != nil {
+		return err
+	}
+	var (
+		mu       sync.Mutex
+		failures []error
+		previous = p.last.Load().byWorker
+		next     = map[string]*report{}
+	)
+	_ = eachWorker(clients, func(id string, c workerClient) error {
+		snapshot, excluded, err := c.Report(ctx)
+		mu.Lock()
+		defer mu.Unlock()
+		if err == nil {
+			next[id] = newReport(snapshot, excluded)
+			return nil
+		}
+		failures = append(failures, fmt.Errorf("worker %s: %w", id, err))
+		if old := previous[id]; old != nil {
+			next[id] = &report{at: old.at, silent: true, spilled: old.spilled}
+		}
+		return nil
+	})
+	if ctx.Err() != nil { // the failures say nothing about the workers
+		return ctx.Err()
+	}
+	for id, r := range next {
+		switch wasSilent := previous[id] != nil && previous[id].silent; {
+		case r.silent && !wasSilent:
+			p.log.Warn("worker does not respond", "worker", id, "last_response", r.at.Format(time.RFC3339))
+		case wasSilent && !r.silent:
+			p.log.Info("worker responds again", "worker", id)
+		}
+	}
+	p.last.Store(&reports{at: time.Now(), byWorker: next})
+	if len(failures) == len(clients) {
+		return errors.Join(failures...)
+	}
+	return nil
+}
+
+// eachWorker calls query for all workers concurrently, and returns the first error.
+func eachWorker(clients map[string]workerClient, query func(id string, c workerClient) error) error {
+	var group errgroup.Group
+	group.SetLimit(workersAtOnce)
+	for id, c := range clients {
+		group.Go(func() error {
+			if err := query(id, c); err != nil {
+				return fmt.Errorf("worker %s: %w", id, err)
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// Take implements controller.Pulse.
+func (p *workerPool) Take(ctx context.Context) error {
+	if err := p.poll(ctx); ctx.Err() != nil || len(p.Silent()) == 0 {
+		return err
+	}
+	return nil // even if no worker responded: Silent reports that
+}
+
+// Silent implements controller.Pulse.
+func (p *workerPool) Silent() map[string]time.Time {
+	silent := map[string]time.Time{}
+	for id, r := range p.last.Load().byWorker {
+		if r.silent {
+			silent[id] = r.at
+		}
+	}
+	return silent
+}
+
+// Spilled implements controller.Pulse.
+func (p *workerPool) Spilled() map[string][]route.Partition {
+	spilled := map[string][]route.Partition{}
+	for id, r := range p.last.Load().byWorker {
+		if len(r.spilled) > 0 {
+			spilled[id] = r.spilled
+		}
+	}
+	return spilled
+}
+
+// Rates implements controller.Workload. A partition that is moving has the higher rate of its two workers.
+func (p *workerPool) Rates(ctx context.Context) (map[route.Partition]controller.Rate, error) {
+	if time.Since(p.last.Load().at) > maxReportAge {
+		if err := p.poll(ctx); err != nil {
+			return nil, err
+		}
+	}
+	rates := map[route.Partition]controller.Rate{}
+	for _, r := range p.current().byWorker {
+		for id, part := range r.index {
+			if part.BytesPerSecond >= rates[id].Bytes {
+				rates[id] = controller.Rate{Bytes: part.BytesPerSecond, Messages: part.RecordsPerSecond}
+			}
+		}
+	}
+	return rates, nil
+}
+
+// confirmTargets runs ConfirmTarget on the given workers, except those that have never responded.
+func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool, topic string) error {
+	clients, err := p.clients(ctx)
+	if err != nil {
+		return err
+	}
+	known := p.last.Load().byWorker
+	maps.DeleteFunc(clients, func(id string, _ workerClient) bool { return !workers[id] || known[id] == nil })
+	return eachWorker(clients, func(_ string, c workerClient) error { return c.ConfirmTarget(ctx, topic) })
+}
+
+// withAcked returns the store with the acknowledged offsets of a local worker in place of the committed ones, so that
+// a wait does not last until the next commit. In a cluster it returns the store itself.
+func (p *workerPool) withAcked(store controller.Positions) controller.Positions {
+	if p.local == nil {
+		return store
+	}
+	return ackedPositions{store, p}
+}
+
+type ackedPositions struct {
+	controller.Positions
+
+	pool *workerPool
+}
+
+// Load implements controller.Positions.
+func (a ackedPositions) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+	stored, err := a.Positions.Load(ctx, parts)
+	live := a.pool.current()
+	for p, c := range stored {
+		if one := live.partition(p, ""); one.Acked > max(c.SourceOffset, 0) && one.SourceTopicID == c.SourceTopicID.String() {
+			c.SourceOffset = one.Acked
+			stored[p] = c
+		}
+	}
+	return stored, err
+}
