@@ -57,9 +57,13 @@ func (m *meter) acked(now time.Time, e *entry) {
 	}
 }
 
-// meanAt is the bytes a second of the last few seconds.
+// meanAt returns the bytes per second of the last few seconds.
 func (m *meter) meanAt(now time.Time) float64 {
-	return m.mean * math.Exp(-max(0, now.Sub(m.lastAck).Seconds())/meanOver.Seconds())
+	mean := m.mean * math.Exp(-max(0, now.Sub(m.lastAck).Seconds())/meanOver.Seconds())
+	if mean < 1 {
+		return 0 // the decay alone would never reach 0
+	}
+	return mean
 }
 
 // limit is how many bytes the lane may hold, between leastLimit and most.
