@@ -73,6 +73,8 @@ type Pulse interface {
 	Silent() map[string]time.Time
 	// Spilled gives the partitions of which workers have records on their disks that the target has not, by worker, as they said last. No IO.
 	Spilled() map[string][]route.Partition
+	// Degraded reports whether any worker could not reach the source or the target at the latest poll. No I/O.
+	Degraded() bool
 }
 
 // partitionName formats a partition number for a metric label.

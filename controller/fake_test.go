@@ -286,6 +286,8 @@ type fakePulse struct {
 	spilled map[string][]route.Partition
 }
 
+func (*fakePulse) Degraded() bool { return false }
+
 func (p *fakePulse) Spilled() map[string][]route.Partition {
 	p.mu.Lock()
 	defer p.mu.Unlock()

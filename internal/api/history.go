@@ -93,7 +93,7 @@ func (h *history) add(at time.Time, topics []Topic) {
 	full := len(h.topics) >= historyTopics
 	maps.DeleteFunc(h.topics, func(_ string, r *ring) bool { return r.last <= h.tick-historySamples || full && r.last < h.tick-1 })
 	var whole moment
-	known := len(topics) == 0 // nothing lacks where there is nothing
+	known, tainted := len(topics) == 0, false // as in lagSum; an empty route has no lag
 	for i := range topics {
 		t := &topics[i]
 		m := moment{t.RecordsPerSecond, t.BytesPerSecond, float64(max(t.LagRecords, 0)), t.LagSeconds}
@@ -102,6 +102,7 @@ func (h *history) add(at time.Time, topics []Topic) {
 		}
 		whole[lagSeconds] = max(whole[lagSeconds], m[lagSeconds]) // as late as its latest topic
 		known = m.know(t.LagRecords >= 0) || known
+		tainted = tainted || t.LagRecords < 0 && t.States[StateDegraded] > 0
 		r := h.topics[t.Topic]
 		if r == nil && len(h.topics) < historyTopics {
 			r = newRing()
@@ -111,7 +112,7 @@ func (h *history) add(at time.Time, topics []Topic) {
 			r.put(h.tick, m)
 		}
 	}
-	whole.know(known)
+	whole.know(known && !tainted)
 	h.whole.put(h.tick, whole)
 }
 

@@ -37,6 +37,36 @@ func watchCertificate(reg prometheus.Registerer, id Identity, c *certificate) {
 	}, c.secondsLeft)
 }
 
+// healthCollector exports the route's health as /api/v1/status shows it. A standby controller exports nothing.
+type healthCollector struct {
+	server *Server
+	desc   *prometheus.Desc
+}
+
+func newHealthCollector(s *Server) healthCollector {
+	const help = "1 while the route is degraded, by reason."
+	labels := prometheus.Labels{"route": s.deps.Identity.Route.String()}
+	return healthCollector{s, prometheus.NewDesc("causeway_route_degraded", help, []string{"reason"}, labels)}
+}
+
+// Describe implements prometheus.Collector.
+func (c healthCollector) Describe(out chan<- *prometheus.Desc) { out <- c.desc }
+
+// Collect implements prometheus.Collector.
+func (c healthCollector) Collect(out chan<- prometheus.Metric) {
+	if !c.server.leads() {
+		return
+	}
+	r := totalsOfRoute("", c.server.deps.Mirror.Snapshot())
+	for reason, side := range map[string]string{"source_unreachable": "source", "target_unreachable": "target", "other": ""} {
+		value := 0.0
+		if r.State == StateDegraded && r.Unreachable == side {
+			value = 1
+		}
+		out <- prometheus.MustNewConstMetric(c.desc, prometheus.GaugeValue, value, reason)
+	}
+}
+
 // count notes one answer. The label is the pattern and never the path: paths are the clients' and unbounded.
 func (m *metrics) count(pattern string, code int) {
 	m.requests.WithLabelValues(pattern, strconv.Itoa(code)).Inc()

@@ -674,8 +674,9 @@ components:
         name: {type: string, example: '@sjc1@dca1@1'}
         state: {$ref: '#/components/schemas/RouteState'}
         reason: {type: string}
+        unreachable: {type: string, enum: [source, target], description: The cluster that a worker cannot reach. Absent otherwise.}
         partitions: {type: object, description: How many are in each state., additionalProperties: {type: integer}}
-        lag_records: {type: integer, format: int64, description: Of the partitions whose lag is known; -1 if it is of none.}
+        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. -1 (unknown) if no lag is known, or if that of a degraded partition is not.'}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: What waits for the target on disk.}
@@ -696,7 +697,7 @@ components:
         target_topic: {type: string}
         partition_count: {type: integer}
         states: {type: object, description: How many partitions are in each state., additionalProperties: {type: integer}}
-        lag_records: {type: integer, format: int64, description: Of the partitions whose lag is known; -1 if it is of none.}
+        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. -1 (unknown) if no lag is known, or if that of a degraded partition is not.'}
         lag_seconds: {type: number, description: Of the partition that is furthest behind.}
         records_per_second: {type: number}
         bytes_per_second: {type: number}

@@ -134,6 +134,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if deps.Leadership != nil {
 		s.pass = newForwarder(deps.Identity.Worker, deps.Leadership, deps.Peers, deps.Log, refuseLeaderless)
 	}
+	deps.Registry.MustRegister(newHealthCollector(s))
 	s.mux = s.routes()
 	return s, nil
 }

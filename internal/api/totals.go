@@ -12,15 +12,19 @@ import (
 
 // totalsOfRoute sums a snapshot up.
 func totalsOfRoute(name string, s Snapshot) Route {
-	r := Route{Name: name, State: s.State, Reason: s.Reason, Partitions: map[string]int{}, LagRecords: -1}
+	r := Route{Name: name, State: s.State, Reason: s.Reason, Unreachable: s.Unreachable, Partitions: map[string]int{}}
+	var lag lagSum
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		r.Partitions[p.State]++
-		r.LagRecords = plusLag(r.LagRecords, p.LagRecords)
+		lag.add(p)
 		r.RecordsPerSecond += p.RecordsPerSecond
 		r.BytesPerSecond += p.BytesPerSecond
 		r.HeldBackRecords += p.HeldBackRecords
 		r.SpilledBytes += p.SpilledBytes
+	}
+	if r.LagRecords = lag.total(); s.Unreachable != "" {
+		r.LagRecords = -1
 	}
 	n := len(s.Partitions)
 	atRisk, warnings := riskWarnings(s.Partitions)
@@ -32,7 +36,7 @@ func totalsOfRoute(name string, s Snapshot) Route {
 	if n == 0 {
 		r.LagRecords = 0 // there is nothing that could lack
 	} else if atRisk == n {
-		r.State, r.Reason = StateDegraded, "the data of "+all(n)+" is at risk"
+		r.State, r.Reason = StateDegraded, AllAtRisk(n)
 	}
 	for _, state := range []string{StateHalted, StateUnassigned} {
 		if n > 0 && r.Partitions[state] == n {
@@ -42,12 +46,25 @@ func totalsOfRoute(name string, s Snapshot) Route {
 	return r
 }
 
-// plusLag adds a partition's lag to a sum; -1 is one that is not known, or a sum of none.
-func plusLag(sum, lag int64) int64 {
-	if lag < 0 {
-		return sum
+// lagSum adds up the lags of partitions. It skips an unknown lag, such as that of a partition that is starting. But if
+// the lag of a degraded partition is unknown, the sum is unknown too: the rest would hide an outage.
+type lagSum struct {
+	records        int64
+	known, tainted bool
+}
+
+func (s *lagSum) add(p *Partition) {
+	s.records += max(p.LagRecords, 0)
+	s.known = s.known || p.LagRecords >= 0
+	s.tainted = s.tainted || p.LagRecords < 0 && p.State == StateDegraded
+}
+
+// total returns -1 if the sum is unknown.
+func (s *lagSum) total() int64 {
+	if !s.known || s.tainted {
+		return -1
 	}
-	return max(sum, 0) + lag
+	return s.records
 }
 
 // all names all partitions of a route or a topic, of which there are n.
@@ -103,23 +120,24 @@ func thoseIn(state string, parts []Partition) string {
 
 // totalsOfTopics groups partitions by topic, in order of names.
 func totalsOfTopics(parts []Partition) []Topic {
-	byName := map[string]*Topic{}
+	byName, lags := map[string]*Topic{}, map[string]*lagSum{}
 	for i := range parts {
 		p := &parts[i]
 		t := byName[p.Topic]
 		if t == nil {
-			t = &Topic{Topic: p.Topic, TargetTopic: p.TargetTopic, States: map[string]int{}, LagRecords: -1}
-			byName[p.Topic] = t
+			t = &Topic{Topic: p.Topic, TargetTopic: p.TargetTopic, States: map[string]int{}}
+			byName[p.Topic], lags[p.Topic] = t, &lagSum{}
 		}
 		t.PartitionCount++
 		t.States[p.State]++
-		t.LagRecords = plusLag(t.LagRecords, p.LagRecords)
+		lags[p.Topic].add(p)
 		t.LagSeconds = max(t.LagSeconds, p.LagSeconds)
 		t.RecordsPerSecond += p.RecordsPerSecond
 		t.BytesPerSecond += p.BytesPerSecond
 	}
 	topics := make([]Topic, 0, len(byName))
-	for _, t := range byName {
+	for name, t := range byName {
+		t.LagRecords = lags[name].total()
 		topics = append(topics, *t)
 	}
 	slices.SortFunc(topics, func(a, b Topic) int { return cmp.Compare(a.Topic, b.Topic) })

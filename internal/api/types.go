@@ -34,6 +34,8 @@ type Snapshot struct {
 	State      string // one of the State constants
 	Reason     string // why, when State is not StateMirroring
 	Partitions []Partition
+	// Unreachable is "source" or "target" if the route is degraded because a worker cannot reach that cluster.
+	Unreachable string
 	// Selection lists the topics and patterns that are ignored or match nothing.
 	Selection []selection.Problem
 }
@@ -96,7 +98,7 @@ type Topic struct {
 	TargetTopic      string         `json:"target_topic"`
 	PartitionCount   int            `json:"partition_count"`
 	States           map[string]int `json:"states"`
-	LagRecords       int64          `json:"lag_records"` // of the partitions whose lag is known; -1 = of none
+	LagRecords       int64          `json:"lag_records"` // -1 = unknown; see lagSum
 	LagSeconds       float64        `json:"lag_seconds"` // of the partition that is furthest behind
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
@@ -120,8 +122,9 @@ type Route struct {
 	Name             string         `json:"name"`
 	State            string         `json:"state"`
 	Reason           string         `json:"reason"`
-	Partitions       map[string]int `json:"partitions"`  // by state
-	LagRecords       int64          `json:"lag_records"` // of the partitions whose lag is known; -1 = of none
+	Unreachable      string         `json:"unreachable,omitempty"` // see Snapshot
+	Partitions       map[string]int `json:"partitions"`            // by state
+	LagRecords       int64          `json:"lag_records"`           // -1 = unknown; see lagSum
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
 	SpilledBytes     int64          `json:"spilled_bytes"`     // on the workers' disks

@@ -58,10 +58,25 @@ func (v *view) Snapshot() api.Snapshot {
 	s := t.State()
 	known := v.workers.current()
 	out := api.Snapshot{State: api.StateMirroring, Selection: t.SelectionProblems()}
-	for _, name := range t.Topics() {
+	if out.Reason, out.Unreachable = known.health(); out.Reason != "" {
+		out.State = api.StateDegraded
+	}
+	for _, r := range known.byWorker {
+		out.Selection = slices.Concat(out.Selection, r.Selection)
+	}
+	for _, name := range s.TopicNames() {
 		topic := s.Topics[name]
-		for p := range topic.Partitions {
-			out.Partitions = append(out.Partitions, v.partition(t, s, topic, route.Partition{Topic: name, Partition: p}, known))
+		for n := range topic.Partitions {
+			p := route.Partition{Topic: name, Partition: n}
+			one, reported := v.shown(s, topic, p, known)
+			if other := topic.Standby(n); other != "" && one.State == api.StateMirroring && one.Reason == "" {
+				one.Reason = "hot standby: " + other
+			}
+			// A paused partition may have no lane. During an outage the controller's measurement may be stale too.
+			if (!reported || one.LagRecords < 0 || one.State == api.StatePaused) && out.Unreachable == "" {
+				addMeasuredLag(t, p, &one)
+			}
+			out.Partitions = append(out.Partitions, one)
 		}
 	}
 	taken := func(p api.Partition) bool { return p.State != api.StateUnassigned }
@@ -87,21 +102,16 @@ func (v *view) standingBy(leader controller.Leader, err error) api.Snapshot {
 	return out
 }
 
-// partition is one as it should be and as it is.
-func (v *view) partition(t *controller.Term, s *controller.State, topic controller.Topic, p route.Partition, known *reports) api.Partition {
-	one, told := v.shown(s, topic, p, known)
-	if other := topic.Standby(p.Partition); other != "" && one.State == api.StateMirroring && one.Reason == "" {
-		one.Reason = "hot standby: " + other
-	}
-	if lag, ok := t.Lag(p); ok && (!told || one.LagRecords < 0 || one.State == api.StatePaused) { // a paused one may have no lane
+// addMeasuredLag fills in the lag that the controller has measured from the source and the checkpoints.
+func addMeasuredLag(t *controller.Term, p route.Partition, one *api.Partition) {
+	if lag, ok := t.Lag(p); ok {
 		one.SourceLastStable, one.Committed = lag.End, lag.Committed
 		one.SourceEnd, one.HeldBackRecords = lag.End+route.Offset(lag.HeldBack), lag.HeldBack
 		one.LagRecords, one.LagSeconds = lag.Records, lag.Time.Seconds()
 		if one.LagBytes = 0; lag.Records != 0 {
-			one.LagBytes = -1 // only a worker that has copied some knows about how large they are
+			one.LagBytes = -1 // only a worker knows the size of the records
 		}
 	}
-	return one
 }
 
 // shown is a partition by what its worker last said, as long as that is the owner, which told says; else by what should be. Where it goes on the

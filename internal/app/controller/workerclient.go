@@ -100,8 +100,16 @@ func (c httpClient) Report(ctx context.Context) (api.Snapshot, []api.Excluded, e
 	if err != nil {
 		return api.Snapshot{}, nil, err
 	}
+	var status api.Status
+	if err = c.get(ctx, workerTimeout, "/api/v1/status", &status); err != nil {
+		return api.Snapshot{}, nil, err
+	}
+	s := api.Snapshot{State: status.Route.State, Reason: status.Route.Reason, Unreachable: status.Route.Unreachable, Partitions: parts}
+	if s.State == api.StateDegraded && s.Reason == api.AllAtRisk(len(parts)) { // the controller derives that for the whole route
+		s.State, s.Reason = api.StateMirroring, ""
+	}
 	excluded, _ := listAll[api.Excluded](ctx, c, "/api/v1/excluded-topics", url.Values{}) // older workers have no such list
-	return api.Snapshot{Partitions: parts}, excluded, nil
+	return s, excluded, nil
 }
 
 func (c httpClient) Partitions(ctx context.Context, topic string) ([]api.Partition, error) {

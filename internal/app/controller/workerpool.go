@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -101,6 +102,31 @@ func (r *reports) silentFor(id string) time.Duration {
 	return 0
 }
 
+// health returns why the route is degraded, or "", and which cluster is unreachable, or "". The reason names the first
+// affected worker, and prefers a worker that cannot reach a cluster.
+func (r *reports) health() (reason, unreachable string) {
+	first, affected := "", 0
+	for _, id := range slices.Sorted(maps.Keys(r.byWorker)) {
+		w := r.byWorker[id]
+		problem := w.Reason
+		if silent := r.silentFor(id); silent > 0 {
+			problem = "no response for " + silent.String()
+		} else if w.State != api.StateDegraded && w.State != api.StateSuspended {
+			continue
+		}
+		if affected++; first == "" || unreachable == "" && w.Unreachable != "" {
+			first, reason, unreachable = id, problem, w.Unreachable
+		}
+	}
+	switch affected {
+	case 0:
+		return "", ""
+	case 1:
+		return fmt.Sprintf("%s (worker %s)", reason, first), unreachable
+	}
+	return fmt.Sprintf("%s (worker %s; %d workers are affected)", reason, first, affected), unreachable
+}
+
 // current returns the newest state of the workers that is available without I/O.
 func (p *workerPool) current() *reports {
 	for id, w := range p.local {
@@ -191,6 +217,12 @@ func (p *workerPool) Silent() map[string]time.Time {
 		}
 	}
 	return silent
+}
+
+// Degraded implements controller.Pulse.
+func (p *workerPool) Degraded() bool {
+	_, unreachable := p.last.Load().health()
+	return unreachable != ""
 }
 
 // Spilled implements controller.Pulse.

@@ -72,6 +72,32 @@ func (c checkpoints) Load(context.Context, []route.Partition) (map[route.Partiti
 	return maps.Clone(c.stored), nil
 }
 
+func TestRouteHealthIsDerivedFromTheWorkers(t *testing.T) {
+	t.Parallel()
+	healthy, cut := api.Route{State: api.StateMirroring}, api.Route{State: api.StateDegraded, Reason: "refused", Unreachable: "target"}
+	stalled := api.Route{State: api.StateDegraded, Reason: "no progress"} // also what an older worker reports in an outage
+	for name, row := range map[string]struct {
+		w1, w2              api.Route
+		reason, unreachable string
+	}{
+		"healthy":            {healthy, healthy, "", ""},
+		"rolling restart":    {api.Route{State: api.StateDraining}, api.Route{State: api.StateStarting}, "", ""},
+		"one worker at risk": {healthy, api.Route{State: api.StateDegraded, Reason: api.AllAtRisk(0)}, "", ""},
+		"one worker cut off": {healthy, cut, "refused (worker w2)", "target"},
+		"stalled":            {stalled, healthy, "no progress (worker w1)", ""},
+		"an outage is first": {stalled, cut, "refused (worker w2; 2 workers are affected)", "target"},
+	} {
+		worker := func(r api.Route) string {
+			return serving(t, func(*http.Request) (int, any) { return http.StatusOK, api.Status{Route: r} }).URL
+		}
+		pool := poolOf(t, addresses{"w1": worker(row.w1), "w2": worker(row.w2)})
+		require.NoError(t, pool.Take(t.Context()))
+		reason, unreachable := pool.current().health()
+		require.Equal(t, []string{row.reason, row.unreachable}, []string{reason, unreachable}, name)
+		require.Equal(t, unreachable != "", pool.Degraded(), name)
+	}
+}
+
 func TestLocalWorkerIsReadWithoutAPoll(t *testing.T) {
 	t.Parallel()
 	p, id := route.Partition{Topic: "orders"}, route.TopicID{1}

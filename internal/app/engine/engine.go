@@ -134,9 +134,15 @@ func Selection(f *config.File) loops.Selection {
 // Snapshot translates the connector's status.
 func (e *Engine) Snapshot() api.Snapshot {
 	status := e.Status()
-	s := api.Snapshot{State: status.State, Reason: status.Reason, Partitions: make([]api.Partition, len(status.Partitions))}
+	s := api.Snapshot{State: status.State, Reason: status.Reason, Unreachable: status.Unreachable, Partitions: make([]api.Partition, len(status.Partitions))}
 	for i := range status.Partitions {
 		p := &status.Partitions[i]
+		if status.Unreachable != "" { // the offsets that the lag is computed from are stale
+			p.LagRecords, p.LagBytes = -1, -1
+			if p.State == api.StateMirroring {
+				p.State, p.Reason = api.StateDegraded, status.Reason
+			}
+		}
 		s.Partitions[i] = api.Partition{
 			Topic: p.Source.Topic, Partition: p.Source.Partition, TargetTopic: p.Target.Topic, TargetPartition: p.Target.Partition,
 			Worker: e.worker, State: p.State, Reason: p.Reason,
