@@ -46,7 +46,7 @@ func commandLines(text string) []string { return append(typedLines(text), mentio
 func typedLines(text string) []string {
 	text = strings.NewReplacer("$SOURCE", "a:9092", "$TARGET", "b:9092", "$STATE", "state", " > /dev/null", "", " &\n", "\n").Replace(text)
 	var lines []string
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
+	for _, block := range regexp.MustCompile("(?s)```sh[^\n]*\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		for line := range strings.Lines(block[1]) {
 			line = strings.TrimPrefix(strings.TrimSpace(line), "bin/")
 			if strings.HasPrefix(line, "causeway ") {

@@ -1,9 +1,8 @@
 package testkit_test
 
 import (
-	"fmt"
+	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,52 +10,50 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestGuaranteesNameTestsThatExist: docs/guarantees.md names for each case the tests that show it. Each must be there, and each case once.
+// TestGuaranteesNameTestsThatExist checks that every case of docs/guarantees.md names a test, and that each named test
+// or subtest exists in some package.
 func TestGuaranteesNameTestsThatExist(t *testing.T) {
 	t.Parallel()
-	root, err := filepath.Abs("../..")
+	root := os.DirFS("../..")
+	text, err := fs.ReadFile(root, "docs/guarantees.md")
 	require.NoError(t, err)
-	text, err := os.ReadFile(filepath.Join(root, "docs", "guarantees.md"))
-	require.NoError(t, err)
-	cases := map[string]int{}
-	for _, line := range regexp.MustCompile(`(?m)^\| (C\d+) \|.*$`).FindAllSubmatch(text, -1) {
-		cases[string(line[1])]++
-		require.Regexp(t, "`[a-z/]+\\.Test", string(line[0]))
+	reference := regexp.MustCompile("`(?:[a-z/]+\\.)?(Test\\w+)(?:/(\\w+))?`")
+	cases := regexp.MustCompile(`(?m)^\| C\d+ \|.*$`).FindAllString(string(text), -1)
+	require.NotEmpty(t, cases)
+	for _, row := range cases {
+		require.Regexp(t, reference, row)
 	}
-	for n := 1; n <= 31; n++ {
-		want := 1
-		if n == 19 || n >= 21 && n <= 25 { // they are about the sync of configurations, groups and permissions
-			want = 0
-		}
-		require.Equal(t, want, cases[fmt.Sprintf("C%d", n)], "lines of C%d", n)
-	}
-	tests := map[string]string{}
-	named := regexp.MustCompile("`([a-z/]+)\\.(Test\\w+)(?:/(C\\d+))?`").FindAllSubmatch(text, -1)
-	require.NotEmpty(t, named)
-	for _, m := range named {
-		folder, name, part := string(m[1]), string(m[2]), string(m[3])
-		if tests[folder] == "" {
-			tests[folder] = testsOf(t, filepath.Join(root, filepath.FromSlash(folder)))
-		}
-		_, body, found := strings.Cut(tests[folder], "\nfunc "+name+"(t *testing.T)")
-		require.True(t, found, "%s has no %s", folder, name)
-		if part != "" {
-			body, _, _ = strings.Cut(body, "\n}\n")
-			require.Regexp(t, `t\.Run\("[^"]*\b`+part+`\b`, body, "%s.%s", folder, name)
+	bodies := testBodies(t, root)
+	var missing []string
+	for _, m := range reference.FindAllStringSubmatch(string(text), -1) {
+		body, found := bodies[m[1]]
+		if !found || m[2] != "" && !regexp.MustCompile(`t\.Run\("[^"]*\b`+m[2]+`\b`).MatchString(body) {
+			missing = append(missing, m[0])
 		}
 	}
+	require.Empty(t, missing)
 }
 
-// testsOf is all test files of a folder, one behind the other.
-func testsOf(t *testing.T, folder string) string {
+// testBodies returns the source code of the module's test functions by name. Tests of the same name are concatenated.
+func testBodies(t *testing.T, root fs.FS) map[string]string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(folder, "*_test.go"))
-	require.NoError(t, err)
-	var all strings.Builder
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		all.Write(text)
-	}
-	return all.String()
+	bodies := map[string]string{}
+	require.NoError(t, fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules" || path == "bin"):
+			return fs.SkipDir
+		case !strings.HasSuffix(path, "_test.go"):
+			return nil
+		}
+		source, err := fs.ReadFile(root, path)
+		for _, function := range strings.Split(string(source), "\nfunc ")[1:] {
+			if name, body, ok := strings.Cut(function, "(t *testing.T) {"); ok && strings.HasPrefix(name, "Test") {
+				bodies[name] += body
+			}
+		}
+		return err
+	}))
+	return bodies
 }

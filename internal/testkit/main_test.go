@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 func TestEveryTestPackageChecksForGoroutineLeaks(t *testing.T) {
 	t.Parallel()
 	const root = "../.."
-	callsMain := regexp.MustCompile(`(?s)func TestMain\(.*\b(testkit|kafkatest)\.Main\(`)
+	callsMain := regexp.MustCompile(`(?s)func TestMain\(.*\b(testkit|kafkatest)\.Main(Isolated)?\(`)
 	checked := map[string]bool{} // by directory with tests
 	require.NoError(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || path == root {

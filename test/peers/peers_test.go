@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -70,7 +69,7 @@ func (l *lab) turn(t *testing.T, c trial, kind string, settings map[string]strin
 	s := &site{
 		lab:    l,
 		mirror: &mirror{kind: kind, alias: alias, dir: filepath.Join(t.ArtifactDir(), alias), settings: settings},
-		result: result{Case: c.name, Mirror: kind, Date: time.Now().UTC().Format(time.DateOnly), Settings: inWords(settings)},
+		result: result{Case: c.name, Mirror: kind, Settings: inWords(settings)},
 	}
 	if kind == mirrorMaker {
 		s.Version = version

@@ -33,7 +33,6 @@ type result struct {
 	Case     string   `json:"case"`
 	Mirror   string   `json:"mirror"`
 	Version  string   `json:"version"` // of MirrorMaker 2; Causeway is that of the same revision
-	Date     string   `json:"date"`    // of the run
 	Settings string   `json:"settings"`
 	Common   string   `json:"common,omitempty"` // MirrorMaker 2's settings of every case
 	Tally    tally    `json:"tally"`
@@ -105,7 +104,7 @@ func block(t *testing.T) (before, in, after string) {
 // table is the results in Markdown.
 func table(all []result) string {
 	var b strings.Builder
-	b.WriteString("| case | mirror | holds | LOSS | DUP | foreign | disorder | longest pause | event | what was seen | run |\n|---|---|---|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| case | mirror | holds | LOSS | DUP | foreign | disorder | longest pause | event | what was seen |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, r := range all {
 		holds, pause, event := "yes", "–", "no"
 		if len(r.Flaws) > 0 {
@@ -125,8 +124,8 @@ func table(all []result) string {
 			mirror += ", " + r.Settings
 		}
 		seen := strings.Join(slices.Concat(r.Flaws, r.Notes), "; ")
-		fmt.Fprintf(&b, "| **%s** | %s | %s | %d | %d | %d | %d | %s | %s | %s | %s |\n", r.Case, cell(mirror), holds,
-			r.Tally.Loss, r.Tally.Dup, r.Tally.Strange, r.Tally.Disorder, pause, cell(event), cell(seen), r.Date)
+		fmt.Fprintf(&b, "| **%s** | %s | %s | %d | %d | %d | %d | %s | %s | %s |\n", r.Case, cell(mirror), holds,
+			r.Tally.Loss, r.Tally.Dup, r.Tally.Strange, r.Tally.Disorder, pause, cell(event), cell(seen))
 	}
 	var common []string // in the order of the table
 	of := map[string][]string{}

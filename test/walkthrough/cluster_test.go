@@ -28,20 +28,20 @@ func TestAClusterIsStartedLookedAtAndChanged(t *testing.T) {
 	kafka.CreateTopic(t, "audit", 3, nil)
 	written := kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "clicks", Records: 300}).Committed
 
-	blocks := s.section(t, "Start", 2)
+	blocks := s.tagged(t, "start", 2)
 	listen := func(port int) []string { return []string{`":8080"`, `"` + kafkad.Loopback(port) + `"`} }
 	s.start(t, "controller-1", blocks[0][0], listen(ports[0])...)
 	s.start(t, "mirror-1", blocks[1][0], append(listen(ports[1]), "memory: 512MiB", "memory: 128MiB, id: mirror-1")...)
-	for _, b := range s.section(t, "Look", 1) {
+	for _, b := range s.tagged(t, "look", 1) {
 		s.do(t, b)
 	}
 	s.start(t, "mirror-2", blocks[1][0], append(listen(ports[2]), "memory: 512MiB", "memory: 128MiB, id: mirror-2")...)
-	for _, b := range s.section(t, "Change", 3) {
+	for _, b := range s.tagged(t, "change", 3) {
 		s.do(t, b)
 	}
-	s.section(t, "A trial on one host", 2) // TestTheTrialOfAClusterIsPasted
+	s.tagged(t, "trial", 2) // TestTheTrialOfAClusterIsPasted
 	require.Empty(t, s.blocks, "commands that no test runs")
-	for _, b := range readDocument(t, "cli.md").blocks["Changes"] {
+	for _, b := range readDocument(t, "cli.md").blocks["changes"] {
 		s.do(t, b)
 	}
 	awaitCommands(t, kafka.ZooKeeper().Addr(), "sjc1-dca1")

@@ -14,7 +14,7 @@ import (
 // document is what a reader is told to write and to type.
 type document struct {
 	files  map[string]string  // by name
-	blocks map[string][]block // of commands, by the heading that they stand below
+	blocks map[string][]block // of commands, by the tag in their fence: "```sh test=TAG"
 }
 
 // block is the commands of one sh block.
@@ -28,7 +28,7 @@ type command struct {
 }
 
 var (
-	fence  = regexp.MustCompile("(?s)\n```(sh|properties|yaml|json)(?: ([a-z.-]+))?\n(.*?\n)```|\n## ([^\n]*)")
+	fence  = regexp.MustCompile("(?s)\n```(sh|properties|yaml|json)(?: (?:test=)?([a-z.-]+))?\n(.*?\n)```")
 	answer = regexp.MustCompile(`^([1-5][0-9][0-9])(?: (.*))?$`)
 	word   = regexp.MustCompile(`'([^']*)'|(\S+)`)
 )
@@ -44,15 +44,12 @@ func documentText(t *testing.T, name string) string {
 func readDocument(t *testing.T, name string) document {
 	t.Helper()
 	d := document{files: map[string]string{}, blocks: map[string][]block{}}
-	heading := ""
 	for _, m := range fence.FindAllStringSubmatch(documentText(t, name), -1) {
-		switch kind, file, content := m[1], m[2], m[3]; {
-		case m[4] != "":
-			heading = m[4]
+		switch kind, label, content := m[1], m[2], m[3]; {
 		case kind == "sh":
-			d.blocks[heading] = append(d.blocks[heading], commands(t, content))
-		case file != "":
-			d.files[file] = content
+			d.blocks[label] = append(d.blocks[label], commands(t, content))
+		case label != "":
+			d.files[label] = content
 		}
 	}
 	return d

@@ -1,7 +1,6 @@
 package walkthrough_test
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -74,28 +73,28 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 		written += kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "orders", First: int(written), Records: 100, Keys: -1}).Committed
 	}
 
-	blocks := s.section(t, "One worker", 2)
+	blocks := s.tagged(t, "one-worker", 2)
 	old[0].Stop()
 	s.start(t, "mirror_1", blocks[0][0], "-worker_port\x008090", "-worker_port\x00"+first)
 	s.do(t, blocks[1])
 	settled()
 	more()
 
-	ready := s.section(t, "The other workers", 1)
+	ready := s.tagged(t, "other-workers", 1)
 	old[1].Stop()
 	s.start(t, "mirror_2", blocks[0][0], "-worker_port\x008090", "-worker_port\x00"+second, "instanceId=mirror_1", "instanceId=mirror_2")
 	s.do(t, ready[0])
 	settled()
 	more()
 
-	blocks = s.section(t, "The controllers", 3)
+	blocks = s.tagged(t, "controllers", 3)
 	s.start(t, "controller_1", blocks[0][0], "-port\x009000", "-port\x00"+controller)
 	s.do(t, blocks[1])
 	leader.Stop()
 	s.do(t, blocks[2])
 	more()
 
-	s.do(t, s.section(t, "Automation", 1)[0])
+	s.do(t, s.tagged(t, "automation", 1)[0])
 	require.Empty(t, s.blocks, "commands that no test runs")
 	more()
 	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.orders", written-committed, patience)
@@ -111,7 +110,9 @@ func TestDifferencesAreDocumented(t *testing.T) {
 	allowed, err := transcript.Differences("../transcript/testdata/differences.tsv")
 	require.NoError(t, err)
 	require.NotEmpty(t, allowed)
-	section := tableOf(t, "migrate-from-ureplicator.md", "Differences of the REST")
+	_, section, found := strings.Cut(documentText(t, "migrate-from-ureplicator.md"), "<!-- test=differences -->")
+	require.True(t, found)
+	section, _, _ = strings.Cut(section, "\n## ")
 	for _, d := range allowed {
 		resource, _, _ := strings.Cut(strings.Trim(d.Path, "/"), "?")
 		resource, rest, _ := strings.Cut(resource, "/")
@@ -121,16 +122,4 @@ func TestDifferencesAreDocumented(t *testing.T) {
 		}
 		require.Contains(t, section, "`"+call+"`", "line %d of differences.tsv", d.Line)
 	}
-}
-
-// tableOf is the text below a heading of a document.
-func tableOf(t *testing.T, name, heading string) string {
-	t.Helper()
-	text := documentText(t, name)
-	_, rest, found := strings.Cut(text, "\n## "+heading+"\n")
-	require.True(t, found, heading)
-	if end := regexp.MustCompile(`(?m)^## `).FindStringIndex(rest); end != nil {
-		rest = rest[:end[0]]
-	}
-	return rest
 }

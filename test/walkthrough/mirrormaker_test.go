@@ -73,7 +73,7 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 	}
 	kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", First: 60, Records: 40})
 
-	blocks := s.section(t, "Go on where it was", 2)
+	blocks := s.tagged(t, "resume", 2)
 	require.Empty(t, s.blocks, "commands that no test runs")
 	s.start(t, "mirror-1", blocks[0][0])
 	s.write(t, ".")

@@ -32,7 +32,7 @@ func TestADisasterIsPractised(t *testing.T) {
 		written[bootstrap[0]] += kafkatest.Load(t, bootstrap, kafkatest.LoadOptions{Topic: "invoices", First: int(written[bootstrap[0]]), Records: n}).Committed
 	}
 
-	starts, steps := s.section(t, "Two sites", 2), s.section(t, "Disaster drill", 3)
+	starts, steps := s.tagged(t, "two-sites", 2), s.tagged(t, "disaster-drill", 3)
 	require.Empty(t, s.blocks, "commands that no test runs")
 	write(home.Bootstrap(), 300)
 	there := s.start(t, "there", starts[0][0])

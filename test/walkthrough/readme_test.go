@@ -14,11 +14,11 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// told asks a document for the only block of commands below a heading ("" = before the first).
-func (*site) told(t *testing.T, name, heading string) block {
+// onlyBlock returns the only block of commands with a tag in a document.
+func (*site) onlyBlock(t *testing.T, name, tag string) block {
 	t.Helper()
-	blocks := readDocument(t, name).blocks[heading]
-	require.Len(t, blocks, 1, "%s: %s", name, heading)
+	blocks := readDocument(t, name).blocks[tag]
+	require.Len(t, blocks, 1, "%s: code blocks with test=%s", name, tag)
 	return blocks[0]
 }
 
@@ -28,13 +28,13 @@ func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the
 	source, target, listen := inMemory(t, "a", "orders", "payments.eu"), inMemory(t, "b"), freeAddress(t)
 	t.Setenv("CAUSEWAY_API", "http://"+listen) // where the README has port 8080
 	s := newSite(t, "../README.md", "kafka-a:9092", source, "kafka-a:9093", source, "kafka-b:9092", target, "kafka-b:9093", target)
-	quick := s.section(t, "Quick start", 4)
+	quick := s.tagged(t, "quick-start", 4)
 	require.Equal(t, []string{"make", "demo"}, quick[0][0].words)
 	require.Equal(t, []string{"make", "build"}, quick[1][0].words)
-	for _, c := range s.section(t, "A cluster of workers", 1)[0] {
+	for _, c := range s.tagged(t, "cluster", 1)[0] {
 		require.Contains(t, documentText(t, "cluster.md"), strings.Join(c.words, " "))
 	}
-	require.Equal(t, []string{"make", "test"}, s.section(t, "Tests", 1)[0][0].words)
+	require.Equal(t, []string{"make", "test"}, s.tagged(t, "tests", 1)[0][0].words)
 	require.Empty(t, s.blocks, "commands that no test runs")
 
 	mirror := quick[1][1]
@@ -47,14 +47,14 @@ func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the
 	}
 	secure := quick[3][0]
 	secure.words = slices.Clone(secure.words)
-	secure.words[1], secure.body = "check", "ok " // takes the flags of standalone
+	secure.words[1], secure.body = "check", "" // takes the flags of standalone
 	s.ends(t, secure)
 
 	file := fmt.Sprintf("route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders, payments.eu]}}\n", source, target)
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "causeway.yaml"), []byte(file), 0o600))
-	s.do(t, s.told(t, "troubleshooting.md", ""))
-	s.do(t, s.told(t, "troubleshooting.md", "The copy is not what was expected"))
-	s.ends(t, s.told(t, "events.md", "")[0]) // the other one follows, and shows nothing where nothing halts
+	s.do(t, s.onlyBlock(t, "troubleshooting.md", "intro"))
+	s.do(t, s.onlyBlock(t, "troubleshooting.md", "verify"))
+	s.ends(t, s.onlyBlock(t, "events.md", "intro")[0]) // the other one follows, and shows nothing where nothing halts
 }
 
 // shows runs a program that shows what it sees until it is stopped, and waits until it shows a text.

@@ -51,10 +51,10 @@ func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the env
 		"/var/lib/causeway", filepath.Join(t.ArtifactDir(), "causeway-state"))
 	s.files["causeway.yaml"] = `route: {source: {bootstrap: ["kafka-a:9092"]}, target: {bootstrap: ["kafka-b:9092"]}, topics: {include: [orders]}}`
 	s.write(t, ".")
-	s.do(t, s.section(t, "config", 1)[0])
-	s.do(t, s.section(t, "check", 1)[0])
+	s.do(t, s.tagged(t, "config", 1)[0])
+	s.do(t, s.tagged(t, "check", 1)[0])
 
-	wait, mirrors := s.section(t, "wait", 1)[0], s.section(t, "standalone", 1)[0]
+	wait, mirrors := s.tagged(t, "wait", 1)[0], s.tagged(t, "standalone", 1)[0]
 	for i, c := range mirrors[:2] { // each to a target of its own, which the last one must find empty
 		c.words = append(c.words, "--listen", listen)
 		run := s.start(t, "mirror-"+strconv.Itoa(i), c, "kafka-b:9092", inMemory(t, "b"))
@@ -63,17 +63,17 @@ func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the env
 	}
 	mirror := s.start(t, "mirror", mirrors[2])
 	s.do(t, wait)
-	reads := s.section(t, "Reads", 1)[0]
+	reads := s.tagged(t, "reads", 1)[0]
 	s.shows(t, reads[0], "4 mirroring")
 	s.do(t, reads[1:len(reads)-1])
-	verify := s.section(t, "verify", 1)[0]
+	verify := s.tagged(t, "verify", 1)[0]
 	s.ends(t, verify[0])
 
 	api := readDocument(t, "api.md").blocks
-	s.do(t, api["History"][0])
-	s.do(t, api["Lists"][0][:2]) // the third is a stream, as events --follow reads it
-	s.do(t, api[""][0])
-	s.do(t, api[""][1])
+	s.do(t, api["history"][0])
+	s.do(t, api["lists"][0][:2]) // the third is a stream, as events --follow reads it
+	s.do(t, api["intro"][0])
+	s.do(t, api["intro"][1])
 	s.shows(t, reads[len(reads)-1], "orders")
 	require.NoError(t, mirror.Stop())
 
@@ -84,7 +84,7 @@ func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the env
 	s.hosts = append(s.hosts, "controller-1:8443", listen, "ca.pem", authority.File)
 	s.write(t, ".")
 	s.start(t, "guarded", mirrors[2])
-	pause := s.section(t, "Token and TLS", 1)[0][0]
+	pause := s.tagged(t, "token", 1)[0][0]
 	s.ends(t, command{words: append(slices.Clone(wait[0].words), pause.words[4:8]...)}) // with its --api and --api-ca
 	s.ends(t, pause)
 }
@@ -102,18 +102,18 @@ func TestTheGatewaysAreStarted(t *testing.T) {
 		name, _, _ := net.SplitHostPort(address)
 		return (&tls.Dialer{Config: &tls.Config{ServerName: name, InsecureSkipVerify: true}}).DialContext(ctx, network, secure)
 	})
-	for heading, options := range map[string][]kgo.Opt{
-		"A port for each broker": {kgo.SeedBrokers(plain)},
-		"One port":               {kgo.SeedBrokers("kafka.example.com:9093"), byName},
+	for tag, options := range map[string][]kgo.Opt{
+		"port-per-broker": {kgo.SeedBrokers(plain)},
+		"one-port":        {kgo.SeedBrokers("kafka.example.com:9093"), byName},
 	} {
-		s.start(t, heading, s.section(t, heading, 1)[0][0])
+		s.start(t, tag, s.tagged(t, tag, 1)[0][0])
 		client, err := kgo.NewClient(options...)
 		require.NoError(t, err)
 		t.Cleanup(client.Close)
 		require.Eventually(t, func() bool {
 			ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), "orders")
 			return err == nil && ends.Error() == nil && len(ends["orders"]) == 4
-		}, patience, often, heading)
+		}, patience, often, tag)
 	}
 	require.Empty(t, s.blocks, "commands that no test runs")
 }

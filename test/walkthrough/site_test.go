@@ -54,12 +54,12 @@ func (s *site) useToken(t *testing.T) {
 	s.environ = append(s.environ, "CAUSEWAY_TOKEN_FILE="+path)
 }
 
-// section takes the blocks below a heading out of the document, so that what nobody took is noticed.
-func (s *site) section(t *testing.T, heading string, blocks int) []block {
+// tagged takes the blocks with a tag out of the document, so that blocks that no test runs are noticed.
+func (s *site) tagged(t *testing.T, tag string, blocks int) []block {
 	t.Helper()
-	found := s.blocks[heading]
-	require.Len(t, found, blocks, "blocks of commands below %q", heading)
-	delete(s.blocks, heading)
+	found := s.blocks[tag]
+	require.Len(t, found, blocks, "code blocks with test=%s", tag)
+	delete(s.blocks, tag)
 	return found
 }
 

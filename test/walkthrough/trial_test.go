@@ -15,16 +15,15 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// paste gives a shell the blocks below a heading of a document, stops at the first command that fails, and returns what was printed. They must leave
+// paste gives a shell the blocks of a document that have a tag, stops at the first command that fails, and returns what was printed. They must leave
 // nothing running.
-func (s *site) paste(t *testing.T, name, heading, source, target string) string {
+func (s *site) paste(t *testing.T, name, tag, source, target string) string {
 	t.Helper()
-	section := regexp.MustCompile("(?s)# " + heading + "\n.*?\n#").FindString(documentText(t, name))
 	var blocks strings.Builder
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
+	for _, block := range regexp.MustCompile("(?s)```sh test="+tag+"\n(.*?)```").FindAllStringSubmatch(documentText(t, name), -1) {
 		blocks.WriteString(block[1])
 	}
-	require.NotZero(t, blocks.Len(), "%s: %s", name, heading)
+	require.NotZero(t, blocks.Len(), "%s: %s", name, tag)
 	script := regexp.MustCompile(`bin/causeway[a-z-]*`).ReplaceAllStringFunc(s.here(blocks.String()), func(program string) string {
 		return s.binary(t, program[len("bin/"):])
 	})
@@ -39,12 +38,12 @@ func (s *site) paste(t *testing.T, name, heading, source, target string) string 
 // TestTheTrialIsPasted does what the README tells people without clusters to, beside the demo.
 func TestTheTrialIsPasted(t *testing.T) {
 	s := newSite(t, "cli.md", "127.0.0.1:8080", freeAddress(t), "127.0.0.1:8081", freeAddress(t))
-	demos := s.section(t, "demo", 2)[0]
+	demos := s.tagged(t, "demo", 1)[0]
 	demo := s.start(t, "demo", demos[0])
-	awaitLog(t, demo, "API and UI")
+	awaitLog(t, demo, " TARGET=")
 	clusters := regexp.MustCompile(`SOURCE=(\S+) TARGET=(\S+)`).FindStringSubmatch(demo.Log())
 	require.NotNil(t, clusters, demo.Log())
-	require.Contains(t, s.paste(t, "cli.md", "A trial without clusters", clusters[1], clusters[2]), "\nequal: ")
+	s.paste(t, "cli.md", "trial", clusters[1], clusters[2]) // fails unless its `verify` exits with 0
 	require.NoError(t, demo.Stop())
 	if testkit.Long() { // cmd/causeway has shorter ones
 		kafkatest.Require(t)
