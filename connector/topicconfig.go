@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/provision"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -85,9 +85,9 @@ type topicConfigs struct {
 }
 
 // describeConfigs returns a result for every topic.
-func describeConfigs(ctx context.Context, admin *cluster.Admin, topics []string) map[string]topicConfigs {
-	results := make(map[string]topicConfigs, len(topics))
-	for chunk := range slices.Chunk(topics, topicsPerLook) {
+func describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) map[string]topicConfigs {
+	results := make(map[string]topicConfigs, len(names))
+	for chunk := range slices.Chunk(names, topicsPerLook) {
 		configs, failed := admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), chunk...)
 		for _, topic := range chunk {
 			results[topic] = topicConfigs{values: configs[topic], err: failed[topic]}
@@ -101,9 +101,9 @@ func (c *Connector) createTargets(ctx context.Context, groups topicGroups) map[s
 	describing, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	failed := map[string]error{}
-	var topics []provision.Topic
+	var specs []topics.Topic
 	for target, sources := range c.describeSources(describing, groups) {
-		topic := provision.Topic{Name: target, Sources: sources.topics}
+		topic := topics.Topic{Name: target, Sources: sources.topics}
 		for _, s := range sources.topics {
 			topic.Partitions = max(topic.Partitions, s.Partitions)
 		}
@@ -114,14 +114,14 @@ func (c *Connector) createTargets(ctx context.Context, groups topicGroups) map[s
 		case topic.Partitions == 0:
 			failed[target] = errors.New("the source topic no longer has partitions")
 		default:
-			topics = append(topics, topic)
+			specs = append(specs, topic)
 		}
 	}
-	if len(topics) == 0 {
+	if len(specs) == 0 {
 		return failed
 	}
 	var reports []events.Event
-	for target, result := range c.creator(ctx, c.cfg.TopicConfigs).Create(ctx, topics) {
+	for target, result := range c.creator(ctx, c.cfg.TopicConfigs).Create(ctx, specs) {
 		if result.Err != nil {
 			failed[target] = result.Err
 		} else if len(result.Rejected) > 0 {
@@ -135,23 +135,23 @@ func (c *Connector) createTargets(ctx context.Context, groups topicGroups) map[s
 // createDeadLetterTopic creates the dead-letter topic of a source topic.
 func (c *Connector) createDeadLetterTopic(ctx context.Context, source, name string, partitions int32) error {
 	policy, keepAll := c.cfg.TopicConfigs.DeadLetter()
-	topic := provision.Topic{Name: name, Partitions: partitions, Sources: []topicconfig.Source{keepAll}}
-	result := c.creator(ctx, policy).Create(ctx, []provision.Topic{topic})[name]
+	topic := topics.Topic{Name: name, Partitions: partitions, Sources: []topicconfig.Source{keepAll}}
+	result := c.creator(ctx, policy).Create(ctx, []topics.Topic{topic})[name]
 	if result.Err == nil && len(result.Rejected) > 0 {
 		c.reportConflicts(ctx, []events.Event{rejectionEvent(source, name, result.Rejected)})
 	}
 	return result.Err
 }
 
-func (c *Connector) creator(ctx context.Context, policy topicconfig.Policy) provision.Creator {
+func (c *Connector) creator(ctx context.Context, policy topicconfig.Policy) topics.Creator {
 	broker, _ := c.admin.target.BrokerConfig(ctx) // the ACL is optional; the Creator allows for unknown defaults
-	return provision.Creator{
+	return topics.Creator{
 		Admin: c.admin.target, Policy: policy, ReplicationFactor: c.cfg.ReplicationFactor,
 		Defaults: topicconfig.BrokerDefaults(broker),
 	}
 }
 
-func rejectionEvent(source, target string, rejected []provision.Rejection) events.Event {
+func rejectionEvent(source, target string, rejected []topics.Rejection) events.Event {
 	return conflictEvent(source, "the target topic was created without some of its configs",
-		fmt.Sprintf("target topic %s: the target rejected %s", target, provision.Describe(rejected)))
+		fmt.Sprintf("target topic %s: the target rejected %s", target, topics.Describe(rejected)))
 }

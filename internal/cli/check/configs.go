@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/provision"
+	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -46,12 +46,12 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 		}
 		return false
 	}
-	creator := provision.Creator{
+	creator := topics.Creator{
 		Admin: target.admin, Policy: policy, ReplicationFactor: int16(p.file.Route.Topics.ReplicationFactor),
 		Defaults: topicconfig.BrokerDefaults(target.configs), ValidateOnly: true,
 	}
-	created := creator.Create(ctx, []provision.Topic{{Name: t.Target, Partitions: partitions, Sources: sources}})[t.Target]
-	_, losesData := errors.AsType[*provision.DataLossError](created.Err)
+	created := creator.Create(ctx, []topics.Topic{{Name: t.Target, Partitions: partitions, Sources: sources}})[t.Target]
+	_, losesData := errors.AsType[*topics.DataLossError](created.Err)
 	if created.Err != nil && !losesData {
 		p.add(target.creationRejected(at, created.Err, "Create on the topic or the cluster"), t.Target)
 		return false

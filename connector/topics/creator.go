@@ -1,6 +1,6 @@
-// Package provision creates target topics with the configs that package topicconfig chooses. The workers and the
+// Package topics creates target topics with the configs that package topicconfig chooses. The workers and the
 // check command both use it, so that the check predicts what a worker will do.
-package provision
+package topics
 
 import (
 	"cmp"
