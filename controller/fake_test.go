@@ -24,6 +24,8 @@ import (
 
 // fakeCluster keeps ideal states in memory; its live workers do at once what these say. It elects whoever asks.
 type fakeCluster struct {
+	coordination.RouteStore
+
 	mu      sync.Mutex
 	state   *State
 	changed chan struct{}

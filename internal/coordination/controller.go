@@ -10,6 +10,8 @@ import (
 
 // Coordinator is a controller's connection to the backend, for one route.
 type Coordinator interface {
+	RouteStore
+
 	// Campaign takes part in leader election until ctx ends. It calls lead for each term that this controller wins.
 	// The context of lead ends with the term, and lead must then return promptly.
 	Campaign(ctx context.Context, lead func(ctx context.Context, c Cluster) error) error
@@ -46,7 +48,8 @@ type Cluster interface {
 	// Write replaces each topic that still has its Version. Otherwise it returns control.ErrConflict, some topics may
 	// have been written, and State shows the other writer's change.
 	Write(ctx context.Context, topics []Topic) error
-	// Drop removes a topic with its settings, commands and pins. The workers stop and forget its partitions.
+	// Drop removes a topic with its settings, commands, pins and its entry in Route.Topics. The workers stop and forget
+	// its partitions.
 	Drop(ctx context.Context, topic string) error
 	// Drain sets Worker.Draining. It returns *control.NotFoundError if the worker has never joined.
 	Drain(ctx context.Context, worker string, on bool) error

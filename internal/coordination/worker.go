@@ -9,6 +9,8 @@ import (
 
 // Member is a worker's connection to the backend, for one route.
 type Member interface {
+	RouteStore
+
 	// Run joins the cluster and calls h until ctx ends. Then it resets the partitions that another worker could take,
 	// leaves, and returns nil. The caller stops the remaining partitions. Run waits for an unreachable backend and joins
 	// again after a lost session. It returns an error if a retry cannot help, for example for a duplicate worker ID.

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"maps"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -36,6 +37,7 @@ type data struct {
 	paused     map[route.Partition]bool // also of partitions that are not discovered or assigned yet
 	commands   map[route.Partition]coordination.Command
 	rejections map[route.Partition]rejection
+	route      coordination.Route
 }
 
 // rejection is the result of a partition's latest command.
@@ -75,7 +77,7 @@ func (b *Backend) update(change func(d *data) error) error {
 	d := *b.data
 	d.Topics, d.Workers, d.Excluded = maps.Clone(d.Topics), maps.Clone(d.Workers), maps.Clone(d.Excluded)
 	d.Pins, d.Settings, d.paused = maps.Clone(d.Pins), maps.Clone(d.Settings), maps.Clone(d.paused)
-	d.commands, d.rejections = maps.Clone(d.commands), maps.Clone(d.rejections)
+	d.commands, d.rejections, d.route.Topics = maps.Clone(d.commands), maps.Clone(d.rejections), maps.Clone(d.route.Topics)
 	if err := change(&d); err != nil {
 		return err
 	}
@@ -130,18 +132,27 @@ func (b *Backend) scheduleReportLocked() {
 	})
 }
 
+// UpdateRoute implements coordination.RouteStore.
+func (b *Backend) UpdateRoute(_ context.Context, change func(*coordination.Route) error) error {
+	return b.update(func(d *data) error { return change(&d.route) })
+}
+
+// RouteLocation implements coordination.RouteStore.
+func (b *Backend) RouteLocation() string { return "the file " + filepath.Join(b.files.dir, routeFile) }
+
 // Coordinator returns the connection of a controller. address is the base URL of its API.
 func (b *Backend) Coordinator(id, address string) coordination.Coordinator {
-	return &coordinator{backend: b, self: coordination.Leader{ID: id, Address: address}}
+	return &coordinator{Backend: b, self: coordination.Leader{ID: id, Address: address}}
 }
 
 type coordinator struct {
-	backend *Backend
-	self    coordination.Leader
+	*Backend
+
+	self coordination.Leader
 }
 
 func (c *coordinator) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
-	b := c.backend
+	b := c.Backend
 	select {
 	case b.leading <- struct{}{}:
 		defer func() { <-b.leading }()
@@ -162,16 +173,16 @@ func (b *Backend) setLeader(leader coordination.Leader) {
 }
 
 func (c *coordinator) Leader(context.Context) (coordination.Leader, error) {
-	c.backend.mu.Lock()
-	defer c.backend.mu.Unlock()
-	return c.backend.leader, nil
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leader, nil
 }
 
 func (c *coordinator) Workers(context.Context) (map[string]coordination.Endpoint, error) {
-	c.backend.mu.Lock()
-	defer c.backend.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	endpoints := map[string]coordination.Endpoint{}
-	for id, m := range c.backend.members {
+	for id, m := range c.members {
 		if m.endpoint.Address != "" {
 			endpoints[id] = m.endpoint
 		}

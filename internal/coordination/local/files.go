@@ -20,6 +20,7 @@ import (
 const (
 	settingsFile     = "settings.json"
 	coordinationFile = "coordination.json"
+	routeFile        = "route.json" // separate, because an operator deletes it to change the route
 	fileVersion      = 1
 )
 
@@ -41,6 +42,11 @@ type storedTopic struct {
 	Origin     string `json:"origin,omitempty"`
 }
 
+type storedRoute struct {
+	Version int                `json:"v"`
+	Route   coordination.Route `json:"route"`
+}
+
 // files writes a file only when its content changes.
 type files struct {
 	dir     string
@@ -52,10 +58,11 @@ func load(dir string, d *data) (*files, error) {
 	if dir == "" {
 		return &files{}, nil
 	}
-	settings, state := &storedSettings{}, &storedCoordination{}
+	settings, state, record := &storedSettings{}, &storedCoordination{}, &storedRoute{}
 	err := errors.Join(
 		read(filepath.Join(dir, settingsFile), settings, &settings.Version, func() error { return settings.apply(d) }),
 		read(filepath.Join(dir, coordinationFile), state, &state.Version, func() error { return state.apply(d) }),
+		read(filepath.Join(dir, routeFile), record, &record.Version, func() error { d.route = record.Route; return nil }),
 	)
 	if err != nil {
 		return nil, err
@@ -128,7 +135,7 @@ func (s *storedCoordination) apply(d *data) error {
 	return nil
 }
 
-// save stores d. After a crash between the two files, a removed topic is gone and still has its settings. The other
+// save stores d. After a crash between the first two files, a removed topic is gone and still has its settings. The other
 // order would leave the topic without them, and a paused topic would be copied.
 func (f *files) save(d *data) error {
 	if f.dir == "" {
@@ -138,7 +145,7 @@ func (f *files) save(d *data) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{coordinationFile, settingsFile} {
+	for _, name := range []string{coordinationFile, settingsFile, routeFile} {
 		if bytes.Equal(contents[name], f.written[name]) {
 			continue
 		}
@@ -177,7 +184,13 @@ func encode(d *data) (map[string][]byte, error) {
 		state.Commands[p.Topic][p.Partition] = map[string]string{}
 		command.Write(state.Commands[p.Topic][p.Partition])
 	}
+	record := storedRoute{Version: fileVersion}
+	if len(d.route.Topics) > 0 { // until a topic has started, a mistyped configuration can simply be corrected
+		record.Route = d.route
+	}
 	settingsText, settingsErr := json.Marshal(settings)
 	stateText, stateErr := json.Marshal(state)
-	return map[string][]byte{settingsFile: settingsText, coordinationFile: stateText}, errors.Join(settingsErr, stateErr)
+	routeText, routeErr := json.Marshal(record)
+	return map[string][]byte{settingsFile: settingsText, coordinationFile: stateText, routeFile: routeText},
+		errors.Join(settingsErr, stateErr, routeErr)
 }

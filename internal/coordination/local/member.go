@@ -22,12 +22,13 @@ const (
 
 // member implements coordination.Member and coordination.Commands.
 type member struct {
-	backend  *Backend
+	*Backend
+
 	id       string
 	endpoint coordination.Endpoint
 	wake     chan struct{} // signals that the commands may have changed
 
-	// Guarded by backend.mu.
+	// Guarded by Backend.mu.
 	states map[route.Partition]string // a partition without an entry is Offline
 	busy   map[route.Partition]bool   // a transition is running
 	resets map[route.Partition]bool   // the leader has asked for Failed→Offline
@@ -40,7 +41,7 @@ func (b *Backend) Member(id, address string) coordination.Member {
 	defer b.mu.Unlock()
 	b.serial++
 	m := &member{
-		backend: b, id: id, endpoint: coordination.Endpoint{Address: address, Session: "local-" + strconv.Itoa(int(b.serial))},
+		Backend: b, id: id, endpoint: coordination.Endpoint{Address: address, Session: "local-" + strconv.Itoa(int(b.serial))},
 		wake: make(chan struct{}, 1), states: map[route.Partition]string{}, busy: map[route.Partition]bool{}, resets: map[route.Partition]bool{},
 	}
 	if b.members[id] == nil {
@@ -51,9 +52,9 @@ func (b *Backend) Member(id, address string) coordination.Member {
 }
 
 func (m *member) Status() coordination.Membership {
-	m.backend.mu.Lock()
-	defer m.backend.mu.Unlock()
-	if m.backend.members[m.id] != m {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.members[m.id] != m {
 		return coordination.Membership{Reason: "the worker is not running"}
 	}
 	return coordination.Membership{Session: m.endpoint.Session}
@@ -66,7 +67,7 @@ func (m *member) Run(ctx context.Context, h coordination.Handler) error {
 	var work sync.WaitGroup
 	work.Go(func() { _ = h.ServeCommands(ctx, m) }) // Pending never fails, so this ends only with ctx
 	for ctx.Err() == nil {
-		d, changed := m.backend.snapshot()
+		d, changed := m.snapshot()
 		h.Configure(d.Settings)
 		for _, t := range m.plan(d) {
 			work.Go(func() { m.apply(ctx, h, t) })
@@ -88,7 +89,7 @@ func (m *member) Run(ctx context.Context, h coordination.Handler) error {
 // leave hands the partitions over to the other workers. The last worker skips that: the process is stopping, and the
 // data path then drains all partitions together, with one commit and the whole shutdown timeout.
 func (m *member) leave(ctx context.Context, h coordination.Handler) {
-	b := m.backend
+	b := m.Backend
 	b.mu.Lock()
 	partitions, last := slices.Collect(maps.Keys(m.states)), len(b.members) == 1
 	b.mu.Unlock()
@@ -108,8 +109,8 @@ type transition struct {
 
 // plan returns the transitions that can start now, and marks their partitions as busy.
 func (m *member) plan(d *data) (plan []transition) {
-	m.backend.mu.Lock()
-	defer m.backend.mu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	consider := func(p route.Partition) {
 		if m.busy[p] || len(m.busy) >= maxTransitions {
 			return
@@ -145,7 +146,7 @@ func (m *member) nextLocked(p route.Partition, from string, assigned map[string]
 	case from != coordination.Offline || want != coordination.Online:
 		return ""
 	}
-	for id, other := range m.backend.members {
+	for id, other := range m.members {
 		if assigned[id] != coordination.Online && (other.busy[p] || other.states[p] == coordination.Online) {
 			return "" // the old owner stops first
 		}
@@ -165,20 +166,20 @@ func (m *member) apply(ctx context.Context, h coordination.Handler, t transition
 		case <-ctx.Done():
 		}
 	}
-	m.backend.mu.Lock()
-	defer m.backend.mu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	delete(m.busy, t.partition)
 	m.states[t.partition] = state
 	if state == coordination.Dropped {
 		delete(m.states, t.partition)
 	}
-	m.backend.scheduleReportLocked()
+	m.scheduleReportLocked()
 }
 
 func (m *member) Changed() <-chan struct{} { return m.wake }
 
 func (m *member) Pending(context.Context) ([]coordination.Command, error) {
-	d, _ := m.backend.snapshot()
+	d, _ := m.snapshot()
 	return slices.Collect(maps.Values(d.commands)), nil
 }
 
@@ -201,7 +202,7 @@ func (m *member) Complete(_ context.Context, c coordination.Command, reason stri
 
 // updateCommand applies change if c is still the partition's pending command.
 func (m *member) updateCommand(c coordination.Command, change func(d *data)) error {
-	return m.backend.update(func(d *data) error {
+	return m.update(func(d *data) error {
 		if pending, ok := d.commands[c.Partition]; !ok || pending.Version != c.Version {
 			return control.ErrConflict
 		}

@@ -84,6 +84,7 @@ func (t *term) Drop(_ context.Context, topic string) error {
 	return t.update(func(d *data) error {
 		delete(d.Topics, topic)
 		delete(d.Settings, topic)
+		delete(d.route.Topics, topic)
 		deleteTopic(d.Pins, topic)
 		deleteTopic(d.paused, topic)
 		deleteTopic(d.commands, topic)

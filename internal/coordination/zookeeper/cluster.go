@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -188,50 +189,21 @@ func (c *cluster) readExcluded(ctx context.Context) error {
 	return nil
 }
 
+// readPins reads the pins. An unreadable record is logged and skipped.
 func (c *cluster) readPins(ctx context.Context) error {
-	session := c.term.Session()
-	folder := c.cluster.Property(propertyFolder, pinsFolder)
-	topics, err := session.Children(ctx, folder, nil)
-	if errors.Is(err, helix.ErrNotFound) {
-		return nil
-	}
-	if err != nil {
+	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyFolder, pinsFolder), 2, c.log)
+	if err := tree.Refresh(ctx); err != nil {
 		return fmt.Errorf("read the pins: %w", err)
-	}
-	pins := map[route.Partition]string{}
-	for _, topic := range topics {
-		names, err := session.Children(ctx, folder+"/"+topic, nil)
-		if err != nil && !errors.Is(err, helix.ErrNotFound) {
-			return fmt.Errorf("read the pins: %w", err)
-		}
-		for _, name := range names {
-			worker, err := c.readPin(ctx, folder+"/"+topic+"/"+name)
-			if err != nil {
-				return err
-			}
-			if p, ok := parsePartition(name); ok && worker != "" {
-				pins[route.Partition{Topic: topic, Partition: p}] = worker
-			}
-		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pins = pins
-	return nil
-}
-
-// readPin reads one pin; empty if there is none. One that can't be read is told and holds nothing.
-func (c *cluster) readPin(ctx context.Context, path string) (worker string, err error) {
-	record, _, err := c.term.Session().GetRecord(ctx, path, nil)
-	switch {
-	case err == nil:
-		return record.Simple[fieldWorker], nil
-	case errors.Is(err, helix.ErrMalformed), errors.Is(err, helix.ErrEmpty):
-		c.log.Warn("a pin can't be read and is skipped", "path", path, "error", err)
-	case !errors.Is(err, helix.ErrNotFound):
-		return "", fmt.Errorf("read a pin: %w", err)
+	for key, v := range tree.Records() {
+		topic, name, _ := strings.Cut(key, "/")
+		if p, ok := parsePartition(name); ok && v.Record.Simple[fieldWorker] != "" {
+			c.pins[route.Partition{Topic: topic, Partition: p}] = v.Record.Simple[fieldWorker]
+		}
 	}
-	return "", nil
+	return nil
 }
 
 // State implements coordination.Cluster.
@@ -603,24 +575,20 @@ func (c *cluster) Exclude(ctx context.Context, topic string, on bool) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	excluded := make(map[string]bool, len(c.excluded)+1)
-	for name := range c.excluded {
-		excluded[name] = true
-	}
-	delete(excluded, topic)
+	c.excluded = maps.Clone(c.excluded)
+	delete(c.excluded, topic)
 	if on {
-		excluded[topic] = true
+		c.excluded[topic] = true
 	}
-	c.excluded = excluded
 	next := *c.state
-	next.Excluded = excluded
+	next.Excluded = c.excluded
 	c.publishLocked(&next)
 	return nil
 }
 
 // Pin implements coordination.Cluster.
 func (c *cluster) Pin(ctx context.Context, p route.Partition, worker string) error {
-	at := []string{propertyFolder, pinsFolder, p.Topic, partitionName(p.Partition)}
+	at := partitionKey(pinsFolder, p)
 	var err error
 	if worker == "" {
 		err = c.term.Admin().RemoveProperty(ctx, at...)
@@ -635,15 +603,13 @@ func (c *cluster) Pin(ctx context.Context, p route.Partition, worker string) err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	pins := make(map[route.Partition]string, len(c.pins)+1)
-	maps.Copy(pins, c.pins)
-	delete(pins, p)
+	c.pins = maps.Clone(c.pins)
+	delete(c.pins, p)
 	if worker != "" {
-		pins[p] = worker
+		c.pins[p] = worker
 	}
-	c.pins = pins
 	next := *c.state
-	next.Pins = pins
+	next.Pins = c.pins
 	c.publishLocked(&next)
 	return nil
 }

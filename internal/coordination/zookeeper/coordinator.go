@@ -77,20 +77,35 @@ func (h *Coordinator) Close() {
 
 // Bounds of the backoff between attempts.
 const (
-	retryBase  = 200 * time.Millisecond
-	retryLimit = 5 * time.Second
+	retryBase      = 200 * time.Millisecond
+	retryLimit     = 5 * time.Second
+	setUpPollLimit = 3 * time.Second // for a worker that waits for the first controller
 	// setUpPatience is how long one attempt may take before it is told that there is no answer.
 	setUpPatience = 10 * time.Second
 )
 
-// Campaign implements coordination.Coordinator. It waits for ZooKeeper for as long as it takes, and makes the cluster if it is not there.
+// Campaign implements coordination.Coordinator.
 func (h *Coordinator) Campaign(ctx context.Context, lead func(ctx context.Context, c coordination.Cluster) error) error {
+	if err := h.awaitSetUp(ctx); err != nil {
+		return err
+	}
+	c := helix.NewController(h.cfg, helix.ControllerDeps{Log: h.log, Registerer: h.reg, Lead: func(ctx context.Context, t *helix.Term) error {
+		return h.lead(ctx, t, lead)
+	}})
+	h.mu.Lock()
+	h.controller = c
+	h.mu.Unlock()
+	return c.Run(ctx)
+}
+
+// awaitSetUp waits for ZooKeeper, and creates the cluster if it does not exist.
+func (h *Coordinator) awaitSetUp(ctx context.Context) error {
 	pause := backoff.New(retryBase, retryLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	for denied := false; ; {
 		err := h.setUp(ctx)
 		h.suffer(err)
 		if err == nil {
-			break
+			return nil
 		}
 		wasDenied := denied
 		denied = errors.Is(err, helix.ErrDenied)
@@ -101,13 +116,6 @@ func (h *Coordinator) Campaign(ctx context.Context, lead func(ctx context.Contex
 			return err
 		}
 	}
-	c := helix.NewController(h.cfg, helix.ControllerDeps{Log: h.log, Registerer: h.reg, Lead: func(ctx context.Context, t *helix.Term) error {
-		return h.lead(ctx, t, lead)
-	}})
-	h.mu.Lock()
-	h.controller = c
-	h.mu.Unlock()
-	return c.Run(ctx)
 }
 
 // setUp makes what is missing of the cluster.

@@ -26,12 +26,11 @@ type Member struct {
 	participant *helix.Participant
 	handler     coordination.Handler // set by Run
 
-	// Used by one goroutine at a time.
-	warned     time.Time                // when notSetUp logged last
-	settings   map[string]control.Topic // as last passed to the handler
+	settings   map[string]control.Topic // as last passed to the handler; used by watchSettings only
 	unreadable sync.Map                 // path → version of the records that were logged as unreadable
 
 	mu         sync.Mutex
+	warned     time.Time     // when notSetUp logged last
 	reason     string        // why the worker has not joined
 	configured chan struct{} // closed once the handler has this session's settings
 }
@@ -40,8 +39,8 @@ type Member struct {
 func NewMember(cfg helix.ParticipantConfig, address string, log hclog.Logger, reg prometheus.Registerer) *Member {
 	m := &Member{cfg: cfg, address: address, log: log.Named("member"), configured: make(chan struct{})}
 	m.reason = fmt.Sprintf("joining cluster %s in zookeeper %s", cfg.Cluster, cfg.ZooKeeper)
-	cfg.Waiting = m.waiting
-	m.participant = helix.NewParticipant(cfg, helix.ParticipantDeps{
+	m.cfg.Waiting = m.waiting
+	m.participant = helix.NewParticipant(m.cfg, helix.ParticipantDeps{
 		Handler: transitions{m}, Log: log.Named("helix"), Joined: m.joined, NotSetUp: m.notSetUp, Registerer: reg,
 	})
 	return m
@@ -96,7 +95,9 @@ func (m *Member) notSetUp(err error) {
 			reason = missing.Error() + ": no controller has started yet, or the path is wrong"
 		}
 	}
-	m.setReason(reason)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.reason = reason
 	if time.Since(m.warned) >= time.Minute {
 		m.warned = time.Now()
 		m.log.Warn("cannot join the cluster yet", "err", reason)

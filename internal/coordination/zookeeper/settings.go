@@ -11,29 +11,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// readSettings reads what holds for topics. A record that can't be read is told and left out: workers skip it too.
+// readSettings reads the topic settings. An unreadable record is logged and skipped, as the workers do.
 func (c *cluster) readSettings(ctx context.Context) error {
-	session := c.term.Session()
-	folder := c.cluster.Property(propertyFolder, topicsFolder)
-	topics, err := session.Children(ctx, folder, nil)
-	if err != nil && !errors.Is(err, helix.ErrNotFound) {
-		return fmt.Errorf("read the topics' settings: %w", err)
+	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyFolder, topicsFolder), 1, c.log)
+	if err := tree.Refresh(ctx); err != nil {
+		return fmt.Errorf("read the topic settings: %w", err)
 	}
-	settings := make(map[string]control.Topic, len(topics))
-	for _, topic := range topics {
-		record, _, err := session.GetRecord(ctx, folder+"/"+topic, nil)
-		switch {
-		case errors.Is(err, helix.ErrNotFound):
-			continue
-		case err == nil:
-			settings[topic], err = control.ReadTopic(record.Simple, record.Map)
-		case !errors.Is(err, helix.ErrMalformed) && !errors.Is(err, helix.ErrEmpty):
-			return fmt.Errorf("read the topics' settings: %w", err)
-		}
+	settings := map[string]control.Topic{}
+	for topic, v := range tree.Records() {
+		t, err := control.ReadTopic(v.Record.Simple, v.Record.Map)
 		if err != nil {
-			delete(settings, topic)
-			c.log.Warn("settings of a topic can't be read and are skipped", "topic", topic, "error", err)
+			c.log.Warn("skipping unreadable topic settings", "topic", topic, "error", err)
+			continue
 		}
+		settings[topic] = t
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,6 +82,13 @@ func (c *cluster) publishSettingsLocked(topic string, now control.Topic) {
 
 // forget removes what operators asked of a topic that is no more.
 func (c *cluster) forget(ctx context.Context, topic string) error {
+	err := c.update(ctx, func(r *helix.Record) error {
+		delete(r.Map[fieldTopics], topic)
+		return nil
+	}, propertyFolder, routeNode)
+	if err != nil {
+		return translate(err)
+	}
 	for _, folder := range []string{topicsFolder, commandsFolder, rejectionsFolder, pinsFolder} {
 		if err := c.term.Admin().RemoveProperty(ctx, propertyFolder, folder, topic); err != nil {
 			return translate(err)

@@ -27,6 +27,15 @@ func (c *Client) Metadata(ctx context.Context, topics ...string) (*Metadata, err
 	return c.metadata(ctx, topics)
 }
 
+// ClusterID returns the ID of the cluster. It is empty if the brokers do not report one.
+func (c *Client) ClusterID(ctx context.Context) (string, error) {
+	m, err := c.metadata(ctx, []string{})
+	if err != nil {
+		return "", err
+	}
+	return m.ClusterID, nil
+}
+
 // metadata takes nil for all topics and an empty list for none.
 func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, error) {
 	req := kmsg.NewPtrMetadataRequest()

@@ -1,0 +1,153 @@
+package routecheck
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+)
+
+const (
+	// ProbeTimeout is the longest time by which an unreachable Kafka cluster delays the join.
+	ProbeTimeout  = 2 * time.Second
+	retryInterval = 5 * time.Second
+	retryTimeout  = 30 * time.Second
+)
+
+// Probe reads the ID of a Kafka cluster. The ID is empty if the brokers do not report one.
+type Probe func(ctx context.Context) (string, error)
+
+// ClusterID returns a Probe that connects to the brokers for each call.
+func ClusterID(cfg cluster.Config) Probe {
+	return func(ctx context.Context) (string, error) {
+		client, err := wire.NewClient(cfg, hclog.NewNullLogger()) // the data path reports connection errors
+		if err != nil {
+			return "", err
+		}
+		defer client.Close()
+		return client.ClusterID(ctx)
+	}
+}
+
+// Checker checks one process.
+type Checker struct {
+	Store coordination.RouteStore
+	// Route has the Group and the Rename of the process, if it knows them.
+	Route coordination.Route
+	// TargetTopic returns the target of a source topic, or "" if the process does not know it or does not select the
+	// topic. It may be nil.
+	TargetTopic func(topic string) string
+	// Source and Target are nil if the process does not know the cluster.
+	Source, Target Probe
+	Log            hclog.Logger
+}
+
+// Run checks the route and then calls join, which takes part in the cluster until its context ends. If the route
+// differs, Run returns a *coordination.RouteMismatchError, without calling join or after stopping it.
+func (c Checker) Run(ctx context.Context, join func(context.Context) error) error {
+	c.probe(ctx, ProbeTimeout)
+	if err := c.check(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var mismatch error
+	var background sync.WaitGroup
+	background.Go(func() {
+		for (c.Source != nil || c.Target != nil) && backoff.Sleep(ctx, retryInterval) {
+			if !c.probe(ctx, retryTimeout) {
+				continue
+			}
+			if mismatch = c.check(ctx); mismatch != nil {
+				cancel()
+			}
+		}
+	})
+	err := join(ctx)
+	cancel()
+	background.Wait()
+	return errors.Join(mismatch, err)
+}
+
+// probe reads the missing cluster IDs into c.Route, clears the probes that succeeded, and reports whether there were any.
+func (c *Checker) probe(ctx context.Context, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	source, target := c.Route.SourceID, c.Route.TargetID
+	var probes sync.WaitGroup
+	for probe, id := range map[*Probe]*string{&c.Source: &c.Route.SourceID, &c.Target: &c.Route.TargetID} {
+		if *probe == nil {
+			continue
+		}
+		probes.Go(func() {
+			if read, err := (*probe)(ctx); err == nil {
+				*id, *probe = read, nil
+			}
+		})
+	}
+	probes.Wait()
+	return source != c.Route.SourceID || target != c.Route.TargetID
+}
+
+// check merges the process's route into the record. It retries until it has a result or ctx ends, and returns only a
+// *coordination.RouteMismatchError.
+func (c Checker) check(ctx context.Context) error {
+	for {
+		err := c.Store.UpdateRoute(ctx, func(recorded *coordination.Route) error {
+			own := c.Route
+			own.Topics = map[string]string{}
+			for topic := range recorded.Topics {
+				if c.TargetTopic != nil {
+					own.Topics[topic] = c.TargetTopic(topic)
+				}
+			}
+			return c.mismatch(recorded.Merge(own))
+		})
+		if _, mismatch := errors.AsType[*coordination.RouteMismatchError](err); mismatch {
+			return err
+		}
+		if err == nil || ctx.Err() != nil {
+			return nil //nolint:nilerr // the process is stopping
+		}
+		c.Log.Warn("failed to check the route record; retrying", "record", c.Store.RouteLocation(), "error", err, "backoff", retryInterval)
+		backoff.Sleep(ctx, retryInterval)
+	}
+}
+
+// Admit implements connector.Deps.Admit. It records the target of each topic that has none yet. A topic with another
+// recorded target is rejected alone: during a rolling change of the mapping, the other topics must keep running.
+func (c Checker) Admit(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
+	own := c.Route
+	own.SourceID, own.TargetID = sourceID, targetID
+	rejected := map[string]error{}
+	err := c.Store.UpdateRoute(ctx, func(recorded *coordination.Route) error {
+		clear(rejected)
+		routeErr := c.mismatch(recorded.Merge(own))
+		for topic, target := range targets {
+			switch was := recorded.Topics[topic]; {
+			case routeErr != nil:
+				rejected[topic] = routeErr
+			case was != "" && was != target:
+				rejected[topic] = c.mismatch([]coordination.Difference{{Key: coordination.MappingKey + topic, Recorded: was, Own: target}})
+			default:
+				recorded.Topics[topic] = target
+			}
+		}
+		return nil
+	})
+	return rejected, err
+}
+
+func (c Checker) mismatch(differences []coordination.Difference) error {
+	if differences == nil {
+		return nil
+	}
+	return &coordination.RouteMismatchError{Location: c.Store.RouteLocation(), Differences: differences}
+}

@@ -1,0 +1,212 @@
+package coordinationtest
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+const timeout, poll = 30 * time.Second, 2 * time.Millisecond
+
+// Backend connects controllers and workers to one route.
+type Backend interface {
+	Coordinator(id, address string) coordination.Coordinator
+	Member(id, address string) coordination.Member
+}
+
+// background runs a function until stop is called or the test ends. stop requires that it returned nil.
+func background(t *testing.T, run func(context.Context) error) (stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
+	ended := make(chan error, 1)
+	go func() { ended <- run(ctx) }() // stop waits for it
+	stop = sync.OnceFunc(func() {
+		cancel()
+		require.NoError(t, <-ended)
+	})
+	t.Cleanup(stop)
+	return stop
+}
+
+func receive[T any](t *testing.T, from <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-from:
+	case <-time.After(timeout):
+		require.FailNow(t, "timeout")
+	}
+	return value
+}
+
+// candidate is a controller. Cluster is set once it has been elected.
+type candidate struct {
+	coordination.Cluster
+
+	coordinator coordination.Coordinator
+	elected     chan coordination.Cluster
+	stop        func()
+}
+
+func campaign(t *testing.T, b Backend, id string) *candidate {
+	t.Helper()
+	c := &candidate{coordinator: b.Coordinator(id, "http://"+id), elected: make(chan coordination.Cluster, 1)}
+	c.stop = background(t, func(ctx context.Context) error {
+		return c.coordinator.Campaign(ctx, func(ctx context.Context, cluster coordination.Cluster) error {
+			c.elected <- cluster
+			<-ctx.Done()
+			return nil
+		})
+	})
+	return c
+}
+
+func lead(t *testing.T, b Backend) *candidate {
+	t.Helper()
+	c := campaign(t, b, "c1")
+	c.Cluster = receive(t, c.elected)
+	return c
+}
+
+// await waits for a state. It relies on Changed alone, so a missing notification fails the test.
+func (c *candidate) await(t *testing.T, condition func(s *coordination.State) bool) {
+	t.Helper()
+	for changed := c.Changed(); !condition(c.State()); changed = c.Changed() {
+		receive(t, changed)
+	}
+}
+
+// awaitView waits until a worker reports a state for partition 0 of a topic.
+func (c *candidate) awaitView(t *testing.T, topic, worker, state string) {
+	t.Helper()
+	c.await(t, func(s *coordination.State) bool { return s.Views[topic][0][worker] == state })
+}
+
+// assign gives partition 0 of a topic to a worker.
+func (c *candidate) assign(t *testing.T, name, worker, state string) {
+	t.Helper()
+	topic := c.State().Topics[name].Clone()
+	topic.Assigned[0] = map[string]string{worker: state}
+	require.NoError(t, c.Write(t.Context(), []coordination.Topic{topic}))
+}
+
+// topicOn returns a topic whose partitions are all assigned to one worker.
+func topicOn(worker, name string, partitions int32) coordination.Topic {
+	topic := coordination.Topic{Name: name, Partitions: partitions, Assigned: coordination.Assignment{}, Origin: coordination.OriginManual}
+	for p := range partitions {
+		topic.Assigned[p] = map[string]string{worker: coordination.Online}
+	}
+	return topic
+}
+
+var errTransition = errors.New("the transition failed")
+
+// worker is a coordination.Handler that records its calls.
+type worker struct {
+	member   coordination.Member
+	stop     func()
+	commands chan coordination.Commands
+	before   func(ctx context.Context, w *worker, to string) error // called at the start of each transition; may be nil
+
+	mu       sync.Mutex
+	states   map[route.Partition]string
+	settings map[string]control.Topic
+}
+
+func join(t *testing.T, b Backend, id string, before func(context.Context, *worker, string) error) *worker {
+	t.Helper()
+	w := &worker{
+		member: b.Member(id, "http://"+id), commands: make(chan coordination.Commands, 1), before: before,
+		states: map[route.Partition]string{},
+	}
+	w.stop = background(t, func(ctx context.Context) error { return w.member.Run(ctx, w) })
+	require.Eventually(t, func() bool { return w.member.Status().Session != "" }, timeout, poll)
+	return w
+}
+
+func (w *worker) Transition(ctx context.Context, p route.Partition, _, to string) error {
+	if w.before != nil {
+		if err := w.before(ctx, w, to); err != nil {
+			return err
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.states[p] = to
+	return nil
+}
+
+func (w *worker) Reset(_ context.Context, partitions []route.Partition) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range partitions {
+		w.states[p] = coordination.Offline
+	}
+}
+
+func (*worker) Suspend() {}
+func (*worker) Resume()  {}
+
+func (w *worker) Configure(settings map[string]control.Topic) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.settings = settings
+}
+
+func (w *worker) ServeCommands(ctx context.Context, commands coordination.Commands) error {
+	w.commands <- commands
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// count returns the number of partitions in a state.
+func (w *worker) count(state string) (n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for s := range maps.Values(w.states) {
+		if s == state {
+			n++
+		}
+	}
+	return n
+}
+
+func (w *worker) paused(topic string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.settings[topic].Paused
+}
+
+// awaitPending waits until exactly one command is pending and it has the given description.
+func awaitPending(t *testing.T, commands coordination.Commands, description string) coordination.Command {
+	t.Helper()
+	for {
+		pending, err := commands.Pending(t.Context())
+		require.NoError(t, err)
+		if len(pending) == 1 && pending[0].String() == description {
+			return pending[0]
+		}
+		receive(t, commands.Changed())
+	}
+}
+
+func resetTo(t *testing.T, position string) control.Command {
+	t.Helper()
+	to, err := control.ParsePlace(position)
+	require.NoError(t, err)
+	return control.Command{To: &to}
+}
+
+func pause(settings *control.Topic) { settings.Paused = true }
+
+func orders(partition int32) route.Partition {
+	return route.Partition{Topic: "orders", Partition: partition}
+}

@@ -1,0 +1,339 @@
+package coordinationtest
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+)
+
+// Run tests a backend. For each test, create makes empty storage and returns a function that opens it. A test calls that
+// function again to simulate a restart, after it has stopped all controllers and workers.
+func Run(t *testing.T, create func(t *testing.T) (open func() Backend)) {
+	t.Helper()
+	for name, test := range map[string]func(*testing.T, Backend){
+		"Election": election, "Topics": topics, "AdminState": adminState, "Membership": membership,
+		"Transitions": transitions, "Handover": handover, "FailedTransition": failedTransition, "Settings": settings,
+		"Commands": commands, "Rejection": rejection, "Drop": drop, "RouteRecord": routeRecord,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, create(t)())
+		})
+	}
+	t.Run("Restart", func(t *testing.T) {
+		t.Parallel()
+		restart(t, create(t))
+	})
+}
+
+func election(t *testing.T, b Backend) {
+	first, second := lead(t, b), campaign(t, b, "c2")
+	awaitLeader := func(id string) {
+		require.Eventually(t, func() bool {
+			leader, err := second.coordinator.Leader(t.Context())
+			return err == nil && leader == coordination.Leader{ID: id, Address: "http://" + id}
+		}, timeout, poll)
+	}
+	awaitLeader("c1")
+	require.NoError(t, first.Create(t.Context(), topicOn("w1", "orders", 1)))
+	require.Empty(t, second.elected, "two leaders")
+	first.stop()
+	second.Cluster = receive(t, second.elected)
+	awaitLeader("c2")
+	require.Equal(t, "w1", second.State().Topics["orders"].Owner(0))
+	require.ErrorIs(t, first.Create(t.Context(), topicOn("w1", "late", 1)), control.ErrNotLeader)
+	require.ErrorIs(t, first.Configure(t.Context(), "orders", pause), control.ErrNotLeader)
+	require.ErrorIs(t, first.Command(t.Context(), orders(0), control.Command{}), control.ErrNotLeader)
+}
+
+func topics(t *testing.T, b Backend) {
+	c, ctx := lead(t, b), t.Context()
+	empty, changed := c.State(), c.Changed()
+	require.NoError(t, c.Create(ctx, topicOn("w1", "orders", 2), topicOn("w1", "clicks", 1)))
+	receive(t, changed)
+	require.Empty(t, empty.Topics, "a snapshot was changed")
+	require.Equal(t, []string{"clicks", "orders"}, c.State().TopicNames())
+	require.ErrorIs(t, c.Create(ctx, topicOn("w1", "orders", 2)), control.ErrExists)
+
+	stale := c.State().Topics["orders"]
+	c.assign(t, "orders", "w2", coordination.Offline)
+	require.ErrorIs(t, c.Write(ctx, []coordination.Topic{stale}), control.ErrConflict)
+	require.ErrorIs(t, c.Write(ctx, []coordination.Topic{topicOn("w1", "unknown", 1)}), control.ErrConflict)
+	topic := c.State().Topics["orders"]
+	require.Equal(t, coordination.Assignment{0: {"w2": coordination.Offline}, 1: {"w1": coordination.Online}}, topic.Assigned)
+	require.Equal(t, coordination.OriginManual, topic.Origin)
+}
+
+func adminState(t *testing.T, b Backend) {
+	c, ctx := lead(t, b), t.Context()
+	join(t, b, "w1", nil)
+	c.await(t, func(s *coordination.State) bool { return s.Workers["w1"].Usable() })
+	require.True(t, c.State().Balancing)
+	require.ErrorIs(t, c.Drain(ctx, "unknown", true), control.ErrNotFound)
+	for _, pin := range []string{"w1", "w1", "", ""} { // each change twice
+		on := pin != ""
+		require.NoError(t, c.Exclude(ctx, "orders", on))
+		require.NoError(t, c.Pin(ctx, orders(0), pin))
+		require.NoError(t, c.Drain(ctx, "w1", on))
+		require.NoError(t, c.SetBalancing(ctx, !on))
+		c.await(t, func(s *coordination.State) bool {
+			return s.Excluded["orders"] == on && s.Pins[orders(0)] == pin && s.Workers["w1"].Draining == on && s.Balancing == !on
+		})
+	}
+	require.Empty(t, c.State().Excluded)
+	require.Empty(t, c.State().Pins)
+}
+
+func membership(t *testing.T, b Backend) {
+	c := lead(t, b)
+	w1, w2 := join(t, b, "w1", nil), join(t, b, "w2", nil)
+	require.NotEqual(t, w1.member.Status().Session, w2.member.Status().Session)
+	awaitEndpoints := func(n int) (endpoints map[string]coordination.Endpoint) {
+		require.Eventually(t, func() bool {
+			endpoints, _ = c.coordinator.Workers(t.Context())
+			return len(endpoints) == n
+		}, timeout, poll)
+		return endpoints
+	}
+	require.Equal(t, coordination.Endpoint{Address: "http://w1", Session: w1.member.Status().Session}, awaitEndpoints(2)["w1"])
+	require.NoError(t, c.Create(t.Context(), topicOn("w1", "orders", 3)))
+	require.Eventually(t, func() bool { return w1.count(coordination.Online) == 3 }, timeout, poll)
+
+	w1.stop()
+	require.Zero(t, w1.count(coordination.Online), "the worker left without draining")
+	require.Empty(t, w1.member.Status().Session)
+	require.NotEmpty(t, w1.member.Status().Reason)
+	require.Contains(t, awaitEndpoints(1), "w2")
+	c.await(t, func(s *coordination.State) bool {
+		w, known := s.Workers["w1"]
+		return known && !w.Live && len(s.Views["orders"][0]) == 0
+	})
+
+	w1 = join(t, b, "w1", nil)
+	require.Eventually(t, func() bool { return w1.count(coordination.Online) == 3 }, timeout, poll, "the assignment was lost")
+}
+
+func transitions(t *testing.T, b Backend) {
+	const partitions = 50
+	c, all := lead(t, b), make(chan struct{})
+	var started atomic.Int32
+	w := join(t, b, "w1", func(ctx context.Context, _ *worker, _ string) error { // returns only if all start in parallel
+		if started.Add(1) == partitions {
+			close(all)
+		}
+		select {
+		case <-all:
+		case <-ctx.Done():
+		}
+		return nil
+	})
+	require.NoError(t, c.Create(t.Context(), topicOn("w1", "orders", partitions)))
+	require.Eventually(t, func() bool { return w.count(coordination.Online) == partitions }, timeout, poll)
+	c.awaitView(t, "orders", "w1", coordination.Online)
+	for _, state := range []string{coordination.Offline, coordination.Online} {
+		c.assign(t, "orders", "w1", state)
+		c.awaitView(t, "orders", "w1", state)
+	}
+	require.EqualValues(t, partitions+2, started.Load(), "other partitions were disturbed")
+}
+
+func handover(t *testing.T, b Backend) {
+	c := lead(t, b)
+	old := join(t, b, "w1", func(ctx context.Context, _ *worker, to string) error {
+		if to == coordination.Offline { // a slow drain
+			slow, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+			defer cancel()
+			<-slow.Done()
+		}
+		return nil
+	})
+	var overlapped atomic.Bool
+	join(t, b, "w2", func(context.Context, *worker, string) error {
+		overlapped.Store(old.count(coordination.Online) > 0)
+		return nil
+	})
+	require.NoError(t, c.Create(t.Context(), topicOn("w1", "orders", 1)))
+	c.awaitView(t, "orders", "w1", coordination.Online)
+	c.assign(t, "orders", "w2", coordination.Online)
+	c.awaitView(t, "orders", "w2", coordination.Online)
+	require.False(t, overlapped.Load())
+	require.Eventually(t, func() bool { return old.count(coordination.Dropped) == 1 }, timeout, poll)
+}
+
+func failedTransition(t *testing.T, b Backend) {
+	c := lead(t, b)
+	var repaired atomic.Bool
+	join(t, b, "w1", func(_ context.Context, _ *worker, to string) error {
+		if to == coordination.Online && !repaired.Load() {
+			return errTransition
+		}
+		return nil
+	})
+	require.NoError(t, c.Create(t.Context(), topicOn("w1", "orders", 1)))
+	c.awaitView(t, "orders", "w1", coordination.Failed)
+	repaired.Store(true)
+	if err := c.Reset(t.Context(), "w1", "orders", 0); err != nil {
+		require.ErrorIs(t, err, coordination.ErrNotFailed, "a worker may leave ERROR by itself")
+	}
+	c.awaitView(t, "orders", "w1", coordination.Online)
+	require.ErrorIs(t, c.Reset(t.Context(), "w1", "orders", 0), coordination.ErrNotFailed)
+}
+
+func settings(t *testing.T, b Backend) {
+	c, ctx := lead(t, b), t.Context()
+	require.NoError(t, c.Create(ctx, topicOn("w1", "orders", 1)))
+	require.NoError(t, c.Configure(ctx, "orders", pause))
+	require.True(t, c.State().Paused("orders"))
+	var startedPaused atomic.Bool
+	w := join(t, b, "w1", func(_ context.Context, w *worker, _ string) error {
+		startedPaused.Store(w.paused("orders"))
+		return nil
+	})
+	c.awaitView(t, "orders", "w1", coordination.Online)
+	require.True(t, startedPaused.Load(), "the partition started before the worker had the settings")
+	require.NoError(t, c.Configure(ctx, "orders", func(s *control.Topic) { s.Paused = !s.Paused }))
+	require.Empty(t, c.State().Settings)
+	require.Eventually(t, func() bool { return !w.paused("orders") }, timeout, poll)
+}
+
+func commands(t *testing.T, b Backend) {
+	c, ctx := lead(t, b), t.Context()
+	require.NoError(t, c.Command(ctx, orders(1), control.Command{})) // before any worker has joined
+	queue := receive(t, join(t, b, "w1", nil).commands)
+	retry := awaitPending(t, queue, "retry")
+	require.Equal(t, orders(1), retry.Partition)
+
+	require.NoError(t, c.Command(ctx, orders(1), resetTo(t, "5")))
+	require.NoError(t, c.Command(ctx, orders(1), control.Command{}), "a retry does not replace a reset")
+	require.ErrorIs(t, queue.Complete(ctx, retry, ""), control.ErrConflict)
+	replaced, from := awaitPending(t, queue, "reset to 5"), control.Epoch{ProducerID: 7, Epoch: 1}
+	require.NoError(t, queue.Note(ctx, &replaced, from))
+	require.NoError(t, c.Command(ctx, orders(1), resetTo(t, "6")))
+	require.ErrorIs(t, queue.Note(ctx, &replaced, from), control.ErrConflict)
+
+	reset := awaitPending(t, queue, "reset to 6")
+	require.Nil(t, reset.From, "the note of the replaced command was kept")
+	require.NoError(t, queue.Note(ctx, &reset, from))
+	require.Equal(t, &from, awaitPending(t, queue, "reset to 6").From)
+	require.NoError(t, queue.Complete(ctx, reset, ""))
+	pending, err := queue.Pending(ctx)
+	require.NoError(t, err)
+	require.Empty(t, pending, "the command would be executed twice")
+}
+
+func rejection(t *testing.T, b Backend) {
+	c, ctx, command := lead(t, b), t.Context(), resetTo(t, "5")
+	queue := receive(t, join(t, b, "w1", nil).commands)
+	for _, reason := range []string{"out of range", ""} { // the old rejection does not apply to the same command again
+		require.NoError(t, c.Command(ctx, orders(0), command))
+		short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
+		_, err := c.AwaitCommand(short, orders(0), command)
+		cancel()
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		result := make(chan string, 1)
+		stop := background(t, func(ctx context.Context) error {
+			got, err := c.AwaitCommand(ctx, orders(0), command)
+			result <- got
+			return err
+		})
+		require.NoError(t, queue.Complete(ctx, awaitPending(t, queue, "reset to 5"), reason))
+		require.Equal(t, reason, receive(t, result))
+		stop()
+	}
+}
+
+func drop(t *testing.T, b Backend) {
+	c, ctx := lead(t, b), t.Context()
+	w := join(t, b, "w1", nil)
+	for _, name := range []string{"orders", "clicks"} {
+		require.NoError(t, c.Create(ctx, topicOn("w1", name, 1)))
+		require.NoError(t, c.Configure(ctx, name, pause))
+		c.awaitView(t, name, "w1", coordination.Online)
+	}
+	require.NoError(t, c.Pin(ctx, orders(0), "w1"))
+	require.NoError(t, c.Command(ctx, orders(0), resetTo(t, "5")))
+	setRoute(t, w.member, coordination.Route{Topics: map[string]string{"orders": "a", "clicks": "b"}})
+
+	require.NoError(t, c.Drop(ctx, "orders"))
+	require.Equal(t, []string{"clicks"}, c.State().TopicNames())
+	require.Empty(t, c.State().Pins)
+	require.Eventually(t, func() bool { return w.count(coordination.Dropped) == 1 && !w.paused("orders") }, timeout, poll)
+	require.True(t, w.paused("clicks"))
+	pending, err := receive(t, w.commands).Pending(ctx)
+	require.NoError(t, err)
+	require.Empty(t, pending)
+	require.Equal(t, map[string]string{"clicks": "b"}, getRoute(t, w.member).Topics)
+	require.NoError(t, c.Create(ctx, topicOn("w1", "orders", 1)))
+	require.Eventually(t, func() bool { return w.count(coordination.Online) == 2 }, timeout, poll)
+}
+
+func setRoute(t *testing.T, store coordination.RouteStore, to coordination.Route) {
+	t.Helper()
+	require.NoError(t, store.UpdateRoute(t.Context(), func(r *coordination.Route) error { *r = to; return nil }))
+}
+
+func getRoute(t *testing.T, store coordination.RouteStore) (got coordination.Route) {
+	t.Helper()
+	require.NoError(t, store.UpdateRoute(t.Context(), func(r *coordination.Route) error { got = *r; return nil }))
+	return got
+}
+
+func someRoute() coordination.Route {
+	return coordination.Route{SourceID: "s", TargetID: "t", Group: "g", Rename: "a.{topic}", Topics: map[string]string{"orders": "x"}}
+}
+
+// routeRecord uses a controller and a worker that have not joined.
+func routeRecord(t *testing.T, b Backend) {
+	controller, member := b.Coordinator("c1", ""), b.Member("w1", "")
+	require.Zero(t, getRoute(t, controller))
+	setRoute(t, member, someRoute())
+	require.ErrorIs(t, controller.UpdateRoute(t.Context(), func(r *coordination.Route) error {
+		r.SourceID, r.Topics["orders"] = "other", "other"
+		return errTransition
+	}), errTransition)
+	require.Equal(t, someRoute(), getRoute(t, controller))
+	require.NotEmpty(t, member.RouteLocation())
+	require.Equal(t, member.RouteLocation(), controller.RouteLocation())
+}
+
+func restart(t *testing.T, open func() Backend) {
+	b, ctx, from := open(), t.Context(), control.Epoch{ProducerID: 7}
+	c := lead(t, b)
+	w := join(t, b, "w1", nil)
+	require.NoError(t, c.Create(ctx, topicOn("w1", "orders", 2)))
+	c.assign(t, "orders", "w1", coordination.Offline)
+	require.NoError(t, c.Configure(ctx, "orders", pause))
+	require.NoError(t, c.Exclude(ctx, "removed", true))
+	require.NoError(t, c.Command(ctx, orders(1), resetTo(t, "5")))
+	queue := receive(t, w.commands)
+	require.NoError(t, queue.Note(ctx, new(awaitPending(t, queue, "reset to 5")), from))
+	setRoute(t, w.member, someRoute())
+	c.stop()
+	w.stop()
+
+	b = open()
+	c = lead(t, b)
+	w = join(t, b, "w1", nil)
+	topic := c.State().Topics["orders"].Clone()
+	require.EqualValues(t, 2, topic.Partitions)
+	require.Equal(t, coordination.OriginManual, topic.Origin)
+	for p := range topic.Partitions { // as the controller does; a backend does not have to store the assignment
+		if topic.Owner(p) == "" {
+			topic.Assigned[p] = map[string]string{"w1": coordination.Online}
+		}
+	}
+	require.NoError(t, c.Write(ctx, []coordination.Topic{topic}))
+	s := c.State()
+	require.True(t, s.Topics["orders"].Off(0), "a paused partition was resumed")
+	require.False(t, s.Topics["orders"].Off(1))
+	require.True(t, s.Paused("orders"))
+	require.Equal(t, map[string]bool{"removed": true}, s.Excluded)
+	require.Equal(t, &from, awaitPending(t, receive(t, w.commands), "reset to 5").From)
+	require.Equal(t, someRoute(), getRoute(t, w.member))
+}

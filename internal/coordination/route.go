@@ -1,0 +1,81 @@
+package coordination
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// RouteStore holds the record of which route a cluster mirrors. Every controller and worker compares its configuration
+// with the record before it joins, so that two routes cannot share a cluster by mistake.
+type RouteStore interface {
+	// UpdateRoute changes the record atomically, unless change returns an error. It may call change more than once. A
+	// missing record is the zero Route. It works before Campaign or Run, and waits for the backend as they do.
+	UpdateRoute(ctx context.Context, change func(*Route) error) error
+	// RouteLocation tells an operator where the record is, such as "the file state/route.json".
+	RouteLocation() string
+}
+
+// Route identifies a route. An empty field is unknown and matches every value. Bootstrap addresses and cluster names
+// are not part of it: they may change, and two routes may have the same default names.
+type Route struct {
+	SourceID string `json:"source_cluster_id,omitempty"` // the Kafka cluster ID
+	TargetID string `json:"target_cluster_id,omitempty"`
+	Group    string `json:"offsets_group,omitempty"` // names the checkpoints in a store that routes share
+	Rename   string `json:"rename,omitempty"`        // the pattern, with the cluster names filled in
+	// Topics maps each source topic that a worker has started to its target topic. Cluster.Drop removes the entry.
+	Topics map[string]string `json:"topics,omitempty"`
+}
+
+// Merge adds to r what only own knows, and makes r.Topics non-nil. If a value that both know differs, Merge returns
+// the differences and changes nothing.
+func (r *Route) Merge(own Route) (differences []Difference) {
+	merged := *r
+	merge := func(key, recorded, value string) string {
+		if recorded == "" {
+			return value
+		}
+		if value != "" && value != recorded {
+			differences = append(differences, Difference{Key: key, Recorded: recorded, Own: value})
+		}
+		return recorded
+	}
+	merged.SourceID = merge("route.source.bootstrap (cluster ID)", r.SourceID, own.SourceID)
+	merged.TargetID = merge("route.target.bootstrap (cluster ID)", r.TargetID, own.TargetID)
+	merged.Group = merge("offsets.group", r.Group, own.Group)
+	merged.Rename = merge("route.topics.rename", r.Rename, own.Rename)
+	merged.Topics = make(map[string]string, len(r.Topics))
+	maps.Copy(merged.Topics, r.Topics)
+	for _, topic := range slices.Sorted(maps.Keys(own.Topics)) {
+		merged.Topics[topic] = merge(MappingKey+topic, r.Topics[topic], own.Topics[topic])
+	}
+	if differences == nil {
+		*r = merged
+	}
+	return differences
+}
+
+// MappingKey, followed by a source topic, is the config key of that topic's target.
+const MappingKey = "route.topics.mapping."
+
+// Difference is a config key whose value in a process differs from the record.
+type Difference struct{ Key, Recorded, Own string }
+
+// RouteMismatchError means that a process is configured for another route than the recorded one.
+type RouteMismatchError struct {
+	Location    string // RouteStore.RouteLocation
+	Differences []Difference
+}
+
+func (e *RouteMismatchError) Error() string {
+	const maxShown = 5 // another rename pattern differs for every topic
+	var shown []string
+	for _, d := range e.Differences[:min(len(e.Differences), maxShown)] {
+		shown = append(shown, fmt.Sprintf("%s is %q here, but %q in the record", d.Key, d.Own, d.Recorded))
+	}
+	return fmt.Sprintf("the configuration is for another route than the recorded one: %s. Correct the configuration, or give "+
+		"this route its own coordination.cluster (in standalone mode, its own state directory). To change the recorded route "+
+		"on purpose, stop all of its processes and delete %s", strings.Join(shown, "; "), e.Location)
+}

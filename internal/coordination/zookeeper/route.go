@@ -1,0 +1,94 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+)
+
+// The route record below propertyFolder, and its map field that holds coordination.Route.Topics.
+const (
+	routeNode   = "route"
+	fieldTopics = "topics"
+)
+
+// UpdateRoute implements coordination.RouteStore.
+func (h *Coordinator) UpdateRoute(ctx context.Context, change func(*coordination.Route) error) error {
+	if err := h.awaitSetUp(ctx); err != nil {
+		return err
+	}
+	s, err := h.look(ctx)
+	if err == nil {
+		err = updateRoute(ctx, s, h.cfg.Config, change)
+	}
+	h.suffer(err)
+	return err
+}
+
+// RouteLocation implements coordination.RouteStore.
+func (h *Coordinator) RouteLocation() string { return routeLocation(h.cfg.Config) }
+
+// UpdateRoute implements coordination.RouteStore. It waits until a controller has created the cluster: a worker with a
+// mistyped cluster name must not create znodes.
+func (m *Member) UpdateRoute(ctx context.Context, change func(*coordination.Route) error) (err error) {
+	s := m.participant.Session()
+	if s == nil {
+		if s, err = helix.Open(ctx, m.cfg.Config, m.log); err == nil {
+			defer s.Close()
+			err = m.awaitSetUp(ctx, s)
+		}
+	}
+	if err == nil {
+		err = updateRoute(ctx, s, m.cfg.Config, change)
+	}
+	if err != nil {
+		m.setReason(err.Error())
+	}
+	return err
+}
+
+func (m *Member) awaitSetUp(ctx context.Context, s *helix.Session) error {
+	pause := backoff.New(retryBase, setUpPollLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	for {
+		err := helix.NewAdmin(s, m.cfg.Cluster).CheckCluster(ctx)
+		if !errors.Is(err, helix.ErrNotSetUp) {
+			return err
+		}
+		m.notSetUp(err)
+		if err = pause.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// RouteLocation implements coordination.RouteStore.
+func (m *Member) RouteLocation() string { return routeLocation(m.cfg.Config) }
+
+func routeLocation(cfg helix.Config) string {
+	return fmt.Sprintf("the znode %s in zookeeper %s", cfg.Cluster.Property(propertyFolder, routeNode), cfg.ZooKeeper)
+}
+
+func updateRoute(ctx context.Context, s *helix.Session, cfg helix.Config, change func(*coordination.Route) error) error {
+	return s.Update(ctx, cfg.Cluster.Property(propertyFolder, routeNode), routeNode, func(record *helix.Record) error {
+		r := coordination.Route{Topics: record.Map[fieldTopics]}
+		fields := map[string]*string{
+			"source_cluster_id": &r.SourceID, "target_cluster_id": &r.TargetID, "offsets_group": &r.Group, "rename": &r.Rename,
+		}
+		for name, value := range fields {
+			*value = record.Simple[name]
+		}
+		err := change(&r)
+		for name, value := range fields {
+			record.Simple[name] = *value
+		}
+		if len(r.Topics) > 0 {
+			record.Map[fieldTopics] = r.Topics
+		}
+		return err
+	})
+}
