@@ -18,6 +18,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -182,7 +183,7 @@ func TestPartitionIsResetByItsWorker(t *testing.T) {
 
 // TestHaltedPartitionIsRetriedAtOnce: an operator need not wait for the worker's own timer.
 func TestHaltedPartitionIsRetriedAtOnce(t *testing.T) {
-	t.Parallel()
+	testkit.Alone(t)
 	d := newDesk(t, "retried-at-once", 3000)
 	cl := d.kafka.Client(t, kgo.DefaultProduceTopic(d.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -170,6 +170,9 @@ func (r *registry) start(key string) (server, error) {
 		// No test kills this broker, and it must not lose its session on a busy machine.
 		"zookeeper.session.timeout.ms": "60000",
 		"broker.session.timeout.ms":    "60000",
+		// One test's slow requests must not hold up the others'.
+		"num.network.threads": "4",
+		"num.io.threads":      "8",
 	}})
 	if err != nil {
 		return server{}, err

@@ -22,9 +22,12 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// concurrentJobs is the number of `go test` commands that run at the same time. Most tests on brokers wait rather than
-// compute, so it is larger than the two cores that the suite is budgeted for.
-const concurrentJobs = 3
+// The suite is budgeted for two cores. Most tests on brokers wait rather than compute, so six run at the same time.
+// Many more would saturate the shared brokers, and tests would miss their deadlines.
+const (
+	concurrentJobs = 2 // `go test` commands
+	parallelTests  = 3 // tests of one package
+)
 
 func main() {
 	if len(os.Args) < 2 || (os.Args[1] != "default" && os.Args[1] != "integration") {

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -57,7 +58,8 @@ type job struct {
 }
 
 func (j job) args() []string {
-	args := []string{"test", "-count=1", "-vet=off", "-shuffle=on", "-timeout=20m", "-parallel=4"} // the linter runs vet
+	// The linter runs vet.
+	args := []string{"test", "-count=1", "-vet=off", "-shuffle=on", "-timeout=20m", "-parallel=" + strconv.Itoa(parallelTests)}
 	if len(j.run) > 0 {
 		args = append(args, "-run=^("+strings.Join(j.run, "|")+")$")
 	}
