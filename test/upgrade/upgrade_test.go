@@ -34,7 +34,7 @@ const (
 	live    = "live" // receives records during the upgrade
 	paused  = "paused"
 	partial = "partial" // partition 1 is paused
-	limited = "limited"
+	limited = "slow"
 	later   = "later"   // created while no process runs
 	removed = "removed" // only in a cluster; the old standalone mode could not remove topics
 	manual  = "manual"  // only in a cluster; added by hand and not matched by route.topics.include
@@ -123,14 +123,16 @@ func requireAdminState(t *testing.T, d *deployment) {
 	if d.cluster {
 		d.awaitCopied(t, manual)
 	}
-	d.await(t, "the partition that is not paused", func() bool { return d.copied(t, partial)[0] == 550 })
 	d.awaitPaused(t)
+	// A limit lets the first fetch through and then waits, so only later records show its effect.
 	d.await(t, "the limit to hold records back", func() bool {
 		return slices.ContainsFunc(d.partitions(t, limited), func(p partition) bool { return strings.Contains(p.Reason, "limit") })
 	})
-	require.Equal(t, []int64{550, 50}, d.copied(t, partial))
+	d.produce(t, 1000, limited, partial)
+	d.await(t, "the partition that is not paused", func() bool { return d.copied(t, partial)[0] >= 1050 })
+	require.Equal(t, []int64{1050, 50}, d.copied(t, partial))
 	require.Equal(t, []int64{50, 50}, d.copied(t, paused))
-	require.Less(t, slices.Min(d.copied(t, limited)), int64(550))
+	require.Less(t, slices.Min(d.copied(t, limited)), int64(1050))
 	if d.cluster {
 		require.Equal(t, []int64{50, 50}, d.copied(t, removed))
 		require.Empty(t, d.partitions(t, removed))
@@ -166,7 +168,7 @@ func newDeployment(t *testing.T, cluster bool) *deployment {
 	route := fmt.Sprintf(`route:
   source: {name: src, bootstrap: [%[1]s]}
   target: {name: dst, bootstrap: [%[1]s]}
-  topics: {include: ["%[2]s(live|paused|partial|limited|later|removed)"], rename: "{topic}.copy"}
+  topics: {include: ["%[2]s(live|paused|partial|slow|later|removed)"], rename: "{topic}.copy"}
 `, d.kafka.Bootstrap()[0], d.prefix)
 	add := func(config string, command ...string) {
 		dir := t.TempDir()
@@ -228,9 +230,8 @@ func (d *deployment) cli(t *testing.T, args ...string) {
 }
 
 type partition struct {
-	Partition int    `json:"partition"`
-	State     string `json:"state"`
-	Reason    string `json:"reason"`
+	State  string `json:"state"`
+	Reason string `json:"reason"`
 }
 
 // partitions lists a topic's partitions. The list is empty if the API does not respond or does not know the topic.
@@ -260,13 +261,11 @@ func (d *deployment) awaitPaused(t *testing.T) {
 	})
 }
 
-// produce appends small batches to each topic, so that a limit applies after a few records.
+// produce appends records to each topic, half of them to each partition.
 func (d *deployment) produce(t *testing.T, records int, topics ...string) {
 	t.Helper()
 	for _, topic := range topics {
-		kafkatest.Load(t, d.kafka.Bootstrap(), kafkatest.LoadOptions{
-			Topic: d.name(topic), First: d.records, Records: records, BatchBytes: 4096,
-		})
+		kafkatest.Load(t, d.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: d.name(topic), First: d.records, Records: records})
 	}
 	d.records += records
 }
