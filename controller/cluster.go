@@ -73,8 +73,9 @@ type Pulse interface {
 	Silent() map[string]time.Time
 	// Spilled gives the partitions of which workers have records on their disks that the target has not, by worker, as they said last. No IO.
 	Spilled() map[string][]route.Partition
-	// Degraded reports whether any worker could not reach the source or the target at the latest poll. No I/O.
-	Degraded() bool
+	// Degraded reports whether some workers could not reach the source or the target at the latest poll, and whether that
+	// holds for all workers that have partitions. No I/O.
+	Degraded() (some, all bool)
 }
 
 // partitionName formats a partition number for a metric label.

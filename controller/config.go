@@ -49,6 +49,9 @@ type Discovery struct {
 type Rebalance struct {
 	// Delay is how long a worker may be gone before its partitions move, and how long a new one waits for its share.
 	Delay time.Duration
+	// SettleTime is how long balancing pauses after a worker has left, after each further join or departure of the same
+	// rollout, and after an election. Partitions that need an owner do not wait for it.
+	SettleTime time.Duration
 	// Period is how often the balance of load is looked at; 0 = only when workers come and go.
 	Period time.Duration
 	// MinInterval is the least time between two moves for the balance of load.
@@ -88,7 +91,7 @@ type Backup struct {
 func DefaultConfig() Config {
 	return Config{
 		Discovery:        Discovery{Interval: 30 * time.Second, Expand: true},
-		Rebalance:        Rebalance{Period: time.Minute, MinInterval: 10 * time.Second, Threshold: assign.DefaultThreshold},
+		Rebalance:        Rebalance{SettleTime: 30 * time.Second, Period: time.Minute, MinInterval: 10 * time.Second, Threshold: assign.DefaultThreshold},
 		Lag:              Lag{Interval: 10 * time.Second, MinRecords: 100_000, MinTime: 15 * time.Minute, Valid: 30 * time.Minute},
 		Stuck:            Stuck{After: 20 * time.Minute, MaxMoves: 3},
 		Backup:           Backup{Interval: time.Minute},
@@ -110,6 +113,7 @@ func (c Config) Validate() error {
 		{"discovery.interval", c.Discovery.Interval},
 		{"discovery.first", c.Discovery.First},
 		{"rebalance.delay", c.Rebalance.Delay},
+		{"rebalance.settle_time", c.Rebalance.SettleTime},
 		{"rebalance.period", c.Rebalance.Period},
 		{"rebalance.min_interval", c.Rebalance.MinInterval},
 		{"lag.interval", c.Lag.Interval},

@@ -96,12 +96,12 @@ type Term struct {
 	began   time.Time
 	turns   chan struct{} // holds one token while nobody changes ideal states
 	kick    chan struct{} // wakes the watch
-	crew    *crew
 	lag     *lagTable
-	rates   atomic.Pointer[rates]
+	loads   *loadTable
 	repairs *repairs
 	lastRun atomic.Int64 // of a balance of load, Unix nanoseconds
 
+	schedule  *schedule
 	discovery discoveryState
 }
 
@@ -114,10 +114,10 @@ func newTerm(c *Controller, cluster Cluster) *Term {
 		cfg: c.cfg, deps: c.deps, metrics: c.metrics, tallies: c.tallies, cluster: cluster, began: now,
 		turns: make(chan struct{}, 1), kick: make(chan struct{}, 1),
 		discovery: discoveryState{config: &c.discovery, running: make(chan struct{}, 1), wake: make(chan struct{}, 1)},
-		crew:      newCrew(c.cfg.Rebalance.Delay), lag: newLagTable(c.cfg), repairs: newRepairs(),
+		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg), lag: newLagTable(c.cfg), repairs: newRepairs(),
 	}
 	t.turns <- struct{}{}
-	t.rates.Store(&rates{})
+	t.loads.distort(now.Add(warmUpTime)) // The previous leader may just have moved partitions.
 	t.discovery.report.Store(&discoveryReport{})
 	return t
 }

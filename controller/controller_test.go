@@ -262,9 +262,9 @@ func TestAWorkerThatDoesNotAnswerMovesNothing(t *testing.T) {
 		r.Controller.deps.Workload = load
 		r.cluster.edit(func(s *State) {
 			for i := range 44 {
-				name, owner, rate := fmt.Sprintf("light%02d", i), "w2", 10.
+				name, owner, rate := fmt.Sprintf("light%02d", i), "w2", 1e5
 				if i < 4 {
-					name, owner, rate = fmt.Sprintf("heavy%d", i), "w1", 100
+					name, owner, rate = fmt.Sprintf("heavy%d", i), "w1", 1e6
 				}
 				s.Topics[name] = Topic{Name: name, Partitions: 1, Assigned: Assignment{0: {owner: Online}}}
 				load.rates[part(name, 0)] = Rate{Bytes: rate}
@@ -298,7 +298,7 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 			s.Topics["orders"] = Topic{Name: "orders", Partitions: 12, Assigned: Assignment{}}
 			for n := range int32(12) {
 				s.Topics["orders"].Assigned[n] = map[string]string{fmt.Sprintf("w%d", 1+n%3): Online}
-				load.rates[part("orders", n)] = Rate{Bytes: 100}
+				load.rates[part("orders", n)] = Rate{Bytes: 1e6}
 			}
 		})
 		term := r.lead(t)
@@ -307,13 +307,15 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 		load.mu.Lock()
 		load.rates = map[route.Partition]Rate{} // by what is known, w2 has next to nothing to do
 		for n := range int32(12) {
-			load.rates[part("orders", n)] = Rate{Bytes: 100}
+			load.rates[part("orders", n)] = Rate{Bytes: 1e6}
 			if n%3 == 1 {
-				load.rates[part("orders", n)] = Rate{Bytes: 1}
+				load.rates[part("orders", n)] = Rate{Bytes: 1e4}
 			}
 		}
 		load.mu.Unlock()
-		require.NoError(t, term.weigh(t.Context()))
+		for range 10 { // until the mean has followed
+			require.NoError(t, term.weigh(t.Context()))
+		}
 		pulse.silence("w2")
 		pass(5 * time.Minute)
 		require.Equal(t, before, r.cluster.written(), "the others are level, and it has what it had")
@@ -339,17 +341,17 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 
 // A look that was asked for while another one was under way was forgotten.
 func TestALookThatIsAskedForDuringAnotherIsMade(t *testing.T) {
-	c, now := newCrew(0), time.Now()
+	c, now := &schedule{}, time.Now()
 	c.observe(&State{Workers: map[string]Worker{"w1": {ID: "w1", Live: true}}}, now)
-	now = now.Add(settle)
+	now = now.Add(debounce)
 	require.True(t, c.due(now))
 	require.False(t, c.due(now))
-	c.again(now)
+	c.request(now)
 	require.True(t, c.due(now))
-	require.Equal(t, time.Hour, c.wait(now))
-	c.again(now.Add(time.Minute))
-	c.again(now.Add(time.Hour))
-	require.Equal(t, time.Minute, c.wait(now), "the earlier one counts")
+	require.Equal(t, time.Hour, c.untilNext(now))
+	c.request(now.Add(time.Minute))
+	c.request(now.Add(time.Hour))
+	require.Equal(t, time.Minute, c.untilNext(now), "the earlier one counts")
 }
 
 // Resets of many partitions delayed the take-over of a dead worker's.

@@ -288,7 +288,7 @@ type fakePulse struct {
 	spilled map[string][]route.Partition
 }
 
-func (*fakePulse) Degraded() bool { return false }
+func (*fakePulse) Degraded() (some, all bool) { return false, false }
 
 func (p *fakePulse) Spilled() map[string][]route.Partition {
 	p.mu.Lock()

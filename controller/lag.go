@@ -56,6 +56,7 @@ type lagTable struct {
 	tracks map[route.Partition]*track
 	ran    time.Time // end of the last run
 	missed int       // partitions that the last run could not measure
+	outage time.Time // when no worker could last reach Kafka
 }
 
 func newLagTable(cfg Config) *lagTable {
@@ -98,7 +99,7 @@ func (t *Term) takeLags(ctx context.Context) error {
 	t.record(parts, ends, committed, now)
 	t.lag.setHeldBack(logEnds)
 	if slices.ContainsFunc(parts, func(p route.Partition) bool { return !state.Paused(p.Topic) && t.lag.stuck(p, now) }) {
-		t.crew.again(now)
+		t.schedule.request(now)
 		t.wake()
 	}
 	return nil
@@ -333,7 +334,15 @@ func (l *lagTable) stuck(p route.Partition, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	tr := l.tracks[p]
-	return tr != nil && l.giv.After > 0 && tr.last.Still > l.giv.After && tr.moves < l.giv.MaxMoves && now.Sub(tr.moved) > l.giv.After
+	return tr != nil && l.giv.After > 0 && tr.last.Still > l.giv.After && tr.moves < l.giv.MaxMoves && now.Sub(tr.moved) > l.giv.After &&
+		now.Sub(l.outage) > l.giv.After
+}
+
+// recordOutage restarts the wait of every stuck partition. A lack of progress during an outage is not its worker's fault.
+func (l *lagTable) recordOutage(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.outage = now
 }
 
 // moved notes that another worker tries.

@@ -15,9 +15,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// settle is how long the watch waits for more of the same before it moves partitions: workers often come and go together.
-const settle = 100 * time.Millisecond
-
 // retryRebalance is the wait after a rebalance that failed.
 const retryRebalance = time.Second
 
@@ -29,14 +26,18 @@ func (t *Term) watch(ctx context.Context) {
 		changed := t.cluster.Changed()
 		now := time.Now()
 		s := t.cluster.State()
-		t.tell(t.crew.observe(s, now))
-		if t.crew.due(now) {
+		joined, left := t.schedule.observe(s, now)
+		if len(joined)+len(left) > 0 {
+			t.loads.distort(now.Add(warmUpTime))
+		}
+		t.tell(joined, left)
+		if t.schedule.due(now) {
 			if _, err := t.rebalance(ctx, false); err != nil {
 				t.deps.Log.Warn("rebalance failed and is tried again", "error", err)
-				t.crew.again(now.Add(retryRebalance))
+				t.schedule.request(now.Add(retryRebalance))
 			}
 		}
-		timer.Reset(t.crew.wait(time.Now()))
+		timer.Reset(t.schedule.untilNext(time.Now()))
 		select {
 		case <-ctx.Done():
 			return
@@ -92,6 +93,7 @@ func (t *Term) silent() map[string]time.Time {
 func (t *Term) rebalance(ctx context.Context, atOnce bool) (int, error) {
 	moved := 0
 	began := time.Now()
+	t.checkOutage(began)
 	err := t.change(ctx, func(s *State) error {
 		if !s.MovesAllowed() {
 			return nil
@@ -100,13 +102,14 @@ func (t *Term) rebalance(ctx context.Context, atOnce bool) (int, error) {
 		var standbys map[string]Topic // whose standbys change
 		if t.cfg.Replicas != nil {
 			s, standbys = promoted(s, t.cfg.Replicas, func(worker string) bool {
-				return len(spilled[worker]) > 0 || !atOnce && t.crew.waits(worker, time.Now())
+				return len(spilled[worker]) > 0 || !atOnce && t.schedule.delayed(worker, time.Now())
 			})
 		}
 		workers, options := t.workers(s, atOnce)
 		parts := t.weighed(s)
 		if !atOnce {
 			parts = t.held(s, parts)
+			options.NoBalance = t.schedule.paused(time.Now())
 		}
 		for i, p := range parts {
 			parts[i].Held = p.Held || spilled[p.Owner][p.Partition]
@@ -180,6 +183,7 @@ func summary(moves []assign.Move) string {
 // note counts what moved and remembers what was moved for lack of progress.
 func (t *Term) note(moves []assign.Move) {
 	now := time.Now()
+	t.loads.distort(now.Add(warmUpTime))
 	for _, m := range moves {
 		t.metrics.moves.WithLabelValues(string(m.Reason)).Inc()
 		t.deps.Log.Info("partition gets another owner", "partition", m.Partition, "from", m.From, "to", m.To, "reason", m.Reason)
@@ -228,7 +232,7 @@ func (t *Term) workers(s *State, atOnce bool) ([]assign.Worker, assign.Options) 
 	usable := 0
 	for _, id := range slices.Sorted(maps.Keys(s.Workers)) {
 		w := s.Workers[id]
-		if !atOnce && !owners[id] && t.crew.waits(id, now) {
+		if !atOnce && !owners[id] && t.schedule.delayed(id, now) {
 			continue
 		}
 		if w.Usable() {
@@ -249,7 +253,7 @@ func (t *Term) held(s *State, parts []assign.Partition) []assign.Partition {
 	now := time.Now()
 	for i := range parts {
 		owner := parts[i].Owner
-		parts[i].Held = owner != "" && !s.Workers[owner].Live && t.crew.waits(owner, now)
+		parts[i].Held = owner != "" && !s.Workers[owner].Live && t.schedule.delayed(owner, now)
 	}
 	return parts
 }
@@ -276,7 +280,6 @@ func (t *Term) spilled(s *State) map[string]map[route.Partition]bool {
 // weighed gives all partitions as assign counts them.
 func (t *Term) weighed(s *State) []assign.Partition {
 	now := time.Now()
-	rate := t.rates.Load()
 	parts := s.Partitions()
 	out := make([]assign.Partition, 0, len(parts))
 	for _, p := range parts {
@@ -285,8 +288,8 @@ func (t *Term) weighed(s *State) []assign.Partition {
 			Partition: p, Weight: assign.UnknownWeight, Owner: topic.Owner(p.Partition), Pin: s.Pins[p],
 			Blacklisted: topic.Off(p.Partition), Stuck: !s.Paused(p.Topic) && t.lag.stuck(p, now),
 		}
-		if known, ok := rate.of(p); ok {
-			part.Weight = known.Bytes
+		if known, ok := t.loads.get(p); ok {
+			part.Weight = max(known.mean, idleWeight)
 		}
 		if lag, ok := t.lag.lagging(p, now); ok {
 			part.Lag = lag.Time
@@ -308,44 +311,4 @@ func (t *Term) balanceLoad(ctx context.Context) error {
 		t.lastRun.Store(time.Now().UnixNano())
 	}
 	return err
-}
-
-// rates are measured loads.
-type rates map[route.Partition]measuredRate
-
-type measuredRate struct {
-	Rate
-
-	at time.Time
-}
-
-func (r rates) of(p route.Partition) (Rate, bool) {
-	rate, ok := r[p]
-	return rate.Rate, ok
-}
-
-// renewed gives the rates with new measurements. Of partitions without one the last holds until it is too old to decide by: a worker that does not
-// answer once is no reason to weigh its partitions otherwise.
-func (r rates) renewed(parts map[route.Partition]Rate, now time.Time, valid time.Duration) rates {
-	next := make(rates, max(len(r), len(parts)))
-	for p, last := range r {
-		if now.Sub(last.at) <= valid {
-			next[p] = last
-		}
-	}
-	for p, rate := range parts {
-		next[p] = measuredRate{Rate: rate, at: now}
-	}
-	return next
-}
-
-// weigh takes new measurements of load.
-func (t *Term) weigh(ctx context.Context) error {
-	parts, err := t.deps.Workload.Rates(ctx)
-	next := t.rates.Load().renewed(parts, time.Now(), t.cfg.Lag.Valid)
-	t.rates.Store(&next)
-	if err != nil {
-		return fmt.Errorf("measure the load: %w", err)
-	}
-	return nil
 }

@@ -31,7 +31,7 @@ func (t *Term) SetBalancing(ctx context.Context, on bool) error {
 		return err
 	}
 	if on {
-		t.crew.again(t.began) // the past: look at once
+		t.schedule.request(t.began) // the past: look at once
 		t.wake()
 	}
 	return nil
@@ -82,9 +82,6 @@ func (t *Term) Loads() []Load {
 	}
 	return out
 }
-
-// Rate is a partition's load as last measured; false when nobody has.
-func (t *Term) Rate(p route.Partition) (Rate, bool) { return t.rates.Load().of(p) }
 
 // Began is when the term began.
 func (t *Term) Began() time.Time { return t.began }

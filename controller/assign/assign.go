@@ -49,6 +49,8 @@ type Options struct {
 	// CatchUp is the time in which a lagging partition should be level again: it needs 1 + Lag/CatchUp times its rate until then and is
 	// weighed by that, at most tenfold. 0 = lag does not count.
 	CatchUp time.Duration
+	// NoBalance moves only the partitions that cannot stay with their owner.
+	NoBalance bool
 }
 
 // DefaultThreshold is Options.Threshold where none is given.
@@ -91,7 +93,9 @@ func Decide(workers []Worker, partitions []Partition, o Options) Plan {
 	if len(p.active) > 0 {
 		p.evict()
 		p.settle()
-		p.balance()
+		if !o.NoBalance {
+			p.balance()
+		}
 	}
 	return p.plan()
 }

@@ -139,6 +139,7 @@ type Controller struct {
 // Rebalance is when partitions move.
 type Rebalance struct {
 	Delay       conf.Duration `yaml:"delay"`        // how long a lost worker's partitions wait for it, and a new worker for its share
+	SettleTime  conf.Duration `yaml:"settle_time"`  // how long balancing waits for the next worker of a rolling restart
 	MinInterval conf.Duration `yaml:"min_interval"` // between two moves for the sake of load
 	Threshold   float64       `yaml:"threshold"`    // how many times its share a worker may carry; at least 1
 	Handover    string        `yaml:"handover"`     // sequential, or overlap: the new owner begins before the old one has ended; workers need it too
@@ -188,7 +189,7 @@ func Default() File {
 		Coordination: Coordination{Cluster: "causeway", SessionTimeout: seconds(30)},
 		Offsets:      Offsets{Store: StoreZooKeeper, Dir: "./causeway-state"},
 		Controller: Controller{
-			Rebalance:        Rebalance{MinInterval: seconds(10), Threshold: 1.2, Handover: "sequential"},
+			Rebalance:        Rebalance{SettleTime: seconds(30), MinInterval: seconds(10), Threshold: 1.2, Handover: "sequential"},
 			ValidateInterval: seconds(60), LagInterval: seconds(10), Stuck: Stuck{After: seconds(20 * 60), MaxMoves: 3},
 		},
 		Server: defaultServer(),

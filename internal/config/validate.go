@@ -279,6 +279,7 @@ func (f *File) ValidateController() error {
 	c := &f.Controller
 	faults := []error{
 		notNegative("controller.rebalance.delay", c.Rebalance.Delay),
+		notNegative("controller.rebalance.settle_time", c.Rebalance.SettleTime),
 		notNegative("controller.rebalance.min_interval", c.Rebalance.MinInterval),
 		OneOf("controller.rebalance.handover", c.Rebalance.Handover, "sequential", HandoverOverlap),
 		Positive("controller.validate_interval", c.ValidateInterval),

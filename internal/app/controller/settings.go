@@ -95,6 +95,7 @@ func fromNative(path string) (settings, error) {
 	c.Discovery = withSelection(c.Discovery, &f)
 	r := f.Controller.Rebalance
 	c.Rebalance.Delay, c.Rebalance.MinInterval = r.Delay.Duration(), r.MinInterval.Duration()
+	c.Rebalance.SettleTime = r.SettleTime.Duration()
 	c.Rebalance.Threshold, c.Rebalance.Standbys = r.Threshold, f.Controller.StandbyWorkers
 	c.Lag.Interval, c.ValidateInterval = f.Controller.LagInterval.Duration(), f.Controller.ValidateInterval.Duration()
 	c.Stuck = controller.Stuck{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}

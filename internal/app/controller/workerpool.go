@@ -220,9 +220,15 @@ func (p *workerPool) Silent() map[string]time.Time {
 }
 
 // Degraded implements controller.Pulse.
-func (p *workerPool) Degraded() bool {
-	_, unreachable := p.last.Load().health()
-	return unreachable != ""
+func (p *workerPool) Degraded() (some, all bool) {
+	connected := false
+	for _, r := range p.last.Load().byWorker {
+		if !r.silent {
+			some = some || r.Unreachable != ""
+			connected = connected || r.Unreachable == "" && len(r.Partitions) > 0
+		}
+	}
+	return some, some && !connected
 }
 
 // Spilled implements controller.Pulse.

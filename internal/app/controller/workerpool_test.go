@@ -94,7 +94,24 @@ func TestRouteHealthIsDerivedFromTheWorkers(t *testing.T) {
 		require.NoError(t, pool.Take(t.Context()))
 		reason, unreachable := pool.current().health()
 		require.Equal(t, []string{row.reason, row.unreachable}, []string{reason, unreachable}, name)
-		require.Equal(t, unreachable != "", pool.Degraded(), name)
+		some, _ := pool.Degraded()
+		require.Equal(t, unreachable != "", some, name)
+	}
+}
+
+func TestOutageIsTotalUnlessAWorkerWithPartitionsIsConnected(t *testing.T) {
+	t.Parallel()
+	worker := func(unreachable string, partitions int) *report {
+		r := newReport(api.Snapshot{Partitions: make([]api.Partition, partitions)}, nil)
+		r.Unreachable = unreachable
+		return r
+	}
+	for other, want := range map[*report]bool{worker("", 1): false, worker("", 0): true, worker("source", 1): true} {
+		pool := poolOf(t, addresses{})
+		pool.last.Store(&reports{byWorker: map[string]*report{"w1": worker("target", 1), "w2": other}})
+		some, all := pool.Degraded()
+		require.True(t, some)
+		require.Equal(t, want, all)
 	}
 }
 

@@ -1,0 +1,157 @@
+package controller
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// debounce is the wait before a reassignment, because workers often join and leave together.
+	debounce = 100 * time.Millisecond
+	// maxRollout bounds the pause for one rollout, so that a worker in a crash loop cannot prevent balancing.
+	maxRollout = 5 * time.Minute
+)
+
+// schedule decides when partitions are reassigned. It follows the workers that join and leave.
+//
+// A worker that leaves may be the first of a rolling restart. Its partitions move after Rebalance.Delay, but balancing
+// pauses until no worker has joined or left for Rebalance.SettleTime. The restarted worker is therefore still empty when
+// the next one stops, and takes over exactly that worker's partitions.
+type schedule struct {
+	cfg Rebalance
+
+	mu          sync.Mutex
+	members     map[string]member // nil before the first call of observe
+	next        time.Time         // of the next reassignment; zero if none is due
+	rolloutEnd  time.Time         // until then, a join or a departure is part of a rollout
+	pausedUntil time.Time
+}
+
+type member struct {
+	live, usable bool
+	delayedUntil time.Time // until then, the worker's last change has no effect on the assignment
+}
+
+// observe returns the workers that joined and left since the last call. In the first call, live workers count at once.
+// The delay of the others starts now, because the time of their departure is unknown.
+func (c *schedule) observe(s *State, now time.Time) (joined, left []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	first, members := c.members == nil, make(map[string]member, len(s.Workers))
+	for id, w := range s.Workers {
+		was, known := c.members[id]
+		is := member{live: w.Live, usable: w.Usable(), delayedUntil: was.delayedUntil}
+		switch {
+		case !known && !w.Live && !first: // The worker has registered and has not joined yet.
+		case first && w.Live, was.live == is.live && was.usable && !is.usable: // A drain is never delayed.
+			c.requestLocked(now.Add(debounce))
+		case !known || was.live != is.live || was.usable != is.usable:
+			is.delayedUntil = now.Add(c.cfg.Delay)
+			c.requestLocked(now.Add(max(c.cfg.Delay, debounce)))
+		}
+		if !first && is.live && !was.live {
+			joined = append(joined, id)
+		} else if was.live && !is.live {
+			left = append(left, id)
+		}
+		members[id] = is
+	}
+	for id := range c.members {
+		if _, ok := members[id]; !ok {
+			c.requestLocked(now.Add(debounce))
+		}
+	}
+	c.members = members
+	// A new leader of a running route cannot know whether a rollout is in progress, and it has no loads yet.
+	c.followRolloutLocked(now, len(left) > 0 || first && hasOwners(s), len(joined) > 0)
+	return joined, left
+}
+
+func hasOwners(s *State) bool {
+	for _, topic := range s.Topics {
+		if len(topic.Assigned) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *schedule) followRolloutLocked(now time.Time, left, joined bool) {
+	if left && !now.Before(c.rolloutEnd) {
+		c.rolloutEnd = now.Add(maxRollout)
+	}
+	if (left || joined) && now.Before(c.rolloutEnd) {
+		c.pauseLocked(now.Add(min(c.cfg.SettleTime, c.rolloutEnd.Sub(now))))
+	}
+}
+
+// pause prevents moves for balance until the given time, and schedules a reassignment for then.
+func (c *schedule) pause(until time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pauseLocked(until)
+}
+
+func (c *schedule) pauseLocked(until time.Time) {
+	if until.After(c.pausedUntil) {
+		c.pausedUntil = until
+		c.requestLocked(until.Add(debounce))
+	}
+}
+
+// paused reports whether moves for balance have to wait.
+func (c *schedule) paused(now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return now.Before(c.pausedUntil)
+}
+
+// delayed reports whether the worker's last change has no effect yet.
+func (c *schedule) delayed(id string, now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return now.Before(c.members[id].delayedUntil)
+}
+
+// request schedules a reassignment no later than at.
+func (c *schedule) request(at time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requestLocked(at)
+}
+
+func (c *schedule) requestLocked(at time.Time) {
+	if c.next.IsZero() || at.Before(c.next) {
+		c.next = at
+	}
+}
+
+// due reports whether the caller must reassign now. It then schedules the next reassignment for the end of a delay or
+// of the pause.
+func (c *schedule) due(now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.next.IsZero() || now.Before(c.next) {
+		return false
+	}
+	c.next = time.Time{}
+	for _, m := range c.members {
+		if m.delayedUntil.After(now) {
+			c.requestLocked(m.delayedUntil)
+		}
+	}
+	if c.pausedUntil.After(now) {
+		c.requestLocked(c.pausedUntil)
+	}
+	return true
+}
+
+// untilNext returns the time until the next reassignment.
+func (c *schedule) untilNext(now time.Time) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.next.IsZero() {
+		return time.Hour
+	}
+	return max(0, c.next.Sub(now))
+}
