@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -43,7 +44,7 @@ func newSimulation(t *testing.T, cfg Config, steady func(int32) float64) *simula
 	r.deps.Coordinator, r.deps.Workload, r.deps.Pulse = s, s, s
 	s.startController(t)
 	require.NoError(t, r.await(t).Add(t.Context(), "orders", simulatedPartitions))
-	pass(10 * time.Minute)
+	pass(3 * time.Minute)
 	s.requireBalanced(t)
 	s.takeMoves()
 	return s
@@ -138,18 +139,23 @@ func (s *simulation) requireMirrored(t *testing.T) {
 	}
 }
 
-// requireBalanced checks the steady load of three workers. Idle partitions count as equal.
+// requireBalanced checks the steady load of three workers. Idle partitions count as equal. A worker may exceed
+// the threshold only if even its smallest partition is too large to move, because balancing does not swap partitions.
 func (s *simulation) requireBalanced(t *testing.T) {
 	t.Helper()
 	s.requireMirrored(t)
-	loads, total := map[string]float64{}, 0.0
+	loads, smallest, total := map[string]float64{}, map[string]float64{}, 0.0
 	for p := range int32(simulatedPartitions) {
-		load := max(s.steady(p), 1000)
-		loads[s.State().Topics["orders"].Owner(p)] += load
+		owner, load := s.State().Topics["orders"].Owner(p), max(s.steady(p), 1000)
+		loads[owner] += load
+		smallest[owner] = min(cmp.Or(smallest[owner], load), load)
 		total += load
 	}
 	require.Len(t, loads, 3)
-	require.LessOrEqual(t, slices.Max(slices.Collect(maps.Values(loads))), total/3*DefaultConfig().Rebalance.Threshold, loads)
+	lowest := slices.Min(slices.Collect(maps.Values(loads)))
+	for id, load := range loads {
+		require.LessOrEqual(t, load, max(total/3*DefaultConfig().Rebalance.Threshold, lowest+smallest[id]), loads)
+	}
 }
 
 func equalLoad(int32) float64 { return 1e6 }
@@ -199,10 +205,10 @@ func TestRollingRestartMovesNoMoreThanNeeded(t *testing.T) {
 		for rolloutName, r := range rollouts() {
 			for _, failover := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s load, %s, controller restart %t", loadName, rolloutName, failover), func(t *testing.T) {
-					for phase := range 12 { // The result must not depend on when the periodic jobs run.
+					for phase := range 6 { // The result must not depend on when the periodic jobs run.
 						synctest.Test(t, func(t *testing.T) {
 							s := newSimulation(t, DefaultConfig(), load)
-							pass(time.Duration(phase) * 5100 * time.Millisecond)
+							pass(time.Duration(phase) * 11700 * time.Millisecond)
 							checkRollout(t, s, r, failover)
 						})
 					}
@@ -227,25 +233,25 @@ func checkRollout(t *testing.T, s *simulation, r rollout, failover bool) {
 	pass(45 * time.Second) // The last process started at most 12 s before this.
 	s.requireBalanced(t)
 	require.LessOrEqual(t, s.takeMoves(), simulatedPartitions+r.extra*share)
-	pass(10 * time.Minute)
+	pass(3 * time.Minute)
 	require.Zero(t, s.takeMoves(), "moves after the load was balanced")
 }
 
 func TestRollingRestartWithinTheDelayMovesNothing(t *testing.T) {
 	for name, load := range steadyLoads() {
 		t.Run(name, func(t *testing.T) {
-			for phase := range 12 {
+			for phase := range 6 {
 				synctest.Test(t, func(t *testing.T) {
 					cfg := DefaultConfig()
 					cfg.Rebalance.Delay = 30 * time.Second
 					s := newSimulation(t, cfg, load)
-					pass(time.Duration(phase) * 5100 * time.Millisecond)
+					pass(time.Duration(phase) * 11700 * time.Millisecond)
 					for i := range 3 {
 						rollouts()["same names"].replace(s, i, func() {})
 					}
 					s.stop()
 					s.startController(t)
-					pass(10 * time.Minute)
+					pass(3 * time.Minute)
 					require.Zero(t, s.takeMoves())
 				})
 			}

@@ -114,7 +114,7 @@ func (s *stage) file(id, zookeeper, listen string) string {
   topics: {rename: "{topic}.copy", overrides: {%s: {replicas: %d}, %s: {replicas: %d}}}
 coordination: {zookeeper: "%s", cluster: %s, session_timeout: %s}
 offsets: {group: %s}
-controller: {id: %s, lag_interval: 1s, validate_interval: 1s, rebalance: {min_interval: 1s, handover: %s}}
+controller: {id: %s, lag_interval: 1s, validate_interval: 1s, rebalance: {settle_time: 5s, min_interval: 1s, handover: %s}}
 server: {listen: %q}
 `, strings.Join(s.source().ProxyBootstrap(), ", "), strings.Join(s.target().ProxyBootstrap(), ", "), plain, s.company.replicas, transacts, s.company.replicas,
 		zookeeper, group, session, group, id, s.company.handover, listen)

@@ -125,10 +125,11 @@ func requireAdminState(t *testing.T, d *deployment) {
 	}
 	d.awaitPaused(t)
 	// A limit lets the first fetch through and then waits, so only later records show its effect.
+	d.await(t, "the first fetch", func() bool { return slices.Max(d.copied(t, limited)) > 50 })
+	d.produce(t, 1000, limited, partial)
 	d.await(t, "the limit to hold records back", func() bool {
 		return slices.ContainsFunc(d.partitions(t, limited), func(p partition) bool { return strings.Contains(p.Reason, "limit") })
 	})
-	d.produce(t, 1000, limited, partial)
 	d.await(t, "the partition that is not paused", func() bool { return d.copied(t, partial)[0] >= 1050 })
 	require.Equal(t, []int64{1050, 50}, d.copied(t, partial))
 	require.Equal(t, []int64{50, 50}, d.copied(t, paused))
