@@ -211,6 +211,14 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 	})
 }
 
+// PausePartition is TakeOff, except that repeating it is not an error.
+func (t *Term) PausePartition(ctx context.Context, p route.Partition, on bool) error {
+	if err := t.TakeOff(ctx, p, on); !errors.Is(err, control.ErrAlready) {
+		return err
+	}
+	return nil
+}
+
 // Off lists the partitions that are taken off, in order.
 func (t *Term) Off() []route.Partition {
 	s := t.cluster.State()

@@ -48,9 +48,12 @@ func SilentFor(lastResponse time.Time) time.Duration {
 
 // Load is a worker with what it owns.
 type Load struct {
-	Worker     Worker
+	Worker
+
 	Partitions []route.Partition // taken off ones too, in order
 	Standby    bool              // it is held back
+	Silent     time.Duration     // for how long a live worker has not responded; see SilentFor
+	Rate       Rate              // the sum of the measured partitions; zero while the worker is silent
 }
 
 // Loads gives every worker that ever joined, in order, with what the ideal states give it.
@@ -70,12 +73,21 @@ func (t *Term) Loads() []Load {
 		}
 	}
 	var out []Load
+	silent := t.silent()
 	for _, id := range slices.Sorted(maps.Keys(s.Workers)) {
 		w := s.Workers[id]
 		l := Load{Worker: w, Partitions: owned[id]}
 		if options.MaxActive > 0 && len(owned[id]) == 0 && w.Usable() {
 			if l.Standby = active >= options.MaxActive; !l.Standby {
 				active++
+			}
+		}
+		if at, is := silent[id]; is && w.Live {
+			l.Silent = SilentFor(at)
+		}
+		for _, p := range l.Partitions {
+			if rate, ok := t.Rate(p); ok && l.Silent == 0 {
+				l.Rate = Rate{Bytes: l.Rate.Bytes + rate.Bytes, Messages: l.Rate.Messages + rate.Messages}
 			}
 		}
 		out = append(out, l)

@@ -18,7 +18,7 @@ import (
 func auditedServer(t *testing.T) (*Server, *bytes.Buffer) {
 	t.Helper()
 	var log bytes.Buffer
-	s := serverOf(t, "controller", leader{answeringFleet{}}, func(c *Config, _ *fakeMirror) { c.TokenFile = tokenFile(t, "s3cret") })
+	s := serverOf(t, "controller", leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) { c.TokenFile = tokenFile(t, "s3cret") })
 	s.audit.log = hclog.New(&hclog.LoggerOptions{Output: &log, DisableTime: true, JSONFormat: true})
 	return s, &log
 }

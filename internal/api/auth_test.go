@@ -37,7 +37,7 @@ func ask(t *testing.T, h http.Handler, method, path string, header ...string) *h
 func TestWritesNeedTheToken(t *testing.T) {
 	t.Parallel()
 	path := tokenFile(t, "\n s3cret \n")
-	s := serverOf(t, "controller", leader{answeringFleet{}}, func(c *Config, _ *fakeMirror) { c.TokenFile = path })
+	s := serverOf(t, "controller", leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) { c.TokenFile = path })
 	const write = "/api/v1/rebalance"
 	for _, row := range []struct {
 		name, method, path, authorization string
@@ -78,7 +78,7 @@ func TestNoWriteOfTheDocumentIsDoneWithoutTheToken(t *testing.T) {
 	_, operations := readDescription(t)
 	writes := 0
 	for _, role := range roles() {
-		s := serverOf(t, role, leader{answeringFleet{}}, func(c *Config, _ *fakeMirror) { c.TokenFile = tokenFile(t, "s3cret") })
+		s := serverOf(t, role, leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) { c.TokenFile = tokenFile(t, "s3cret") })
 		for _, o := range operations {
 			if o.method == http.MethodGet {
 				continue
@@ -100,7 +100,7 @@ func TestNoWriteOfTheDocumentIsDoneWhereNothingMayBeChanged(t *testing.T) {
 	t.Parallel()
 	_, operations := readDescription(t)
 	for _, role := range roles() {
-		s := serverOf(t, role, leader{answeringFleet{}}, func(c *Config, _ *fakeMirror) { c.TokenFile, c.ReadOnly = tokenFile(t, "s3cret"), true })
+		s := serverOf(t, role, leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) { c.TokenFile, c.ReadOnly = tokenFile(t, "s3cret"), true })
 		for _, o := range operations {
 			if o.method == http.MethodGet || !slices.Contains(o.roles, role) {
 				continue
@@ -122,7 +122,7 @@ func TestTheOldRESTNeedsTheTokenToo(t *testing.T) {
 	var rate float64
 	s, err := New(cfg, Deps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity,
-		Fallback: NewRateLimiter(func(r float64) error { rate = r; return nil }),
+		Fallback: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { rate = 5 }),
 	})
 	require.NoError(t, err)
 	const path = "/ratelimiter?messagerate=5"
@@ -136,7 +136,7 @@ func TestTheOldRESTNeedsTheTokenToo(t *testing.T) {
 func TestTheTokenIsThatOfItsFileNow(t *testing.T) {
 	t.Parallel()
 	path := tokenFile(t, "first")
-	s := serverOf(t, "controller", leader{answeringFleet{}}, func(c *Config, _ *fakeMirror) { c.TokenFile = path })
+	s := serverOf(t, "controller", leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) { c.TokenFile = path })
 	code := func(token string) int {
 		return ask(t, s, http.MethodPost, "/api/v1/rebalance", "Authorization", "Bearer "+token).Code
 	}

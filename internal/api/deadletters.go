@@ -8,6 +8,14 @@ import (
 	"time"
 )
 
+// DeadLetterStore reads and retries the dead letters of a source topic.
+type DeadLetterStore interface {
+	// RetryDeadLetters writes the dead letters to the partitions that rejected them, and returns when that is done.
+	RetryDeadLetters(ctx context.Context, topic string) (DeadLetters, error)
+	// DeadLetters lists the dead letters that have not been retried.
+	DeadLetters(ctx context.Context, topic string) ([]DeadLetter, error)
+}
+
 // DeadLetters says what became of the dead letters of a topic.
 type DeadLetters struct {
 	Topic           string `json:"topic"` // of the source
@@ -51,7 +59,7 @@ func deadLetterLister() lister[DeadLetter] {
 }
 
 // listDeadLetters reads all of them for each page: they are few, or the list is not what is needed.
-func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, o Operator) {
+func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Operator) {
 	s.extend(w, s.cfg.MaxWait)
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
@@ -60,7 +68,7 @@ func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, o Opera
 	}
 	var letters []DeadLetter
 	err := s.admits.scan(ctx, func() (err error) {
-		letters, err = o.DeadLetters(ctx, r.PathValue("topic"))
+		letters, err = s.deps.DeadLetters.DeadLetters(ctx, r.PathValue("topic"))
 		return err
 	})
 	if err != nil {
@@ -71,10 +79,10 @@ func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, o Opera
 }
 
 // retryDeadLetters takes as long as there are letters; what is done is done, also when the client has gone.
-func (s *Server) retryDeadLetters(w http.ResponseWriter, r *http.Request, o Operator) {
+func (s *Server) retryDeadLetters(w http.ResponseWriter, r *http.Request, _ Operator) {
 	s.extend(w, s.cfg.MaxWait)
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
-	letters, err := o.RetryDeadLetters(ctx, r.PathValue("topic"))
+	letters, err := s.deps.DeadLetters.RetryDeadLetters(ctx, r.PathValue("topic"))
 	done(w, http.StatusOK, letters, err)
 }

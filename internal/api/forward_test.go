@@ -45,7 +45,7 @@ func standbyOf(t *testing.T, address string, change func(*Config, *fakeMirror)) 
 	t.Cleanup(peers.CloseIdleConnections)
 	s := serverOf(t, "controller", standby{address}, change)
 	s.deps.Peers = peers
-	s.deps.Fallback = NewCompat(CompatConfig{Advertise: "c2", Peers: peers}, standby{address}, s.deps.Log)
+	s.deps.Fallback = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
 	s.pass = newForwarder("c2", standby{address}, peers, s.deps.Log, refuseLeaderless)
 	return s
 }

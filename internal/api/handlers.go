@@ -47,7 +47,7 @@ func (s *Server) routes() *router {
 		mux.HandleFunc("GET /api/v1/offsets/translate", s.translate)
 	}
 	if s.deps.Leadership != nil {
-		s.fleetRoutes(mux)
+		s.adminRoutes(mux)
 	}
 	if s.deps.Leadership != nil || s.deps.Operator != nil {
 		s.operatorRoutes(mux)
@@ -70,9 +70,9 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	if s.deps.Leadership != nil {
 		out.Leader, out.LeaderAddress = s.deps.Leadership.Leader(r.Context())
 		out.Workers = 0
-		if fleet, ok := s.deps.Leadership.Fleet(); ok {
+		if admin, ok := s.deps.Leadership.Admin(); ok {
 			out.LeaderAddress = ""
-			for _, worker := range fleet.Workers() {
+			for _, worker := range admin.Loads() {
 				if worker.Live {
 					out.Workers++
 				}

@@ -199,7 +199,7 @@ func (s *Server) leads() bool {
 	if s.deps.Leadership == nil {
 		return true
 	}
-	_, ok := s.deps.Leadership.Fleet()
+	_, ok := s.deps.Leadership.Admin()
 	return ok
 }
 

@@ -51,7 +51,7 @@ func TestProtectedReadsNeedTheToken(t *testing.T) {
 	open := []string{"/", "/ui/", "/healthz", "/readyz", "/api/v1/openapi.yaml"}
 	protect := func(c *Config, _ *fakeMirror) { c.TokenFile, c.ProtectReads = tokenFile(t, "s3cret"), true }
 	for _, role := range roles() {
-		s := serverOf(t, role, leader{answeringFleet{}}, protect)
+		s := serverOf(t, role, leader{fakeAdmin{}}, protect)
 		for _, o := range operations {
 			if o.method != http.MethodGet || !slices.Contains(o.roles, role) {
 				continue

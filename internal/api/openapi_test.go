@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -57,50 +58,52 @@ func readDescription(t *testing.T) (description, []operation) {
 	return d, all
 }
 
-// answeringFleet succeeds in everything, or fails with err in everything.
-type answeringFleet struct {
-	Fleet // what no native call needs
-
+// fakeAdmin succeeds in everything, or fails with err in everything.
+type fakeAdmin struct {
 	err error
 }
 
-func (f answeringFleet) Topic(string) (FleetTopic, bool) {
-	return FleetTopic{Partitions: 3}, !errors.Is(f.err, control.ErrNotFound)
+func (f fakeAdmin) Topic(string) (controller.Topic, controller.Assignment, error) {
+	if errors.Is(f.err, control.ErrNotFound) {
+		return controller.Topic{}, nil, f.err
+	}
+	return controller.Topic{Partitions: 3}, nil, nil
 }
 
-func (f answeringFleet) Add(context.Context, string, int32) error { return f.err }
-func (f answeringFleet) AddFromSource(context.Context, string) (int32, error) {
+func (f fakeAdmin) Add(context.Context, string, int32) error { return f.err }
+func (f fakeAdmin) AddFromSource(context.Context, string) (int32, error) {
 	return 3, f.err
 }
-func (f answeringFleet) InSource(context.Context, string) (int32, error)             { return 100, f.err }
-func (f answeringFleet) Expand(context.Context, string, int32) error                 { return f.err }
-func (f answeringFleet) Delete(context.Context, string) error                        { return f.err }
-func (f answeringFleet) TakeOff(context.Context, route.Partition, bool) error        { return f.err }
-func (f answeringFleet) Drain(context.Context, string, bool) error                   { return f.err }
-func (f answeringFleet) Move(context.Context, route.Partition, string) error         { return f.err }
-func (f answeringFleet) Backup() ([]byte, error)                                     { return []byte(`{"v":1,"topics":{}}`), f.err }
-func (f answeringFleet) Restore(context.Context, []byte) error                       { return f.err }
-func (f answeringFleet) Reset(context.Context, route.Partition, control.Place) error { return f.err }
-func (f answeringFleet) Retry(context.Context, route.Partition) error                { return f.err }
-func (f answeringFleet) LimitTopic(context.Context, string, control.Limits) error    { return f.err }
-func (f answeringFleet) LimitPartition(context.Context, route.Partition, control.Limits) error {
+func (f fakeAdmin) InSource(context.Context, string) (int32, error)             { return 100, f.err }
+func (f fakeAdmin) Expand(context.Context, string, int32) error                 { return f.err }
+func (f fakeAdmin) Delete(context.Context, string) error                        { return f.err }
+func (f fakeAdmin) Drain(context.Context, string, bool) error                   { return f.err }
+func (f fakeAdmin) Move(context.Context, route.Partition, string) error         { return f.err }
+func (fakeAdmin) Save() controller.Saved                                        { return controller.Saved{Version: 1} }
+func (f fakeAdmin) Restore(context.Context, controller.Saved) error             { return f.err }
+func (f fakeAdmin) Reset(context.Context, route.Partition, control.Place) error { return f.err }
+func (f fakeAdmin) Retry(context.Context, route.Partition) error                { return f.err }
+func (f fakeAdmin) LimitTopic(context.Context, string, control.Limits) error    { return f.err }
+func (f fakeAdmin) LimitPartition(context.Context, route.Partition, control.Limits) error {
 	return f.err
 }
 
-func (f answeringFleet) RetryDeadLetters(_ context.Context, topic string) (DeadLetters, error) {
+func (f fakeAdmin) RetryDeadLetters(_ context.Context, topic string) (DeadLetters, error) {
 	return DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", PutBack: 3, Refused: 1}, f.err
 }
 
-func (f answeringFleet) DeadLetters(_ context.Context, topic string) ([]DeadLetter, error) {
+func (f fakeAdmin) DeadLetters(_ context.Context, topic string) ([]DeadLetter, error) {
 	return []DeadLetter{{DeadLetterTopic: topic + ".dead-letter", Topic: topic, Offset: 6, Reason: "oversized"}}, f.err
 }
 
-func (f answeringFleet) PauseTopic(context.Context, string, bool) error              { return f.err }
-func (f answeringFleet) PausePartition(context.Context, route.Partition, bool) error { return f.err }
-func (f answeringFleet) Rebalance(context.Context) error                             { return f.err }
-func (answeringFleet) Workers() []FleetWorker {
-	p := route.Partition{Topic: "orders", Partition: 2}
-	return []FleetWorker{{ID: "w1", Live: true, Partitions: []route.Partition{p}, Rates: map[route.Partition]FleetRate{p: {Bytes: 1.5, Messages: 2}}}, {ID: "w2"}}
+func (f fakeAdmin) PauseTopic(context.Context, string, bool) error              { return f.err }
+func (f fakeAdmin) PausePartition(context.Context, route.Partition, bool) error { return f.err }
+func (f fakeAdmin) Rebalance(context.Context) (int, error)                      { return 0, f.err }
+func (fakeAdmin) Loads() []controller.Load {
+	return []controller.Load{
+		{Worker: controller.Worker{ID: "w1", Live: true}, Partitions: []route.Partition{{Topic: "orders"}}, Rate: controller.Rate{Bytes: 1.5, Messages: 2}},
+		{Worker: controller.Worker{ID: "w2"}},
+	}
 }
 
 // dictionary translates offsets of one topic.
@@ -123,9 +126,9 @@ func (d dictionary) TranslateGroup(ctx context.Context, group string) (all []Tra
 }
 
 // leader leads with a fleet.
-type leader struct{ fleet Fleet }
+type leader struct{ fleet Admin }
 
-func (l leader) Fleet() (Fleet, bool)                      { return l.fleet, true }
+func (l leader) Admin() (Admin, bool)                      { return l.fleet, true }
 func (leader) Leader(context.Context) (id, address string) { return "c1", "http://c1:8080" }
 
 // serverOf builds the server of a role with something of everything to show.
@@ -141,10 +144,11 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	switch l, leads := lead.(leader); {
 	case role == "controller":
 		deps.Leadership = lead
+		deps.DeadLetters, _ = l.fleet.(DeadLetterStore)
 	case role == "standalone" && leads:
 		deps.Operator = l.fleet
 	case role == "standalone":
-		deps.Operator = answeringFleet{}
+		deps.Operator = fakeAdmin{}
 	}
 	if role != "controller" {
 		deps.Translator = dictionary{}
@@ -171,7 +175,7 @@ func TestTheDocumentHasEveryRouteOfEachRoleAndNoOther(t *testing.T) {
 				documented = append(documented, pattern)
 			}
 		}
-		require.ElementsMatch(t, documented, serverOf(t, role, leader{answeringFleet{}}, unchanged).mux.patterns, role)
+		require.ElementsMatch(t, documented, serverOf(t, role, leader{fakeAdmin{}}, unchanged).mux.patterns, role)
 	}
 }
 
@@ -262,7 +266,7 @@ func causing(t *testing.T, o operation, status int) request {
 		topic = "nosuch"
 	}
 	r := request{
-		lead: leader{answeringFleet{}}, change: unchanged, body: bodies()[o.method+" "+o.path],
+		lead: leader{fakeAdmin{}}, change: unchanged, body: bodies()[o.method+" "+o.path],
 		path: strings.NewReplacer("{topic}", topic, "{partition}", "2", "{id}", "w1").Replace(o.path) + queries(o.path, status),
 	}
 	switch status {
@@ -277,11 +281,11 @@ func causing(t *testing.T, o operation, status int) request {
 	case http.StatusTemporaryRedirect:
 		r.lead = standby{"http://c1:8080"}
 	case http.StatusNotFound:
-		r.lead = leader{answeringFleet{err: control.ErrNotFound}}
+		r.lead = leader{fakeAdmin{err: control.ErrNotFound}}
 	case http.StatusConflict:
-		r.lead = leader{answeringFleet{err: control.ErrExists}}
+		r.lead = leader{fakeAdmin{err: control.ErrExists}}
 	case http.StatusUnprocessableEntity:
-		r.lead = leader{answeringFleet{err: control.ErrInvalid}}
+		r.lead = leader{fakeAdmin{err: control.ErrInvalid}}
 		if o.method == http.MethodGet && !strings.Contains(r.path, "?") {
 			r.path += "?limit=x"
 		}

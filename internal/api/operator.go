@@ -27,11 +27,10 @@ type Operator interface {
 	PauseTopic(ctx context.Context, topic string, on bool) error
 	// PausePartition stops one partition or lets it go on; repeating is no error.
 	PausePartition(ctx context.Context, p route.Partition, on bool) error
-	// RetryDeadLetters writes the dead letters of a source topic to where they were refused, and returns when that is done.
-	RetryDeadLetters(ctx context.Context, topic string) (DeadLetters, error)
-	// DeadLetters lists those of a source topic that were not put back.
-	DeadLetters(ctx context.Context, topic string) ([]DeadLetter, error)
 }
+
+// mostBody limits the body of a request.
+const mostBody = 1 << 20
 
 // operatorRoutes are the calls about topics and partitions that a mirror in one process answers as well as the leader of a cluster.
 func (s *Server) operatorRoutes(mux *router) {
@@ -51,12 +50,12 @@ func (s *Server) operatorRoutes(mux *router) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			operator := s.deps.Operator
 			if s.deps.Leadership != nil {
-				fleet, ok := s.deps.Leadership.Fleet()
+				admin, ok := s.deps.Leadership.Admin()
 				if !ok {
 					s.toLeader(w, r)
 					return
 				}
-				operator = fleet
+				operator = admin
 			}
 			r.Body = http.MaxBytesReader(w, r.Body, mostBody)
 			handle(w, r, operator)

@@ -61,49 +61,13 @@ func (f *fakeOperator) PausePartition(_ context.Context, p route.Partition, on b
 	return f.note("pause %s %t", p, on)
 }
 
-// ledFleet is a fleet that does what operators ask.
-type ledFleet struct {
-	Fleet
+// noAdmin has the methods that a fakeOperator lacks. The extra level lets those of the fakeOperator take precedence.
+type noAdmin struct{ Admin }
+
+type operatorAdmin struct {
+	noAdmin
 	*fakeOperator
 }
-
-func (l ledFleet) Reset(ctx context.Context, p route.Partition, to control.Place) error {
-	return l.fakeOperator.Reset(ctx, p, to)
-}
-
-func (l ledFleet) RetryDeadLetters(ctx context.Context, topic string) (DeadLetters, error) {
-	return l.fakeOperator.RetryDeadLetters(ctx, topic)
-}
-
-func (l ledFleet) DeadLetters(ctx context.Context, topic string) ([]DeadLetter, error) {
-	return l.fakeOperator.DeadLetters(ctx, topic)
-}
-
-func (l ledFleet) Retry(ctx context.Context, p route.Partition) error {
-	return l.fakeOperator.Retry(ctx, p)
-}
-
-func (l ledFleet) LimitTopic(ctx context.Context, topic string, limits control.Limits) error {
-	return l.fakeOperator.LimitTopic(ctx, topic, limits)
-}
-
-func (l ledFleet) LimitPartition(ctx context.Context, p route.Partition, limits control.Limits) error {
-	return l.fakeOperator.LimitPartition(ctx, p, limits)
-}
-
-func (l ledFleet) PauseTopic(ctx context.Context, topic string, on bool) error {
-	return l.fakeOperator.PauseTopic(ctx, topic, on)
-}
-
-func (l ledFleet) PausePartition(ctx context.Context, p route.Partition, on bool) error {
-	return l.fakeOperator.PausePartition(ctx, p, on)
-}
-
-// led is the leadership of whoever leads for ever.
-type led struct{ fleet Fleet }
-
-func (l led) Fleet() (Fleet, bool)                      { return l.fleet, true }
-func (led) Leader(context.Context) (id, address string) { return "c1", "http://c1" }
 
 // operated is a server of a mirror in one process, or of a leader.
 func operated(t *testing.T, o *fakeOperator, leads bool) *Server {
@@ -116,7 +80,7 @@ func operated(t *testing.T, o *fakeOperator, leads bool) *Server {
 		}}},
 	}
 	if leads {
-		deps.Operator, deps.Leadership = nil, led{ledFleet{fakeOperator: o}}
+		deps.Operator, deps.DeadLetters, deps.Leadership = nil, o, leader{operatorAdmin{fakeOperator: o}}
 	}
 	s, err := New(DefaultConfig(), deps)
 	require.NoError(t, err)

@@ -14,10 +14,10 @@ import (
 // memberWith serves a leading controller that has the token, protects reads, and knows its own address.
 func memberWith(t *testing.T, token string) *recordedPeer {
 	t.Helper()
-	s := serverOf(t, "controller", leader{answeringFleet{}}, func(c *Config, _ *fakeMirror) {
+	s := serverOf(t, "controller", leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) {
 		c.TokenFile, c.ProtectReads = tokenFile(t, token), true
 	})
-	s.deps.Fallback = NewRateLimiter(func(float64) error { return nil })
+	s.deps.Fallback = http.NotFoundHandler()
 	member := newRecordedPeer(t, s)
 	s.deps.Address = member.URL
 	return member

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -82,6 +84,8 @@ type Deps struct {
 	Peers      http.RoundTripper // the way to the leader, see NewPeers; needed beside Leadership
 	// Operator does what people ask of topics and partitions where there is no Leadership; nil: that is refused.
 	Operator Operator
+	// DeadLetters is needed with Leadership.
+	DeadLetters DeadLetterStore
 	// Translator finds source offsets on the target; nil: that is not served.
 	Translator Translator
 	// Session is the one with ZooKeeper in which a worker is a member of its cluster, empty while it is none; it goes with each answer. nil: there
@@ -114,6 +118,9 @@ type Server struct {
 func New(cfg Config, deps Deps) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
+	}
+	if store, ok := deps.Operator.(DeadLetterStore); ok {
+		deps.DeadLetters = store
 	}
 	s := &Server{
 		cfg: cfg, deps: deps, metrics: newMetrics(deps.Registry, deps.Identity), admits: newAdmission(cfg, deps),
@@ -222,13 +229,24 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer pool.Give()
 	}
 	if other {
-		s.deps.Fallback.ServeHTTP(w, r)
+		s.fallback(w, r)
 		s.metrics.count("compatible", counted.status())
 		return
 	}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	s.mux.ServeHTTP(w, r)
 	s.metrics.count(pattern, counted.status())
+}
+
+// fallback serves uReplicator's REST API. Without a leader the handler runs here, and responds 404, 405 or 503.
+func (s *Server) fallback(w http.ResponseWriter, r *http.Request) {
+	if !s.leads() {
+		if _, ok := s.pass.leader(r); ok {
+			s.pass.pass(w, r, 0)
+			return
+		}
+	}
+	s.deps.Fallback.ServeHTTP(w, r)
 }
 
 // native says that a path is the server's own. The root is for browsers; everybody else always found nothing there.
@@ -238,7 +256,7 @@ func native(r *http.Request) bool {
 	case "api", "healthz", "readyz", "metrics", "ui":
 		return true
 	}
-	return r.URL.Path == "/" && preferred(r.Header.Get("Accept")) == "text/html"
+	return r.URL.Path == "/" && PreferredType(r) == "text/html"
 }
 
 // refuse answers a request that no pattern takes. The mux decides between 404 and 405 (and names the methods); the body becomes ours.
@@ -295,4 +313,37 @@ func (c *countingWriter) status() int {
 		return http.StatusOK
 	}
 	return c.code
+}
+
+// PreferredType returns the best known media type of the Accept header (RFC 9110 §12.5.1). The default is JSON.
+func PreferredType(r *http.Request) string {
+	type choice struct {
+		kind string
+		q    float64
+	}
+	var choices []choice
+	for part := range strings.SplitSeq(r.Header.Get("Accept"), ",") {
+		kind, rest, _ := strings.Cut(part, ";")
+		c := choice{kind: strings.ToLower(strings.TrimSpace(kind)), q: 1}
+		for param := range strings.SplitSeq(rest, ";") {
+			if key, value, _ := strings.Cut(strings.TrimSpace(param), "="); key == "q" {
+				if q, err := strconv.ParseFloat(value, 64); err == nil {
+					c.q = q
+				}
+			}
+		}
+		if c.q > 0 {
+			choices = append(choices, c)
+		}
+	}
+	slices.SortStableFunc(choices, func(a, b choice) int { return cmp.Compare(b.q, a.q) })
+	for _, c := range choices {
+		switch c.kind {
+		case "text/html", "text/plain", "application/xml", "application/json":
+			return c.kind
+		case "*/*", "application/*":
+			return "application/json"
+		}
+	}
+	return "application/json"
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"maps"
@@ -18,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -128,7 +128,7 @@ func (f *fakeOperator) Retry(_ context.Context, p route.Partition) error {
 }
 
 // lacking is what a fakeFleet has not.
-type lacking struct{ api.Fleet }
+type lacking struct{ api.Admin }
 
 // fakeFleet is a cluster of workers in memory. What its tests do not need it does not have.
 type fakeFleet struct {
@@ -153,11 +153,14 @@ func (f *fakeFleet) Topics() []string {
 	return slices.Sorted(maps.Keys(f.topics))
 }
 
-func (f *fakeFleet) Topic(name string) (api.FleetTopic, bool) {
+func (f *fakeFleet) Topic(name string) (controller.Topic, controller.Assignment, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n, ok := f.topics[name]
-	return api.FleetTopic{Partitions: n}, ok
+	if !ok {
+		return controller.Topic{}, nil, control.ErrNotFound
+	}
+	return controller.Topic{Partitions: n}, nil, nil
 }
 
 func (f *fakeFleet) Add(_ context.Context, topic string, partitions int32) error {
@@ -203,15 +206,15 @@ func (f *fakeFleet) Delete(_ context.Context, topic string) error {
 	return nil
 }
 
-func (f *fakeFleet) Workers() []api.FleetWorker {
+func (f *fakeFleet) Loads() []controller.Load {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var out []api.FleetWorker
+	var out []controller.Load
 	for _, id := range slices.Sorted(maps.Keys(f.drained)) {
 		p := route.Partition{Topic: "orders", Partition: int32(len(out))}
-		out = append(out, api.FleetWorker{
-			ID: id, Live: true, Draining: f.drained[id], Partitions: []route.Partition{p},
-			Rates: map[route.Partition]api.FleetRate{p: {Bytes: 2e6, Messages: 1500}},
+		out = append(out, controller.Load{
+			Worker: controller.Worker{ID: id, Live: true, Draining: f.drained[id]}, Partitions: []route.Partition{p},
+			Rate: controller.Rate{Bytes: 2e6, Messages: 1500},
 		})
 	}
 	return out
@@ -240,23 +243,16 @@ func (f *fakeFleet) Move(_ context.Context, p route.Partition, worker string) er
 	return nil
 }
 
-// savedFleet is a backup of a fakeFleet.
-type savedFleet struct {
-	Version int               `json:"v"`
-	Topics  []topicPartitions `json:"topics"`
-}
-
-func (f *fakeFleet) Backup() ([]byte, error) {
-	saved := savedFleet{Version: 1}
+func (f *fakeFleet) Save() controller.Saved {
+	saved := controller.Saved{Version: 1}
 	for _, name := range f.Topics() {
-		saved.Topics = append(saved.Topics, topicPartitions{name, f.topics[name]})
+		saved.Topics = append(saved.Topics, controller.SavedTopic{Topic: name, Partitions: f.topics[name]})
 	}
-	return json.Marshal(saved)
+	return saved
 }
 
-func (f *fakeFleet) Restore(_ context.Context, backup []byte) error {
-	var saved savedFleet
-	if err := json.Unmarshal(backup, &saved); err != nil || saved.Version != 1 {
+func (f *fakeFleet) Restore(_ context.Context, saved controller.Saved) error {
+	if saved.Version != 1 {
 		return fmt.Errorf("%w: v: %d: must be 1", control.ErrInvalid, saved.Version)
 	}
 	f.mu.Lock()
@@ -273,7 +269,7 @@ type lead struct {
 	leader string     // its address
 }
 
-func (l lead) Fleet() (api.Fleet, bool)                 { return l.fleet, l.fleet != nil }
+func (l lead) Admin() (api.Admin, bool)                 { return l.fleet, l.fleet != nil }
 func (l lead) Leader(context.Context) (id, addr string) { return "c1", l.leader }
 
 // apiOf builds a real API in a role. Behind it is a leadership, an operator, or nothing.
@@ -298,7 +294,7 @@ func apiAt(t *testing.T, address, role string, behind any, change ...func(*api.C
 	}
 	switch b := behind.(type) {
 	case lead:
-		deps.Leadership = b
+		deps.Leadership, deps.DeadLetters = b, b.fleet
 	case *fakeOperator:
 		b.log, deps.Operator = log, b
 		if b.mirror != nil {

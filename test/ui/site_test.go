@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -25,13 +26,13 @@ import (
 
 // crew is a cluster of workers that is made up: what the API asks of a mirror and of a fleet, in memory. It does at once what it is told.
 type crew struct {
-	api.Fleet // what no call of the page needs
+	api.Admin // what no call of the page needs
 
 	log *events.Log
 
 	mu      sync.Mutex
 	parts   []api.Partition // guarded by mu, as all below
-	workers []api.FleetWorker
+	workers []controller.Load
 }
 
 // Snapshot gives a copy.
@@ -47,18 +48,18 @@ func (*crew) Excluded() []api.Excluded { return nil }
 // WaitCaughtUp does not wait.
 func (*crew) WaitCaughtUp(context.Context, string, int64) (int64, bool, error) { return 0, true, nil }
 
-// Workers counts each worker's partitions.
-func (c *crew) Workers() []api.FleetWorker {
+// Loads counts each worker's partitions.
+func (c *crew) Loads() []controller.Load {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := slices.Clone(c.workers)
 	for i := range out {
-		out[i].Rates = map[route.Partition]api.FleetRate{}
 		for _, p := range c.parts {
 			if p.Worker == out[i].ID {
 				id := route.Partition{Topic: p.Topic, Partition: p.Partition}
 				out[i].Partitions = append(out[i].Partitions, id)
-				out[i].Rates[id] = api.FleetRate{Bytes: p.BytesPerSecond, Messages: p.RecordsPerSecond}
+				out[i].Rate.Bytes += p.BytesPerSecond
+				out[i].Rate.Messages += p.RecordsPerSecond
 			}
 		}
 	}
@@ -152,22 +153,22 @@ func (c *crew) Delete(_ context.Context, topic string) error {
 func (c *crew) Drain(_ context.Context, worker string, on bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	at := slices.IndexFunc(c.workers, func(w api.FleetWorker) bool { return w.ID == worker })
+	at := slices.IndexFunc(c.workers, func(w controller.Load) bool { return w.ID == worker })
 	c.workers[at].Draining = on
 	return nil
 }
 
 // Rebalance tells of it.
-func (c *crew) Rebalance(context.Context) error {
+func (c *crew) Rebalance(context.Context) (int, error) {
 	c.log.Emit(events.Event{Type: events.RebalanceStarted, Severity: events.Info, Message: "2 partitions get another owner"})
-	return nil
+	return 2, nil
 }
 
 // leads is the controller that leads a crew.
 type leads struct{ crew *crew }
 
-// Fleet is the crew.
-func (l leads) Fleet() (api.Fleet, bool) { return l.crew, true }
+// Admin is the crew.
+func (l leads) Admin() (api.Admin, bool) { return l.crew, true }
 
 // Leader is this process.
 func (leads) Leader(context.Context) (id, address string) {
@@ -177,8 +178,8 @@ func (leads) Leader(context.Context) (id, address string) {
 // standby is a controller that knows its leader and nothing else.
 type standby struct{}
 
-// Fleet is the leader's.
-func (standby) Fleet() (api.Fleet, bool) { return nil, false }
+// Admin is the leader's.
+func (standby) Admin() (api.Admin, bool) { return nil, false }
 
 // Leader is somewhere else.
 func (standby) Leader(context.Context) (id, address string) {
@@ -189,7 +190,7 @@ func (standby) Leader(context.Context) (id, address string) {
 func newCrew(topics, partitions int, trouble bool) *crew {
 	c := &crew{}
 	for _, id := range []string{"mirror-1", "mirror-2", "mirror-3"} {
-		c.workers = append(c.workers, api.FleetWorker{ID: id, Live: true})
+		c.workers = append(c.workers, controller.Load{Worker: controller.Worker{ID: id, Live: true}})
 	}
 	for t := range topics {
 		name := fmt.Sprintf("topic-%04d", t)
@@ -242,7 +243,7 @@ func serve(t testing.TB, c *crew, role string, lead api.Leadership, access acces
 	}
 	cfg.ProtectReads = access.protectReads
 	deps := api.Deps{
-		Log: hclog.NewNullLogger(), Mirror: c, Events: c.log, Registry: reg, Leadership: lead,
+		Log: hclog.NewNullLogger(), Mirror: c, Events: c.log, Registry: reg, Leadership: lead, DeadLetters: c,
 		Identity: api.Identity{Role: role, Version: "v1", Worker: "mirror-1", Route: r, Started: time.Now()},
 	}
 	if lead == nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/httpd"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -17,23 +18,30 @@ import (
 
 // postOffice puts the dead letters of the route back, one call at a time. It connects for each: this is rare.
 type postOffice struct {
-	target  endpoint
-	pattern string // of the dead-letter topics' names
-	route   string
-	drops   bool // the route back must know what is put back for this route's, or it copies it to where it came from
-	log     hclog.Logger
-	turn    chan struct{}
+	mirrored func(topic string) error // fails for a topic that is not mirrored
+	target   endpoint
+	pattern  string // of the dead-letter topics' names
+	route    string
+	drops    bool // the route back must know what is put back for this route's, or it copies it to where it came from
+	log      hclog.Logger
+	turn     chan struct{}
 }
 
-func newPostOffice(s *settings, log hclog.Logger) *postOffice {
-	return &postOffice{target: s.target, pattern: s.deadLetter, route: s.route.String(), drops: s.dropsLoops, log: log, turn: make(chan struct{}, 1)}
-}
-
-func (o *postOffice) putBack(ctx context.Context, topic string) (api.DeadLetters, error) {
-	did := api.DeadLetters{Topic: topic, DeadLetterTopic: deadletter.Topic(o.pattern, topic)}
-	if !o.target.known() {
-		return did, fmt.Errorf("%w: the controller was not told where the target is", control.ErrImpossible)
+func newPostOffice(s *settings, c *controller.Controller, log hclog.Logger) *postOffice {
+	mirrored := func(topic string) error {
+		t, err := c.Term()
+		if err != nil {
+			return err
+		}
+		_, _, err = t.Topic(topic)
+		return err
 	}
+	return &postOffice{mirrored: mirrored, target: s.target, pattern: s.deadLetter, route: s.route.String(), drops: s.dropsLoops, log: log, turn: make(chan struct{}, 1)}
+}
+
+// RetryDeadLetters implements api.DeadLetterStore.
+func (o *postOffice) RetryDeadLetters(ctx context.Context, topic string) (api.DeadLetters, error) {
+	did := api.DeadLetters{Topic: topic, DeadLetterTopic: deadletter.Topic(o.pattern, topic)}
 	select {
 	case o.turn <- struct{}{}:
 	default:
@@ -41,20 +49,17 @@ func (o *postOffice) putBack(ctx context.Context, topic string) (api.DeadLetters
 	}
 	defer func() { <-o.turn }()
 	var r deadletter.Result
-	err := o.open(ctx, func(box *deadletter.Box) (err error) {
+	err := o.open(ctx, topic, func(box *deadletter.Box) (err error) {
 		r, err = box.PutBack(ctx, topic, did.DeadLetterTopic)
 		return err
 	})
 	return httpd.DeadLetters(o.log, did, r, err)
 }
 
-// list gives the letters of a source topic that were not put back.
-func (o *postOffice) list(ctx context.Context, topic string) ([]api.DeadLetter, error) {
-	if !o.target.known() {
-		return nil, fmt.Errorf("%w: the controller was not told where the target is", control.ErrImpossible)
-	}
+// DeadLetters implements api.DeadLetterStore.
+func (o *postOffice) DeadLetters(ctx context.Context, topic string) ([]api.DeadLetter, error) {
 	var found []deadletter.Letter
-	err := o.open(ctx, func(box *deadletter.Box) (err error) {
+	err := o.open(ctx, topic, func(box *deadletter.Box) (err error) {
 		found, err = box.List(ctx, topic, deadletter.Topic(o.pattern, topic))
 		return err
 	})
@@ -62,7 +67,13 @@ func (o *postOffice) list(ctx context.Context, topic string) ([]api.DeadLetter, 
 }
 
 // open lets something be done with the route's letters over connections of its own.
-func (o *postOffice) open(ctx context.Context, do func(*deadletter.Box) error) error {
+func (o *postOffice) open(ctx context.Context, topic string, do func(*deadletter.Box) error) error {
+	if err := o.mirrored(topic); err != nil {
+		return err
+	}
+	if !o.target.known() {
+		return fmt.Errorf("%w: the target cluster is not configured on the controller", control.ErrImpossible)
+	}
 	cfg, err := o.target.config(ctx)
 	if err != nil {
 		return err

@@ -21,13 +21,19 @@ func TestLettersOfATwoWayRouteStayWhereTheirIDCannotBeClaimed(t *testing.T) {
 	f := config.Default()
 	f.Route.Target.Bootstrap = k.ListenAddrs()
 	s := settings{route: f.RouteName(), target: endpoint{cluster: f.Route.Target}, deadLetter: f.Route.DeadLetter.Topic}
-	_, err = newPostOffice(&s, hclog.NewNullLogger()).putBack(t.Context(), "orders")
+	retry := func() error {
+		office := newPostOffice(&s, nil, hclog.NewNullLogger())
+		office.mirrored = func(string) error { return nil }
+		_, err := office.RetryDeadLetters(t.Context(), "orders")
+		return err
+	}
+	err = retry()
 	require.NoError(t, err)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(k.ListenAddrs()...))
 	require.NoError(t, err)
 	defer cl.Close()
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders.dead-letter"}).FirstErr())
 	s.dropsLoops = true
-	_, err = newPostOffice(&s, hclog.NewNullLogger()).putBack(t.Context(), "orders")
+	err = retry()
 	require.ErrorContains(t, err, loops.ErrUnannounced.Error())
 }

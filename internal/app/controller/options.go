@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
@@ -166,9 +165,8 @@ func fromValues(v *legacyflags.Values) (settings, error) {
 		faults = append(faults, err)
 	}
 	faults = append(faults, optionClusters(v, &s), optionZooKeeperSecurity(v, &s), optionBackup(v, &s))
-	s.compat = api.CompatConfig{
-		Cluster: v.String("helixClusterName"), WorkerCapacity: optionCapacity(v, s.source, s.target), DedicatedRatio: v.Float("maxDedicatedLaggingInstancesRatio"),
-	}
+	s.compat.Cluster, s.compat.WorkerCapacity = v.String("helixClusterName"), optionCapacity(v, s.source, s.target)
+	s.compat.DedicatedRatio = v.Float("maxDedicatedLaggingInstancesRatio")
 	if port := v.Int("c3Port"); port > 0 {
 		s.chaperone = net.JoinHostPort(v.String("c3Host"), strconv.Itoa(port))
 	}
@@ -273,9 +271,9 @@ func optionClusters(v *legacyflags.Values, s *settings) error {
 	s.source = read("source", "srcBootstrapServers", "srcKafkaZkPath")
 	s.target = read("target", "destBootstrapServers", "destKafkaZkPath")
 	s.route = route.Route{Source: s.source.cluster.Name, Target: s.target.cluster.Name, ID: "1"}
-	s.compares = v.Bool("enableSrcKafkaValidation") || v.Bool("enableAutoWhitelist")
+	s.compat.UseSource = v.Bool("enableSrcKafkaValidation") || v.Bool("enableAutoWhitelist")
 	var faults []error
-	if s.compares && !s.source.known() {
+	if s.compat.UseSource && !s.source.known() {
 		faults = append(faults, fault("srcKafkaZkPath", "", "is required to compare with the source or to find topics; srcBootstrapServers does as well"))
 	}
 	if v.Bool("enableAutoWhitelist") && !s.target.known() {

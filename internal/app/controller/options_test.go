@@ -89,7 +89,7 @@ func TestOldOptionsKeepTheirDefaults(t *testing.T) {
 	require.Equal(t, 10*time.Minute, c.Discovery.Interval)
 	require.Equal(t, 2*time.Minute, c.Discovery.First)
 	require.Nil(t, c.Discovery.Refuse)
-	require.False(t, s.compares)
+	require.False(t, s.compat.UseSource)
 	require.Equal(t, defaultBackupDir, c.Backup.Dir)
 	require.Equal(t, "env-mirrors", c.Backup.Name)
 	require.Empty(t, s.positions.Address, "without a group nothing is measured")
@@ -116,7 +116,7 @@ func TestOldOptionsMeanWhatTheyMeant(t *testing.T) {
 	require.Empty(t, d.Refuse("orders"))
 	require.NotEmpty(t, d.Refuse("tmp.orders"))
 	require.NotEmpty(t, d.Refuse("__consumer_offsets"))
-	require.True(t, s.compares)
+	require.True(t, s.compat.UseSource)
 	require.Equal(t, "localhost:80", s.chaperone)
 	warnings := strings.Join(s.warnings, "\n")
 	for _, text := range []string{"-backUpToGit", "-numOffsetThread", "-offsetRefreshIntervalInSec"} {

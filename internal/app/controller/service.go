@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
 	"github.com/causeway-mirror/causeway/internal/app/httpd"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -127,15 +128,14 @@ func (v *service) assemble(ctx context.Context) error {
 		shown = v.happened
 	}
 	v.view = &view{controller: v.controller, workers: workers, mapped: s.mapped}
-	lead := &leadership{controller: v.controller, workers: workers, office: newPostOffice(s, v.log.Named("letters")), compares: s.compares, interval: s.controller.Lag.Interval}
-	if v.positions == nil || !s.source.known() {
-		lead.interval = 0
+	if interval := s.controller.Lag.Interval; interval > 0 && deps.Positions != nil && deps.Source != nil {
+		s.compat.MaxLagAge = max(2*interval, askTimeout)
 	}
-	s.compat.Advertise, s.compat.Peers = s.coordination.Name, v.peers
 	v.server, err = api.New(httpd.Config(s.server), api.Deps{
-		Log: v.log.Named("api"), Mirror: v.view, Events: shown, Registry: registry, Leadership: lead, Peers: v.peers,
-		Fallback: api.NewCompat(s.compat, lead, v.log.Named("api")), Address: v.address(),
-		Identity: api.Identity{Role: "controller", Version: program.Version(), Revision: program.Revision(), Worker: s.coordination.Name, Route: s.route, Started: time.Now()},
+		Log: v.log.Named("api"), Mirror: v.view, Events: shown, Registry: registry, Leadership: api.Lead(v.controller), Peers: v.peers,
+		Fallback: ureplicator.NewController(s.compat, v.controller.Term, v.log.Named("api")), Address: v.address(),
+		DeadLetters: newPostOffice(s, v.controller, v.log.Named("letters")),
+		Identity:    api.Identity{Role: "controller", Version: program.Version(), Revision: program.Revision(), Worker: s.coordination.Name, Route: s.route, Started: time.Now()},
 	})
 	return err
 }

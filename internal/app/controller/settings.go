@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/graphite"
@@ -37,8 +37,7 @@ type settings struct {
 	controller     controller.Config
 	positions      zk.Config // without an address lag is not measured
 	trees          config.ZooKeeperTrees
-	compat         api.CompatConfig
-	compares       bool // the old REST knows the source
+	compat         ureplicator.Config
 	chaperone      string
 	graphite       graphite.Config // without an address nothing is reported
 	log            config.Log
@@ -103,7 +102,7 @@ func fromNative(path string) (settings, error) {
 	s := settings{
 		server: f.Server, route: f.RouteName(), dropsLoops: f.Route.Loops == config.LoopsDrop,
 		source: endpoint{cluster: f.Route.Source}, target: endpoint{cluster: f.Route.Target},
-		deadLetter: f.Route.DeadLetter.Topic, committed: f.Route.Isolation != "read_uncommitted", controller: c, positions: zk.DefaultConfig(), compares: true, log: f.Log,
+		deadLetter: f.Route.DeadLetter.Topic, committed: f.Route.Isolation != "read_uncommitted", controller: c, positions: zk.DefaultConfig(), log: f.Log,
 		coordination: helix.DefaultControllerConfig(),
 	}
 	s.coordination.Name, s.coordination.ZooKeeper = f.ControllerID("controller"), f.Coordination.ZooKeeper
@@ -111,7 +110,7 @@ func fromNative(path string) (settings, error) {
 	s.controller.Replicas = f.Replicas // also where it is 1 for all: what was written before may have standbys
 	s.coordination.Overlap = r.Handover == config.HandoverOverlap
 	s.positions.Address, s.positions.Group = f.OffsetsZooKeeper(), f.Group()
-	s.compat = api.CompatConfig{Cluster: f.Coordination.Cluster, WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio}
+	s.compat = ureplicator.Config{Cluster: f.Coordination.Cluster, WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
 	return s, config.Prefixed(errors.Join(s.name(&f), s.secureZooKeeper(&f), s.validate()), path+": ")
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
 	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/httpd"
 	"github.com/causeway-mirror/causeway/internal/app/program"
@@ -183,7 +184,7 @@ func (v *service) assemble(h *handler.Handler) error {
 // fallback is uReplicator's own REST of a worker.
 func (v *service) fallback() http.Handler {
 	limits := v.settings.Route.Limits
-	return api.NewRateLimiter(func(recordsPerSecond float64) error {
+	return ureplicator.NewRateLimiter(func(recordsPerSecond float64) error {
 		if !v.settings.rateable {
 			return errNoLimiter
 		}

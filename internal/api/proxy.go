@@ -56,9 +56,6 @@ func newForwarder(name string, lead Leadership, peers http.RoundTripper, log hcl
 	return &forwarder{name: name, lead: lead, refuse: refuse, proxy: proxy, log: log}
 }
 
-// ServeHTTP passes a call on that does not wait for anything.
-func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) { f.pass(w, r, 0) }
-
 // pass passes a call on whose answer may wait for so long.
 func (f *forwarder) pass(w http.ResponseWriter, r *http.Request, wait time.Duration) {
 	target, ok := f.leader(r)
@@ -86,7 +83,3 @@ func (f *forwarder) leader(r *http.Request) (*url.URL, bool) {
 
 // targetKey is the context's key for the leader's base URL.
 type targetKey struct{}
-
-func noLeader(w http.ResponseWriter) {
-	compatText(w, http.StatusServiceUnavailable, "No controller leads the cluster at the moment\n")
-}

@@ -11,9 +11,61 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
+
+// Admin runs admin commands. *controller.Term implements it and documents the methods. A new command needs a method of
+// Term, a line in one of these interfaces, and a handler in adminRoutes. Errors have the kinds of package control.
+type Admin interface {
+	TopicAdmin
+	Operator
+	WorkerAdmin
+	Save() controller.Saved
+	Restore(ctx context.Context, saved controller.Saved) error
+}
+
+// TopicAdmin changes which topics are mirrored.
+type TopicAdmin interface {
+	Topic(name string) (controller.Topic, controller.Assignment, error)
+	InSource(ctx context.Context, topic string) (partitions int32, err error)
+	Add(ctx context.Context, topic string, partitions int32) error
+	AddFromSource(ctx context.Context, topic string) (partitions int32, err error)
+	Expand(ctx context.Context, topic string, partitions int32) error
+	Delete(ctx context.Context, topic string) error
+}
+
+// WorkerAdmin changes which worker mirrors which partition.
+type WorkerAdmin interface {
+	Loads() []controller.Load
+	Drain(ctx context.Context, worker string, on bool) error
+	Move(ctx context.Context, p route.Partition, worker string) error
+	Rebalance(ctx context.Context) (moved int, err error)
+}
+
+// Leadership tells a controller's API whether to serve a request or to forward it.
+type Leadership interface {
+	// Admin returns false unless this process is the leader.
+	Admin() (Admin, bool)
+	// Leader returns the leader's ID and the base URL of its API. Each is empty if it is unknown.
+	Leader(ctx context.Context) (id, address string)
+}
+
+// Lead returns the Leadership of a controller.
+func Lead(c *controller.Controller) Leadership { return leadership{c} }
+
+type leadership struct{ controller *controller.Controller }
+
+func (l leadership) Admin() (Admin, bool) {
+	term, err := l.controller.Term()
+	return term, err == nil
+}
+
+func (l leadership) Leader(ctx context.Context) (id, address string) {
+	leader, _ := l.controller.Leader(ctx) // Mirror.Snapshot reports the error
+	return leader.ID, leader.Address
+}
 
 // Worker is a worker as the native API shows it. What nobody has measured is not counted in its rates.
 type Worker struct {
@@ -34,9 +86,9 @@ const (
 	WorkerGone     = "gone"
 )
 
-// workerOf shows a worker of the fleet.
-func workerOf(w FleetWorker) Worker {
-	out := Worker{ID: w.ID, State: WorkerActive, Partitions: len(w.Partitions)}
+// workerOf shows a worker of the cluster.
+func workerOf(w controller.Load) Worker {
+	out := Worker{ID: w.ID, State: WorkerActive, Partitions: len(w.Partitions), RecordsPerSecond: w.Rate.Messages, BytesPerSecond: w.Rate.Bytes}
 	switch {
 	case !w.Live:
 		out.State = WorkerGone
@@ -49,10 +101,6 @@ func workerOf(w FleetWorker) Worker {
 	}
 	if w.Silent > 0 {
 		out.Reason = "it has not answered for " + w.Silent.String()
-	}
-	for _, rate := range w.Rates {
-		out.RecordsPerSecond += rate.Messages
-		out.BytesPerSecond += rate.Bytes
 	}
 	return out
 }
@@ -71,9 +119,9 @@ func workerLister() lister[Worker] {
 	}
 }
 
-// fleetRoutes are the calls that only the leader of a cluster can answer.
-func (s *Server) fleetRoutes(mux *router) {
-	for pattern, handle := range map[string]func(http.ResponseWriter, *http.Request, Fleet){
+// adminRoutes are the calls that only the leader of a cluster can answer.
+func (s *Server) adminRoutes(mux *router) {
+	for pattern, handle := range map[string]func(http.ResponseWriter, *http.Request, Admin){
 		"GET /api/v1/workers":                                     listWorkers,
 		"POST /api/v1/workers/{id}/drain":                         drainWorker(true),
 		"POST /api/v1/workers/{id}/enable":                        drainWorker(false),
@@ -86,13 +134,13 @@ func (s *Server) fleetRoutes(mux *router) {
 		"POST /api/v1/restore":                                    restore,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			fleet, ok := s.deps.Leadership.Fleet()
+			admin, ok := s.deps.Leadership.Admin()
 			if !ok {
 				s.toLeader(w, r)
 				return
 			}
 			r.Body = http.MaxBytesReader(w, r.Body, mostBackup)
-			handle(w, r, fleet)
+			handle(w, r, admin)
 		})
 	}
 }
@@ -106,7 +154,7 @@ func (s *Server) onLeader(handle http.HandlerFunc) http.HandlerFunc {
 		return handle
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
-		if _, ok := s.deps.Leadership.Fleet(); ok {
+		if _, ok := s.deps.Leadership.Admin(); ok {
 			handle(w, r)
 			return
 		}
@@ -155,7 +203,7 @@ func (s *Server) waits(r *http.Request) time.Duration {
 	return wait
 }
 
-// refuseWrite answers an error of the fleet. The code says of what kind it is, and the message what is the matter.
+// refuseWrite answers an error of the controller. The code says of what kind it is, and the message what is the matter.
 func refuseWrite(w http.ResponseWriter, err error) {
 	for _, kind := range []struct {
 		of   error
@@ -200,8 +248,8 @@ func read(w http.ResponseWriter, r *http.Request, into any) bool {
 	return err == nil
 }
 
-func listWorkers(w http.ResponseWriter, r *http.Request, fleet Fleet) {
-	all := fleet.Workers()
+func listWorkers(w http.ResponseWriter, r *http.Request, admin Admin) {
+	all := admin.Loads()
 	out := make([]Worker, 0, len(all))
 	for _, one := range all {
 		out = append(out, workerOf(one))
@@ -209,14 +257,15 @@ func listWorkers(w http.ResponseWriter, r *http.Request, fleet Fleet) {
 	answerList(w, r, workerLister(), out)
 }
 
-func drainWorker(on bool) func(http.ResponseWriter, *http.Request, Fleet) {
-	return func(w http.ResponseWriter, r *http.Request, fleet Fleet) {
-		done(w, http.StatusAccepted, nil, fleet.Drain(r.Context(), r.PathValue("id"), on))
+func drainWorker(on bool) func(http.ResponseWriter, *http.Request, Admin) {
+	return func(w http.ResponseWriter, r *http.Request, admin Admin) {
+		done(w, http.StatusAccepted, nil, admin.Drain(r.Context(), r.PathValue("id"), on))
 	}
 }
 
-func rebalance(w http.ResponseWriter, r *http.Request, fleet Fleet) {
-	done(w, http.StatusAccepted, nil, fleet.Rebalance(r.Context()))
+func rebalance(w http.ResponseWriter, r *http.Request, admin Admin) {
+	_, err := admin.Rebalance(r.Context())
+	done(w, http.StatusAccepted, nil, err)
 }
 
 // newTopic is the body of POST /api/v1/topics. Without partitions it gets as many as the source has.
@@ -225,7 +274,7 @@ type newTopic struct {
 	Partitions int32  `json:"partitions,omitempty"`
 }
 
-func addTopic(w http.ResponseWriter, r *http.Request, fleet Fleet) {
+func addTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	var body newTopic
 	if !read(w, r, &body) {
 		return
@@ -237,18 +286,18 @@ func addTopic(w http.ResponseWriter, r *http.Request, fleet Fleet) {
 	case body.Partitions < 0:
 		err = fmt.Errorf("%w: partitions: %d: must be at least 1", control.ErrInvalid, body.Partitions)
 	case body.Partitions == 0:
-		body.Partitions, err = fleet.AddFromSource(r.Context(), body.Topic)
+		body.Partitions, err = admin.AddFromSource(r.Context(), body.Topic)
 	default:
-		if err = beyondSource(r.Context(), fleet, body.Topic, body.Partitions); err == nil {
-			err = fleet.Add(r.Context(), body.Topic, body.Partitions)
+		if err = beyondSource(r.Context(), admin, body.Topic, body.Partitions); err == nil {
+			err = admin.Add(r.Context(), body.Topic, body.Partitions)
 		}
 	}
 	done(w, http.StatusCreated, body, err)
 }
 
 // beyondSource refuses partitions that the source does not have, where that is known: they could not be mirrored, and topics do not shrink.
-func beyondSource(ctx context.Context, fleet Fleet, topic string, partitions int32) error {
-	n, err := fleet.InSource(ctx, topic)
+func beyondSource(ctx context.Context, admin Admin, topic string, partitions int32) error {
+	n, err := admin.InSource(ctx, topic)
 	switch {
 	case errors.Is(err, control.ErrNoSource), errors.Is(err, control.ErrAbsent):
 		return nil
@@ -260,27 +309,26 @@ func beyondSource(ctx context.Context, fleet Fleet, topic string, partitions int
 	return nil
 }
 
-func removeTopic(w http.ResponseWriter, r *http.Request, fleet Fleet) {
-	done(w, http.StatusNoContent, nil, fleet.Delete(r.Context(), r.PathValue("topic")))
+func removeTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
+	done(w, http.StatusNoContent, nil, admin.Delete(r.Context(), r.PathValue("topic")))
 }
 
-func expandTopic(w http.ResponseWriter, r *http.Request, fleet Fleet) {
+func expandTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	var body struct {
 		Partitions int32 `json:"partitions"`
 	}
 	if !read(w, r, &body) {
 		return
 	}
-	topic, ok := fleet.Topic(r.PathValue("topic"))
-	var err error
+	topic, _, err := admin.Topic(r.PathValue("topic"))
 	switch {
-	case !ok:
+	case err != nil:
 		err = fmt.Errorf("%w: topic %q is not mirrored", control.ErrNotFound, r.PathValue("topic"))
 	case body.Partitions < topic.Partitions:
 		err = fmt.Errorf("%w: partitions: %d: it has %d, and topics do not shrink", control.ErrInvalid, body.Partitions, topic.Partitions)
 	default:
-		if err = beyondSource(r.Context(), fleet, r.PathValue("topic"), body.Partitions); err == nil {
-			err = fleet.Expand(r.Context(), r.PathValue("topic"), body.Partitions)
+		if err = beyondSource(r.Context(), admin, r.PathValue("topic"), body.Partitions); err == nil {
+			err = admin.Expand(r.Context(), r.PathValue("topic"), body.Partitions)
 		}
 	}
 	done(w, http.StatusAccepted, nil, err)
@@ -295,7 +343,7 @@ func partitionOf(r *http.Request) (route.Partition, error) {
 	return route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)}, nil
 }
 
-func movePartition(w http.ResponseWriter, r *http.Request, fleet Fleet) {
+func movePartition(w http.ResponseWriter, r *http.Request, admin Admin) {
 	var body struct {
 		Worker *string `json:"worker"`
 	}
@@ -308,19 +356,24 @@ func movePartition(w http.ResponseWriter, r *http.Request, fleet Fleet) {
 	case body.Worker == nil:
 		err = fmt.Errorf("%w: worker is missing; an empty one frees the partition", control.ErrInvalid)
 	default:
-		err = fleet.Move(r.Context(), p, *body.Worker)
+		err = admin.Move(r.Context(), p, *body.Worker)
 	}
 	done(w, http.StatusAccepted, nil, err)
 }
 
-func backup(w http.ResponseWriter, _ *http.Request, fleet Fleet) {
-	text, err := fleet.Backup()
-	done(w, http.StatusOK, json.RawMessage(text), err)
+func backup(w http.ResponseWriter, _ *http.Request, admin Admin) {
+	answer(w, http.StatusOK, admin.Save())
 }
 
-func restore(w http.ResponseWriter, r *http.Request, fleet Fleet) {
+func restore(w http.ResponseWriter, r *http.Request, admin Admin) {
 	var body json.RawMessage
-	if read(w, r, &body) {
-		done(w, http.StatusAccepted, nil, fleet.Restore(r.Context(), body))
+	if !read(w, r, &body) {
+		return
 	}
+	var saved controller.Saved
+	if err := json.Unmarshal(body, &saved); err != nil { // unlike read, it accepts the fields of a newer release
+		refuseWrite(w, fmt.Errorf("%w: the body is not a backup: %w", control.ErrInvalid, err))
+		return
+	}
+	done(w, http.StatusAccepted, nil, admin.Restore(r.Context(), saved))
 }

@@ -1,4 +1,4 @@
-package api
+package ureplicator
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -17,21 +18,21 @@ const (
 	unmeasuredMessages = 1.0
 )
 
-// compatRate is a partition's rate as the answers show it.
-func compatRate(w FleetWorker, p route.Partition) FleetRate {
-	if rate, ok := w.Rates[p]; ok {
+// rateOf is a partition's rate as the answers show it.
+func rateOf(t *controller.Term, w controller.Load, p route.Partition) controller.Rate {
+	if rate, ok := t.Rate(p); ok && w.Silent == 0 {
 		return rate
 	}
-	return FleetRate{Bytes: unmeasuredBytes, Messages: unmeasuredMessages}
+	return controller.Rate{Bytes: unmeasuredBytes, Messages: unmeasuredMessages}
 }
 
 // serving says that a worker is there for work.
-func serving(w FleetWorker) bool { return w.Live && !w.Draining && !w.Standby }
+func serving(w controller.Load) bool { return w.Live && !w.Draining && !w.Standby }
 
-func (*Compat) getInstances(w http.ResponseWriter, call compatCall) {
+func (*Controller) getInstances(w http.ResponseWriter, call request) {
 	only := call.arg(0)
 	all, draining, instances := []string{}, []string{}, map[string][]string{}
-	for _, worker := range call.fleet.Workers() {
+	for _, worker := range call.term.Loads() {
 		if worker.Live {
 			all = append(all, worker.ID)
 		}
@@ -44,51 +45,51 @@ func (*Compat) getInstances(w http.ResponseWriter, call compatCall) {
 		list := make([]string, 0, len(worker.Partitions)+1)
 		total := 0.0
 		for _, p := range worker.Partitions {
-			rate := compatRate(worker, p)
+			rate := rateOf(call.term, worker, p)
 			total += rate.Bytes
 			list = append(list, fmt.Sprintf("%s.%d:%.0f", p.Topic, p.Partition, rate.Bytes))
 		}
 		instances[worker.ID] = append(list, fmt.Sprintf("TOTALWORKLOAD.%d:%.0f", len(worker.Partitions), total))
 	}
-	compatJSON(w, map[string]any{"instances": instances, "blacklisted": draining, "allInstances": all})
+	writeJSON(w, map[string]any{"instances": instances, "blacklisted": draining, "allInstances": all})
 }
 
-func (c *Compat) postInstance(w http.ResponseWriter, call compatCall) {
+func (c *Controller) postInstance(w http.ResponseWriter, call request) {
 	worker := call.arg(0)
 	if worker == "" {
-		switch err := call.fleet.Rebalance(call.Context()); {
+		switch _, err := call.term.Rebalance(call.Context()); {
 		case errors.Is(err, control.ErrNotLeader):
 			noLeader(w)
 			return
 		case err != nil:
 			c.log.Warn("a rebalance that was asked for failed", "error", err)
-			compatText(w, http.StatusOK, "Skipped rebalancing cluster\n")
+			writeText(w, http.StatusOK, "Skipped rebalancing cluster\n")
 			return
 		}
-		compatText(w, http.StatusOK, "Cluster is rebalanced\n")
+		writeText(w, http.StatusOK, "Cluster is rebalanced\n")
 		return
 	}
-	if err := call.fleet.Drain(call.Context(), worker, false); err != nil {
-		compatFailed(w, err, "Failed to whitelist instance %s, with exception: %s", worker, c.workerFault(worker, err))
+	if err := call.term.Drain(call.Context(), worker, false); err != nil {
+		writeFailure(w, err, "Failed to whitelist instance %s, with exception: %s", worker, c.workerError(worker, err))
 		return
 	}
-	compatText(w, http.StatusOK, "Instance %s is whitelisted", worker)
+	writeText(w, http.StatusOK, "Instance %s is whitelisted", worker)
 }
 
-func (c *Compat) deleteInstance(w http.ResponseWriter, call compatCall) {
+func (c *Controller) deleteInstance(w http.ResponseWriter, call request) {
 	worker := call.arg(0)
 	if worker == "" {
-		compatText(w, http.StatusOK, "Instance name is required to blacklist")
+		writeText(w, http.StatusOK, "Instance name is required to blacklist")
 		return
 	}
-	if err := call.fleet.Drain(call.Context(), worker, true); err != nil {
-		compatFailed(w, err, "Failed to blacklist instance %s, with exception: %s", worker, c.workerFault(worker, err))
+	if err := call.term.Drain(call.Context(), worker, true); err != nil {
+		writeFailure(w, err, "Failed to blacklist instance %s, with exception: %s", worker, c.workerError(worker, err))
 		return
 	}
-	compatText(w, http.StatusOK, "Instance %s is blacklisted", worker)
+	writeText(w, http.StatusOK, "Instance %s is blacklisted", worker)
 }
 
-func (c *Compat) workerFault(worker string, err error) string {
+func (c *Controller) workerError(worker string, err error) string {
 	if errors.Is(err, control.ErrNotFound) {
 		return fmt.Sprintf("cluster %s instance %s is not setup yet", c.cfg.Cluster, worker)
 	}
@@ -96,35 +97,35 @@ func (c *Compat) workerFault(worker string, err error) string {
 }
 
 // noOption answers what is no option of /admin.
-func noOption(w http.ResponseWriter) { compatJSON(w, map[string]any{"opt": "No valid input!"}) }
+func noOption(w http.ResponseWriter) { writeJSON(w, map[string]any{"opt": "No valid input!"}) }
 
-func (c *Compat) getAdmin(w http.ResponseWriter, call compatCall) {
+func (c *Controller) getAdmin(w http.ResponseWriter, call request) {
 	switch strings.ToLower(call.arg(0)) {
 	case "autobalancing_status":
-		compatJSON(w, map[string]any{"auto_balancing": call.fleet.Balancing()})
+		writeJSON(w, map[string]any{"auto_balancing": call.term.Balancing()})
 	case "workloadinfo":
-		compatJSON(w, c.workload(call.fleet))
+		writeJSON(w, c.workload(call.term))
 	default:
 		noOption(w)
 	}
 }
 
-func (*Compat) postAdmin(w http.ResponseWriter, call compatCall) {
+func (*Controller) postAdmin(w http.ResponseWriter, call request) {
 	opt := strings.ToLower(call.arg(0))
 	on := opt == "enable_autobalancing"
 	if !on && opt != "disable_autobalancing" {
 		noOption(w)
 		return
 	}
-	switch err := call.fleet.SetBalancing(call.Context(), on); {
+	switch err := call.term.SetBalancing(call.Context(), on); {
 	case errors.Is(err, control.ErrNotLeader):
 		noLeader(w)
 		return
 	case err != nil:
-		compatError(w, call.Request, http.StatusInternalServerError)
+		writeStatus(w, call.Request, http.StatusInternalServerError)
 		return
 	}
-	compatJSON(w, map[string]any{"opt": opt, "auto_balancing": call.fleet.Balancing()})
+	writeJSON(w, map[string]any{"opt": opt, "auto_balancing": call.term.Balancing()})
 }
 
 // load is a sum of rates.
@@ -133,7 +134,7 @@ type load struct {
 	partitions      int
 }
 
-func (l *load) add(r FleetRate) {
+func (l *load) add(r controller.Rate) {
 	l.bytes += r.Bytes
 	l.messages += r.Messages
 	l.partitions++
@@ -152,21 +153,21 @@ func (l *load) body() map[string]any {
 }
 
 // workload is the load by worker, and how many workers it would take.
-func (c *Compat) workload(fleet Fleet) map[string]any {
+func (c *Controller) workload(term *controller.Term) map[string]any {
 	var total load
 	workers := []map[string]any{}
 	lagging := 0
-	for _, worker := range fleet.Workers() {
+	for _, worker := range term.Loads() {
 		if !serving(worker) || len(worker.Partitions) == 0 {
 			continue
 		}
 		var own load
 		late := []map[string]any{}
 		for _, p := range worker.Partitions {
-			rate := compatRate(worker, p)
+			rate := rateOf(term, worker, p)
 			own.add(rate)
 			total.add(rate)
-			if lag, ok := fleet.Lag(p); ok && lag.Lagging {
+			if lag, ok := term.Lagging(p); ok {
 				one := lagBody(lag)
 				one["topicName"], one["partitionId"] = p.Topic, p.Partition
 				late = append(late, one)
@@ -185,7 +186,7 @@ func (c *Compat) workload(fleet Fleet) map[string]any {
 	}
 	expected += max(0, lagging-int(float64(len(workers))*c.cfg.DedicatedRatio))
 	return map[string]any{
-		"autoBalancingEnabled": fleet.Balancing(), "numOfExpectedWorkers": expected, "numOfLaggingWorkers": lagging, "topicWorkload": total.body(),
+		"autoBalancingEnabled": term.Balancing(), "numOfExpectedWorkers": expected, "numOfLaggingWorkers": lagging, "topicWorkload": total.body(),
 		"workerInstances": workers,
 	}
 }

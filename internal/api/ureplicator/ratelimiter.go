@@ -1,4 +1,4 @@
-package api
+package ureplicator
 
 import (
 	"errors"
@@ -16,10 +16,10 @@ func NewRateLimiter(set func(recordsPerSecond float64) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path != "/ratelimiter":
-			compatError(w, r, http.StatusNotFound)
+			writeStatus(w, r, http.StatusNotFound)
 		case r.Method != http.MethodPut:
 			w.Header().Set("Allow", http.MethodPut)
-			compatError(w, r, http.StatusMethodNotAllowed)
+			writeStatus(w, r, http.StatusMethodNotAllowed)
 		default:
 			limitRate(w, r.URL.Query().Get("messagerate"), set)
 		}
@@ -28,7 +28,7 @@ func NewRateLimiter(set func(recordsPerSecond float64) error) http.Handler {
 
 func limitRate(w http.ResponseWriter, text string, set func(float64) error) {
 	if text == "" {
-		compatText(w, http.StatusBadRequest, "Failed to add new rate limit due to missing parameter messagerate\n")
+		writeText(w, http.StatusBadRequest, "Failed to add new rate limit due to missing parameter messagerate\n")
 		return
 	}
 	rate, err := strconv.ParseFloat(text, 64)
@@ -39,8 +39,8 @@ func limitRate(w http.ResponseWriter, text string, set func(float64) error) {
 		err = set(rate)
 	}
 	if err != nil {
-		compatText(w, http.StatusBadRequest, "Failed to add new topic, with exception: %s\n", err)
+		writeText(w, http.StatusBadRequest, "Failed to add new topic, with exception: %s\n", err)
 		return
 	}
-	compatText(w, http.StatusOK, "Successfully set rate: %s\n", text) // as it was typed
+	writeText(w, http.StatusOK, "Successfully set rate: %s\n", text) // as it was typed
 }

@@ -1,0 +1,309 @@
+package ureplicator
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+func (*Controller) getTopics(w http.ResponseWriter, call request) {
+	name := call.arg(0)
+	if name == "" {
+		topics := call.term.Topics()
+		if len(topics) == 0 {
+			writeText(w, http.StatusOK, "No topic is added in MirrorMaker Controller!")
+			return
+		}
+		writeText(w, http.StatusOK, "Current serving topics: [%s]", strings.Join(topics, ", "))
+		return
+	}
+	topic, view, err := call.term.Topic(name)
+	if err != nil {
+		writeText(w, http.StatusNotFound, "Failed to get ExternalView for topic: %s, it is not existed!", name)
+		return
+	}
+	writeJSON(w, topicView(name, topic.Assigned, view))
+}
+
+// topicView is a topic in the form of GET /topics/{t}.
+func topicView(name string, ideal, external controller.Assignment) map[string]any {
+	type states map[string]string
+	servers, online := map[string]states{}, map[string]int{}
+	for p, workers := range external {
+		for worker, state := range workers {
+			if servers[worker] == nil {
+				servers[worker] = states{}
+				online[worker] = 0
+			}
+			servers[worker][strconv.Itoa(int(p))] = state
+			if state == "ONLINE" {
+				online[worker]++
+			}
+		}
+	}
+	return map[string]any{
+		"topic": name, "idealState": present(ideal), "externalView": present(external),
+		"serverToPartitionMapping": servers, "serverToNumPartitionsMapping": online,
+	}
+}
+
+// present makes a map that is not there an empty one, which JSON shows as {}.
+func present(m map[int32]map[string]string) map[int32]map[string]string {
+	if m == nil {
+		return map[int32]map[string]string{}
+	}
+	return m
+}
+
+// topicBody is what a client asks for. A count may be a number or text.
+type topicBody struct {
+	topic      string
+	partitions int32
+}
+
+// errNoBody: the call brought nothing.
+var errNoBody = errors.New("the request has no body")
+
+// parseTopic reads {"topic":…,"numPartitions":…}.
+func parseTopic(r *http.Request) (topicBody, error) {
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
+		return topicBody{}, fmt.Errorf("read the request: %w", err)
+	}
+	if len(strings.TrimSpace(string(text))) == 0 {
+		return topicBody{}, errNoBody
+	}
+	var fields map[string]any
+	decoder := json.NewDecoder(strings.NewReader(string(text)))
+	decoder.UseNumber()
+	if err = decoder.Decode(&fields); err != nil {
+		return topicBody{}, fmt.Errorf("the body is no JSON object: %w", err)
+	}
+	if _, err = decoder.Token(); !errors.Is(err, io.EOF) {
+		return topicBody{}, errors.New("invalid request body: unexpected data after the JSON value")
+	}
+	for _, name := range []string{"topic", "numPartitions"} {
+		if fields[name] == nil {
+			return topicBody{}, fmt.Errorf("missing field: %s", name)
+		}
+	}
+	n, err := strconv.ParseInt(fmt.Sprint(fields["numPartitions"]), 10, 32)
+	if err != nil {
+		return topicBody{}, fmt.Errorf("numPartitions: %v: must be a whole number", fields["numPartitions"])
+	}
+	return topicBody{topic: fmt.Sprint(fields["topic"]), partitions: int32(n)}, nil
+}
+
+// describe is how answers name what was done.
+func describe(topic string, partitions int32) string {
+	return fmt.Sprintf("{topic: %s, partition: %d, pipeline: null}", topic, partitions)
+}
+
+func (c *Controller) postTopic(w http.ResponseWriter, call request) {
+	body, err := parseTopic(call.Request)
+	switch {
+	case errors.Is(err, errNoBody) && call.arg(0) != "" && c.cfg.UseSource:
+		body.topic = call.arg(0)
+		body.partitions, err = call.term.AddFromSource(call.Context(), body.topic)
+	case err != nil:
+		writeStatus(w, call.Request, http.StatusInternalServerError)
+		return
+	case body.partitions < 0:
+		err = control.ErrInvalid
+	default:
+		err = call.term.Add(call.Context(), body.topic, body.partitions)
+	}
+	switch {
+	case err == nil:
+		writeText(w, http.StatusOK, "Successfully add new topic: %s", describe(body.topic, body.partitions))
+	case errors.Is(err, control.ErrAbsent):
+		const text = "Failed to add new topic: %s, it's not exsited in source kafka cluster!" //nolint:misspell // clients parse it as it is
+		writeText(w, http.StatusBadRequest, text, body.topic)
+	case errors.Is(err, control.ErrExists):
+		writeText(w, http.StatusNotFound, "Failed to add new topic: %s, it is already existed!", body.topic)
+	case errors.Is(err, control.ErrInvalid), errors.Is(err, control.ErrNoSource):
+		writeStatus(w, call.Request, http.StatusInternalServerError)
+	default:
+		writeFailure(w, err, "Failed to add new topic, with exception: %s", err)
+	}
+}
+
+func (*Controller) putTopic(w http.ResponseWriter, call request) {
+	body, err := parseTopic(call.Request)
+	if err == nil {
+		err = call.term.Expand(call.Context(), body.topic, body.partitions)
+	}
+	switch {
+	case err == nil:
+		writeText(w, http.StatusOK, "Successfully expand topic: %s", describe(body.topic, body.partitions))
+	case errors.Is(err, control.ErrNotFound):
+		writeText(w, http.StatusNotFound, "Failed to expand topic, topic: %s is not existed!", body.topic)
+	default:
+		writeFailure(w, err, "Failed to expand topic, with exception: %s", err)
+	}
+}
+
+func (*Controller) deleteTopic(w http.ResponseWriter, call request) {
+	name := call.arg(0)
+	if name == "" {
+		writeText(w, http.StatusNotFound, "Failed to delete not existed topic: null")
+		return
+	}
+	switch err := call.term.Delete(call.Context(), name); {
+	case err == nil:
+		writeText(w, http.StatusOK, "Successfully finished delete topic: %s", name)
+	case errors.Is(err, control.ErrNotFound):
+		writeText(w, http.StatusNotFound, "Failed to delete not existed topic: %s", name)
+	default:
+		writeFailure(w, err, "Failed to delete topic: %s, with exception: %s", name, err)
+	}
+}
+
+func (c *Controller) getHealth(w http.ResponseWriter, call request) {
+	measured, _ := call.term.LagRun()
+	if measured.IsZero() { // the first measurement may not be due yet
+		measured = call.term.Began()
+	}
+	if c.cfg.MaxLagAge == 0 || time.Since(measured) < c.cfg.MaxLagAge {
+		writeText(w, http.StatusOK, "OK\n")
+		return
+	}
+	writeText(w, http.StatusServiceUnavailable, "Unhealthy\n")
+}
+
+func (c *Controller) getValidation(w http.ResponseWriter, call request) {
+	if call.arg(0) == "srcKafka" {
+		d, err := controller.Discrepancy{}, control.ErrNoSource
+		if c.cfg.UseSource {
+			d, err = call.term.Compare(call.Context())
+		}
+		switch {
+		case errors.Is(err, control.ErrNoSource):
+			writeText(w, http.StatusOK, "SrcKafkaValidationManager is not been initialized!")
+		case err != nil:
+			writeFailure(w, err, "Failed to compare with the source kafka cluster, with exception: %s", err)
+		default:
+			writeJSON(w, map[string]any{
+				"numMissingTopics": d.Missing, "numMismatchedTopics": len(d.Mismatched), "numMismatchedTopicPartitions": d.Partitions,
+				"mismatchedTopicPartitions": d.Mismatched,
+			})
+		}
+		return
+	}
+	v := call.term.Validate()
+	writeJSON(w, map[string]any{
+		"numTopics": v.Topics, "numTopicPartitions": v.Partitions, "numOnlineTopicPartitions": v.Online, "numOfflineTopicPartitions": v.Offline,
+		"numErrorTopicPartitions": v.Error, "numErrorTopics": v.ErrorTopics, "IdealState": v.Ideal, "ExternalView": v.External,
+	})
+}
+
+// lagOf returns the latest measurement. For a lagging partition, its Time is the estimate of Term.Lagging.
+func lagOf(t *controller.Term, p route.Partition) (controller.Sample, bool) {
+	if lag, lagging := t.Lagging(p); lagging {
+		return lag, true
+	}
+	return t.Lag(p)
+}
+
+// lagBody is a partition's lag as /offset gives it.
+func lagBody(l controller.Sample) map[string]any {
+	return map[string]any{
+		"latestOffset": l.End, "commitOffset": l.Committed, "timeStamp": l.At.UnixMilli(), "lag": l.Records, "lagTime": int64(l.Time.Seconds()),
+	}
+}
+
+func (*Controller) getOffset(w http.ResponseWriter, call request) {
+	if len(call.args) == 0 {
+		all := map[string]any{}
+		for _, p := range call.term.State().Partitions() {
+			if lag, ok := lagOf(call.term, p); ok {
+				all[p.String()] = lagBody(lag)
+			}
+		}
+		writeJSON(w, all)
+		return
+	}
+	n, err := strconv.ParseInt(call.arg(1), 10, 32)
+	if err != nil {
+		writeStatus(w, call.Request, http.StatusInternalServerError)
+		return
+	}
+	lag, ok := lagOf(call.term, route.Partition{Topic: call.arg(0), Partition: int32(n)})
+	if !ok {
+		const text = "Failed to get offset for topic partition: %s:%d, with exception: it was not measured"
+		writeText(w, http.StatusInternalServerError, text, call.arg(0), n)
+		return
+	}
+	writeJSON(w, lagBody(lag))
+}
+
+func (*Controller) getNoProgress(w http.ResponseWriter, call request) {
+	still := call.term.Still()
+	if len(still) == 0 {
+		writeJSON(w, map[string]any{})
+		return
+	}
+	var topics []map[string]any
+	for _, p := range still {
+		one := map[string]any{"topic": p.Topic, "partition": p.Partition}
+		if topic, view, err := call.term.Topic(p.Topic); err == nil {
+			for worker := range topic.Assigned[p.Partition] {
+				one["idealWorker"] = worker
+			}
+			for worker := range view[p.Partition] {
+				one["actualWorker"] = worker
+			}
+		}
+		topics = append(topics, one)
+	}
+	writeJSON(w, map[string]any{"topics": topics})
+}
+
+func (*Controller) getBlacklist(w http.ResponseWriter, call request) {
+	list := []map[string]any{}
+	for _, p := range call.term.Off() {
+		list = append(list, map[string]any{"topic": p.Topic, "partition": p.Partition})
+	}
+	writeJSON(w, map[string]any{"blacklist": list})
+}
+
+func (*Controller) postBlacklist(w http.ResponseWriter, call request) {
+	q := call.URL.Query()
+	topic, partition, opt := q.Get("topic"), q.Get("partition"), q.Get("opt")
+	if topic == "" || partition == "" || opt == "" {
+		writeText(w, http.StatusBadRequest, "Parameter topic, partition and opt are required.")
+		return
+	}
+	n, err := strconv.ParseInt(partition, 10, 32)
+	if err != nil {
+		writeText(w, http.StatusBadRequest, "Parameter partition should be Integer")
+		return
+	}
+	off, state := opt == "blacklist", "OFFLINE"
+	if !off {
+		state = "ONLINE"
+		if opt != "whitelist" {
+			writeText(w, http.StatusBadRequest, "Invalid parameter opt")
+			return
+		}
+	}
+	switch err = call.term.TakeOff(call.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off); {
+	case err == nil:
+		writeText(w, http.StatusOK, "OK")
+	case errors.Is(err, control.ErrAlready):
+		writeText(w, http.StatusBadRequest, "Topic %s, partition %d already set %s", topic, n, state)
+	case errors.Is(err, control.ErrNotFound):
+		writeText(w, http.StatusBadRequest, "Topic %s, partition %d not exists in current route.", topic, n)
+	default:
+		writeFailure(w, err, "%s", err)
+	}
+}
