@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"sync"
 	"time"
@@ -233,10 +234,14 @@ func (c *Connector) verdict(err error) error {
 	if !errors.As(err, &broken) {
 		return err
 	}
-	c.deps.Events.Emit(events.Event{
-		Type: events.DiskFull, Severity: events.Error, Message: "positions can't be stored: stopped; nothing is lost, what was sent meanwhile is found again",
-		Reason: broken.Error(),
-	})
+	event := events.Event{
+		Type: events.DiskFull, Severity: events.Error, Reason: broken.Error(),
+		Message: "stopped because checkpoints cannot be stored; no records are lost",
+	}
+	if errors.Is(broken, fs.ErrPermission) { // such as NoAuth from ZooKeeper
+		event.Type, event.Message = events.RouteDegraded, "stopped because the checkpoint store denies access"
+	}
+	c.deps.Events.Emit(event)
 	return broken
 }
 
