@@ -1,10 +1,12 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,12 +19,14 @@ import (
 // side is one of the two clusters that are compared. It reads with kgo, so that our own decoder does not judge itself.
 type side struct {
 	name      string // source or target
-	cfg       cluster.Config
-	committed bool // leave out what transactions have not committed
+	committed bool   // leave out what transactions have not committed
 	idle      time.Duration
 	codecs    kgo.Decompressor
 	admin     *kadm.Client
 	client    *kgo.Client
+	configs   *cluster.Admin // reports the error of each topic separately, which kadm does not
+
+	partitions map[string]int32 // by topic; set by listTopics
 }
 
 func openSide(name string, cfg cluster.Config, committed bool, idle time.Duration) (*side, error) {
@@ -47,24 +51,42 @@ func openSide(name string, cfg cluster.Config, committed bool, idle time.Duratio
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return &side{name: name, cfg: cfg, committed: committed, idle: idle, codecs: kgo.DefaultDecompressor(), client: client, admin: kadm.NewClient(client)}, nil
+	return &side{
+		name: name, committed: committed, idle: idle, codecs: kgo.DefaultDecompressor(),
+		client: client, admin: kadm.NewClient(client), configs: cluster.NewAdmin(cfg.WithRole(name), hclog.NewNullLogger()),
+	}, nil
 }
 
-func (s *side) close() { s.client.Close() }
+func (s *side) close() {
+	s.client.Close()
+	_ = s.configs.Close() // it has only read
+}
 
-// partitionCounts lists the topics of the cluster, internal ones left out.
-func (s *side) partitionCounts(ctx context.Context) (map[string]int32, error) {
+// listTopics reads the partition counts of all topics except internal ones.
+func (s *side) listTopics(ctx context.Context) error {
 	topics, err := s.admin.ListTopics(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list topics of the %s: %w", s.name, err)
+		return fmt.Errorf("list topics of the %s: %w", s.name, err)
 	}
-	counts := map[string]int32{}
+	s.partitions = map[string]int32{}
 	for name, t := range topics {
 		if t.Err == nil {
-			counts[name] = int32(len(t.Partitions))
+			s.partitions[name] = int32(len(t.Partitions))
 		}
 	}
-	return counts, nil
+	return nil
+}
+
+// listEnds returns the last stable offsets of topics if stable is true, and otherwise their log end offsets.
+func (s *side) listEnds(ctx context.Context, stable bool, topics []string) (map[route.Partition]int64, error) {
+	list := s.admin.ListEndOffsets
+	if stable {
+		list = s.admin.ListCommittedOffsets
+	}
+	listed, err := list(ctx, topics...)
+	ends := map[route.Partition]int64{}
+	listed.Each(func(o kadm.ListedOffset) { ends[route.Partition{Topic: o.Topic, Partition: o.Partition}] = o.Offset })
+	return ends, cmp.Or(err, listed.Error())
 }
 
 // logOffsets is where a partition begins and ends.
@@ -76,27 +98,17 @@ func (s *side) listOffsets(ctx context.Context, topics []string) (map[route.Part
 		return map[route.Partition]logOffsets{}, nil
 	}
 	starts, err := s.admin.ListStartOffsets(ctx, topics...)
-	if err == nil {
-		err = starts.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, starts.Error()); err != nil {
 		return nil, fmt.Errorf("list start offsets of the %s: %w", s.name, err)
 	}
-	list := s.admin.ListEndOffsets
-	if s.committed {
-		list = s.admin.ListCommittedOffsets
-	}
-	ends, err := list(ctx, topics...)
-	if err == nil {
-		err = ends.Error()
-	}
+	ends, err := s.listEnds(ctx, s.committed, topics)
 	if err != nil {
 		return nil, fmt.Errorf("list end offsets of the %s: %w", s.name, err)
 	}
 	out := map[route.Partition]logOffsets{}
-	ends.Each(func(o kadm.ListedOffset) {
-		start, _ := starts.Lookup(o.Topic, o.Partition)
-		out[route.Partition{Topic: o.Topic, Partition: o.Partition}] = logOffsets{start: start.Offset, end: o.Offset}
-	})
+	for p, end := range ends {
+		start, _ := starts.Lookup(p.Topic, p.Partition)
+		out[p] = logOffsets{start: start.Offset, end: end}
+	}
 	return out, nil
 }

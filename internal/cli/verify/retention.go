@@ -3,7 +3,6 @@ package verify
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,8 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -32,49 +30,6 @@ func (r cleanup) expires(timestamp int64) bool {
 // satisfiedBy reports whether a partition of this size holds as much as retention.bytes keeps.
 func (r cleanup) satisfiedBy(bytes int64) bool { return r.bytes > 0 && bytes >= r.bytes }
 
-// topicConfigs are the effective configs of topics, by topic name.
-type topicConfigs map[string]map[string]string
-
-// configs reads the configs of topics. A topic for which the principal lacks the DescribeConfigs ACL is not in the result.
-func (s *side) configs(ctx context.Context, topics []string) (topicConfigs, error) {
-	all := topicConfigs{}
-	if len(topics) == 0 {
-		return all, nil
-	}
-	described, err := s.admin.DescribeTopicConfigs(ctx, topics...)
-	if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return s.configsOneByOne(ctx, topics) // kadm fails the whole request for one topic
-	}
-	if err != nil {
-		return nil, fmt.Errorf("describe topic configs on the %s: %w", s.name, err)
-	}
-	for _, topic := range described {
-		if topic.Err != nil {
-			continue
-		}
-		all[topic.Name] = map[string]string{}
-		for _, c := range topic.Configs {
-			all[topic.Name][c.Key] = c.MaybeValue()
-		}
-	}
-	return all, nil
-}
-
-func (s *side) configsOneByOne(ctx context.Context, topics []string) (topicConfigs, error) {
-	all := topicConfigs{}
-	if len(topics) == 1 {
-		return all, nil
-	}
-	for _, topic := range topics {
-		one, err := s.configs(ctx, []string{topic})
-		if err != nil {
-			return nil, err
-		}
-		maps.Copy(all, one)
-	}
-	return all, nil
-}
-
 // expectedCleanup returns what a copy must keep: what the source keeps, unless the route overrides the target's configs on purpose.
 func expectedCleanup(source, overrides map[string]string, now time.Time) cleanup {
 	value := func(key string) string { return cmp.Or(overrides[key], source[key]) }
@@ -92,33 +47,38 @@ func expectedCleanup(source, overrides map[string]string, now time.Time) cleanup
 	return r
 }
 
-// readCleanup sets the expected cleanup of each pair. It returns a description of the first target topic that will delete data earlier than its
-// source, or "". Configs that only decide when the log cleaner runs are left to `check`, because they do not change the table.
-func (v *verification) readCleanup(ctx context.Context, source, target *side, pairs []pair) (conflict string, err error) {
-	targetOf := map[string]string{}
-	for i := range pairs {
-		targetOf[pairs[i].source.Topic] = pairs[i].target.Topic
-	}
-	sources, err := source.configs(ctx, slices.Sorted(maps.Keys(targetOf)))
-	if err != nil {
-		return "", err
-	}
-	targets, err := target.configs(ctx, slices.Collect(maps.Values(targetOf)))
-	if err != nil {
-		return "", err
-	}
-	for i := range pairs {
-		pairs[i].retention = expectedCleanup(sources[pairs[i].source.Topic], v.File.Route.Sync.Configs.Overrides, time.Now())
-	}
-	for _, name := range slices.Sorted(maps.Keys(sources)) {
-		from := []topicconfig.Source{{Name: name, Partitions: 1, Configs: sources[name]}}
-		conflicts := topicconfig.Deleting(v.File.Route.Sync.Configs.Conflicts(from, topicconfig.Target{Partitions: 1, Configs: targets[targetOf[name]]}))
-		conflicts = slices.DeleteFunc(conflicts, func(c topicconfig.Conflict) bool {
-			return c.Key != topicconfig.CleanupPolicy && c.Key != topicconfig.RetentionMs && c.Key != topicconfig.RetentionBytes
-		})
-		if len(conflicts) > 0 {
-			return topicconfig.Describe(targetOf[name], conflicts), nil
+// checkRetention reports the target topics that will delete data earlier than their source topics. Such a copy can be
+// equal now and incomplete after the target's next retention check. It returns the configs of the selected source
+// topics that the principal may describe.
+func (v *verification) checkRetention(ctx context.Context, source, target *side, found *Result) (map[string]map[string]string, error) {
+	var names []string
+	sourcesOf := map[string][]string{} // by target topic
+	for _, name := range slices.Sorted(maps.Keys(source.partitions)) {
+		t, err := v.handler.Topic(name)
+		if _, exists := target.partitions[t.Target]; err == nil && exists && v.topics.Refusal(name, false) == "" {
+			names, sourcesOf[t.Target] = append(names, name), append(sourcesOf[t.Target], name)
 		}
 	}
-	return "", nil
+	policy, targets := v.File.Route.Sync.Configs, slices.Sorted(maps.Keys(sourcesOf))
+	sourceConfigs, sourceErrs := source.configs.DescribeTopicConfigs(ctx, topicconfig.Keys(), names...)
+	targetConfigs, targetErrs := target.configs.DescribeTopicConfigs(ctx, topicconfig.Keys(), targets...)
+	for _, name := range targets {
+		err := targetErrs[name]
+		var sources []topicconfig.Source
+		for _, s := range sourcesOf[name] {
+			err = cmp.Or(err, sourceErrs[s])
+			sources = append(sources, topicconfig.Source{Name: s, Partitions: source.partitions[s], Configs: sourceConfigs[s]})
+		}
+		if class := cluster.Classify(err); class == cluster.Authorization || class == cluster.Invalid {
+			found.Warnings = append(found.Warnings, fmt.Sprintf("the retention of target topic %s was not compared: %v", name, err))
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		conflicts := policy.Conflicts(sources, topicconfig.Target{Partitions: target.partitions[name], Configs: targetConfigs[name]})
+		if risk := topicconfig.Describe(name, topicconfig.Deleting(conflicts)); risk != "" {
+			found.AtRisk = append(found.AtRisk, risk)
+		}
+	}
+	return sourceConfigs, nil
 }

@@ -11,14 +11,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -118,11 +115,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		return Result{}, err
 	}
 	v := &verification{Config: cfg, topics: topics, handler: h, committed: r.Isolation == "read_committed"}
-	found, err := v.run(ctx)
-	if err == nil {
-		err = v.checkRetention(ctx, &found)
-	}
-	return found, err
+	return v.run(ctx)
 }
 
 func (v *verification) run(ctx context.Context) (Result, error) {
@@ -140,9 +133,12 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if err != nil {
 		return found, err
 	}
-	conflict, err := v.readCleanup(ctx, source, target, pairs)
+	configs, err := v.checkRetention(ctx, source, target, &found)
 	if err != nil {
 		return found, err
+	}
+	for i := range pairs {
+		pairs[i].retention = expectedCleanup(configs[pairs[i].source.Topic], v.File.Route.Sync.Configs.Overrides, time.Now())
 	}
 	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
 		return found, err
@@ -153,14 +149,11 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 			found.Difference += "; the other topics are equal: " + found.compared()
 		}
 	}
-	if found.Difference == "" && conflict != "" {
-		found.Difference = "the records are equal, but the target will delete data that the source keeps: " + conflict
-	}
-	if v.Checkpoints != nil && found.Records == 0 && found.Difference == "" {
+	if v.Checkpoints != nil && found.Records == 0 && found.Difference == "" && len(found.AtRisk) == 0 {
 		return found, fmt.Errorf("nothing came behind the stored positions of %s, and what lies before them is not looked at; "+
 			"--from earliest compares all that the source has", human.Plural(found.Partitions, "partition"))
 	}
-	found.Equal = found.Difference == "" && len(found.NotCompared) == 0
+	found.Equal = found.Difference == "" && len(found.NotCompared) == 0 && len(found.AtRisk) == 0
 	return found, nil
 }
 
@@ -191,7 +184,6 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 	if found.Difference != "" {
 		return found, nil
 	}
-	found.Equal = err == nil
 	return found, err
 }
 
@@ -199,15 +191,13 @@ var errDifferent = errors.New("different")
 
 // plan pairs the partitions and reads where they begin and end: the target's ends first, see pair.
 func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, Result, error) {
-	sourceCounts, err := source.partitionCounts(ctx)
-	if err != nil {
+	if err := source.listTopics(ctx); err != nil {
 		return nil, Result{}, err
 	}
-	targetCounts, err := target.partitionCounts(ctx)
-	if err != nil {
+	if err := target.listTopics(ctx); err != nil {
 		return nil, Result{}, err
 	}
-	topics, found, err := v.selected(ctx, sourceCounts, targetCounts)
+	topics, found, err := v.selected(ctx, source, target)
 	if err != nil {
 		return nil, found, err
 	}
@@ -231,13 +221,13 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	var pairs []pair
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t := topics[name]
-		some, pairErr := v.pairs(t, sourceCounts[name], targetCounts[t.Target], sourceOffsets, targetOffsets)
+		some, pairErr := v.pairs(t, source.partitions[name], target.partitions[t.Target], sourceOffsets, targetOffsets)
 		if pairErr != nil {
 			return nil, found, pairErr
 		}
 		pairs = append(pairs, some...)
-		found.Skipped += int(sourceCounts[name]) - len(some)
-		pairs = append(pairs, v.extraTargetPartitions(t, sourceCounts[name], targetCounts[t.Target], targetOffsets)...)
+		found.Skipped += int(source.partitions[name]) - len(some)
+		pairs = append(pairs, v.extraTargetPartitions(t, source.partitions[name], target.partitions[t.Target], targetOffsets)...)
 	}
 	found.Partitions = len(pairs)
 	return pairs, found, v.fromCheckpoints(ctx, pairs)
@@ -245,10 +235,10 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 
 // selected maps the topics to compare. Those that cannot be compared and those that the target lacks are named in the verdict, so that the
 // others are compared all the same; if there are no others, it is an error.
-func (v *verification) selected(ctx context.Context, sourceCounts, targetCounts map[string]int32) (map[string]handler.Topic, Result, error) {
+func (v *verification) selected(ctx context.Context, source, target *side) (map[string]handler.Topic, Result, error) {
 	topics, sharing := map[string]handler.Topic{}, map[string][]string{}
 	found := Result{NotCompared: []string{}}
-	for _, name := range slices.Sorted(maps.Keys(sourceCounts)) {
+	for _, name := range slices.Sorted(maps.Keys(source.partitions)) {
 		if v.topics.Refusal(name, false) != "" {
 			continue
 		}
@@ -260,10 +250,10 @@ func (v *verification) selected(ctx context.Context, sourceCounts, targetCounts 
 		topics[name] = t
 		sharing[t.Target] = append(sharing[t.Target], name)
 	}
-	v.checkSelection(ctx, sourceCounts, &found)
+	v.checkSelection(ctx, source, &found)
 	for _, shared := range slices.Sorted(maps.Keys(sharing)) {
 		sources := sharing[shared]
-		_, exists := targetCounts[shared]
+		_, exists := target.partitions[shared]
 		switch {
 		case !exists:
 			found.absent = append(found.absent, shared)
@@ -349,15 +339,11 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error 
 
 // checkSelection adds the entries of topic lists that are ignored or match nothing to the verdict. A named topic that
 // cannot be compared prevents the result "equal". Other problems are warnings.
-func (v *verification) checkSelection(ctx context.Context, sourceCounts map[string]int32, found *Result) {
-	lists := v.topics.Lists()
-	source := selection.Source{
-		Topics: slices.Sorted(maps.Keys(sourceCounts)), Refusal: func(topic string) string { return v.topics.Refusal(topic, false) },
-	}
-	problems := lists.Check(source)
-	admin := cluster.NewAdmin(v.File.Route.Source.WithRole(cluster.RoleSource), hclog.NewNullLogger()) // connects only if a topic is missing
-	defer admin.Close()
-	selection.ExplainHidden(ctx, problems, admin.HiddenTopics)
+func (v *verification) checkSelection(ctx context.Context, source *side, found *Result) {
+	problems := v.topics.Lists().Check(selection.Source{
+		Topics: slices.Sorted(maps.Keys(source.partitions)), Refusal: func(topic string) string { return v.topics.Refusal(topic, false) },
+	})
+	selection.ExplainHidden(ctx, problems, source.configs.HiddenTopics)
 	for _, problem := range problems {
 		if !problem.Blocking {
 			found.Warnings = append(found.Warnings, problem.String())
@@ -377,17 +363,7 @@ func (v *verification) heldBack(ctx context.Context, source *side, topics []stri
 		return nil, nil
 	}
 	held, err := logscan.AwaitTransactions(ctx, func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
-		list := source.admin.ListEndOffsets
-		if stable {
-			list = source.admin.ListCommittedOffsets
-		}
-		listed, err := list(ctx, topics...)
-		if err != nil {
-			return nil, err
-		}
-		offsets := map[route.Partition]int64{}
-		listed.Each(func(o kadm.ListedOffset) { offsets[route.Partition{Topic: o.Topic, Partition: o.Partition}] = o.Offset })
-		return offsets, listed.Error()
+		return source.listEnds(ctx, stable, topics)
 	}, v.Timeout)
 	for _, h := range held {
 		notCompared = append(notCompared, h.String())
