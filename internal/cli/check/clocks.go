@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // clockSlack is how far a record may lie ahead unremarked. It is more than requestTimeout, so that what is written while we ask is not taken for it.
@@ -16,17 +15,14 @@ const clockSlack = 30 * time.Second
 
 // checkClocks looks for records from the future. No request tells a broker's time, and a clock that is behind looks like a quiet topic.
 func (p *checker) checkClocks(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
-	sources, stamped := map[string]*topicInfo{}, map[string]*topicInfo{}
-	bounded := map[int64]map[string]*topicInfo{} // topics of the source, by how far ahead their copies may be
+	var sources, stamped []*topicInfo
+	bounded := map[int64][]*topicInfo{} // source topics, by how far in the future their target accepts a timestamp
 	for _, t := range pairs {
-		sources[t.Source] = &t.source
-		if t.target.configs["message.timestamp.type"] == "LogAppendTime" { // only these times are the target's own
-			stamped[t.Target] = &t.target
+		sources = append(sources, &t.source)
+		if t.target.configs["message.timestamp.type"] == "LogAppendTime" { // only these timestamps come from the target's clock
+			stamped = append(stamped, &t.target)
 		} else if bound, ok := t.target.maxTimestampAhead(); ok {
-			if bounded[bound] == nil {
-				bounded[bound] = map[string]*topicInfo{}
-			}
-			bounded[bound][t.Source] = &t.source
+			bounded[bound] = append(bounded[bound], &t.source)
 		}
 	}
 	reason := fmt.Sprintf("records lie more than %s in the future of this host", clockSlack)
@@ -61,24 +57,14 @@ func (t *topicInfo) maxTimestampAhead() (int64, bool) {
 }
 
 // ahead names the topics with a record that lies so far in the future, and counts the partitions that answered.
-func (s *clusterInfo) ahead(ctx context.Context, topics map[string]*topicInfo, by time.Duration) (names []string, answered int) {
-	leaders := map[route.Partition]int32{}
-	for _, f := range topics {
-		maps.Copy(leaders, f.leaders)
-	}
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
+func (s *clusterInfo) ahead(ctx context.Context, topics []*topicInfo, by time.Duration) (names []string, answered int) {
 	from := time.Now().Add(by).UnixMilli()
-	listed, _ := s.client.ListOffsets(limited, leaders, from, false) // each partition has its own error
+	listed, _ := s.listOffsets(ctx, topics, from, false) // a partial result is still useful
 	for part, first := range listed {
-		if first.Err != nil { // leaders and rights that lack have findings of their own
-			continue
-		}
-		answered++
 		if first.Offset >= 0 && first.Timestamp >= from {
 			names = append(names, part.Topic)
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), answered
+	return slices.Compact(names), len(listed)
 }

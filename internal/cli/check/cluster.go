@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const (
@@ -308,3 +309,17 @@ const unknownOperations = -1 << 31
 
 // allows says whether an operation is among those that a broker lists as allowed.
 func allows(operations int32, op kmsg.ACLOperation) bool { return operations&(1<<int(op)) != 0 }
+
+// listOffsets lists the offsets at a timestamp for all partitions of some topics. It leaves out partitions with an
+// error, because other checks report missing leaders and ACLs. An error means that the request timed out.
+func (s *clusterInfo) listOffsets(ctx context.Context, topics []*topicInfo, at int64, stable bool) (map[route.Partition]wire.ListedOffset, error) {
+	leaders := map[route.Partition]int32{}
+	for _, t := range topics {
+		maps.Copy(leaders, t.leaders)
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	listed, err := s.client.ListOffsets(ctx, leaders, at, stable)
+	maps.DeleteFunc(listed, func(_ route.Partition, l wire.ListedOffset) bool { return l.Err != nil })
+	return listed, err
+}

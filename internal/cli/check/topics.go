@@ -111,16 +111,14 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	if _, err := os.Stat(s.Offsets.Dir); p.clustered() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
 		return
 	}
-	leaders := map[route.Partition]int32{}
+	var topics []*topicInfo
 	for _, t := range pairs {
-		maps.Copy(leaders, t.target.leaders)
+		topics = append(topics, &t.target)
 	}
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	ends, _ := target.client.ListOffsets(limited, leaders, wire.AtEnd, false) // each partition has its own error
+	ends, _ := target.listOffsets(ctx, topics, wire.AtEnd, false) // a partial result is still useful
 	filled := map[string]bool{}
 	for part, end := range ends {
-		if end.Err == nil && end.Offset > 0 {
+		if end.Offset > 0 {
 			filled[part.Topic] = true
 		}
 	}
@@ -249,20 +247,14 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 	return true
 }
 
-// readConfigs reads those of the topics that are there. Topics of which we may not read them go without.
+// readConfigs reads the configs of the topics that exist. They stay nil where the principal may not describe them.
 func (s *clusterInfo) readConfigs(ctx context.Context, facts map[string]*topicInfo) error {
-	var there []string
+	configs, failed := s.admin.DescribeTopicConfigs(ctx, nil, slices.Collect(maps.Keys(facts))...)
 	for name, f := range facts {
-		if f.err == nil {
-			there = append(there, name)
+		if err := failed[name]; f.err == nil && err != nil && cluster.Classify(err) != cluster.Authorization {
+			return err
 		}
-	}
-	configs, err := s.admin.TopicConfigs(ctx, there...)
-	if err != nil && cluster.Classify(err) != cluster.Authorization {
-		return err
-	}
-	for name, settings := range configs {
-		facts[name].configs = settings
+		f.configs = configs[name]
 	}
 	return nil
 }
@@ -493,19 +485,15 @@ func (p *checker) checkTransactions(ctx context.Context, source *clusterInfo, pa
 	if p.file.Route.Isolation != connector.ReadCommitted {
 		return
 	}
-	leaders := map[route.Partition]int32{}
+	var topics []*topicInfo
 	for _, t := range pairs {
-		maps.Copy(leaders, t.source.leaders)
+		topics = append(topics, &t.source)
 	}
 	held, err := logscan.AwaitTransactions(ctx, func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
-		limited, cancel := context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		listed, err := source.client.ListOffsets(limited, leaders, wire.AtEnd, stable)
+		listed, err := source.listOffsets(ctx, topics, wire.AtEnd, stable)
 		offsets := map[route.Partition]int64{}
 		for part, end := range listed {
-			if end.Err == nil { // other checks report missing leaders and ACLs
-				offsets[part] = int64(end.Offset)
-			}
+			offsets[part] = int64(end.Offset)
 		}
 		return offsets, err
 	}, p.transactionWait)

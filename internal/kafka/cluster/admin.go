@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/IBM/sarama"
 	"github.com/hashicorp/go-hclog"
@@ -16,9 +17,8 @@ var ErrClosed = errors.New("the administration client is closed")
 
 // Topic is what a cluster says of one topic.
 type Topic struct {
-	Name              string
-	Partitions        int32
-	ReplicationFactor int16
+	Name       string
+	Partitions int32
 	// Internal topics (such as the consumer offsets) belong to the brokers.
 	Internal bool
 }
@@ -41,6 +41,8 @@ type Admin struct {
 	cfg  Config
 	log  hclog.Logger
 	turn chan struct{} // holds a token while a call is under way
+	// metadataDelay is how long a broker may take to learn of partitions that the controller has created.
+	metadataDelay time.Duration
 
 	calls sync.WaitGroup
 
@@ -51,7 +53,7 @@ type Admin struct {
 
 // NewAdmin does no IO; a wrong configuration shows at the first call.
 func NewAdmin(cfg Config, log hclog.Logger) *Admin {
-	return &Admin{cfg: cfg, log: log, turn: make(chan struct{}, 1)}
+	return &Admin{cfg: cfg, log: log, turn: make(chan struct{}, 1), metadataDelay: 5 * time.Second}
 }
 
 // Topics lists all topics that we may see.
@@ -63,11 +65,7 @@ func (a *Admin) Topics(ctx context.Context) (map[string]Topic, error) {
 		}
 		topics := make(map[string]Topic, len(described))
 		for _, t := range described {
-			topic := Topic{Name: t.Name, Internal: t.IsInternal, Partitions: int32(len(t.Partitions))}
-			if len(t.Partitions) > 0 {
-				topic.ReplicationFactor = int16(len(t.Partitions[0].Replicas))
-			}
-			topics[t.Name] = topic
+			topics[t.Name] = Topic{Name: t.Name, Internal: t.IsInternal, Partitions: int32(len(t.Partitions))}
 		}
 		return topics, nil
 	})
@@ -82,11 +80,6 @@ func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) error {
 // twice.
 func (a *Admin) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
 	return a.createTopics(ctx, "create topic", specs, false)
-}
-
-// TryTopic asks whether CreateTopic would succeed; nothing is created (KIP-4, validate only).
-func (a *Admin) TryTopic(ctx context.Context, spec TopicSpec) error {
-	return a.createTopics(ctx, "try to create topic", []TopicSpec{spec}, true)[spec.Name]
 }
 
 // Bounds of one request to create topics: a controller has adminTimeout for it, and refuses more than 10,000 records of its log at once.
@@ -141,46 +134,12 @@ func (a *Admin) TryPartitions(ctx context.Context, topic string, count int32) er
 func (a *Admin) createPartitions(ctx context.Context, what, topic string, count int32, try bool) error {
 	_, err := do(ctx, a, what+" "+topic, func(s *session) (struct{}, error) {
 		err := s.admin.CreatePartitions(topic, count, nil, try)
-		if errors.Is(err, sarama.ErrInvalidPartitions) && s.hasPartitions(ctx, topic, count) {
+		if errors.Is(err, sarama.ErrInvalidPartitions) && s.hasPartitions(ctx, topic, count, a.metadataDelay) {
 			err = nil
 		}
 		return struct{}{}, a.denied(TopicACL("Alter", topic), err)
 	})
 	return err
-}
-
-// TopicConfigs returns the settings in force for topics, the brokers' defaults included, sensitive ones left out. When some topics fail, the
-// others are returned along with the error.
-func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]string, error) {
-	return a.NamedTopicConfigs(ctx, nil, topics...)
-}
-
-// NamedTopicConfigs is TopicConfigs for the named settings alone, which keeps the answer small where many topics are asked about; nil names all.
-func (a *Admin) NamedTopicConfigs(ctx context.Context, names []string, topics ...string) (map[string]map[string]string, error) {
-	if len(topics) == 0 {
-		return map[string]map[string]string{}, nil
-	}
-	resources := make([]*sarama.ConfigResource, 0, len(topics))
-	for _, topic := range topics {
-		resources = append(resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic, ConfigNames: names})
-	}
-	return do(ctx, a, "describe topic configs", func(s *session) (map[string]map[string]string, error) {
-		results, err := s.admin.DescribeConfigs(resources, sarama.DescribeConfigsOptions{})
-		if err != nil {
-			return nil, err
-		}
-		out := make(map[string]map[string]string, len(results))
-		var errs []error
-		for _, result := range results {
-			settings, err := settingsOf(result)
-			if err != nil {
-				errs = append(errs, a.denied(TopicACL("DescribeConfigs", result.Name), err))
-				continue
-			}
-			out[result.Name] = settings
-		}
-		return out, errors.Join(errs...)
-	})
 }
 
 // SetTopicConfig sets one setting of a topic and leaves the others as they are (KIP-339: brokers from 2.3 on).

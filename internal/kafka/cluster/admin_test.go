@@ -49,7 +49,6 @@ func TestAdminTopics(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "orders", topics["orders"].Name)
 	require.EqualValues(t, 3, topics["orders"].Partitions)
-	require.Positive(t, topics["orders"].ReplicationFactor)
 	require.False(t, topics["orders"].Internal)
 
 	spec := TopicSpec{Name: "payments", Partitions: 2, ReplicationFactor: -1, Configs: map[string]string{"max.message.bytes": "4242", "retention.ms": "99"}}
@@ -148,10 +147,10 @@ func TestAdminTriesWithoutDoing(t *testing.T) {
 	t.Parallel()
 	_, admin := newCluster(t, nil)
 	ctx := t.Context()
-	require.NoError(t, admin.TryTopic(ctx, TopicSpec{Name: "payments", Partitions: 2, ReplicationFactor: -1}))
+	require.NoError(t, admin.TryTopics(ctx, TopicSpec{Name: "payments", Partitions: 2, ReplicationFactor: -1})["payments"])
 	require.NoError(t, admin.TryPartitions(ctx, "orders", 9))
 	require.NoError(t, admin.TryPartitions(ctx, "orders", 1), "more is no error")
-	require.Equal(t, Invalid, Classify(admin.TryTopic(ctx, TopicSpec{Name: "wide", Partitions: 1, ReplicationFactor: 9})))
+	require.Equal(t, Invalid, Classify(admin.TryTopics(ctx, TopicSpec{Name: "wide", Partitions: 1, ReplicationFactor: 9})["wide"]))
 	require.Equal(t, NotFound, Classify(admin.TryPartitions(ctx, "nosuch", 2)))
 	topics, err := admin.Topics(ctx)
 	require.NoError(t, err)
@@ -241,8 +240,10 @@ func TestAdminRefusedPartitions(t *testing.T) {
 		return response, nil, true
 	})
 	require.NoError(t, admin.CreatePartitions(t.Context(), "orders", 3))
+	admin.metadataDelay = 0
 	err := admin.CreatePartitions(t.Context(), "orders", 9)
 	require.Equal(t, Invalid, Classify(err), "%v", err)
+	admin.metadataDelay = time.Minute
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	require.ErrorIs(t, admin.CreatePartitions(ctx, "orders", 9), context.DeadlineExceeded)

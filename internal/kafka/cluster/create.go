@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TryTopics is TryTopic for many topics. It returns the errors by topic name.
+// TryTopics is CreateTopics without creating anything (KIP-4, validate only).
 func (a *Admin) TryTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
 	return a.createTopics(ctx, "try to create topic", specs, true)
 }

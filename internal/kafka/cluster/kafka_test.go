@@ -65,7 +65,7 @@ func administer(t *testing.T, admin *Admin, topic string) {
 	require.NoError(t, admin.CreatePartitions(ctx, topic, 2))
 	require.Eventually(t, func() bool {
 		topics, err := admin.Topics(ctx)
-		return err == nil && topics[topic] == Topic{Name: topic, Partitions: 3, ReplicationFactor: 1}
+		return err == nil && topics[topic] == Topic{Name: topic, Partitions: 3}
 	}, 20*time.Second, 50*time.Millisecond)
 	configs, err := admin.TopicConfigs(ctx, topic)
 	require.NoError(t, err)

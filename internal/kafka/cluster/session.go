@@ -11,6 +11,8 @@ import (
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // adminTimeout is how long the controller may take to carry out a change; its answer may take a little longer to arrive.
@@ -76,27 +78,17 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, try bool)
 	return failed, nil
 }
 
-// hasPartitions reports whether a topic has at least so many partitions. A broker learns of new ones a moment after the controller made them,
-// so it is asked again for a while.
-func (s *session) hasPartitions(ctx context.Context, topic string, count int32) bool {
-	const every, within = 100 * time.Millisecond, 5 * time.Second
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for range within / every {
+// hasPartitions reports whether a topic has at least count partitions, now or within the given time.
+func (s *session) hasPartitions(ctx context.Context, topic string, count int32, within time.Duration) bool {
+	for deadline := time.Now().Add(within); ; {
 		described, err := s.admin.DescribeTopics([]string{topic})
-		if err != nil {
-			return false
-		}
-		if len(described) == 1 && len(described[0].Partitions) >= int(count) {
+		if err == nil && len(described) == 1 && len(described[0].Partitions) >= int(count) {
 			return true
 		}
-		select {
-		case <-ctx.Done():
+		if err != nil || time.Now().After(deadline) || !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return false
-		case <-tick.C:
 		}
 	}
-	return false
 }
 
 // brokerSettings reads one broker's settings.

@@ -170,7 +170,7 @@ func verifyChain(state tls.ConnectionState, roots *x509.CertPool) error {
 // Config.Validate includes it. The keys in its errors start with "tls".
 func (t TLS) Validate() error {
 	var errs []error
-	for _, err := range (Config{TLS: t}).tlsFaults() {
+	for _, err := range (Config{TLS: t}).tlsErrors() {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)

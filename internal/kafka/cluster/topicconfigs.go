@@ -2,16 +2,38 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/IBM/sarama"
 )
+
+// TopicConfigs returns the settings in force for topics, the brokers' defaults included, sensitive ones left out. When some topics fail, the
+// others are returned along with the error.
+func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]string, error) {
+	return a.NamedTopicConfigs(ctx, nil, topics...)
+}
+
+// NamedTopicConfigs is TopicConfigs for the named configs only, which keeps the response small. nil means all configs.
+func (a *Admin) NamedTopicConfigs(ctx context.Context, names []string, topics ...string) (map[string]map[string]string, error) {
+	configs, failed := a.DescribeTopicConfigs(ctx, names, topics...)
+	var errs []error
+	for _, topic := range topics {
+		errs = append(errs, failed[topic])
+	}
+	return configs, errors.Join(slices.Compact(errs)...) // a failed request is the same error for every topic
+}
 
 // DescribeTopicConfigs returns the effective values of the named configs. Every topic appears in exactly one of the two
 // maps, so that the error of one topic does not affect the others.
 func (a *Admin) DescribeTopicConfigs(ctx context.Context, names []string, topics ...string) (
 	configs map[string]map[string]string, failed map[string]error,
 ) {
+	configs, failed = map[string]map[string]string{}, map[string]error{}
+	if len(topics) == 0 {
+		return configs, failed
+	}
 	resources := make([]*sarama.ConfigResource, 0, len(topics))
 	for _, topic := range topics {
 		resources = append(resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic, ConfigNames: names})
@@ -22,7 +44,6 @@ func (a *Admin) DescribeTopicConfigs(ctx context.Context, names []string, topics
 	if err == nil {
 		err = fmt.Errorf("describe topic configs on %s: %w", a.cfg.Label(), sarama.ErrIncompleteResponse)
 	}
-	configs, failed = map[string]map[string]string{}, map[string]error{}
 	for _, topic := range topics {
 		failed[topic] = err
 	}

@@ -24,10 +24,13 @@ func (c Config) Validate() error {
 
 // check is Validate without the demand for bootstrap brokers, which may be given beside a properties file.
 func (c Config) check() error {
-	faults := slices.Concat(c.bootstrapFaults(), c.tlsFaults(), c.saslFaults())
-	errs := make([]error, 0, len(faults))
-	for _, fault := range faults {
-		errs = append(errs, c.named(fault))
+	var v validator
+	v.bootstrap(c.Bootstrap)
+	v.errs = append(v.errs, c.tlsErrors()...)
+	v.sasl(c.SASL)
+	errs := make([]error, len(v.errs))
+	for i, err := range v.errs {
+		errs[i] = c.named(err)
 	}
 	return errors.Join(errs...)
 }
@@ -73,213 +76,141 @@ func (c Config) named(err error) error {
 	return err
 }
 
-// bootstrapFaults checks that each address is host:port.
-func (c Config) bootstrapFaults() []*ConfigError {
-	var faults []*ConfigError
-	for _, address := range c.Bootstrap {
+// validator collects the errors of a configuration.
+type validator struct{ errs []*ConfigError }
+
+// reject records an error about a key if invalid is true. value is empty for a missing value and for a secret.
+func (v *validator) reject(invalid bool, key, value, reason, cure string) {
+	if invalid {
+		v.errs = append(v.errs, &ConfigError{Key: key, Value: value, Reason: reason, Cure: cure})
+	}
+}
+
+// exclusive records an error if both of two alternative keys are set.
+func (v *validator) exclusive(both bool, one, other string) {
+	v.reject(both, one, "", "is given together with "+other, "remove one of them")
+}
+
+func (v *validator) bootstrap(addresses []string) {
+	for _, address := range addresses {
 		host, port, err := net.SplitHostPort(address)
 		number, numberErr := strconv.ParseUint(port, 10, 16)
-		if err != nil || host == "" || strings.Contains(host, "@") || numberErr != nil || number == 0 {
-			faults = append(faults, &ConfigError{
-				Key: "bootstrap", Value: redact.URL(address), Reason: "is not host:port with a port from 1 to 65535", Cure: "write for example kafka-1:9092",
-			})
+		v.reject(err != nil || host == "" || strings.Contains(host, "@") || numberErr != nil || number == 0,
+			"bootstrap", redact.URL(address), "is not host:port with a port from 1 to 65535", "write for example kafka-1:9092")
+	}
+}
+
+// tlsErrors checks the TLS settings and reads their files.
+func (c Config) tlsErrors() []*ConfigError {
+	var v validator
+	t := c.TLS
+	v.store(t.TrustStore, "tls.truststore")
+	v.store(t.KeyStore, "tls.keystore")
+	v.exclusive(t.CAFile != "" && t.TrustStore != (Store{}), "tls.ca_file", "tls.truststore")
+	v.exclusive((t.CertFile != "" || t.KeyFile != "") && t.KeyStore != (Store{}), "tls.cert_file", "tls.keystore")
+	v.reject(t.CertFile != "" && t.KeyFile == "", "tls.key_file", "", "is missing beside cert_file", "name the file of the private key")
+	v.reject(t.KeyFile != "" && t.CertFile == "", "tls.cert_file", "", "is missing beside key_file", "name the file of the certificate")
+	v.exclusive(t.KeyPassword != "" && t.KeyPasswordFile != "", "tls.key_password", "tls.key_password_file")
+	v.reject(t.MinVersion != 0 && t.MaxVersion != 0 && t.MinVersion > t.MaxVersion,
+		"ssl.enabled.protocols", "", "excludes the version that ssl.protocol asks for", "leave ssl.protocol out")
+	if len(v.errs) > 0 {
+		return v.errs // reading the files would only report the same again
+	}
+	_, rootsErr := c.roots()
+	_, certificatesErr := c.clientCertificates()
+	for _, err := range []error{rootsErr, certificatesErr} {
+		if invalid, ok := errors.AsType[*ConfigError](err); ok {
+			v.errs = append(v.errs, invalid)
+		} else if err != nil {
+			v.errs = append(v.errs, &ConfigError{Key: "tls", Reason: "cannot be used", Err: err})
 		}
 	}
-	return faults
+	return v.errs
 }
 
-// tlsFaults checks the TLS part and reads its files.
-func (c Config) tlsFaults() []*ConfigError {
-	t := c.TLS
-	faults := slices.Concat(storeFaults(t.TrustStore, "tls.truststore"), storeFaults(t.KeyStore, "tls.keystore"))
-	if t.CAFile != "" && t.TrustStore != (Store{}) {
-		faults = append(faults, exclusive("tls.ca_file", "tls.truststore"))
+// store checks the settings of a trust store or a key store.
+func (v *validator) store(s Store, key string) {
+	if s == (Store{}) {
+		return
 	}
-	if (t.CertFile != "" || t.KeyFile != "") && t.KeyStore != (Store{}) {
-		faults = append(faults, exclusive("tls.cert_file", "tls.keystore"))
-	}
-	if t.CertFile != "" && t.KeyFile == "" {
-		faults = append(faults, &ConfigError{Key: "tls.key_file", Reason: "is missing beside cert_file", Cure: "name the file of the private key"})
-	}
-	if t.KeyFile != "" && t.CertFile == "" {
-		faults = append(faults, &ConfigError{Key: "tls.cert_file", Reason: "is missing beside key_file", Cure: "name the file of the certificate"})
-	}
-	if t.KeyPassword != "" && t.KeyPasswordFile != "" {
-		faults = append(faults, exclusive("tls.key_password", "tls.key_password_file"))
-	}
-	if t.MinVersion != 0 && t.MaxVersion != 0 && t.MinVersion > t.MaxVersion {
-		faults = append(faults, &ConfigError{
-			Key: "ssl.enabled.protocols", Reason: "excludes the version that ssl.protocol asks for", Cure: "leave ssl.protocol out",
-		})
-	}
-	if len(faults) > 0 {
-		return faults // reading the files would only report the same again
-	}
-	if _, err := c.roots(); err != nil {
-		faults = appendFault(faults, err)
-	}
-	if _, err := c.clientCertificates(); err != nil {
-		faults = appendFault(faults, err)
-	}
-	return faults
-}
-
-// storeFaults checks how a store is described.
-func storeFaults(s Store, key string) []*ConfigError {
-	var faults []*ConfigError
 	kind := strings.ToUpper(s.Type)
 	inline := s.Certificates != "" || s.Key != ""
-	switch {
-	case s == Store{}:
-		return nil
-	case kind != "" && kind != storeJKS && kind != storePKCS12 && kind != storePEM:
-		faults = append(faults, &ConfigError{Key: key + ".type", Value: s.Type, Reason: "is not a known store type", Cure: "use JKS, PKCS12 or PEM"})
-	case inline && kind != "" && kind != storePEM:
-		faults = append(faults, &ConfigError{Key: key + ".type", Value: s.Type, Reason: "must be PEM for certificates given inline", Cure: "set it to PEM"})
-	case kind == storePEM && (s.Password != "" || s.PasswordFile != ""):
-		faults = append(faults, &ConfigError{Key: key + ".password", Reason: "a PEM store has no password", Cure: "give the password of an encrypted key as key password"})
-	}
-	if inline && s.Location != "" {
-		faults = append(faults, exclusive(key+".location", key+".certificates"))
-	}
-	if !inline && s.Location == "" {
-		faults = append(faults, &ConfigError{Key: key + ".location", Reason: "is missing though the store is described", Cure: "name the file"})
-	}
-	if s.Key != "" && s.Certificates == "" {
-		faults = append(faults, &ConfigError{Key: key + ".certificates", Reason: "is missing beside the key", Cure: "give the certificate chain"})
-	}
-	if key == "tls.keystore" && s.Certificates != "" && s.Key == "" {
-		faults = append(faults, &ConfigError{Key: key + ".key", Reason: "is missing beside the certificate chain", Cure: "give the private key"})
-	}
-	if s.Password != "" && s.PasswordFile != "" {
-		faults = append(faults, exclusive(key+".password", key+".password_file"))
-	}
-	return faults
+	v.reject(!slices.Contains([]string{"", storeJKS, storePKCS12, storePEM}, kind),
+		key+".type", s.Type, "is not a known store type", "use JKS, PKCS12 or PEM")
+	v.reject(inline && (kind == storeJKS || kind == storePKCS12),
+		key+".type", s.Type, "must be PEM for certificates given inline", "set it to PEM")
+	v.reject(kind == storePEM && (s.Password != "" || s.PasswordFile != ""),
+		key+".password", "", "a PEM store has no password", "give the password of an encrypted key as key password")
+	v.exclusive(inline && s.Location != "", key+".location", key+".certificates")
+	v.reject(!inline && s.Location == "", key+".location", "", "is missing though the store is described", "name the file")
+	v.reject(s.Key != "" && s.Certificates == "", key+".certificates", "", "is missing beside the key", "give the certificate chain")
+	v.reject(key == "tls.keystore" && s.Certificates != "" && s.Key == "",
+		key+".key", "", "is missing beside the certificate chain", "give the private key")
+	v.exclusive(s.Password != "" && s.PasswordFile != "", key+".password", key+".password_file")
 }
 
-// saslFaults checks that the mechanism has what it needs and nothing that it would ignore.
-func (c Config) saslFaults() []*ConfigError {
-	s := c.SASL
-	var faults []*ConfigError
-	switch strings.ToUpper(s.Mechanism) {
-	case "":
-		if s.Username != "" || s.Password != "" || s.PasswordFile != "" || s.hasToken() {
-			faults = append(faults, &ConfigError{Key: "sasl.mechanism", Reason: "is missing though credentials are given", Cure: "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"})
-		}
-	case mechanismPlain, mechanismScram256, mechanismScram512:
-		faults = s.passwordFaults()
-	case mechanismOAuth:
-		faults = s.tokenFaults()
-	default:
-		faults = append(faults, unknownMechanism(s.Mechanism))
-	}
-	return faults
-}
-
-// hasToken reports whether anything of OAUTHBEARER is set.
-func (s SASL) hasToken() bool {
-	return s.Token != "" || s.TokenFile != "" || s.TokenEndpoint != "" || s.Unsecured != nil
-}
-
-// passwordFaults checks PLAIN and SCRAM.
-func (s SASL) passwordFaults() []*ConfigError {
-	var faults []*ConfigError
-	if s.Username == "" {
-		faults = append(faults, &ConfigError{Key: "sasl.username", Reason: "is missing", Cure: s.Mechanism + " needs a user name"})
-	}
-	switch {
-	case s.Password != "" && s.PasswordFile != "":
-		faults = append(faults, exclusive("sasl.password", "sasl.password_file"))
-	case s.Password == "" && s.PasswordFile == "":
-		faults = append(faults, &ConfigError{Key: "sasl.password", Reason: "is missing", Cure: s.Mechanism + " needs a password or a password file"})
-	default:
-		faults = append(faults, secretFileFaults("sasl.password_file", s.Password, s.PasswordFile)...)
-	}
-	if s.hasToken() {
-		faults = append(faults, &ConfigError{Key: "sasl.token", Reason: "is of OAUTHBEARER, the mechanism is " + s.Mechanism, Cure: "remove one of them"})
-	}
-	return faults
-}
-
-// tokenFaults checks OAUTHBEARER: exactly one origin of tokens.
-func (s SASL) tokenFaults() []*ConfigError {
-	var faults []*ConfigError
-	origins := 0
+// sasl checks that the mechanism has the settings that it needs, and none that it would ignore.
+func (v *validator) sasl(s SASL) {
+	tokenSources := 0
 	for _, set := range []bool{s.Token != "", s.TokenFile != "", s.TokenEndpoint != "", s.Unsecured != nil} {
 		if set {
-			origins++
+			tokenSources++
 		}
 	}
-	if origins != 1 {
-		faults = append(faults, &ConfigError{
-			Key: "sasl.token", Reason: strconv.Itoa(origins) + " origins of tokens are given where one is needed",
-			Cure: "give either a token, a token file or a token endpoint",
-		})
+	switch strings.ToUpper(s.Mechanism) {
+	case "":
+		v.reject(s.Username != "" || s.Password != "" || s.PasswordFile != "" || tokenSources > 0,
+			"sasl.mechanism", "", "is missing though credentials are given", "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+	case mechanismPlain, mechanismScram256, mechanismScram512:
+		v.reject(s.Username == "", "sasl.username", "", "is missing", s.Mechanism+" needs a user name")
+		v.secret("sasl.password", s.Password, s.PasswordFile, s.Mechanism+" needs a password or a password file")
+		v.reject(tokenSources > 0, "sasl.token", "", "is of OAUTHBEARER, the mechanism is "+s.Mechanism, "remove one of them")
+	case mechanismOAuth:
+		v.reject(tokenSources != 1, "sasl.token", "", strconv.Itoa(tokenSources)+" origins of tokens are given where one is needed",
+			"give either a token, a token file or a token endpoint")
+		v.oauth(s)
+	default:
+		v.errs = append(v.errs, unknownMechanism(s.Mechanism))
 	}
-	faults = append(faults, secretFileFaults("sasl.token_file", s.Token, s.TokenFile)...)
-	if s.TokenEndpoint != "" {
-		faults = append(faults, s.endpointFaults()...)
-	}
-	for name := range s.Extensions {
-		if name == "auth" || name == "" || strings.Trim(name, letters) != "" {
-			faults = append(faults, &ConfigError{Key: "sasl.extensions", Value: name, Reason: "is not a name of letters other than auth (RFC 7628 §3.1)", Cure: "rename or remove it"})
-		}
-	}
-	return faults
 }
 
 // letters are what the name of an extension may consist of.
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
-// endpointFaults checks the token endpoint and its credentials.
-func (s SASL) endpointFaults() []*ConfigError {
-	var faults []*ConfigError
+// oauth checks the token file, the extensions, and the token endpoint with its credentials.
+func (v *validator) oauth(s SASL) {
+	v.secretFile("sasl.token_file", s.TokenFile)
+	for name := range s.Extensions {
+		v.reject(name == "auth" || name == "" || strings.Trim(name, letters) != "",
+			"sasl.extensions", name, "is not a name of letters other than auth (RFC 7628 §3.1)", "rename or remove it")
+	}
+	if s.TokenEndpoint == "" {
+		return
+	}
+	const key = "sasl.token_endpoint"
 	parsed, err := url.Parse(s.TokenEndpoint)
-	if err != nil || parsed.Host == "" || (parsed.Scheme != "https" && parsed.Scheme != "http") {
-		faults = append(faults, &ConfigError{Key: "sasl.token_endpoint", Value: displayURL(s.TokenEndpoint), Reason: "is not an http or https URL", Cure: "write for example https://login.example.com/oauth2/token"})
-	}
-	if err == nil && parsed.User != nil {
-		faults = append(faults, &ConfigError{Key: "sasl.token_endpoint", Value: displayURL(s.TokenEndpoint), Reason: "holds a user or password, which would be shown with it", Cure: "give client id and client secret instead"})
-	}
-	if s.ClientID == "" {
-		faults = append(faults, &ConfigError{Key: "sasl.client_id", Reason: "is missing", Cure: "the token endpoint needs a client id"})
-	}
-	switch {
-	case s.ClientSecret != "" && s.ClientSecretFile != "":
-		faults = append(faults, exclusive("sasl.client_secret", "sasl.client_secret_file"))
-	case s.ClientSecret == "" && s.ClientSecretFile == "":
-		faults = append(faults, &ConfigError{Key: "sasl.client_secret", Reason: "is missing", Cure: "the token endpoint needs a client secret or a file that holds it"})
-	default:
-		faults = append(faults, secretFileFaults("sasl.client_secret_file", s.ClientSecret, s.ClientSecretFile)...)
-	}
-	return faults
+	v.reject(err != nil || parsed.Host == "" || (parsed.Scheme != "https" && parsed.Scheme != "http"),
+		key, displayURL(s.TokenEndpoint), "is not an http or https URL", "write for example https://login.example.com/oauth2/token")
+	v.reject(err == nil && parsed.User != nil,
+		key, displayURL(s.TokenEndpoint), "holds a user or password, which would be shown with it", "give client id and client secret instead")
+	v.reject(s.ClientID == "", "sasl.client_id", "", "is missing", "the token endpoint needs a client id")
+	v.secret("sasl.client_secret", s.ClientSecret, s.ClientSecretFile, "the token endpoint needs a client secret or a file that holds it")
 }
 
-// secretFileFaults checks that the file of a secret can be read and is not empty.
-func secretFileFaults(key string, secret Secret, path string) []*ConfigError {
-	if path == "" {
-		return nil
+// secret checks a required secret, which is set either at key or in the file that key_file names.
+func (v *validator) secret(key string, value Secret, path, cure string) {
+	v.exclusive(value != "" && path != "", key, key+"_file")
+	v.reject(value == "" && path == "", key, "", "is missing", cure)
+	if value == "" {
+		v.secretFile(key+"_file", path)
 	}
-	text, err := secret.orFile(path)
+}
+
+// secretFile checks that the file of a secret, if one is named, can be read and is not empty.
+func (v *validator) secretFile(key, path string) {
+	text, err := Secret("").orFile(path)
 	if err != nil {
-		return []*ConfigError{unreadableSecret(key, path, err)}
+		v.errs = append(v.errs, unreadableSecret(key, path, err))
 	}
-	if text == "" {
-		return []*ConfigError{{Key: key, Value: path, Reason: "is empty", Cure: "write the secret into it"}}
-	}
-	return nil
-}
-
-// exclusive is the fault of two settings of which only one may be given.
-func exclusive(one, other string) *ConfigError {
-	return &ConfigError{Key: one, Reason: "is given together with " + other, Cure: "remove one of them"}
-}
-
-// appendFault adds an error that is a fault already.
-func appendFault(faults []*ConfigError, err error) []*ConfigError {
-	var fault *ConfigError
-	if errors.As(err, &fault) {
-		return append(faults, fault)
-	}
-	return append(faults, &ConfigError{Key: "tls", Reason: "cannot be used", Err: err})
+	v.reject(path != "" && err == nil && text == "", key, path, "is empty", "write the secret into it")
 }
