@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -16,9 +14,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
 // GroupPrefix begins the names of the groups in whose metadata it is kept how far letters were put back; the route's name follows.
@@ -120,24 +118,14 @@ func (b *Box) begin(ctx context.Context, source, topic string) (*round, error) {
 	if kept.Next[source] == nil {
 		kept.Next[source] = map[int32]route.Offset{}
 	}
-	w := &round{box: b, source: source, kept: kept, next: map[route.Partition]int32{}, pool: slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes)}
-	leaders := map[route.Partition]int32{}
-	for i := range t.Partitions {
-		leaders[route.Partition{Topic: topic, Partition: t.Partitions[i].Partition}] = t.Partitions[i].Leader
-	}
-	starts, err := b.client.ListOffsets(ctx, leaders, wire.AtStart, false)
-	if err != nil {
-		return nil, fmt.Errorf("target: %w", err)
-	}
-	ends, err := b.client.ListOffsets(ctx, leaders, wire.AtEnd, false)
-	if err != nil {
-		return nil, fmt.Errorf("target: %w", err)
-	}
-	for _, p := range slices.SortedFunc(maps.Keys(leaders), route.Partition.Compare) {
-		if err := errors.Join(starts[p].Err, ends[p].Err); err != nil {
-			return nil, fmt.Errorf("target: %s: %w", p, err)
+	w := &round{box: b, source: source, kept: kept, next: map[route.Partition]int32{}}
+	for i := range int32(len(t.Partitions)) {
+		p := route.Partition{Topic: topic, Partition: i}
+		log, err := logscan.Open(ctx, b.client, p, false)
+		if err != nil {
+			return nil, fmt.Errorf("target: %w", err)
 		}
-		w.boxes = append(w.boxes, stretch{p, leaders[p], max(kept.Next[source][p.Partition], starts[p].Offset), ends[p].Offset})
+		w.boxes = append(w.boxes, stretch{p, log, max(kept.Next[source][i], log.Start), log.End})
 	}
 	return w, nil
 }
@@ -188,7 +176,6 @@ type round struct {
 	box    *Box
 	source string
 	kept   note
-	pool   *slab.Pool
 	id     int64 // of the producer
 	epoch  int16
 	next   map[route.Partition]int32 // sequences
@@ -202,7 +189,7 @@ type round struct {
 // stretch is what is to be read of a partition of the dead-letter topic: what was there when the call began.
 type stretch struct {
 	of       route.Partition
-	broker   int32
+	log      logscan.Log
 	from, to route.Offset
 }
 
@@ -216,35 +203,28 @@ func (w *round) run(ctx context.Context) error {
 	return nil
 }
 
-// empty goes through the letters of one partition.
+// empty handles the letters of one partition. It saves its progress after about fetchBytes and at the end, also after
+// an error.
 func (w *round) empty(ctx context.Context, s stretch) error {
-	p, at, end := s.of, s.from, s.to
-	if at >= end {
-		return nil
-	}
-	conn, err := w.box.client.Dial(ctx, s.broker)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	for at < end {
-		before := w.result
-		next, err := w.fetch(ctx, conn, p, at, end)
-		if next > at && !w.looks {
-			w.kept.Next[w.source][p.Partition] = next
-			if w.result != before || next >= end {
-				err = errors.Join(err, w.save(ctx, p.Topic, 0))
-			}
+	at, saved, unsavedBytes := s.from, s.from, 0
+	save := func() error {
+		if at == saved || w.looks {
+			return nil
 		}
-		if err != nil {
-			return err
-		}
-		if next == at {
-			return fmt.Errorf("nothing can be read at %d of %d", at, end) //nolint:err113 // can't be decided on
-		}
-		at = next
+		w.kept.Next[w.source][s.of.Partition], saved, unsavedBytes = at, at, 0
+		return w.save(ctx, s.of.Topic, 0)
 	}
-	return nil
+	err := s.log.Each(ctx, s.from, s.to, func(b batch.Batch) (more bool, err error) {
+		unsavedBytes += b.Len()
+		if at, err = w.batch(ctx, s.of, b, at); err == nil && unsavedBytes >= fetchBytes {
+			err = save()
+		}
+		return true, err
+	})
+	if err == nil {
+		at = max(at, s.to) // the log may end with a transaction marker
+	}
+	return errors.Join(err, save())
 }
 
 // saveTimeout is for keeping what was done, also when the caller has gone.
@@ -281,37 +261,8 @@ func (w *round) save(ctx context.Context, topic string, blanks int) error {
 	return nil
 }
 
-// fetch goes through what one fetch from `at` brings, and returns the position behind that.
-func (w *round) fetch(ctx context.Context, conn *wire.Conn, p route.Partition, at, end route.Offset) (route.Offset, error) {
-	a, s, err := conn.FetchOne(ctx, wire.One{Partition: p, At: at, Pool: w.pool, Bytes: fetchBytes})
-	if err != nil {
-		return at, err
-	}
-	defer s.Release()
-	for records := a.RecordBatches; at < end; {
-		b, rest, err := batch.Next(records)
-		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
-			return at, nil
-		}
-		if err == nil {
-			err = b.Check()
-		}
-		if err != nil {
-			return at, err
-		}
-		if at, err = w.batch(ctx, p, b, at); err != nil {
-			return at, err
-		}
-		records = rest
-	}
-	return at, nil
-}
-
 // batch goes through the records of a batch, from an offset on, and returns the offset behind those that are done.
 func (w *round) batch(ctx context.Context, p route.Partition, b batch.Batch, at route.Offset) (route.Offset, error) {
-	if b.NextOffset() <= at || b.Control() {
-		return max(at, b.NextOffset()), nil
-	}
 	for at < b.NextOffset() {
 		records, err := split(b, at)
 		if err != nil {

@@ -61,14 +61,15 @@ func Open(ctx context.Context, client *wire.Client, p route.Partition, committed
 	return l, nil
 }
 
-// each shows the batches that have offsets from `from` to `to`, not including `to`, in order, until one is enough. What nobody may read of them is left
-// out: control batches, and aborted transactions of a log of which only what is committed is read.
-func (l Log) each(ctx context.Context, from, to route.Offset, show func(batch.Batch) (more bool, err error)) error {
+// Each calls show for the batches that have offsets from `from` up to but not including `to`, in order, until show
+// returns false. A batch is valid only during the call. Control batches are skipped, and so are aborted transactions if
+// the log was opened with committed.
+func (l Log) Each(ctx context.Context, from, to route.Offset, show func(batch.Batch) (more bool, err error)) error {
 	_, err := l.walk(ctx, from, to, show)
 	return err
 }
 
-// walk is each, and says whether the log still has all that it ever had of what was gone through: not where a cleaner was at work, or where the first
+// walk is Each, and says whether the log still has all that it ever had of what was gone through: not where a cleaner was at work, or where the first
 // records are deleted.
 func (l Log) walk(ctx context.Context, from, to route.Offset, show func(batch.Batch) (more bool, err error)) (whole bool, err error) {
 	at, to := max(from, l.Start), min(to, l.End)

@@ -18,7 +18,7 @@ const sequenceRange = 1 << 31
 // expected. If the log starts at offset 0 with such batches, prefix is the offset that follows them. Otherwise it is 0.
 // It is also 0 if the batches could be old ones whose sequences have wrapped, because the caller deletes the prefix.
 func (l Log) Misplaced(ctx context.Context, next Sent, expected route.Offset) (found bool, prefix route.Offset, err error) {
-	err = l.each(ctx, l.Start, l.End, func(b batch.Batch) (bool, error) {
+	err = l.Each(ctx, l.Start, l.End, func(b batch.Batch) (bool, error) {
 		if !found && b.BaseOffset() >= expected {
 			return false, nil
 		}

@@ -18,7 +18,7 @@ type Source struct {
 
 // forwarded calls show for each batch that has forwarded records in the range, with the number of those records.
 func (s *Source) forwarded(ctx context.Context, from, to route.Offset, show func(b batch.Batch, n int64) (more bool, err error)) error {
-	return s.each(ctx, from, to, func(b batch.Batch) (bool, error) {
+	return s.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
 		var n int64
 		if s.Records == nil && b.Dense() {
 			n = int64(min(to, b.NextOffset()) - max(from, b.BaseOffset()))
@@ -131,7 +131,7 @@ func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, err
 
 // Has says whether a record with a digest is forwarded of a range.
 func (s *Source) Has(ctx context.Context, digest uint64, from, to route.Offset) (has bool, err error) {
-	err = s.each(ctx, from, to, func(b batch.Batch) (bool, error) {
+	err = s.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
 		err := s.decode(b, func(r *batch.Record) { has = has || r.Digest() == digest && r.Offset >= from && r.Offset < to })
 		return !has, err
 	})

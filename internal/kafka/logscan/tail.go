@@ -46,7 +46,7 @@ func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit
 	}
 	t := Tail{earlier: map[uint64]bool{}}
 	records := Source{Log: l}
-	err = l.each(ctx, first-contextOffsets, last+1, func(b batch.Batch) (bool, error) {
+	err = l.Each(ctx, first-contextOffsets, last+1, func(b batch.Batch) (bool, error) {
 		if !accept(b.ProducerID()) {
 			return true, nil
 		}
@@ -106,7 +106,7 @@ func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error)
 		return m, err
 	}
 	var previous uint64
-	err = s.each(ctx, from, s.End, func(b batch.Batch) (bool, error) {
+	err = s.Each(ctx, from, s.End, func(b batch.Batch) (bool, error) {
 		limit -= int64(b.Len())
 		if t.IdentifiedByTimestamp() && b.MaxTimestamp() < t.Timestamp {
 			return limit > 0, nil

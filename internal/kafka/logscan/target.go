@@ -25,7 +25,7 @@ func by(id int64, b batch.Batch) bool {
 func (l Log) back(ctx context.Context, end route.Offset, show func(batch.Batch) (more bool, err error), seen func() bool) error {
 	for span, to := route.Offset(1), end; to > l.Start && !seen(); span *= 8 {
 		from := max(l.Start, to-span)
-		if err := l.each(ctx, from, to, show); err != nil {
+		if err := l.Each(ctx, from, to, show); err != nil {
 			return err
 		}
 		to = from
@@ -88,7 +88,7 @@ func (l Log) Find(ctx context.Context, s Sent, most route.Offset) (at route.Offs
 // FirstLike finds the first record of a producer id that has a digest; NoOffset if none has.
 func (l Log) FirstLike(ctx context.Context, id int64, digest uint64) (at route.Offset, err error) {
 	at = route.NoOffset
-	err = l.each(ctx, l.Start, l.End, func(b batch.Batch) (bool, error) {
+	err = l.Each(ctx, l.Start, l.End, func(b batch.Batch) (bool, error) {
 		if !by(id, b) {
 			return true, nil
 		}
