@@ -41,11 +41,6 @@ type Beginning struct {
 	ReplacesMissing bool
 }
 
-// Lister is a store that can say which partitions it has checkpoints of, in order. Tools that show or export positions use it.
-type Lister interface {
-	Partitions(ctx context.Context) ([]route.Partition, error)
-}
-
 // EventReader is a store that gives its events back, oldest first.
 type EventReader interface {
 	Events(ctx context.Context) ([][]byte, error)

@@ -25,7 +25,6 @@ type Store struct {
 
 var (
 	_ offsets.Store       = (*Store)(nil)
-	_ offsets.Lister      = (*Store)(nil)
 	_ offsets.EventReader = (*Store)(nil)
 )
 
@@ -48,19 +47,6 @@ func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Pa
 		return nil, err
 	}
 	return found, nil
-}
-
-// Partitions lists the partitions that have a checkpoint, by topic and number.
-func (s *Store) Partitions(ctx context.Context) ([]route.Partition, error) {
-	var parts []route.Partition
-	err := s.view(ctx, "list checkpoints", func(tx *bbolt.Tx) error {
-		return tx.Bucket(checkpointsBucket()).ForEach(func(key, _ []byte) error {
-			p, err := parsePartitionKey(key)
-			parts = append(parts, p)
-			return err
-		})
-	})
-	return parts, err
 }
 
 // Save stores all that may move forward in one transaction.

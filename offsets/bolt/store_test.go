@@ -192,8 +192,7 @@ func count(t *testing.T, dir string) int {
 	t.Helper()
 	s, err := Open(dir)
 	require.NoError(t, err)
-	parts, err := s.Partitions(t.Context())
-	require.NoError(t, err)
+	parts := stored(t, s)
 	found, err := s.Load(t.Context(), parts)
 	require.NoError(t, err)
 	require.NoError(t, s.Close())
@@ -234,4 +233,17 @@ func BenchmarkSave1000(b *testing.B) {
 		}
 		require.NoError(b, s.Save(b.Context(), checkpoints))
 	}
+}
+
+// stored lists the partitions that have a checkpoint.
+func stored(t *testing.T, s *Store) (parts []route.Partition) {
+	t.Helper()
+	require.NoError(t, s.view(t.Context(), "list checkpoints", func(tx *bbolt.Tx) error {
+		return tx.Bucket(checkpointsBucket()).ForEach(func(key, _ []byte) error {
+			p, err := parsePartitionKey(key)
+			parts = append(parts, p)
+			return err
+		})
+	}))
+	return parts
 }

@@ -106,11 +106,6 @@ func testDurable(t *testing.T, open Open) {
 	found, err := s.Load(t.Context(), parts)
 	require.NoError(t, err)
 	require.Len(t, found, len(want))
-	if l, ok := s.(offsets.Lister); ok {
-		listed, err := l.Partitions(t.Context())
-		require.NoError(t, err)
-		require.Equal(t, parts, listed)
-	}
 	r, err := s.Route(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true, FirstTopics: map[string]int32{"a": 13, "b": 2}, Looping: []string{"a"}, Version: 1}, r)

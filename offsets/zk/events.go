@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -107,4 +108,13 @@ func (s *Store) EventsAfter(ctx context.Context, mark string) (found [][]byte, n
 		return nil
 	})
 	return found, next, err
+}
+
+// children names the children of a node, none if it is not there.
+func (s *Store) children(ctx context.Context, path string) ([]string, error) {
+	names, err := s.session.Children(ctx, path, nil)
+	if errors.Is(err, zkconn.ErrNotFound) {
+		return nil, nil
+	}
+	return names, err
 }

@@ -80,9 +80,6 @@ func TestOffsetOfUReplicatorIsFoundWithoutACheckpoint(t *testing.T) {
 	place := newPlace()
 	s, o := open(t, config(t, place)), other(t, place)
 	o.set(o.plain("orders", 3), "1200")
-	parts, err := s.Partitions(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, []route.Partition{{Topic: "orders", Partition: 3}}, parts)
 
 	got, ok := loadOne(t, s, "orders", 3)
 	require.True(t, ok)
@@ -286,20 +283,6 @@ func TestWhatZooKeeperRefusesStopsTheProcess(t *testing.T) {
 	var storage *offsets.StorageError
 	require.ErrorAs(t, err, &storage)
 	require.NotErrorIs(t, err, offsets.ErrUnavailable)
-}
-
-func TestForeignNodesAreLeftOut(t *testing.T) {
-	t.Parallel()
-	place := newPlace()
-	s, o := open(t, config(t, place)), other(t, place)
-	for _, path := range []string{o.root + "/offsets/t/x", o.root + "/offsets/t/-1", o.root + "/offsets/t/007", o.root + "/causeway/u/9999999999"} {
-		o.set(path, "1")
-	}
-	require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 10, 1)))
-	require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 9, 1)))
-	parts, err := s.Partitions(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, []route.Partition{{Topic: "t", Partition: 9}, {Topic: "t", Partition: 10}}, parts)
 }
 
 // Each store remembers what it wrote and finds out that the other was there since.

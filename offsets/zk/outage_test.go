@@ -166,8 +166,6 @@ func TestNoAnswerIsUnavailableAndNothingElse(t *testing.T) {
 		require.Empty(t, found)
 		_, err = s.Route(t.Context())
 		requireUnavailable(t, err)
-		_, err = s.Partitions(t.Context())
-		requireUnavailable(t, err)
 		_, err = s.Events(t.Context())
 		requireUnavailable(t, err)
 
@@ -315,7 +313,7 @@ func TestOpenNeedsNoServer(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// Events, and what is listed, were read one after the other: over a distance never within the time that an operation has.
+// Events were read one after the other: over a distance never within the time that an operation has.
 func TestWhatIsStoredIsListedOverADistance(t *testing.T) {
 	t.Parallel()
 	place := newPlace()
@@ -327,18 +325,12 @@ func TestWhatIsStoredIsListedOverADistance(t *testing.T) {
 		_, err := o.conn.Create(s.at.events()+"/"+eventPrefix, fmt.Appendf(nil, `{"id":%d}`, i), zookeeper.FlagSequence, zookeeper.WorldACL(zookeeper.PermAll))
 		require.NoError(t, err)
 	}
-	cfg := config(t, place)
-	cfg.Timeout = time.Minute
-	require.NoError(t, open(t, cfg).BeginAll(t.Context(), firstOf(many)))
 	p.SetDelay(50 * time.Millisecond) // one way
 	found, _, err := s.EventsAfter(t.Context(), "")
 	require.NoError(t, err)
 	require.Len(t, found, many)
 	require.JSONEq(t, `{"id":0}`, string(found[0]), "in order")
 	require.JSONEq(t, `{"id":199}`, string(found[many-1]))
-	parts, err := s.Partitions(t.Context())
-	require.NoError(t, err)
-	require.Len(t, parts, many)
 }
 
 // firstOf are first checkpoints of so many topics of one partition.

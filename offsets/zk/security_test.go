@@ -35,9 +35,7 @@ func TestNoAuthIsNotAMissingCheckpoint(t *testing.T) {
 				require.ErrorContains(t, err, part)
 			}
 		}
-		_, err := s.Partitions(t.Context())
-		require.ErrorIs(t, err, zkconn.ErrDenied)
-		_, err = s.Route(t.Context())
+		_, err := s.Route(t.Context())
 		require.ErrorIs(t, err, zkconn.ErrDenied)
 		require.Error(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 0, 0)))
 	}

@@ -37,7 +37,6 @@ type Store struct {
 
 var (
 	_ offsets.Store       = (*Store)(nil)
-	_ offsets.Lister      = (*Store)(nil)
 	_ offsets.EventReader = (*Store)(nil)
 )
 
