@@ -69,7 +69,7 @@ func open(t *testing.T, upstream []string, ports int, adapt func(*Config)) *stan
 		s.ports = append(s.ports, l.Addr().String())
 	}
 	s.Gateway = New(cfg, Deps{Log: hclog.NewNullLogger(), Reg: s.reg, Route: "gateway"})
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // clients close first, or they retry for seconds
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx, front, brokers) }()
 	s.finish = sync.OnceValue(func() error {
@@ -83,7 +83,7 @@ func open(t *testing.T, upstream []string, ports int, adapt func(*Config)) *stan
 // client is one of Kafka that notes where it connects to.
 func (s *stand) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.front), kgo.Dialer(s.dial)}, opts...)...)
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.front), kgo.Dialer(s.dial), kgo.FetchMaxWait(50 * time.Millisecond)}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(cl.Close)
 	return cl
