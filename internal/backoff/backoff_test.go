@@ -101,3 +101,15 @@ func TestNewRefusesNonsense(t *testing.T) {
 	}
 	require.Panics(t, func() { New(1, 1, nil) })
 }
+
+func TestEveryRunsAtOnceAndAtEachInterval(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+		defer cancel()
+		began := time.Now()
+		var calls []time.Duration
+		Every(ctx, time.Second, func() { calls = append(calls, time.Since(began)) })
+		require.Equal(t, []time.Duration{0, time.Second, 2 * time.Second}, calls)
+	})
+}

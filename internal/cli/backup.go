@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
@@ -58,7 +59,7 @@ func newRestore(stdout io.Writer) *cobra.Command {
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			backup, err := os.ReadFile(args[0])
 			if err != nil {
-				return "", fault("FILE", args[0], unreadable(err))
+				return "", config.Unreadable("FILE", args[0], err)
 			}
 			held, err := contents(backup)
 			if err != nil {

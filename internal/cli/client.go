@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/url"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -74,11 +74,15 @@ func (f *apiFlags) open() (*client.Client, error) {
 		}
 	}
 	s.Log = f.log
-	roots, caErr := f.rootCAs()
+	roots, caErr := network.ReadCertPool(f.caFile)
+	if caErr != nil {
+		caErr = config.Unreadable("--api-ca", f.caFile, caErr)
+	}
 	if err = errors.Join(err, caErr, s.ValidateLog()); err != nil {
 		return nil, err
 	}
-	return client.New(client.Config{URL: address, Token: f.token, RootCAs: roots}, s.Logger("causeway", f.cmd.ErrOrStderr())), nil
+	token := func() (string, error) { return config.ReadToken("--token-file", f.tokenFile) }
+	return client.New(client.Config{URL: address, Token: token, RootCAs: roots}, s.Logger("causeway", f.cmd.ErrOrStderr())), nil
 }
 
 // address returns the value of --api as a URL.
@@ -93,43 +97,6 @@ func (f *apiFlags) address() (string, error) {
 	}
 	return base, nil
 }
-
-// token reads the bearer token; none gives "". It is read for each call, so that a rotated one counts.
-func (f *apiFlags) token() (string, error) {
-	if f.tokenFile == "" {
-		return "", nil
-	}
-	text, err := os.ReadFile(f.tokenFile)
-	token := strings.TrimSpace(string(text))
-	switch {
-	case err != nil:
-		name, cause := redact.SecretFile(f.tokenFile, err)
-		return "", fault("--token-file", name, unreadable(cause))
-	case token == "":
-		return "", fault("--token-file", f.tokenFile, "is empty")
-	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):
-		return "", fault("--token-file", f.tokenFile, "must hold one token without spaces, of printable ASCII: it is sent in a header")
-	}
-	return token, nil
-}
-
-// rootCAs reads --api-ca. It returns nil, which means the system's authorities, if no file is named.
-func (f *apiFlags) rootCAs() (pool *x509.CertPool, err error) {
-	if f.caFile == "" {
-		return pool, nil
-	}
-	text, err := os.ReadFile(f.caFile)
-	if err != nil {
-		return nil, fault("--api-ca", f.caFile, unreadable(err))
-	}
-	if pool = x509.NewCertPool(); !pool.AppendCertsFromPEM(text) {
-		return nil, fault("--api-ca", f.caFile, "holds no certificate in PEM form")
-	}
-	return pool, nil
-}
-
-// unreadable says why a file cannot be read; the fault names the file already.
-func unreadable(err error) string { return "cannot be read: " + causeOf(err).Error() }
 
 // causeOf is an error of the file system without the names of files.
 func causeOf(err error) error {

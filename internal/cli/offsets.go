@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -180,7 +181,7 @@ func readExported(file string) (exported, error) {
 	var saved exported
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return saved, fault("FILE", file, unreadable(err))
+		return saved, config.Unreadable("FILE", file, err)
 	}
 	if err = json.Unmarshal(text, &saved); err != nil {
 		return saved, fault("FILE", file, "holds no positions: "+err.Error())

@@ -319,7 +319,7 @@ func TestTheCertificateIsChecked(t *testing.T) {
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "certificate signed by unknown authority")
 	for file, says := range map[string]string{
-		writeFile(t, "none"): "holds no certificate in PEM form",
+		writeFile(t, "none"): "cannot be read",
 		"/nowhere/ca.pem":    "cannot be read: no such file or directory",
 	} {
 		code, _, stderr = command(t.Context(), "status", "--api", secure.URL, "--api-ca", file)

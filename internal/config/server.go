@@ -2,7 +2,6 @@ package config
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"maps"
 	"net"
@@ -15,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -54,8 +54,9 @@ func defaultServer() Server {
 // ValidateServer judges the section server and the files that it names.
 func (f *File) ValidateServer() error {
 	s := &f.Server
+	_, tokenErr := ReadToken("server.auth.token_file", s.Auth.TokenFile)
 	faults := []error{
-		validateListen(s.Listen), s.TLS.validate(), validateToken(s.Auth.TokenFile), validateOverrides(s.MaxConnectionsOf),
+		validateListen(s.Listen), s.TLS.validate(), tokenErr, validateOverrides(s.MaxConnectionsOf),
 		AtLeastOne("server.max_connections", s.MaxConnections),
 		AtLeastOne("server.max_connections_per_address", s.MaxConnectionsPerAddress), Positive("server.idle_timeout", s.IdleTimeout),
 		ValidateHosts("server.allowed_hosts", s.AllowedHosts),
@@ -109,13 +110,8 @@ func (t ServerTLS) validate() error {
 	if t.On() {
 		faults = append(faults, t.validatePair())
 	}
-	if t.CAFile != "" {
-		text, err := os.ReadFile(t.CAFile)
-		if err != nil {
-			faults = append(faults, unreadable("server.tls.ca_file", t.CAFile, err))
-		} else if !x509.NewCertPool().AppendCertsFromPEM(text) {
-			faults = append(faults, Fault("server.tls.ca_file", t.CAFile, "holds no certificate in PEM"))
-		}
+	if _, err := network.ReadCertPool(t.CAFile); err != nil {
+		faults = append(faults, Unreadable("server.tls.ca_file", t.CAFile, err))
 	}
 	return errors.Join(faults...)
 }
@@ -135,7 +131,7 @@ func (t ServerTLS) validatePair() error {
 		}
 		var err error
 		if texts[i], err = os.ReadFile(file.path); err != nil {
-			faults = append(faults, unreadable(file.key, file.path, err))
+			faults = append(faults, Unreadable(file.key, file.path, err))
 		}
 	}
 	if len(faults) > 0 {
@@ -147,28 +143,28 @@ func (t ServerTLS) validatePair() error {
 	return nil
 }
 
-// validateToken never shows what the file holds.
-func validateToken(path string) error {
-	const key = "server.auth.token_file"
+// ReadToken reads the API's bearer token from a file. It returns "" for an empty path. key names the setting in errors,
+// which never show the file's content.
+func ReadToken(key, path string) (string, error) {
 	if path == "" {
-		return nil
+		return "", nil
 	}
 	text, err := os.ReadFile(path)
 	token := strings.TrimSpace(string(text))
 	switch {
 	case err != nil:
 		path, err = redact.SecretFile(path, err)
-		return unreadable(key, path, err)
+		return "", Unreadable(key, path, err)
 	case token == "":
-		return Fault(key, path, "is empty")
+		return "", Fault(key, path, "is empty")
 	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):
-		return Fault(key, path, "must hold one token without spaces, of printable ASCII: it is sent in a header")
+		return "", Fault(key, path, "must hold one token without spaces, of printable ASCII: it is sent in a header")
 	}
-	return nil
+	return token, nil
 }
 
-// unreadable is the fault of a file that can't be read.
-func unreadable(key, path string, err error) error {
+// Unreadable returns the error for a file that the setting key names and that cannot be read.
+func Unreadable(key, path string, err error) error {
 	if cause, ok := errors.AsType[*os.PathError](err); ok {
 		err = cause.Err // the path is told already
 	}

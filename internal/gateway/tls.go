@@ -3,10 +3,10 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
-	"os"
+
+	"github.com/causeway-mirror/causeway/internal/network"
 )
 
 // Check reads the files, as each connection will.
@@ -27,14 +27,10 @@ func (t TLS) config() (*tls.Config, error) {
 	if t.ClientCAFile == "" {
 		return out, nil
 	}
-	text, err := os.ReadFile(t.ClientCAFile)
-	if err != nil {
+	if out.ClientCAs, err = network.ReadCertPool(t.ClientCAFile); err != nil {
 		return nil, &ConfigError{"tls-client-ca", t.ClientCAFile, err.Error()}
 	}
-	out.ClientCAs, out.ClientAuth = x509.NewCertPool(), tls.RequireAndVerifyClientCert
-	if !out.ClientCAs.AppendCertsFromPEM(text) {
-		return nil, &ConfigError{"tls-client-ca", t.ClientCAFile, "has no certificate in PEM"}
-	}
+	out.ClientAuth = tls.RequireAndVerifyClientCert
 	return out, nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 const (
@@ -50,8 +52,6 @@ func (p *Process) LostSession() bool {
 func Poll(ctx context.Context, within time.Duration, probe func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
 	var last error
 	for {
 		err := probe(ctx)
@@ -61,10 +61,8 @@ func Poll(ctx context.Context, within time.Duration, probe func(context.Context)
 		if last == nil || ctx.Err() == nil { // an end of time says less than what was the matter before
 			last = err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("%w (waited: %w)", last, context.Cause(ctx))
-		case <-tick.C:
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // Sieve tells, of one source topic, which batches were brought by a mirror from the very topic that this route copies it to: those of its producer
@@ -149,7 +151,7 @@ func (w *Watch) Sift(ctx context.Context) {
 			return
 		}
 		for !w.lookUp(ctx) {
-			if !rest(ctx) {
+			if !backoff.Sleep(ctx, again) {
 				return
 			}
 		}

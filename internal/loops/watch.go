@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
@@ -240,21 +241,9 @@ func (w *Watch) patiently(ctx context.Context, try func(context.Context) error) 
 		if class := cluster.Classify(err); err == nil || class != cluster.Unreachable && class != cluster.NotFound {
 			return
 		}
-		if !rest(ctx) {
+		if !backoff.Sleep(ctx, again) {
 			return
 		}
-	}
-}
-
-// rest lets the time pass before something is tried again; false: ctx has ended.
-func rest(ctx context.Context) bool {
-	pause := time.NewTimer(again)
-	defer pause.Stop()
-	select {
-	case <-pause.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

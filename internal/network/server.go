@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // Handle serves one connection until it ends. When stop ends it takes no more requests, and returns when what is in flight is answered; when ctx
@@ -50,12 +52,7 @@ func accept(ctx context.Context, l *Listener, give func(net.Conn)) error {
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("accept on %s: %w", l.Addr(), err)
 		default: // such as too many open files: some will be closed
-			timer := time.NewTimer(pause)
-			select {
-			case <-timer.C:
-			case <-ctx.Done():
-			}
-			timer.Stop()
+			backoff.Sleep(ctx, pause)
 		}
 	}
 }

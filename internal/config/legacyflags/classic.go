@@ -101,12 +101,6 @@ func isOption(word string) bool {
 // SetFile gives the properties of the file that the command line named.
 func (v *Values) SetFile(properties map[string]string) { v.file = properties }
 
-// Property gives a property of the file that no option stands for.
-func (v *Values) Property(key string) (string, bool) {
-	value, ok := v.file[key]
-	return strings.TrimSpace(value), ok
-}
-
 // Warn adds a warning.
 func (v *Values) Warn(format string, args ...any) {
 	v.warnings = append(v.warnings, redact.Text(fmt.Sprintf(format, args...)))

@@ -63,9 +63,6 @@ func TestTheLineWinsOverTheFileAndTheFileOverTheDefault(t *testing.T) {
 	require.True(t, v.Bool("enabled"))
 	require.True(t, v.Given("port"))
 	require.False(t, v.Given("ratio"))
-	servers, ok := v.Property("kafka.cluster.servers.a")
-	require.True(t, ok)
-	require.Equal(t, "a:1", servers)
 }
 
 func TestWhatWasReplacedSilentlyIsToldOnce(t *testing.T) {

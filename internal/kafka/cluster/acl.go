@@ -69,7 +69,7 @@ func (c Config) Identity() Identity {
 		id.Principal = "<subject of the OAUTHBEARER token>"
 	case c.SASL.Mechanism != "":
 		id.Principal = "User:" + c.SASL.Username
-	case c.TLS.hasKeys():
+	case c.TLS.HasClientCertificate():
 		id.Principal = "<subject of the client certificate>"
 		if keys, err := c.clientCertificates(); err == nil && len(keys) == 1 {
 			id.Principal = "User:" + keys[0].Leaf.Subject.String()

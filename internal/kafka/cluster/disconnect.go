@@ -92,7 +92,7 @@ func (c Config) ExplainDisconnect(stage Stage, err error) error {
 		errors.Is(err, syscall.EPIPE)
 	cause := CauseUnknown
 	switch {
-	case certificateAlert && c.TLS.hasKeys():
+	case certificateAlert && c.TLS.HasClientCertificate():
 		cause = CauseClientCertificateRejected
 	case certificateAlert:
 		cause = CauseClientCertificateRequired
@@ -102,7 +102,7 @@ func (c Config) ExplainDisconnect(stage Stage, err error) error {
 		return err
 	case stage == StageTLSHandshake:
 		cause = CauseListenerWithoutTLS
-	case stage == StageAPIVersions && c.TLS.On() && !c.TLS.hasKeys():
+	case stage == StageAPIVersions && c.TLS.On() && !c.TLS.HasClientCertificate():
 		// With TLS 1.3 the client completes the handshake before the broker checks the client certificate.
 		cause = CauseClientCertificateRequired
 	case stage == StageAPIVersions:

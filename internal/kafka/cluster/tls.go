@@ -30,7 +30,7 @@ func (c Config) TLSConfig() (*tls.Config, error) {
 		MinVersion: max(c.TLS.MinVersion, tls.VersionTLS12),
 		MaxVersion: c.TLS.MaxVersion,
 	}
-	if c.TLS.hasKeys() {
+	if c.TLS.HasClientCertificate() {
 		out.GetClientCertificate = c.clientCertificate
 	}
 	if c.TLS.SkipHostname {
@@ -84,10 +84,7 @@ func (c Config) CertificateExpiry() (time.Time, error) {
 }
 
 // HasClientCertificate reports whether connections to the brokers are authenticated with a certificate.
-func (t TLS) HasClientCertificate() bool { return t.hasKeys() }
-
-// hasKeys reports whether we have a certificate of our own to show.
-func (t TLS) hasKeys() bool {
+func (t TLS) HasClientCertificate() bool {
 	return t.CertFile != "" || t.KeyFile != "" || t.KeyStore != Store{}
 }
 
@@ -118,7 +115,7 @@ func (c Config) roots() (*x509.CertPool, error) {
 
 // clientCertificates reads our own certificates with their keys.
 func (c Config) clientCertificates() ([]tls.Certificate, error) {
-	if !c.TLS.hasKeys() {
+	if !c.TLS.HasClientCertificate() {
 		return nil, nil
 	}
 	password, err := c.TLS.KeyPassword.orFile(c.TLS.KeyPasswordFile)
