@@ -20,7 +20,7 @@ import (
 
 // rig is one lane whose source, sink, store and clock the test plays.
 type rig struct {
-	t       *testing.T
+	t       testing.TB
 	clock   time.Time
 	events  *events.Log
 	reg     *prometheus.Registry
@@ -38,7 +38,7 @@ func firstAt(offset route.Offset) offsets.Checkpoint {
 	return offsets.Checkpoint{Partition: route.Partition{Topic: "t"}, SourceOffset: offset, ProducerID: 7}
 }
 
-func newRig(t *testing.T, at offsets.Checkpoint, window int, plan Plan) *rig {
+func newRig(t testing.TB, at offsets.Checkpoint, window int, plan Plan) *rig {
 	t.Helper()
 	r := &rig{t: t, clock: time.Unix(1_700_000_000, 0), reg: prometheus.NewPedanticRegistry(), pool: slab.NewPool(slab.NewBudget(1<<24), 1<<20).Poison()}
 	log := hclog.NewNullLogger()
