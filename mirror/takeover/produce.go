@@ -1,0 +1,168 @@
+package takeover
+
+import (
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// BeginConfirm enters Confirming, unless the broker is known to reject the sequence (see rejection).
+func (m *Machine) BeginConfirm(now time.Time) Decision {
+	if m.needsNewEpoch() {
+		m.enter(now, Querying)
+		m.queryAt = now.Add(m.cfg.RetryInterval)
+		return Decision{Action: NewEpoch}
+	}
+	m.enter(now, Confirming)
+	return Decision{Action: Confirm}
+}
+
+// Acknowledged processes a successful acks=all response to a batch with the given maximum timestamp in ms. The response
+// proves that every earlier sequence is replicated, so it ends the takeover.
+func (m *Machine) Acknowledged(now time.Time, timestamp int64) {
+	m.contact, m.timestamp, m.trouble = now, timestamp, trouble{}
+	if m.state == Confirming {
+		m.enter(now, Replicating)
+		m.noResend, m.standby = false, standby{joined: m.standby.joined}
+	}
+}
+
+// OutcomeUnknown records that a batch got no response. The broker may still append it from its socket buffer.
+func (m *Machine) OutcomeUnknown(now time.Time) { m.lateUntil = now.Add(m.cfg.LateWriteWindow) }
+
+// BatchFailed enters Failing. resent is true if the batch had records that the target is believed to have already.
+func (m *Machine) BatchFailed(now time.Time, err *route.Fault, resent bool) {
+	if m.state == Confirming && err.Class == route.Order && resent {
+		// A broker recognizes a duplicate only by the first and last sequence of one of the producer's last five batches
+		// (KIP-98). The log shows the right boundaries, unless another owner has produced in the meantime.
+		m.noResend, m.readLog = true, !m.logDenied && m.cfg.Ownership == Exclusive
+	}
+	m.noteRejection(now, err)
+	m.enter(now, Failing)
+	m.trouble.err = err
+}
+
+// Drained leaves Failing when no batch is in flight any more. skipping is true if the broker rejected a record that
+// the lane skips by policy; the lane then refetches and sends the batch in pieces instead of halting.
+func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
+	err := m.trouble.err
+	if m.trouble.failures == 0 {
+		m.failedAt = now
+	}
+	overtaken := m.cfg.Ownership != Exclusive && err.Class == route.Order
+	d := Decision{Refetch: v.Incomplete && (!overtaken || v.Rebuilt) || m.Stuck(now)}
+	m.trouble.failures++
+	m.enter(now, Querying)
+	switch err.Class {
+	case route.Refused, route.Corrupt:
+		if !skipping {
+			return m.halt(now, err)
+		}
+		d.Refetch = true
+		m.backOff(now, 3, 20*time.Millisecond)
+	case route.Order:
+		m.backOff(now, 3, 20*time.Millisecond)
+		if overtaken {
+			m.becomeStandby(now)
+		}
+	case route.Busy:
+		m.backOff(now, 0, 200*time.Millisecond)
+	case route.Moved, route.Ambiguous, route.SourceChanged, route.Unreachable:
+		m.backOff(now, 1, 20*time.Millisecond)
+	}
+	return d
+}
+
+// ExpiryCheckAfter is how long a lane with old timestamps may be idle before it queries again. Brokers look for expired
+// producer IDs periodically, by default every ten minutes, and no other owner takes over within a shorter pause.
+const ExpiryCheckAfter = 30 * time.Second
+
+// CheckBeforeSend reports whether a batch may be sent while none is in flight. If not, the machine has entered Querying.
+// timestamp is the batch's maximum in ms, fetched is when it was fetched, and incomplete is as in View.
+//
+// A broker that does not know a producer ID accepts any sequence, including a duplicate (KIP-360). That happens without
+// an error when the ID has expired or the topic was recreated, so the lane must query first whenever either is possible.
+func (m *Machine) CheckBeforeSend(now time.Time, timestamp int64, fetched time.Time, incomplete bool) bool {
+	idle := m.cfg.RecheckAfter
+	switch {
+	case m.contact.Before(m.lateUntil) && m.MayExpire(now, timestamp):
+		m.queryAt = m.lateUntil // the ID could expire between a late copy of this batch and this one
+		m.Restart(now)
+	case m.silentSince(now, m.contact), m.MayExpire(now, m.timestamp) && elapsed(now, m.contact) > ExpiryCheckAfter:
+		m.Restart(now)
+	case idle > 0 && !incomplete && fetched.Sub(m.contact) > idle && fetched.Sub(m.entered) > idle:
+		// The idle period ends at the fetch, so a batch causes at most one takeover, however long it waits afterwards.
+		m.Restart(now)
+		m.routine = true
+	default:
+		return true
+	}
+	return false
+}
+
+// MayExpire reports whether the target may expire the producer ID at any moment if its last batch has this timestamp, in
+// ms. Brokers compare the record timestamp with their clock (ProducerStateManager.isProducerExpired), so this is true
+// while old records are copied (ADR 10). An unknown timestamp counts as old.
+func (m *Machine) MayExpire(now time.Time, timestamp int64) bool {
+	return m.cfg.CreateTime && m.cfg.IDExpiration > 0 && now.Sub(time.UnixMilli(timestamp)) > m.cfg.IDExpiration/2
+}
+
+// knownToAllReplicas reports whether every electable replica knows the producer ID from a recent acks=all batch.
+func (m *Machine) knownToAllReplicas(now time.Time, c *offsets.Checkpoint) bool {
+	return c.Opened && !m.silentSince(now, c.AckedAt) && !m.MayExpire(now, m.timestamp)
+}
+
+// silentSince reports whether the producer ID may have expired since then. A time in the future proves nothing.
+func (m *Machine) silentSince(now, then time.Time) bool {
+	past := elapsed(now, then)
+	return m.cfg.IDExpiration > 0 && (past > m.cfg.IDExpiration/2 || past < -time.Minute)
+}
+
+// elapsed takes the longer of monotonic time, which stops while the host is suspended, and wall time, which can step back.
+func elapsed(now, then time.Time) time.Duration {
+	return max(now.Sub(then), now.Round(0).Sub(then.Round(0)))
+}
+
+// rejection is a series of confirming batches that the broker rejected at the same sequence. The zero value is none.
+//
+// Before KIP-360, a broker that has forgotten a producer ID accepts only sequence 0. It rejects every other batch with
+// UNKNOWN_PRODUCER_ID, or with OUT_OF_ORDER_SEQUENCE_NUMBER in Kafka 0.11, and no retry can succeed. The lane then needs
+// a new producer epoch. The broker cannot deduplicate across epochs, so the epoch must start exactly after the last
+// stored record. The order of steps guarantees that:
+//
+//  1. The broker rejects the confirming batch, which continues the sequence that takeover found.
+//  2. The next takeover reads the target's log and finds the same sequence again.
+//  3. The checkpoint moves to the last record that the log shows, and the lane requests the new epoch.
+type rejection struct {
+	sequence  int32
+	since     time.Time
+	lasted    time.Duration // from the first to the latest rejection
+	unknownID bool          // the latest error was UNKNOWN_PRODUCER_ID
+	verified  bool          // a later query read the log, and the broker reported no state for the producer ID
+}
+
+func (m *Machine) noteRejection(now time.Time, err *route.Fault) {
+	r := &m.trouble.rejected
+	if m.state != Confirming || err.Code != CodeUnknownProducer && err.Code != CodeOutOfOrder || m.expected == 0 {
+		*r = rejection{}
+		return
+	}
+	if !r.verified || r.sequence != m.expected {
+		*r = rejection{sequence: m.expected, since: now}
+	}
+	r.lasted, r.unknownID, r.verified = now.Sub(r.since), err.Code == CodeUnknownProducer, false
+}
+
+func (r *rejection) verify(result *offsets.Hint) {
+	r.verified = !r.since.IsZero() && result.Read && result.Forgotten
+}
+
+// needsNewEpoch reports whether the broker will never accept the expected sequence.
+//
+// OUT_OF_ORDER_SEQUENCE_NUMBER is ambiguous. The leader may also hold a batch that is not replicated yet, which a read
+// of the log does not show. That error counts only after it has lasted longer than a follower can lag.
+func (m *Machine) needsNewEpoch() bool {
+	r := &m.trouble.rejected
+	return r.verified && r.sequence == m.expected && (r.unknownID || r.lasted >= m.cfg.DataLossGracePeriod/2)
+}

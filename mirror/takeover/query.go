@@ -1,0 +1,225 @@
+package takeover
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Error codes. The first five are Kafka's.
+const (
+	CodeUnknownTopic    = "UNKNOWN_TOPIC_OR_PARTITION"
+	CodeTopicID         = "INCONSISTENT_TOPIC_ID"
+	CodeFenced          = "INVALID_PRODUCER_EPOCH"
+	CodeUnknownProducer = "UNKNOWN_PRODUCER_ID"
+	CodeOutOfOrder      = "OUT_OF_ORDER_SEQUENCE_NUMBER"
+	CodeTargetLost      = "TARGET_LOST"        // the target lacks records that it acknowledged
+	CodeLastBatch       = "LAST_BATCH_MISSING" // the broker's producer state names a batch that its log does not show
+	CodeLogLong         = "LOG_LONG"           // the producer needs another query to finish reading the log
+)
+
+// StaleViewTimeout is how long a broker may report less than was replicated. Lagging followers do so, and so does a
+// former leader that has not yet learned of the election.
+const StaleViewTimeout = time.Minute
+
+// WantsQuery reports whether NextQuery would return a query, now or after the backoff.
+func (m *Machine) WantsQuery() bool { return m.state == Querying && !m.queryInFlight }
+
+// NextQuery starts a query. If the backoff has not ended, it returns no query and the time at which to call again.
+func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Inquiry, due time.Time) {
+	if !m.WantsQuery() {
+		return q, due
+	}
+	if now.Before(m.queryAt) {
+		return q, m.queryAt
+	}
+	m.queryInFlight, m.queryStarted = true, now
+	q = offsets.Inquiry{
+		Question: offsets.AskProducer, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch,
+		From: c.TargetOffset, Sequence: c.Sequence,
+	}
+	if c.Opened && c.TargetOffset > 0 {
+		q.From-- // the last acknowledged record shows whether this is still the log that acknowledged it
+	}
+	if m.readLog {
+		q.Question = offsets.AskLog
+	}
+	return q, due
+}
+
+// NeedsLog reports whether the next query reads the target's log.
+func (m *Machine) NeedsLog() bool { return m.readLog }
+
+// HandleResult processes the result of a query, or its error if err is not nil. It returns false, and ignores the
+// result, if the machine is no longer in Querying.
+func (m *Machine) HandleResult(now time.Time, v View, r offsets.Hint, err *route.Fault) (d Decision, ok bool) {
+	m.queryInFlight = false
+	switch {
+	case m.state != Querying:
+		return d, false
+	case err != nil:
+		d = m.queryFailed(now, &v, err)
+	default:
+		d = m.querySucceeded(now, &v, &r)
+	}
+	d.Refetch = v.discarded
+	return d, true
+}
+
+func (m *Machine) queryFailed(now time.Time, v *View, err *route.Fault) Decision {
+	if v.Large && now.Sub(m.entered) > m.cfg.HoldFor {
+		v.discard() // otherwise the lanes of one dead broker would hold the memory of all lanes
+	}
+	if err.Code == CodeUnknownTopic { // a broker that has just started reports this for every topic
+		return m.suspectLoss(now, CodeUnknownTopic, fmt.Sprintf("target partition %s does not exist", m.cfg.Target))
+	}
+	t := &m.trouble
+	t.err, t.lossSince = err, time.Time{}
+	if err.Code != CodeLogLong || t.failures == 0 { // a long read makes progress, so its backoff does not grow
+		t.failures++
+	}
+	switch {
+	case err.Class != route.Refused:
+	case !m.readLog:
+		return m.halt(now, err)
+	case m.logDenied:
+		return m.halt(now, &route.Fault{Class: err.Class, Code: err.Code, Err: fmt.Errorf(
+			"takeover must read the target's log, which requires the READ ACL on the topic: %w", err)})
+	default:
+		m.readLog, m.logDenied = false, true // the broker's producer state may be enough
+	}
+	m.backOff(now, 0, 20*time.Millisecond)
+	return Decision{Reason: err.Error()}
+}
+
+func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.Hint) Decision {
+	c, fromLog := &v.Checkpoint, m.readLog
+	m.readLog, m.contact = false, m.queryStarted
+	m.trouble.rejected.verify(r)
+	if r.Known {
+		m.timestamp = r.Timestamp
+	}
+	sameEpoch := r.Known && r.Epoch == c.ProducerEpoch
+	if v.Incomplete && !sameEpoch {
+		v.discard() // the dropped records count as stored only while the target reports them
+	}
+	switch {
+	case r.TopicID != c.TargetTopicID && !r.TopicID.IsZero() && !c.TargetTopicID.IsZero():
+		return m.suspectLoss(now, CodeTopicID, fmt.Sprintf(
+			"the target topic was recreated: its ID is %s, but the checkpoint has %s", r.TopicID, c.TargetTopicID))
+	case sameEpoch && storedBeforeCheckpoint(c, r):
+		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
+			"the target stored a batch before offset %d, which it had acknowledged earlier", c.TargetOffset))
+	case sameEpoch:
+		return m.sequenceFound(now, v, r)
+	case r.Known && r.Epoch > c.ProducerEpoch: // not final: an unreplicated epoch bump is lost with its leader
+		d := m.suspectLoss(now, CodeFenced, fmt.Sprintf("another owner began producer epoch %d, and the checkpoint has %d; "+
+			"if the checkpoint is from a backup, run `causeway partitions reset --to target`", r.Epoch, c.ProducerEpoch))
+		d.ReloadCheckpoint = true
+		return d
+	case fromLog:
+		return m.sequenceNotFound(now, c, r)
+	case !c.Opened && c.Sequence == 0 && r.End == c.TargetOffset: // nothing was ever stored in this epoch
+		m.expected = c.Sequence
+		return m.BeginConfirm(now)
+	}
+	m.readLog = true // the broker's producer state may have expired while the log still has the batches
+	return Decision{}
+}
+
+// storedBeforeCheckpoint reports whether the target's last batch follows the checkpoint by its sequence, but precedes it
+// by its offset. The batch was then written to a recreated topic, and the process stopped before it saw the response.
+func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.Hint) bool {
+	if !c.Opened || r.First < 0 || r.After <= 0 || offsets.Ahead(c.Sequence, r.First) < 0 {
+		return false
+	}
+	return r.After-route.Offset(offsets.Ahead(r.First, r.Last)+1) < c.TargetOffset
+}
+
+// sequenceFound handles a result that has the last sequence of the checkpoint's producer epoch.
+func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.Hint) Decision {
+	c, next := &v.Checkpoint, offsets.Plus(r.Last, 1)
+	if offsets.Ahead(c.Sequence, next) < 0 {
+		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
+			"the target ends at sequence %d, but had acknowledged up to %d", next, c.Sequence))
+	}
+	m.trouble.lossSince = time.Time{}
+	if next != m.expected {
+		if m.trouble.logReads > 0 && m.cfg.Ownership != Exclusive && !m.IsStandby() {
+			m.becomeStandby(now) // the other owner is producing, so the log will not end at the last batch until it stops
+		}
+		m.expected, m.noResend, m.trouble.logReads = next, false, 0
+	}
+	m.last = lastBatch{
+		result: *r, trimmed: r.Start > max(c.TargetOffset, 0), dropped: offsets.Run{From: r.Stored.From},
+		expired: r.Forgotten || r.After > 0 && m.MayExpire(now, r.Timestamp),
+	}
+	m.noResend = m.noResend || m.last.expired
+	if m.last.visible() {
+		m.trouble.logReads = 0
+	}
+	if v.Incomplete && m.StoredFrom(v.Head) < 0 {
+		v.discard() // the target has lost records that the lane dropped
+	}
+	if m.IsStandby() && m.keepsFollowing(now, v) {
+		return m.follow(now)
+	}
+	if next == c.Sequence {
+		return m.BeginConfirm(now)
+	}
+	// A leader that does not know the producer ID accepts any sequence. If only the current leader has the ID's batches and
+	// then fails, its successor would accept the confirming batch, and the skipped records would be lost. A log read ends
+	// at the high watermark, so it shows that they are replicated. It also shows the boundaries of the last batch.
+	if !r.Forgotten && (m.noResend || !m.knownToAllReplicas(now, c)) {
+		if !r.Read && !m.logDenied {
+			m.readLog = true
+			return Decision{}
+		}
+		if r.Read && !m.last.visible() {
+			if d := m.awaitLastBatch(now, c); d.Action != Wait {
+				return d
+			}
+		}
+	}
+	m.enter(now, Reconciling)
+	return Decision{Action: Reconcile}
+}
+
+// sequenceNotFound handles a producer epoch that is neither in the broker's state nor in the log after the checkpoint.
+func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offsets.Hint) Decision {
+	switch {
+	case r.End < c.TargetOffset:
+		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
+			"the target ends at offset %d, but had acknowledged up to %d", r.End, c.TargetOffset))
+	case c.Opened && r.Replaced:
+		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
+			"the target's record at offset %d is not the one that was acknowledged", c.TargetOffset-1))
+	case c.TargetOffset < 0 && m.knownToAllReplicas(now, c):
+		return m.suspectLoss(now, CodeTargetLost, "the target no longer knows the producer ID")
+	}
+	m.expected = c.Sequence
+	d := m.BeginConfirm(now)
+	d.DuplicatesPossible = c.Opened && r.Start > c.TargetOffset && c.TargetOffset >= 0 // retention deleted the evidence
+	return d
+}
+
+// suspectLoss handles a result that contradicts the checkpoint. A single result may be stale (see StaleViewTimeout), and
+// acting on it would duplicate records. The machine queries again until the results have agreed for the grace period.
+func (m *Machine) suspectLoss(now time.Time, code, reason string) Decision {
+	t := &m.trouble
+	t.failures++
+	t.err = &route.Fault{Class: route.Order, Code: code, Err: fmt.Errorf("%s (attempt %d)", reason, t.failures)}
+	if t.lossSince.IsZero() || now.Sub(t.lossSeen) > StaleViewTimeout/2 { // time without queries is no evidence
+		t.lossSince = now
+	}
+	t.lossSeen = now
+	if now.Sub(t.lossSince) < m.cfg.DataLossGracePeriod {
+		m.backOff(now, 0, 50*time.Millisecond)
+		return Decision{Reason: t.err.Error()}
+	}
+	t.lossSince = time.Time{}
+	m.Halt(now)
+	return Decision{Action: TargetLost, Err: t.err, Reason: reason}
+}
