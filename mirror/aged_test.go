@@ -18,7 +18,7 @@ func TestIDForgottenByTheAgeOfItsRecordsIsNoLoss(t *testing.T) {
 	at := firstAt(2)
 	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(-time.Hour)
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
-	r.after(lingersFor)
+	r.after(lateWriteWindow)
 	forgotten := offsets.Hint{First: -1, Timestamp: -1, End: 2}
 	r.feed(3, made{base: 2, numbers: []int{2}}) // records with the timestamp 1000, of 1970
 	r.hint(forgotten)
@@ -35,7 +35,7 @@ func TestWhatTheLogShowsOfAForgottenIDIsStored(t *testing.T) {
 	at := firstAt(0)
 	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
-	r.after(lingersFor)
+	r.after(lateWriteWindow)
 	r.feed(4, made{base: 0, numbers: []int{0, 1}}, made{base: 2, numbers: []int{2, 3}})
 	r.hint(offsets.Hint{First: -1, Timestamp: -1, End: 14})
 	r.hint(offsets.Hint{
@@ -70,7 +70,7 @@ func TestOldRecordsAreNotSentAgainWhileTheFirstCopyMayLinger(t *testing.T) {
 	require.Equal(t, -1, r.lane.Next(), "it must be asked again when nothing can be on its way any more")
 	began := r.clock
 	r.hint(offsets.Hint{First: -1, Timestamp: -1, End: 2})
-	require.Equal(t, lingersFor, r.clock.Sub(began))
+	require.Equal(t, lateWriteWindow, r.clock.Sub(began))
 	r.hint(offsets.Hint{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true, Forgotten: true})
 	require.Zero(t, r.lane.Next())
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
@@ -87,7 +87,7 @@ func TestOldRecordsOfAnOwnerThatWasKilledMayLinger(t *testing.T) {
 		r.hint(fresh)
 		if !clean {
 			require.Equal(t, -1, r.lane.Next())
-			r.after(lingersFor)
+			r.after(lateWriteWindow)
 			r.hint(fresh)
 		}
 		r.take(true, 0, 0, 1)
@@ -115,7 +115,7 @@ func TestGapBehindAForgottenIDIsNotSilent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, firstAt(0), 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
-			r.after(lingersFor)
+			r.after(lateWriteWindow)
 			r.openAt()
 			r.feed(5, made{base: 2, numbers: []int{2, 3}}, made{base: 4, numbers: []int{4}})
 			r.take(true, 2, 2, 3)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // A record that the target refuses may be left out by policy. What it would have counted for is then another record's sequence, so behind it a new
@@ -74,11 +74,11 @@ func (a *aside) cut(e *entry, o *batch.Options) {
 func (l *Lane) setAsideLocked(i uint64, f *route.Fault) {
 	o := &l.out
 	policy, kind := l.plan.On.refusal(f.Code)
-	if policy != Skip && policy != DeadLetter || o.phase == failing || i < o.queue.head {
+	if policy != Skip && policy != DeadLetter || l.takeover.State() == takeover.Failing || i < o.queue.head {
 		return
 	}
 	e := o.queue.at(i)
-	if o.phase == certifying && offsets.Ahead(e.seq, o.walkTo) > 0 {
+	if l.takeover.State() == takeover.Confirming && l.takeover.StoredFrom(e.seq) > 0 {
 		return // the target has it, and refuses only to be told so again
 	}
 	l.in.aside = aside{first: e.first, next: e.next, alone: e.alone, epoch: e.epoch, kind: kind, fault: f}
@@ -91,13 +91,13 @@ func (l *Lane) setAsideLocked(i uint64, f *route.Fault) {
 func (l *Lane) leaveOutLocked() {
 	a, o, c := &l.in.aside, &l.out, &l.pos.checkpoint
 	switch {
-	case a.fault == nil || o.flying.len() > 0 || l.pos.anew.Cause != 0:
+	case a.fault == nil || o.inFlight.len() > 0 || l.pos.anew.Cause != 0:
 	case !a.alone:
 		if a.behind(c.SourceOffset) { // the target has taken all of them
 			*a = aside{}
 		}
 	case l.in.handled < a.first:
-	case o.phase == walking && offsets.Ahead(o.ready, o.walkTo) > 0: // it was taken from another owner
+	case l.takeover.State() == takeover.Reconciling && l.takeover.StoredFrom(o.ready) > 0: // it was taken from another owner
 		*a = aside{}
 		l.resetLocked()
 	case c.SourceOffset == a.first && o.queue.len() == 0 && l.evenLocked():

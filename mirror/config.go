@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // Config is how lanes and streams behave.
@@ -26,6 +28,8 @@ type Config struct {
 	RetryInterval time.Duration
 	// DataLossGracePeriod is how long the target must appear to have lost records before the target_lost policy applies.
 	DataLossGracePeriod time.Duration
+	// LateWriteWindow is how long the target may still append a batch that was sent on a connection that is now closed.
+	LateWriteWindow time.Duration
 	// ReadUncommitted says that records of open transactions are copied too, and lack while they are not.
 	ReadUncommitted bool
 }
@@ -34,7 +38,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		Streams: 4, LaneBytes: 32 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, HoldFor: 2 * time.Second,
-		RetryInterval: 10 * time.Second, DataLossGracePeriod: doubtFor,
+		RetryInterval: 10 * time.Second, DataLossGracePeriod: takeover.StaleViewTimeout, LateWriteWindow: 5 * time.Second,
 	}
 }
 

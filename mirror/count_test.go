@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -158,7 +159,7 @@ func TestLastRecordThatIsNotReplicatedYetIsWaitedFor(t *testing.T) {
 	r.feed(105, made{base: 100, numbers: []int{100}}, made{base: 103, numbers: []int{103, 104}})
 	short := shows(51, 0)
 	short.First = -1
-	for range mostReads - 1 {
+	for range takeover.MaxReadsIfTrimmed - 1 {
 		r.hint(short)
 		require.LessOrEqual(t, r.lane.Next(), 0, "went on although the target does not show what it has")
 	}

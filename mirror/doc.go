@@ -4,7 +4,7 @@
 // It promises:
 //   - order: a partition has one lane, the lane one queue, and only the queue's order is ever sent;
 //   - a position is committed only when an acknowledgement with acks=all covers everything before it (outlet.go);
-//   - after any failure nothing new is sent before the take-over procedure has found out what the target holds (takeover.go);
+//   - after any failure nothing new is sent before a takeover has found out what the target has (package takeover);
 //   - nothing is skipped without an event.
 //
 // The lane is a state machine: it does no IO and starts no goroutine, and is driven by its stream (handle), by a source (Want, Append,

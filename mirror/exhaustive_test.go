@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -108,7 +109,7 @@ func (s *small) movesOf(i int) (all []happening) {
 		add("hint reaches", false, func() { delete(s.said, o); o.hint(h, nil, s.target.leader) })
 	case o.lane.Next() < 0:
 		add("inquiry of", false, func() { s.inquire(o, s.target.leader) })
-		if !o.lane.out.askLog {
+		if !o.lane.takeover.NeedsLog() {
 			add("stale answer to an inquiry of", true, func() { s.inquire(o, s.target.leader.behind(1, s.clock)) })
 		}
 	case o.lane.Next() > 0:
@@ -164,13 +165,13 @@ func (s *small) judge(next []happening) {
 func (s *small) state() string {
 	var parts []string
 	for _, o := range s.owners {
-		out, at := &o.lane.out, &o.lane.pos.checkpoint
+		out, m, at := &o.lane.out, &o.lane.takeover, &o.lane.pos.checkpoint
 		head := out.queue.head
-		text := fmt.Sprintln(at.SourceOffset, at.Sequence, at.TargetOffset, at.ProducerID, at.Opened, out.phase, out.queue.len(), out.sent-head,
-			max(out.certify, head)-head, out.flying.len(), out.window, out.holed, out.repeated, out.askLog, out.inquiring, s.said[o],
+		text := fmt.Sprintln(at.SourceOffset, at.Sequence, at.TargetOffset, at.ProducerID, at.Opened, m.State(), out.queue.len(), out.sent-head,
+			max(out.confirm, head)-head, out.inFlight.len(), out.window.batches, out.incomplete, m.CanResend(), m.NeedsLog(), m.WantsQuery(), s.said[o],
 			slices.Index(s.target.replicas[:], o.broker), s.stateOf(o.conn))
-		if out.phase != open {
-			text += fmt.Sprintln(out.walkTo, out.bounds)
+		if m.State() != takeover.Replicating {
+			text += fmt.Sprintln(m.StoredFrom(0), m.LastBatchStart())
 		}
 		parts = append(parts, text)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // Flow is what stands behind a lane's wishes, for who keeps what the lane can't take.
@@ -35,7 +35,7 @@ func (l *Lane) Flow() Flow {
 		Acked: route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch}, Stored: l.pos.committed, Held: l.heldLocked() || l.closing,
 		Faulted: l.in.fault != nil, Found: c.SourceOffset, Free: int(max(0, 100-100*l.in.held/limit)),
 	}
-	if o := &l.out; o.phase == walking && offsets.Ahead(o.ready, o.walkTo) >= 0 {
+	if l.takeover.State() == takeover.Reconciling && l.takeover.StoredFrom(l.out.ready) >= 0 {
 		f.Found = l.in.handled
 	}
 	room := l.roomLocked(now)
@@ -46,9 +46,9 @@ func (l *Lane) Flow() Flow {
 	}
 	due, _ := l.dueLocked(now)
 	switch {
-	case f.Held, !due, l.in.fault != nil, l.out.phase == halted, l.in.gap > 0, l.in.unstored > 0, l.in.aside.barsAt(l.in.position):
+	case f.Held, !due, l.in.fault != nil, l.takeover.State() == takeover.Halted, l.in.gap > 0, l.in.unstored > 0, l.in.aside.barsAt(l.in.position):
 		l.in.full = time.Time{} // something else than the target keeps it
-	case room > 0 && (l.out.failures == 0 || !l.in.calm.IsZero() && now.Sub(l.in.calm) > calmFor):
+	case room > 0 && (l.takeover.Failures() == 0 || !l.in.calm.IsZero() && now.Sub(l.in.calm) > calmFor):
 		l.in.full = time.Time{}
 	case room == 0 && l.in.full.IsZero():
 		l.in.full = now

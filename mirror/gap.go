@@ -5,6 +5,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -52,26 +53,26 @@ func (l *Lane) deletedLocked(x route.Extent) {
 // target's log must show that it is replicated: no batch will be sent that could prove it, and what the lane still holds the source has no more.
 func (l *Lane) passLocked() {
 	o, c := &l.out, &l.pos.checkpoint
-	if l.in.gap == 0 || l.pos.anew.Cause != 0 || l.in.handled != l.in.position || o.flying.len() > 0 {
+	if l.in.gap == 0 || l.pos.anew.Cause != 0 || l.in.handled != l.in.position || o.inFlight.len() > 0 {
 		return
 	}
-	stored, lost := offsets.Ahead(o.ready, o.walkTo), int64(l.in.gap-l.in.position)
+	stored, lost := l.takeover.StoredFrom(o.ready), int64(l.in.gap-l.in.position)
 	var gap Anew
 	switch {
-	case o.phase == walking && stored >= 0 && !l.shownLocked():
+	case l.takeover.State() == takeover.Reconciling && stored >= 0 && !l.requireLogLocked():
 		return
-	case o.phase == walking && stored > lost:
+	case l.takeover.State() == takeover.Reconciling && stored > lost:
 		l.countOverLocked(lost)
 		return
-	case o.phase == walking && stored >= 0: // the target has all that was read
+	case l.takeover.State() == takeover.Reconciling && stored >= 0: // the target has all that was read
 		l.skippedLocked(stored)
-		gap = Anew{To: l.in.gap, Lost: lost - stored, End: o.tail.end}
-		l.counts.stored(offsets.Ahead(c.Sequence, o.walkTo))
+		gap = Anew{To: l.in.gap, Lost: lost - stored, End: l.takeover.LastBatchEnd()}
+		l.counts.stored(l.takeover.StoredFrom(c.Sequence))
 		c.SourceOffset, c.LeaderEpoch, c.Sequence, l.pos.shifted = l.in.position, l.in.epoch, o.ready, true
 		l.movedLocked()
 		l.resetLocked()
 		l.in.gap = gap.To // nothing is read from here on
-	case (o.phase == open || o.phase == certifying) && !o.holed && o.queue.len() == 0 && c.SourceOffset == l.in.position:
+	case l.takeover.Producing() && !o.incomplete && o.queue.len() == 0 && c.SourceOffset == l.in.position:
 		l.skippedLocked(0)
 		gap = Anew{To: l.in.gap, Lost: lost}
 	default:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -91,13 +92,13 @@ func total(es []entry) (bytes int64) {
 
 // readyLocked is called when there is more in the queue.
 func (l *Lane) readyLocked() {
-	if l.out.phase == walking {
-		l.walkLocked()
+	if l.takeover.State() == takeover.Reconciling {
+		l.reconcileLocked()
 	}
 	l.trimLocked()
 	l.passLocked()
 	l.leaveOutLocked()
-	if p := l.out.phase; p == open || p == certifying || p == asking {
+	if l.takeover.Producing() || l.takeover.State() == takeover.Querying {
 		l.wake.Sink()
 	}
 	l.roomLeftLocked(l.stream.now())

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // errSuspended is why a suspended lane stands still.
@@ -47,7 +48,7 @@ func (l *Lane) Pause(on bool) {
 
 // yieldLocked gives what a paused lane holds to the others: a pause may last for days. The source still has it. What is unanswered is waited for.
 func (l *Lane) yieldLocked() {
-	if l.paused && l.in.held > 0 && l.out.flying.len() == 0 && l.in.gap == 0 {
+	if l.paused && l.in.held > 0 && l.out.inFlight.len() == 0 && l.in.gap == 0 {
 		l.backlogLocked(false)
 		l.resetLocked()
 	}
@@ -58,15 +59,14 @@ func (l *Lane) goOnLocked() {
 	if l.heldLocked() {
 		return
 	}
-	o := &l.out
-	switch o.phase {
-	case open, certifying, walking:
-		if o.flying.len() > 0 {
+	switch l.takeover.State() {
+	case takeover.Replicating, takeover.Confirming, takeover.Reconciling:
+		if l.out.inFlight.len() > 0 {
 			l.failedLocked(&route.Fault{Class: route.Moved, Code: "HELD", Err: errHeld})
 		} else {
-			l.askAgainLocked()
+			l.restartTakeoverLocked()
 		}
-	case asking, failing, halted: // it asks by itself, or waits for something else
+	case takeover.Querying, takeover.Failing, takeover.Halted: // a takeover follows anyway
 	}
 	l.in.withheld = false
 	l.wake.Source()

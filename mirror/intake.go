@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // minFetch is the least that a lane asks for: a broker returns nothing of a partition whose first batch exceeds what is asked, unless it
@@ -62,9 +63,9 @@ func (l *Lane) Want() (at route.Position, generation uint32, maxBytes int32) {
 // lanes of one dead broker would fill the memory of all. One that was overtaken is in no such trouble.
 func (l *Lane) roomLocked(now time.Time) int64 {
 	switch {
-	case l.heldLocked(), l.closing, l.in.fault != nil, l.out.phase == halted, l.in.gap > 0, l.in.unstored > 0, !l.in.unsure.IsZero(), l.in.aside.barsAt(l.in.position):
+	case l.heldLocked(), l.closing, l.in.fault != nil, l.takeover.State() == takeover.Halted, l.in.gap > 0, l.in.unstored > 0, !l.in.unsure.IsZero(), l.in.aside.barsAt(l.in.position):
 		return 0
-	case l.out.phase == asking && l.out.failures > 0 && !l.onlyBehindLocked(), l.out.phase == failing:
+	case l.takeover.State() == takeover.Querying && l.takeover.Failures() > 0 && !l.takeover.HealthyStandby(), l.takeover.State() == takeover.Failing:
 		return 0
 	}
 	if most := l.stream.cfg.LaneBatches; most > 0 && len(l.in.entries)+l.out.queue.len() >= most {
@@ -79,7 +80,7 @@ func (l *Lane) roomLocked(now time.Time) int64 {
 		limit = max(limit, mergeAhead*int64(l.plan.Merge))
 	}
 	limit = min(limit, most)
-	if l.out.phase == certifying && l.stuckLocked() {
+	if l.takeover.State() == takeover.Confirming && l.takeover.Stuck(now) {
 		limit = minFetch // one batch is enough to try with
 	}
 	room := limit - l.in.held
@@ -227,7 +228,7 @@ func (l *Lane) sourceAnsweredLocked(now time.Time) {
 
 // wellLocked tells of the end of a halt if nothing is left of it.
 func (l *Lane) wellLocked() {
-	if l.pos.halted && (l.out.phase == open || l.quietLocked()) {
+	if l.pos.halted && (l.takeover.State() == takeover.Replicating || l.quietLocked()) {
 		l.recoveredLocked()
 	}
 }
@@ -320,7 +321,7 @@ func (l *Lane) recoveredLocked() {
 
 // unmendedLocked says that a halt has a reason which time alone can't have mended.
 func (l *Lane) unmendedLocked() bool {
-	f := l.out.fault
+	f := l.takeover.Err()
 	return l.refusedLocked() && l.out.excess > 0 || f != nil && (f.Code == codeForeign || f.Code == codeTargetChanged)
 }
 
@@ -341,8 +342,8 @@ func (l *Lane) retry(asked bool) {
 		l.in.fault, l.in.retried = nil, true
 		l.wake.Source()
 	}
-	if l.out.phase == halted && l.pos.anew.Cause == 0 && (asked || !l.unmendedLocked()) {
-		l.out.phase = asking
+	if l.takeover.State() == takeover.Halted && l.pos.anew.Cause == 0 && (asked || !l.unmendedLocked()) {
+		l.takeover.Retry()
 		l.wake.Sink()
 	}
 }

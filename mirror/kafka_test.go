@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -130,7 +131,7 @@ func (w *twins) rules() {
 		{"the next epoch, not from 0", 1, 1, 70, 10, outOfOrder},
 		{"the old epoch, before the next has stored anything", 1, 0, 70, 10, ""},
 		{"the next epoch from 0", 1, 1, 0, 10, ""},
-		{"the old epoch after that", 1, 0, 80, 10, codeOtherEpoch},
+		{"the old epoch after that", 1, 0, 80, 10, takeover.CodeFenced},
 		{"an unknown id, from anywhere", 2, 3, math.MaxInt32 - 14, 10, ""},
 		{"what lies before that", 2, 3, math.MaxInt32 - 24, 10, outOfOrder},
 		{"over the last sequence", 2, 3, math.MaxInt32 - 4, 10, ""},

@@ -7,6 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -69,14 +70,16 @@ type Lane struct {
 	wake   Wakers
 	habit  habit // used by the stream's loop alone
 
-	mu     sync.Mutex // guards everything below
-	in     intake
-	out    outlet
-	pos    progress
-	meter  meter
-	counts *counts
-	paces  []*paces // that hold for it
-	queued bool     // in the stream's list
+	mu  sync.Mutex // guards everything below
+	in  intake
+	out outlet
+	pos progress
+	// takeover decides when the lane may send.
+	takeover takeover.Machine
+	meter    meter
+	counts   *counts
+	paces    []*paces // that hold for it
+	queued   bool     // in the stream's list
 	// restless: among the stream's restless ones.
 	restless bool
 	// backlog: counted among the lanes that have more to send than they get away.
@@ -121,10 +124,7 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l.beginLocked()
 	l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset
 	l.out.ready = at.Sequence
-	l.out.trail.on = plan.Company != Alone && at.Opened && !at.Clean // whoever has left it so may be at work
-	if !at.Clean {
-		l.out.settled = s.now().Add(lingersFor)
-	}
+	l.takeover = newTakeover(s, &plan, &at)
 	return l
 }
 
@@ -163,7 +163,7 @@ func (l *Lane) movedLocked() {
 
 // resetLocked drops all that the lane holds and reads again from the checkpoint. Nothing may be unanswered.
 func (l *Lane) resetLocked() {
-	if l.out.flying.len() > 0 {
+	if l.out.inFlight.len() > 0 {
 		panic("BUG: lane reset with unanswered batches")
 	}
 	for i := range l.in.entries {
@@ -172,14 +172,13 @@ func (l *Lane) resetLocked() {
 	l.in.entries = l.in.entries[:0]
 	q := &l.out.queue
 	for q.len() > 0 {
-		l.releaseLocked(q.at(q.head))
-		q.pop()
+		l.popLocked()
 	}
 	l.in.generation++
 	l.in.gap = 0
 	l.beginLocked()
-	l.out.ready, l.out.sent, l.out.certify = l.pos.checkpoint.Sequence, q.head, q.head
-	l.out.holed, l.out.cut = false, false
+	l.out.ready, l.out.sent, l.out.confirm = l.pos.checkpoint.Sequence, q.head, q.head
+	l.out.incomplete, l.out.rebuilt = false, false
 	l.wake.Source()
 }
 
@@ -199,7 +198,7 @@ func (l *Lane) close() <-chan struct{} {
 // drainedLocked tells that the lane is through: everything is answered, and no window is left to close.
 func (l *Lane) drainedLocked() {
 	o := &l.out
-	if l.closing && o.flying.len() == 0 && (o.phase != open || o.window == 0 || o.sent == o.queue.head) {
+	if l.closing && o.inFlight.len() == 0 && (l.takeover.State() != takeover.Replicating || o.window.batches == 0 || o.sent == o.queue.head) {
 		select {
 		case <-l.drained:
 		default:
@@ -213,7 +212,7 @@ func (l *Lane) discard() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.backlogLocked(false)
-	if l.out.flying.len() > 0 {
+	if l.out.inFlight.len() > 0 {
 		l.gone = true
 		return
 	}
@@ -240,7 +239,7 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 
 // cleanLocked says that the target has nothing of ours beyond the checkpoint.
 func (l *Lane) cleanLocked() bool {
-	return l.evenLocked() && l.out.flying.len() == 0 && l.out.sent == l.out.queue.head
+	return l.evenLocked() && l.out.inFlight.len() == 0 && l.out.sent == l.out.queue.head
 }
 
 // Even says that the target has nothing of ours beyond the checkpoint but what this lane itself has sent since it knew.
@@ -251,8 +250,8 @@ func (l *Lane) Even() bool {
 }
 
 func (l *Lane) evenLocked() bool {
-	o := &l.out
-	return o.phase == open || o.phase == certifying && o.walkTo == l.pos.checkpoint.Sequence
+	m := &l.takeover
+	return m.State() == takeover.Replicating || m.State() == takeover.Confirming && m.StoredFrom(l.pos.checkpoint.Sequence) == 0
 }
 
 // stored tells how the commit of a checkpoint went.

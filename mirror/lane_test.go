@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -345,7 +346,7 @@ func TestTakeOverFromWhatTheTargetHas(t *testing.T) {
 		}},
 		{"only the log remembers: never again", opened, []offsets.Hint{{Known: true, Last: 7, First: 7, Read: true, Forgotten: true}}, func(r *rig) {
 			require.Zero(t, r.lane.Next())
-			require.Contains(t, r.lane.Status().Reason, "uncertified")
+			require.Contains(t, r.lane.Status().Reason, "unconfirmed")
 			r.feed(9, made{base: 8, numbers: []int{8}})
 			r.take(true, 8, 8)
 		}},
@@ -359,7 +360,7 @@ func TestTakeOverFromWhatTheTargetHas(t *testing.T) {
 				r.hint(h)
 			}
 			row.check(r)
-			if r.lane.out.flying.len() > 0 {
+			if r.lane.out.inFlight.len() > 0 {
 				r.ok(true, 0)
 			}
 		})
@@ -401,7 +402,7 @@ func TestLostTargetIsBelievedAfterAMinuteOnly(t *testing.T) {
 		r.hint(stands(4))
 		require.Less(t, r.clock.Sub(begun), 2*time.Minute)
 	}
-	require.GreaterOrEqual(t, r.clock.Sub(begun), doubtFor)
+	require.GreaterOrEqual(t, r.clock.Sub(begun), takeover.StaleViewTimeout)
 	require.Equal(t, 1, r.told(events.TargetChanged))
 
 	r.lane.Retry()
@@ -417,7 +418,7 @@ func TestLostTargetIsBelievedAfterAMinuteOnly(t *testing.T) {
 	r.hint(stands(4))
 	require.NotEqual(t, Halted, r.lane.Status().State, "two answers with an hour between them are believed")
 	r.hint(stands(9))
-	require.Equal(t, certifying, r.lane.out.phase)
+	require.Equal(t, takeover.Confirming, r.lane.takeover.State())
 }
 
 func TestSilentIDIsAskedAboutAgain(t *testing.T) {
@@ -430,7 +431,7 @@ func TestSilentIDIsAskedAboutAgain(t *testing.T) {
 	r.hint(h)
 	r.take(true, 2, 2)
 	r.ok(true, 2)
-	require.Equal(t, open, r.lane.out.phase)
+	require.Equal(t, takeover.Replicating, r.lane.takeover.State())
 }
 
 // The clock was set back by two days: by it the target cannot have forgotten the id, and that it has was taken for a loss of the target.

@@ -24,7 +24,7 @@ func (l *Lane) Refused() (limit, size int, refused bool) {
 }
 
 func (l *Lane) refusedLocked() bool {
-	f := l.out.fault
+	f := l.takeover.Err()
 	return f != nil && (f.Code == codeTooLarge || f.Code == codeBeyondSegment)
 }
 

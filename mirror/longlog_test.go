@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -19,18 +20,18 @@ func TestLongLogCostsNoPatience(t *testing.T) {
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
 	r.feed(7, made{base: 2, numbers: []int{2, 3, 4}}, made{base: 5, numbers: []int{5, 6}})
 	r.hint(stands(4))
-	for range 2 * mostReads {
+	for range 2 * takeover.MaxReadsIfTrimmed {
 		r.after(time.Second)
 		require.Equal(t, offsets.AskLog, askOf(r))
-		r.lane.Hint(offsets.Hint{}, fault(route.Busy, codeLogLong))
+		r.lane.Hint(offsets.Hint{}, fault(route.Busy, takeover.CodeLogLong))
 	}
-	require.Contains(t, r.lane.Status().LastError, codeLogLong)
+	require.Contains(t, r.lane.Status().LastError, takeover.CodeLogLong)
 	unseen := stands(4)
 	unseen.Read, unseen.First = true, -1
 	r.after(time.Second)
 	require.Equal(t, offsets.AskLog, askOf(r))
 	r.lane.Hint(unseen, nil)
-	require.NotEqual(t, walking, r.lane.out.phase, "what is not replicated was believed")
+	require.NotEqual(t, takeover.Reconciling, r.lane.takeover.State(), "what is not replicated was believed")
 	require.Zero(t, max(r.lane.Next(), 0))
 	r.after(time.Second)
 	require.Equal(t, offsets.AskLog, askOf(r))
@@ -47,12 +48,12 @@ func TestLogThatHasLostOurLastBatchIsNotReadForEver(t *testing.T) {
 	gone.Read, gone.First, gone.Start = true, -1, 5
 	r.hint(stands(4))
 	looks := 0
-	for ; r.lane.Next() < 0 && looks < 3*mostReads; looks++ {
+	for ; r.lane.Next() < 0 && looks < 3*takeover.MaxReadsIfTrimmed; looks++ {
 		r.after(time.Minute)
 		require.Equal(t, offsets.AskLog, askOf(r))
 		r.lane.Hint(gone, nil)
 	}
-	require.InDelta(t, mostReads, looks, 2)
+	require.InDelta(t, takeover.MaxReadsIfTrimmed, looks, 2)
 	require.Equal(t, Uncounted, r.lane.Stale().Cause, "the records cannot be compared, so a new epoch must begin")
 }
 
@@ -67,7 +68,7 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	before := stands(2)
 	before.Read, before.First = true, -1
 	r.hint(stands(2))
-	for range haltAfterReads {
+	for range takeover.MaxReads {
 		r.hint(before)
 	}
 	require.Equal(t, Halted, r.lane.Status().State)
@@ -81,11 +82,11 @@ func TestStandbyTrailsATargetThatMovesWhileItsLogIsRead(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{Company: Standby})
 	r.hint(stands(0))
-	for last := range int32(2 * haltAfterReads) {
+	for last := range int32(2 * takeover.MaxReads) {
 		moving := stands(last + 1)
 		moving.Read = true
 		r.hint(moving)
 	}
-	require.True(t, r.lane.out.trail.on)
+	require.True(t, r.lane.takeover.IsStandby())
 	require.Zero(t, r.told(events.PartitionHalted))
 }

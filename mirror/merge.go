@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // A broker works one connection's requests through replication one after the other, so a connection with replicas behind it takes some
@@ -42,7 +43,7 @@ func (l *Lane) behindLocked() int {
 		return 0
 	}
 	waiting := l.out.queue.len() + len(l.in.entries)
-	l.backlogLocked(l.out.phase == open && (waiting >= mergeBacklog || l.meter.merging && l.in.held >= int64(l.plan.Merge)))
+	l.backlogLocked(l.takeover.State() == takeover.Replicating && (waiting >= mergeBacklog || l.meter.merging && l.in.held >= int64(l.plan.Merge)))
 	var first batch.Batch
 	if len(l.in.entries) > 0 {
 		first = l.in.entries[0].batch

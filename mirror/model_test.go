@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -273,13 +274,13 @@ func (*world) rest(o *owner) {
 	}
 	_, _, refused := o.lane.Refused()
 	_, doubted := o.lane.Doubted()
-	if o.lane.Stale().Cause != 0 || refused || doubted || o.lane.Short() || o.lane.pos.dirty || o.lane.in.fault != nil || o.lane.out.phase == halted {
+	if o.lane.Stale().Cause != 0 || refused || doubted || o.lane.Short() || o.lane.pos.dirty || o.lane.in.fault != nil || o.lane.takeover.State() == takeover.Halted {
 		broken("a lane came to rest too early: %+v", o.lane.Status())
 	}
 }
 
 func (*world) lostSource(o *owner) bool {
-	f := o.lane.out.fault
+	f := o.lane.takeover.Err()
 	return f != nil && f.Code == codeDiverged
 }
 
@@ -414,7 +415,7 @@ func (w *world) expire() {
 		w.shut(r)
 	}
 	w.target.settle()
-	w.clock = w.clock.Add(agedAfter + time.Second)
+	w.clock = w.clock.Add(takeover.ExpiryCheckAfter + time.Second)
 	for _, r := range w.target.replicas {
 		r.expired = len(r.log)
 	}
@@ -424,7 +425,7 @@ func (w *world) expire() {
 // which the first came over a connection that is long gone. In the middle of a pipeline an id that is forgotten and a batch that is refused at that
 // moment make a gap, which docs/adr/010 tells.
 func (w *world) forget() {
-	if w.owners[0].lane.out.phase == open || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
+	if w.owners[0].lane.takeover.State() == takeover.Replicating || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
 		return
 	}
 	for _, r := range w.target.replicas {
@@ -435,7 +436,7 @@ func (w *world) forget() {
 // linger ends what connections that are gone have left behind, when its time is over.
 func (w *world) linger() {
 	for _, c := range w.conns {
-		if !c.alive && w.clock.Sub(c.died) >= lingersFor {
+		if !c.alive && w.clock.Sub(c.died) >= lateWriteWindow {
 			c.pending = nil
 		}
 	}
@@ -507,7 +508,7 @@ func (w *world) drain() {
 	}
 	for _, o := range w.owners {
 		if s := o.lane.Status(); s.Acked < end {
-			broken("%w: %+v phase %d walk to %d ready %d", errStuck, s, o.lane.out.phase, o.lane.out.walkTo, o.lane.out.ready)
+			broken("%w: %+v state %d, %d more records stored", errStuck, s, o.lane.takeover.State(), o.lane.takeover.StoredFrom(o.lane.out.ready))
 		}
 		if err := o.stream.commit(w.t.Context()); err != nil {
 			broken("commit: %v", err)

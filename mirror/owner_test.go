@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -104,6 +105,12 @@ func newOwner(w *world, cfg Config, plan Plan, at offsets.Checkpoint) *owner {
 	log := hclog.NewNullLogger()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
 	o.events = events.NewLog(r, "w", 1000, log, reg)
+	if w.variant.hasty {
+		cfg.LateWriteWindow = 0
+	}
+	if w.variant.credulous {
+		cfg.DataLossGracePeriod = 0
+	}
 	o.mirror = New(cfg, Deps{
 		Saver: w.store, Events: o.events, Pool: o.pool, Log: log, Registerer: reg, Route: r.String(), Worker: "w", Now: now,
 		Jitter: func(most time.Duration) time.Duration { return time.Duration(w.rng.Int64N(int64(most))) },
@@ -120,7 +127,6 @@ func newOwner(w *world, cfg Config, plan Plan, at offsets.Checkpoint) *owner {
 		w.store.now = at
 	}
 	o.lane = o.mirror.Add(plan, at, Wakers{Source: func() {}, Sink: func() {}})
-	o.hurry()
 	o.stream = o.lane.stream
 	return o
 }
@@ -241,13 +247,6 @@ func (o *owner) answer(a answer) {
 		a.all = true
 	}
 	o.lane.Answer(a.all, a.base, a.f)
-	o.hurry()
-}
-
-func (o *owner) hurry() {
-	if o.v.hasty {
-		o.lane.out.settled = time.Time{}
-	}
 }
 
 // cut loses the connection: everything unanswered is answered with a fault. What the broker has still to read, it reads.
@@ -273,15 +272,12 @@ func (o *owner) hint(h offsets.Hint, f *route.Fault, to *replica) {
 		o.broker = to
 	}
 	h.Forgotten = h.Forgotten && !o.v.forgetForgotten
-	if now := o.stream.now(); o.v.credulous {
-		o.lane.out.doubt, o.lane.out.doubted = now.Add(-doubtFor), now
-	}
 	o.lane.Hint(h, f)
-	if out := &o.lane.out; out.phase == halted && out.fault != nil && out.fault.Code == "TARGET_LOST" {
-		broken("the target, whose elections are clean, is said to have lost something: %v", out.fault)
+	if m := &o.lane.takeover; m.State() == takeover.Halted && m.Err() != nil && m.Err().Code == takeover.CodeTargetLost {
+		broken("the target, whose elections are clean, is said to have lost something: %v", m.Err())
 	}
-	if l := o.lane; o.v.openAtOnce && l.out.phase == certifying {
-		l.out.phase = open
+	if l := o.lane; o.v.openAtOnce && l.takeover.State() == takeover.Confirming {
+		l.takeover.Acknowledged(o.stream.now(), o.stream.now().UnixMilli())
 	}
 }
 
@@ -326,6 +322,7 @@ func (s *store) Save(_ context.Context, cs []offsets.Checkpoint) error {
 // waits says that the owner rightly waits for the next record: the target has forgotten the id, or its last batch of ours begins before the
 // checkpoint, so that nothing that the owner has can certify.
 func (o *owner) waits() bool {
-	out := &o.lane.out
-	return out.phase == walking && out.repeated && (out.bounds < 0 || offsets.Ahead(o.lane.pos.checkpoint.Sequence, out.bounds) < 0)
+	m := &o.lane.takeover
+	start := m.LastBatchStart()
+	return m.State() == takeover.Reconciling && !m.CanResend() && (start < 0 || offsets.Ahead(o.lane.pos.checkpoint.Sequence, start) < 0)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -35,7 +36,7 @@ func TestNewEpochForAForgottenProducerIDStartsAfterTheLastStoredRecord(t *testin
 	r.hint(logEndsWith(2, 3))
 	r.feed(4, source...)
 	r.take(true, 3, 3)
-	r.reject(codeUnknownProducer)
+	r.reject(takeover.CodeUnknownProducer)
 	require.Zero(t, r.lane.Stale().Cause, "the log must be read again first")
 
 	r.hint(logEndsWith(2, 3))
@@ -54,14 +55,14 @@ func TestOutOfOrderSequenceStartsANewEpochOnlyIfItLastsAndTheBrokerHasNoState(t 
 		h := logEndsWith(1, 2)
 		h.Forgotten = forgotten
 		start := r.clock
-		for r.hint(h); r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*doubtFor; r.hint(h) {
+		for r.hint(h); r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; r.hint(h) {
 			r.feed(3, made{base: 2, numbers: []int{2}})
 			r.take(true, 2, 2)
-			r.reject(codeOutOfOrder)
+			r.reject(takeover.CodeOutOfOrder)
 			r.after(5 * time.Second)
 		}
 		require.Equal(t, forgotten, r.lane.Stale().Cause == ProducerIDForgotten)
-		require.GreaterOrEqual(t, r.clock.Sub(start), doubtFor/2)
+		require.GreaterOrEqual(t, r.clock.Sub(start), takeover.StaleViewTimeout/2)
 	}
 }
 
@@ -74,7 +75,7 @@ func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 		r.hint(emptied) // the log
 		r.feed(3, made{base: 2, numbers: []int{2}})
 		r.take(true, 2, 2)
-		r.reject(codeOutOfOrder)
+		r.reject(takeover.CodeOutOfOrder)
 	}
 	require.Equal(t, 1, r.told(events.DuplicatesPossible))
 }
@@ -82,7 +83,7 @@ func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 func TestBatchInARecreatedTopicDoesNotHideTheLossAfterARestart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, afterTwoRecords(), 1, Plan{On: Policies{TargetLost: Resend}})
-	for start := r.clock; r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*doubtFor; {
+	for start := r.clock; r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; {
 		r.hint(logEndsWith(2, 1))
 	}
 	require.Equal(t, Resent, r.lane.Stale().Cause)
@@ -113,7 +114,7 @@ func TestOneOutOfOrderSequenceBeforeALongPauseStartsNoEpoch(t *testing.T) {
 	r.hint(stands(1))
 	r.feed(3, made{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
-	r.reject(codeOutOfOrder)
+	r.reject(takeover.CodeOutOfOrder)
 	r.after(48 * time.Hour)
 	r.hint(logEndsWith(1, 2))
 	require.Zero(t, r.lane.Stale().Cause)

@@ -6,6 +6,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -27,6 +28,11 @@ type entry struct {
 
 // end is the sequence after the entry's last record.
 func (e *entry) end() int32 { return offsets.Plus(e.seq, e.records) }
+
+// sequenced returns the entry's batch with its sequences.
+func (e *entry) sequenced() takeover.Batch {
+	return takeover.Batch{Data: e.batch, First: e.seq, End: e.end()}
+}
 
 // release gives the entry's memory back and leaves it empty.
 func release(e *entry, budget *slab.Budget) {

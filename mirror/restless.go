@@ -33,10 +33,10 @@ func (l *Lane) restingLocked() bool {
 		return false
 	case l.pos.anew.Cause != 0, in.aside.fault != nil, l.unconfirmedLocked() && !l.heldLocked():
 		return false
-	case o.queue.len() > 0, o.flying.len() > 0, o.window > 0, l.refusedLocked():
+	case o.queue.len() > 0, o.inFlight.len() > 0, o.window.batches > 0, l.refusedLocked():
 		return false
 	}
-	return o.phase == open || o.phase == certifying
+	return l.takeover.Producing()
 }
 
 // Restless lists the lanes that are not at rest, in no order: all others are neither stale, refused, doubted nor short.

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -123,13 +124,13 @@ func (m *restoreModel) runWorker(steps int) (done bool) {
 	cfg.Streams = 1
 	o := newOwner(m.world, cfg, m.plan, m.store.now)
 	o.broker, m.owners, m.visible = m.target.leader, []*owner{o}, len(m.source)
-	for i := 0; i < steps && o.lane.out.phase != halted && m.store.now.SourceOffset < m.end(); i++ {
+	for i := 0; i < steps && o.lane.takeover.State() != takeover.Halted && m.store.now.SourceOffset < m.end(); i++ {
 		m.clock = m.clock.Add(100 * time.Millisecond)
 		m.work(o)
 		m.serve()
 		m.target.settle()
 	}
-	stopped := o.lane.out.phase == halted
+	stopped := o.lane.takeover.State() == takeover.Halted
 	for _, e := range o.events.Since(0) {
 		m.reported = m.reported || e.Type == events.DuplicatesPossible
 	}

@@ -34,6 +34,8 @@ type rig struct {
 	sinks   int
 }
 
+var lateWriteWindow = DefaultConfig().LateWriteWindow
+
 func firstAt(offset route.Offset) offsets.Checkpoint {
 	return offsets.Checkpoint{Partition: route.Partition{Topic: "t"}, SourceOffset: offset, ProducerID: 7}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -55,13 +56,13 @@ func TestWalkThatTheSourceCannotEndIsEnded(t *testing.T) {
 			require.True(t, r.lane.Short())
 			require.Contains(t, r.lane.Status().Reason, "records beyond the checkpoint that the source does not show")
 			r.lane.Ends(row.end + 1)
-			r.after(doubtFor - time.Second)
+			r.after(takeover.StaleViewTimeout - time.Second)
 			require.True(t, r.lane.Short())
 			r.lane.Ends(row.end)
 			require.True(t, r.lane.Short(), "believed before its time")
 			r.after(time.Second)
 			r.lane.Ends(row.end) // has the log read
-			for range 2 * mostReads {
+			for range 2 * takeover.MaxReadsIfTrimmed {
 				if r.lane.Next() < 0 {
 					r.hint(row.shows)
 				}

@@ -30,7 +30,7 @@ func (l *Lane) splitLocked(i uint64, f *route.Fault) *route.Fault {
 		return &result
 	}
 	result.Class = route.Busy
-	if l.out.flying.len() == 0 { // otherwise the retry fails in the same way and splits the batch
+	if l.out.inFlight.len() == 0 { // otherwise the retry fails in the same way and splits the batch
 		l.in.splitBytes = limit
 		l.resetLocked()
 	}

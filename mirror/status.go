@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // State says in one word what a partition does.
@@ -117,8 +118,8 @@ func (l *Lane) State() (State, string) {
 func (l *Lane) Failing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f := l.out.fault
-	return f != nil && (f.Class != route.Order || f.Code == codeNoTopic) && f.Code != codeLogLong && l.out.phase != walking || l.unsureTooLongLocked()
+	f := l.takeover.Err()
+	return f != nil && (f.Class != route.Order || f.Code == codeNoTopic) && f.Code != takeover.CodeLogLong && l.takeover.State() != takeover.Reconciling || l.unsureTooLongLocked()
 }
 
 func (l *Lane) unsureTooLongLocked() bool {
@@ -126,7 +127,6 @@ func (l *Lane) unsureTooLongLocked() bool {
 }
 
 func (l *Lane) stateLocked() (State, string) {
-	o := &l.out
 	switch {
 	case l.closing:
 		return Draining, ""
@@ -142,41 +142,43 @@ func (l *Lane) stateLocked() (State, string) {
 		return Halted, l.pos.lastError
 	}
 	why := l.pos.lastError
-	if l.unsureTooLongLocked() && o.phase != halted {
+	if l.unsureTooLongLocked() && l.takeover.State() != takeover.Halted {
 		return Degraded, "it can't be found out whether what comes next was brought by another mirror: the markers on the source can't be read"
 	}
-	if l.leavesSendingLocked() {
-		return Mirroring, whyTrailing
+	if l.takeover.CaughtUp(l.stream.now()) {
+		return Mirroring, reasonStandby
 	}
-	switch o.phase {
-	case open:
+	switch l.takeover.State() {
+	case takeover.Replicating:
 		return Mirroring, l.pos.note
-	case certifying:
+	case takeover.Confirming:
 		if l.quietLocked() {
 			return Mirroring, l.pos.note
 		}
-	case halted:
+	case takeover.Halted:
 		return Halted, why
-	case walking:
-		if o.repeated {
-			return Starting, "uncertified: the last batch on the target has other boundaries; waiting for the next record"
+	case takeover.Reconciling:
+		if !l.takeover.CanResend() {
+			return Starting, "unconfirmed: the target's last batch cannot be resent; waiting for the next source record"
 		}
-		if n, short := l.shortLocked(); short {
-			return Starting, "the target holds " + strconv.FormatInt(n, 10) + " records beyond the checkpoint that the source does not show; it is asked again"
+		if n := l.shortfallLocked(); n > 0 {
+			return Starting, "the target holds " + strconv.FormatInt(n, 10) + " records beyond the checkpoint that the source does not show; retrying"
 		}
-	case asking, failing:
-		if o.routineCheck && o.failures == 0 {
+	case takeover.Querying, takeover.Failing:
+		if l.takeover.Routine() {
 			return Mirroring, l.pos.note
 		}
-		if why == "" && l.onlyBehindLocked() {
-			why = "another worker sends; this one is behind it"
+		if why == "" && l.takeover.HealthyStandby() {
+			why = "standby: another worker is producing, and this worker is catching up"
 		}
 	}
-	if l.meter.records > 0 || o.failures > 2 {
+	if l.meter.records > 0 || l.takeover.Failures() > 2 {
 		return Degraded, why
 	}
 	return Starting, why
 }
+
+const reasonStandby = "standby: another worker is producing, and this worker takes over when it stops"
 
 // unsureFor is how long it may take to find out what another mirror brought, before that is trouble.
 const unsureFor = 10 * time.Second
@@ -186,7 +188,7 @@ const unsureFor = 10 * time.Second
 func (l *Lane) quietLocked() bool {
 	o := &l.out
 	end := l.endLocked()
-	return o.phase == certifying && o.certify >= o.queue.tail && end >= 0 && (o.failures == 0 || end <= l.pos.checkpoint.SourceOffset)
+	return l.takeover.State() == takeover.Confirming && o.confirm >= o.queue.tail && end >= 0 && (l.takeover.Failures() == 0 || end <= l.pos.checkpoint.SourceOffset)
 }
 
 func itoa(n int32) string { return strconv.Itoa(int(n)) }

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -306,7 +307,7 @@ func (s *Stream) list() []*Lane {
 func (l *Lane) closeWindow() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.out.phase == open && l.out.window > 0 {
+	if l.takeover.State() == takeover.Replicating && l.out.window.batches > 0 {
 		l.wake.Sink()
 	}
 }

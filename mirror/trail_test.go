@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -35,13 +36,13 @@ func TestStandbySendsNothingWhileTheOtherOwnerDoes(t *testing.T) {
 	}
 	state, why := r.lane.State()
 	require.Equal(t, Mirroring, state)
-	require.Equal(t, whyTrailing, why)
+	require.Equal(t, reasonStandby, why)
 	require.LessOrEqual(t, r.lane.out.queue.len(), 2, "what the target has is kept")
 	began := r.clock
 	for r.lane.Next() <= 0 {
 		r.hint(stands(154))
 	}
-	require.LessOrEqual(t, r.clock.Sub(began), 3*trailEvery, "the other owner is waited for too long")
+	require.LessOrEqual(t, r.clock.Sub(began), 3*takeover.StandbyInterval, "the other owner is waited for too long")
 	b, all := r.lane.Take()
 	require.True(t, all)
 	require.Equal(t, int32(155), b.BaseSequence())
@@ -70,7 +71,7 @@ func TestNewOwnerSendsBesideTheFormerOne(t *testing.T) {
 	r.moves(194)
 	state, why := r.lane.State()
 	require.Equal(t, Mirroring, state)
-	require.Equal(t, whyTrailing, why, "it is as level as it can be")
+	require.Equal(t, reasonStandby, why, "it is as level as it can be")
 	for r.lane.Next() <= 0 {
 		r.hint(stands(194))
 	}
@@ -250,14 +251,14 @@ func TestNobodySendsOldRecordsBesideAnotherOwner(t *testing.T) {
 		for range 3 {
 			r.lane.Hint(stamped(stands(104), old), nil)
 		}
-		for began := r.clock; r.clock.Sub(began) < lingersFor-time.Second; {
+		for began := r.clock; r.clock.Sub(began) < lateWriteWindow-time.Second; {
 			r.asked()
 			r.lane.Hint(stamped(stands(104), old), nil)
-			require.Equal(t, asking, r.lane.out.phase, "company %d sends after %v", company, r.clock.Sub(began))
-			require.False(t, r.lane.out.askLog, "company %d goes on after %v", company, r.clock.Sub(began))
+			require.Equal(t, takeover.Querying, r.lane.takeover.State(), "company %d sends after %v", company, r.clock.Sub(began))
+			require.False(t, r.lane.takeover.NeedsLog(), "company %d goes on after %v", company, r.clock.Sub(began))
 		}
-		for began := r.clock; r.lane.out.phase == asking && r.lane.out.trail.on && !r.lane.out.askLog; {
-			require.Less(t, r.clock.Sub(began), 2*lingersFor, "company %d waits for ever", company)
+		for began := r.clock; r.lane.takeover.State() == takeover.Querying && r.lane.takeover.IsStandby() && !r.lane.takeover.NeedsLog(); {
+			require.Less(t, r.clock.Sub(began), 2*lateWriteWindow, "company %d waits for ever", company)
 			r.asked()
 			r.lane.Hint(stamped(stands(104), old), nil)
 		}
@@ -269,7 +270,7 @@ func TestOwnerThatHasReadNothingIsNotThere(t *testing.T) {
 	t.Parallel()
 	for _, company := range []Company{Alone, FormerOwner, Standby} {
 		r := newRig(t, beside(), 1, Plan{Company: company})
-		for r.lane.out.phase == asking {
+		for r.lane.takeover.State() == takeover.Querying {
 			r.hint(stands(99))
 		}
 		state, _ := r.lane.State()
@@ -289,12 +290,12 @@ func TestStandbyThatFallsFarBehindIsNotLevel(t *testing.T) {
 	r.moves(109)
 	state, _ := r.lane.State()
 	require.Equal(t, Mirroring, state)
-	for began := r.clock; r.clock.Sub(began) <= levelFor; {
+	for began := r.clock; r.clock.Sub(began) <= takeover.CaughtUpFor; {
 		r.moves(int32(1000 + r.clock.Sub(began).Milliseconds()))
 	}
 	state, _ = r.lane.State()
 	require.Equal(t, Starting, state)
-	require.Contains(t, r.lane.Status().Reason, "behind")
+	require.Contains(t, r.lane.Status().Reason, "catching up")
 }
 
 // TestDeadTargetDoesNotHaveTheSourceReadAgainAndAgain counts what lanes read of a source while their target can't be asked.
@@ -345,7 +346,7 @@ func TestNewOwnerDecidesNothingWhileTheFormerOneIsAtWork(t *testing.T) {
 			require.Fail(t, "it sends what can't be right")
 		}
 	}
-	require.Equal(t, asking, r.lane.out.phase)
+	require.Equal(t, takeover.Querying, r.lane.takeover.State())
 	require.Zero(t, r.lane.pos.anew.Cause)
 }
 

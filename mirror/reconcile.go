@@ -1,0 +1,282 @@
+package mirror
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// This file holds the lane's work on its queue in the state takeover.Reconciling.
+
+// noEntry is a queue index that means "none".
+const noEntry = math.MaxUint64
+
+// findTargetEndLocked returns the newest entry that the target has completely, and the first one that it has not.
+func (l *Lane) findTargetEndLocked() (last, next uint64) {
+	q := &l.out.queue
+	last = noEntry
+	for i := q.head; i < q.tail; i++ {
+		if e := q.at(i); e.records > 0 {
+			if l.takeover.StoredFrom(e.end()) < 0 {
+				return last, i
+			}
+			last = i
+		}
+	}
+	return last, noEntry
+}
+
+// reconcileLocked looks for the confirming batch. It runs again whenever the queue grows.
+func (l *Lane) reconcileLocked() {
+	m, q := &l.takeover, &l.out.queue
+	last, next := l.findTargetEndLocked()
+	if (next != noEntry || last != noEntry && m.StoredFrom(l.out.ready) == 0) && !l.verifyCountLocked(last, next) {
+		return
+	}
+	var stored *takeover.Batch
+	if last != noEntry {
+		b := q.at(last).sequenced()
+		stored = &b
+	}
+	switch m.Reconcile(stored, next != noEntry) {
+	case takeover.KeepReading:
+		if last != noEntry {
+			l.dropStoredLocked(last)
+			l.roomLeftLocked(l.stream.now())
+		}
+	case takeover.SendNext:
+		e := q.at(next)
+		if n := m.StoredFrom(e.seq); n <= 0 || l.rebuildLocked(next, next, offsets.Plus(e.seq, int32(n)), e.end()) {
+			l.confirmLocked(next)
+		}
+	case takeover.ResendLast:
+		l.confirmLocked(last)
+	case takeover.RebuildLast:
+		l.rebuildLastLocked(last)
+	case takeover.AcceptLog:
+		l.acceptLogLocked(last)
+	}
+}
+
+// confirmLocked makes entry i the confirming batch.
+func (l *Lane) confirmLocked(i uint64) {
+	d := l.takeover.BeginConfirm(l.stream.now())
+	if l.applyLocked(d); d.Action == takeover.Confirm {
+		l.out.confirm, l.out.sent = i, i
+	}
+}
+
+// dropStoredLocked frees the entries before entry last, except those that are needed to resend the target's last batch.
+// The checkpoint does not move, so the lane can fetch them again if the query result turns out to be wrong.
+func (l *Lane) dropStoredLocked(last uint64) {
+	q, start := &l.out.queue, l.takeover.LastBatchStart()
+	for q.head < last && (start < 0 || offsets.Ahead(q.at(q.head).end(), start) >= 0) {
+		if e := q.at(q.head); e.records > 0 {
+			l.out.incomplete = true
+			l.takeover.Dropped(e.sequenced())
+		}
+		l.popLocked()
+	}
+}
+
+// acceptLogLocked moves the checkpoint past entry last without an acknowledgement. The broker has forgotten the producer
+// ID, so it would store a resent batch again, and the next source record may never come. Records below the high
+// watermark are as replicated as those that are acknowledged with acks=all. The next batch confirms.
+func (l *Lane) acceptLogLocked(last uint64) {
+	q, c := &l.out.queue, &l.pos.checkpoint
+	e, end := q.at(last), l.takeover.LastBatchEnd()
+	l.lackingLocked(e, end-route.Offset(e.records))
+	l.counts.stored(l.takeover.StoredFrom(c.Sequence))
+	c.SourceOffset, c.Sequence, c.LeaderEpoch, c.TargetOffset = e.next, e.end(), e.epoch, end
+	l.movedLocked()
+	for q.head <= last {
+		l.popLocked()
+	}
+	l.out.incomplete = false
+	l.confirmLocked(q.head)
+	l.trimLocked()
+	l.lagLocked(l.stream.now())
+	l.wellLocked()
+	l.roomLeftLocked(l.stream.now())
+}
+
+// rebuildLastLocked confirms with the target's last batch as an earlier owner sent it, which ends with entry last.
+func (l *Lane) rebuildLastLocked(last uint64) {
+	q, start := &l.out.queue, l.takeover.LastBatchStart()
+	first := last
+	for first > q.head && offsets.Ahead(start, q.at(first).seq) > 0 {
+		first--
+	}
+	if offsets.Ahead(q.at(first).seq, start) < 0 || !l.rebuildLocked(first, last, start, q.at(last).end()) {
+		return // if the batch begins before the checkpoint, only the next source record can confirm
+	}
+	for i := first; i < last; i++ { // records that have moved to entry last must not be counted twice
+		e := q.at(i)
+		e.records = max(0, min(e.records, int32(offsets.Ahead(e.seq, start))))
+	}
+	l.confirmLocked(last)
+}
+
+// rebuildLocked replaces the batch of entry last by the records of entries first to last that have the sequences from up
+// to, not including, to. It halts the lane and returns false if they cannot be decoded.
+func (l *Lane) rebuildLocked(first, last uint64, from, to int32) bool {
+	q := &l.out.queue
+	var in []batch.Batch
+	for _, b := range l.out.batches(first, last) {
+		in = append(in, b.Data)
+	}
+	seq, n := q.at(first).seq, int32(offsets.Ahead(from, to))
+	var w batch.Rewriter
+	pieces, err := w.Rewrite(in, batch.Options{Map: func(*batch.Record) (batch.Verdict, error) {
+		at := offsets.Ahead(from, seq)
+		seq = offsets.Plus(seq, 1)
+		if at < 0 || at >= int64(n) {
+			return batch.Drop, nil
+		}
+		return batch.Keep, nil
+	}})
+	e := q.at(last)
+	if err == nil && (len(pieces) != 1 || pieces[0].Batch.Records() != n) {
+		err = fmt.Errorf("the result is not one batch of %d records", n)
+	}
+	if err != nil {
+		l.haltLocked(decodeFault(fmt.Errorf("rebuild batch at source offset %d: %w", e.first, err)))
+		return false
+	}
+	l.releaseLocked(e)
+	e.alone = false // e.first is no longer the offset of the first record
+	e.batch, e.raw, e.charged = pieces[0].Batch, false, int64(len(pieces[0].Batch))
+	e.seq, e.records = from, n
+	l.in.held += e.charged
+	l.stream.budget().Force(e.charged)
+	c := &l.pos.checkpoint
+	e.batch.Patch(batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch, Sequence: from})
+	l.out.incomplete, l.out.rebuilt = true, true
+	return true
+}
+
+// verifyCountLocked reports whether the records that were counted as stored are the ones that the target has. If it
+// returns false, it has already started the alternative. last and next are from findTargetEndLocked.
+//
+// Counting is right only if the source still has the same records. Compaction may have removed some between a crash and
+// the restart, or an unclean election may have truncated the log. New records would then count as stored, and be lost.
+func (l *Lane) verifyCountLocked(last, next uint64) bool {
+	m, q, c := &l.takeover, &l.out.queue, &l.pos.checkpoint
+	if last != noEntry && !q.at(last).sent.IsZero() {
+		return true // this lane sent the batch
+	}
+	if next != noEntry && m.StoredFrom(q.at(next).seq) > 0 {
+		last = next
+	} else if last == noEntry {
+		return true // nothing is stored after the checkpoint
+	}
+	e := q.at(last)
+	dense := int64(e.next-c.SourceOffset) == offsets.Ahead(c.Sequence, e.end())
+	if dense && e.epoch == c.LeaderEpoch && c.Opened {
+		return true // every offset is a record, so none was removed; the leader epoch is the same, so none was replaced
+	}
+	// Offsets are missing, as in a compacted or transactional topic or with a filter, or another leader wrote them, or no
+	// acknowledgement has shown yet that the target's epoch began at this checkpoint. The records must be compared.
+	if !l.requireLogLocked() {
+		return false
+	}
+	now := l.stream.now()
+	result, err := m.Compare(c.Sequence, l.out.batches(q.head, last))
+	switch {
+	case err != nil:
+		l.haltLocked(decodeFault(fmt.Errorf("look for the target's last record in batch at source offset %d: %w", e.first, err)))
+	case result == takeover.Match:
+		return true
+	case m.StopJoining(now):
+		l.rewindLocked(l.out.incomplete)
+	case result == takeover.CompareAgain:
+		l.applyLocked(m.ReadLog(now))
+	case result == takeover.Unverifiable:
+		l.abandonCountLocked("the records that the target has after the checkpoint cannot be matched with the source's records")
+	case dense: // the source was truncated and has grown again
+		l.sourceDivergedLocked(c.SourceOffset, fmt.Errorf( //nolint:err113 // only ever shown
+			"the target has %d records after source offset %d, and the last one differs from the source's record in leader epoch %d",
+			m.StoredFrom(c.Sequence), c.SourceOffset, e.epoch))
+	default:
+		l.recountLocked(last)
+	}
+	return false
+}
+
+// requireLogLocked reports whether the target's log has shown its last batch, or never will. If not, it is read again.
+func (l *Lane) requireLogLocked() bool {
+	d := l.takeover.RequireLog(l.stream.now(), &l.pos.checkpoint)
+	l.applyLocked(d)
+	return d.Action == takeover.Wait
+}
+
+// sourceDivergedLocked applies the diverged policy, because the target has records that the source has lost.
+func (l *Lane) sourceDivergedLocked(at route.Offset, err error) {
+	f := &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: err}
+	l.divergedLocked(at, f)
+	l.supersededLocked(f)
+}
+
+// recountLocked corrects the checkpoint's sequence if the target's last record is in the queue up to entry last.
+func (l *Lane) recountLocked(last uint64) {
+	shift, ok := l.takeover.Recount(l.stream.now(), l.out.batches(l.out.queue.head, last))
+	if !ok {
+		l.abandonCountLocked("the source no longer has the records that the target has after the checkpoint")
+		return
+	}
+	l.pos.checkpoint.Sequence, l.pos.shifted = offsets.Plus(l.pos.checkpoint.Sequence, shift), true
+	l.resetLocked()
+}
+
+// abandonCountLocked stops the lane and requests a new producer epoch at the checkpoint. The records after the
+// checkpoint are then copied again, and the connector reports possible duplicates.
+func (l *Lane) abandonCountLocked(reason string) {
+	l.anewLocked(Anew{Cause: Uncounted, Why: reason})
+	l.takeover.Halt(l.stream.now())
+	l.pos.lastError = reason + "; a new epoch begins"
+	l.resetLocked()
+}
+
+// shortfallLocked returns how many more records the target has than the source, once the lane has read the source to its
+// known end; otherwise 0. Compaction or an unclean election causes this. The lane cannot just keep reading, because it
+// would count that many new records as stored.
+func (l *Lane) shortfallLocked() int64 {
+	in, end := &l.in, l.endLocked()
+	if l.takeover.State() != takeover.Reconciling || in.fault != nil || in.gap > 0 || in.handled != in.position || end < 0 || in.position < end {
+		return 0
+	}
+	return max(l.takeover.StoredFrom(l.out.ready), 0)
+}
+
+// Short reports whether the lane has read the source to its known end while the target has more records. That end may
+// be out of date, so the caller must list the source's end offset and pass it to Ends.
+func (l *Lane) Short() bool {
+	now := l.stream.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	short := l.shortfallLocked() > 0
+	if short {
+		l.takeover.SourceExhausted(now, l.in.position)
+	}
+	return short
+}
+
+// Ends processes the source's end offset, listed after Short returned true.
+func (l *Lane) Ends(end route.Offset) {
+	now := l.stream.now()
+	l.lock()
+	defer l.mu.Unlock()
+	c, missing := &l.pos.checkpoint, l.shortfallLocked()
+	switch {
+	case missing == 0 || !l.takeover.SourceEndListed(now, end == l.in.position) || !l.requireLogLocked():
+	case int64(end-c.SourceOffset) == offsets.Ahead(c.Sequence, l.out.ready): // no offset is missing, so it was truncated
+		l.sourceDivergedLocked(end, fmt.Errorf( //nolint:err113 // only ever shown
+			"the source ends at offset %d, and the target has %d records that came after it", end, missing))
+	default:
+		l.recountLocked(l.out.queue.tail)
+	}
+}
