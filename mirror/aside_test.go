@@ -10,7 +10,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
 const badTime = "INVALID_TIMESTAMP"
@@ -175,10 +174,7 @@ func TestBatchAboveTheLimitIsNotSentAgainByTime(t *testing.T) {
 // Owners of all epochs, killed at any point, leave out what the target refuses, and nothing else; no record is stored twice or out of order.
 func TestTargetHoldsEveryRecordOnceButThoseItRefuses(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(100)
-	if testkit.Long() {
-		seeds = 5000
-	}
+	seeds := seedCount(100, 5000)
 	for seed := range seeds {
 		if err := run(t, seed, variant{refusals: true}); err != nil {
 			require.NoError(t, fmt.Errorf("seed %d: %w", seed, err))

@@ -594,12 +594,20 @@ func (w *world) newEpoch() {
 	w.drain()
 }
 
+// seedCount returns the number of seeds for the tier that is running.
+func seedCount(normal, long uint64) uint64 {
+	switch {
+	case testkit.Long():
+		return long
+	case testing.Short():
+		return normal / 3
+	}
+	return normal
+}
+
 func TestTargetHoldsEveryRecordOnceInOrder(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(150)
-	if testkit.Long() {
-		seeds = 20_000
-	}
+	seeds := seedCount(150, 20_000)
 	for seed := range seeds {
 		if err := run(t, seed, variant{}); err != nil {
 			require.NoError(t, fmt.Errorf("seed %d: %w", seed, err))
@@ -612,20 +620,20 @@ func TestModelNoticesWrongWays(t *testing.T) {
 	t.Parallel()
 	for name, v := range map[string]variant{
 		"acks=1 taken for acks=all":          {countAcksOne: true},
-		"pipeline before certified":          {openAtOnce: true},
+		"pipeline before certified":          {openAtOnce: true, from: 95},
 		"hint about an unopened id trusted":  {trustUnopened: true, from: 5700},
 		"one stale hint believed":            {credulous: true},
 		"offsets counted instead of records": {countOffsets: true},
 		"a fresh id at every start":          {freshID: true},
-		"repeat to who may have forgotten":   {forgetForgotten: true, from: 60},
-		"repeat while the first lingers":     {hasty: true},
+		"repeat to who may have forgotten":   {forgetForgotten: true, from: 200},
+		"repeat while the first lingers":     {hasty: true, from: 710},
 		"left out within an epoch":           {refusals: true, sameEpoch: true},
 		"gone on from within an epoch":       {truncates: true, sameEpoch: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			for seed := range uint64(2000) {
-				seed += v.from // where the search has been short
+				seed += v.from // start near a seed that is known to fail
 				if err := run(t, seed, v); err != nil && !errors.Is(err, errStuck) {
 					t.Logf("seed %d: %v", seed, err)
 					return

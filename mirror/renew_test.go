@@ -10,7 +10,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -159,10 +158,7 @@ func (w *world) checkGaps(c offsets.Checkpoint, atEnd bool) {
 // Whatever the source deletes before it is copied, and whoever had read it: no record is missing of which nothing is told.
 func TestTargetHoldsEveryRecordOnceButThoseTheSourceDeletes(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(100)
-	if testkit.Long() {
-		seeds = 5000
-	}
+	seeds := seedCount(100, 5000)
 	for seed := range seeds {
 		if err := run(t, seed, variant{truncates: true}); err != nil {
 			require.NoError(t, fmt.Errorf("seed %d: %w", seed, err))

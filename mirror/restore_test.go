@@ -12,7 +12,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -175,10 +174,7 @@ func (m *restoreModel) live() {
 
 func TestRestoredCheckpointsNeverSkipARecord(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(320)
-	if testkit.Long() {
-		seeds = 20_000
-	}
+	seeds := seedCount(320, 20_000)
 	var failures []error
 	for seed := range seeds {
 		if err := kept(newRestoreModel(t, seed).live); err != nil {

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -175,10 +174,7 @@ func TestLaneOfOneOwnerWaitsForNobody(t *testing.T) {
 // TestOwnersThatTrailBreakNoPromise has the model's owners stand by for each other.
 func TestOwnersThatTrailBreakNoPromise(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(150)
-	if testkit.Long() {
-		seeds = 300
-	}
+	seeds := seedCount(150, 300)
 	for seed := range seeds {
 		if err := run(t, seed, variant{trails: true}); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
