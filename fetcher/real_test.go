@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-func TestRealBrokers(t *testing.T) {
+func TestRealBrokersWithCompactionAndFaults(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
@@ -27,33 +27,47 @@ func TestRealBrokers(t *testing.T) {
 			cfg := fast()
 			cfg.GoneAfter = 30 * time.Second
 			r := newRigAt(t, c.ProxyBootstrap(), cfg, 64<<20)
-			realTransactions(t, c, r)
-			realIdlePartitionThatComesBackHasAnExtent(t, c, cfg)
 			realCompaction(t, c, r)
 			realFaults(t, c, r)
 		})
 	}
 }
 
+func TestRealBrokersWithoutFaults(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			c := kafkatest.Shared(t, version)
+			cfg := fast()
+			cfg.GoneAfter = 30 * time.Second
+			realTransactions(t, c, newRigAt(t, c.Bootstrap(), cfg, 64<<20))
+			realIdlePartitionThatComesBackHasAnExtent(t, c, cfg)
+		})
+	}
+}
+
 func realTransactions(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	t.Helper()
-	c.CreateTopic(t, "transactions", 1, nil)
-	want := writeTransactions(t, c.Bootstrap(), "transactions", true)
-	l := r.add("transactions", 0, newLane(0))
+	topic := kafkatest.Name(t, "transactions")
+	c.CreateTopic(t, topic, 1, nil)
+	want := writeTransactions(t, c.Bootstrap(), topic, true)
+	l := r.add(topic, 0, newLane(0))
 	l.requireValues(t, want)
 	eventually(t, func() bool { ok := false; l.with(func() { ok = l.position == l.extent.End }); return ok }, "the last marker is passed")
 }
 
-// A session that still held the partition told its next lane nothing of the log until that changed (#5).
+// A session that still held the partition told its next lane nothing of the log until that changed.
 func realIdlePartitionThatComesBackHasAnExtent(t *testing.T, c *kafkatest.Cluster, cfg Config) {
 	t.Helper()
-	c.CreateTopic(t, "idle", 1, nil)
+	topic := kafkatest.Name(t, "idle")
+	c.CreateTopic(t, topic, 1, nil)
 	r := newRigAt(t, c.Bootstrap(), cfg, 64<<20)
-	r.produce("idle", 0, 0, 3)
+	r.produce(topic, 0, 0, 3)
 	for range 5 { // the hot and the cold session each tell it once
-		l := r.add("idle", 0, newLane(3))
+		l := r.add(topic, 0, newLane(3))
 		eventually(t, func() bool { ok := false; l.with(func() { ok = l.extent.End == 3 }); return ok }, "the lane is told where the log ends")
-		r.f.Remove(route.Partition{Topic: "idle"})
+		r.f.Remove(route.Partition{Topic: topic})
 	}
 }
 
@@ -127,14 +141,15 @@ func TestPartitionsThatWaitForTheirTurnComeTogether(t *testing.T) {
 	t.Parallel()
 	const n = 200
 	c := kafkatest.Shared(t, kafkatest.Kafka4)
-	c.CreateTopic(t, "crowd", n, nil)
+	topic := kafkatest.Name(t, "crowd")
+	c.CreateTopic(t, topic, n, nil)
 	cfg := fast()
 	cfg.Fetchers, cfg.ColdAfter, cfg.ColdBytes, cfg.MaxBytes = 1, 20*time.Millisecond, 1<<10, 32<<10
 	r := newRigAt(t, c.Bootstrap(), cfg, 64<<20)
 	cl := r.client(kgo.ManualFlushing(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	write := func() {
 		for p := range int32(n) {
-			cl.Produce(t.Context(), &kgo.Record{Topic: "crowd", Partition: p, Value: make([]byte, 2<<10)}, nil)
+			cl.Produce(t.Context(), &kgo.Record{Topic: topic, Partition: p, Value: make([]byte, 2<<10)}, nil)
 		}
 		require.NoError(t, cl.Flush(t.Context()))
 	}
@@ -157,7 +172,7 @@ func TestPartitionsThatWaitForTheirTurnComeTogether(t *testing.T) {
 			defer writing.RUnlock()
 			<-time.After(5 * time.Millisecond) // a round takes longer than ten times ColdAfter
 		}
-		r.add("crowd", p, l)
+		r.add(topic, p, l)
 	}
 	require.Less(t, answersOf(0), n/2, "a backlog")
 	writing.Lock()
