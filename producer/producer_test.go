@@ -338,7 +338,7 @@ func TestPartitionLeavesItsOwnConnectionOnlyWhenItsLaneHasItsAnswers(t *testing.
 // over connections of their own, to be throttled there.
 func TestThrottledPartitionIsNotLate(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 1, func(c *Config) { c.Late, c.MaxRequestBytes = 500*time.Millisecond, 100 })
+	r := newRig(t, 1, func(c *Config) { c.Late, c.MaxRequestBytes = 1500*time.Millisecond, 100 })
 	lanes := []*fakeLane{r.lane(0, 0), r.lane(1, 0), r.lane(2, 0)}
 	for _, l := range lanes {
 		l.add(1)
@@ -346,9 +346,10 @@ func TestThrottledPartitionIsNotLate(t *testing.T) {
 	r.finish(lanes...)
 	hold := make(chan struct{})
 	r.k.with(func() {
-		r.k.throttle = 800 * time.Millisecond
+		r.k.throttle = 2 * time.Second
 		r.k.before = func(int32, *kmsg.ProduceRequest) func(route.Partition) error {
 			<-hold
+			r.k.with(func() { r.k.throttle = 0 }) // only the first response throttles
 			return func(route.Partition) error { return nil }
 		}
 	})
