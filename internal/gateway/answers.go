@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // asked is a request that has no answer yet.
@@ -68,8 +70,7 @@ func (a asked) body(frame []byte, resp kmsg.Response) ([]byte, error) {
 	if a.key == keyAPIVersions || !resp.IsFlexible() {
 		return body, nil
 	}
-	err := skipTags(&body)
-	return body, err
+	return wire.SkipTags(body)
 }
 
 // place gives brokers in an answer their places; false if there are none.

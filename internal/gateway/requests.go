@@ -2,11 +2,13 @@ package gateway
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // requestHead is what is read first of a request: its length (4 bytes), key (2), version (2), correlation id (4) and the length of its client id (2),
@@ -54,80 +56,17 @@ func (a asked) frame() []byte {
 // produceHead is within how many bytes a Produce request must say what acknowledgement it wants: behind the client and the transaction.
 const produceHead = 8 << 10
 
-var errShort = errors.New("it ends too early")
-
 // answered says whether a Produce request wants an answer: with acks=0 there is none. b is the request from the length of its client id on, or its
 // first bytes.
 func (a asked) answered(b []byte) (bool, error) {
-	flexible := kmsg.ProduceRequest{Version: a.version}
-	if err := skipString(&b); err != nil { // the client id is never compact
-		return false, err
+	r := kbin.Reader{Src: b}
+	r.UnsafeNullableString() // the client ID is never compact
+	if req := (kmsg.ProduceRequest{Version: a.version}); req.IsFlexible() {
+		r.Src, _ = wire.SkipTags(r.Src) // nothing is left after an error, so the next read fails
+		r.UnsafeCompactNullableString() // the transactional ID
+	} else if a.version >= 3 {
+		r.UnsafeNullableString()
 	}
-	if flexible.IsFlexible() {
-		if err := errors.Join(skipTags(&b), skipCompact(&b)); err != nil {
-			return false, err
-		}
-	} else if a.version >= 3 { // transactional id
-		if err := skipString(&b); err != nil {
-			return false, err
-		}
-	}
-	if len(b) < 2 {
-		return false, errShort
-	}
-	return binary.BigEndian.Uint16(b) != 0, nil
-}
-
-func skipString(b *[]byte) error {
-	if len(*b) < 2 {
-		return errShort
-	}
-	n := max(0, int(int16(binary.BigEndian.Uint16(*b))))
-	if len(*b) < 2+n {
-		return errShort
-	}
-	*b = (*b)[2+n:]
-	return nil
-}
-
-func skipCompact(b *[]byte) error {
-	n, err := uvarint(b)
-	if err != nil {
-		return err
-	}
-	if n > 0 {
-		n-- // 0 is null, 1 is empty
-	}
-	return skip(b, n)
-}
-
-func skipTags(b *[]byte) error {
-	tags, err := uvarint(b)
-	for ; err == nil && tags > 0; tags-- {
-		var size uint64
-		if _, err = uvarint(b); err != nil {
-			break
-		}
-		if size, err = uvarint(b); err == nil {
-			err = skip(b, size)
-		}
-	}
-	return err
-}
-
-func skip(b *[]byte, n uint64) error {
-	if n > uint64(len(*b)) {
-		return errShort
-	}
-	*b = (*b)[n:]
-	return nil
-}
-
-func uvarint(b *[]byte) (uint64, error) {
-	v, n := binary.Uvarint(*b)
-	if n <= 0 {
-		return 0, errShort
-	}
-	*b = (*b)[n:]
-	return v, nil
+	acks := r.Int16()
+	return acks != 0, r.Complete()
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -172,7 +173,7 @@ func decode(w *waiter, b []byte) error {
 		}
 	} else if w.resp.IsFlexible() {
 		var err error
-		if b, err = skipTags(b); err != nil {
+		if b, err = SkipTags(b); err != nil {
 			return err
 		}
 	}
@@ -182,27 +183,14 @@ func decode(w *waiter, b []byte) error {
 	return nil
 }
 
-var errTags = errors.New("header is cut short")
-
-// skipTags drops the tagged fields that end a flexible answer's header.
-func skipTags(b []byte) ([]byte, error) {
-	count, n := binary.Uvarint(b)
-	if n <= 0 {
-		return nil, errTags
+// SkipTags returns b without the tagged fields that it starts with (KIP-482).
+func SkipTags(b []byte) ([]byte, error) {
+	r := kbin.Reader{Src: b}
+	for n := r.Uvarint(); n > 0 && r.Ok(); n-- { // kmsg.SkipTags would loop for the whole count, even without data
+		r.Uvarint() // the tag
+		r.Span(int(r.Uvarint()))
 	}
-	b = b[n:]
-	for range count {
-		if _, n = binary.Uvarint(b); n <= 0 {
-			return nil, errTags
-		}
-		b = b[n:]
-		size, k := binary.Uvarint(b)
-		if k <= 0 || size > uint64(len(b)-k) {
-			return nil, errTags
-		}
-		b = b[k+int(size):]
-	}
-	return b, nil
+	return r.Src, r.Complete()
 }
 
 // throttle notes for how long the broker wants nothing from us. Before KIP-219 it delays the answer itself, and there is nothing to do.
