@@ -1,10 +1,6 @@
 package fetcher
 
-import (
-	"errors"
-	"fmt"
-	"time"
-)
+import "time"
 
 // Config decides how partitions are fetched.
 type Config struct {
@@ -45,41 +41,4 @@ func DefaultConfig() Config {
 		RecreatedAfter: 3 * time.Second,
 		ReplicaFor:     5 * time.Minute,
 	}
-}
-
-// Validate reports every value that cannot work.
-func (c Config) Validate() error {
-	var faults []error
-	if c.Fetchers < 1 {
-		faults = append(faults, fmt.Errorf("fetchers %d: at least 1 is needed", c.Fetchers))
-	}
-	for _, v := range []struct {
-		name  string
-		bytes int32
-	}{{"max_bytes", c.MaxBytes}, {"cold_bytes", c.ColdBytes}} {
-		if v.bytes < 1<<10 {
-			faults = append(faults, fmt.Errorf("%s %d: at least 1 KiB is needed to make progress", v.name, v.bytes))
-		}
-	}
-	for _, v := range []struct {
-		name string
-		d    time.Duration
-	}{
-		{"hot_wait", c.HotWait},
-		{"hot_idle_wait", c.HotIdleWait},
-		{"cold_wait", c.ColdWait},
-		{"cold_after", c.ColdAfter},
-		{"request_timeout", c.RequestTimeout},
-		{"metadata_every", c.MetadataEvery},
-		{"metadata_min", c.MetadataMin},
-		{"retry_max", c.RetryMax},
-		{"gone_after", c.GoneAfter},
-		{"recreated_after", c.RecreatedAfter},
-		{"replica_for", c.ReplicaFor},
-	} {
-		if v.d < time.Millisecond {
-			faults = append(faults, fmt.Errorf("%s %s: at least 1 ms, the protocol's unit, is needed", v.name, v.d))
-		}
-	}
-	return errors.Join(faults...)
 }

@@ -196,7 +196,6 @@ func newRig(t testing.TB, kc *kfake.Cluster, cfg Config, budgetBytes int64) *rig
 func newRigAt(t testing.TB, addrs []string, cfg Config, budgetBytes int64) *rig {
 	t.Helper()
 	r := &rig{t: t, addrs: addrs}
-	require.NoError(t, cfg.Validate())
 	wcfg := wire.DefaultConfig()
 	wcfg.RedialBackoff, wcfg.RedialLimit = 10*time.Millisecond, 100*time.Millisecond
 	client, err := wire.New(cluster.Config{Name: "source", Bootstrap: addrs}, wcfg, hclog.NewNullLogger())

@@ -1,10 +1,6 @@
 package producer
 
-import (
-	"errors"
-	"fmt"
-	"time"
-)
+import "time"
 
 // Config is how the producer sends.
 type Config struct {
@@ -28,19 +24,4 @@ func DefaultConfig() Config {
 		MaxRequestBytes: 1 << 20, RequestTimeout: 30 * time.Second, Linger: time.Millisecond, Late: time.Second,
 		UnresponsiveAfter: 5 * time.Second,
 	}
-}
-
-// Validate reports all faults at once.
-func (c Config) Validate() error {
-	var faults []error
-	if c.MaxRequestBytes < 1 || c.MaxRequestBytes > 64<<20 {
-		faults = append(faults, fmt.Errorf("max request bytes: %d: must be 1 to 64 MiB, brokers refuse more than 100 MiB", c.MaxRequestBytes))
-	}
-	if c.InFlightBytes < 0 {
-		faults = append(faults, fmt.Errorf("in_flight: %d: must not be negative", c.InFlightBytes))
-	}
-	if c.RequestTimeout <= 0 || c.Late <= 0 || c.Linger < 0 {
-		faults = append(faults, fmt.Errorf("request timeout %s, late %s, linger %s: must be positive", c.RequestTimeout, c.Late, c.Linger))
-	}
-	return errors.Join(faults...)
 }

@@ -167,7 +167,6 @@ func newRig(t testing.TB, brokers int, change func(*Config)) *rig {
 	if change != nil {
 		change(&cfg)
 	}
-	require.NoError(t, cfg.Validate())
 	wcfg := wire.DefaultConfig()
 	wcfg.RedialBackoff, wcfg.RedialLimit = 5*time.Millisecond, 50*time.Millisecond
 	client, err := wire.New(cluster.Config{Name: "target", Bootstrap: k.addrs}, wcfg, hclog.NewNullLogger())

@@ -576,12 +576,3 @@ func TestPartitionThatCatchesUpDoesNotFillThePipe(t *testing.T) {
 	close(stalled)
 	r.finish(l)
 }
-
-func TestConfigReportsAllFaults(t *testing.T) {
-	t.Parallel()
-	err := Config{MaxRequestBytes: 0, InFlightBytes: -1, RequestTimeout: 0}.Validate()
-	require.ErrorContains(t, err, "max request bytes")
-	require.ErrorContains(t, err, "in_flight")
-	require.ErrorContains(t, err, "request timeout")
-	require.NoError(t, DefaultConfig().Validate())
-}

@@ -1,9 +1,6 @@
 package statemodel
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // Config bounds what would hold others up.
 type Config struct {
@@ -13,11 +10,3 @@ type Config struct {
 
 // DefaultConfig is what is right without a reason to change it.
 func DefaultConfig() Config { return Config{ResetPatience: 2 * time.Second} }
-
-// Validate says what is wrong.
-func (c Config) Validate() error {
-	if c.ResetPatience <= 0 {
-		return fmt.Errorf("reset_patience: %s: must be more than 0s", c.ResetPatience)
-	}
-	return nil
-}

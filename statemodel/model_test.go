@@ -142,8 +142,6 @@ func TestErrorIsLeftByTheStepToOffline(t *testing.T) {
 	r.failing(nil)
 	require.NoError(t, m.Transition(t.Context(), orders, Error, Offline))
 	require.Equal(t, Offline, m.States()[orders])
-	require.ErrorContains(t, Config{}.Validate(), "reset_patience")
-	require.NoError(t, DefaultConfig().Validate())
 }
 
 func TestSuspendedOnceAndResumedOnce(t *testing.T) {

@@ -160,30 +160,23 @@ func (v *Values) Bool(name string) bool {
 }
 
 // Int accepts whole numbers. Anything else is the default.
-func (v *Values) Int(name string) int {
-	value := v.String(name)
-	n, err := strconv.Atoi(strings.TrimSpace(value))
-	if err == nil {
-		return n
-	}
-	if value != "" {
-		v.replaced(name, value, "a whole number")
-	}
-	n, _ = strconv.Atoi(v.options[name].Default)
-	return n
-}
+func (v *Values) Int(name string) int { return parse(v, name, "a whole number", strconv.Atoi) }
 
 // Float accepts numbers. Anything else is the default.
 func (v *Values) Float(name string) float64 {
+	return parse(v, name, "a number", func(text string) (float64, error) { return strconv.ParseFloat(text, 64) })
+}
+
+func parse[T any](v *Values, name, want string, convert func(string) (T, error)) T {
 	value := v.String(name)
-	n, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
+	n, err := convert(strings.TrimSpace(value))
 	if err == nil {
 		return n
 	}
 	if value != "" {
-		v.replaced(name, value, "a number")
+		v.replaced(name, value, want)
 	}
-	n, _ = strconv.ParseFloat(v.options[name].Default, 64)
+	n, _ = convert(v.options[name].Default) // an option without a default is 0
 	return n
 }
 

@@ -128,12 +128,6 @@ func (q *Queue) Last() (Item, error) {
 	return item, err
 }
 
-// Partition is whose queue it is.
-func (q *Queue) Partition() route.Partition { return q.partition }
-
-// Filled yields a value when there is more to take than before, and when the queue is closed.
-func (q *Queue) Filled() <-chan struct{} { return q.filled }
-
 // Reconfigure changes the limits. What is held stays, also where it is more than the new limits allow; it goes down as it is taken.
 func (q *Queue) Reconfigure(l Limits) error {
 	if err := l.Validate(); err != nil {
