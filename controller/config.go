@@ -18,6 +18,11 @@ type Config struct {
 	Backup    Backup
 	// Replicas is how many workers mirror each partition of a topic at once, 1 or 2; nil: one.
 	Replicas func(topic string) int
+	// SingleProcess is true if the route's only worker runs in this process and shares its event log. Events about
+	// membership, and those that the worker emits too, are then omitted.
+	SingleProcess bool
+	// ResetError, if set, is the reason why every reset of a partition is rejected.
+	ResetError error
 	// WeighInterval is how often loads are measured.
 	WeighInterval time.Duration
 	// ValidateInterval is how often ideal states, external views and the source are compared.

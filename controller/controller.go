@@ -38,6 +38,8 @@ type Controller struct {
 	tallies *tallies
 	term    atomic.Pointer[Term]
 
+	elected   chan struct{} // closed by the first term
+	first     sync.Once
 	discovery atomic.Pointer[Discovery] // replaces cfg.Discovery
 }
 
@@ -46,7 +48,7 @@ func New(cfg Config, deps Deps) (*Controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), tallies: &tallies{}}
+	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), tallies: &tallies{}, elected: make(chan struct{})}
 	c.SetDiscovery(cfg.Discovery)
 	return c, nil
 }
@@ -67,6 +69,9 @@ func (c *Controller) Term() (*Term, error) {
 	return nil, control.ErrNotLeader
 }
 
+// Elected returns a channel that is closed when the first term of this controller has begun.
+func (c *Controller) Elected() <-chan struct{} { return c.elected }
+
 // Leader says who leads at the moment.
 func (c *Controller) Leader(ctx context.Context) (Leader, error) {
 	return c.deps.Coordinator.Leader(ctx)
@@ -76,12 +81,15 @@ func (c *Controller) Leader(ctx context.Context) (Leader, error) {
 func (c *Controller) lead(ctx context.Context, cluster Cluster) error {
 	t := newTerm(c, cluster)
 	c.term.Store(t)
-	c.deps.Log.Info("elected", "id", c.deps.ID)
-	c.deps.Events.Emit(events.Event{Type: events.LeaderChanged, Severity: events.Info, Message: c.deps.ID + " leads the route's cluster"})
+	c.first.Do(func() { close(c.elected) })
+	if !c.cfg.SingleProcess {
+		c.deps.Log.Info("elected", "id", c.deps.ID)
+		defer c.deps.Log.Info("term is over", "id", c.deps.ID)
+		c.deps.Events.Emit(events.Event{Type: events.LeaderChanged, Severity: events.Info, Message: c.deps.ID + " leads the route's cluster"})
+	}
 	t.run(ctx)
 	c.term.Store(nil)
 	c.metrics.forget()
-	c.deps.Log.Info("term is over", "id", c.deps.ID)
 	return nil
 }
 

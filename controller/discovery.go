@@ -221,12 +221,12 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *State, source map
 		}
 	}
 	// A topic that the source does not list stays mirrored, because a cluster with a problem may omit topics. The worker
-	// applies route.on.topic_deleted.
+	// applies route.on.deleted.
 	for name := range s.Topics {
 		if _, listed := source[name]; listed {
 			continue
 		}
-		if report.missing[name] = true; before.missing[name] {
+		if report.missing[name] = true; before.missing[name] || t.cfg.SingleProcess {
 			continue
 		}
 		// A topic that is only hidden by an ACL was not deleted. checkSelection reports the ACL.
@@ -316,7 +316,7 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 func (t *Term) keepSettings(ctx context.Context, topic Topic, settings control.Topic) error {
 	for p := range topic.Partitions {
 		if topic.Off(p) {
-			settings.Set(p, control.Settings{Paused: true, Limits: settings.Partitions[p].Limits})
+			settings.Pause(p, true)
 		}
 	}
 	if settings.IsZero() {

@@ -63,6 +63,9 @@ func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) e
 	if err := t.cluster.State().CheckPartition(p); err != nil {
 		return err
 	}
+	if t.cfg.ResetError != nil {
+		return fmt.Errorf("%w: %w", control.ErrImpossible, t.cfg.ResetError)
+	}
 	if at, ok := to.Offset(); ok && t.deps.Source != nil {
 		ends, err := t.deps.Source.Ends(ctx, []route.Partition{p})
 		if err != nil {

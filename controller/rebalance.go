@@ -50,6 +50,9 @@ func (t *Term) watch(ctx context.Context) {
 
 // tell reports workers that came and went.
 func (t *Term) tell(joined, lost []string) {
+	if t.cfg.SingleProcess {
+		joined, lost = nil, nil
+	}
 	for _, id := range joined {
 		t.deps.Events.Emit(events.Event{Type: events.WorkerJoined, Severity: events.Info, Message: "worker " + id + " joined"})
 	}

@@ -192,9 +192,8 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 		if off {
 			state = Offline
 		}
-		if own := s.Settings[p.Topic].Partitions[p.Partition]; !off && own.Paused { // see keepSettings
-			own.Paused = false
-			if err := t.cluster.Configure(ctx, p.Topic, func(now *control.Topic) { now.Set(p.Partition, own) }); err != nil {
+		if !off && s.Settings[p.Topic].Partitions[p.Partition].Paused { // see PausePartition and keepSettings
+			if err := t.cluster.Configure(ctx, p.Topic, func(now *control.Topic) { now.Pause(p.Partition, false) }); err != nil {
 				return err
 			}
 		}
@@ -213,6 +212,14 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 
 // PausePartition is TakeOff, except that repeating it is not an error.
 func (t *Term) PausePartition(ctx context.Context, p route.Partition, on bool) error {
+	// A single worker keeps a paused partition, so that it can still be reset, translated and monitored. A cluster pauses
+	// it in the assignment, which uReplicator's workers and tools understand.
+	if on && t.cfg.SingleProcess {
+		if err := t.cluster.State().CheckPartition(p); err != nil {
+			return err
+		}
+		return t.configure(ctx, p.Topic, func(s *control.Topic) { s.Pause(p.Partition, true) })
+	}
 	if err := t.TakeOff(ctx, p, on); !errors.Is(err, control.ErrAlready) {
 		return err
 	}

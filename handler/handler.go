@@ -101,6 +101,12 @@ func (h *Handler) Topic(topic string) (Topic, error) {
 	return Topic{Source: topic, Target: target, Records: w.records, Fingerprint: w.fingerprint}, nil
 }
 
+// TargetName returns the name of a topic on the target, or "" if the topic cannot be mapped.
+func (h *Handler) TargetName(topic string) string {
+	target, _ := h.rules.Load().mapping.target(topic)
+	return target
+}
+
 // Sources returns the source topics that map to a target topic, whether or not they exist or are selected: those with
 // an explicit mapping, and the one that the rename pattern maps to it, if any.
 func (h *Handler) Sources(target string) (mapped, renamed []string) {

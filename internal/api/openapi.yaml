@@ -695,6 +695,10 @@ components:
       properties:
         topic: {type: string}
         target_topic: {type: string}
+        origin:
+          type: string
+          enum: [discovered, manual, unknown]
+          description: Whether a pattern or an operator added the topic; unknown if an older release or uReplicator added it. Workers omit it.
         partition_count: {type: integer}
         states: {type: object, description: How many partitions are in each state., additionalProperties: {type: integer}}
         lag_records: {type: integer, format: int64, description: 'The sum of the known lags. -1 (unknown) if no lag is known, or if that of a degraded partition is not.'}

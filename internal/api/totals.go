@@ -125,7 +125,7 @@ func totalsOfTopics(parts []Partition) []Topic {
 		p := &parts[i]
 		t := byName[p.Topic]
 		if t == nil {
-			t = &Topic{Topic: p.Topic, TargetTopic: p.TargetTopic, States: map[string]int{}}
+			t = &Topic{Topic: p.Topic, TargetTopic: p.TargetTopic, Origin: p.TopicOrigin, States: map[string]int{}}
 			byName[p.Topic], lags[p.Topic] = t, &lagSum{}
 		}
 		t.PartitionCount++

@@ -67,6 +67,7 @@ type Partition struct {
 	Risk            string `json:"risk"` // why its data is not safe on the target although it may run; usually empty
 
 	SourceTopicID string `json:"source_topic_id,omitempty"` // empty if it is unknown
+	TopicOrigin   string `json:"-"`                         // see Topic.Origin
 
 	Extent
 
@@ -96,6 +97,7 @@ type Extent struct {
 type Topic struct {
 	Topic            string         `json:"topic"`
 	TargetTopic      string         `json:"target_topic"`
+	Origin           string         `json:"origin,omitempty"` // discovered, manual or unknown; empty on a worker
 	PartitionCount   int            `json:"partition_count"`
 	States           map[string]int `json:"states"`
 	LagRecords       int64          `json:"lag_records"` // -1 = unknown; see lagSum

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-mirror/causeway/internal/app/standalone"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
@@ -76,7 +77,6 @@ func (d *demo) settings(dir string) (settings, error) {
 	s.Route.Topics.DiscoverInterval = conf.Duration(5 * time.Second)
 	s.Worker.CommitInterval = conf.Duration(time.Second)
 	s.Offsets.Dir, s.Server.Listen, s.Log.Level = dir, d.listen, "warn"
-	s.stateKey = "--dir"
 	over(&d.flags, "log-level", d.flags.logLevel, &s.Log.Level)
 	over(&d.flags, "log-format", d.flags.logFormat, &s.Log.Format)
 	faults := []error{s.validate()}
@@ -111,15 +111,16 @@ func (d *demo) run(ctx context.Context) (err error) {
 		return err
 	}
 	s.Route.Source.Bootstrap, s.Route.Target.Bootstrap = clusters.addresses()
-	service, err := openService(ctx, s, newLogger(&s, logs), newMirror)
+	cfg := standalone.Config{File: &s.File, StateKey: "--dir"}
+	if !d.kafka {
+		cfg.ResetError = errOneEpoch
+	}
+	service, err := standalone.Open(ctx, cfg, s.Logger("causeway", logs))
 	if err != nil {
 		return err
 	}
-	if !d.kafka {
-		service.desk.noResets = errOneEpoch
-	}
 	screen.say("clusters        SOURCE=%s TARGET=%s", strings.Join(s.Route.Source.Bootstrap, ","), strings.Join(s.Route.Target.Bootstrap, ","))
-	screen.say("API and UI      %s", service.address())
+	screen.say("API and UI      %s", service.ListenURL())
 	screen.say("topics          %s", strings.Join(s.Route.Topics.Include, ", "))
 	if d.length == 0 {
 		background, stop := context.WithCancel(ctx)
@@ -132,17 +133,17 @@ func (d *demo) run(ctx context.Context) (err error) {
 }
 
 // play runs the service beside the generator and judges at the end.
-func (d *demo) play(ctx context.Context, s settings, service *service, screen *screen) error {
+func (d *demo) play(ctx context.Context, s settings, service *standalone.Mirror, screen *screen) error {
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx)) // the mirror goes on until the copy is complete
 	served := make(chan error, 1)
-	go func() { served <- service.run(serving) }() // owned by play, which reads served
+	go func() { served <- service.Run(serving) }() // owned by play, which reads served
 	verdictErr := d.generateAndJudge(ctx, s, service, screen, served)
 	stop()
 	err := <-served
 	return errors.Join(verdictErr, err)
 }
 
-func (d *demo) generateAndJudge(ctx context.Context, s settings, service *service, screen *screen, served chan error) error {
+func (d *demo) generateAndJudge(ctx context.Context, s settings, service *standalone.Mirror, screen *screen, served chan error) error {
 	generator, err := newGenerator(s.Route.Source.Bootstrap, d.rate)
 	if err != nil {
 		return err
@@ -156,7 +157,7 @@ func (d *demo) generateAndJudge(ctx context.Context, s settings, service *servic
 	}
 	defer stop()
 	var wg sync.WaitGroup
-	wg.Go(func() { showProgress(showing, screen, service.Snapshot) })
+	wg.Go(func() { showProgress(showing, screen, service.Route.Snapshot) })
 	defer wg.Wait()
 	defer hide()
 	generated := make(chan error, 1)
@@ -187,10 +188,10 @@ func (d *demo) generateAndJudge(ctx context.Context, s settings, service *servic
 }
 
 // catchUp waits until everything that was produced is on the target.
-func catchUp(ctx context.Context, service *service) error {
+func catchUp(ctx context.Context, service *standalone.Mirror) error {
 	limited, cancel := context.WithTimeout(ctx, demoCatchUp)
 	defer cancel()
-	present, ok, err := service.WaitCaughtUp(limited, "", 0)
+	present, ok, err := service.Route.WaitCaughtUp(limited, "", 0)
 	switch {
 	case ok:
 		return nil

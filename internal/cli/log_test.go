@@ -24,7 +24,7 @@ func TestAQuietLogStillHasEveryWrite(t *testing.T) {
 			text bytes.Buffer
 		)
 		s.Log.Level = level
-		log, reg := newLogger(&s, &text), prometheus.NewRegistry()
+		log, reg := s.Logger("causeway", &text), prometheus.NewRegistry()
 		server, err := api.New(api.DefaultConfig(), api.Deps{
 			Log: log.Named("api"), Mirror: &shownMirror{}, Events: events.NewLog(route.Route{}, "w1", 1, log, reg), Registry: reg, Fallback: http.NotFoundHandler(),
 		})
@@ -42,7 +42,7 @@ func TestTheLogLeavesOutRepeatedWarningsButNoEvent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // so that no timer outlives it
 		var text bytes.Buffer
-		log := newLogger(&settings{}, &text)
+		log := (&settings{}).Logger("causeway", &text)
 		happened := events.NewLog(route.Route{}, "w1", 1, log.Named("events"), prometheus.NewRegistry())
 		defer happened.Close()
 		for range 50 {

@@ -22,11 +22,12 @@ import (
 
 // shownMirror is a fake mirror that also has excluded topics, as the API wants it.
 type shownMirror struct {
-	fakeMirror
-
+	state    api.Snapshot
 	lag      int64
 	excluded []api.Excluded
 }
+
+func (s *shownMirror) Snapshot() api.Snapshot { return s.state }
 
 func (s *shownMirror) Excluded() []api.Excluded {
 	return append([]api.Excluded{{Topic: "__internal", Reason: "internal topic"}}, s.excluded...)
@@ -170,8 +171,8 @@ func TestStatusSaysWhatItDoesNotKnowAndLacks(t *testing.T) {
 	base, _, mirror := serveAPI(t, 1)
 	_, stdout, _ := command(t.Context(), "status", "--api", base)
 	require.NotContains(t, stdout, "warning")
-	mirror.excluded = []api.Excluded{{Topic: "order", Reason: missingReason}}
-	mirror.state.Selection = []selection.Problem{{Entry: selection.Entry{Key: "--topics", Text: "order"}, Reason: missingReason}}
+	mirror.excluded = []api.Excluded{{Topic: "order", Reason: selection.ReasonMissing}}
+	mirror.state.Selection = []selection.Problem{{Entry: selection.Entry{Key: "--topics", Text: "order"}, Reason: selection.ReasonMissing}}
 	mirror.state.Partitions[0].State, mirror.state.Partitions[0].LagRecords = api.StateHalted, -1
 	code, stdout, stderr := command(t.Context(), "status", "--api", base)
 	require.Equal(t, 0, code, stderr)

@@ -106,6 +106,9 @@ func asExit(err error) error {
 	if exit, ok := errors.AsType[*exitError](err); ok {
 		return exit
 	}
+	if errors.Is(err, program.ErrFault) {
+		return &exitError{exitFault, err}
+	}
 	return &exitError{exitFailure, err}
 }
 

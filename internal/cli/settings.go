@@ -10,13 +10,11 @@ import (
 // settings are everything that standalone can be told, in the form of the native file. Flags write into the same struct afterwards.
 type settings struct {
 	config.File `yaml:",inline"`
-
-	stateKey string // what names the folder of the positions in faults
 }
 
 // clusterSettings are what a cluster's workers and controllers do where nothing is said.
 func clusterSettings() settings {
-	return settings{File: config.Default(), stateKey: "offsets.dir (--state)"}
+	return settings{File: config.Default()}
 }
 
 // defaultSettings are standalone's.
@@ -29,19 +27,13 @@ func defaultSettings() settings {
 // loadFile reads the native YAML file over s.
 func (s *settings) loadFile(path string) error { return config.LoadInto(path, s) }
 
-// worker is the name under which this process appears.
-func (s *settings) worker() string { return s.WorkerID("standalone") }
-
-// filter compiles the topic patterns.
-func (s *settings) filter() (config.Filter, error) { return s.Filter() }
-
 // validate names everything that is wrong, each with key, value and reason.
 func (s *settings) validate() error {
 	var topicsErr error
 	if len(s.Route.Topics.Include) == 0 {
 		topicsErr = fault("route.topics.include (--topics)", "", "must name at least one topic or pattern")
 	}
-	return errors.Join(s.ValidateRoute(), s.ValidateMapping(), topicsErr, s.ValidateWorker(), s.validateRest())
+	return errors.Join(s.ValidateRoute(), s.ValidateMapping(), topicsErr, s.ValidateWorker(), s.ValidateController(), s.validateRest())
 }
 
 func (s *settings) validateRest() error {

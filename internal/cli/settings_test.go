@@ -68,7 +68,7 @@ func TestFileSetsEverything(t *testing.T) {
 	inFlight, err := s.InFlight()
 	require.NoError(t, err)
 	require.Equal(t, int64(8<<20), inFlight)
-	require.Equal(t, "w9", s.worker())
+	require.Equal(t, "w9", s.WorkerID(""))
 	require.Len(t, s.Route.On, 8, "what the file does not name keeps its default")
 }
 

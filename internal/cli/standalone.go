@@ -1,10 +1,64 @@
 package cli
 
 import (
+	"context"
+	"io"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
 	"github.com/causeway-mirror/causeway/internal/app/engine"
+	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/app/standalone"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// newMirror builds the data path of a route.
-func newMirror(s settings, deps engine.Deps) (mirrorer, error) {
-	return engine.New(&s.File, s.worker(), deps)
+func newStandalone(stdout, stderr io.Writer) *cobra.Command {
+	var f settingFlags
+	cmd := &cobra.Command{
+		Use: "standalone", Short: "Mirror in one process, with its positions in a folder", Args: asUsed,
+		Example: `  causeway standalone --source kafka-a:9092 --target kafka-b:9092 --topics 'orders,payments\..*'
+  causeway standalone --config causeway.yaml --listen 127.0.0.1:8081`,
+		RunE: action(func(ctx context.Context) error {
+			s, err := f.load()
+			if err != nil {
+				return err
+			}
+			var reload process.Loader
+			if f.config != "" {
+				reload = func() (*config.File, error) {
+					next, err := f.load()
+					return &next.File, err
+				}
+			}
+			return runStandalone(ctx, &s.File, reload, stdout, stderr)
+		}),
+	}
+	f.all(cmd)
+	return cmd
+}
+
+// runStandalone mirrors until ctx ends.
+func runStandalone(ctx context.Context, f *config.File, reload process.Loader, stdout, stderr io.Writer) error {
+	engine.LimitMemory(f)
+	screen, logs, finish := openConsole(stdout, stderr)
+	defer finish()
+	m, err := standalone.Open(ctx, standalone.Config{File: f, StateKey: "offsets.dir (--state)"}, f.Logger("causeway", logs))
+	if err != nil {
+		return err
+	}
+	m.ReloadOnSIGHUP(f, reload)
+	screen.say("will mirror %s -> %s, API and UI at %s", clusterName(f.Route.Source), clusterName(f.Route.Target), m.ListenURL())
+	var progress sync.WaitGroup
+	defer progress.Wait()
+	showing, stop := context.WithCancel(ctx) // the last log lines follow the progress line
+	defer stop()
+	progress.Go(func() { showProgress(showing, screen, m.Route.Snapshot) })
+	return m.Run(ctx)
+}
+
+func clusterName(c cluster.Config) string {
+	return c.Name + " (" + strings.Join(c.Bootstrap, ",") + ")"
 }

@@ -16,24 +16,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-// process is a causeway command that runs beside the test.
-type process struct {
+// running is a causeway command that runs beside the test.
+type running struct {
 	out, errs safeBuffer
 	stop      context.CancelFunc
 	done      chan int
 }
 
-func start(t *testing.T, args ...string) *process {
+func start(t *testing.T, args ...string) *running {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	p := &process{stop: cancel, done: make(chan int, 1)}
+	p := &running{stop: cancel, done: make(chan int, 1)}
 	go func() { p.done <- Run(ctx, args, &p.out, &p.errs) }()
 	t.Cleanup(cancel)
 	return p
 }
 
 // api waits until the process says where its API is.
-func (p *process) api(t *testing.T) string {
+func (p *running) api(t *testing.T) string {
 	t.Helper()
 	address := regexp.MustCompile(`http://[0-9.:]+`)
 	require.Eventually(t, func() bool { return address.MatchString(p.out.String()) }, 20*time.Second, 5*time.Millisecond, "stderr: %s", p.errs.String())
@@ -41,7 +41,7 @@ func (p *process) api(t *testing.T) string {
 }
 
 // end interrupts the process as a signal does and returns its exit code.
-func (p *process) end(t *testing.T) int {
+func (p *running) end(t *testing.T) int {
 	t.Helper()
 	p.stop()
 	select {
@@ -113,15 +113,15 @@ func TestStandaloneTellsOfTopicsWithoutAName(t *testing.T) {
 	api := p.api(t)
 	code, stdout, stderr := command(t.Context(), "wait", "--topic", "orders", "--timeout", "30s", "--api", api)
 	require.Equal(t, 0, code, stdout+stderr+p.errs.String())
-	code, _, stderr = command(t.Context(), "wait", "--timeout", "100ms", "--api", api)
+	code, _, stderr = command(t.Context(), "wait", "--timeout", "500ms", "--api", api)
 	require.Equal(t, 1, code)
-	require.Contains(t, stderr, "topic "+long+" cannot be mirrored: rename: ")
+	require.Regexp(t, long+"-0.*rename: ", stderr)
 	status, body := get(t, api+"/readyz")
 	require.Equal(t, http.StatusOK, status, "single halted partitions are listed only")
 	require.Contains(t, body, `"halted":["`+long+`-0","`+long+`-1"]`)
 	_, stdout, _ = command(t.Context(), "status", "--api", api)
 	require.Contains(t, stdout, "2 halted, 2 mirroring")
-	require.Contains(t, stdout, "warning partition_halted "+long+" topic cannot be mirrored: rename: ")
+	require.Regexp(t, "partition_halted "+long+".*rename: ", stdout)
 	require.Equal(t, 0, p.end(t), p.errs.String())
 }
 

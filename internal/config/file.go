@@ -267,19 +267,10 @@ func (f *File) Renamed() string {
 	return strings.NewReplacer("{source}", f.Route.Source.Name, "{target}", f.Route.Target.Name).Replace(cmp.Or(t.Rename, "{topic}"))
 }
 
-// TargetNames gives what topics are called on the target; nothing for a topic that can't be mapped, of which its worker says why.
-func (f *File) TargetNames() (func(topic string) string, error) {
+// Handler compiles the route's topic mapping, filters and transforms. It reads the mapping file.
+func (f *File) Handler() (*handler.Handler, error) {
 	h, err := handler.New(f.Route.Topics.Config, f.Route.Source.Name, f.Route.Target.Name)
-	if err != nil {
-		return nil, err
-	}
-	return func(topic string) string {
-		t, err := h.Topic(topic)
-		if err != nil {
-			return ""
-		}
-		return t.Target
-	}, nil
+	return h, TopicFaults(err)
 }
 
 // WorkerID is the name under which a worker appears: the host's if none is given, and otherwise if that is not known.

@@ -69,6 +69,11 @@ func (t *Topic) Set(partition int32, s Settings) {
 	t.Partitions[partition] = s
 }
 
+// Pause pauses or resumes one partition and keeps its limits. The topic must be the caller's own.
+func (t *Topic) Pause(partition int32, on bool) {
+	t.Set(partition, Settings{Paused: on, Limits: t.Partitions[partition].Limits})
+}
+
 // Validate reports all that can't be, as *InvalidErrors.
 func (t Topic) Validate() error {
 	faults := []error{t.Limits.Validate()}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,9 +46,14 @@ func (v *view) look(ctx context.Context, every time.Duration) {
 
 // Snapshot implements api.Mirror.
 func (v *view) Snapshot() api.Snapshot {
+	out := v.snapshot()
 	if v.draining.Load() {
-		return api.Snapshot{State: api.StateDraining, Reason: "shutting down"}
+		out.State, out.Reason = api.StateDraining, "shutting down"
 	}
+	return out
+}
+
+func (v *view) snapshot() api.Snapshot {
 	t, err := v.controller.Term()
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
@@ -55,6 +61,7 @@ func (v *view) Snapshot() api.Snapshot {
 		return v.standingBy(v.controller.Leader(ctx))
 	}
 	v.joined.Store(true)
+	discovered, problem := t.DiscoveryStatus() // before the state, which then has the discovered topics
 	s := t.State()
 	known := v.workers.current()
 	out := api.Snapshot{State: api.StateMirroring, Selection: t.SelectionProblems()}
@@ -76,12 +83,19 @@ func (v *view) Snapshot() api.Snapshot {
 			if (!reported || one.LagRecords < 0 || one.State == api.StatePaused) && out.Unreachable == "" {
 				addMeasuredLag(t, p, &one)
 			}
+			one.TopicOrigin = cmp.Or(topic.Origin, "unknown")
 			out.Partitions = append(out.Partitions, one)
 		}
 	}
 	taken := func(p api.Partition) bool { return p.State != api.StateUnassigned }
-	if n := len(out.Partitions); n > 0 && !slices.ContainsFunc(out.Partitions, taken) {
+	switch n := len(out.Partitions); {
+	case n > 0 && !slices.ContainsFunc(out.Partitions, taken):
 		out.State, out.Reason = api.StateDegraded, fmt.Sprintf("no worker can take any of its partitions, of which there are %d", n)
+	case n > 0 && out.State != api.StateMirroring: // the workers know more than the discovery
+	case !discovered && (n == 0 || problem == ""):
+		out.State, out.Reason = api.StateStarting, cmp.Or(problem, "asking both clusters for their topics")
+	case problem != "":
+		out.State, out.Reason = api.StateDegraded, problem
 	}
 	return out
 }

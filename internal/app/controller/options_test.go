@@ -3,7 +3,6 @@ package controller
 import (
 	"bytes"
 	"context"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -264,19 +263,6 @@ func TestAPortThatIsTakenIsToldInOneLine(t *testing.T) {
 	var out bytes.Buffer
 	require.Equal(t, program.Failure, this().Report(serve(context.Background(), s, &out), &out))
 	require.Contains(t, out.String(), `server.listen "256.0.0.1:1": listen tcp`)
-}
-
-// A controller that had to stop ended as one that was configured wrongly.
-func TestOwnFaultHasItsExitCode(t *testing.T) {
-	s, err := read([]string{"-helixClusterName", "mirrors", "-zookeeper", "127.0.0.1:1", "-port", "0"})
-	require.NoError(t, err)
-	s.server.Listen = "127.0.0.1:0"
-	v, err := open(t.Context(), s, s.logger(io.Discard))
-	require.NoError(t, err)
-	require.NoError(t, v.listener.Close()) // nobody will ever be served
-	var out bytes.Buffer
-	require.Equal(t, program.Fault, this().Report(v.run(t.Context()), &out))
-	require.Contains(t, out.String(), "internal fault: serve http on 127.0.0.1:")
 }
 
 func TestOldOptionsCanSecureZooKeeper(t *testing.T) {

@@ -30,8 +30,8 @@ import (
 // limit is how long anything may take that a test waits for.
 const limit = 30 * time.Second
 
-// process is the program in this process.
-type process struct {
+// instance is the program in this process.
+type instance struct {
 	base     string
 	client   *http.Client
 	token    string     // goes with every call; empty: none does
@@ -58,11 +58,11 @@ func (b *lockedBuffer) String() string {
 	return b.buf.String()
 }
 
-func launch(t *testing.T, zookeeper, cluster, id string, more ...string) *process {
+func launch(t *testing.T, zookeeper, cluster, id string, more ...string) *instance {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
-	p := &process{base: fmt.Sprintf("http://127.0.0.1:%d", ports[0]), client: http.DefaultClient, log: &lockedBuffer{}}
+	p := &instance{base: fmt.Sprintf("http://127.0.0.1:%d", ports[0]), client: http.DefaultClient, log: &lockedBuffer{}}
 	p.graphite, err = net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { p.graphite.Close() })
@@ -76,7 +76,7 @@ func launch(t *testing.T, zookeeper, cluster, id string, more ...string) *proces
 }
 
 // begin runs the program until stop is called, or the test ends.
-func (p *process) begin(t *testing.T, id string, args []string) {
+func (p *instance) begin(t *testing.T, id string, args []string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan int, 1)
@@ -110,7 +110,7 @@ func reported(t *testing.T, l net.Listener, figures ...string) {
 }
 
 // ask gives status and body of a call; 0 while nobody answers.
-func (p *process) ask(method, path, body string) (status int, text string) {
+func (p *instance) ask(method, path, body string) (status int, text string) {
 	req, err := http.NewRequest(method, p.base+path, strings.NewReader(body))
 	if err != nil {
 		return 0, err.Error()
@@ -131,7 +131,7 @@ func (p *process) ask(method, path, body string) (status int, text string) {
 }
 
 // eventually asks until the answer is as wanted.
-func (p *process) eventually(t *testing.T, method, path string, status int, contains string) {
+func (p *instance) eventually(t *testing.T, method, path string, status int, contains string) {
 	t.Helper()
 	var is int
 	var text string
@@ -192,7 +192,7 @@ func TestAStandbyPassesCallsOnAndTakesOver(t *testing.T) {
 	require.Equal(t, http.StatusOK, status, text)
 	status, text = second.ask(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
 	require.Equal(t, http.StatusNotFound, status, text)
-	for _, p := range []*process{first, second} {
+	for _, p := range []*instance{first, second} {
 		p.eventually(t, http.MethodGet, "/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
 	}
 

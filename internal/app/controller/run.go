@@ -2,16 +2,29 @@ package controller
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
+	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
+	"github.com/causeway-mirror/causeway/internal/graphite"
+	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
 func this() program.Program {
 	return program.Program{Name: "causeway-controller", Options: options}
 }
 
-// Run is the program without its process: arguments in, exit code out.
+// Run is causeway-controller: a controller over the ZooKeeper backend. It returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return this().Run(args, stdout, stderr, func() error {
 		s, err := read(args)
@@ -20,4 +33,65 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		}
 		return serve(ctx, s, stderr)
 	})
+}
+
+// serve runs until ctx ends. ZooKeeper and Kafka may be down.
+func serve(ctx context.Context, s settings, stderr io.Writer) error {
+	queue := lines.NewQueue()
+	defer queue.Serve()(program.LastWords)
+	log := s.logger(queue.To(stderr))
+	for _, warning := range s.warnings {
+		log.Warn("an option is not what it seems", "warning", warning)
+	}
+	p := process.New(process.Config{Role: "controller", ID: s.coordination.Name, Route: s.route, Server: s.server, Hostname: s.hostname}, log)
+	p.Handler = s.handler
+	p.ReloadOnSIGHUP(s.file, s.reload)
+	c, err := assemble(ctx, p, &s)
+	if err != nil {
+		return errors.Join(config.Unflagged(err), p.Close())
+	}
+	log.Info("serving", "api", p.Address(), "cluster", s.coordination.Cluster, "id", p.ID(), "version", program.Version())
+	return p.Run(ctx, c.Run)
+}
+
+// assemble adds the controller, its API and its Graphite reporter to the process.
+func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller, error) {
+	if err := p.Listen(ctx); err != nil {
+		return nil, err
+	}
+	var started *beginners
+	if s.coordination.Overlap {
+		s.coordination.Begun = func(topic, partition, worker string) bool { return started.Begun(topic, partition, worker) }
+	}
+	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.route.String()}, p.Registry)
+	coordinator := zookeeper.NewCoordinator(s.coordination, p.Address(), p.Log.Named("helix"), labelled)
+	p.OnClose(func() error { coordinator.Close(); return nil })
+	p.Go(func(ctx context.Context) { zkconn.Audit(ctx, p.Log.Named("zookeeper"), s.trees.InUse()...) })
+	deps := Deps{Coordinator: coordinator}
+	if s.positions.Address != "" {
+		store, err := zk.Open(ctx, s.positions, p.Log.Named("offsets"))
+		if err != nil {
+			return nil, fmt.Errorf("open the checkpoint store: %w", err)
+		}
+		deps.Checkpoints = store
+		p.OnClose(store.Close)
+		p.Go(func(ctx context.Context) { p.History.Follow(ctx, store, lookEvery) })
+	}
+	c, err := newController(p, s, deps)
+	if err != nil {
+		return nil, err
+	}
+	if s.coordination.Overlap {
+		started = newBeginners(c.workers, p.Log.Named("beginners"))
+		p.Go(started.run)
+	}
+	if s.graphite.Address != "" {
+		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newFigures(c.Controller, time.Now()).read).Run)
+	}
+	if interval := s.controller.Lag.Interval; interval > 0 && deps.Checkpoints != nil && s.source.known() {
+		s.compat.MaxLagAge = max(2*interval, askTimeout)
+	}
+	served := c.API()
+	served.Address, served.Fallback = p.Address(), ureplicator.NewController(s.compat, c.Term, p.Log.Named("api"))
+	return c, p.Serve(served)
 }

@@ -23,13 +23,13 @@ import (
 )
 
 // launchSecure runs a controller with a native file, a certificate and a token.
-func launchSecure(t *testing.T, zookeeper, id string, ca *testkit.Authority, tokenFile string) *process {
+func launchSecure(t *testing.T, zookeeper, id string, ca *testkit.Authority, tokenFile string) *instance {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
 	peers := api.NewPeers(ca.File)
 	t.Cleanup(peers.CloseIdleConnections)
-	p := &process{
+	p := &instance{
 		base: fmt.Sprintf("https://127.0.0.1:%d", ports[0]), log: &lockedBuffer{},
 		client: &http.Client{Transport: peers, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 	}
@@ -110,7 +110,7 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 	second.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"reason":"told over TLS"`)
 	require.True(t, challenged.Load())
 	require.False(t, leaked.Load(), "the listener has a trusted certificate but did not prove that it has the token")
-	for _, p := range []*process{first, second} {
+	for _, p := range []*instance{first, second} {
 		require.Equal(t, program.OK, p.stop())
 		require.NotContains(t, p.log.String(), "s3cret")
 	}

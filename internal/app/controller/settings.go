@@ -12,7 +12,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
+	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/graphite"
@@ -42,6 +44,11 @@ type settings struct {
 	graphite       graphite.Config // without an address nothing is reported
 	log            config.Log
 	warnings       []string
+
+	// These are nil with uReplicator's options. handler is also nil if only the workers have the mapping file.
+	file    *config.File
+	reload  process.Loader
+	handler *handler.Handler
 }
 
 // endpoint is a Kafka cluster: its brokers, or the ZooKeeper where they are registered; neither when it is not known.
@@ -88,10 +95,36 @@ func fromNative(path string) (settings, error) {
 	if err := config.Judged(path, fileErr, judged); err != nil {
 		return settings{}, err
 	}
+	h, handlerErr := f.Handler()
+	s := routeSettings(&f, h)
+	if errors.Is(handlerErr, fs.ErrNotExist) {
+		s.warnings = append(s.warnings, fmt.Sprintf("%v: target topics are shown when a worker has reported them", handlerErr))
+		handlerErr = nil
+	}
+	s.reload = func() (*config.File, error) {
+		next, err := fromNative(path)
+		return next.file, err
+	}
+	s.coordination, s.positions = helix.DefaultControllerConfig(), zk.DefaultConfig()
+	s.coordination.Name, s.coordination.ZooKeeper = f.ControllerID("controller"), f.Coordination.ZooKeeper
+	s.coordination.Cluster, s.coordination.SessionTimeout = helix.Cluster(f.Coordination.Cluster), f.Coordination.SessionTimeout.Duration()
+	s.coordination.Overlap = f.Controller.Rebalance.Handover == config.HandoverOverlap
+	s.positions.Address, s.positions.Group = f.OffsetsZooKeeper(), f.Group()
+	s.compat = ureplicator.Config{Cluster: f.Coordination.Cluster, WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
+	return s, config.Prefixed(errors.Join(config.Unflagged(handlerErr), s.secureZooKeeper(&f), s.validate()), path+": ")
+}
+
+// routeSettings returns the settings that do not depend on the coordination backend. h may be nil.
+func routeSettings(f *config.File, h *handler.Handler) settings {
 	c := controller.DefaultConfig()
+	c.Replicas = f.Replicas // also if it is 1 for all topics: an earlier assignment may have standbys
 	c.Discovery.Interval, c.Discovery.NeedTarget = f.Route.Topics.DiscoverInterval.Duration(), !f.Route.Topics.Create
 	c.Discovery.SameCluster = config.SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
-	c.Discovery = withSelection(c.Discovery, &f)
+	c.Discovery = withSelection(c.Discovery, f)
+	mapped := unnamed
+	if h != nil {
+		mapped, c.Discovery.TargetName = h.TargetName, h.TargetName
+	}
 	r := f.Controller.Rebalance
 	c.Rebalance.Delay, c.Rebalance.MinInterval = r.Delay.Duration(), r.MinInterval.Duration()
 	c.Rebalance.SettleTime = r.SettleTime.Duration()
@@ -99,19 +132,11 @@ func fromNative(path string) (settings, error) {
 	c.Lag.Interval, c.ValidateInterval = f.Controller.LagInterval.Duration(), f.Controller.ValidateInterval.Duration()
 	c.Stuck = controller.Stuck{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
 	c.Backup.Dir, c.Backup.Git, c.Backup.Name = f.Controller.Backup.Dir, f.Controller.Backup.Git, f.Coordination.Cluster
-	s := settings{
-		server: f.Server, route: f.RouteName(), dropsLoops: f.Route.Loops == config.LoopsDrop,
+	return settings{
+		file: f, handler: h, mapped: mapped, server: f.Server, log: f.Log, route: f.RouteName(), controller: c,
 		source: endpoint{cluster: f.Route.Source}, target: endpoint{cluster: f.Route.Target},
-		deadLetter: f.Route.DeadLetter.Topic, committed: f.Route.Isolation != "read_uncommitted", controller: c, positions: zk.DefaultConfig(), log: f.Log,
-		coordination: helix.DefaultControllerConfig(),
+		deadLetter: f.Route.DeadLetter.Topic, dropsLoops: f.Route.Loops == config.LoopsDrop, committed: f.Route.Isolation != "read_uncommitted",
 	}
-	s.coordination.Name, s.coordination.ZooKeeper = f.ControllerID("controller"), f.Coordination.ZooKeeper
-	s.coordination.Cluster, s.coordination.SessionTimeout = helix.Cluster(f.Coordination.Cluster), f.Coordination.SessionTimeout.Duration()
-	s.controller.Replicas = f.Replicas // also where it is 1 for all: what was written before may have standbys
-	s.coordination.Overlap = r.Handover == config.HandoverOverlap
-	s.positions.Address, s.positions.Group = f.OffsetsZooKeeper(), f.Group()
-	s.compat = ureplicator.Config{Cluster: f.Coordination.Cluster, WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
-	return s, config.Prefixed(errors.Join(s.name(&f), s.secureZooKeeper(&f), s.validate()), path+": ")
 }
 
 // withSelection returns d with the topic patterns of a validated file.
@@ -129,21 +154,6 @@ func (s *settings) secureZooKeeper(f *config.File) (err error) {
 	s.trees, err = f.ZooKeeperTrees()
 	s.coordination.Security, s.positions.Security = s.trees.Coordination.Security, s.trees.Offsets.Security
 	return err
-}
-
-// name finds out what topics are called on the target. A mapping file that only the workers have is theirs to tell of.
-func (s *settings) name(f *config.File) error {
-	mapped, err := f.TargetNames()
-	if errors.Is(err, fs.ErrNotExist) && f.Route.Topics.Validate() == nil {
-		s.mapped = unnamed
-		s.warnings = append(s.warnings, fmt.Sprintf("route.topics.mapping_file: %v: target topics are shown when a worker has told them", err))
-		return nil
-	}
-	if err != nil {
-		return config.Prefixed(err, "route.topics.")
-	}
-	s.mapped, s.controller.Discovery.TargetName = mapped, mapped
-	return nil
 }
 
 // unnamed is for a controller that does not know what topics are called on the target.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,17 +19,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 )
-
-// KeptEvents is how many events stay in memory.
-const KeptEvents = 10_000
-
-// StopGrace is what a mirror gets on top of its own shutdown timeout before it is given up.
-const StopGrace = 5 * time.Second
 
 // Deps are what an Engine is built from besides the file.
 type Deps struct {
@@ -46,6 +43,7 @@ type Engine struct {
 	worker   string
 	events   *events.Log
 	clusters []cluster.Config
+	limits   atomic.Pointer[config.Limits] // of the latest configuration
 }
 
 // New builds the data path; it does no IO.
@@ -62,7 +60,27 @@ func New(f *config.File, worker string, deps Deps) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Engine{Connector: c, worker: worker, events: deps.Events, clusters: []cluster.Config{f.Route.Source, f.Route.Target}}, nil
+	e := &Engine{Connector: c, worker: worker, events: deps.Events, clusters: []cluster.Config{f.Route.Source, f.Route.Target}}
+	e.limits.Store(&f.Route.Limits)
+	return e, nil
+}
+
+// LimitMemory applies worker.memory to the whole process. Near the limit, the runtime collects garbage more often.
+func LimitMemory(f *config.File) {
+	debug.SetMemoryLimit(int64(f.Worker.Memory))
+	batch.SetMemoryLimit(int64(f.Worker.Memory))
+}
+
+// Reconfigure applies a reloaded file. A rate from SetRecordRate stays unless route.limits has changed.
+func (e *Engine) Reconfigure(f *config.File) {
+	if *e.limits.Swap(&f.Route.Limits) != f.Route.Limits {
+		e.SetRecordRate(f.Route.Limits.RecordsPerSecond)
+	}
+}
+
+// SetRecordRate replaces route.limits.records_per_second.
+func (e *Engine) SetRecordRate(perSecond float64) {
+	e.SetLimits(mirror.Limits{RecordsPerSecond: perSecond, BytesPerSecond: float64(e.limits.Load().BytesPerSecond)})
 }
 
 // Run runs the connector, and looks after the certificates meanwhile.

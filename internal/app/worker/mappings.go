@@ -4,34 +4,36 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
+	"sync/atomic"
 
+	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// checkMappingFile reports entries of the mapping file that name no topic of the source, until ctx ends. The controller
-// checks all other topic lists, but it may not have this file.
-func (v *service) checkMappingFile(ctx context.Context) {
-	topics := &v.settings.Route.Topics
-	lists := selection.Lists{Settings: selection.Entries("mapping file "+topics.MappingFile, topics.MappingFileTopics()...)}
-	if len(lists.Settings) == 0 {
-		return
+// watchMappingFile adds a job that reports the entries of the mapping file that name no topic of the source. The
+// controller checks all other topic lists, but it may not have this file.
+func (w *Worker) watchMappingFile(p *process.Process, f *config.File) {
+	var lists atomic.Pointer[selection.Lists]
+	read := func(f *config.File) {
+		topics := &f.Route.Topics
+		lists.Store(&selection.Lists{Settings: selection.Entries("mapping file "+topics.MappingFile, topics.MappingFileTopics()...)})
 	}
-	admin := cluster.NewAdmin(v.settings.Route.Source, v.log.Named("mappings"))
-	defer func() { _ = admin.Close() }()
-	ticker := time.NewTicker(topics.DiscoverInterval.Duration())
-	defer ticker.Stop()
-	for {
-		if found, err := admin.Topics(ctx); err == nil { // the data path reports an unreachable source
-			v.mappings.Update(v.events, lists.Check(selection.Source{
-				Topics: slices.Sorted(maps.Keys(found)), Refusal: func(string) string { return "" },
-			}))
+	read(f)
+	p.OnReload(read)
+	p.Go(func(ctx context.Context) {
+		admin := cluster.NewAdmin(f.Route.Source, p.Log.Named("mappings")) // connects at the first request
+		defer func() { _ = admin.Close() }()
+		for running := true; running; running = backoff.Sleep(ctx, f.Route.Topics.DiscoverInterval.Duration()) {
+			if len(lists.Load().Settings) == 0 {
+				w.mappings.Update(p.Events, nil)
+			} else if found, err := admin.Topics(ctx); err == nil { // the data path reports an unreachable source
+				w.mappings.Update(p.Events, lists.Load().Check(selection.Source{
+					Topics: slices.Sorted(maps.Keys(found)), Refusal: func(string) string { return "" },
+				}))
+			}
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-	}
+	})
 }

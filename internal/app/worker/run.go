@@ -2,26 +2,131 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"io"
-	"runtime/debug"
+	"time"
 
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
+	"github.com/causeway-mirror/causeway/internal/app/engine"
+	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
-	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
+	"github.com/causeway-mirror/causeway/internal/graphite"
+	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/offsets/zk"
 )
+
+// minStoreSession is the shortest ZooKeeper session of the checkpoint store. The store has no ephemeral nodes, so a short
+// session gains nothing.
+const minStoreSession = 10 * time.Second
+
+// errNoLimiter matches uReplicator's worker, which also rejects the request.
+var errNoLimiter = errors.New("no rate limiter: consumer.num.of.messages.rate is not set")
 
 func this() program.Program {
 	return program.Program{Name: "causeway-worker", Options: options}
 }
 
-// Run is the program without its process: arguments in, exit code out.
+// Run is causeway-worker: a worker over the ZooKeeper backend. It returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return this().Run(args, stdout, stderr, func() error {
 		s, err := read(args)
 		if err != nil {
 			return err
 		}
-		debug.SetMemoryLimit(int64(s.Worker.Memory)) // the runtime collects harder near it instead of growing past it
-		batch.SetMemoryLimit(int64(s.Worker.Memory))
-		return serve(ctx, s, stderr)
+		engine.LimitMemory(&s.File)
+		queue := lines.NewQueue()
+		defer queue.Serve()(program.LastWords)
+		log := s.Logger("causeway", queue.To(stderr))
+		for _, warning := range s.warnings {
+			log.Warn("an option is not what it seems", "warning", warning)
+		}
+		p, w, err := setUp(ctx, &s, log)
+		if err != nil {
+			return err
+		}
+		log.Info("worker starts", "api", p.Address(), "cluster", s.Coordination.Cluster, "id", s.id, "version", program.Version())
+		return p.Run(ctx, w.Run)
+	})
+}
+
+// setUp builds the process and reports all errors at once. ZooKeeper and Kafka may be down.
+func setUp(ctx context.Context, s *settings, log hclog.Logger) (*process.Process, *Worker, error) {
+	trees, err := s.ZooKeeperTrees()
+	if err != nil {
+		return nil, nil, err
+	}
+	p := process.New(process.Config{Role: "worker", ID: s.id, Route: s.RouteName(), Server: s.Server, Hostname: s.hostname}, log)
+	p.ReloadOnSIGHUP(&s.File, s.reload)
+	p.Go(func(ctx context.Context) { zkconn.Audit(ctx, log.Named("zookeeper"), trees.InUse()...) })
+	if !s.mute {
+		err = p.Listen(ctx)
+	}
+	var w *Worker
+	store, storeErr := openStore(ctx, p, s, trees.Offsets.Security)
+	if err = errors.Join(err, storeErr, p.LoadHandler(&s.File)); err == nil {
+		w, err = assemble(p, s, store, trees.Coordination.Security)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(config.Unflagged(err), p.Close())
+	}
+	return p, w, nil
+}
+
+func openStore(ctx context.Context, p *process.Process, s *settings, security zkconn.Security) (Store, error) {
+	if s.Offsets.Store == config.StoreFile {
+		store, err := bolt.Open(s.Offsets.Dir)
+		if err != nil {
+			return nil, config.Fault("offsets.dir", s.Offsets.Dir, err.Error())
+		}
+		p.OnClose(store.Close)
+		return store, nil
+	}
+	cfg := zk.DefaultConfig()
+	cfg.Address, cfg.Group, cfg.Security = s.OffsetsZooKeeper(), s.Group(), security
+	cfg.SessionTimeout = max(s.Coordination.SessionTimeout.Duration(), minStoreSession)
+	store, err := zk.Open(ctx, cfg, p.Log.Named("offsets"))
+	if err != nil {
+		return nil, config.Prefixed(err, "offsets.")
+	}
+	p.OnClose(store.Close)
+	return store, nil
+}
+
+// assemble adds the worker, its API and its Graphite reporter to the process.
+func assemble(p *process.Process, s *settings, store Store, security zkconn.Security) (*Worker, error) {
+	cfg := helix.DefaultParticipantConfig()
+	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = s.Coordination.ZooKeeper, helix.Cluster(s.Coordination.Cluster), s.id
+	cfg.SessionTimeout, cfg.Security = s.Coordination.SessionTimeout.Duration(), security
+	if err := cfg.Validate(); err != nil {
+		return nil, config.Prefixed(err, "coordination: ")
+	}
+	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.RouteName().String()}, p.Registry)
+	member := zookeeper.NewMember(cfg, p.Address(), p.Log, labelled)
+	w, err := New(p, &s.File, Deps{Store: store, Member: member})
+	if err != nil {
+		return nil, err
+	}
+	if s.graphite.Address != "" {
+		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newFigures(w, time.Now()).read).Run)
+	}
+	rateLimiter := ureplicator.NewRateLimiter(func(recordsPerSecond float64) error { // uReplicator's REST API of a worker
+		if !s.rateable {
+			return errNoLimiter
+		}
+		w.engine.SetRecordRate(recordsPerSecond)
+		p.Log.Info("rate set", "records_per_second", recordsPerSecond)
+		return nil
+	})
+	return w, p.Serve(api.Deps{
+		Mirror: w, Translator: w, Fallback: rateLimiter, Address: p.Address(), Session: func() string { return member.Status().Session },
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 )
@@ -19,6 +20,7 @@ type settings struct {
 	rateable bool            // PUT /ratelimiter may change route.limits.records_per_second
 	graphite graphite.Config // without an address nothing is reported
 	warnings []string
+	reload   process.Loader // nil with uReplicator's options
 }
 
 // read understands a command line: the native file, or the old options.
@@ -50,6 +52,10 @@ func fromNative(path string) (settings, error) {
 	judged := errors.Join(s.ValidateRoute(), s.ValidateWorker(), s.ValidateCoordination(),
 		s.ValidateOffsets(config.StoreZooKeeper, config.StoreFile), s.ValidateServer(), s.ValidateLog())
 	s.id, s.rateable = s.WorkerID("worker"), true
+	s.reload = func() (*config.File, error) {
+		next, err := fromNative(path)
+		return &next.File, err
+	}
 	return s, config.Judged(path, fileErr, judged)
 }
 

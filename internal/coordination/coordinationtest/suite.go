@@ -330,7 +330,7 @@ func restart(t *testing.T, open func() Backend) {
 	}
 	require.NoError(t, c.Write(ctx, []coordination.Topic{topic}))
 	s := c.State()
-	require.True(t, s.Topics["orders"].Off(0), "a paused partition was resumed")
+	require.True(t, s.Topics["orders"].Off(0) || s.Settings["orders"].Partitions[0].Paused, "a paused partition was resumed")
 	require.False(t, s.Topics["orders"].Off(1))
 	require.True(t, s.Paused("orders"))
 	require.Equal(t, map[string]bool{"removed": true}, s.Excluded)

@@ -34,7 +34,6 @@ type Backend struct {
 type data struct {
 	coordination.State
 
-	paused     map[route.Partition]bool // also of partitions that are not discovered or assigned yet
 	commands   map[route.Partition]coordination.Command
 	rejections map[route.Partition]rejection
 	route      coordination.Route
@@ -51,7 +50,7 @@ func Open(dir string) (*Backend, error) {
 			Topics: map[string]coordination.Topic{}, Workers: map[string]coordination.Worker{}, Balancing: true,
 			Excluded: map[string]bool{}, Pins: map[route.Partition]string{}, Settings: map[string]control.Topic{},
 		},
-		paused: map[route.Partition]bool{}, commands: map[route.Partition]coordination.Command{},
+		commands: map[route.Partition]coordination.Command{},
 		rejections: map[route.Partition]rejection{},
 	}
 	stored, err := load(dir, d)
@@ -76,7 +75,7 @@ func (b *Backend) update(change func(d *data) error) error {
 	defer b.mu.Unlock()
 	d := *b.data
 	d.Topics, d.Workers, d.Excluded = maps.Clone(d.Topics), maps.Clone(d.Workers), maps.Clone(d.Excluded)
-	d.Pins, d.Settings, d.paused = maps.Clone(d.Pins), maps.Clone(d.Settings), maps.Clone(d.paused)
+	d.Pins, d.Settings = maps.Clone(d.Pins), maps.Clone(d.Settings)
 	d.commands, d.rejections, d.route.Topics = maps.Clone(d.commands), maps.Clone(d.rejections), maps.Clone(d.route.Topics)
 	if err := change(&d); err != nil {
 		return err

@@ -94,16 +94,10 @@ func read(path string, into any, version *int, apply func() error) error {
 	return nil
 }
 
-// apply moves paused partitions out of the settings: the controller pauses and resumes a partition in its assignment.
 func (s *storedSettings) apply(d *data) error {
 	for name, topic := range s.Topics {
 		if err := topic.Validate(); err != nil {
 			return fmt.Errorf("topic %s: %w", name, err)
-		}
-		for n, own := range topic.Partitions {
-			setOrDelete(d.paused, route.Partition{Topic: name, Partition: n}, own.Paused)
-			own.Paused = false
-			topic.Set(n, own)
 		}
 		if !topic.IsZero() {
 			d.Settings[name] = topic
@@ -117,7 +111,7 @@ func (s *storedCoordination) apply(d *data) error {
 		if topic.Partitions < 0 || topic.Partitions > coordination.MaxPartitions {
 			return fmt.Errorf("topic %s: partitions: %d: must be 0 to %d", name, topic.Partitions, coordination.MaxPartitions)
 		}
-		d.put(coordination.Topic{Name: name, Partitions: topic.Partitions, Origin: topic.Origin})
+		d.Topics[name] = coordination.Topic{Name: name, Partitions: topic.Partitions, Origin: topic.Origin}.Clone()
 	}
 	for _, name := range s.Excluded {
 		d.Excluded[name] = true
@@ -163,10 +157,13 @@ func encode(d *data) (map[string][]byte, error) {
 	for name, topic := range d.Settings {
 		settings.Topics[name] = topic.Clone()
 	}
-	for p := range d.paused {
-		topic := settings.Topics[p.Topic]
-		topic.Set(p.Partition, control.Settings{Paused: true, Limits: topic.Partitions[p.Partition].Limits})
-		settings.Topics[p.Topic] = topic
+	for name, topic := range d.Topics { // the assignment is not stored, so its pauses are stored as settings
+		for n := range topic.Assigned {
+			if own := settings.Topics[name]; topic.Off(n) {
+				own.Pause(n, true)
+				settings.Topics[name] = own
+			}
+		}
 	}
 	state := storedCoordination{
 		Version: fileVersion, Topics: map[string]storedTopic{}, Excluded: slices.Sorted(maps.Keys(d.Excluded)),

@@ -70,12 +70,11 @@ func TestPartitionPausedByAnOlderReleaseStaysPausedAndCanBeResumed(t *testing.T)
 	require.NoError(t, os.WriteFile(path, []byte(stored), 0o600))
 	c := lead(t, open(t, dir))
 	require.NoError(t, c.Create(ctx, discovered("orders", 2)))
-	require.False(t, c.State().Topics["orders"].Off(0))
-	require.True(t, c.State().Topics["orders"].Off(1))
 	require.Equal(t, control.Topic{
 		Settings:   control.Settings{Paused: true, Limits: control.Limits{BytesPerSecond: 1000}},
-		Partitions: map[int32]control.Settings{0: {Limits: control.Limits{RecordsPerSecond: 0.5}}},
+		Partitions: map[int32]control.Settings{0: {Limits: control.Limits{RecordsPerSecond: 0.5}}, 1: {Paused: true}},
 	}, c.State().Settings["orders"])
+	require.NoError(t, c.Configure(ctx, "orders", func(s *control.Topic) { s.Pause(1, false) }))
 
 	set := func(state string) string {
 		topic := c.State().Topics["orders"].Clone()

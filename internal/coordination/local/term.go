@@ -44,7 +44,7 @@ func (t *term) Create(_ context.Context, topics ...coordination.Topic) error {
 				return &control.ExistsError{Topic: topic.Name}
 			}
 			topic.Version = 0
-			d.put(topic)
+			d.Topics[topic.Name] = topic.Clone()
 		}
 		return nil
 	})
@@ -57,27 +57,10 @@ func (t *term) Write(_ context.Context, topics []coordination.Topic) error {
 				return control.ErrConflict
 			}
 			topic.Version++
-			d.put(topic)
+			d.Topics[topic.Name] = topic.Clone()
 		}
 		return nil
 	})
-}
-
-// put stores a topic and records which of its partitions are paused. The assignment does not survive a restart, so a
-// partition that was paused before the restart is paused again when it gets its first worker.
-func (d *data) put(topic coordination.Topic) {
-	topic = topic.Clone()
-	for n, workers := range topic.Assigned {
-		p := route.Partition{Topic: topic.Name, Partition: n}
-		if d.paused[p] && len(d.Topics[topic.Name].Assigned[n]) == 0 {
-			for id := range workers {
-				workers[id] = coordination.Offline
-			}
-			continue
-		}
-		setOrDelete(d.paused, p, topic.Off(n))
-	}
-	d.Topics[topic.Name] = topic
 }
 
 func (t *term) Drop(_ context.Context, topic string) error {
@@ -86,7 +69,6 @@ func (t *term) Drop(_ context.Context, topic string) error {
 		delete(d.Settings, topic)
 		delete(d.route.Topics, topic)
 		deleteTopic(d.Pins, topic)
-		deleteTopic(d.paused, topic)
 		deleteTopic(d.commands, topic)
 		deleteTopic(d.rejections, topic)
 		return nil

@@ -1,4 +1,4 @@
-package engine
+package process
 
 import (
 	"context"
@@ -22,11 +22,12 @@ func TestErrorsSurviveARestart(t *testing.T) {
 	defer func() { require.NoError(t, store.Close()) }()
 	process := func() (*events.Log, *History, func()) {
 		log := events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
-		h := NewHistory(log, store, hclog.NewNullLogger())
-		require.NoError(t, h.Load(t.Context()))
+		log.Keep(store, 100)
+		h := NewHistory(log, hclog.NewNullLogger())
+		require.NoError(t, h.Load(t.Context(), store))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
-		go func() { done <- h.Keep(ctx) }()
+		go func() { done <- h.Persist(ctx) }()
 		return log, h, func() { cancel(); require.NoError(t, <-done) }
 	}
 	log, _, stop := process()
@@ -65,7 +66,7 @@ func TestIDsGrowThoughTheClockWasSetBack(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, store.SaveEvent(t.Context(), text))
 	log := events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
-	require.NoError(t, NewHistory(log, store, hclog.NewNullLogger()).Load(t.Context()))
+	require.NoError(t, NewHistory(log, hclog.NewNullLogger()).Load(t.Context(), store))
 	require.Greater(t, log.Emit(events.Event{Severity: events.Info}).ID, ahead.ID)
 }
 
@@ -82,8 +83,8 @@ func TestAnUnreadableEventHidesNoOther(t *testing.T) {
 		require.NoError(t, store.SaveEvent(t.Context(), one))
 	}
 	log := events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
-	h := NewHistory(log, store, hclog.NewNullLogger())
-	require.NoError(t, h.Load(t.Context()))
+	h := NewHistory(log, hclog.NewNullLogger())
+	require.NoError(t, h.Load(t.Context(), store))
 	found := h.Since(0)
 	require.Len(t, found, 1)
 	require.Greater(t, log.Emit(events.Event{Severity: events.Info}).ID, ahead.ID)

@@ -1,10 +1,12 @@
 package worker
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
 )
@@ -32,22 +33,27 @@ func alone(t *testing.T) settings {
 
 func TestWorkerThatReachesNobodyLivesAndEnds(t *testing.T) {
 	t.Parallel()
-	v, err := openService(t.Context(), alone(t), hclog.NewNullLogger())
+	s := alone(t)
+	p, v, err := setUp(t.Context(), &s, hclog.NewNullLogger())
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- v.run(ctx) }() // owned by the test, which reads ended
+	go func() { ended <- p.Run(ctx, v.Run) }() // owned by the test, which reads ended
 	ask := func(method, path string) (code int, body string) {
-		w := httptest.NewRecorder()
-		v.server.ServeHTTP(w, httptest.NewRequest(method, path, http.NoBody))
-		return w.Code, w.Body.String()
+		req, err := http.NewRequestWithContext(t.Context(), method, p.Address()+path, http.NoBody)
+		require.NoError(t, err)
+		req.Close = true
+		resp, err := http.DefaultClient.Do(req)
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		require.Equal(t, "none", resp.Header.Get(api.SessionHeader))
+		text, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		return resp.StatusCode, string(text)
 	}
 	code, body := ask(http.MethodGet, "/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, code)
 	require.Contains(t, body, "zookeeper 127.0.0.1:3")
-	w := httptest.NewRecorder()
-	v.server.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/api/v1/partitions", http.NoBody))
-	require.Equal(t, "none", w.Header().Get(api.SessionHeader))
 	code, body = ask(http.MethodPut, "/ratelimiter?messagerate=5")
 	require.Equal(t, http.StatusOK, code, body)
 	code, body = ask(http.MethodGet, "/metrics")
@@ -66,13 +72,13 @@ func TestWorkerThatReachesNobodyLivesAndEnds(t *testing.T) {
 func TestPartitionsAndMirrorEndWithinOneShutdownTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		v := &service{settings: alone(t), log: hclog.NewNullLogger()}
-		limit := v.settings.Worker.ShutdownTimeout.Duration() + engine.StopGrace
+		const limit = time.Minute
+		v := &Worker{stopLimit: limit, log: hclog.NewNullLogger()}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		stopped := make(chan struct{})
 		began := time.Now()
-		err := v.takePart(ctx, func(ctx context.Context) error {
+		err := v.participate(ctx, func(ctx context.Context) error {
 			<-ctx.Done()
 			<-time.After(limit - time.Second)
 			return nil
@@ -92,7 +98,7 @@ func TestWhatCannotBeHadIsToldAtOnce(t *testing.T) {
 	s := alone(t)
 	s.Server.Listen, s.Offsets.Dir = l.Addr().String(), "/dev/null/x"
 	s.Route.Topics.MappingFile = "/dev/null/y"
-	_, err = openService(t.Context(), s, hclog.NewNullLogger())
+	_, _, err = setUp(t.Context(), &s, hclog.NewNullLogger())
 	for _, key := range []string{"server.listen", "offsets.dir", "route.topics."} {
 		require.ErrorContains(t, err, key)
 	}
@@ -102,10 +108,10 @@ func TestFiguresHaveTheirOldNames(t *testing.T) {
 	t.Parallel()
 	s := alone(t)
 	s.mute = true
-	v, err := openService(t.Context(), s, hclog.NewNullLogger())
+	p, v, err := setUp(t.Context(), &s, hclog.NewNullLogger())
 	require.NoError(t, err)
-	defer func() { require.NoError(t, v.close()) }()
-	require.Empty(t, v.address())
+	defer func() { require.NoError(t, p.Close()) }()
+	require.Empty(t, p.Address())
 	var names []string
 	for _, f := range newFigures(v, time.Now()).read() {
 		names = append(names, f.Name)
@@ -116,4 +122,25 @@ func TestFiguresHaveTheirOldNames(t *testing.T) {
 	} {
 		require.Contains(t, names, name)
 	}
+}
+
+func TestFailedDataPathIsAFaultOfTheProcess(t *testing.T) {
+	t.Parallel()
+	w := &Worker{stopLimit: time.Minute, log: hclog.NewNullLogger()}
+	failure, mirrored := errors.New("disk full"), make(chan error, 1)
+	mirrored <- failure
+	err := w.participate(t.Context(), func(context.Context) error { return nil }, func() {}, mirrored)
+	require.ErrorIs(t, err, program.ErrFault)
+	require.ErrorIs(t, err, failure)
+}
+
+func TestIgnoredPropertiesAreLoggedOnce(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	s.Route.Source.Ignored = []string{"acks", "group.id"}
+	var text bytes.Buffer
+	p, _, err := setUp(t.Context(), &s, s.Logger("causeway", &text))
+	require.NoError(t, err)
+	require.NoError(t, p.Close())
+	require.Equal(t, 1, strings.Count(text.String(), `cluster=source keys="acks,group.id"`))
 }

@@ -1,4 +1,4 @@
-package controller
+package process
 
 import (
 	"context"
@@ -17,14 +17,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// shelf is a store of events; a mark is how many were read.
-type shelf struct {
+// fakeFeed is a store of events; a mark is how many were read.
+type fakeFeed struct {
 	mu    sync.Mutex
 	texts [][]byte
 	err   error
 }
 
-func (s *shelf) put(t *testing.T, e events.Event) {
+func (s *fakeFeed) put(t *testing.T, e events.Event) {
 	t.Helper()
 	text, err := json.Marshal(e)
 	require.NoError(t, err)
@@ -33,7 +33,7 @@ func (s *shelf) put(t *testing.T, e events.Event) {
 	s.texts, s.err = append(s.texts, text), nil
 }
 
-func (s *shelf) EventsAfter(_ context.Context, mark string) (found [][]byte, next string, err error) {
+func (s *fakeFeed) EventsAfter(_ context.Context, mark string) (found [][]byte, next string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n, _ := strconv.Atoi(mark)
@@ -42,19 +42,19 @@ func (s *shelf) EventsAfter(_ context.Context, mark string) (found [][]byte, nex
 
 func TestErrorsOfTheWorkersAreShownWithTheControllersOwnEvents(t *testing.T) {
 	log := events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "c1", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
-	store := &shelf{err: errors.New("zookeeper is silent")}
-	h := &happened{own: log, store: store, log: hclog.NewNullLogger()}
+	store := &fakeFeed{err: errors.New("zookeeper is silent")}
+	h := NewHistory(log, hclog.NewNullLogger())
 	hourAgo := time.Now().Add(-time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { // owned by the test, which waits for ended
 		defer close(ended)
-		h.follow(ctx, time.Millisecond)
+		h.Follow(ctx, store, time.Millisecond)
 	}()
 	defer func() { cancel(); <-ended }()
 	// until waits for an event with a message and gives all of them.
 	until := func(since int64, message string) []events.Event {
-		for deadline := time.Now().Add(limit); ; <-time.After(time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {
 			found := h.Since(since)
 			if n := len(found); n > 0 && found[n-1].Message == message {
 				return found
@@ -74,7 +74,7 @@ func TestErrorsOfTheWorkersAreShownWithTheControllersOwnEvents(t *testing.T) {
 	require.Less(t, found[0].ID, own.ID)
 
 	store.put(t, events.Event{ID: 8, Time: hourAgo, Worker: "w2", Type: events.DiskFull, Severity: events.Error, Message: "new, by a clock that is late"})
-	require.True(t, h.Await(t.Context(), limit, events.DiskFull, func() bool { return len(h.Since(own.ID)) > 0 }))
+	require.True(t, h.Await(t.Context(), time.Minute, events.DiskFull, func() bool { return len(h.Since(own.ID)) > 0 }))
 	found = until(own.ID, "new, by a clock that is late")
 	require.Len(t, found, 1)
 	require.Equal(t, "w2", found[0].Worker)

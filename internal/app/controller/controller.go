@@ -1,0 +1,130 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/httpd"
+	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+)
+
+// lookEvery is the interval at which the workers and their stored events are polled.
+const lookEvery = 5 * time.Second
+
+// Deps are the parts of a controller that depend on the coordination backend. The caller closes them.
+type Deps struct {
+	Coordinator coordination.Coordinator
+	Checkpoints controller.Positions // nil: lag is not measured
+	// Worker is the route's only worker, which runs in this process. If it is nil, workers are queried over HTTP.
+	Worker LocalWorker
+	// ResetError, if set, is the reason why every reset of a partition is rejected.
+	ResetError error
+}
+
+// Controller is a candidate for the leadership of a route, with its view of the workers.
+type Controller struct {
+	*controller.Controller
+
+	peers   *http.Transport // to the APIs of workers and other controllers
+	workers *workerPool
+	view    *view
+	letters *postOffice
+}
+
+// New adds a controller to a process whose Handler is loaded. f must be validated. It does no network I/O.
+func New(p *process.Process, f *config.File, deps Deps) (*Controller, error) {
+	s := routeSettings(f, p.Handler)
+	return newController(p, &s, deps)
+}
+
+func newController(p *process.Process, s *settings, deps Deps) (*Controller, error) {
+	c := &Controller{peers: api.NewPeers(s.server.TLS.CAFile)}
+	p.OnClose(func() error { c.peers.CloseIdleConnections(); return nil })
+	cfg := s.controller
+	cfg.ResetError = deps.ResetError
+	if deps.Worker != nil {
+		c.workers = newLocalWorkerPool(p.ID(), deps.Worker, p.Log.Named("workers"))
+		// The worker halts a topic that the target lacks. Discovery must not wait for the target, or nothing would spill.
+		cfg.SingleProcess, cfg.Discovery.NeedTarget = true, false
+	} else {
+		client := &http.Client{Transport: api.WithToken(c.peers, httpd.Config(s.server))}
+		c.workers = newWorkerPool(httpWorkers{deps.Coordinator, client}, p.Log.Named("workers"))
+	}
+	inputs := controller.Deps{
+		Log: p.Log.Named("controller"), Registerer: p.Registry, Route: s.route, ID: p.ID(), Events: p.Events,
+		Coordinator: deps.Coordinator, Positions: c.workers.withAcked(deps.Checkpoints), Workload: c.workers, Pulse: c.workers,
+	}
+	connect := func(at endpoint, role string) controller.Kafka {
+		if !at.known() {
+			return nil
+		}
+		k := newKafka(at, role, s.committed, p.Log)
+		p.OnClose(func() error { k.close(); return nil })
+		return k
+	}
+	inputs.Source, inputs.Target = connect(s.source, "source"), connect(s.target, "target")
+	if s.chaperone != "" {
+		inputs.Workload = &chaperone{address: s.chaperone, tier: s.route.Source, client: &http.Client{Timeout: workerTimeout}, topics: c.topics}
+	}
+	var err error
+	if c.Controller, err = controller.New(cfg, inputs); err != nil {
+		return nil, err
+	}
+	p.OnReload(func(next *config.File) { c.SetDiscovery(withSelection(cfg.Discovery, next)) })
+	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped}
+	p.Go(func(ctx context.Context) { c.view.look(ctx, lookEvery) })
+	c.letters = newPostOffice(s, c.Controller, p.Log.Named("letters"))
+	return c, nil
+}
+
+// topics returns the partition counts of the mirrored topics.
+func (c *Controller) topics() map[string]int32 {
+	out := map[string]int32{}
+	if t, err := c.Term(); err == nil {
+		for name, topic := range t.State().Topics {
+			out[name] = topic.Partitions
+		}
+	}
+	return out
+}
+
+// API returns the controller's part of the API server's dependencies.
+func (c *Controller) API() api.Deps {
+	return api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.letters, Peers: c.peers}
+}
+
+// Run stands for election until ctx ends. Unreachable services are retried, so an error wraps program.ErrFault.
+func (c *Controller) Run(ctx context.Context) error {
+	return c.RunWith(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
+}
+
+// RunWith is Run for a process that also has a worker. The controller resigns only after the worker has returned, so that
+// the API shows the partitions while they drain.
+func (c *Controller) RunWith(ctx context.Context, worker func(context.Context) error) error {
+	leading, resign := context.WithCancel(context.WithoutCancel(ctx))
+	defer resign()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { c.view.draining.Store(true) })
+	var leadErr error
+	var leader sync.WaitGroup
+	leader.Go(func() {
+		if err := c.Controller.Run(leading); err != nil {
+			leadErr = fmt.Errorf("%w: %w", program.ErrFault, err)
+		}
+		cancel()
+	})
+	err := worker(ctx)
+	resign()
+	leader.Wait()
+	return errors.Join(err, leadErr)
+}

@@ -1,0 +1,162 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// storeRetryInterval is the delay before an unreachable event store is tried again.
+const storeRetryInterval = time.Second
+
+// EventFeed reads the events that the workers of a route store. zk.Store implements it.
+type EventFeed interface {
+	// EventsAfter returns the events stored after a mark ("" means all), oldest first, and the next mark.
+	EventsAfter(ctx context.Context, mark string) (found [][]byte, next string, err error)
+}
+
+// History is the event log of this process, preceded by the events that earlier processes have stored. It implements
+// api.Events.
+type History struct {
+	*events.Log
+
+	logger hclog.Logger
+
+	mu     sync.Mutex
+	stored []events.Event // guarded by mu; sorted by ID
+}
+
+// NewHistory returns a history without stored events.
+func NewHistory(log *events.Log, logger hclog.Logger) *History {
+	return &History{Log: log, logger: logger}
+}
+
+// Since returns the stored and the new events with an ID greater than id, oldest first.
+func (h *History) Since(id int64) []events.Event {
+	fresh := h.Log.Since(id)
+	known := map[int64]bool{} // the store may have been read after this process wrote to it
+	for i := range fresh {
+		known[fresh[i].ID] = true
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var found []events.Event
+	for i := range h.stored {
+		if h.stored[i].ID > id && !known[h.stored[i].ID] {
+			found = append(found, h.stored[i])
+		}
+	}
+	return append(found, fresh...)
+}
+
+// Load reads the events that earlier processes have stored. New events get higher IDs.
+func (h *History) Load(ctx context.Context, store offsets.EventReader) error {
+	texts, err := store.Events(ctx)
+	if err != nil {
+		return fmt.Errorf("load stored events: %w", err)
+	}
+	stored := h.decode(texts)
+	slices.SortFunc(stored, func(a, b events.Event) int { return cmp.Compare(a.ID, b.ID) })
+	h.setStored(stored)
+	return nil
+}
+
+// LoadWhenAvailable calls Load until the store is reachable or ctx ends.
+func (h *History) LoadWhenAvailable(ctx context.Context, store offsets.EventReader) {
+	err := h.Load(ctx, store)
+	for errors.Is(err, offsets.ErrUnavailable) && backoff.Sleep(ctx, storeRetryInterval) {
+		err = h.Load(ctx, store)
+	}
+	if err != nil && ctx.Err() == nil {
+		h.logger.Warn("failed to read the events of earlier processes", "error", err)
+	}
+}
+
+// Persist flushes the log after each event until ctx ends, and once more then. A commit also flushes the log, but not
+// every error is followed by a commit. An unreachable store is retried. Any other store error is returned.
+func (h *History) Persist(ctx context.Context) error {
+	last := context.WithoutCancel(ctx)
+	for id := int64(0); ; {
+		found := h.Log.Since(id)
+		err := h.Flush(last)
+		switch {
+		case errors.Is(err, offsets.ErrUnavailable) && ctx.Err() == nil:
+			backoff.Sleep(ctx, storeRetryInterval)
+		case err != nil:
+			return err
+		case len(found) > 0:
+			id = found[len(found)-1].ID
+		case !h.Await(ctx, 0, "", func() bool { return len(h.Log.Since(id)) > 0 }):
+			return h.Flush(last)
+		}
+	}
+}
+
+// Follow adds the events that workers store to the history, until ctx ends.
+func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Duration) {
+	mark, first, warned := "", true, false
+	for {
+		texts, next, err := feed.EventsAfter(ctx, mark)
+		switch {
+		case err == nil && first:
+			h.setStored(numberByTime(h.decode(texts)))
+			mark, first = next, false
+		case err == nil:
+			for _, e := range h.decode(texts) {
+				h.Adopt(e)
+			}
+			mark = next
+		case !warned && ctx.Err() == nil:
+			h.logger.Warn("failed to read the events that workers have stored; retrying", "error", err)
+			warned = true
+		}
+		if !backoff.Sleep(ctx, interval) {
+			return
+		}
+	}
+}
+
+// numberByTime sorts the events of several workers, whose IDs are unrelated, and derives new IDs from their times. These
+// are usually lower than the IDs of this process, so a client that followed an earlier process gets few events twice.
+func numberByTime(stored []events.Event) []events.Event {
+	slices.SortStableFunc(stored, func(a, b events.Event) int { return a.Time.Compare(b.Time) })
+	last := int64(0)
+	for i := range stored {
+		last = max(last+1, stored[i].Time.UnixMicro())
+		stored[i].ID = last
+	}
+	return stored
+}
+
+func (h *History) setStored(stored []events.Event) {
+	if n := len(stored); n > 0 {
+		h.After(stored[n-1].ID)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stored = stored
+}
+
+func (h *History) decode(texts [][]byte) []events.Event {
+	decoded := make([]events.Event, 0, len(texts))
+	for _, text := range texts {
+		var e events.Event
+		if err := json.Unmarshal(text, &e); err != nil {
+			h.logger.Warn("skipping a malformed stored event", "error", err)
+			continue
+		}
+		decoded = append(decoded, e)
+	}
+	return decoded
+}

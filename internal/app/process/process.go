@@ -1,0 +1,165 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/httpd"
+	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// keptEvents is the number of events that stay in memory.
+const keptEvents = 10_000
+
+// Config describes a process.
+type Config struct {
+	Role     string // standalone, worker or controller
+	ID       string
+	Route    route.Route
+	Server   config.Server
+	Hostname string // under which other processes reach the API; empty: see httpd.Address
+}
+
+// Process holds what the components of one process share. Set it up from one goroutine, then call Run or Close.
+type Process struct {
+	Log      hclog.Logger
+	Registry *prometheus.Registry
+	Events   *events.Log
+	History  *History
+	// Handler is the route's topic mapping, which a reload updates. It is nil if this process does not know the mapping.
+	Handler *handler.Handler
+
+	cfg      Config
+	listener net.Listener // nil: no HTTP is served
+	server   *api.Server
+	ready    <-chan struct{} // nil: the API serves at once
+	mirror   api.Mirror
+	jobs     []func(context.Context)
+	closers  []func() error
+	reloads  []func(*config.File)
+}
+
+// New returns a process without components. It does no I/O.
+func New(cfg Config, log hclog.Logger) *Process {
+	p := &Process{Log: log, Registry: prometheus.NewRegistry(), cfg: cfg}
+	p.Registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	p.Events = events.NewLog(cfg.Route, cfg.ID, keptEvents, log.Named("events"), p.Registry)
+	p.History = NewHistory(p.Events, log.Named("events"))
+	return p
+}
+
+// ID is the name of the process in its cluster.
+func (p *Process) ID() string { return p.cfg.ID }
+
+// Listen opens the port of the API. Without this call the process serves no HTTP.
+func (p *Process) Listen(ctx context.Context) (err error) {
+	if p.listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", p.cfg.Server.Listen); err != nil {
+		return config.Fault("server.listen (--listen)", p.cfg.Server.Listen, err.Error())
+	}
+	return nil
+}
+
+// Address is the base URL under which other processes reach the API. It is empty if no HTTP is served.
+func (p *Process) Address() string {
+	if p.listener == nil {
+		return ""
+	}
+	return httpd.Address(p.listener.Addr(), p.cfg.Server, p.cfg.Hostname)
+}
+
+// ListenURL is the base URL of the address that the API is bound to. Call Listen first.
+func (p *Process) ListenURL() string {
+	if p.cfg.Server.TLS.On() {
+		return "https://" + p.listener.Addr().String()
+	}
+	return "http://" + p.listener.Addr().String()
+}
+
+// LoadHandler sets Handler. It reads the mapping file.
+func (p *Process) LoadHandler(f *config.File) (err error) {
+	p.Handler, err = f.Handler()
+	return err
+}
+
+// ServeAfter makes requests wait in the listener's backlog until ready is closed.
+func (p *Process) ServeAfter(ready <-chan struct{}) { p.ready = ready }
+
+// Serve builds the API server. It adds the logger, the identity, the events and the registry to deps.
+func (p *Process) Serve(deps api.Deps) (err error) {
+	deps.Log, deps.Events, deps.Registry = p.Log.Named("api"), p.History, p.Registry
+	deps.Identity = api.Identity{
+		Role: p.cfg.Role, Version: program.Version(), Revision: program.Revision(), Worker: p.cfg.ID, Route: p.cfg.Route,
+		Started: time.Now(),
+	}
+	p.mirror = deps.Mirror
+	p.server, err = api.New(httpd.Config(p.cfg.Server), deps)
+	return err
+}
+
+// Go adds a background job. Run starts it, and cancels its context after the components have stopped.
+func (p *Process) Go(job func(context.Context)) { p.jobs = append(p.jobs, job) }
+
+// OnClose adds a function that Close calls. Close calls the last one first.
+func (p *Process) OnClose(release func() error) { p.closers = append(p.closers, release) }
+
+// Run calls run, whose context ends with ctx or when the API server fails, and then calls Close. The API stops last, so
+// that operators and probes can watch partitions drain.
+func (p *Process) Run(ctx context.Context, run func(context.Context) error) error {
+	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopServing()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var background sync.WaitGroup
+	var serveErr error
+	if p.listener != nil {
+		background.Go(func() {
+			if p.ready != nil {
+				select {
+				case <-p.ready:
+				case <-serving.Done():
+				}
+			}
+			if err := p.server.Run(serving, p.listener); err != nil {
+				serveErr = fmt.Errorf("%w: %w", program.ErrFault, err)
+				cancel() // a mirror that cannot be monitored must not keep running unnoticed
+			}
+		})
+	}
+	for _, job := range p.jobs {
+		background.Go(func() { job(serving) })
+	}
+	err := run(ctx)
+	stopServing()
+	background.Wait()
+	if err = errors.Join(err, serveErr, p.Close()); err == nil {
+		p.Log.Info("stopped")
+	}
+	return err
+}
+
+// Close releases everything that was opened. Call it only if the setup failed: Run calls it otherwise.
+func (p *Process) Close() error {
+	p.Events.Close()
+	var errs []error
+	for _, release := range slices.Backward(p.closers) {
+		errs = append(errs, release())
+	}
+	if p.listener != nil {
+		_ = p.listener.Close() // the API server has closed it if it ran
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,103 @@
+package process
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/config"
+)
+
+// runningOrders is a mirror that runs the topic orders.
+type runningOrders struct{ api.Mirror }
+
+func (runningOrders) Snapshot() api.Snapshot {
+	return api.Snapshot{Partitions: []api.Partition{{Topic: "orders"}}}
+}
+
+func newProcess(t *testing.T, log hclog.Logger) (*Process, *config.File) {
+	t.Helper()
+	f := config.Default()
+	f.Server.Listen = "127.0.0.1:0"
+	p := New(Config{Role: "worker", ID: "w1", Route: f.RouteName(), Server: f.Server}, log)
+	require.NoError(t, p.LoadHandler(&f))
+	require.NoError(t, p.Serve(api.Deps{Mirror: runningOrders{}}))
+	return p, &f
+}
+
+func TestFailedAPIServerStopsTheProcessWithAFault(t *testing.T) {
+	t.Parallel()
+	p, _ := newProcess(t, hclog.NewNullLogger())
+	require.NoError(t, p.Listen(t.Context()))
+	require.NoError(t, p.listener.Close())
+	closed := false
+	p.OnClose(func() error { closed = true; return nil })
+	err := p.Run(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return nil })
+	require.ErrorIs(t, err, program.ErrFault)
+	require.True(t, closed)
+}
+
+func TestReloadAppliesAllOrNothing(t *testing.T) {
+	t.Parallel()
+	filter := handler.TopicConfig{Filter: &handler.FilterConfig{Tombstones: handler.DropTombstones}}
+	override := func(topic string, c handler.TopicConfig) func(*config.File) {
+		return func(f *config.File) { f.Route.Topics.Overrides = map[string]handler.TopicConfig{topic: c} }
+	}
+	for name, row := range map[string]struct {
+		change   func(*config.File)
+		rejected []string
+	}{
+		"patterns":                  {func(f *config.File) { f.Route.Topics.Include, f.Route.Topics.Exclude = []string{"a"}, []string{"b"} }, nil},
+		"route limits":              {func(f *config.File) { f.Route.Limits.RecordsPerSecond = 5 }, nil},
+		"limits of a running topic": {override("orders", handler.TopicConfig{Limits: handler.Limits{RecordsPerSecond: 5}}), nil},
+		"filter of another topic":   {override("clicks", filter), nil},
+		"filter of a running topic": {override("orders", filter), []string{"route.topics.overrides.orders"}},
+		"replicas":                  {override("clicks", handler.TopicConfig{Replicas: 2}), []string{"route.topics.overrides.*.replicas"}},
+		"target of a running topic": {func(f *config.File) { f.Route.Topics.Mapping["orders"] = "x" }, []string{"route.topics.mapping"}},
+		"second source of a target": {func(f *config.File) { f.Route.Topics.Mapping["x"] = "orders" }, []string{"route.topics.mapping"}},
+		"rename":                    {func(f *config.File) { f.Route.Topics.Rename = "x.{topic}" }, []string{"route.topics.rename"}},
+		"cluster and secret": {
+			func(f *config.File) {
+				f.Route.Source.Bootstrap, f.Route.Target.SASL.Password = []string{"a:1"}, "s3cret"
+			},
+			[]string{"route.source.bootstrap", "route.target.sasl.password"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var text bytes.Buffer
+			next := config.Default()
+			p, initial := newProcess(t, next.Logger("causeway", &text))
+			component, applied := p.Log.Named("component"), false
+			p.OnReload(func(*config.File) { applied = true })
+			next.Server, next.Log.Level, next.Route.Topics.Mapping = initial.Server, "debug", map[string]string{"new": "renamed"}
+			row.change(&next)
+			err := p.reload(initial, func() (*config.File, error) { return &next, nil })
+			if row.rejected == nil {
+				require.NoError(t, err)
+			} else {
+				var restart *RestartError
+				require.ErrorAs(t, err, &restart)
+				require.Equal(t, row.rejected, restart.Keys)
+			}
+			require.Equal(t, err == nil, applied)
+			require.Equal(t, applied, component.IsDebug())
+			require.Equal(t, applied, p.Handler.TargetName("new") == "renamed")
+		})
+	}
+}
+
+func TestInvalidFileIsNotApplied(t *testing.T) {
+	t.Parallel()
+	p, initial := newProcess(t, hclog.NewNullLogger())
+	p.OnReload(func(*config.File) { t.Error("applied") })
+	invalid := errors.New("invalid")
+	require.ErrorIs(t, p.reload(initial, func() (*config.File, error) { return initial, invalid }), invalid)
+}

@@ -1,0 +1,182 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/engine"
+	"github.com/causeway-mirror/causeway/internal/app/httpd"
+	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/statemodel"
+)
+
+// stopGrace is added to worker.shutdown_timeout before the process exits without waiting for the data path.
+const stopGrace = 5 * time.Second
+
+// Store keeps the checkpoints and the error events of a route.
+type Store interface {
+	offsets.Store
+	offsets.EventReader
+}
+
+// Deps are the parts of a worker that depend on the coordination backend. The caller closes them.
+type Deps struct {
+	Store  Store
+	Member coordination.Member
+	// Alone is true if the route has no other worker, and its controller runs in this process.
+	Alone bool
+}
+
+// Worker runs the partitions that its controller assigns to it. It implements api.Mirror and api.Translator.
+type Worker struct {
+	httpd.Translator
+
+	deps      Deps
+	log       hclog.Logger
+	stopLimit time.Duration
+	engine    *engine.Engine
+	model     *statemodel.Model
+	mappings  selection.Reporter
+	draining  atomic.Bool
+}
+
+// New adds a worker to a process whose Handler is loaded. It does no network I/O.
+func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
+	e, err := engine.New(f, p.ID(), engine.Deps{
+		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Share: !deps.Alone,
+	})
+	if err != nil {
+		return nil, err
+	}
+	w := &Worker{
+		Translator: httpd.Translator{Dictionary: e}, deps: deps, log: p.Log, engine: e,
+		stopLimit: f.Worker.ShutdownTimeout.Duration() + stopGrace,
+		model:     statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: e, Events: p.Events, Log: p.Log.Named("states")}),
+	}
+	p.Registry.MustRegister(engine.NewCertificates(f.RouteName().String(), f.Route.Source, f.Route.Target))
+	if f.Offsets.Store == config.StoreFile {
+		p.Registry.MustRegister(engine.NewDisk(f.RouteName().String(), f.Offsets.Dir))
+	}
+	for _, c := range []cluster.Config{f.Route.Source, f.Route.Target} {
+		if len(c.Ignored) > 0 {
+			p.Log.Warn("properties that have no bearing here are ignored", "cluster", c.Name, "keys", strings.Join(c.Ignored, ","))
+		}
+	}
+	p.OnReload(e.Reconfigure)
+	p.Events.Keep(deps.Store, offsets.MaxEvents)
+	p.Go(func(ctx context.Context) {
+		if err := p.History.Persist(ctx); err != nil {
+			p.Log.Error("error events are no longer stored", "error", err)
+		}
+	})
+	if !deps.Alone {
+		p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled) // for the controller
+		p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
+		w.watchMappingFile(p, f)
+	}
+	return w, nil
+}
+
+// Run takes part in the cluster until ctx ends or the data path fails. The worker leaves the cluster first, while the
+// data path and the store can still drain and commit its partitions.
+func (w *Worker) Run(ctx context.Context) error {
+	mirroring, stopMirroring := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopMirroring()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	mirrored := make(chan error, 1)
+	go func() { // Run waits for it, unless it does not stop in time; the process then exits
+		mirrored <- w.engine.Run(mirroring)
+		cancel()
+	}()
+	member := func(ctx context.Context) error { return w.deps.Member.Run(ctx, newHandler(w.model, w.engine, w.log)) }
+	return w.participate(ctx, member, stopMirroring, mirrored)
+}
+
+// participate runs member until ctx ends, and then stops the data path. Both share one shutdown timeout.
+func (w *Worker) participate(ctx context.Context, member func(context.Context) error, stopMirroring func(), mirrored <-chan error) error {
+	var err error
+	left := make(chan struct{})
+	go func() { // participate waits for it, unless it does not stop in time; the process then exits
+		defer close(left)
+		err = member(ctx)
+	}()
+	select {
+	case <-left:
+	case <-ctx.Done():
+	}
+	w.draining.Store(true)
+	w.log.Info("draining")
+	timeout := time.After(w.stopLimit)
+	select {
+	case <-left:
+	case <-timeout:
+		return fmt.Errorf("%w: partitions did not leave within %s", program.ErrFault, w.stopLimit)
+	}
+	stopMirroring()
+	select {
+	case end := <-mirrored:
+		return errors.Join(err, w.mirrorError(end))
+	case <-timeout:
+		return errors.Join(err, fmt.Errorf("%w: mirror did not stop within %s", program.ErrFault, w.stopLimit))
+	}
+}
+
+// mirrorError converts the result of the data path into that of the process.
+func (w *Worker) mirrorError(err error) error {
+	switch {
+	case err == nil, errors.Is(err, context.Canceled):
+		return nil
+	case errors.Is(err, offsets.ErrUnavailable): // the next owner finds the position on the target
+		w.log.Warn("the last positions could not be stored", "err", err)
+		return nil
+	}
+	return fmt.Errorf("%w: mirror stopped: %w", program.ErrFault, err)
+}
+
+// Snapshot is the state of the data path, combined with that of the membership and the store.
+func (w *Worker) Snapshot() api.Snapshot {
+	s := w.engine.Snapshot()
+	s.Selection = w.mappings.Problems()
+	membership := w.deps.Member.Status()
+	_, suspended := w.model.Suspended()
+	remote, isRemote := w.deps.Store.(interface{ Trouble() error })
+	switch {
+	case w.draining.Load():
+		s.State, s.Reason = api.StateDraining, "shutting down"
+	case suspended:
+		s.State, s.Reason = api.StateSuspended, "zookeeper is silent, and partitions may be given to another worker"
+		if membership.Reason != "" {
+			s.Reason += ": " + membership.Reason
+		}
+	case membership.Session == "":
+		s.State, s.Reason = api.StateStarting, membership.Reason
+	case s.State == api.StateMirroring && isRemote:
+		if err := remote.Trouble(); err != nil { // partitions wait for the store without a reason of their own
+			s.State, s.Reason = api.StateDegraded, "positions: "+err.Error()
+		}
+	}
+	return s
+}
+
+// Excluded lists the assigned topics that this worker does not mirror.
+func (w *Worker) Excluded() []api.Excluded { return w.engine.Excluded() }
+
+// WaitCaughtUp implements api.Mirror.
+func (w *Worker) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
+	return w.engine.WaitCaughtUp(ctx, topic, lag)
+}
