@@ -74,7 +74,8 @@ func turnOf(topic string, turn, rate int) kafkatest.LoadOptions {
 		Headers: turn % 3,
 	}
 	if turn%2 == 0 {
-		o.Rate = rate
+		// Tiny batches cost the shared broker most of its CPU time, and a slow broker slows down all tests.
+		o.Rate, o.Linger = rate, time.Duration(rounds(15, 5))*time.Millisecond
 	}
 	return o
 }

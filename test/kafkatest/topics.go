@@ -25,6 +25,7 @@ func (c *Cluster) CreateTopic(t testing.TB, topic string, partitions int, config
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
+	adm.SetTimeoutMillis(int32(kafkad.ReadyWithin.Milliseconds())) // a shared broker may be creating hundreds of partitions
 	values := map[string]*string{}
 	for k, v := range configs {
 		values[k] = &v
