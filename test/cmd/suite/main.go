@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,8 @@ func run(ctx context.Context, integration bool, patterns []string) (err error) {
 		return err
 	}
 	together, alone := plan(packages, integration)
-	return errors.Join(runJobs(ctx, together, concurrentJobs, env), runJobs(ctx, alone, 1, env))
+	err = errors.Join(runJobs(ctx, together, concurrentJobs, env), runJobs(ctx, alone, 1, env))
+	return cmp.Or(context.Cause(ctx), err) // after Ctrl-C, every remaining job has failed
 }
 
 // prepare builds the programs and starts the shared servers. It returns the environment for the tests.
