@@ -104,7 +104,7 @@ func TestRestoreBringsNothingOnlineThatIsTakenOff(t *testing.T) {
 
 // Partitions moved again in a cluster that was restored.
 func TestRestoreKeepsBalancingOff(t *testing.T) {
-	old := newTerm(newRig(t, DefaultConfig(), "w1").Controller, newFakeCluster("w1"))
+	old := newTerm(newRig(t, DefaultConfig(), "w1").Controller, newFakeCluster(t, "w1"))
 	require.NoError(t, old.SetBalancing(t.Context(), false))
 	off := old.Save()
 	require.NoError(t, old.SetBalancing(t.Context(), true))
@@ -127,7 +127,7 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 
 // What was moved by hand went wherever balance had it once the cluster was restored.
 func TestRestoreKeepsPartitionsWhereTheyWereMovedByHand(t *testing.T) {
-	old := newTerm(newRig(t, DefaultConfig(), "w1", "w2").Controller, newFakeCluster("w1", "w2"))
+	old := newTerm(newRig(t, DefaultConfig(), "w1", "w2").Controller, newFakeCluster(t, "w1", "w2"))
 	require.NoError(t, old.Add(t.Context(), "orders", 3))
 	require.NoError(t, old.Move(t.Context(), part("orders", 0), "w2"))
 	require.NoError(t, old.Move(t.Context(), part("orders", 1), "w2"))

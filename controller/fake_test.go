@@ -17,18 +17,23 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/coordination/local"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// fakeCluster keeps ideal states in memory; its live workers do at once what these say. It elects whoever asks.
+// fakeCluster is the local backend with simulated workers, which reach their assigned states at once, and with hooks for faults.
 type fakeCluster struct {
-	coordination.RouteStore
+	Cluster     // a term of the local backend that lasts for the whole test
+	Coordinator // except for Campaign
+
+	backend *local.Backend
 
 	mu      sync.Mutex
+	overlay State  // the fields that the backend does not provide: Workers (Live only), Torn and Maintenance
+	base    *State // the backend's snapshot from which state was built
 	state   *State
-	changed chan struct{}
 	writes  int    // topics written, creations included
 	rival   func() // called once before the next write, as another writer that is faster
 	resets  []route.Partition
@@ -37,66 +42,84 @@ type fakeCluster struct {
 	refused bool                     // by Reset: nothing is in ERROR any more
 	failing map[route.Partition]bool // partitions that workers report as ERROR
 	orders  map[route.Partition]control.Command
+	reject  string // the result of every command
 }
 
-func newFakeCluster(workers ...string) *fakeCluster {
-	c := &fakeCluster{changed: make(chan struct{}), failing: map[route.Partition]bool{}, orders: map[route.Partition]control.Command{}, state: &State{
-		Topics: map[string]Topic{}, Workers: map[string]Worker{}, Views: map[string]Assignment{}, Balancing: true,
-		Excluded: map[string]bool{}, Pins: map[route.Partition]string{}, Settings: map[string]control.Topic{},
-	}}
+// neverCompleted, as fakeCluster.reject, keeps every command pending.
+const neverCompleted = "pending"
+
+func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
+	t.Helper()
+	backend, err := local.Open("")
+	require.NoError(t, err)
+	c := &fakeCluster{
+		backend: backend, Coordinator: backend.Coordinator("c1", "http://c1"), overlay: State{Workers: map[string]Worker{}},
+		failing: map[route.Partition]bool{}, orders: map[route.Partition]control.Command{},
+	}
+	elected, over := make(chan Cluster), make(chan struct{})
+	var term sync.WaitGroup
+	term.Go(func() {
+		_ = c.Coordinator.Campaign(context.Background(), func(_ context.Context, cluster Cluster) error {
+			elected <- cluster
+			<-over
+			return nil
+		})
+	})
+	t.Cleanup(func() { close(over); term.Wait() })
+	c.Cluster = <-elected
 	for _, id := range workers {
 		c.live(id, true)
 	}
 	return c
 }
 
-// edit changes a copy of the state.
+// edit changes the overlay and Balancing, and adds the topics that change puts into the empty s.Topics.
 func (c *fakeCluster) edit(change func(s *State)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := *c.state
-	s.Topics, s.Workers, s.Excluded, s.Pins = maps.Clone(s.Topics), maps.Clone(s.Workers), maps.Clone(s.Excluded), maps.Clone(s.Pins)
-	s.Settings = maps.Clone(s.Settings)
-	change(&s)
-	s.Views = map[string]Assignment{}
-	for name, topic := range s.Topics {
-		view := Assignment{}
-		for p, workers := range topic.Assigned {
-			for id, state := range workers {
-				if !s.Workers[id].Live {
-					continue
-				}
-				if c.failing[route.Partition{Topic: name, Partition: p}] {
-					state = Failed
-				}
-				view[p] = map[string]string{id: state}
-			}
-		}
-		s.Views[name] = view
+	c.overlay.Topics, c.overlay.Balancing = map[string]Topic{}, c.Cluster.State().Balancing
+	change(&c.overlay)
+	ctx := context.Background()
+	if err := errors.Join(c.Cluster.Create(ctx, slices.Collect(maps.Values(c.overlay.Topics))...), c.Cluster.SetBalancing(ctx, c.overlay.Balancing)); err != nil {
+		panic(err)
 	}
-	c.state = &s
-	close(c.changed)
-	c.changed = make(chan struct{})
 }
 
 func (c *fakeCluster) live(id string, on bool) {
 	c.edit(func(s *State) {
-		w := s.Workers[id]
-		w.ID, w.Live = id, on
-		s.Workers[id] = w
+		c.backend.Member(id, "")
+		s.Workers[id] = Worker{Live: on}
 	})
 }
 
 func (c *fakeCluster) State() *State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	base := c.Cluster.State()
+	if base == c.base {
+		return c.state
+	}
+	s := *base
+	s.Torn, s.Maintenance, s.Workers, s.Views = c.overlay.Torn, c.overlay.Maintenance, map[string]Worker{}, map[string]Assignment{}
+	for id, w := range base.Workers {
+		w.Live = c.overlay.Workers[id].Live
+		s.Workers[id] = w
+	}
+	for name, topic := range s.Topics {
+		s.Views[name] = Assignment{}
+		for p, workers := range topic.Assigned {
+			for id, state := range workers {
+				if c.failing[part(name, p)] {
+					state = Failed
+				}
+				if s.Workers[id].Live {
+					s.Views[name][p] = map[string]string{id: state}
+				}
+			}
+		}
+	}
+	c.base, c.state = base, &s
 	return c.state
-}
-
-func (c *fakeCluster) Changed() <-chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.changed
 }
 
 // overtake lets the rival write.
@@ -110,78 +133,24 @@ func (c *fakeCluster) overtake() {
 	}
 }
 
-func (c *fakeCluster) Create(_ context.Context, topics ...Topic) error {
+func (c *fakeCluster) Create(ctx context.Context, topics ...Topic) error {
 	c.overtake()
-	for _, topic := range topics {
-		if _, ok := c.State().Topics[topic.Name]; ok {
-			return &control.ExistsError{Topic: topic.Name}
-		}
-		c.edit(func(s *State) { c.writes++; s.Topics[topic.Name] = topic.Clone() })
-	}
-	return nil
+	return c.count(topics, c.Cluster.Create(ctx, topics...))
 }
 
-func (c *fakeCluster) Write(_ context.Context, topics []Topic) error {
+func (c *fakeCluster) Write(ctx context.Context, topics []Topic) error {
 	c.overtake()
-	for _, topic := range topics {
-		was, ok := c.State().Topics[topic.Name]
-		if !ok || was.Version != topic.Version {
-			return control.ErrConflict
-		}
-		topic = topic.Clone()
-		topic.Version++
-		c.edit(func(s *State) { c.writes++; s.Topics[topic.Name] = topic })
+	return c.count(topics, c.Cluster.Write(ctx, topics))
+}
+
+// count records a successful write.
+func (c *fakeCluster) count(topics []Topic, err error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err == nil {
+		c.writes += len(topics)
 	}
-	return nil
-}
-
-func (c *fakeCluster) Drop(_ context.Context, topic string) error {
-	c.edit(func(s *State) { delete(s.Topics, topic); delete(s.Settings, topic) })
-	return nil
-}
-
-func (c *fakeCluster) Drain(_ context.Context, worker string, on bool) error {
-	w, ok := c.State().Workers[worker]
-	if !ok {
-		return &control.NotFoundError{What: "worker", Name: worker}
-	}
-	w.Draining = on
-	c.edit(func(s *State) { s.Workers[worker] = w })
-	return nil
-}
-
-func (c *fakeCluster) SetBalancing(_ context.Context, on bool) error {
-	c.edit(func(s *State) { s.Balancing = on })
-	return nil
-}
-
-func (c *fakeCluster) Exclude(_ context.Context, topic string, on bool) error {
-	c.edit(func(s *State) {
-		delete(s.Excluded, topic)
-		if on {
-			s.Excluded[topic] = true
-		}
-	})
-	return nil
-}
-
-func (c *fakeCluster) Pin(_ context.Context, p route.Partition, worker string) error {
-	c.edit(func(s *State) {
-		delete(s.Pins, p)
-		if worker != "" {
-			s.Pins[p] = worker
-		}
-	})
-	return nil
-}
-
-func (c *fakeCluster) Configure(_ context.Context, topic string, change func(*control.Topic)) error {
-	c.edit(func(s *State) {
-		now := s.Settings[topic].Clone()
-		change(&now)
-		s.Settings[topic] = now
-	})
-	return nil
+	return err
 }
 
 func (c *fakeCluster) Command(_ context.Context, p route.Partition, command control.Command) error {
@@ -191,8 +160,12 @@ func (c *fakeCluster) Command(_ context.Context, p route.Partition, command cont
 	return nil
 }
 
-func (*fakeCluster) AwaitCommand(context.Context, route.Partition, control.Command) (string, error) {
-	return "", nil
+func (c *fakeCluster) AwaitCommand(ctx context.Context, _ route.Partition, _ control.Command) (string, error) {
+	if c.reject == neverCompleted {
+		<-ctx.Done()
+		return "", ctx.Err()
+	}
+	return c.reject, nil
 }
 
 // ordered is the last command for a partition.
@@ -224,14 +197,6 @@ func (c *fakeCluster) Reset(_ context.Context, _, topic string, partitions ...in
 
 func (c *fakeCluster) Campaign(ctx context.Context, lead func(ctx context.Context, c Cluster) error) error {
 	return lead(ctx, c)
-}
-
-func (*fakeCluster) Leader(context.Context) (Leader, error) {
-	return Leader{ID: "c1", Address: "http://c1"}, nil
-}
-
-func (*fakeCluster) Workers(context.Context) (map[string]coordination.Endpoint, error) {
-	return map[string]coordination.Endpoint{}, nil
 }
 
 // written counts the topics that were written.
@@ -481,7 +446,7 @@ type rig struct {
 func newRig(t *testing.T, cfg Config, workers ...string) *rig {
 	t.Helper()
 	r := &rig{
-		cluster: newFakeCluster(workers...), source: &fakeKafka{counts: map[string]int32{}, ends: map[route.Partition]route.Offset{}},
+		cluster: newFakeCluster(t, workers...), source: &fakeKafka{counts: map[string]int32{}, ends: map[route.Partition]route.Offset{}},
 		target: &fakeKafka{counts: map[string]int32{}}, positions: &fakePositions{at: map[route.Partition]route.Offset{}, reads: map[route.Partition]int{}},
 		registry: prometheus.NewRegistry(),
 	}

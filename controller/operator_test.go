@@ -146,3 +146,22 @@ func TestPausedTopicIsNotStuck(t *testing.T) {
 		require.NotEqual(t, owner, r.cluster.State().Topics["orders"].Owner(0), "the test proves nothing: it does not count as stuck")
 	})
 }
+
+// In cluster mode, a reset that the worker rejected was answered with success.
+func TestResetReturnsTheRejectionOfTheWorkerOrStaysPending(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, ctx, p := newRig(t, DefaultConfig(), "w1"), t.Context(), part("orders", 0)
+		term := r.lead(t)
+		require.NoError(t, term.Add(ctx, "orders", 1))
+		r.cluster.reject = "out of range"
+		require.ErrorIs(t, term.Reset(ctx, p, place(t, "5")), control.ErrInvalid)
+
+		r.cluster.reject = neverCompleted
+		began := time.Now()
+		require.NoError(t, term.Reset(ctx, p, place(t, "5")))
+		require.Equal(t, resetWait, time.Since(began))
+		require.NoError(t, term.TakeOff(ctx, p, true))
+		require.NoError(t, term.Reset(ctx, p, place(t, "5")))
+		require.Equal(t, resetWait, time.Since(began), "no worker runs a paused partition, so there is nothing to wait for")
+	})
+}

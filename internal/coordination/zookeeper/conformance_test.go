@@ -32,6 +32,7 @@ func (b backend) Member(id, address string) coordination.Member {
 }
 
 func TestConformance(t *testing.T) {
+	t.Parallel()
 	coordinationtest.Run(t, func(t *testing.T) func() coordinationtest.Backend {
 		t.Helper()
 		cfg := helix.DefaultConfig()

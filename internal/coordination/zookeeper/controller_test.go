@@ -110,6 +110,7 @@ func online(t *testing.T, term *controller.Term, partitions int) {
 }
 
 func TestWhatUReplicatorLeftIsTakenOver(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	ctx := t.Context()
 	admin := helix.NewAdmin(r.session, r.cluster)
@@ -158,6 +159,7 @@ func TestTornSettingsKeepNobodyFromLeading(t *testing.T) {
 
 // An ideal state that could not be read was written over, without its blacklist, or made each rebalance fail.
 func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	ctx := t.Context()
 	admin := helix.NewAdmin(r.session, r.cluster)
@@ -216,6 +218,7 @@ func TestAnIdealStateOfTwoBillionPartitionsIsBounded(t *testing.T) {
 
 // A record that was torn made every change of what it holds fail until it was repaired by hand.
 func TestWishesReplaceRecordsThatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	ctx := t.Context()
 	term := r.start(t)
@@ -236,6 +239,7 @@ func TestWishesReplaceRecordsThatCannotBeRead(t *testing.T) {
 
 // A controller that was deposed could exclude topics all the same.
 func TestADeposedControllerExcludesNothing(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	ctx := t.Context()
 	term := r.start(t)
@@ -270,6 +274,7 @@ func TestWhoLeadsIsAnsweredInTimeWithoutZooKeeper(t *testing.T) {
 }
 
 func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	term := r.start(t)
 	r.join(t, "w_1")
@@ -303,6 +308,7 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 
 // A partition could not be moved to a worker that had just been enabled: what a watch told of its drain came later than the answer.
 func TestEnabledWorkerDoesNotDrainAgain(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	term := r.start(t)
 	r.join(t, "w_1")
@@ -348,6 +354,7 @@ func TestPinsOutliveATerm(t *testing.T) {
 
 // The pins of a topic that was deleted held for another one of its name, on a worker that may be gone by then.
 func TestPinsGoWithTheirTopic(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	term := r.start(t)
 	r.join(t, "w_1")
@@ -398,6 +405,7 @@ func TestManyTopicsComeOnlineAndOneMoreDisturbsNone(t *testing.T) {
 
 // Settings that were deleted and written anew, as by a restore, were not watched any more.
 func TestSettingsThatAreMadeAnewAreSeen(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	ctx, term, settings := t.Context(), r.start(t), r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors"
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/before", nil))
@@ -413,6 +421,7 @@ func TestSettingsThatAreMadeAnewAreSeen(t *testing.T) {
 
 // TestWishesStandInTheTree: what operators ask is written where workers look for it, by the leader alone, and outlives the term.
 func TestWishesStandInTheTree(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	ctx := t.Context()
 	term := r.start(t)

@@ -11,6 +11,7 @@ import (
 
 // Helix's maintenance mode was read and nobody cared: partitions moved all the same.
 func TestNothingMovesInHelixMaintenanceMode(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	term := r.start(t)
 	r.join(t, "w_1")

@@ -34,6 +34,7 @@ func (noCommands) ServeCommands(context.Context, coordination.Commands) error { 
 
 // A topic that was paused while a worker was away was copied for a moment after the worker had joined again.
 func TestSettingsOfASessionThatIsOverLetNoPartitionBegin(t *testing.T) {
+	t.Parallel()
 	r := newStand(t)
 	cfg := helix.DefaultParticipantConfig()
 	cfg.Cluster = r.cluster
