@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"context"
 	"encoding/json"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -45,7 +44,7 @@ type stand struct {
 
 func newStand(t *testing.T) *stand {
 	t.Helper()
-	r := &stand{zookeeper: kafkatest.SharedZooKeeper(t).Addr() + "/" + strings.ToLower(t.Name()), cluster: "mirrors"}
+	r := &stand{zookeeper: kafkatest.SharedZooKeeper(t).Addr() + "/" + kafkatest.Name(t, "root"), cluster: "mirrors"}
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	cfg := helix.DefaultConfig()
