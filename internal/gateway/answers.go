@@ -4,9 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // asked is a request that has no answer yet.
@@ -70,7 +69,9 @@ func (a asked) body(frame []byte, resp kmsg.Response) ([]byte, error) {
 	if a.key == keyAPIVersions || !resp.IsFlexible() {
 		return body, nil
 	}
-	return wire.SkipTags(body)
+	r := kbin.Reader{Src: body}
+	kmsg.SkipTags(&r)
+	return r.Src, r.Complete()
 }
 
 // place gives brokers in an answer their places; false if there are none.

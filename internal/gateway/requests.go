@@ -7,8 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // requestHead is what is read first of a request: its length (4 bytes), key (2), version (2), correlation id (4) and the length of its client id (2),
@@ -62,7 +60,7 @@ func (a asked) answered(b []byte) (bool, error) {
 	r := kbin.Reader{Src: b}
 	r.UnsafeNullableString() // the client ID is never compact
 	if req := (kmsg.ProduceRequest{Version: a.version}); req.IsFlexible() {
-		r.Src, _ = wire.SkipTags(r.Src) // nothing is left after an error, so the next read fails
+		kmsg.SkipTags(&r)
 		r.UnsafeCompactNullableString() // the transactional ID
 	} else if a.version >= 3 {
 		r.UnsafeNullableString()

@@ -71,15 +71,3 @@ func FuzzAnswers(f *testing.F) {
 		require.Zero(t, pool.Budget().Used())
 	})
 }
-
-func FuzzSkipTags(f *testing.F) {
-	f.Add([]byte{0, 1})
-	f.Add([]byte{1, 5, 2, 7, 7, 9})
-	f.Add([]byte{1, 5, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		rest, err := SkipTags(b)
-		if err == nil {
-			require.True(t, bytes.HasSuffix(b, rest))
-		}
-	})
-}

@@ -172,25 +172,16 @@ func decode(w *waiter, b []byte) error {
 			w.resp.SetVersion(0)
 		}
 	} else if w.resp.IsFlexible() {
-		var err error
-		if b, err = SkipTags(b); err != nil {
-			return err
+		header := kbin.Reader{Src: b}
+		if kmsg.SkipTags(&header); !header.Ok() {
+			return errors.New("header is cut short")
 		}
+		b = header.Src
 	}
 	if err := w.resp.ReadFrom(b); err != nil {
 		return fmt.Errorf("decode %d bytes, version %d: %w", len(b), w.resp.GetVersion(), err)
 	}
 	return nil
-}
-
-// SkipTags returns b without the tagged fields that it starts with (KIP-482).
-func SkipTags(b []byte) ([]byte, error) {
-	r := kbin.Reader{Src: b}
-	for n := r.Uvarint(); n > 0 && r.Ok(); n-- { // kmsg.SkipTags would loop for the whole count, even without data
-		r.Uvarint() // the tag
-		r.Span(int(r.Uvarint()))
-	}
-	return r.Src, r.Complete()
 }
 
 // throttle notes for how long the broker wants nothing from us. Before KIP-219 it delays the answer itself, and there is nothing to do.
