@@ -62,16 +62,14 @@ func settle(es []entry) {
 
 // move gives entries that lie in one slab one of their own.
 func move(es []entry, from *slab.Slab) {
-	parts := make([][]byte, len(es))
+	parts := make([]batch.Batch, len(es))
 	for i := range es {
 		parts[i] = es[i].batch
 	}
-	own := from.Copy(parts...)
+	own := slab.Copy(from, parts)
 	own.Retain(len(es) - 1)
-	rest := own.Bytes()
 	for i := range es {
-		n := len(parts[i])
-		es[i].batch, es[i].slab, rest = batch.Batch(rest[:n:n]), own, rest[n:]
+		es[i].batch, es[i].slab = parts[i], own
 		from.Release()
 	}
 }

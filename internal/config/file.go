@@ -97,6 +97,7 @@ type Spill struct {
 	Dir      string     `yaml:"dir"`       // the folder; empty: spill below offsets.dir, where that keeps the positions
 	MaxBytes conf.Bytes `yaml:"max_bytes"` // of all files, at least 64MiB; 0 = nothing goes to disk
 
+	MemoryFirst                   bool          `yaml:"memory_first"`                    // a stalled partition fills memory_capacity again before it writes to disk; a restart refetches those batches
 	MemoryCapacity                int           `yaml:"memory_capacity"`                 // batches of a partition in memory; 0 = everything goes over the disk
 	ByteCapacity                  conf.Bytes    `yaml:"byte_capacity"`                   // bytes of a partition in memory; 0 = as worker.memory allows
 	ByteCapacityBufferPercentage  int           `yaml:"byte_capacity_buffer_percentage"` // percent of byte_capacity that is kept free
@@ -216,7 +217,7 @@ func (f *File) Replicas(topic string) int { return max(1, f.Route.Topics.Overrid
 func (f *File) Spill() queue.Config {
 	w := &f.Worker.Spill
 	c := queue.DefaultConfig()
-	c.Dir, c.MaxBytes = w.Dir, int64(w.MaxBytes)
+	c.Dir, c.MaxBytes, c.MemoryFirst = w.Dir, int64(w.MaxBytes), w.MemoryFirst
 	if c.Dir == "" && f.Offsets.Store == StoreFile {
 		c.Dir = filepath.Join(f.Offsets.Dir, "spill")
 	}

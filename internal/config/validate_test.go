@@ -116,6 +116,8 @@ func TestSpillGoesBelowThePositions(t *testing.T) {
 	require.NoError(t, f.Spill().Validate())
 	f.Worker.Spill.Dir = "/big"
 	require.Equal(t, "/big", f.Spill().Dir)
+	f.Worker.Spill.MemoryFirst = true
+	require.True(t, f.Spill().MemoryFirst)
 }
 
 func TestLoopsAreDroppedWhereOthersMayWrite(t *testing.T) {

@@ -32,19 +32,27 @@ func (s *Slab) Retain(n int) {
 	}
 }
 
-// Copy returns a slab with one reference that holds parts of this one, one behind the other. It is counted at once, whether the budget has room
-// or not: whoever copies gives up a reference to more.
-func (s *Slab) Copy(parts ...[]byte) *Slab {
+// Copy replaces each of parts, which lie in s, by a copy. It returns the slab of the copies, with one reference. That slab
+// is charged to the budget even if the budget is full, because the caller is about to release a larger one.
+func Copy[B ~[]byte](s *Slab, parts []B) *Slab {
 	n := 0
 	for _, p := range parts {
 		n += len(p)
 	}
 	c := s.pool.Get(n, 0)
-	at := c.full
-	for _, p := range parts {
-		at = at[copy(at, p):]
+	rest := c.full
+	for i, p := range parts {
+		n = copy(rest, p)
+		parts[i], rest = rest[:n:n], rest[n:]
 	}
 	return c
+}
+
+// ChargeCapacity charges the unused end of the buffer to the budget too. The smallest buffer has 4 KiB, so many small
+// slabs that are kept for long would otherwise exceed the budget. The caller must hold the only reference.
+func (s *Slab) ChargeCapacity() {
+	s.pool.budget.Force(int64(len(s.full)) - s.reserved)
+	s.reserved = int64(len(s.full))
 }
 
 // Release drops one reference; the last one returns the buffer to its pool and its bytes to the budget.

@@ -12,7 +12,8 @@
 //     decides about;
 //   - a full disk is back-pressure: nothing is fetched until there is room.
 //
-// A lane is the queue's memory: the queue itself holds nothing in memory. The Spool owns its goroutines, all in Run: what syncs, a clock, and
+// By default the lane is the only memory, and the queue writes everything to disk. With MemoryFirst the queue fills its own memory before it
+// writes, and "on disk" above includes that memory until the line is closed. The Spool owns its goroutines, all in Run: what syncs, a clock, and
 // some workers that do the IO of all lines.
 //
 // It must not import wire, cluster, fetcher or producer: it sees batches and offsets.

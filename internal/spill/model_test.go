@@ -16,7 +16,10 @@ func (r *rig) expire() {
 	r.lane.mu.Lock()
 	acked := r.lane.acked.Offset
 	r.lane.mu.Unlock()
-	r.start = max(r.start, acked, r.onDisk())
+	r.start = max(r.start, acked)
+	if s := r.stats(); s.Fresh == 0 { // a restart loses what is only in memory
+		r.start = max(r.start, s.Next)
+	}
 }
 
 // restart ends the process and starts it again, perhaps with a while before its lane runs.
@@ -43,11 +46,15 @@ func (r *rig) settled() {
 // TestAnyOrderOfOutages: whatever comes after whatever, the lane is given everything, in order, though the source keeps no more than it must.
 func TestAnyOrderOfOutages(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range uint64(12) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			rng := rand.New(rand.NewPCG(seed, 1))
-			r := newRig(t, nil)
+			r := newRig(t, func(cfg *Config) {
+				if seed >= 6 {
+					cfg.Spill.MemoryFirst, cfg.Spill.Limits.MemoryCapacity = true, 20
+				}
+			})
 			r.join()
 			r.lane.back()
 			for range 80 {

@@ -85,6 +85,7 @@ func (l *fakeLane) Append(generation uint32, _ *slab.Slab, batches []batch.Batch
 		l.got[b.BaseOffset()] = true
 		l.charged += int64(len(b))
 		l.at = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
+		b[batch.HeaderSize-5]++ // a real lane patches the base sequence in place
 	}
 	if next.Offset > l.at.Offset {
 		l.at = next
@@ -283,14 +284,16 @@ func (r *rig) until(what string, holds func() bool) {
 	}, 20*time.Second, time.Millisecond, what)
 }
 
-// onDisk is where what is written ends.
-func (r *rig) onDisk() route.Offset {
+// onDisk returns the offset at which the queue ends, or NoOffset if there is no queue.
+func (r *rig) onDisk() route.Offset { return r.stats().Next }
+
+func (r *rig) stats() queue.Stats {
 	r.line.stepping.Lock()
 	defer r.line.stepping.Unlock()
 	if r.line.queue == nil {
-		return route.NoOffset
+		return queue.Stats{Next: route.NoOffset}
 	}
-	return r.line.queue.Stats().Next
+	return r.line.queue.Stats()
 }
 
 // grow appends batches to the source's log.

@@ -56,7 +56,9 @@ const lookEvery = 250 * time.Millisecond
 func Open(cfg Config, d Deps) (*Spool, error) {
 	s := &Spool{cfg: cfg, deps: d, wake: make(chan struct{}, workers), every: lookEvery, lines: map[route.Partition]*Line{}}
 	disk := cfg.Spill
-	disk.Limits.MemoryCapacity = 0  // a lane is the memory, and what it holds is patched
+	if !disk.MemoryFirst {
+		disk.Limits.MemoryCapacity = 0
+	}
 	disk.Limits.OverflowTimeout = 0 // was waited for by the line
 	if most := disk.MaxBytes / segmentsLeast; disk.SegmentBytes > most {
 		disk.SegmentBytes = max(most, 1) // space comes back by whole files
@@ -64,6 +66,7 @@ func Open(cfg Config, d Deps) (*Spool, error) {
 	var err error
 	s.store, err = queue.Open(disk, queue.Deps{
 		Registerer: d.Registerer, Route: d.Route, Notify: s.tell, Settle: s.settle,
+		MemoryFull: func() bool { return d.Pool.Budget().Used() > d.Pool.Budget().Max()/memoryShare },
 		Alloc: func(n int) ([]byte, queue.Holder) {
 			held := d.Pool.Get(n, 0)
 			b := held.Bytes()
@@ -75,6 +78,10 @@ func Open(cfg Config, d Deps) (*Spool, error) {
 	}
 	return s, nil
 }
+
+// memoryShare limits the queues' memory: they take more only while at most 1/memoryShare of the worker's budget is in use.
+// They free nothing during an outage, and healthy partitions need the rest, as does the drain afterwards.
+const memoryShare = 4
 
 // segmentsLeast is how many files the space is for at least.
 const segmentsLeast = 16

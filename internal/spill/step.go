@@ -216,6 +216,12 @@ func (l *Line) reopen() error {
 
 // put writes one answer, in transactions of a bounded size.
 func (l *Line) put(ctx context.Context, p *put) error {
+	if l.spool.cfg.Spill.MemoryFirst && p.slab != nil {
+		own := slab.Copy(p.slab, p.batches) // or the queue would keep the whole fetch response in memory
+		own.ChargeCapacity()
+		p.slab.Release()
+		p.slab = own
+	}
 	at, size := p.first, 0
 	t := l.queue.Put()
 	flush := func() error {
@@ -381,6 +387,11 @@ func (g *gift) give() {
 		return
 	}
 	g.line.pace.Charge(-g.records, -g.bytes) // they were counted when they were fetched
+	if g.line.spool.cfg.Spill.MemoryFirst && g.in != nil {
+		// The lane patches batch headers in place, and the queue may still serve these batches again or write them to disk.
+		g.in = slab.Copy(g.in, g.batches)
+		defer g.in.Release()
+	}
 	g.lane.Append(g.generation, g.in, g.batches, g.next, g.line.known())
 	g.in, g.batches, g.records, g.bytes = nil, g.batches[:0], 0, 0
 }

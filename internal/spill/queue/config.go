@@ -13,6 +13,7 @@ type Config struct {
 	SegmentBytes int64         // of a file, after which the next one begins
 	SyncInterval time.Duration // at most this long after a write it is on disk
 	Limits       Limits        // of each queue
+	MemoryFirst  bool          // whether package spill uses the queues' memory; without it, the lanes are the only memory
 }
 
 // Limits is how much of a queue stays in memory and when it goes to disk. They may be changed while the queue is in use.

@@ -88,6 +88,9 @@ func (q *Queue) commitPut(ctx context.Context, items []Item) error {
 func (q *Queue) toMemory(ctx context.Context, items []Item) (stored bool, err error) {
 	var expires *time.Timer
 	defer func() { stop(expires) }()
+	if full := q.store.deps.MemoryFull; full != nil && full() {
+		return false, nil
+	}
 	for {
 		q.mu.Lock()
 		l := q.limits

@@ -109,10 +109,20 @@ func (q *Queue) Stats() Stats {
 	}
 }
 
-// Last is the newest item on disk, with a reference that is the caller's. ErrEmpty: there is none, or it is damaged.
+// Last returns the newest item, with a reference that the caller must release. It returns ErrEmpty if that item is
+// damaged, or is neither in memory nor on disk.
 func (q *Queue) Last() (Item, error) {
+	q.mu.Lock()
+	if q.order.fresh > 0 {
+		defer q.mu.Unlock()
+		item := q.memory[len(q.memory)-1]
+		item.retain()
+		return item, nil
+	}
+	end := q.next
+	q.mu.Unlock()
 	_, next := q.log.extent()
-	if next <= 0 {
+	if next != end {
 		return Item{}, ErrEmpty
 	}
 	r := reader{log: q.log, alloc: q.store.deps.Alloc}

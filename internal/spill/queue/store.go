@@ -32,6 +32,9 @@ type Deps struct {
 
 	// Alloc gives the memory that items are read into, with one reference that is the caller's.
 	Alloc func(n int) ([]byte, Holder)
+
+	// MemoryFull reports whether the memory that all queues share is used up. Items then go to disk, whatever Limits allow.
+	MemoryFull func() bool
 }
 
 // Store is one process's folder of queues. Run must run for what is written to be synced in time.

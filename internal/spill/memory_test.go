@@ -1,0 +1,63 @@
+package spill
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+func newMemoryRig(t *testing.T, capacity int) *rig {
+	t.Helper()
+	r := newRig(t, func(cfg *Config) { cfg.Spill.MemoryFirst, cfg.Spill.Limits.MemoryCapacity = true, capacity })
+	r.join()
+	return r
+}
+
+func TestMemoryFirstWritesNothingUntilTheMemoryIsFull(t *testing.T) {
+	t.Parallel()
+	r := newMemoryRig(t, 20)
+	r.spilled(20)
+	require.Zero(t, r.stats().DiskBytes)
+	require.Empty(t, r.told(events.SpillStarted))
+	r.line.stepping.Lock()
+	epoch := r.line.lastEpoch()
+	r.line.stepping.Unlock()
+	require.Equal(t, made(r.end-perBatch).LeaderEpoch(), epoch)
+
+	// The lane patches the batches, and then needs them again.
+	r.lane.back()
+	r.until("not all arrived", func() bool { return r.lane.where() == r.end })
+	r.spilled(0)
+	r.spilled(30)
+	require.Zero(t, r.stats().Fresh, "the oldest batches would be lost in a crash")
+
+	r.restart(false)
+	r.drained()
+	r.whole(0)
+	require.Empty(t, r.lane.faults)
+}
+
+func TestMemoryFirstChargesWholeBuffers(t *testing.T) {
+	t.Parallel()
+	r := newMemoryRig(t, 20)
+	r.spilled(1)
+	require.EqualValues(t, 4<<10, r.pool.Budget().Used())
+}
+
+func TestMemoryFirstLeavesMostOfTheBudgetToOthers(t *testing.T) {
+	t.Parallel()
+	r := newMemoryRig(t, 1000)
+	budget := r.pool.Budget()
+	others := budget.Max()/memoryShare - 20*batchBytes
+	budget.Force(others)
+	defer budget.Return(others)
+	r.spilled(100)
+	require.LessOrEqual(t, r.stats().LargestMemory, 20)
+	require.Equal(t, 100, r.stats().Overflow)
+	r.drained()
+	r.whole(0)
+	r.until("the queue was not removed", func() bool { return r.onDisk() == route.NoOffset })
+}
