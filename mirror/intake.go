@@ -36,8 +36,8 @@ type intake struct {
 	unstored   route.Offset // a gap that was passed: nothing behind it is read before the checkpoint there is stored; 0 = none
 	unsure     time.Time    // since when it is being found out whether what comes next is another mirror's; zero: it is known
 	aside      aside        // what the target has refused
-	reigns     []reign      // in order, of those that were read since the lane began
-	full, calm time.Time    // since when the target takes nothing, and since when there is nothing for it; as Flow has seen it
+	epochs     leaderEpochs
+	full, calm time.Time // since when the target takes nothing, and since when there is nothing for it; as Flow has seen it
 }
 
 // span is a range of source offsets, without its end.
@@ -121,7 +121,7 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 		if in.aside.barsAt(b.BaseOffset()) {
 			break
 		}
-		l.reignLocked(b.LeaderEpoch(), b.BaseOffset())
+		in.epochs.add(b.LeaderEpoch(), b.BaseOffset())
 		if l.returnedLocked(b) {
 			continue
 		}

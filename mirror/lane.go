@@ -111,7 +111,6 @@ type progress struct {
 	warned    bool // duplicates_possible was emitted because the target deleted records after the checkpoint
 	lastError string
 	anew      Anew   // why the lane can't go on from its checkpoint
-	begun     int32  // the leader epoch of the checkpoint that the lane began at
 	note      string // what an operator should know of a partition that is well
 }
 
@@ -119,7 +118,8 @@ type progress struct {
 // that nobody remembers can't be taken over).
 func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l := &Lane{plan: plan, stream: s, wake: wake, restless: true}
-	l.pos.checkpoint, l.pos.committed, l.pos.begun = at, at.SourceOffset, at.LeaderEpoch
+	l.pos.checkpoint, l.pos.committed = at, at.SourceOffset
+	l.in.epochs = leaderEpochs{{at.LeaderEpoch, route.NoOffset}}
 	l.pos.shifted = true // what the target partition got meanwhile may be of one that shared it
 	l.beginLocked()
 	l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset

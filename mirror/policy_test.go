@@ -182,15 +182,15 @@ func TestSourceIsGoneOnFromWhereItPartsFromWhatWasRead(t *testing.T) {
 	}
 }
 
-func TestLaneRemembersFewReigns(t *testing.T) {
+func TestLaneRemembersFewLeaderEpochs(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Diverged: Continue}})
 	r.hint(fresh)
-	for n := range 2 * mostReigns {
+	for n := range 2 * maxLeaderEpochs {
 		r.epoch = int32(n + 1)
 		r.feed(route.Offset(n+1), made{base: route.Offset(n), numbers: []int{n}, epoch: r.epoch})
 	}
-	require.Len(t, r.lane.in.reigns, mostReigns)
-	require.Equal(t, route.NoOffset, r.lane.in.reigns[0].from, "what came before is forgotten")
-	require.Equal(t, reign{2 * mostReigns, 2*mostReigns - 1}, r.lane.in.reigns[mostReigns-1])
+	require.Len(t, r.lane.in.epochs, maxLeaderEpochs)
+	require.Equal(t, route.NoOffset, r.lane.in.epochs[0].start, "what came before is forgotten")
+	require.Equal(t, leaderEpoch{2 * maxLeaderEpochs, 2*maxLeaderEpochs - 1}, r.lane.in.epochs[maxLeaderEpochs-1])
 }

@@ -1,0 +1,40 @@
+package mirror
+
+import "github.com/causeway-mirror/causeway/internal/route"
+
+// leaderEpochs holds the most recent leader epochs of the source as the lane has read them, oldest first, like a
+// broker's leader epoch cache (KIP-101). It is never empty: it starts with the checkpoint's epoch.
+type leaderEpochs []leaderEpoch
+
+type leaderEpoch struct {
+	epoch int32
+	start route.Offset // NoOffset if unknown
+}
+
+const maxLeaderEpochs = 8
+
+// add records the leader epoch of a batch that begins at start.
+func (es *leaderEpochs) add(epoch int32, start route.Offset) {
+	last := (*es)[len(*es)-1]
+	if epoch <= last.epoch {
+		return
+	}
+	if last.epoch < 0 { // the earlier records may be of this epoch too
+		start = route.NoOffset
+	}
+	if *es = append(*es, leaderEpoch{epoch, start}); len(*es) > maxLeaderEpochs {
+		*es = (*es)[1:]
+		(*es)[0].start = route.NoOffset
+	}
+}
+
+// divergence returns the first offset at which the source's log may differ from what the lane has read, or false if
+// that is unknown. epoch and end are the source's diverging epoch (KIP-320); in what was read, it may have ended earlier.
+func (es *leaderEpochs) divergence(epoch int32, end route.Offset) (route.Offset, bool) {
+	for _, e := range *es {
+		if e.epoch > epoch {
+			return min(end, e.start), e.start >= 0
+		}
+	}
+	return 0, false
+}
