@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -136,7 +135,7 @@ func (s *Server) adminRoutes(mux *router) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			admin, ok := s.deps.Leadership.Admin()
 			if !ok {
-				s.toLeader(w, r)
+				s.forward(w, r, s.rejectLeaderless)
 				return
 			}
 			r.Body = http.MaxBytesReader(w, r.Body, mostBackup)
@@ -147,61 +146,6 @@ func (s *Server) adminRoutes(mux *router) {
 
 // mostBackup bounds what a call may bring: a backup of a large cluster.
 const mostBackup = 64 << 20
-
-// onLeader lets the leader answer what this process does not know: reads are passed on.
-func (s *Server) onLeader(handle http.HandlerFunc) http.HandlerFunc {
-	if s.deps.Leadership == nil {
-		return handle
-	}
-	return func(w http.ResponseWriter, r *http.Request) {
-		if _, ok := s.deps.Leadership.Admin(); ok {
-			handle(w, r)
-			return
-		}
-		s.toLeader(w, r)
-	}
-}
-
-// toLeader sends a write to the leader, with the same method and body, and passes a read on.
-func (s *Server) toLeader(w http.ResponseWriter, r *http.Request) {
-	if r.Method == http.MethodGet || r.Method == http.MethodHead {
-		wait := s.waits(r)
-		s.extend(w, wait+passTimeout)
-		s.pass.pass(w, r, wait)
-		return
-	}
-	target, ok := s.pass.leader(r)
-	if !ok {
-		refuseLeaderless(w)
-		return
-	}
-	if !s.pass.authorize(w, r, target) {
-		return
-	}
-	target.Path, target.RawQuery = r.URL.Path, r.URL.RawQuery
-	w.Header().Set("Location", target.String())
-	fail(w, http.StatusTemporaryRedirect, "not_leader", "the leader is at "+target.Host)
-}
-
-// refuseLeaderless answers where there is no leader to be reached.
-func refuseLeaderless(w http.ResponseWriter) {
-	fail(w, http.StatusServiceUnavailable, "no_leader", "no controller leads the cluster at the moment")
-}
-
-// usualWait is how long a call waits that does not say.
-const usualWait = 30 * time.Second
-
-// waits is how long the answer of a call may take beyond what answers take. What is wrong with it the leader says.
-func (s *Server) waits(r *http.Request) time.Duration {
-	if r.URL.Path != "/api/v1/wait" {
-		return 0
-	}
-	wait, err := s.parseWait(r.URL.Query(), "timeout", usualWait)
-	if err != nil {
-		return 0
-	}
-	return wait
-}
 
 // refuseWrite answers an error of the controller. The code says of what kind it is, and the message what is the matter.
 func refuseWrite(w http.ResponseWriter, err error) {

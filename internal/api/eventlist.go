@@ -33,7 +33,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	wanted := eventFilter{events.Type(q.Get("type")), ask.filter}
-	if strings.Contains(r.Header.Get("Accept"), "text/event-stream") {
+	if wantsStream(r) {
 		if last, lastErr := strconv.ParseInt(r.Header.Get("Last-Event-ID"), 10, 64); lastErr == nil {
 			since = last // a browser that reconnects says where it was
 		}
@@ -43,6 +43,10 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	s.extend(w, wait)
 	found := s.await(r.Context(), max(since, after), wait, wanted)
 	answer(w, http.StatusOK, pageOfEvents(found, ask))
+}
+
+func wantsStream(r *http.Request) bool {
+	return strings.Contains(r.Header.Get("Accept"), "text/event-stream")
 }
 
 // knownType refuses a type that no event will ever have: an empty list would read as "it did not happen".
@@ -112,7 +116,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request, since int64, wan
 		found = s.deps.Events.Since(since)
 		return len(found) > 0
 	}
-	for r.Context().Err() == nil {
+	for r.Context().Err() == nil && s.leads() { // the events of a former leader are incomplete
 		s.extend(w, heartbeat) // over HTTP/2 a deadline ends the answer, also while nothing is written
 		if control.Flush() != nil {
 			return

@@ -1,9 +1,11 @@
 package api
 
 import (
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -46,7 +48,6 @@ func standbyOf(t *testing.T, address string, change func(*Config, *fakeMirror)) 
 	s := serverOf(t, "controller", standby{address}, change)
 	s.deps.Peers = peers
 	s.deps.Fallback = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
-	s.pass = newForwarder("c2", standby{address}, peers, s.deps.Log, refuseLeaderless)
 	return s
 }
 
@@ -66,7 +67,6 @@ func TestStandbySendsNoCredentialsToAnUnverifiedLeader(t *testing.T) {
 		require.Contains(t, w.Body.String(), `"code":"leader_unverified"`)
 		require.Empty(t, w.Header().Get("Location"))
 	}
-	require.Contains(t, ask(t, s, http.MethodGet, "/api/v1/status").Body.String(), `"leader_address":""`, "the web UI links to this address")
 	for _, server := range []*Server{s, standbyOf(t, evil.URL, unchanged)} {
 		for _, path := range []string{"/topics", "/api/v1/topics"} {
 			require.Equal(t, http.StatusOK, ask(t, server, http.MethodGet, path, credentials...).Code, "a leader of an older release still serves reads")
@@ -104,8 +104,47 @@ func TestForwardedResponseCannotActUnderOurOrigin(t *testing.T) {
 
 func TestLeaderAddressIsReducedToAnHTTPOrigin(t *testing.T) {
 	t.Parallel()
-	for address, want := range map[string]string{"javascript://x/%0aalert(1)": "", "http://user:pw@leader:1/path?q": "http://leader:1"} {
-		w := ask(t, standbyOf(t, address, unchanged), http.MethodGet, "/api/v1/status")
-		require.Contains(t, w.Body.String(), `"leader_address":"`+want+`"`)
+	leader := newRecordedPeer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RequestURI) }))
+	w := ask(t, standbyOf(t, strings.Replace(leader.URL, "//", "//user:pw@", 1)+"/path?q", unchanged), http.MethodGet, "/api/v1/topics")
+	require.Equal(t, "/api/v1/topics", w.Body.String())
+	require.NotContains(t, leader.headers(), "Authorization")
+	w = ask(t, standbyOf(t, "javascript://x/%0aalert(1)", unchanged), http.MethodGet, "/api/v1/topics")
+	require.Equal(t, http.StatusServiceUnavailable, w.Code)
+}
+
+func TestStandbyForwardsEveryDocumentedRequest(t *testing.T) {
+	t.Parallel()
+	leader := newRecordedPeer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusTeapot)
+		_, _ = io.Copy(w, r.Body)
+	}))
+	s, leaderless := standbyOf(t, leader.URL, unchanged), standbyOf(t, "", unchanged)
+	_, operations := readDescription(t)
+	for _, o := range operations {
+		if !strings.HasPrefix(o.path, "/api/v1/") || o.path == "/api/v1/openapi.yaml" || !slices.Contains(o.roles, "controller") {
+			continue
+		}
+		path := strings.NewReplacer("{", "", "}", "").Replace(o.path)
+		code, body := call(t, s, o.method, path, "the body")
+		require.Equal(t, []any{http.StatusTeapot, "the body"}, []any{code, body}, "%s %s", o.method, path)
+		code, body = call(t, leaderless, o.method, path, "")
+		require.Equal(t, http.StatusServiceUnavailable, code, "%s %s", o.method, path)
+		require.Contains(t, body, `"code":"no_leader"`)
 	}
+	for _, own := range []string{"/healthz", "/readyz", "/metrics", "/ui/"} {
+		require.Equal(t, http.StatusOK, ask(t, s, http.MethodGet, own).Code, own)
+	}
+	ask(t, s, http.MethodGet, "/api/v1/events", "Last-Event-ID", "42")
+	require.Contains(t, leader.headers(), "Last-Event-Id: 42")
+}
+
+func TestStandbyShowsTheLeadersRouteWithItsOwnIdentity(t *testing.T) {
+	t.Parallel()
+	leader := newRecordedPeer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		answer(w, http.StatusOK, Status{ID: "c1", Version: "v0", Leader: "c1", LeaderAddress: "http://c1", Workers: 3, Route: Route{State: StateDegraded}})
+	}))
+	var status Status
+	require.NoError(t, json.NewDecoder(ask(t, standbyOf(t, leader.URL, unchanged), http.MethodGet, "/api/v1/status").Body).Decode(&status))
+	status.UptimeSeconds = 0
+	require.Equal(t, Status{ID: "w1", Role: "controller", Version: "v1", Leader: "c1", Workers: 3, Route: Route{State: StateDegraded}}, status)
 }

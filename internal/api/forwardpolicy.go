@@ -7,32 +7,28 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 )
 
-// linkTimeout limits the verification of the leader for /api/v1/status, which must respond while the leader is down.
-const linkTimeout = 2 * time.Second
-
-// authorize verifies the leader before a request with the token is forwarded or redirected to it. A read for an
+// authorize verifies the leader before a request with the token is forwarded to it. A read for an
 // unverified leader loses its token and continues. A write is rejected. If authorize returns false, it has responded.
 //
 // The guard has removed every Authorization header that does not hold this server's token.
-func (f *forwarder) authorize(w http.ResponseWriter, r *http.Request, leader *url.URL) bool {
+func (s *Server) authorize(w http.ResponseWriter, r *http.Request, via http.RoundTripper, leader *url.URL) bool {
 	token, ok := bearerToken(r)
 	if !ok {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), passTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), forwardTimeout)
 	defer cancel()
-	err := f.verifier.Verify(ctx, f.proxy.Transport, leader, token, r.TLS != nil)
+	err := s.verifier.Verify(ctx, via, leader, token, r.TLS != nil)
 	switch {
 	case err == nil:
 		return true
 	case !errors.Is(err, ErrUnverified):
-		f.proxy.ErrorHandler(w, r, err)
+		s.rejectUnreachable(w, r, err)
 		return false
 	}
-	f.log.Warn("token not forwarded to the leader", "error", err)
+	s.deps.Log.Warn("token not forwarded to the leader", "error", err)
 	if !changes(r.Method) {
 		r.Header.Del("Authorization")
 		return true
@@ -42,28 +38,10 @@ func (f *forwarder) authorize(w http.ResponseWriter, r *http.Request, leader *ur
 	return false
 }
 
-// leaderLink returns the leader's address as /api/v1/status shows it. The web UI links to that address, and users enter
-// the token there. A server with a token therefore shows only a verified address.
-func (s *Server) leaderLink(r *http.Request, address string) string {
-	leader, ok := parseOrigin(address)
-	if !ok {
-		return ""
-	}
-	if s.cfg.TokenFile != "" {
-		ctx, cancel := context.WithTimeout(r.Context(), linkTimeout)
-		defer cancel()
-		token, err := s.guard.token()
-		if err != nil || s.verifier.Verify(ctx, s.pass.proxy.Transport, leader, token, r.TLS != nil) != nil {
-			return ""
-		}
-	}
-	return originOf(leader)
-}
-
 // forwardedRequestHeaders returns the headers that the leader needs. The others can hold credentials, such as cookies
 // or the headers of an authenticating proxy.
 func forwardedRequestHeaders(in http.Header) http.Header {
-	return selectHeaders(in, "Accept", "Authorization", "Content-Type", "User-Agent")
+	return selectHeaders(in, "Accept", "Authorization", "Content-Type", "Last-Event-Id", "User-Agent")
 }
 
 // restrictResponse makes a response from the leader safe to serve under this server's origin. The response cannot set
@@ -73,8 +51,8 @@ func restrictResponse(resp *http.Response) error {
 		return fmt.Errorf("unexpected HTTP status %d from the leader", resp.StatusCode)
 	}
 	contentType := "text/plain;charset=utf-8"
-	if resp.Header.Get("Content-Type") == "application/json" {
-		contentType = "application/json"
+	if given := resp.Header.Get("Content-Type"); given == "application/json" || given == "text/event-stream" {
+		contentType = given
 	}
 	resp.Header = selectHeaders(resp.Header, "Accept-Ranges", "Allow", "Content-Length", "Retry-After", "Vary")
 	resp.Header.Set("Content-Type", contentType)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/causeway-mirror/causeway/controller"
 )
 
 // router is a mux that knows its patterns.
@@ -34,17 +36,17 @@ func (r *router) HandleFunc(pattern string, h func(http.ResponseWriter, *http.Re
 
 func (s *Server) routes() *router {
 	mux := &router{ServeMux: http.NewServeMux()}
-	mux.HandleFunc("GET /api/v1/status", s.status)
+	mux.HandleFunc("GET /api/v1/status", s.onLeader(s.status))
 	mux.HandleFunc("GET /api/v1/topics", s.onLeader(s.topics))
 	mux.HandleFunc("GET /api/v1/topics/{topic}", s.onLeader(s.topic))
 	mux.HandleFunc("GET /api/v1/partitions", s.onLeader(s.partitions))
 	mux.HandleFunc("GET /api/v1/excluded-topics", s.onLeader(s.excluded))
-	mux.HandleFunc("GET /api/v1/events", s.events)
+	mux.HandleFunc("GET /api/v1/events", s.onLeader(s.events))
 	mux.HandleFunc("GET /api/v1/history", s.onLeader(s.pastOf))
 	mux.HandleFunc("GET /api/v1/wait", s.onLeader(s.wait))
 	mux.HandleFunc("GET /api/v1/openapi.yaml", openAPI)
 	if s.deps.Translator != nil {
-		mux.HandleFunc("GET /api/v1/offsets/translate", s.translate)
+		mux.HandleFunc("GET /api/v1/offsets/translate", s.onLeader(s.translate))
 	}
 	if s.deps.Leadership != nil {
 		s.adminRoutes(mux)
@@ -60,27 +62,26 @@ func (s *Server) routes() *router {
 	return mux
 }
 
-func (s *Server) status(w http.ResponseWriter, r *http.Request) {
+// usualWait is the default timeout of /api/v1/wait.
+const usualWait = 30 * time.Second
+
+func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
 	id := s.deps.Identity
-	out := Status{
-		Role: id.Role, Version: id.Version, Leader: id.Worker, Workers: 1,
-		Route:         totalsOfRoute(id.Route.String(), s.deps.Mirror.Snapshot()),
-		UptimeSeconds: time.Since(id.Started).Seconds(),
-	}
+	out := Status{Leader: id.Worker, Workers: 1, Route: totalsOfRoute(id.Route.String(), s.deps.Mirror.Snapshot())}
 	if s.deps.Leadership != nil {
-		out.Leader, out.LeaderAddress = s.deps.Leadership.Leader(r.Context())
-		out.Workers = 0
 		if admin, ok := s.deps.Leadership.Admin(); ok {
-			out.LeaderAddress = ""
-			for _, worker := range admin.Loads() {
-				if worker.Live {
-					out.Workers++
-				}
-			}
+			out.Workers = len(slices.DeleteFunc(admin.Loads(), func(l controller.Load) bool { return !l.Live }))
 		}
-		out.LeaderAddress = s.leaderLink(r, out.LeaderAddress)
 	}
-	answer(w, http.StatusOK, out)
+	answer(w, http.StatusOK, s.withIdentity(out))
+}
+
+// withIdentity sets the fields that describe the responding process.
+func (s *Server) withIdentity(status Status) Status {
+	id := s.deps.Identity
+	status.ID, status.Role, status.Version, status.UptimeSeconds = id.Worker, id.Role, id.Version, time.Since(id.Started).Seconds()
+	status.LeaderAddress = ""
+	return status
 }
 
 func (s *Server) topics(w http.ResponseWriter, r *http.Request) {

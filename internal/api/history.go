@@ -194,15 +194,6 @@ func (s *Server) sample(ctx context.Context) {
 	}
 }
 
-// leads says that this process answers for the route.
-func (s *Server) leads() bool {
-	if s.deps.Leadership == nil {
-		return true
-	}
-	_, ok := s.deps.Leadership.Admin()
-	return ok
-}
-
 // pastOf answers GET /api/v1/history.
 func (s *Server) pastOf(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()

@@ -8,8 +8,8 @@ info:
     Answers are JSON in snake_case. An answer that is an error is a `Failure`. Beside the statuses that a path lists, every path answers 404 where
     nothing is, 405 to a method that it does not have, and 503 with `Retry-After` while too many requests come at once.
 
-    A controller that does not lead its cluster passes reads on to the leader and answers writes with 307 and the leader's address; 503 when there
-    is none. Where the server has a token, everything but GET and HEAD needs it.
+    A standby controller forwards every request below `/api/v1` to the leader, and responds 503 `no_leader` while there is no leader or the
+    leader is unreachable. It never redirects. Where the server has a token, everything but GET and HEAD needs it.
 
     With `server.auth.protect_reads`, reads need the token too and return 401 without it, except for `/`, `/ui/`, `/healthz`, `/readyz` and this
     document. A request whose `Host` header is not allowed (`server.allowed_hosts`) returns 403 `host_not_allowed`. A controller that cannot verify
@@ -77,11 +77,12 @@ paths:
   /api/v1/status:
     get:
       operationId: getStatus
-      summary: The process and its route with totals. A controller counts what the leader knows; one that stands by has no partitions.
+      summary: The process and its route with totals. Every controller shows the route as the leader sees it.
       tags: [look]
       x-roles: [standalone, worker, controller]
       responses:
         '200': {description: The status., content: {application/json: {schema: {$ref: '#/components/schemas/Status'}}}}
+        '503': {$ref: '#/components/responses/NoLeader'}
   /api/v1/topics:
     get:
       operationId: listTopics
@@ -120,7 +121,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/NewTopic'}}}}
       responses:
         '201': {description: It is mirrored from now on., content: {application/json: {schema: {$ref: '#/components/schemas/NewTopic'}}}}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
@@ -145,7 +145,6 @@ paths:
       security: [{token: []}]
       responses:
         '204': {description: It is not mirrored any more.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -162,7 +161,6 @@ paths:
         content: {application/json: {schema: {type: object, required: [partitions], properties: {partitions: {type: integer, format: int32}}, additionalProperties: false}}}
       responses:
         '202': {description: It will have them.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -177,7 +175,6 @@ paths:
       security: [{token: []}]
       responses:
         '202': {description: They will stop.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -191,7 +188,6 @@ paths:
       security: [{token: []}]
       responses:
         '202': {description: They will go on.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -205,7 +201,6 @@ paths:
       security: [{token: []}]
       responses:
         '202': {description: It will stop.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -220,7 +215,6 @@ paths:
       security: [{token: []}]
       responses:
         '202': {description: It will go on.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -236,7 +230,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Limits'}}}}
       responses:
         '202': {description: They will hold.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -252,7 +245,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Limits'}}}}
       responses:
         '202': {description: They will hold.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -267,7 +259,6 @@ paths:
       security: [{token: []}]
       responses:
         '202': {description: It will be tried.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -333,7 +324,6 @@ paths:
       security: [{token: []}]
       responses:
         '200': {description: What became of them., content: {application/json: {schema: {$ref: '#/components/schemas/DeadLetters'}}}}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
@@ -349,7 +339,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Reset'}}}}
       responses:
         '202': {description: It will be set.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
@@ -368,7 +357,6 @@ paths:
         content: {application/json: {schema: {type: object, required: [worker], properties: {worker: {type: string}}, additionalProperties: false}}}
       responses:
         '202': {description: It will move.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -440,6 +428,7 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/EventList'}}
             text/event-stream: {schema: {type: string}}
         '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/NoLeader'}
   /api/v1/history:
     get:
       operationId: getHistory
@@ -509,7 +498,6 @@ paths:
       security: [{token: []}]
       responses:
         '202': {description: They will move.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -523,7 +511,6 @@ paths:
       security: [{token: []}]
       responses:
         '202': {description: It will have it.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -536,7 +523,6 @@ paths:
       security: [{token: []}]
       responses:
         '202': {description: It is decided.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/backup:
@@ -558,7 +544,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
       responses:
         '202': {description: It is brought back.}
-        '307': {$ref: '#/components/responses/NotLeader'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -579,10 +564,6 @@ components:
     Unauthorized:
       description: The token is missing or wrong.
       headers: {WWW-Authenticate: {schema: {type: string}}}
-      content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}
-    NotLeader:
-      description: The leader, to which the same request must go; with the token, which most clients do not send on by themselves.
-      headers: {Location: {schema: {type: string}}}
       content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}
     NotFound: {description: There is no such thing., content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     Conflict: {description: 'It is so already, or an earlier reset is still under way.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
@@ -658,12 +639,13 @@ components:
         at_risk: {type: array, description: Partitions that are not halted and have a risk. Absent if there are none., items: {type: string}}
     Status:
       type: object
-      required: [role, version, leader, leader_address, route, workers, uptime_seconds]
+      required: [id, role, version, leader, leader_address, route, workers, uptime_seconds]
       properties:
+        id: {type: string, description: 'The responding process. Role, version and uptime are its own too.'}
         role: {type: string, enum: [standalone, worker, controller]}
         version: {type: string}
         leader: {type: string, description: 'Who answers for the route: the leading controller, or the process itself.'}
-        leader_address: {type: string, description: Where another process answers for the route; empty if none is known., example: 'http://controller-1:8080'}
+        leader_address: {type: string, description: Always empty. Older releases referred clients to the leader.}
         route: {$ref: '#/components/schemas/Route'}
         workers: {type: integer, description: That live.}
         uptime_seconds: {type: number}

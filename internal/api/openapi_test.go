@@ -278,8 +278,6 @@ func causing(t *testing.T, o operation, status int) request {
 		token := filepath.Join(t.TempDir(), "token")
 		require.NoError(t, os.WriteFile(token, []byte("s3cret"), 0o600))
 		r.change = func(c *Config, _ *fakeMirror) { c.TokenFile = token }
-	case http.StatusTemporaryRedirect:
-		r.lead = standby{"http://c1:8080"}
 	case http.StatusNotFound:
 		r.lead = leader{fakeAdmin{err: control.ErrNotFound}}
 	case http.StatusConflict:
@@ -331,7 +329,7 @@ func TestEveryDocumentedAnswerIsGivenAsDocumented(t *testing.T) {
 
 // needsLeader says that an answer tells of another leader, which only a controller has.
 func needsLeader(o operation, status int) bool {
-	return status == http.StatusServiceUnavailable && o.path != "/readyz" || status == http.StatusTemporaryRedirect
+	return status == http.StatusServiceUnavailable && o.path != "/readyz"
 }
 
 // compare holds an answer against what is documented of its content.

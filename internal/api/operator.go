@@ -52,7 +52,7 @@ func (s *Server) operatorRoutes(mux *router) {
 			if s.deps.Leadership != nil {
 				admin, ok := s.deps.Leadership.Admin()
 				if !ok {
-					s.toLeader(w, r)
+					s.forward(w, r, s.rejectLeaderless)
 					return
 				}
 				operator = admin

@@ -65,8 +65,7 @@ func TestStandbyForwardsTheTokenToAVerifiedLeader(t *testing.T) {
 	token := []string{"Authorization", "Bearer s3cret"}
 	require.Equal(t, http.StatusUnauthorized, ask(t, s, http.MethodGet, "/api/v1/topics").Code, "the standby must not lend its own token")
 	require.Equal(t, http.StatusOK, ask(t, s, http.MethodGet, "/api/v1/topics", token...).Code)
-	require.Equal(t, member.URL+"/api/v1/rebalance", ask(t, s, http.MethodPost, "/api/v1/rebalance", token...).Header().Get("Location"))
-	require.Contains(t, ask(t, s, http.MethodGet, "/api/v1/status").Body.String(), `"leader_address":"`+member.URL+`"`)
+	require.Equal(t, http.StatusAccepted, ask(t, s, http.MethodPost, "/api/v1/rebalance", token...).Code)
 }
 
 func TestTokenIsNotForwardedFromTLSToPlainHTTP(t *testing.T) {

@@ -1,85 +1,138 @@
 package api
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 )
 
-// passedOn marks a call that a standby passed on, so that two that take each other for the leader do not play it back and forth.
-const passedOn = "Causeway-Passed-On"
+// forwardedHeader marks a forwarded request. Such a request is never forwarded again, so two controllers that each take
+// the other for the leader cannot form a loop.
+const forwardedHeader = "Causeway-Passed-On"
 
-// passTimeout bounds a call that is passed on.
-const passTimeout = 30 * time.Second
+const (
+	// forwardTimeout limits a forwarded request, in addition to the time for which it waits on purpose.
+	forwardTimeout = 30 * time.Second
+	// lookupTimeout limits the lookup of the leader's address, so that a request fails soon while ZooKeeper is down.
+	lookupTimeout = 2 * time.Second
+)
 
-// forwarder passes calls on to the leader, signed by a name.
-type forwarder struct {
-	name   string
-	lead   Leadership
-	refuse func(http.ResponseWriter) // answers where there is no leader to be reached
-	proxy  *httputil.ReverseProxy
-	log    hclog.Logger
-
-	verifier PeerVerifier
+// leads reports whether this process serves the route itself.
+func (s *Server) leads() bool {
+	if s.deps.Leadership == nil {
+		return true
+	}
+	_, ok := s.deps.Leadership.Admin()
+	return ok
 }
 
-// newForwarder passes calls on to the leader. The token is forwarded only to a verified leader.
-func newForwarder(name string, lead Leadership, peers http.RoundTripper, log hclog.Logger, refuse func(http.ResponseWriter)) *forwarder {
-	if peers == nil {
-		peers = http.DefaultTransport
+// onLeader runs a handler on the leader, and forwards the request on a standby.
+func (s *Server) onLeader(handle http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if s.leads() {
+			handle(w, r)
+		} else {
+			s.forward(w, r, s.rejectLeaderless)
+		}
 	}
-	proxy := &httputil.ReverseProxy{
-		Transport:      peers,
-		ModifyResponse: restrictResponse,
-		Rewrite: func(p *httputil.ProxyRequest) {
-			if target, ok := p.In.Context().Value(targetKey{}).(*url.URL); ok {
-				p.SetURL(target)
-				p.Out.URL.Path, p.Out.URL.RawPath, p.Out.Host = p.In.URL.Path, p.In.URL.RawPath, target.Host
-			}
-			p.Out.Header = forwardedRequestHeaders(p.Out.Header)
-			p.Out.Header.Set(passedOn, name)
-			p.SetXForwarded() // the leader logs who asked
-		},
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			if !errors.Is(err, context.Canceled) {
-				log.Warn("a call could not be passed on to the leader", "error", err)
-			}
-			refuse(w)
-		},
-		ErrorLog: log.StandardLogger(nil),
-	}
-	return &forwarder{name: name, lead: lead, refuse: refuse, proxy: proxy, log: log}
 }
 
-// pass passes a call on whose answer may wait for so long.
-func (f *forwarder) pass(w http.ResponseWriter, r *http.Request, wait time.Duration) {
-	target, ok := f.leader(r)
+// rejectLeaderless responds to a request that no controller can serve.
+func (s *Server) rejectLeaderless(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Retry-After", "1")
+	message := "no controller that serves this API leads the cluster at the moment"
+	fail(w, http.StatusServiceUnavailable, "no_leader", withReason(message, s.deps.Mirror.Snapshot().Reason))
+}
+
+// forward proxies a request to the leader. It calls leaderless instead if the leader's address is unknown.
+func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http.HandlerFunc) {
+	leader, ok := s.leaderURL(r)
 	if !ok {
-		f.refuse(w)
+		leaderless(w, r)
 		return
 	}
-	if !f.authorize(w, r, target) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithValue(r.Context(), targetKey{}, target), passTimeout+wait)
+	timeout := s.waitTime(r) + forwardTimeout
+	s.extend(w, timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	f.proxy.ServeHTTP(finalResponseWriter{w}, r.WithContext(ctx))
+	proxy := &httputil.ReverseProxy{
+		Transport: cmp.Or(s.deps.Peers, http.DefaultTransport),
+		ErrorLog:  s.deps.Log.StandardLogger(nil),
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.SetURL(leader)
+			p.Out.Header = forwardedRequestHeaders(p.Out.Header)
+			p.Out.Header.Set(forwardedHeader, s.deps.Identity.Worker)
+			p.SetXForwarded() // for the leader's audit log
+		},
+		ModifyResponse: func(resp *http.Response) error {
+			return errors.Join(restrictResponse(resp), s.identify(resp))
+		},
+		ErrorHandler: s.rejectUnreachable,
+	}
+	if r = r.WithContext(ctx); s.authorize(w, r, proxy.Transport, leader) {
+		proxy.ServeHTTP(finalResponseWriter{w}, r)
+	}
 }
 
-// leader gives the base URL of the leader that a call is for; false if there is none, or it is this process: one that was elected and does not know
-// its cluster yet, or that knows it no longer.
-func (f *forwarder) leader(r *http.Request) (*url.URL, bool) {
-	id, address := f.lead.Leader(r.Context())
-	if r.Header.Get(passedOn) != "" || id == f.name || address == "" {
+// leaderURL returns the base URL to forward a request to. It returns false if this process is registered as the leader,
+// which happens at the start and at the end of its term.
+func (s *Server) leaderURL(r *http.Request) (*url.URL, bool) {
+	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
+	defer cancel()
+	id, address := s.deps.Leadership.Leader(ctx)
+	if r.Header.Get(forwardedHeader) != "" || id == s.deps.Identity.Worker {
 		return nil, false
 	}
 	return parseOrigin(address)
 }
 
-// targetKey is the context's key for the leader's base URL.
-type targetKey struct{}
+// waitTime returns for how long the leader may delay its response on purpose. The leader rejects invalid parameters.
+func (s *Server) waitTime(r *http.Request) (wait time.Duration) {
+	switch path := r.URL.Path; {
+	case path == "/api/v1/wait":
+		wait, _ = s.parseWait(r.URL.Query(), "timeout", usualWait)
+	case path == "/api/v1/events" && !wantsStream(r):
+		wait, _ = s.parseWait(r.URL.Query(), "wait", 0)
+	case path == "/api/v1/events", path == "/api/v1/offsets/translate", strings.HasPrefix(path, "/api/v1/dead-letters/"):
+		wait = s.cfg.MaxWait // a stream is closed then, and its client reconnects with Last-Event-ID
+	}
+	return wait
+}
+
+// identify replaces the leader's identity in a status response with that of this process.
+func (s *Server) identify(resp *http.Response) error {
+	if r := resp.Request; r.Method != http.MethodGet || r.URL.Path != "/api/v1/status" || resp.StatusCode != http.StatusOK {
+		return nil
+	}
+	var status Status
+	err := json.NewDecoder(io.LimitReader(resp.Body, mostBody)).Decode(&status)
+	if err = errors.Join(err, resp.Body.Close()); err != nil {
+		return fmt.Errorf("read the status: %w", err)
+	}
+	text, err := json.Marshal(s.withIdentity(status))
+	resp.Body = io.NopCloser(bytes.NewReader(append(text, '\n')))
+	resp.Header.Del("Content-Length")
+	return err
+}
+
+// rejectUnreachable responds to a request that could not be forwarded.
+func (s *Server) rejectUnreachable(w http.ResponseWriter, r *http.Request, err error) {
+	if !errors.Is(err, context.Canceled) {
+		s.deps.Log.Warn("failed to forward a request to the leader", "error", err)
+	}
+	message := "failed to forward the request to the leading controller: " + err.Error()
+	if changes(r.Method) {
+		message += "; the change may have been made, so check before you retry"
+	}
+	w.Header().Set("Retry-After", "1")
+	fail(w, http.StatusServiceUnavailable, "no_leader", message)
+}

@@ -50,7 +50,7 @@ func TestAStandbyPassesACallOnAsItCame(t *testing.T) {
 	require.Equal(t, "from the leader", w.Body.String())
 	require.Equal(t, "text/plain;charset=utf-8", w.Header().Get("Content-Type"))
 	require.Equal(t, "/blacklist?topic=a&partition=0&opt=blacklist", got.RequestURI)
-	require.NotEmpty(t, got.Header.Get(passedOn))
+	require.NotEmpty(t, got.Header.Get(forwardedHeader))
 }
 
 func TestTwoStandbysDoNotPlayACallBackAndForth(t *testing.T) {
@@ -80,8 +80,6 @@ func TestNobodyIsSentToWhereHeIs(t *testing.T) {
 		require.Empty(t, w.Header().Get("Location"))
 		require.Contains(t, w.Body.String(), `"code":"no_leader"`)
 	}
-	s = serverOf(t, "controller", leads{"other", "http://other:8080"}, unchanged)
-	require.Equal(t, "http://other:8080/api/v1/topics/x", ask(t, s, "DELETE", "/api/v1/topics/x").Header().Get("Location"))
 }
 
 // leads is a process that names a leader and is none.
@@ -112,13 +110,12 @@ func (p *patient) RoundTrip(r *http.Request) (*http.Response, error) {
 // A long wait through a standby ended after half a minute with "no controller leads".
 func TestAWaitThroughAStandbyLastsAsLongAsItWasAskedTo(t *testing.T) {
 	for query, least := range map[string]time.Duration{
-		"wait?topic=x&timeout=5m": 5 * time.Minute, "wait?topic=x": usualWait, "wait?topic=x&timeout=long": passTimeout - time.Second,
-		"topics?timeout=5m": passTimeout - time.Second,
+		"wait?topic=x&timeout=5m": 5 * time.Minute, "wait?topic=x": usualWait, "wait?topic=x&timeout=long": forwardTimeout - time.Second,
+		"topics?timeout=5m": forwardTimeout - time.Second, "events?wait=2m": 2 * time.Minute, "dead-letters/x": DefaultConfig().MaxWait,
 	} {
 		p := &patient{ResponseRecorder: httptest.NewRecorder()}
 		s := serverOf(t, "controller", standby{"http://leader"}, unchanged)
-		require.Contains(t, ask(t, s, http.MethodGet, "/api/v1/status").Body.String(), `"leader_address":"http://leader"`)
-		s.pass = newForwarder("c2", standby{"http://leader"}, p, s.deps.Log, refuseLeaderless)
+		s.deps.Peers = p
 		s.ServeHTTP(p, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/"+query, http.NoBody))
 		require.GreaterOrEqual(t, p.there, least, query)
 		require.Greater(t, p.here, p.there, query)

@@ -105,7 +105,6 @@ type Server struct {
 	metrics *metrics
 	admits  *admission
 	mux     *router
-	pass    *forwarder // to the leader, where there is one
 	guard   *guard
 	audit   *audit
 	cert    *certificate // nil: connections are not encrypted
@@ -137,9 +136,6 @@ func New(cfg Config, deps Deps) (*Server, error) {
 			return nil, err
 		}
 		watchCertificate(deps.Registry, deps.Identity, s.cert)
-	}
-	if deps.Leadership != nil {
-		s.pass = newForwarder(deps.Identity.Worker, deps.Leadership, deps.Peers, deps.Log, refuseLeaderless)
 	}
 	deps.Registry.MustRegister(newHealthCollector(s))
 	s.mux = s.routes()
@@ -229,24 +225,17 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer pool.Give()
 	}
 	if other {
-		s.fallback(w, r)
+		if s.leads() {
+			s.deps.Fallback.ServeHTTP(w, r)
+		} else {
+			s.forward(w, r, s.deps.Fallback.ServeHTTP) // without a leader it responds 404, 405 or 503 in its own format
+		}
 		s.metrics.count("compatible", counted.status())
 		return
 	}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	s.mux.ServeHTTP(w, r)
 	s.metrics.count(pattern, counted.status())
-}
-
-// fallback serves uReplicator's REST API. Without a leader the handler runs here, and responds 404, 405 or 503.
-func (s *Server) fallback(w http.ResponseWriter, r *http.Request) {
-	if !s.leads() {
-		if _, ok := s.pass.leader(r); ok {
-			s.pass.pass(w, r, 0)
-			return
-		}
-	}
-	s.deps.Fallback.ServeHTTP(w, r)
 }
 
 // native says that a path is the server's own. The root is for browsers; everybody else always found nothing there.

@@ -138,8 +138,6 @@ func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 	w := ask(t, s, http.MethodGet, "/api/v1/topics/orders")
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	require.Contains(t, w.Body.String(), `"topic":"orders"`)
-	w = ask(t, s, http.MethodPost, "/api/v1/rebalance")
-	require.Equal(t, "https://"+address+"/api/v1/rebalance", w.Header().Get("Location"))
 }
 
 func TestWithoutItsCertificateAServerIsNotBuilt(t *testing.T) {

@@ -172,6 +172,8 @@ func readiness(s Snapshot) Readiness {
 	slices.Sort(r.AtRisk)
 	slices.Sort(r.Halted)
 	switch s.State {
+	case StateStandby:
+		r.Reason = "standby controller; /api/v1/status shows the health of the route"
 	case StateStarting, StateSuspended, StateDegraded, StateDraining, StateStopped:
 		r.Reason = "route is " + s.State
 		if s.Reason != "" {

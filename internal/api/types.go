@@ -110,10 +110,11 @@ type Topic struct {
 
 // Status is the answer of GET /api/v1/status.
 type Status struct {
+	ID            string  `json:"id"` // of the responding process, like Role, Version and UptimeSeconds
 	Role          string  `json:"role"`
 	Version       string  `json:"version"`
 	Leader        string  `json:"leader"`
-	LeaderAddress string  `json:"leader_address"` // where another process answers for the route and its address is known
+	LeaderAddress string  `json:"leader_address"` // always empty; older releases referred clients to the leader
 	Route         Route   `json:"route"`
 	Workers       int     `json:"workers"`
 	UptimeSeconds float64 `json:"uptime_seconds"`

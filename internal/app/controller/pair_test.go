@@ -273,7 +273,7 @@ func TestAControllerThatHasKnownALeaderIsSuspendedAndDoesNotStart(t *testing.T) 
 	}
 }
 
-func TestTheNativeAPIChangesTheClusterAndSendsWritersToTheLeader(t *testing.T) {
+func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
 	zookeeper := place(t)
 	first := launch(t, zookeeper, "mirrors", "c1")
 	first.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
@@ -284,18 +284,12 @@ func TestTheNativeAPIChangesTheClusterAndSendsWritersToTheLeader(t *testing.T) {
 	first.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"workers":2`)
 	second.eventually(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_2","state":"active"`)
 
-	hold := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	resp, err := hold.Post(second.base+"/api/v1/topics", "application/json", strings.NewReader(`{"topic":"orders","partitions":4}`))
-	require.NoError(t, err)
-	require.NoError(t, resp.Body.Close())
-	require.Equal(t, http.StatusTemporaryRedirect, resp.StatusCode)
-	require.Equal(t, first.base+"/api/v1/topics", resp.Header.Get("Location"))
-
+	second.client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	for _, row := range []struct {
 		method, path, body string
 		status             int
 	}{
-		{http.MethodPost, "/topics", `{"topic":"orders","partitions":4}`, http.StatusCreated}, // a client that follows
+		{http.MethodPost, "/topics", `{"topic":"orders","partitions":4}`, http.StatusCreated},
 		{http.MethodPost, "/topics", `{"topic":"orders","partitions":4}`, http.StatusConflict},
 		{http.MethodPost, "/topics", `{"topic":"orders"`, http.StatusUnprocessableEntity},
 		{http.MethodPost, "/topics", `{"topic":"orders","partition":4}`, http.StatusUnprocessableEntity},

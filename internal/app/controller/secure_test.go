@@ -81,14 +81,14 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 	status, text = second.ask(http.MethodPost, "/topics", body)
 	require.Equal(t, http.StatusOK, status, text)
 	status, text = second.ask(http.MethodPost, "/api/v1/rebalance", "")
-	require.Equal(t, http.StatusTemporaryRedirect, status, text)
+	require.Equal(t, http.StatusAccepted, status, text)
 	first.token = "s3cret"
 	status, text = first.ask(http.MethodPost, "/api/v1/rebalance", "")
 	require.Equal(t, http.StatusAccepted, status, text)
 
 	status, text = second.ask(http.MethodGet, "/api/v1/status", "")
 	require.Equal(t, http.StatusOK, status, text)
-	require.Contains(t, text, `"leader_address":"`+first.base+`"`, "the leader is verified")
+	require.Contains(t, text, `"leader":"c1"`)
 
 	pair, err := tls.LoadX509KeyPair(ca.Files(t, "w_1"))
 	require.NoError(t, err)
