@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { launch } from "./launch.mjs";
 
-const { DEMO, CLUSTER, TROUBLE, STANDBY, WORKER, MANY, PRIVATE, CAUSEWAY_PICTURES } = process.env;
+const { DEMO, CLUSTER, TROUBLE, STANDBY, LEADERLESS, WORKER, MANY, PRIVATE, CAUSEWAY_PICTURES } = process.env;
 const only = new RegExp(process.env.CAUSEWAY_CHECKS ?? ""); // of their names, for who works on the page
 const patience = 60_000; // a machine under load is slow
 
@@ -186,10 +186,47 @@ await check("by keyboard alone", CLUSTER, "", async (page) => {
   assert.equal(await focused(), "Drain");
 });
 
-await check("a standby leads to its leader", STANDBY, "topics", async (page) => {
-  await see(page, "controller-1 leads");
-  assert.equal(await page.getByRole("link", { name: "To the leader's page" }).getAttribute("href"), "http://127.0.0.1:1/ui/#/topics");
-  assert.equal(await page.getByRole("button", { name: "Add a topic" }).count(), 0);
+await check("a standby serves the whole page", STANDBY, "topics", async (page) => {
+  await press(page, "Add a topic");
+  await fill(page, "Topic", "forwarded");
+  await press(page, "Add");
+  await page.getByRole("link", { name: "forwarded" }).waitFor();
+  assert.equal(await page.getByRole("link", { name: /leader/ }).count(), 0);
+});
+
+await check("without a leader the page shows no totals", LEADERLESS, "", async (page) => {
+  await page.locator(".verdict.bad", { hasText: "leading controller" }).waitFor();
+  assert.equal(await page.locator(".figures").count(), 0);
+});
+
+// Changes the route in every response to /api/v1/status.
+const changeRoute = (page, change) =>
+  page.route(/\/api\/v1\/status/, async (r) => {
+    const status = await (await r.fetch()).json();
+    await r.fulfill({ json: { ...status, route: { ...status.route, ...change } } });
+  });
+
+await check("an outage shows its reason and no lag", WORKER, "", async (page) => {
+  await changeRoute(page, { state: "degraded", reason: "source: connection refused", unreachable: "source", lag_records: -1 });
+  await page.locator(".verdict.bad", { hasText: "degraded: source: connection refused" }).waitFor();
+  await page.locator(".figure", { hasText: /Lag\s*unknown/ }).waitFor();
+  await page.getByText("The lag is unknown.").waitFor({ timeout: 10_000 });
+  assert.equal(await page.getByText(/has everything|No topic is behind/).count(), 0);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+await check("a degraded partition that is not listed yet is counted", WORKER, "", async (page) => {
+  await changeRoute(page, { partitions: { mirroring: 5, degraded: 1 } });
+  const line = page.locator(".trouble li", { hasText: "degraded" });
+  assert.match(await line.textContent(), /1 partition is degraded/);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+await check("idle rates are 0", WORKER, "", async (page) => {
+  await changeRoute(page, { records_per_second: 1.2e-24, bytes_per_second: 3e-20, spilled_bytes: 1 });
+  await page.locator(".figure", { hasText: "Spilled" }).waitFor();
+  assert.match(await page.locator(".figures").textContent(), /Records\s*0 \/s\s*Bytes\s*0 B\/s/);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
 await check("a worker offers no changes", WORKER, "topics/topic-0000", async (page) => {

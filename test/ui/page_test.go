@@ -22,15 +22,16 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 // TestThePageInABrowser has one Chromium look at each page of each site; browser.mjs says what is looked for, and prints a line for each.
 func TestThePageInABrowser(t *testing.T) {
 	path := testkit.Browser(t)
-	changed, shown := newCrew(8, 6, true), newCrew(8, 6, true)
+	changed, shown, remote := newCrew(8, 6, true), newCrew(8, 6, true), newCrew(1, 1, false)
 	sites := map[string]string{
-		"DEMO":    demo(t),
-		"CLUSTER": serve(t, changed, "controller", leads{changed}, access{token: "s3cret"}),
-		"TROUBLE": serve(t, shown, "controller", leads{shown}, access{}),
-		"STANDBY": serve(t, newCrew(0, 0, false), "controller", standby{}, access{}),
-		"WORKER":  serve(t, newCrew(2, 3, false), "worker", nil, access{}),
-		"PRIVATE": serve(t, newCrew(2, 3, false), "standalone", nil, access{token: "s3cret", protectReads: true}),
-		"MANY":    serve(t, newCrew(2000, 10, false), "standalone", nil, access{}),
+		"DEMO":       demo(t),
+		"CLUSTER":    serve(t, changed, "controller", leads{changed}, access{token: "s3cret"}),
+		"TROUBLE":    serve(t, shown, "controller", leads{shown}, access{}),
+		"STANDBY":    serve(t, newCrew(0, 0, false), "controller", standby{serve(t, remote, "controller", leads{remote}, access{})}, access{}),
+		"LEADERLESS": serve(t, newCrew(0, 0, false), "controller", standby{"http://127.0.0.1:1"}, access{}),
+		"WORKER":     serve(t, newCrew(2, 3, false), "worker", nil, access{}),
+		"PRIVATE":    serve(t, newCrew(2, 3, false), "standalone", nil, access{token: "s3cret", protectReads: true}),
+		"MANY":       serve(t, newCrew(2000, 10, false), "standalone", nil, access{}),
 	}
 	look := exec.CommandContext(t.Context(), "node", "browser.mjs")
 	look.Env = append(os.Environ(), "CHROMIUM="+path)

@@ -176,14 +176,14 @@ func (leads) Leader(context.Context) (id, address string) {
 }
 
 // standby is a controller that knows its leader and nothing else.
-type standby struct{}
+type standby struct{ leader string }
 
 // Admin is the leader's.
 func (standby) Admin() (api.Admin, bool) { return nil, false }
 
 // Leader is somewhere else.
-func (standby) Leader(context.Context) (id, address string) {
-	return "controller-1", "http://127.0.0.1:1"
+func (s standby) Leader(context.Context) (id, address string) {
+	return "controller-1", s.leader
 }
 
 // newCrew makes topics with partitions each, on three workers; with trouble, some of them are not well.

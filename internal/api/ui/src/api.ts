@@ -6,7 +6,6 @@ export interface Status {
   role: "standalone" | "worker" | "controller";
   version: string;
   leader: string;
-  leader_address: string; // where another process answers for the route
   route: Route;
   workers: number;
   uptime_seconds: number;
@@ -14,7 +13,7 @@ export interface Status {
 
 export interface Route {
   name: string;
-  state: State | "standby"; // the latter on a controller that another one leads
+  state: State;
   reason: string;
   partitions: Partial<Record<State, number>>;
   lag_records: number;

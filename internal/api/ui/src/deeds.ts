@@ -2,16 +2,13 @@
 import type { Action } from "./action";
 import { type Partition, partitionPath, type Status, topicPath } from "./api";
 
-/** What this process lets people change. A worker changes nothing itself, and a controller that stands by sends writes elsewhere. */
+/** The changes that this process accepts. A worker accepts none. A standby controller forwards them to the leader. */
 export interface Powers {
-  topics: boolean; // pause, resume, reset, retry
-  fleet: boolean; // add, remove, move, drain
+  topics: boolean; // add, remove, pause, resume, reset, retry
+  fleet: boolean; // move, drain, rebalance
 }
 
-export const powers = (s: Status): Powers => ({
-  topics: s.role === "standalone" || (s.role === "controller" && s.leader_address === ""),
-  fleet: s.role === "controller" && s.leader_address === "",
-});
+export const powers = (s: Status): Powers => ({ topics: s.role !== "worker", fleet: s.role === "controller" });
 
 export const pauseTopic = (topic: string): Action => ({
   title: `Pause ${topic}`,

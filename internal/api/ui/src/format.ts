@@ -1,12 +1,15 @@
 // How numbers and times are written.
 
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
-const short = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
+const significant = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
+
+/** Three significant digits, but at most two decimals: a rate that decays must end at 0. */
+const short = (n: number): string => significant.format(Math.round(n * 100) / 100);
 
 function scaled(n: number, step: number, units: string[]): string {
   let i = 0;
   for (; Math.abs(n) >= step * 0.9995 && i < units.length - 1; i++) n /= step;
-  return short.format(n) + units[i];
+  return short(n) + units[i];
 }
 
 /** 9,999 · 12.3 k · 4.56 M; "unknown" below 0. */
@@ -19,13 +22,13 @@ export function count(n: number): string {
 export const records = (n: number): string => (n < 0 ? "unknown" : `${count(n)} ${n === 1 ? "record" : "records"}`);
 
 export const exact = (n: number): string => (n < 0 ? "unknown" : whole.format(n));
-export const perSecond = (n: number): string => (n > 0 && n < 10 ? short.format(n) : count(n)) + " /s";
+export const perSecond = (n: number): string => (n > 0 && n < 10 ? short(n) : count(n)) + " /s";
 export const bytes = (n: number): string => scaled(n, 1000, [" B", " kB", " MB", " GB", " TB"]);
 export const bytesPerSecond = (n: number): string => bytes(n) + "/s";
 
 /** 0.4 s · 12 s · 3 min · 2 h 5 min · 4 d. */
 export function duration(seconds: number): string {
-  if (seconds < 1) return seconds <= 0 ? "0 s" : short.format(Math.round(seconds * 10) / 10) + " s";
+  if (seconds < 1) return seconds <= 0 ? "0 s" : short(Math.round(seconds * 10) / 10) + " s";
   if (seconds < 120) return Math.round(seconds) + " s";
   if (seconds < 7200) return Math.floor(seconds / 60) + " min";
   if (seconds < 172_800) return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`;

@@ -91,12 +91,6 @@ function Verdict({ status, silent }: { status: Status | undefined; silent: strin
   return (
     <div class={"verdict " + kind} role="status">
       <span aria-hidden="true">{{ good: "✓", bad: "✕", soon: "…", odd: "!" }[kind]}</span> {text}
-      {status && status.leader_address !== "" && (
-        <>
-          {" "}
-          <a href={status.leader_address + "/ui/" + location.hash}>To the leader's page</a>
-        </>
-      )}
     </div>
   );
 }
@@ -105,8 +99,6 @@ function judge(s: Status): [string, string] {
   const { route } = s;
   const total = Object.values(route.partitions).reduce((a, b) => a + b, 0);
   const because = route.reason ? ": " + route.reason : "";
-  if (s.role === "controller" && s.leader === "") return ["bad", "No controller leads: nothing is moved or changed until one does."];
-  if (s.leader_address !== "") return ["odd", `This controller stands by; ${s.leader} leads. Totals and events are there, and only it changes anything.`];
   if (route.state === "halted" || route.state === "degraded" || route.state === "stopped" || route.state === "suspended") return ["bad", `The route is ${route.state}${because}.`];
   const wrong = troubled.filter((t) => route.partitions[t]).map((t) => `${route.partitions[t]} ${t}`);
   if (wrong.length > 0) return [route.partitions.halted ? "bad" : "odd", `Of ${plural(total, "partition")}: ${wrong.join(", ")}.`];

@@ -4,7 +4,7 @@ import { Act } from "./action";
 import { type Happening, type List, type Partition, type Status, type Topic, type Worker } from "./api";
 import { Chart } from "./chart";
 import { powers, retryPartition } from "./deeds";
-import { bytes, bytesPerSecond, count, duration, perSecond, records } from "./format";
+import { bytes, bytesPerSecond, count, duration, perSecond, plural, records } from "./format";
 import { type Answer, usePoll } from "./live";
 import { Badge, EventLine, Figure, Missing, Panel, StateBar, troubled } from "./parts";
 import { Picture } from "./picture";
@@ -36,7 +36,7 @@ export function Overview({ status, events, workers }: { status: Status; events: 
       <div class="columns">
         <Panel title="Partitions" id="partitions">
           <StateBar of={route.partitions} />
-          <Behind />
+          {route.lag_records < 0 ? <p class="quiet">The lag is unknown.</p> : <Behind />}
         </Panel>
         <Panel title="Recent events" id="recent" aside={<a href="#/events">All events</a>}>
           {events.data && events.data.length > 0 ? (
@@ -106,13 +106,18 @@ function Kind({ state, n, can }: { state: (typeof troubled)[number]; n: number; 
       )}
       {n > found.length && data && (
         <li>
-          <a href={"#/topics?filter=" + state}>
-            and {count(n - found.length)} more that {n - found.length === 1 ? "is" : "are"} {state}
-          </a>
+          {found.length === 0 && <Badge state={state} />}
+          <a href={"#/topics?filter=" + state}>{unlisted(state, n, found.length)}</a>
         </li>
       )}
     </>
   );
+}
+
+/** The count and the list come from different requests, so the list may have none of the counted partitions. */
+function unlisted(state: string, n: number, listed: number): string {
+  const rest = `${n - listed === 1 ? "is" : "are"} ${state}`;
+  return listed === 0 ? `${plural(n, "partition")} ${rest}` : `and ${count(n - listed)} more that ${rest}`;
 }
 
 /** The topics that are furthest behind. */

@@ -81,7 +81,7 @@ function TopicActions({ name, can }: { name: string; can: deeds.Powers }): JSX.E
     <span class="buttons">
       <Act label="Pause" of={name} action={() => deeds.pauseTopic(name)} />
       <Act label="Resume" of={name} action={() => deeds.resumeTopic(name)} />
-      {can.fleet && <Act label="Remove" of={name} action={() => deeds.removeTopic(name)} />}
+      <Act label="Remove" of={name} action={() => deeds.removeTopic(name)} />
     </span>
   );
 }

@@ -29,7 +29,7 @@ export function Topics({ status, place }: { status: Status; place: Place }): JSX
   const ask = new URLSearchParams({ limit: String(size), trend: "lag_records", filter, sort, after: pages.at(-1) ?? "" });
   const { data, fault } = usePoll<List<Topic>>("topics?" + ask.toString());
   return (
-    <Panel title="Topics" id="topics" aside={powers(status).fleet && <Act label="Add a topic" action={addTopic} />}>
+    <Panel title="Topics" id="topics" aside={powers(status).topics && <Act label="Add a topic" action={addTopic} />}>
       <Filter place={place} value={filter} />
       {fault && data && <Missing fault={fault} />}
       {data && data.items.length > 0 ? (
