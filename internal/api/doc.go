@@ -3,7 +3,7 @@
 //
 // It promises JSON in snake_case, errors as {"code","message"}, lists as {"items","next"}, and that no request outlives the server: long
 // polls and event streams end when Run's context ends.
-// What only a cluster's leader can do, the leader does: others pass reads and uReplicator's calls on to it, once, and redirect native writes.
+// A standby controller forwards every request to the leader, except those for its own health, metrics and static files.
 // Where a token is set nothing is changed without it, on any path; it is neither logged nor served, and it is sent only to a peer that
 // passes PeerVerifier. Without a token, Run checks the Host header. However much comes at once, connections, requests
 // and waits are bounded, and probes are answered.
