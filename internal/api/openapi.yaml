@@ -266,9 +266,9 @@ paths:
   /api/v1/offsets/translate:
     get:
       operationId: translateOffsets
-      summary: Where source offsets stand on the target, of one partition or of all that a consumer group has committed. In a cluster each worker tells it of its own partitions.
+      summary: Where source offsets stand on the target, of one partition or of all that a consumer group has committed. A controller covers all partitions, and a worker only its own.
       tags: [look]
-      x-roles: [standalone, worker]
+      x-roles: [standalone, worker, controller]
       parameters:
         - {name: topic, in: query, description: Of the source., allowEmptyValue: true, schema: {type: string}}
         - {name: partition, in: query, allowEmptyValue: true, schema: {type: integer, format: int32, minimum: 0}}
@@ -585,6 +585,7 @@ components:
       required: [items, next]
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/Translation'}}
+        partial: {type: boolean, description: 'True if a worker responds for a group. The partitions of other workers are missing.'}
         next: {$ref: '#/components/schemas/Next'}
     Translation:
       type: object

@@ -150,9 +150,7 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	case role == "standalone":
 		deps.Operator = fakeAdmin{}
 	}
-	if role != "controller" {
-		deps.Translator = dictionary{}
-	}
+	deps.Translator = dictionary{}
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
 	s.history.add(time.Now(), totalsOfTopics(h.mirror.snapshot.Partitions))

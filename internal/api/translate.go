@@ -29,6 +29,13 @@ type Translation struct {
 	Reason          string `json:"reason"`
 }
 
+// translations is the response of GET /api/v1/offsets/translate.
+type translations struct {
+	List[Translation]
+
+	Partial bool `json:"partial,omitempty"` // a worker lists only its own partitions of a group
+}
+
 func translationLister() lister[Translation] {
 	return lister[Translation]{
 		key:  func(t *Translation) string { return fmt.Sprintf("%s/%010d", t.Topic, t.Partition) },
@@ -76,5 +83,7 @@ func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 		done(w, http.StatusOK, nil, err)
 		return
 	}
-	answerList(w, r, translationLister(), all)
+	if page, ok := pageOf(w, r, translationLister(), all); ok {
+		answer(w, http.StatusOK, translations{page, group != "" && s.deps.Identity.Role == "worker"})
+	}
 }

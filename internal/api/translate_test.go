@@ -20,7 +20,7 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	for query, want := range map[string]string{
 		"?topic=orders&partition=2&offset=5": `{"items":[{"topic":"orders","partition":2,"offset":5,"target_topic":"orders","target_partition":2,"target_offset":4,"exact":true,"reason":""}],"next":""}`,
 		"?group=billing&limit=1&after=orders/0000000000": `{"items":[{"topic":"orders","partition":1,"offset":17,"target_topic":"orders","target_partition":1,` +
-			`"target_offset":16,"exact":true,"reason":""}],"next":"orders/0000000001"}`,
+			`"target_offset":16,"exact":true,"reason":""}],"next":"orders/0000000001","partial":true}`,
 	} {
 		code, body := call(t, s, "GET", "/api/v1/offsets/translate"+query, "")
 		require.Equal(t, http.StatusOK, code, body)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"strconv"
 
@@ -70,7 +69,7 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 	}
 	all, err := client.All[api.Translation](ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q)
 	if err != nil {
-		return explainTranslation(ctx, c, err)
+		return err
 	}
 	if err := t.out.print(stdout, all, func(table *table) {
 		table.row("SOURCE", "OFFSET", "TARGET", "OFFSET", "IS")
@@ -81,6 +80,15 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 		}
 	}); err != nil {
 		return err
+	}
+	if t.group != "" {
+		var status api.Status // its role also identifies a worker of an older release, whose response has no "partial"
+		if err = c.Get(ctx, "/api/v1/status", nil, &status); err != nil {
+			return err
+		}
+		if status.Role == "worker" {
+			return errors.New("the result is partial, because a worker translates only its own partitions; set --api to a controller")
+		}
 	}
 	if len(all) == 0 { // Kafka does not tell a group without offsets from one that there is not
 		return fault("--group", t.group, "has committed no offset in a partition that is mirrored here")
@@ -103,17 +111,4 @@ func how(t *api.Translation) string {
 	default:
 		return "there or later"
 	}
-}
-
-// explainTranslation replaces the 404 response of a controller, which has no translation endpoint.
-func explainTranslation(ctx context.Context, c *client.Client, err error) error {
-	if failed, ok := errors.AsType[*client.Error](err); !ok || failed.Status != http.StatusNotFound {
-		return err
-	}
-	var status api.Status
-	if c.Get(ctx, "/api/v1/status", nil, &status) == nil && status.Role == "controller" {
-		return errors.New("this is a controller, which cannot translate offsets; set --api to the worker that " +
-			"mirrors the partition (see `causeway partitions list`)")
-	}
-	return err
 }

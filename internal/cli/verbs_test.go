@@ -235,14 +235,6 @@ func TestAWorkerSaysThatTheControllerIsToBeAsked(t *testing.T) {
 	require.Contains(t, stderr, "this mirror is one process of its own (standalone)")
 }
 
-func TestTranslateOnAControllerRefersToAWorker(t *testing.T) {
-	t.Parallel()
-	controller := serve(t, apiOf(t, "controller", nil))
-	code, _, stderr := command(t.Context(), "offsets", "translate", "--group", "billing", "--api", controller)
-	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "set --api to the worker")
-}
-
 // TestAStandbyLeadsToTheLeader: the call arrives there with method, body and token.
 func TestAStandbyLeadsToTheLeader(t *testing.T) {
 	t.Parallel()

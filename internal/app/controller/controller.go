@@ -38,6 +38,7 @@ type Controller struct {
 	workers *workerPool
 	view    *view
 	letters *postOffice
+	offsets translator
 }
 
 // New adds a controller to a process whose Handler is loaded. f must be validated. It does no network I/O.
@@ -83,6 +84,7 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped}
 	p.Go(func(ctx context.Context) { c.view.look(ctx, lookEvery) })
 	c.letters = newPostOffice(s, c.Controller, p.Log.Named("letters"))
+	c.offsets = translator{view: c.view, source: s.source, log: p.Log.Named("translate")}
 	return c, nil
 }
 
@@ -99,7 +101,7 @@ func (c *Controller) topics() map[string]int32 {
 
 // API returns the controller's part of the API server's dependencies.
 func (c *Controller) API() api.Deps {
-	return api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.letters, Peers: c.peers}
+	return api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.letters, Translator: c.offsets, Peers: c.peers}
 }
 
 // Run stands for election until ctx ends. Unreachable services are retried, so an error wraps program.ErrFault.

@@ -73,7 +73,7 @@ func (m *Mirror) compose(ctx context.Context, cfg Config, store *bolt.Store) err
 		return err
 	}
 	deps := m.controller.API()
-	m.Route, deps.Translator = deps.Mirror, m.worker
+	m.Route = deps.Mirror
 	m.ServeAfter(m.controller.Elected())
 	return m.Serve(deps)
 }

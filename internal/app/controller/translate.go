@@ -1,0 +1,118 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// translator implements api.Translator for the whole route. It sends each offset to the owner of its partition.
+type translator struct {
+	view   *view
+	source endpoint
+	log    hclog.Logger
+}
+
+// Translate implements api.Translator.
+func (t translator) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
+	state, clients, err := t.owners(ctx)
+	if err != nil {
+		return api.Translation{}, err
+	}
+	return translateAtOwner(ctx, state, clients, p, offset)
+}
+
+// TranslateGroup implements api.Translator. The controller reads the group's offsets itself, because the workers'
+// lists would silently lack the partitions that are moving or have no worker.
+func (t translator) TranslateGroup(ctx context.Context, group string) ([]api.Translation, error) {
+	if !t.source.known() {
+		return nil, control.ErrNoSource
+	}
+	cfg, err := t.source.config(ctx)
+	if err != nil {
+		return nil, err
+	}
+	admin := cluster.NewAdmin(cfg.WithRole(cluster.RoleSource), t.log)
+	defer func() { _ = admin.Close() }()
+	committed, err := admin.GroupOffsets(ctx, group)
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", err)
+	}
+	state, clients, err := t.owners(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return t.translateAll(ctx, state, clients, committed), nil
+}
+
+func (t translator) owners(ctx context.Context) (*controller.State, map[string]workerClient, error) {
+	term, err := t.view.controller.Term()
+	if err != nil {
+		return nil, nil, err
+	}
+	clients, err := t.view.workers.clients(ctx)
+	return term.State(), clients, err
+}
+
+// translateAll returns one item for each offset in a mirrored topic. A failure becomes the reason of its item.
+func (t translator) translateAll(ctx context.Context, s *controller.State, clients map[string]workerClient,
+	committed map[route.Partition]route.Offset,
+) []api.Translation {
+	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
+		return errors.Is(s.CheckTopic(p.Topic), control.ErrNotFound)
+	})
+	byOwner := map[string][]int{}
+	for i, p := range parts {
+		owner := s.Topics[p.Topic].Owner(p.Partition)
+		byOwner[owner] = append(byOwner[owner], i)
+	}
+	all := make([]api.Translation, len(parts))
+	var requests sync.WaitGroup
+	for owner, indexes := range byOwner {
+		requests.Go(func() {
+			var err error
+			for _, i := range indexes {
+				// A worker that is cut off would let every further request run into its timeout.
+				if r := t.view.workers.last.Load().byWorker[owner]; err == nil || r != nil && !r.silent && r.Unreachable == "" {
+					all[i], err = translateAtOwner(ctx, s, clients, parts[i], committed[parts[i]])
+				}
+				if p := parts[i]; err != nil {
+					all[i] = api.Translation{
+						Topic: p.Topic, Partition: p.Partition, Offset: int64(committed[p]), TargetTopic: t.view.mapped(p.Topic),
+						TargetPartition: p.Partition, TargetOffset: -1, Reason: err.Error(),
+					}
+				}
+			}
+		})
+	}
+	requests.Wait()
+	return all
+}
+
+func translateAtOwner(ctx context.Context, s *controller.State, clients map[string]workerClient, p route.Partition,
+	offset route.Offset,
+) (api.Translation, error) {
+	if err := s.CheckPartition(p); err != nil {
+		return api.Translation{}, err
+	}
+	owner := s.Topics[p.Topic].Owner(p.Partition)
+	if clients[owner] == nil {
+		return api.Translation{}, fmt.Errorf("the partition has no live worker with an API (owner: %q)", owner)
+	}
+	one, err := clients[owner].Translate(ctx, p, offset)
+	if err != nil {
+		return one, fmt.Errorf("worker %s: %w", owner, err)
+	}
+	return one, nil
+}

@@ -1,0 +1,53 @@
+package controller
+
+import (
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
+	t.Parallel()
+	healthy := serving(t, func(r *http.Request) (int, any) {
+		if r.URL.Query().Get("partition") == "0" { // it is still moving to this worker
+			return http.StatusNotFound, api.Failure{Message: "elsewhere"}
+		}
+		return http.StatusOK, api.List[api.Translation]{Items: []api.Translation{{Topic: "orders", Partition: 1, TargetOffset: 7}}}
+	})
+	var requests atomic.Int32
+	cutOff := serving(t, func(r *http.Request) (int, any) {
+		if !strings.HasSuffix(r.URL.Path, "/translate") {
+			return http.StatusOK, api.Status{Route: api.Route{State: api.StateDegraded, Unreachable: "target"}}
+		}
+		requests.Add(1)
+		return http.StatusServiceUnavailable, api.Failure{Message: "timeout"}
+	})
+	pool := poolOf(t, addresses{"w1": healthy.URL, "w2": cutOff.URL})
+	require.NoError(t, pool.Take(t.Context()))
+	clients, err := pool.clients(t.Context())
+	require.NoError(t, err)
+	topic := controller.Topic{Name: "orders", Partitions: 6, Assigned: controller.Assignment{}}
+	for p, owner := range []string{"w1", "w1", "w2", "w2", "gone"} {
+		topic.Assigned[int32(p)] = map[string]string{owner: controller.Online}
+	}
+	committed := map[route.Partition]route.Offset{{Topic: "not-mirrored"}: 7}
+	for p := range int32(7) { // partition 5 has no owner, and partition 6 is not discovered yet
+		committed[route.Partition{Topic: "orders", Partition: p}] = 7
+	}
+
+	state := &controller.State{Topics: map[string]controller.Topic{"orders": topic}}
+	all := translator{view: &view{workers: pool, mapped: unnamed}}.translateAll(t.Context(), state, clients, committed)
+	require.Len(t, all, 7)
+	for p, one := range all {
+		require.EqualValues(t, p, one.Partition)
+		require.Equal(t, p != 1, one.TargetOffset < 0 && one.Reason != "", one)
+	}
+	require.EqualValues(t, 1, requests.Load())
+}
