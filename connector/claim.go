@@ -7,17 +7,18 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// claims writes into checkpoints who works on them now. A claim ends nobody else's: that is what sequences are for; it lets people and other
-// workers see who wrote last. Many claims go in one read and one write: whoever comes first claims for all that wait.
+// claims records in checkpoints which worker owns them. A claim fences no other worker, because sequence numbers do
+// that. It only shows who wrote last. Claims are batched: one caller reads and writes for all that are waiting.
 type claims struct {
 	store  offsets.Store
 	worker string
-	turn   chan struct{} // held by the one who claims for all
+	writer chan struct{} // has an element while a caller is writing for all
 
 	mu      sync.Mutex
 	waiting []*claim // guarded by mu
@@ -30,7 +31,7 @@ type claim struct {
 }
 
 func newClaims(store offsets.Store, worker string) *claims {
-	return &claims{store: store, worker: worker, turn: make(chan struct{}, 1)}
+	return &claims{store: store, worker: worker, writer: make(chan struct{}, 1)}
 }
 
 const (
@@ -38,24 +39,23 @@ const (
 	claimLimit = 2 * time.Second
 )
 
-// claim returns when the partition is claimed, or has no checkpoint that could be. It waits for a store that is out of reach.
+// claim returns when the partition is claimed or has no checkpoint. It waits for an unavailable store.
 func (c *claims) claim(ctx context.Context, p route.Partition) error {
-	mine := &claim{partition: p, done: make(chan struct{})}
-	c.put(mine)
+	own := &claim{partition: p, done: make(chan struct{})}
+	c.put(own)
 	pause := backoff.New(claimBase, claimLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	for {
 		select {
-		case <-mine.done:
-			return mine.err
+		case <-own.done:
+			return own.err
 		case <-ctx.Done():
 			return ctx.Err()
-		case c.turn <- struct{}{}:
+		case c.writer <- struct{}{}:
 		}
-		served := c.serve(ctx)
-		if !served { // with the turn held: nobody else would fare better
-			_ = pause.Wait(ctx) // the loop sees that it has ended
+		if !c.serve(ctx) { // the other callers wait too, because they would get the same error
+			_ = pause.Wait(ctx) // the select above notices the end of ctx
 		}
-		<-c.turn
+		<-c.writer
 	}
 }
 
@@ -65,7 +65,7 @@ func (c *claims) put(all ...*claim) {
 	c.waiting = append(c.waiting, all...)
 }
 
-// serve claims all that wait; false if the store is out of reach or ctx has ended, and they wait on.
+// serve writes all waiting claims. If the store is unavailable or ctx has ended, it queues them again and returns false.
 func (c *claims) serve(ctx context.Context) bool {
 	c.mu.Lock()
 	all := c.waiting
@@ -90,24 +90,45 @@ func (c *claims) serve(ctx context.Context) bool {
 	return true
 }
 
-// write claims partitions. What stands in the way of a single one is found again, and told, when it is started.
+// write claims partitions. It ignores the errors of single checkpoints, which the start of the partition reports.
 func (c *claims) write(ctx context.Context, parts []route.Partition) error {
 	known, err := c.store.Load(ctx, parts)
-	var broken *offsets.StorageError
-	if errors.Is(err, offsets.ErrUnavailable) || errors.As(err, &broken) {
+	var storeFailure *offsets.StorageError
+	if errors.Is(err, offsets.ErrUnavailable) || errors.As(err, &storeFailure) {
 		return err
 	}
-	var mine []offsets.Checkpoint
+	var own []offsets.Checkpoint
 	for _, at := range known {
 		if !at.Foreign && at.Writer != c.worker {
 			at.Writer = c.worker
-			mine = append(mine, at)
+			own = append(own, at)
 		}
 	}
-	if len(mine) == 0 {
+	return c.save(ctx, own)
+}
+
+// markInUse stores checkpoints as not clean and as written by this worker. It must precede the first batch: after a
+// crash, the next owner must not assume that nothing was in flight. Only the writer can mark a checkpoint clean again.
+func (c *claims) markInUse(ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint) error {
+	var changed []offsets.Checkpoint
+	for _, at := range checkpoints {
+		if at.Clean || at.Writer != c.worker {
+			at.Clean, at.Writer = false, c.worker
+			changed = append(changed, at)
+		}
+	}
+	if err := c.save(ctx, changed); err != nil {
+		return halt.StoreError("store checkpoints", err)
+	}
+	return nil
+}
+
+// save ignores a conflict. It means that another owner has stored a newer checkpoint, which the lane will notice.
+func (c *claims) save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
+	if len(checkpoints) == 0 {
 		return nil
 	}
-	if err := c.store.Save(ctx, mine); err != nil && !errors.Is(err, offsets.ErrConflict) {
+	if err := c.store.Save(ctx, checkpoints); !errors.Is(err, offsets.ErrConflict) {
 		return err
 	}
 	return nil

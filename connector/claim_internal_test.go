@@ -39,7 +39,7 @@ func TestSlowClaimDoesNotMakeCleanWhatIsInUse(t *testing.T) {
 		known, err := store.Load(t.Context(), []route.Partition{part.source})
 		require.NoError(t, err)
 		require.True(t, known[part.source].Clean, "a claim says nothing of what is in flight")
-		require.NoError(t, c.unclean(t.Context(), known))
+		require.NoError(t, c.claims.markInUse(t.Context(), known))
 	}}, "b")
 	require.NoError(t, slow.claim(t.Context(), part.source))
 	known, err := store.Load(t.Context(), []route.Partition{part.source})

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/causeway-mirror/causeway/connector/recovery"
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
@@ -13,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/producer"
 )
 
-// Values of the settings that are words.
+// Values of Config.Isolation and Config.Start.
 const (
 	ReadCommitted   = "read_committed"
 	ReadUncommitted = "read_uncommitted"
@@ -30,13 +33,13 @@ type Config struct {
 	MemoryBytes int64 // of the whole process; buffers get 60 %
 	// MaxRequestBytes limits the size of Produce requests, except for a single larger record; 0 = only the broker's limit.
 	MaxRequestBytes int
-	// InFlightBytes bounds what is unanswered per target broker; 0 = measured.
+	// InFlightBytes limits the bytes in flight to each target broker; 0 = measured.
 	InFlightBytes   int64
 	AckWindow       int // batches per acknowledgement window; 1 = off
 	CommitInterval  time.Duration
 	ShutdownTimeout time.Duration // for draining at the end
 	Isolation       string        // read_committed or read_uncommitted
-	// Start is where partitions of topics begin that the route's first discovery found: earliest, latest, or a time (RFC 3339).
+	// Start is where the partitions of the route's first discovery begin: earliest, latest, or a time (RFC 3339).
 	// With target, every partition without a checkpoint resumes after the last record of its target partition.
 	Start        string
 	CreateTopics bool // on the target
@@ -44,22 +47,21 @@ type Config struct {
 	ReplicationFactor int16
 	// TopicConfigs decides which configs created topics get, and which differences of existing topics are intended.
 	TopicConfigs topicconfig.Policy
-	// On is what becomes of partitions in trouble.
+	// On has the policies for partitions that cannot continue.
 	On mirror.Policies
-	// DeadLetter is the topic on the target for records that it refuses; {topic} in it stands for the source topic.
+	// DeadLetter is the topic on the target for records that it rejects; {topic} in it stands for the source topic.
 	DeadLetter string
-	// Merge lets small batches of partitions with replicas be merged while they stay behind.
+	// Merge allows merging the small batches of a lagging partition.
 	Merge bool
-	// Share says that other workers run the partitions that this one does not.
+	// Share is set if other workers run the partitions that this one does not.
 	Share bool
-	// Company says of a topic who else may run one of its partitions at the same time by intention; nil: nobody.
+	// Company returns which other worker may intentionally run a partition of a topic at the same time; nil means none.
 	Company func(topic string) mirror.Company
-	// Selection is what the route takes of its source by name, for the markers that keep topics from being copied in a circle; without patterns topics
-	// are told by others.
+	// Selection has the patterns that select source topics, for the loop markers. It is empty if topics are added by name.
 	Selection loops.Selection
-	// DropLoops leaves out batches that another route has brought from where this one copies to, instead of refusing the topic.
+	// DropLoops omits batches that another route has copied from this route's target, instead of rejecting the topic.
 	DropLoops bool
-	// LoopInterval is how often the markers of both clusters, and the target's topics, are looked at.
+	// LoopInterval is how often the markers of both clusters, and the target's topics, are checked.
 	LoopInterval time.Duration
 	// LoopWait is how long a partition without a checkpoint waits for loop detection before it starts unchecked.
 	LoopWait time.Duration
@@ -71,15 +73,15 @@ type Config struct {
 	// TransactionStallTimeout is how long the last stable offset may stay below the log end offset without moving before
 	// the partition is at risk.
 	TransactionStallTimeout time.Duration
-	// Limits are what all partitions of this worker together may take from the source.
+	// Limits are the rate limits for all partitions of this worker together.
 	Limits mirror.Limits
-	// Spill is what goes to disk while the target takes nothing; without MaxBytes nothing does.
+	// Spill buffers records on disk while the target is unavailable. It is off if MaxBytes is 0.
 	Spill queue.Config
 	// Timers are the intervals and grace periods that have no config key.
 	Timers Timers
 }
 
-// DefaultConfig is what is right without a reason to change it.
+// DefaultConfig returns the deerrs.
 func DefaultConfig() Config {
 	return Config{
 		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, ShutdownTimeout: 30 * time.Second,
@@ -91,20 +93,21 @@ func DefaultConfig() Config {
 }
 
 const (
-	leastMemory  = 64 << 20
+	minMemory    = 64 << 20
 	bufferShare  = 0.6
-	idleShare    = 8 // of the buffers: what is kept for reuse
+	idleShare    = 8 // of the buffers: one in so many bytes is kept for reuse
 	mergeBytes   = 512 << 10
-	mostAckBatch = 10_000
+	maxAckWindow = 10_000
 
+	minLaneBytes    = 2 << 20 // a lane must hold one whole fetch
 	requestOverhead = 1 << 10 // bytes reserved for the headers of a Produce request with one batch
 )
 
-// Validate reports all faults at once.
+// Validate reports all problems at once.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	bad := func(key string, value any, reason string) {
-		faults = append(faults, fmt.Errorf("%s: %v: %s", key, value, reason))
+		errs = append(errs, fmt.Errorf("%s: %v: %s", key, value, reason))
 	}
 	if c.Streams < 1 {
 		bad("streams", c.Streams, "must be at least 1")
@@ -112,13 +115,13 @@ func (c Config) Validate() error {
 	if c.Fetchers < 1 {
 		bad("fetchers", c.Fetchers, "must be at least 1")
 	}
-	if c.MemoryBytes < leastMemory {
+	if c.MemoryBytes < minMemory {
 		bad("memory", c.MemoryBytes, "must be at least 64MiB: the process itself needs a part of it")
 	}
 	if c.InFlightBytes < 0 {
 		bad("in_flight", c.InFlightBytes, "must be auto or a number of bytes")
 	}
-	if c.AckWindow < 1 || c.AckWindow > mostAckBatch {
+	if c.AckWindow < 1 || c.AckWindow > maxAckWindow {
 		bad("ack_window", c.AckWindow, "must be 1 to 10000 batches")
 	}
 	if c.CommitInterval < 10*time.Millisecond {
@@ -131,7 +134,7 @@ func (c Config) Validate() error {
 		bad("transaction_stall_timeout", c.TransactionStallTimeout, "must be positive")
 	}
 	if c.DropLoops && c.On.ForeignWriter == mirror.Halt {
-		bad("on.foreign_writer", mirror.Halt, "can't be told where loops is drop: both clusters are written to by others")
+		bad("on.foreign_writer", mirror.Halt, "cannot be combined with loops: drop, because other producers write to both clusters")
 	}
 	if c.ShutdownTimeout <= 0 {
 		bad("shutdown_timeout", c.ShutdownTimeout, "must be positive")
@@ -149,20 +152,15 @@ func (c Config) Validate() error {
 		bad("limits", c.Limits, "must not be negative; 0 = none")
 	}
 	if c.spills() {
-		faults = append(faults, c.Spill.Validate())
+		errs = append(errs, c.Spill.Validate())
 	}
-	return errors.Join(append(faults, c.On.Validate(), c.Timers.validate())...)
+	return errors.Join(append(errs, c.On.Validate(), c.Timers.validate())...)
 }
 
-// startsAtFirstRecord reports whether Start lets a new partition with an empty target begin at its log start offset.
-func (c Config) startsAtFirstRecord() bool {
-	return c.Start == StartEarliest || c.Start == StartTarget || c.Start == ""
-}
-
-// errStart says what start may be.
+// errStart lists the valid values of Start.
 var errStart = errors.New("must be earliest, latest, target, or a time such as 2006-01-02T15:04:05Z")
 
-// ParseStart gives the timestamp that ListOffsets is asked for: -2 earliest, -1 latest, else milliseconds since 1970.
+// ParseStart returns the ListOffsets timestamp: -2 earliest, -1 latest, else milliseconds since 1970.
 func ParseStart(start string) (int64, error) {
 	switch start {
 	case StartEarliest, StartTarget, "": // with target, this applies to partitions whose target is empty
@@ -174,7 +172,18 @@ func ParseStart(start string) (int64, error) {
 	if err != nil {
 		return 0, errStart
 	}
-	return max(t.UnixMilli(), 0), nil // nothing is older, and what is below is no time to a broker
+	return max(t.UnixMilli(), 0), nil // negative timestamps have special meanings
+}
+
+func (c Config) readCommitted() bool { return c.Isolation == ReadCommitted }
+func (c Config) bufferBytes() int64  { return int64(float64(c.MemoryBytes) * bufferShare) }
+func (c Config) spills() bool        { return c.Spill.MaxBytes > 0 && c.Spill.Limits.OverflowCapacity > 0 }
+
+func (c Config) company(topic string) mirror.Company {
+	if c.Company == nil {
+		return mirror.Alone
+	}
+	return c.Company(topic)
 }
 
 func (c Config) mirror() mirror.Config {
@@ -182,12 +191,41 @@ func (c Config) mirror() mirror.Config {
 	m.Streams, m.AckWindow, m.CommitInterval = c.Streams, c.AckWindow, c.CommitInterval
 	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
 	m.DataLossGracePeriod, m.RetryInterval = c.DataLossGracePeriod, c.Timers.HaltRetryInterval
-	m.ReadUncommitted = c.Isolation == ReadUncommitted
-	m.LaneBytes = min(m.LaneBytes, int64(float64(c.MemoryBytes)*bufferShare)/4)
-	if c.spills() {
-		m.LaneBytes, m.LaneBatches = c.laneLimits(m.LaneBytes)
+	m.ReadUncommitted = !c.readCommitted()
+	m.LaneBytes = min(m.LaneBytes, c.bufferBytes()/4)
+	if l := c.Spill.Limits; c.spills() { // the lane is the memory tier of the spill
+		m.LaneBatches = l.MemoryCapacity
+		if l.ByteCapacity > 0 {
+			free := l.ByteCapacity * int64(100-l.ByteCapacityBufferPercentage) / 100
+			m.LaneBytes = max(min(m.LaneBytes, free), minLaneBytes)
+			m.LaneBatches = min(m.LaneBatches, max(1, int(free/l.AvgItemSize))) // a batch takes at least one slot
+		}
 	}
 	return m
+}
+
+func (c Config) fetcher(rack string) fetcher.Config {
+	f := fetcher.DefaultConfig()
+	f.Fetchers, f.ReadCommitted, f.Rack = c.Fetchers, c.readCommitted(), rack
+	f.RetryMax, f.GoneAfter, f.RecreatedAfter = c.Timers.RetryBackoffMax, c.Timers.MissingTopicAfter, c.Timers.RecreatedTopicAfter
+	f.MaxBytes = int32(min(int64(f.MaxBytes), c.bufferBytes()/4))
+	return f
+}
+
+func (c Config) topics() topics.Config {
+	return topics.Config{
+		Create: c.CreateTopics, ReplicationFactor: c.ReplicationFactor, Policy: c.TopicConfigs, Selection: c.Selection,
+		Clustered: c.Share, RequestTimeout: requestTimeout,
+	}
+}
+
+func (c Config) recovery(worker, sourceCluster string) recovery.Config {
+	startAt, _ := ParseStart(c.Start) // Validate has checked it
+	return recovery.Config{
+		Worker: worker, SourceCluster: sourceCluster, StartAt: startAt, StartAtTarget: c.Start == StartTarget,
+		ReadCommitted: c.readCommitted(), DropLoops: c.DropLoops, On: c.On, DeadLetter: c.DeadLetter,
+		SearchValidity: c.LoopInterval, SearchRetry: c.Timers.RetryBackoffMax,
+	}
 }
 
 func (c Config) producer() producer.Config {

@@ -1,16 +1,20 @@
-// Package connector owns one route on one worker: which partitions run, and the parts that run them. It builds the two ends (fetcher,
-// producer), the mirror loops between them, and joins them lane by lane.
+// Package connector runs the partitions of one route on one worker. It builds the fetcher, the mirror loops and the
+// producer, and joins them with one lane for each partition.
 //
-// It promises that a partition is started from its checkpoint alone once it has one, that its target exists before anything is sent, and that
-// Run returns after everything was drained and committed. Trouble with a cluster or a topic never ends Run: it is retried, and shown. So is a
-// store that is out of reach; one that failed ends Run.
+// A partition starts from its checkpoint, and its target exists before anything is sent. Run returns after every
+// partition has been drained and committed. An error of a cluster or a topic, or an unavailable store, never ends Run:
+// it is retried and shown in Status. A store that has failed ends Run.
 //
-// Whoever says which partitions are this worker's (standalone: all; a cluster: its state model) uses Online and Offline, which wait for the
-// store and for what is in flight, never for a cluster of Kafka that is away.
+// Online and Offline assign partitions. They wait for the store and for batches in flight, but never for an
+// unreachable Kafka cluster. Configure, Retry and Reset carry out an operator's commands.
 //
-// What operators ask it does too: Configure (pauses, limits), Retry, and Reset, which sets a position back or ahead, with events of what is copied
-// again or not at all. Else that is done by policy alone (Config.On): lanes say why they can't go on, and where (anew.go, docs/adr/013).
+// The decisions are made in the subpackages:
 //
-// Run owns all goroutines: the parts, the control loop, one per partition that is being drained, and that of who waits for positions. It must not
-// import helix, statemodel, controller or api.
+//   - recovery: where a partition resumes
+//   - topics: creating, growing and watching target topics
+//   - loopcheck: whether a topic must wait for loop detection
+//   - targetloss: whether the target still has the records that it acknowledged
+//   - translate: which target offset corresponds to a source offset
+//
+// Run owns all goroutines. The package must not import coordination, statemodel, controller or api.
 package connector

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
@@ -16,17 +15,15 @@ type probe struct {
 	failure atomic.Pointer[error] // of the latest request
 }
 
-// run sends a Metadata request without topics at every interval, until ctx ends.
-func (p *probe) run(ctx context.Context, client *wire.Client, interval time.Duration) {
-	every(ctx, interval, func() {
-		request, cancel := context.WithTimeout(ctx, answerTimeout)
-		defer cancel()
-		if _, err := client.Metadata(request, []string{}...); err == nil { // nil would list all topics
-			p.failure.Store(nil)
-		} else if ctx.Err() == nil {
-			p.failure.Store(new(fmt.Errorf("%s is unreachable: %w", client.Label(), err)))
-		}
-	})
+// check sends a Metadata request without topics.
+func (p *probe) check(ctx context.Context, client *wire.Client) {
+	request, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if _, err := client.Metadata(request, []string{}...); err == nil { // nil would list all topics
+		p.failure.Store(nil)
+	} else if ctx.Err() == nil {
+		p.failure.Store(new(fmt.Errorf("%s is unreachable: %w", client.Label(), err)))
+	}
 }
 
 // err returns why the latest request failed, or nil.

@@ -13,6 +13,11 @@ import (
 // riskKind names the check that found a risk. It is the kind label of causeway_partitions_at_risk.
 type riskKind string
 
+const (
+	riskConfigConflict  riskKind = "config_conflict"  // the target topic may delete data earlier than the source
+	riskOpenTransaction riskKind = "open_transaction" // the last stable offset has stalled below the log end offset
+)
+
 // allPartitions is the partition number of a risk that applies to a whole topic.
 const allPartitions = -1
 
@@ -28,23 +33,19 @@ type risks struct {
 }
 
 // setTopic sets the risk of one kind for all partitions of a source topic. An empty reason clears the risk.
-// It reports whether the reason changed, so that the caller can emit an event only once.
-func (r *risks) setTopic(kind riskKind, topic, reason string) (changed bool) {
-	return r.setPartition(kind, route.Partition{Topic: topic, Partition: allPartitions}, reason)
+func (r *risks) setTopic(kind riskKind, topic, reason string) {
+	r.setPartition(kind, route.Partition{Topic: topic, Partition: allPartitions}, reason)
 }
 
 // setPartition is setTopic for one source partition.
-func (r *risks) setPartition(kind riskKind, p route.Partition, reason string) (changed bool) {
+func (r *risks) setPartition(kind riskKind, p route.Partition, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.reasons[p][kind] == reason {
-		return false
-	}
 	if reason == "" {
 		if delete(r.reasons[p], kind); len(r.reasons[p]) == 0 {
 			delete(r.reasons, p)
 		}
-		return true
+		return
 	}
 	if r.reasons == nil {
 		r.reasons = map[route.Partition]map[riskKind]string{}
@@ -53,7 +54,6 @@ func (r *risks) setPartition(kind riskKind, p route.Partition, reason string) (c
 		r.reasons[p] = map[riskKind]string{}
 	}
 	r.reasons[p][kind] = reason
-	return true
 }
 
 // of returns the risks of a partition, including those of its topic. It returns nil if there are none.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
@@ -19,15 +20,14 @@ func TestPartitionAtRiskIsNotShownAsMirroring(t *testing.T) {
 		r.apply(&s)
 		return [3]string{s.State, s.Reason, s.Risk}
 	}
-	require.True(t, r.setTopic("a", "orders", "short retention"))
-	require.False(t, r.setTopic("a", "orders", "short retention"))
-	require.True(t, r.setPartition("b", second, "transaction"))
+	r.setTopic("a", "orders", "short retention")
+	r.setPartition("b", second, "transaction")
 	require.Equal(t, [3]string{"degraded", "short retention", "short retention"}, shown(first, "mirroring"))
 	require.Equal(t, [3]string{"halted", "own", "short retention; transaction"}, shown(second, "halted"))
 	require.Equal(t, [3]string{"mirroring", "own", ""}, shown(route.Partition{Topic: "bills"}, "mirroring"))
 
-	require.True(t, r.setTopic("a", "orders", ""))
-	require.True(t, r.setPartition("b", second, ""))
+	r.setTopic("a", "orders", "")
+	r.setPartition("b", second, "")
 	require.Equal(t, [3]string{"mirroring", "own", ""}, shown(second, "mirroring"))
 	require.Empty(t, r.reasons)
 }
@@ -49,9 +49,9 @@ func TestRisksAppearInStatusAndMetrics(t *testing.T) {
 	parts := c.Status().Partitions
 	require.Empty(t, parts[0].Risk)
 	require.Equal(t, "short retention", parts[1].Risk)
-	require.NoError(t, testutil.CollectAndCompare(newRiskGauge("r", c), strings.NewReader(`
+	require.NoError(t, testutil.GatherAndCompare(c.deps.Registerer.(prometheus.Gatherer), strings.NewReader(`
 # HELP causeway_partitions_at_risk Partitions whose data is not safe on the target, by the kind of risk.
 # TYPE causeway_partitions_at_risk gauge
-causeway_partitions_at_risk{kind="a",route="r",topic="t1"} 1
-`)))
+causeway_partitions_at_risk{kind="a",route="@src@dst@1",topic="t1"} 1
+`), "causeway_partitions_at_risk"))
 }

@@ -9,7 +9,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -35,25 +37,42 @@ func stored(t *testing.T) offsets.Store {
 
 func idleOn(t *testing.T, store offsets.Store, out io.Writer) *Connector {
 	t.Helper()
+	return idleAt(t, []string{"localhost:1"}, store, out)
+}
+
+// idleWithBroker is idle with a fake broker as both clusters. The broker has an empty topic t.
+func idleWithBroker(t *testing.T) (*Connector, *kfake.Cluster) {
+	t.Helper()
+	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
+	require.NoError(t, err)
+	t.Cleanup(broker.Close)
+	c := idleAt(t, broker.ListenAddrs(), stored(t), io.Discard)
+	t.Cleanup(c.source.Close)
+	t.Cleanup(c.target.Close)
+	return c, broker
+}
+
+func idleAt(t *testing.T, bootstrap []string, store offsets.Store, out io.Writer) *Connector {
+	t.Helper()
 	h, err := handler.New(handler.DefaultConfig(), "src", "dst")
 	require.NoError(t, err)
 	log, reg, way := hclog.New(&hclog.LoggerOptions{Output: out}), prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", ID: "1"}
 	c, err := New(DefaultConfig(), Deps{
 		Log: log, Registerer: reg, Route: way, Worker: "w1", Store: store, Events: events.NewLog(way, "w1", 100, log, reg), Handler: h,
-		Source: cluster.Config{Name: "src", Bootstrap: []string{"localhost:1"}}, Target: cluster.Config{Name: "dst", Bootstrap: []string{"localhost:1"}},
+		Source: cluster.Config{Name: "src", Bootstrap: bootstrap}, Target: cluster.Config{Name: "dst", Bootstrap: bootstrap},
 	})
 	require.NoError(t, err)
 	return c
 }
 
 // one is topic t with one partition, whose checkpoint is stored.
-func one(t *testing.T, c *Connector, change func(*offsets.Checkpoint)) (*pair, *partition) {
+func one(t *testing.T, c *Connector, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
 	t.Helper()
 	return oneOf(t, c, "t", change)
 }
 
 // oneOf is one of another topic.
-func oneOf(t *testing.T, c *Connector, topic string, change func(*offsets.Checkpoint)) (*pair, *partition) {
+func oneOf(t *testing.T, c *Connector, topic string, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
 	t.Helper()
 	p := route.Partition{Topic: topic}
 	at := offsets.Checkpoint{Partition: p, SourceOffset: 5, TargetOffset: 5, Sequence: 5, ProducerID: 7, LeaderEpoch: -1, Opened: true, Writer: "w1"}
@@ -66,7 +85,8 @@ func oneOf(t *testing.T, c *Connector, topic string, change func(*offsets.Checkp
 	require.NoError(t, err)
 	part := c.parts[p]
 	meta := wire.TopicMetadata{Partitions: []wire.PartitionMetadata{{Replicas: []int32{0}}}}
-	return &pair{topic: handler.Topic{Source: topic, Target: topic}, align: align, source: meta, target: meta, parts: []*partition{part}, replicas: 1}, part
+	pair := topics.Pair{Mapping: handler.Topic{Source: topic, Target: topic}, Alignment: align, Source: meta, Target: meta}
+	return &topicStart{Pair: pair, parts: []*partition{part}}, part
 }
 
 // hook calls then once, when a line with some text is written.
@@ -89,27 +109,25 @@ func TestPartitionThatLeavesWhileItBeginsIsNotFetched(t *testing.T) {
 	h := &hook{text: "the partition runs"}
 	c := idle(t, h)
 	pair, part := one(t, c, nil)
-	part.told = true // so that its recovery is told
+	part.haltReported = true // so that its recovery is logged
 	h.then = func() { require.NoError(t, c.Offline(t.Context(), part.source)) }
 	require.NoError(t, c.startTopic(t.Context(), pair))
 	c.drains.Wait()
 	require.Nil(t, h.then)
-	require.Zero(t, reflect.ValueOf(c.fetchers.Fetchers).Elem().FieldByName("members").Len())
+	require.Zero(t, reflect.ValueOf(c.fetchers).Elem().FieldByName("members").Len())
 }
 
-// After a clean end nothing is in flight behind the checkpoint, so a filter that was changed since duplicates nothing, and nothing of the kind
-// is told.
-func TestNewEpochBehindACleanEndIsNoDoubt(t *testing.T) {
+// After a clean stop nothing is in flight, so a changed filter cannot cause duplicates and no event warns of them.
+func TestNewEpochAfterACleanStopEmitsNoWarning(t *testing.T) {
 	t.Parallel()
-	c := idleWithTarget(t)
+	c, _ := idleWithBroker(t)
 	pair, part := one(t, c, func(at *offsets.Checkpoint) { at.Clean = true })
-	pair.topic.Fingerprint = "1:changed"
+	pair.Mapping.Fingerprint = "1:changed"
 	require.NoError(t, c.startTopic(t.Context(), pair))
 	known, err := c.deps.Store.Load(t.Context(), []route.Partition{part.source})
 	require.NoError(t, err)
 	at := known[part.source]
 	require.Equal(t, int16(1), at.ProducerEpoch)
 	require.False(t, at.Clean)
-	told := c.deps.Events.Since(0)
-	require.Empty(t, told)
+	require.Empty(t, c.deps.Events.Since(0))
 }

@@ -2,129 +2,175 @@ package connector
 
 import (
 	"context"
-	"fmt"
+	"errors"
+	"iter"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/connector/targetloss"
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// topicsPerLook bounds one question about target topics: administration takes turns, and partitions that start wait behind it.
-const topicsPerLook = 500
-
-// targetLoop notices what others change of target topics. No answer to a batch tells of most of it.
-func (c *Connector) targetLoop(ctx context.Context) {
-	every(ctx, c.cfg.LoopInterval, func() {
-		byTarget := c.byTarget()
-		for topics := range slices.Chunk(slices.Sorted(maps.Keys(byTarget)), topicsPerLook) {
-			if c.lookAtTargets(ctx, topics, byTarget) != nil {
-				return // an unreachable target is told elsewhere
-			}
-		}
-	})
-}
-
-// byTarget lists the partitions by their target topics, and has other topics forgotten.
-func (c *Connector) byTarget() map[string][]*partition {
+// checkTargets notices what others change in target topics. Produce responses show few of these changes.
+func (c *Connector) checkTargets(ctx context.Context) {
 	byTarget := map[string][]*partition{}
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	for _, p := range c.parts {
 		if p.target.Topic != "" {
 			byTarget[p.target.Topic] = append(byTarget[p.target.Topic], p)
 		}
 	}
-	c.admin.sightings.keep(byTarget) // with the lock held, or the topic of a partition that starts just now would be forgotten
-	return byTarget
+	// Without the lock, this could remove the topic of a partition that is just starting.
+	c.topics.Retain(func(target string) bool { return byTarget[target] != nil })
+	c.mu.Unlock()
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(byTarget)), topics.MaxPerRequest) {
+		target, err := c.checkTargetChanges(ctx, names, byTarget)
+		if err != nil {
+			return // checkHealth reports an unreachable target
+		}
+		c.checkTargetLoss(ctx, target, byTarget) // last, because it waits for every partition leader
+	}
 }
 
-// lookAtTargets tells what has changed of some topics, and starts the partitions anew whose plans no longer hold.
-func (c *Connector) lookAtTargets(ctx context.Context, topics []string, byTarget map[string][]*partition) error {
-	asking, cancel := context.WithTimeout(ctx, answerTimeout)
+// checkTargetChanges reports changed target topics and restarts the partitions whose plans are out of date.
+func (c *Connector) checkTargetChanges(ctx context.Context, names []string, byTarget map[string][]*partition) (*wire.Metadata, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	target, err := c.target.Metadata(asking, topics...)
+	target, err := c.target.Metadata(ctx, names...)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	// The loss check runs last, because it waits for every partition leader.
-	defer c.detectTargetLoss(ctx, target, byTarget)
-	configs, _ := c.admin.target.NamedTopicConfigs(asking, watchedConfigs(), topics...) // what can't be read counts as unchanged
-	for _, topic := range topics {
-		now, parts := sight(target.Topics[topic], configs[topic]), byTarget[topic]
-		if now.partitions == 0 {
-			continue // its lanes tell that it is gone
-		}
-		c.drain(ctx, c.outdated(asking, parts, now))
-		changes, had := c.admin.sightings.note(topic, now)
-		if now.partitions > had && !c.grownWithSource(asking, sourceTopics(parts), now.partitions) {
-			changes = append(changes, fmt.Sprintf("%d partitions instead of %d", now.partitions, had))
-		}
-		if len(changes) > 0 {
-			c.deps.Events.Emit(events.Event{
-				Type: events.TargetChanged, Severity: events.Warning, Topic: sourceTopics(parts)[0], Message: "the target topic was changed",
-				Reason: "topic " + topic + ": " + strings.Join(changes, "; "),
-			})
+	configs := c.topics.WatchedConfigs(ctx, names) // configs that cannot be read count as unchanged
+	for _, name := range names {
+		if now := topics.NewSnapshot(target.Topics[name], configs[name]); now.Partitions > 0 { // otherwise it is a target loss
+			sources := topicsOf(slices.Values(sourcesOf(byTarget[name])))
+			c.restartOutdated(ctx, byTarget[name], sources, now)
+			c.topics.ReportChanges(ctx, name, sources, now)
 		}
 	}
-	return nil
+	return target, nil
 }
 
-func sourceTopics(parts []*partition) []string {
-	topics := make([]string, 0, len(parts))
-	for _, p := range parts {
-		topics = append(topics, p.source.Topic)
+// topicsOf returns the sorted topics of partitions.
+func topicsOf(parts iter.Seq[route.Partition]) []string {
+	names := map[string]bool{}
+	for p := range parts {
+		names[p.Topic] = true
 	}
-	slices.Sort(topics)
-	return slices.Compact(topics)
+	return slices.Sorted(maps.Keys(names))
 }
 
-// grownWithSource says that a target topic has no more partitions than the route gives it by itself, on this worker or another.
-func (c *Connector) grownWithSource(ctx context.Context, sources []string, partitions int32) bool {
-	if !c.cfg.CreateTopics {
-		return false
-	}
-	m, err := c.source.Metadata(ctx, sources...)
-	return err == nil && slices.ContainsFunc(sources, func(topic string) bool { return len(m.Topics[topic].Partitions) >= int(partitions) })
-}
-
-// outdated takes those of a target topic's partitions that would get another plan now, and could go on by it.
-func (c *Connector) outdated(ctx context.Context, parts []*partition, now sighting) (taken []*partition) {
+// restartOutdated restarts those partitions of one target topic that would get another plan now, and can run with it.
+func (c *Connector) restartOutdated(ctx context.Context, parts []*partition, sources []string, now topics.Snapshot) {
 	c.mu.Lock()
 	some := slices.ContainsFunc(parts, func(p *partition) bool { return c.outdatedLocked(p, now) })
 	c.mu.Unlock()
 	if !some {
-		return nil
+		return
 	}
-	source, err := c.source.Metadata(ctx, sourceTopics(parts)...)
+	source, err := c.source.Metadata(ctx, sources...)
 	if err != nil {
-		return nil // nothing would start; the next look asks again
+		return // the restart would fail too; the next check tries again
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range parts {
-		// A start would halt where the source is gone or has outgrown the target, and set aside what is on disk where it was made anew.
+		// A restart would halt if the source topic was deleted or has outgrown the target. If the source topic was
+		// recreated, a restart would set aside the spill, which still has records of the old topic to deliver.
 		t := source.Topics[p.source.Topic]
-		_, err := c.deps.Handler.Align(p.source.Topic, int32(len(t.Partitions)), now.partitions)
-		if err == nil && !differ(p.origin, t.ID) && c.outdatedLocked(p, now) {
-			p.gone = true
-			taken = append(taken, p)
+		_, err := c.deps.Handler.Align(p.source.Topic, int32(len(t.Partitions)), now.Partitions)
+		if err == nil && !p.sourceID.Differs(t.ID) && c.outdatedLocked(p, now) {
+			c.drainLocked(ctx, p)
 		}
 	}
-	return taken
 }
 
-// outdatedLocked says that a partition's plan no longer holds. One that is halted waits until it goes on: a changed setting must not end a halt that
-// is an operator's to end.
-func (c *Connector) outdatedLocked(p *partition, now sighting) bool {
-	was := p.basis
-	if c.suspended || p.lane == nil || p.gone || c.parts[p.source] != p || differ(was.id, now.id) || p.lane.Halted() {
+// outdatedLocked reports whether a partition's plan no longer matches its target topic. A halted lane is not restarted,
+// because a changed config must not end a halt that needs an operator's decision.
+func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
+	was := p.planned
+	if c.suspended || p.state != running || was.ID.Differs(now.ID) || p.lane.Halted() {
 		return false
 	}
-	if now.partitions > was.partitions && p.source.Partition%now.partitions != p.target.Partition {
-		// What another owner has sent beyond the checkpoint, before us or beside us, would be copied to both partitions.
-		return c.company(p.source.Topic) == mirror.Alone && p.lane.Even()
+	if now.Partitions > was.Partitions && p.source.Partition%now.Partitions != p.target.Partition {
+		// Records that an earlier or concurrent owner has sent after the checkpoint would be copied to both partitions.
+		return c.cfg.company(p.source.Topic) == mirror.Alone && p.lane.Even()
 	}
-	return now.configs != nil && (keepsTimes(now.configs) != keepsTimes(was.configs) || batchLimit(now.configs) != batchLimit(was.configs))
+	return now.Configs != nil && (now.KeepsTimestamps() != was.KeepsTimestamps() || now.BatchLimit() != was.BatchLimit())
+}
+
+// checkTargetLoss finds the partitions whose target topic was deleted, recreated or truncated.
+//
+// A partition whose target has another topic ID is restarted, which applies the target_lost policy at once. A missing
+// topic or a short log can also be the stale view of one broker, so the lane's takeover decides these cases.
+func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, byTarget map[string][]*partition) {
+	var positions []targetloss.Position
+	checked := map[route.Partition]*partition{}
+	c.mu.Lock()
+	for name := range target.Topics {
+		for _, p := range byTarget[name] {
+			if p.state == running && !c.suspended {
+				checked[p.source], positions = p, append(positions, p.position())
+			}
+		}
+	}
+	c.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for position, err := range c.targetLoss.Compare(ctx, target, positions) {
+		if p := checked[position.Source]; errors.Is(err, targetloss.ErrRecreated) {
+			c.mu.Lock()
+			c.drainLocked(ctx, p)
+			c.mu.Unlock()
+		} else if errors.Is(err, targetloss.ErrLost) {
+			p.lane.RecheckTarget()
+		}
+	}
+}
+
+// position returns what the target has acknowledged of a partition that has a lane.
+func (p *partition) position() targetloss.Position {
+	s := p.lane.Status()
+	return targetloss.Position{
+		Source: p.source, Target: p.target, TargetID: p.planned.ID, SourceEnd: s.Acked, TargetEnd: s.TargetEnd, Copied: s.Records > 0,
+	}
+}
+
+// checkSizeLimits handles the partitions whose target has rejected a batch as too large. If the topic's limit has changed,
+// a restart splits batches to the new limit. Otherwise a single record is too large, and the policy may raise the limit.
+func (c *Connector) checkSizeLimits(ctx context.Context) {
+	byTarget := map[string][]*partition{}
+	c.mu.Lock()
+	for _, p := range c.activeLocked() {
+		if _, _, rejected := p.lane.Refused(); rejected {
+			byTarget[p.target.Topic] = append(byTarget[p.target.Topic], p)
+		}
+	}
+	c.mu.Unlock()
+	if len(byTarget) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for target, configs := range c.topics.WatchedConfigs(ctx, slices.Sorted(maps.Keys(byTarget))) {
+		now := topics.Snapshot{Configs: configs}
+		largest, source := 0, route.Partition{}
+		c.mu.Lock()
+		for _, p := range byTarget[target] {
+			switch limit, size, rejected := p.lane.Refused(); {
+			case !rejected || p.state != running:
+			case now.BatchLimit() > 0 && now.BatchLimit() != limit:
+				c.drainLocked(ctx, p)
+			case size > largest:
+				largest, source = size, p.source
+			}
+		}
+		c.mu.Unlock()
+		if c.cfg.On.Oversized == mirror.Raise { // the next check restarts the partitions
+			c.topics.RaiseLimit(ctx, target, now, source, largest)
+		}
+	}
 }

@@ -1,5 +1,3 @@
-// Package topics creates target topics with the configs that package topicconfig chooses. The workers and the
-// check command both use it, so that the check predicts what a worker will do.
 package topics
 
 import (

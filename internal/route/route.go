@@ -46,6 +46,9 @@ type TopicID [16]byte
 // IsZero says that the id is not known.
 func (id TopicID) IsZero() bool { return id == TopicID{} }
 
+// Differs reports whether both IDs are known and differ. For two IDs of one topic name, the topic was recreated.
+func (id TopicID) Differs(other TopicID) bool { return !id.IsZero() && !other.IsZero() && id != other }
+
 // String gives the id as Kafka's tools print it: URL-safe base64 without padding.
 func (id TopicID) String() string {
 	if id.IsZero() {

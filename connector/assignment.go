@@ -1,0 +1,121 @@
+package connector
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Online claims a partition and assigns it to this worker. It waits only for the store; the partition starts in the
+// background. The error is the context's, or that of a store that has failed. Online is idempotent.
+func (c *Connector) Online(ctx context.Context, p route.Partition) error {
+	if err := c.claims.claim(ctx, p); err != nil {
+		return fmt.Errorf("claim %s: %w", p, err)
+	}
+	c.Add(p)
+	return nil
+}
+
+// Add assigns partitions to this worker without claiming them. It returns at once and is idempotent.
+func (c *Connector) Add(parts ...route.Partition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, source := range parts {
+		if c.parts[source] == nil {
+			c.parts[source] = newPartition(source)
+		}
+		c.parts[source].unassigned = false
+	}
+	c.requestStart()
+}
+
+// Offline stops fetching a partition, waits for its batches in flight, commits, and removes it. After the shutdown
+// timeout, it gives up and emits an event. The only error is the context's; the partition is then still removed in the
+// background. Offline is idempotent.
+func (c *Connector) Offline(ctx context.Context, source route.Partition) error {
+	c.mu.Lock()
+	p := c.parts[source]
+	if p == nil {
+		c.mu.Unlock()
+		return nil
+	}
+	p.unassigned = true
+	c.drainLocked(ctx, p)
+	if p.lane == nil {
+		delete(c.parts, source)
+		close(p.removed)
+		if p.line != nil {
+			c.drains.Go(func() { c.closeLine(p) })
+		}
+	}
+	c.mu.Unlock()
+	select {
+	case <-p.removed:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("drain %s: %w", source, ctx.Err())
+	}
+}
+
+// Has reports whether a partition is assigned to this worker.
+func (c *Connector) Has(source route.Partition) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.parts[source]
+	return p != nil && !p.unassigned
+}
+
+// Suspend stops all fetching and sending, for as long as it is unknown whether this worker still owns its partitions.
+// It does not block.
+func (c *Connector) Suspend() { c.setSuspended(true) }
+
+// Resume ends Suspend. Each partition repeats its takeover before it sends.
+func (c *Connector) Resume() { c.setSuspended(false) }
+
+func (c *Connector) setSuspended(suspended bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.suspended = suspended
+	for _, p := range c.parts {
+		c.holdLineLocked(p)
+		switch {
+		case p.lane == nil:
+		case suspended:
+			p.lane.Suspend()
+		default:
+			p.lane.Resume()
+		}
+	}
+}
+
+// sourceTopics returns the source topics that have a partition on this worker.
+func (c *Connector) sourceTopics() map[string]bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	names := map[string]bool{}
+	for p := range c.parts {
+		names[p.Topic] = true
+	}
+	return names
+}
+
+// topicAssignment groups the source topics of this worker by their target topics, as far as those are known.
+func (c *Connector) topicAssignment() topics.Assignment {
+	targetOf, a := map[string]string{}, topics.Assignment{Groups: topics.Groups{}, Reports: map[string]bool{}}
+	c.mu.Lock()
+	for _, p := range c.parts {
+		if target := p.target.Topic; target != "" {
+			targetOf[p.source.Topic] = target
+			a.Reports[target] = a.Reports[target] || !c.cfg.Share || p.source.Partition == 0
+		}
+	}
+	c.mu.Unlock()
+	for _, source := range slices.Sorted(maps.Keys(targetOf)) {
+		a.Groups[targetOf[source]] = append(a.Groups[targetOf[source]], source)
+	}
+	return a
+}

@@ -1,0 +1,99 @@
+package connector
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+const (
+	// reloadTick is how often lanes are checked for signs that another owner has started a new producer epoch.
+	reloadTick = 200 * time.Millisecond
+	// reloadAllInterval is how often every checkpoint is reloaded. An idle partition commits nothing, so it would not
+	// notice that its checkpoint was deleted or overwritten.
+	reloadAllInterval = 2 * time.Minute
+	// reloadsPerTick spreads the reloads of ten thousand idle partitions over time.
+	reloadsPerTick = 100
+)
+
+// laneCheckpoint is a partition with the checkpoint that its lane had when the reload became due.
+type laneCheckpoint struct {
+	part *partition
+	at   offsets.Checkpoint
+}
+
+// checkpointReloads is the state of reloadCheckpoints between ticks.
+type checkpointReloads struct {
+	due       map[route.Partition]laneCheckpoint // kept while the store is unavailable
+	remaining []route.Partition                  // of the current pass over all partitions
+	nextPass  time.Time
+	failing   bool // the last reload failed, which was logged
+}
+
+// reloadCheckpoints reloads the checkpoints that may have changed in the store. A broker's epoch error is only a hint,
+// so the store decides whether a lane is out of date.
+func (c *Connector) reloadCheckpoints(ctx context.Context, r *checkpointReloads, now time.Time) {
+	c.mu.Lock()
+	for _, p := range c.activeLocked() {
+		if at, suspect := p.lane.Doubted(); suspect {
+			r.due[p.source] = laneCheckpoint{p, at}
+		}
+	}
+	if len(r.remaining) == 0 && now.After(r.nextPass) {
+		r.remaining, r.nextPass = slices.Collect(maps.Keys(c.parts)), now.Add(reloadAllInterval)
+	}
+	n := min(len(r.remaining), reloadsPerTick)
+	for _, source := range r.remaining[:n] {
+		if p := c.parts[source]; p != nil && p.state == running {
+			at, _ := p.lane.Doubted()
+			r.due[source] = laneCheckpoint{p, at}
+		}
+	}
+	r.remaining = r.remaining[n:]
+	c.mu.Unlock()
+	if len(r.due) == 0 {
+		return
+	}
+	err := c.reload(ctx, r.due)
+	if errors.Is(err, offsets.ErrUnavailable) {
+		return
+	}
+	if err != nil && !r.failing && ctx.Err() == nil {
+		c.deps.Log.Warn("failed to reload checkpoints", "partitions", len(r.due), "err", err)
+	}
+	r.failing = err != nil
+	clear(r.due)
+}
+
+// reload restarts the partitions whose stored checkpoint has a newer epoch or was written by another program. A
+// partition whose checkpoint is missing or corrupt is restarted too, and then halts.
+func (c *Connector) reload(ctx context.Context, due map[route.Partition]laneCheckpoint) error {
+	stored, err := c.deps.Store.Load(ctx, slices.Collect(maps.Keys(due)))
+	_, storeFailed := errors.AsType[*offsets.StorageError](err)
+	corrupt := errors.Is(err, offsets.ErrCorrupt) && !storeFailed
+	if corrupt && len(due) > 1 { // the error does not say which checkpoint is corrupt
+		var errs []error
+		for source, one := range due {
+			errs = append(errs, c.reload(ctx, map[route.Partition]laneCheckpoint{source: one}))
+		}
+		return errors.Join(errs...)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for source, was := range due {
+		switch now, found := stored[source]; {
+		case was.part.state != running: // its successor loads a newer checkpoint
+		case !found && err != nil && !corrupt: // the checkpoint may still exist
+		case !found || now.Foreign || now.ProducerID != was.at.ProducerID || now.ProducerEpoch > was.at.ProducerEpoch:
+			c.drainLocked(ctx, was.part)
+		default:
+			was.part.lane.Follow(now)
+		}
+	}
+	return err
+}

@@ -1,0 +1,88 @@
+package connector
+
+import (
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// damagedStore is a store in which some checkpoints are gone or can't be read.
+type damagedStore struct {
+	offsets.Store
+
+	without map[string]error // by topic; nil: gone
+}
+
+func (s *damagedStore) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+	known, err := s.Store.Load(ctx, parts)
+	for _, p := range parts {
+		if damage, hole := s.without[p.Topic]; hole && damage != nil {
+			return nil, damage
+		} else if hole {
+			delete(known, p)
+		}
+	}
+	return known, err
+}
+
+// restarted waits for the drains and returns the topics whose partition has no lane.
+func restarted(c *Connector) []string {
+	c.drains.Wait()
+	return c.newStartAttempt().names()
+}
+
+// An idle partition commits nothing, so a deleted checkpoint was noticed only with the next record or the next start.
+func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
+	t.Parallel()
+	store := &damagedStore{Store: stored(t), without: map[string]error{}}
+	c := idleOn(t, store, io.Discard)
+	for _, name := range []string{"t", "u", "v", "w"} {
+		topic, _ := oneOf(t, c, name, nil)
+		require.NoError(t, c.startTopic(t.Context(), topic))
+	}
+	now, reloads := time.Now(), &checkpointReloads{due: map[route.Partition]laneCheckpoint{}}
+	reloadAfter := func(d time.Duration) []string {
+		now = now.Add(d)
+		c.reloadCheckpoints(t.Context(), reloads, now)
+		return restarted(c)
+	}
+	require.Empty(t, reloadAfter(0))
+	store.without["t"] = nil
+	require.Empty(t, reloadAfter(reloadAllInterval), "too early")
+	require.Equal(t, []string{"t"}, reloadAfter(time.Second))
+	store.without["u"] = offsets.ErrCorrupt
+	require.Equal(t, []string{"t", "u"}, reloadAfter(reloadAllInterval+time.Second), "a corrupt checkpoint affects no other")
+}
+
+// An operator reset a partition while its reload waited for the store. The checkpoint of the old lane was then compared
+// with the new epoch, and the partition was restarted a second time.
+func TestLateReloadDoesNotRestartTheNextLane(t *testing.T) {
+	t.Parallel()
+	c := idle(t, io.Discard)
+	topic, old := one(t, c, nil)
+	require.NoError(t, c.startTopic(t.Context(), topic))
+	at, _ := old.lane.Doubted()
+	due := map[route.Partition]laneCheckpoint{old.source: {old, at}}
+	c.mu.Lock()
+	c.drainLocked(t.Context(), old)
+	c.mu.Unlock()
+	require.Equal(t, []string{"t"}, restarted(c))
+
+	known, err := c.deps.Store.Load(t.Context(), []route.Partition{old.source})
+	require.NoError(t, err)
+	was := known[old.source]
+	next := was
+	next.ProducerEpoch++
+	require.NoError(t, c.deps.Store.Begin(t.Context(), &was, next))
+	topic.parts = []*partition{c.parts[old.source]}
+	require.NoError(t, c.startTopic(t.Context(), topic))
+
+	require.NoError(t, c.reload(t.Context(), due))
+	require.Empty(t, restarted(c))
+}

@@ -1,0 +1,206 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/connector/recovery"
+	"github.com/causeway-mirror/causeway/connector/translate"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+// The types of resets and translations.
+type (
+	// Reset is an operator's request to move a partition's checkpoint.
+	Reset = recovery.Reset
+	// RangeError means that the offset of a reset is outside the source's log.
+	RangeError = recovery.RangeError
+	// NoMatchError means that a reset to the target found no single matching source record.
+	NoMatchError = recovery.NoMatchError
+	// Translation is the target offset that corresponds to a source offset.
+	Translation = translate.Translation
+)
+
+var (
+	// ErrElsewhere means that a partition is not assigned to this worker.
+	ErrElsewhere = errors.New("the partition does not run here")
+	// ErrBusy means that an earlier reset of the partition has not finished.
+	ErrBusy = errors.New("an earlier reset of the partition is under way")
+)
+
+// ResetRejected reports whether err means that a reset names no valid position. Retrying it is useless.
+func ResetRejected(err error) bool { return recovery.ResetRejected(err) }
+
+// Reset drains a partition and restarts it from another position, in a new producer epoch. It returns when the new
+// checkpoint is stored or the reset is rejected, and waits for unreachable clusters and stores. The errors are
+// *RangeError, *NoMatchError, ErrElsewhere, ErrBusy, that of r.Note, and the context's, which withdraws the reset.
+func (c *Connector) Reset(ctx context.Context, source route.Partition, r Reset) error {
+	request := &recovery.ResetRequest{Reset: r, Result: make(chan error, 1)}
+	c.mu.Lock()
+	p := c.parts[source]
+	switch {
+	case p == nil || p.unassigned:
+		c.mu.Unlock()
+		return fmt.Errorf("reset %s: %w", source, ErrElsewhere)
+	case !p.resume.Reset.CompareAndSwap(nil, request):
+		c.mu.Unlock()
+		return fmt.Errorf("reset %s: %w", source, ErrBusy)
+	}
+	c.drainLocked(ctx, p)
+	c.mu.Unlock()
+	c.requestStart()
+	select {
+	case err := <-request.Result:
+		return err
+	case <-p.removed:
+		return fmt.Errorf("reset %s: %w", source, ErrElsewhere)
+	case <-ctx.Done():
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if current := c.parts[source]; current != nil { // a successor may have replaced p
+			current.resume.Reset.CompareAndSwap(request, nil)
+		}
+		return fmt.Errorf("reset %s: %w", source, ctx.Err())
+	}
+}
+
+// Retry retries a halted partition at once. It returns false if the partition is not on this worker.
+func (c *Connector) Retry(source route.Partition) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.parts[source]
+	if p == nil {
+		return false
+	}
+	if p.lane != nil {
+		p.lane.Retry()
+	}
+	c.requestStart()
+	return true
+}
+
+// Configure replaces the pauses and limits of a topic. They also apply to partitions that are assigned later. It does
+// not block.
+func (c *Connector) Configure(topic string, t control.Topic) {
+	t = t.Clone()
+	c.mu.Lock()
+	was := c.settings[topic]
+	c.settings[topic] = t
+	if t.IsZero() {
+		delete(c.settings, topic)
+	}
+	for source, p := range c.parts {
+		if source.Topic != topic {
+			continue
+		}
+		if p.lane != nil {
+			p.lane.Pause(t.Stopped(source.Partition))
+		}
+		c.holdLineLocked(p)
+	}
+	c.mu.Unlock()
+	c.limitTopic(topic, t.Limits)
+	for number := range was.Partitions {
+		if _, still := t.Partitions[number]; !still {
+			c.mirror.SetPartitionLimits(route.Partition{Topic: topic, Partition: number}, mirror.Limits{})
+		}
+	}
+	for number, s := range t.Partitions {
+		c.mirror.SetPartitionLimits(route.Partition{Topic: topic, Partition: number}, mirror.Limits(s.Limits))
+	}
+}
+
+// limitTopic applies an operator's rate limits to a topic. The configuration's limits apply where the operator set none.
+func (c *Connector) limitTopic(topic string, set control.Limits) {
+	configured := c.deps.Handler.Limits()[topic]
+	c.mirror.SetTopicLimits(topic, mirror.Limits{
+		RecordsPerSecond: cmp.Or(set.RecordsPerSecond, configured.RecordsPerSecond),
+		BytesPerSecond:   cmp.Or(set.BytesPerSecond, float64(configured.BytesPerSecond)),
+	})
+}
+
+// pausedLocked reports whether an operator has paused a partition.
+func (c *Connector) pausedLocked(p route.Partition) bool {
+	return c.settings[p.Topic].Stopped(p.Partition)
+}
+
+// SetLimits sets the rate limits for all partitions together.
+func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
+
+// DeadLetters lists the dead letters of a source topic that have not been replayed.
+func (c *Connector) DeadLetters(ctx context.Context, source string) ([]deadletter.Letter, error) {
+	return c.deadLetters.List(ctx, source, deadletter.Topic(c.cfg.DeadLetter, source))
+}
+
+// PutBack replays the dead letters of a source topic into its target topic. It also returns the dead-letter topic.
+func (c *Connector) PutBack(ctx context.Context, source string) (topic string, r deadletter.Result, err error) {
+	topic = deadletter.Topic(c.cfg.DeadLetter, source)
+	r, err = c.deadLetters.PutBack(ctx, source, topic)
+	return topic, r, err
+}
+
+// Translate finds the target offset of a source offset. If it is unknown, the result says why. The errors are
+// ErrElsewhere and those of the brokers and the store.
+func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.Offset) (Translation, error) {
+	out, err := c.translate(ctx, p, at)
+	if errors.Is(err, ErrElsewhere) { // without the source no partition is discovered, so this error would hide the cause
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		if _, err := c.source.Metadata(ctx, p.Topic); err != nil {
+			return out, fmt.Errorf("translate an offset of %s: the source cluster is unreachable, and a translation needs both clusters: %w", p, err)
+		}
+	}
+	return out, err
+}
+
+func (c *Connector) translate(ctx context.Context, source route.Partition, at route.Offset) (Translation, error) {
+	out := Translation{Source: source, Offset: at, TargetOffset: route.NoOffset}
+	c.mu.Lock()
+	p := c.parts[source]
+	if p == nil {
+		c.mu.Unlock()
+		return out, fmt.Errorf("translate an offset of %s: %w", source, ErrElsewhere)
+	}
+	inactive, reason := p.state == halted || p.state == stopped, p.reason
+	if out.Target = p.target; p.lane != nil {
+		var laneState mirror.State
+		laneState, reason = p.lane.State()
+		inactive = laneState == mirror.Halted || laneState == mirror.Stopped
+	}
+	c.mu.Unlock()
+	switch {
+	case inactive:
+		out.Why = "the partition is not being mirrored: " + reason
+		return out, nil
+	case out.Target.Topic == "":
+		return out, fmt.Errorf("translate an offset of %s: the partition has not started: %s", source, reason)
+	}
+	return translate.Translator{
+		Store: c.deps.Store, Handler: c.deps.Handler, Source: c.source, Target: c.target,
+		ReadCommitted: c.cfg.readCommitted(), DropLoops: c.cfg.DropLoops,
+	}.Translate(ctx, source, out.Target, at)
+}
+
+// TranslateGroup translates the committed offsets of a source consumer group for this worker's partitions, in order.
+func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]Translation, error) {
+	committed, err := c.sourceAdmin.GroupOffsets(ctx, group)
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", err)
+	}
+	all := make([]Translation, 0, len(committed))
+	for _, p := range slices.SortedFunc(maps.Keys(committed), route.Partition.Compare) {
+		if one, err := c.translate(ctx, p, committed[p]); err == nil {
+			all = append(all, one)
+		} else if !errors.Is(err, ErrElsewhere) {
+			return nil, err
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,121 @@
+package connector
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+const (
+	// sourceErrorAfter is how long fetches of a partition may fail before it is degraded. A leader change takes less time.
+	sourceErrorAfter = 5 * time.Second
+	// failedStartAfter is how long the start of a partition may fail before that is a problem of the route.
+	failedStartAfter = 10 * time.Second
+	// slowStartAfter replaces failedStartAfter for a partition whose start is slow but has not failed.
+	slowStartAfter = time.Minute
+	// slowTakeoverAfter replaces Timers.NoProgressAfter for a lane whose takeover is slow although its target responds.
+	// It is longer than the data loss grace period, which ends in a halt with its own event.
+	slowTakeoverAfter = 90 * time.Second
+)
+
+// health is the state of the route as a whole.
+type health struct {
+	problem      string // the latest one
+	problemSince time.Time
+	unreachable  string // "source", "target" or ""
+	degraded     bool   // an event has reported the problem
+
+	degradedSince map[route.Partition]time.Time // of the lanes that are degraded
+
+	checked          time.Time
+	records          int64 // the total at that time
+	recordsPerSecond float64
+}
+
+// update records the current problem, or "". It returns an event if the route has become degraded or has recovered.
+func (h *health) update(problem string, now time.Time, degradedAfter time.Duration) *events.Event {
+	if h.problem == "" {
+		h.problemSince = now
+	}
+	h.problem = problem
+	switch {
+	case problem == "" && h.degraded:
+		h.degraded = false
+		return &events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "both clusters are reachable and requests succeed"}
+	case problem != "" && !h.degraded && now.Sub(h.problemSince) >= degradedAfter:
+		h.degraded = true
+		return &events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: "requests keep failing; retrying", Reason: problem}
+	}
+	return nil
+}
+
+// checkHealth updates the route's health and its rate.
+func (c *Connector) checkHealth() {
+	side, problem := c.unreachable()
+	if _, err := c.producer.Reachable(); err != nil && side != "source" {
+		problem = "target: " + err.Error()
+	}
+	now, records := time.Now(), c.mirror.Records()
+	c.mu.Lock()
+	h := &c.health
+	h.unreachable = side
+	if problem == "" && c.mirror.Len() < len(c.parts) {
+		problem = c.startProblemLocked(now)
+	}
+	if seconds := now.Sub(h.checked).Seconds(); !h.checked.IsZero() && seconds > 0 {
+		h.recordsPerSecond = float64(records-h.records) / seconds
+	}
+	h.checked, h.records = now, records
+	event := h.update(cmp.Or(problem, c.progressProblemLocked(now)), now, c.cfg.Timers.DegradedAfter)
+	c.mu.Unlock()
+	if event != nil {
+		c.deps.Events.Emit(*event)
+	}
+}
+
+// startProblemLocked returns why a partition has not started for too long, or "". A halted partition and a missing source
+// topic are not problems of the route.
+func (c *Connector) startProblemLocked(now time.Time) (problem string) {
+	for _, p := range c.parts {
+		switch waited := now.Sub(p.since); {
+		case p.lane != nil || p.state == halted || !p.missingSince.IsZero():
+		case p.reason != reasonStarting && p.reason != reasonLoopCheck:
+			if waited > failedStartAfter {
+				return p.reason
+			}
+		case waited > slowStartAfter:
+			problem = fmt.Sprintf("partition %s has not started for more than %s: %s", p.source, slowStartAfter, p.reason)
+		}
+	}
+	return problem
+}
+
+// progressProblemLocked describes the lanes that have been degraded for too long, or returns "". That can happen while
+// both clusters are reachable, for example if one leader rejects every request.
+func (c *Connector) progressProblemLocked(now time.Time) string {
+	since := map[route.Partition]time.Time{}
+	var first route.Partition
+	count, firstReason := 0, ""
+	for _, p := range c.activeLocked() {
+		laneState, reason := p.lane.State()
+		if laneState != mirror.Degraded {
+			continue
+		}
+		since[p.source] = cmp.Or(c.health.degradedSince[p.source], now)
+		if d := now.Sub(since[p.source]); d < c.cfg.Timers.NoProgressAfter || d < slowTakeoverAfter && !p.lane.Failing() {
+			continue
+		}
+		if count++; count == 1 || p.source.Compare(first) < 0 {
+			first, firstReason = p.source, reason
+		}
+	}
+	c.health.degradedSince = since
+	if count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d partitions make no progress, such as %s: %s", count, first, firstReason)
+}

@@ -1,0 +1,106 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/fetcher"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// plan returns how a partition's lane copies into a target topic.
+func (c *Connector) plan(pair *topics.Pair, target topics.Snapshot, p *partition, at offsets.Checkpoint) mirror.Plan {
+	plan := mirror.Plan{
+		Source: p.source, Target: pair.TargetOf(p.source), Shared: pair.SharesTarget(p.source), Records: pair.Mapping.Records,
+		IDExpiration: pair.IDExpiration, NoZstd: pair.NoZstd, On: c.cfg.On, Company: c.cfg.company(p.source.Topic),
+		KeepAppendTime: target.KeepsTimestamps(), MaxBatchBytes: target.BatchLimit(),
+	}
+	if filter := c.loops.Sieve(p.source.Topic); filter != nil { // a nil pointer would be a non-nil interface
+		plan.Sieve = filter
+	}
+	if r := p.resume.Restart; r.Cause == mirror.LeftOut && at.SourceOffset == r.At+1 || r.Cause == mirror.Gone && at.SourceOffset == r.To {
+		plan.Left = r // the lane's status mentions the records that were just skipped
+	}
+	if c.cfg.On.TargetLost != mirror.Halt {
+		plan.RecheckAfter = c.cfg.TargetRecheckAfter
+	}
+	if c.cfg.Merge {
+		plan.Merge, plan.Replicated = min(mergeBytes, cmp.Or(plan.MaxBatchBytes, mergeBytes)), len(pair.Target.Partitions[0].Replicas) > 1
+	}
+	return plan
+}
+
+// startLane joins the fetcher and the producer with a new lane that starts at a checkpoint.
+func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partition, at offsets.Checkpoint) {
+	target := c.topics.Track(pair)
+	plan := c.plan(pair, target, p, at)
+	identity := c.logIdentity(p, at)
+	if identity != nil {
+		plan.SourceMarks = identity.Marks
+	}
+	slot, line, wake := c.producer.Slot(plan.Target), c.lineOf(p), func() { c.fetchers.Wake(p.source) }
+	if line != nil {
+		line.Open(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch})
+		wake = line.Wake
+	}
+	lane := c.mirror.Add(plan, at, mirror.Wakers{Source: wake, Sink: slot.Wake})
+	c.mu.Lock()
+	if c.parts[p.source] != p { // Offline removed it while it was being started
+		c.mu.Unlock()
+		slot.Detach()
+		c.mirror.Close(lane)
+		c.closeLine(p)
+		c.mirror.Remove(lane)
+		return
+	}
+	recovered := p.haltReported
+	p.state, p.lane, p.slot, p.planned, p.resume.Restart = running, lane, slot, target, mirror.Anew{}
+	if c.suspended {
+		lane.Suspend()
+	}
+	lane.Pause(c.pausedLocked(p.source))
+	c.holdLineLocked(p)
+	// Both ends are attached with the lock held. Otherwise a drain could detach them first, and they would stay for ever.
+	slot.Attach(lane)
+	if line == nil {
+		c.fetch(at, identity, lane)
+	} else {
+		line.Join(lane)
+		c.fetch(at, identity, line)
+	}
+	if p.resume.Reset.Load() != nil { // the reset arrived while the partition was being started
+		c.drainLocked(ctx, p)
+	}
+	c.mu.Unlock()
+	c.waits.Signal(p.source.Topic) // the checkpoint may already satisfy a WaitCaughtUp
+	if recovered {
+		c.deps.Events.Emit(events.Of(p.source, events.PartitionRecovered, events.Info, "the partition runs"))
+	}
+}
+
+// logIdentity returns the identity of a partition's source log, or nil if the checkpoint has a topic ID. A partition that
+// is already spilling keeps the identity that its fetcher uses.
+func (c *Connector) logIdentity(p *partition, at offsets.Checkpoint) *fetcher.LogIdentity {
+	if !at.SourceTopicID.IsZero() {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p.identity == nil {
+		p.identity = fetcher.NewLogIdentity(at.SourceMarks)
+	}
+	return p.identity
+}
+
+// fetch starts fetching the partition of a checkpoint. identity is the result of logIdentity.
+func (c *Connector) fetch(at offsets.Checkpoint, identity *fetcher.LogIdentity, lane fetcher.Lane) {
+	if identity != nil {
+		c.fetchers.AddWithoutID(at.Partition, identity, lane)
+		return
+	}
+	c.fetchers.Add(at.Partition, at.SourceTopicID, lane)
+}

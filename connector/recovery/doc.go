@@ -1,0 +1,18 @@
+// Package recovery decides where a partition resumes.
+//
+// Resolver.Resolve takes the partitions of one topic and returns a stored checkpoint, or an error, for each. For one
+// partition the first matching rule applies:
+//
+//  1. It has no checkpoint and is new: it gets a first checkpoint (first_checkpoint.go).
+//  2. An operator has requested a reset (reset.go).
+//  3. Its checkpoint was lost: it halts, or resumes after the target's last record (missing_checkpoint.go).
+//  4. Another program wrote the checkpoint, a topic was recreated, or the mapping or filter has changed (resume.go).
+//  5. Its last lane could not continue from the checkpoint (restart.go, resend.go).
+//  6. Otherwise it resumes from the checkpoint.
+//
+// Sequence numbers count records from the checkpoint, so every rule that moves a checkpoint starts a new producer epoch
+// (epoch.go). An event that explains skipped or resent records is stored before the checkpoint. After a crash between
+// the two, the next owner repeats the decision, so a gap is never unreported.
+//
+// The only goroutines are those of log searches (search.go). Resolver.Wait waits for them.
+package recovery

@@ -1,0 +1,102 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// A new producer epoch must be one that the target partition has never seen. The epoch after the stored one is not
+// enough: a checkpoint from a backup can be several epochs old. In a reused epoch, takeover would count the target's
+// records of the earlier use as records of the new one, and skip as many source records.
+//
+// The producer ID is kept wherever possible, because a higher epoch of the same ID fences the workers that still use
+// the old checkpoint (KIP-98). A fresh ID would not.
+
+// bumpEpoch stores d.next in a new producer epoch. It halts the partition if the target has a newer epoch than the
+// stored checkpoint, because its source offset is then out of date and resuming there would duplicate records.
+func (d *decision) bumpEpoch(ctx context.Context) error {
+	if err := d.chooseEpoch(ctx); err != nil {
+		return err
+	}
+	if d.next.ProducerID != d.at.ProducerID || d.next.ProducerEpoch <= d.at.ProducerEpoch+1 {
+		return d.storeEpoch(ctx)
+	}
+	stored, err := d.deps.Store.Load(ctx, []route.Partition{d.source})
+	if err != nil {
+		return halt.StoreError("load checkpoint", err)
+	}
+	if !stored[d.source].Equal(d.at) { // another worker has just started that epoch
+		return fmt.Errorf("begin a new epoch of %s: %w", d.source, offsets.ErrConflict)
+	}
+	return halt.Errorf("the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
+		"is probably from an old backup: restore the newest state, or run `causeway partitions reset --to target`",
+		d.source, d.at.ProducerEpoch, d.at.ProducerID, d.next.ProducerEpoch-1)
+}
+
+// overrideEpoch is bumpEpoch for a source offset that was not derived from the stored checkpoint, such as that of a
+// reset. It does not matter whether the checkpoint is out of date.
+func (d *decision) overrideEpoch(ctx context.Context) error {
+	if err := d.chooseEpoch(ctx); err != nil {
+		return err
+	}
+	return d.storeEpoch(ctx)
+}
+
+// chooseEpoch gives d.next a producer ID and epoch that the target partition has not seen.
+func (d *decision) chooseEpoch(ctx context.Context) (err error) {
+	known := d.next.ProducerID >= 0
+	if known && d.next.ProducerID == d.at.ProducerID {
+		var seen int16
+		if seen, known, err = d.newestEpoch(ctx, d.at); err != nil {
+			return fmt.Errorf("find the newest epoch of producer ID %d: %w", d.at.ProducerID, err)
+		}
+		d.next.ProducerEpoch = max(d.next.ProducerEpoch, seen)
+	}
+	if known && d.next.ProducerEpoch < math.MaxInt16-1 {
+		d.next.ProducerEpoch++
+		return nil
+	}
+	d.next.ProducerID, err = d.allocateProducerID(ctx)
+	d.next.ProducerEpoch = 1 // epoch 0 means a first start, at which the lane does not report records that precede its own
+	return err
+}
+
+// newestEpoch returns the newest epoch that the target partition has seen of a checkpoint's producer ID, or -1 if it has
+// none. known is false if the target cannot show that.
+func (d *decision) newestEpoch(ctx context.Context, of offsets.Checkpoint) (epoch int16, known bool, err error) {
+	state, err := d.producerState(ctx, of.ProducerID)
+	if !cannotDescribe(err) {
+		return state.Epoch, err == nil, err
+	}
+	log, err := d.openTarget(ctx)
+	if err != nil || log.End == 0 || log.End == of.TargetOffset { // nothing was written after the checkpoint
+		return -1, err == nil, err
+	}
+	tail, err := log.Tail(ctx, func(id int64) bool { return id == of.ProducerID }, producerSearchBytes)
+	if err != nil && !denied(err) {
+		return -1, false, fmt.Errorf("target: %w", err)
+	}
+	return tail.ProducerEpoch, tail.Found, nil
+}
+
+// storeEpoch replaces the stored checkpoint with d.next, as the first checkpoint of its epoch.
+func (d *decision) storeEpoch(ctx context.Context) (err error) {
+	d.next.Sequence, d.next.Opened, d.next.Clean, d.next.Writer, d.next.Foreign = 0, false, false, d.cfg.Worker, false
+	if d.missing[d.source] != nil {
+		err = d.deps.Store.BeginAll(ctx, []offsets.Beginning{{Next: d.next, ReplacesMissing: true}})
+	} else {
+		err = d.deps.Store.Begin(ctx, &d.at, d.next)
+	}
+	if err != nil {
+		return fmt.Errorf("begin a new epoch of %s: %w", d.source, err)
+	}
+	for _, run := range d.onStored {
+		run()
+	}
+	return nil
+}

@@ -1,0 +1,198 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+func (a *attempt) isNew(p *Partition) bool {
+	_, stored := a.stored[p.Source]
+	return !stored
+}
+
+func (a *attempt) newPartitions() []*Partition {
+	return slices.DeleteFunc(slices.Clone(a.parts), func(p *Partition) bool { return !a.isNew(p) })
+}
+
+// newPartition is a partition without a checkpoint.
+type newPartition struct {
+	*Partition
+
+	start, targetEnd route.Offset
+	skips            bool // Config.StartAt would skip records of the source partition
+}
+
+// storeFirstCheckpoints stores checkpoints for the partitions that have none, before any of their records is fetched.
+// The start offset, the producer ID and the target's log end offset are thus decided only once.
+func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
+	parts, err := a.locateNewPartitions(ctx)
+	if err != nil || len(parts) == 0 {
+		return err
+	}
+	if err := a.findLostCheckpoints(ctx, parts); err != nil {
+		return err
+	}
+	var firsts []offsets.Beginning
+	var written []route.Partition // those whose target already has records
+	for _, p := range parts {
+		if a.missing[p.Source] != nil {
+			continue
+		}
+		first := offsets.Checkpoint{
+			Partition: p.Source, SourceOffset: p.start, TargetOffset: p.targetEnd, LeaderEpoch: -1,
+			SourceTopicID: a.pair.Source.ID, TargetTopicID: a.pair.Target.ID, Fingerprint: a.fingerprint(p.Source),
+			Writer: a.cfg.Worker, Clean: true, // nothing has been sent yet
+		}
+		if first.ProducerID, err = a.firstProducerID(ctx, p.Source, p.targetEnd); err != nil {
+			return err
+		}
+		firsts = append(firsts, offsets.Beginning{Next: first})
+		if p.targetEnd > 0 && !a.pair.SharesTarget(p.Source) {
+			written = append(written, p.Source)
+		}
+	}
+	if err := a.deps.Store.BeginAll(ctx, firsts); err != nil {
+		return fmt.Errorf("store first checkpoints of %s: %w", a.pair.Mapping.Source, err)
+	}
+	for _, b := range firsts {
+		a.stored[b.Next.Partition] = b.Next
+	}
+	if len(written) > 0 { // findLostCheckpoints can miss an earlier copy, for example one that retention has deleted
+		a.deps.Events.Emit(events.Event{
+			Type: events.DuplicatesPossible, Severity: events.Warning, Topic: a.pair.Mapping.Source,
+			Message: "partitions start without a checkpoint on a target that was written to before; no records of this route were found there",
+			Reason:  fmt.Sprintf("%d partitions, such as %s", len(written), written[0]),
+		})
+	}
+	return nil
+}
+
+// locateNewPartitions finds the start offsets of the new partitions and the log end offsets of their targets. It
+// succeeds for all or for none: once one partition has a checkpoint, the others may count as added later (see
+// startOffsets), and would start at a different position.
+func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartition, err error) {
+	parts := a.newPartitions()
+	if len(parts) == 0 {
+		return nil, nil
+	}
+	sources, targets := map[route.Partition]int32{}, map[route.Partition]int32{}
+	for _, p := range parts {
+		to := a.pair.TargetOf(p.Source)
+		if sources[p.Source], err = topics.Leader(a.pair.Source, p.Source); err != nil {
+			return nil, fmt.Errorf("source: %w", err)
+		}
+		if targets[to], err = topics.Leader(a.pair.Target, to); err != nil {
+			return nil, fmt.Errorf("target: %w", err)
+		}
+	}
+	r, err := a.deps.Store.Route(ctx)
+	if err != nil {
+		return nil, halt.StoreError("load route", err)
+	}
+	starts, err := a.startOffsets(ctx, r, sources)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := a.deps.Target.ListOffsets(ctx, targets, wire.AtEnd, false)
+	if err != nil {
+		return nil, fmt.Errorf("target: %w", err)
+	}
+	for _, p := range parts {
+		start, end := starts[p.Source], ends[a.pair.TargetOf(p.Source)]
+		if err := errors.Join(start.Err, end.Err); err != nil {
+			return nil, fmt.Errorf("find the start offset of %s (the new partitions of a topic start together): %w", p.Source, err)
+		}
+		skips := a.cfg.StartAt != wire.AtStart && r.Found(p.Source) && start.Offset > 0
+		located = append(located, newPartition{Partition: p, start: start.Offset, targetEnd: end.Offset, skips: skips})
+	}
+	return located, nil
+}
+
+// startOffsets lists the start offsets of new partitions. Config.StartAt applies only to the partitions of the route's
+// first discovery. A partition that appears later starts at its log start offset, or its first records would be lost.
+func (a *attempt) startOffsets(ctx context.Context, r offsets.Route, leaders map[route.Partition]int32) (listed, error) {
+	grown := false
+	if !r.Discovered { // without a stored discovery, any checkpoint of the topic shows that it was mirrored before
+		stored, err := a.deps.Store.Load(ctx, a.allSourcePartitions())
+		if err != nil && !errors.Is(err, offsets.ErrMissing) {
+			return nil, halt.StoreError("load checkpoints", err)
+		}
+		grown = err != nil || len(stored) > 0
+	}
+	first, later := maps.Clone(leaders), maps.Clone(leaders)
+	maps.DeleteFunc(first, func(p route.Partition, _ int32) bool { return grown || !r.Found(p) })
+	maps.DeleteFunc(later, func(p route.Partition, _ int32) bool { return !grown && r.Found(p) })
+	found, err := offsetsAt(ctx, a.deps.Source.ListOffsets, first, a.cfg.StartAt, a.cfg.ReadCommitted)
+	if err != nil {
+		return nil, err
+	}
+	rest, err := offsetsAt(ctx, a.deps.Source.ListOffsets, later, wire.AtStart, a.cfg.ReadCommitted)
+	maps.Copy(found, rest)
+	return found, err
+}
+
+// allSourcePartitions lists all partitions of the source topic, including those of other workers.
+func (a *attempt) allSourcePartitions() []route.Partition {
+	all := make([]route.Partition, len(a.pair.Source.Partitions))
+	for i := range all {
+		all[i] = route.Partition{Topic: a.pair.Mapping.Source, Partition: a.pair.Source.Partitions[i].Partition}
+	}
+	return all
+}
+
+// firstProducerID returns the producer ID of a partition that has none and whose target ends at targetEnd.
+//
+// The route's own ID is used only for a log that was never written to. Any other log may know that ID from a checkpoint
+// that has since been deleted. The broker would then reject sequence 0 for ever, or drop a new batch as a duplicate.
+func (a *attempt) firstProducerID(ctx context.Context, p route.Partition, targetEnd route.Offset) (int64, error) {
+	switch {
+	case a.pair.SharesTarget(p): // a target partition tracks only one sequence for each producer ID
+		return a.allocateProducerID(ctx)
+	case targetEnd == 0:
+		r, err := a.ProducerID(ctx)
+		return r.ProducerID, err
+	case a.topicProducerID == nil: // one ID is enough for all partitions of this attempt
+		id, err := a.allocateProducerID(ctx)
+		if err != nil {
+			return id, err
+		}
+		a.topicProducerID = &id
+	}
+	return *a.topicProducerID, nil
+}
+
+// allocateProducerID returns an unused producer ID.
+func (a *attempt) allocateProducerID(ctx context.Context) (int64, error) {
+	a.result.NewProducerID = true
+	id, _, err := a.deps.Target.InitProducerID(ctx)
+	return id, wrap("target: allocate a producer ID", err)
+}
+
+// ProducerID returns the stored route with its producer ID. The first worker that needs the ID allocates it for all.
+func (r *Resolver) ProducerID(ctx context.Context) (offsets.Route, error) {
+	for {
+		stored, err := r.deps.Store.Route(ctx)
+		if err != nil {
+			return stored, halt.StoreError("load route", err)
+		}
+		if stored.ProducerID >= 0 {
+			return stored, nil
+		}
+		if stored.ProducerID, _, err = r.deps.Target.InitProducerID(ctx); err != nil {
+			return stored, fmt.Errorf("target: allocate a producer ID: %w", err)
+		}
+		if err := r.deps.Store.SaveRoute(ctx, stored); err != nil && !errors.Is(err, offsets.ErrConflict) {
+			return stored, fmt.Errorf("store producer ID: %w", err)
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package recovery
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// A record that is appended between two requests is newer than the start time, and must not be skipped.
+func TestStartAtATimeSkipsNoRecordThatIsAppendedMeanwhile(t *testing.T) {
+	t.Parallel()
+	p, old := route.Partition{Topic: "t"}, route.Partition{Topic: "t", Partition: 1}
+	const now = 1_700_000_000_000
+	times := map[route.Partition][]int64{p: {1, 2, 3}, old: {1, now}}
+	list := func(_ context.Context, parts map[route.Partition]int32, at int64, _ bool) (listed, error) {
+		found := map[route.Partition]wire.ListedOffset{}
+		for p := range parts {
+			one := wire.ListedOffset{Offset: route.NoOffset}
+			for i, written := range times[p] {
+				if at >= 0 && written >= at {
+					one.Offset = route.Offset(i)
+					break
+				}
+			}
+			if at == wire.AtEnd {
+				one.Offset = route.Offset(len(times[p]))
+			}
+			found[p] = one
+		}
+		times[p] = append(times[p], now) // after each response
+		return found, nil
+	}
+	found, err := offsetsAt(t.Context(), list, map[route.Partition]int32{p: 0, old: 0}, now-1, true)
+	require.NoError(t, err)
+	require.Equal(t, route.Offset(3), found[p].Offset)
+	require.Equal(t, route.Offset(1), found[old].Offset)
+
+	end := len(times[old])
+	found, err = offsetsAt(t.Context(), list, map[route.Partition]int32{old: 0}, now+1, true)
+	require.NoError(t, err)
+	require.Equal(t, route.Offset(end), found[old].Offset, "nothing is as new")
+}
+
+// A broker may omit the cluster ID. The stored ID must stay, or a wrong bootstrap address would no longer be noticed.
+func TestResponseWithoutAClusterIDKeepsTheStoredID(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for _, ids := range [][2]string{{"", "B"}, {"A", ""}, {"", ""}} {
+		_, err := f.CheckClusters(t.Context(), ids[0], ids[1])
+		require.NoError(t, err)
+	}
+	r, err := f.deps.Store.Route(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, [2]string{"A", "B"}, [2]string{r.SourceCluster, r.TargetCluster})
+	require.Equal(t, int64(2), r.Version, "the route is written only when an ID is new")
+	for _, ids := range [][2]string{{"A", "C"}, {"C", "B"}} {
+		_, err = f.CheckClusters(t.Context(), ids[0], ids[1])
+		require.True(t, halt.Is(err), err)
+	}
+}

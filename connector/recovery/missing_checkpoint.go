@@ -1,0 +1,138 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// A partition without a checkpoint is new, or its checkpoint was lost. Starting a lost one as if it were new would copy
+// the whole partition again, or skip records with `start: latest`. The evidence for a loss is read from the target at
+// every start, so a restart does not lift the halt (docs/adr/019).
+
+// markMissing records that a partition must not start as a new one, and why. Its placeholder checkpoint is never stored.
+func (a *attempt) markMissing(p route.Partition, evidence error) {
+	a.missing[p] = evidence
+	a.stored[p] = offsets.Checkpoint{
+		Partition: p, SourceOffset: route.NoOffset, TargetOffset: route.NoOffset, ProducerID: -1, ProducerEpoch: -1,
+		LeaderEpoch: -1, Clean: true,
+	}
+}
+
+// targetHasCopyError is the reason why a partition without a checkpoint is not new. It matches offsets.ErrMissing.
+type targetHasCopyError struct{ text string }
+
+func (e *targetHasCopyError) Error() string { return e.text }
+
+// Is makes errors.Is(err, offsets.ErrMissing) true.
+func (*targetHasCopyError) Is(target error) bool { return target == offsets.ErrMissing }
+
+// findLostCheckpoints marks those partitions as missing that have no checkpoint but are not new. It returns errSearching
+// until all searches have finished.
+func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition) error {
+	lost := func(p newPartition, evidence string) {
+		a.markMissing(p.Source, &targetHasCopyError{fmt.Sprintf("%s has no checkpoint, but %s", p.Source, evidence)})
+	}
+	var searched []newPartition
+	for _, p := range parts {
+		switch {
+		case p.targetEnd > 0 && a.cfg.StartAtTarget:
+			lost(p, "its target partition was written to")
+		case p.targetEnd > 0: // all searches run at the same time
+			searched = append(searched, p)
+			a.startSearch(ctx, p.Partition, searchEvidence, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
+				return s.evidence(ctx, !p.skips) // an operator who skips records may be taking over from another mirror
+			})
+		}
+	}
+	var unfinished error
+	for _, p := range searched {
+		result, err := a.awaitSearch(ctx, p.searches[searchEvidence])
+		if err != nil {
+			unfinished = err
+		} else if result.evidence != "" {
+			lost(p, result.evidence)
+		}
+	}
+	// A partition that was idle has left no records on the target, but it would skip those that arrived after the loss.
+	for _, p := range parts {
+		if !p.skips || a.missing[p.Source] != nil {
+			continue
+		}
+		producers, err := a.producers()
+		if err != nil {
+			return err
+		}
+		if producers.predatesStore {
+			lost(p, "the route's marker on the target shows that the topic was mirrored before, and route.start would skip records")
+		}
+	}
+	return unfinished
+}
+
+// resumeMissing halts a partition whose checkpoint is lost, unless the route may resume after the target's last record.
+func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
+	if !d.cfg.StartAtTarget {
+		return halt.Errorf("%w. Restore the state directory or the ZooKeeper nodes, or start with `--start target` to resume after "+
+			"the target's last record, or run `causeway partitions reset --topic %s --partition %d --to target|earliest|latest|OFFSET`",
+			evidence, d.source.Topic, d.source.Partition)
+	}
+	err := d.seekAfterTarget(ctx)
+	if unmatched, ok := errors.AsType[*NoMatchError](err); ok {
+		return halt.Errorf("%w, and `--start target` failed: %w", evidence, unmatched)
+	}
+	if err != nil {
+		return err
+	}
+	d.emitWhenStored(d.event(events.CheckpointOverridden, events.Info, "resumed after the last record of the target partition",
+		"the partition had no checkpoint and route.start is target").Range(d.next.SourceOffset, d.next.SourceOffset))
+	return d.overrideEpoch(ctx)
+}
+
+// seekAfterTarget moves d.next to the source record after the last record of the target partition. It returns
+// errSearching while the logs are being read, and a *NoMatchError if the source has no single matching record.
+func (d *decision) seekAfterTarget(ctx context.Context) error {
+	d.startResumeSearch(ctx, d.part, d.at.ProducerID)
+	result, err := d.awaitSearch(ctx, d.part.searches[searchResume])
+	if err != nil {
+		return err
+	}
+	d.part.searches[searchResume] = nil // the target may change, so a position is used only once
+	d.reposition(result.resume)
+	d.next.TargetOffset = result.targetEnd
+	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
+		return nil
+	}
+	// A newer epoch of the lost checkpoint's producer ID fences every worker and every backup that still has that checkpoint.
+	d.next.ProducerID = result.tail.ProducerID
+	seen, _, err := d.newestEpoch(ctx, d.next)
+	d.next.ProducerEpoch = max(result.tail.ProducerEpoch, seen)
+	return err
+}
+
+// startResumeSearch starts the search of seekAfterTarget. producerID is that of the stored checkpoint, or -1.
+func (a *attempt) startResumeSearch(ctx context.Context, p *Partition, producerID int64) {
+	a.startSearch(ctx, p, searchResume, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
+		if producerID >= 0 {
+			s.ours[producerID] = true
+		}
+		return s.resumePosition(ctx)
+	})
+}
+
+// NoMatchError reports that the last record of a target partition does not identify one position in the source.
+type NoMatchError struct {
+	Source, Target route.Partition
+	Reason         string
+}
+
+// Error names both partitions, the reason and what to do.
+func (e *NoMatchError) Error() string {
+	return fmt.Sprintf("cannot find the last record of target partition %s in source partition %s: %s. Restore the state, or choose "+
+		"an offset with `causeway partitions reset --topic %s --partition %d --to OFFSET`", e.Target, e.Source, e.Reason, e.Source.Topic, e.Source.Partition)
+}

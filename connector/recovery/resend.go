@@ -1,0 +1,187 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// resend moves d.next back to the first record that the target has lost (route.on.target_lost: resend).
+//
+// The route's last batch on the target shows how many records are lost: the difference between its sequence and the
+// checkpoint's. firstLost counts that many records back on the source.
+func (d *decision) resend(ctx context.Context, reason string) error {
+	misplaced, err := d.removeMisplaced(ctx)
+	if err != nil {
+		return err
+	}
+	if misplaced {
+		return d.resendAll(ctx, reason)
+	}
+	target, err := d.openTarget(ctx)
+	if err != nil {
+		return err
+	}
+	last, err := target.LastOf(ctx, d.at.ProducerID)
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	// The key omits the target's log end offset, because other producers may move it all the time.
+	key := fmt.Sprintf("loss in %s before %d, after sequence %d of epoch %d", d.epochKey(), d.at.SourceOffset, last.Sequence, last.Epoch)
+	h := d.history()
+	if h.unresolvedLoss == key {
+		return h.unresolvedErr
+	}
+	if err := d.checkReplicated(ctx, last); err != nil {
+		return err
+	}
+	lost := int64(d.at.Sequence)
+	if last.Known && last.Epoch == d.at.ProducerEpoch {
+		lost = offsets.Ahead(offsets.Plus(last.Sequence, 1), d.at.Sequence)
+	}
+	if last.Known && (last.Epoch > d.at.ProducerEpoch || lost < 0 || lost == 0 && last.Epoch == d.at.ProducerEpoch) {
+		return errKeepCheckpoint // the target has all records again, or another owner is resending them
+	}
+	first, err := d.firstLost(ctx, last, lost)
+	if halt.Is(err) {
+		h.unresolvedLoss, h.unresolvedErr = key, err
+	}
+	if err != nil {
+		return err
+	}
+	d.rewind(first)
+	d.next.TargetOffset = target.End
+	d.emitOnce(key, d.resendEvent(reason))
+	return d.flushEvents(ctx)
+}
+
+// rewind moves d.next back to an offset, but never forward. If the source now starts after the checkpoint, the records
+// in between were never copied. They may be in the spill; otherwise the lane reports the gap.
+func (d *decision) rewind(offset route.Offset) {
+	if d.at.SourceOffset >= 0 { // otherwise the start offset was not known yet
+		offset = min(offset, d.at.SourceOffset)
+	}
+	d.seek(offset)
+}
+
+func (d *decision) rewindToLogStart(ctx context.Context) error {
+	first, err := d.sourceOffset(ctx, wire.AtStart)
+	d.rewind(first)
+	return err
+}
+
+// resendEvent reports which records are copied again.
+func (d *decision) resendEvent(reason string) events.Event {
+	message, first, last := "the records that the target has lost are copied again", d.next.SourceOffset, d.at.SourceOffset-1
+	if first > last {
+		message, last = "continued without a resend: the source has none of the records that the target may have lost", first
+	}
+	return d.event(events.TargetChanged, events.Error, message, reason).Range(first, last)
+}
+
+// checkReplicated fails while the leader has batches of the route that consumers cannot read yet. They would count as
+// lost and be sent twice.
+func (d *decision) checkReplicated(ctx context.Context, last logscan.Last) error {
+	if _, err := topics.Leader(d.pair.Target, d.target); err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	state, _ := d.producerState(ctx, d.at.ProducerID) // without the producer state, the log is the only evidence
+	switch {
+	case state.LastSequence < 0 || last.Known && state.Epoch == last.Epoch && state.LastSequence == last.Sequence:
+		return nil
+	case !last.Known:
+		return halt.Errorf("%s knows the route's producer ID but has no record of it; run `causeway partitions reset`", d.target)
+	}
+	return fmt.Errorf("target: %s has a record of this route with sequence %d in epoch %d that is not replicated yet",
+		d.target, state.LastSequence, state.Epoch)
+}
+
+// firstLost returns the source offset of the first of n lost records. If the source has deleted that record, the result
+// is at most its offset.
+//
+// Compaction or a skipped record makes the count wrong, and too many or too few records would be resent. The record
+// before the lost ones is therefore compared with the target's last record, and a mismatch halts the partition.
+func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (route.Offset, error) {
+	source, err := d.openSource(ctx, d.source)
+	if err != nil || !last.Known { // the target has no record of this route
+		return source.Start, err
+	}
+	back, err := source.Back(ctx, d.at.SourceOffset, n)
+	if err != nil {
+		return 0, fmt.Errorf("source: %w", err)
+	}
+	confirmed := last.Digest != 0 && back.Before == last.Digest
+	if back.Before == 0 && last.Digest != 0 { // by the count, the source has deleted that record, so it must be nowhere
+		has, err := source.Has(ctx, last.Digest, source.Start, d.at.SourceOffset)
+		if err != nil {
+			return 0, fmt.Errorf("source: %w", err)
+		}
+		confirmed = !has
+	}
+	if !confirmed {
+		return 0, halt.Errorf("cannot find the first record that the target has lost: the source record before the last %d is "+
+			"not the target's last record, because records were compacted or skipped; run `causeway partitions reset`", n)
+	}
+	return max(0, back.First-route.Offset(back.Lacks)), nil
+}
+
+// removeMisplaced prepares a resend to a target partition that has lost all acknowledged records. It reports whether the
+// partition holds misplaced batches: batches that follow the checkpoint and were stored before the loss was noticed.
+//
+// The resend copies these records again, in order. They are deleted first if they are the first records of the log and
+// the source still has them. The deletion needs the Delete ACL and fails on a compacted topic. The resend does not
+// depend on it, and the caller reports duplicates_possible in both cases, because a consumer may have read the records.
+func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
+	if d.at.Sequence == 0 { // sequence 0 is also how the copy of any other topic starts, under the same producer ID
+		return false, nil
+	}
+	log, err := d.openTarget(ctx)
+	if err != nil {
+		return false, err
+	}
+	next := logscan.Sent{ID: d.at.ProducerID, Epoch: d.at.ProducerEpoch, Sequence: d.at.Sequence}
+	found, prefix, err := log.Misplaced(ctx, next, d.at.TargetOffset)
+	switch {
+	case denied(err): // a resend to a topic with a new ID works without the Read ACL
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("target: %w", err)
+	case prefix == 0 || d.at.SourceTopicID.Differs(d.pair.Source.ID): // a recreated source no longer has these records
+		return found, nil
+	}
+	sourceStart, err := d.sourceOffset(ctx, wire.AtStart)
+	if err != nil || sourceStart > d.at.SourceOffset {
+		return true, err
+	}
+	broker, err := topics.Leader(d.pair.Target, d.target)
+	if err == nil {
+		err = d.deps.Target.DeleteRecords(ctx, broker, d.target, prefix)
+	}
+	logger := d.deps.Log.With("topic", d.target.Topic, "partition", d.target.Partition, "records", int64(prefix))
+	if err != nil {
+		logger.Warn("failed to delete records that reached the target before the resend; they will be stored twice", "err", err)
+	} else {
+		logger.Info("deleted records that reached the target before the resend; they will be copied again in order")
+	}
+	return true, nil
+}
+
+// resendAll moves d.next back to the source's log start offset, for a target that held only misplaced batches.
+func (d *decision) resendAll(ctx context.Context, reason string) error {
+	if err := d.rewindToLogStart(ctx); err != nil {
+		return err
+	}
+	if err := d.moveToTargetEnd(ctx); err != nil {
+		return err
+	}
+	d.emitOnce("resend of all records in "+d.epochKey(), d.resendEvent(reason), d.event(events.DuplicatesPossible, events.Warning,
+		"records reached the target before its data loss was detected; consumers may read them twice", reason))
+	return d.flushEvents(ctx)
+}

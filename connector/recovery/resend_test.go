@@ -1,0 +1,43 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+// A new filter resumes after the records that the old filter has left on the target. If the target has lost acknowledged
+// records, the checkpoint must keep its target offset, or the lane would not notice the loss.
+func TestChangedFilterHidesNoTargetLoss(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.hideProducers()
+	f.produce(10)
+	for _, row := range []struct{ stored, want route.Offset }{{8, 10}, {12, 12}} {
+		f.at.SourceOffset, f.at.TargetOffset = 10, row.stored
+		d := f.decision(f.at, mirror.Anew{})
+		require.NoError(t, d.filterChanged(t.Context()))
+		require.Equal(t, row.want, d.next.TargetOffset)
+		require.Equal(t, route.Offset(10), d.next.SourceOffset)
+	}
+}
+
+// The search for the first lost record may read the whole source. Records of other producers must not repeat it.
+func TestUnresolvedLossIsNotSearchedAgain(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.hideProducers()
+	var err error
+	f.at.ProducerID, f.at.ProducerEpoch, err = f.produce(10).ProducerID(t.Context())
+	require.NoError(t, err)
+	f.at.SourceOffset, f.at.Sequence, f.at.TargetOffset = 5, 12, 12 // the target's last record is not the one at offset 2
+	var first, again *halt.Error
+	require.ErrorAs(t, f.decision(f.at, mirror.Anew{}).resend(t.Context(), "lost"), &first)
+	f.produce(3)
+	require.ErrorAs(t, f.decision(f.at, mirror.Anew{}).resend(t.Context(), "lost"), &again)
+	require.Same(t, first, again)
+}

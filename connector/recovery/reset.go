@@ -1,0 +1,158 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Reset is an operator's request to move a partition's checkpoint.
+type Reset struct {
+	To control.Place
+	// From is the producer epoch in which an earlier attempt of the same reset found the partition. If the partition is in
+	// another epoch now, that attempt has succeeded.
+	From *control.Epoch
+	// Note, if set, stores From before anything is changed, so that an interrupted reset is not applied twice. An error
+	// ends the reset.
+	Note func(ctx context.Context, from control.Epoch) error
+}
+
+// ResetRequest is a pending Reset.
+type ResetRequest struct {
+	Reset
+
+	// Result receives nil when the new checkpoint is stored, an error that ResetRejected accepts, or the error of Note.
+	// Other errors are retried. It needs a buffer of 1.
+	Result chan error
+}
+
+// RangeError means that the offset of a reset is outside the readable part of the source's log.
+type RangeError struct {
+	To         route.Offset
+	Start, End route.Offset
+}
+
+// Error names the offset and the range.
+func (e *RangeError) Error() string {
+	return fmt.Sprintf("to: %d: must be from %d to %d, which is what the source has", e.To, e.Start, e.End)
+}
+
+// ResetRejected reports whether err means that a reset names no valid position. Retrying it is useless.
+func ResetRejected(err error) bool {
+	_, outside := errors.AsType[*RangeError](err)
+	_, unmatched := errors.AsType[*NoMatchError](err)
+	return outside || unmatched
+}
+
+// decide sets d.next. A pending reset has priority. If it is rejected, the partition resumes as if there were none.
+func (d *decision) decide(ctx context.Context) error {
+	request := d.part.Reset.Load()
+	if request == nil {
+		return d.resume(ctx)
+	}
+	finish := func(err error) {
+		d.part.Reset.CompareAndSwap(request, nil)
+		request.Result <- err
+	}
+	resumeInstead := func(result error) error {
+		finish(result)
+		d.next = d.at
+		return d.resume(ctx)
+	}
+	from := control.Epoch{ProducerID: d.at.ProducerID, Epoch: d.at.ProducerEpoch}
+	if request.From != nil && *request.From != from && d.missing[d.source] == nil { // an earlier attempt has succeeded
+		return resumeInstead(nil)
+	}
+	if err := d.locateReset(ctx, request.To); ResetRejected(err) {
+		d.deps.Events.EmitStored(d.event(events.CheckpointOverridden, events.Warning, "reset rejected; the position is unchanged", err.Error()))
+		return resumeInstead(err)
+	} else if err != nil {
+		return err
+	}
+	if request.From == nil && request.Note != nil {
+		if err := request.Note(ctx, from); err != nil {
+			return resumeInstead(err)
+		}
+	}
+	request.From = &from
+	err := d.storeReset(ctx, request.To)
+	if err == nil {
+		finish(nil)
+	}
+	return err
+}
+
+// locateReset moves d.next to the position of a reset.
+func (d *decision) locateReset(ctx context.Context, to control.Place) error {
+	if to.IsTarget() {
+		err := d.seekAfterTarget(ctx)
+		if ResetRejected(err) && !d.cfg.StartAtTarget {
+			d.part.searches[searchResume] = nil // the operator may fix the cause and try again at once
+		}
+		return err
+	}
+	offset, err := d.resetOffset(ctx, to)
+	if err != nil {
+		return err
+	}
+	d.reposition(offset)
+	return d.moveToTargetEnd(ctx)
+}
+
+// reposition moves d.next to a source offset that has no relation to the stored checkpoint.
+func (d *decision) reposition(offset route.Offset) {
+	d.seek(offset)
+	d.rebase()
+	d.next.SourceMarks = route.LogMarks{}
+}
+
+// resetOffset returns the source offset of a reset, or a *RangeError.
+func (d *decision) resetOffset(ctx context.Context, to control.Place) (route.Offset, error) {
+	offset, exact := to.Offset()
+	if !exact {
+		return d.sourceOffset(ctx, to.Timestamp())
+	}
+	start, err := d.sourceOffset(ctx, wire.AtStart)
+	if err != nil {
+		return 0, err
+	}
+	end, err := d.sourceOffset(ctx, wire.AtEnd)
+	if err == nil && (offset < start || offset > end) {
+		err = &RangeError{To: offset, Start: start, End: end}
+	}
+	return offset, err
+}
+
+// storeReset reports which records the reset skips or repeats, and then stores d.next.
+func (d *decision) storeReset(ctx context.Context, to control.Place) error {
+	was, now := d.at.SourceOffset, d.next.SourceOffset
+	reason := fmt.Sprintf("reset to %s; it was %d", to, was)
+	reports := []events.Event{
+		d.event(events.CheckpointOverridden, events.Warning, "an operator has set the position", reason).Range(now, now),
+	}
+	switch {
+	case was < 0: // nothing was copied yet, and the start offset was not known
+	case to.IsTarget(): // the target has everything before the new position and nothing after it
+	case now > was:
+		reports = append(reports, d.event(events.RangeSkipped, events.Error,
+			"an operator has set the position past records that were not copied", reason).Range(was, now-1))
+	case now < was:
+		reports = append(reports, d.recopyEvent(reason))
+	case !d.at.Clean || d.at.TargetOffset != d.next.TargetOffset: // a checkpoint from a backup can be clean and out of date
+		reports = append(reports, d.inFlightEvent(reason))
+	}
+	d.emitOnce(fmt.Sprintf("reset in %s from %d to %d", d.epochKey(), was, now), reports...)
+	if err := d.flushEvents(ctx); err != nil {
+		return err
+	}
+	const discardReason = "the partition was reset, and the source has no topic ID to show that the spill is from the same topic"
+	if err := d.discardSourceWithoutID(discardReason); err != nil {
+		return err
+	}
+	return d.overrideEpoch(ctx)
+}

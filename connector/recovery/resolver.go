@@ -1,0 +1,268 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Config is the part of a route's configuration that decides where partitions resume.
+type Config struct {
+	Worker        string
+	SourceCluster string // its name, for the headers of dead letters
+	// StartAt is the ListOffsets timestamp at which the partitions of the route's first discovery start.
+	StartAt int64
+	// StartAtTarget lets a partition without a checkpoint resume after the last record of its target partition.
+	StartAtTarget bool
+	ReadCommitted bool
+	DropLoops     bool // the route omits batches that another route has copied to the source
+	On            mirror.Policies
+	DeadLetter    string // the pattern for deadletter.Topic
+	// SearchValidity is how long the result of a log search is reused at least, and SearchRetry how long its error is.
+	SearchValidity, SearchRetry time.Duration
+}
+
+// Deps are what a Resolver reads and writes.
+type Deps struct {
+	Log            hclog.Logger
+	Events         *events.Log
+	Store          offsets.Store
+	Source, Target *wire.Client
+	Topics         *topics.Manager // writes dead letters
+	// MarkedProducers returns the producer IDs in the route's loop marker for a source topic, without I/O.
+	MarkedProducers func(topic string) []int64
+	// DiscardSource drops everything that was read of a source partition: its spill and its log identity.
+	DiscardSource func(p route.Partition, reason string) error
+	// Wake requests another call of Resolve, because a search has finished. It must not block.
+	Wake func()
+}
+
+// Partition is a partition that is waiting to start. Pass the same value to each Resolve until the partition runs.
+type Partition struct {
+	Source route.Partition
+	// Restart is why the previous lane could not continue from its checkpoint. Its Cause is 0 if it could.
+	Restart mirror.Anew
+	// HasRun is set if the partition has run on this worker, so that it must have a checkpoint.
+	HasRun bool
+	// Reset is the pending reset, which may be set or withdrawn at any time. Resolve clears it when it has finished.
+	Reset atomic.Pointer[ResetRequest]
+
+	searches [searchKinds]*search
+}
+
+// Result is the outcome of Resolve.
+type Result struct {
+	// Checkpoints has the checkpoints of the partitions that can start.
+	Checkpoints map[route.Partition]offsets.Checkpoint
+	// Failures has the other partitions. A *halt.Error needs an operator.
+	Failures []Failure
+	// ProducerIDs are the producer IDs of the checkpoints, before and after Resolve.
+	ProducerIDs []int64
+	// NewProducerID is set if a producer ID was allocated that the topic's loop marker does not have yet.
+	NewProducerID bool
+}
+
+// Failure is the reason why some partitions cannot start.
+type Failure struct {
+	Partitions []route.Partition
+	Err        error
+}
+
+// Resolver decides where the partitions of one route resume on one worker. Different topics may be resolved concurrently.
+type Resolver struct {
+	cfg         Config
+	deps        Deps
+	searchSlots chan struct{} // has one element for each running search
+	searching   sync.WaitGroup
+
+	mu        sync.Mutex // guards the maps
+	replaced  map[route.TopicID]bool
+	histories map[route.Partition]*history
+}
+
+// history is what earlier attempts have done for a partition before they failed to store its checkpoint. The next
+// attempt must not do it again. Only the goroutine that resolves the partition's topic uses it.
+type history struct {
+	eventKey   string // identifies the last events
+	deadLetter string // identifies the last record that was written to the dead-letter topic
+	// unresolvedLoss identifies a target loss for which the first lost record cannot be found. That search is expensive.
+	unresolvedLoss string
+	unresolvedErr  error
+}
+
+// New does no I/O.
+func New(cfg Config, deps Deps) *Resolver {
+	return &Resolver{
+		cfg: cfg, deps: deps, searchSlots: make(chan struct{}, concurrentSearches),
+		replaced: map[route.TopicID]bool{}, histories: map[route.Partition]*history{},
+	}
+}
+
+// Wait waits for the searches, which end with the contexts that were passed to Resolve.
+func (r *Resolver) Wait() { r.searching.Wait() }
+
+// Replaced reports whether a topic ID belongs to a topic that has since been recreated. A topic never gets an old ID
+// back, so a broker that returns such an ID has stale metadata.
+func (r *Resolver) Replaced(id route.TopicID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.replaced[id]
+}
+
+// attempt is one call of Resolve.
+type attempt struct {
+	*Resolver
+
+	pair   *topics.Pair
+	parts  []*Partition // those that have not failed
+	stored map[route.Partition]offsets.Checkpoint
+	// missing has the partitions whose checkpoint is lost, with the evidence. Only a reset or StartAtTarget starts them.
+	missing map[route.Partition]error
+	result  Result
+
+	topicProducerID *int64                         // see firstProducerID
+	producers       func() (knownProducers, error) // loads them once
+	searchDeadline  time.Time                      // for waiting for searches; zero before the first wait
+}
+
+// Resolve returns the checkpoints from which partitions of one topic start. The failure of one partition does not
+// delay the others. The error applies to all partitions that are not in Result.Failures.
+func (r *Resolver) Resolve(ctx context.Context, pair *topics.Pair, parts []*Partition) (Result, error) {
+	a := &attempt{Resolver: r, pair: pair, parts: slices.Clone(parts), missing: map[route.Partition]error{}}
+	a.producers = sync.OnceValues(func() (knownProducers, error) { return a.loadProducers(ctx) })
+	err := a.resolve(ctx)
+	return a.result, err
+}
+
+func (a *attempt) resolve(ctx context.Context) error {
+	a.excludeFailed(func(p *Partition) error {
+		if _, err := topics.Leader(a.pair.Source, p.Source); halt.Is(err) { // the source has no such partition
+			return fmt.Errorf("source: %w", err)
+		}
+		return nil
+	})
+	if err := a.load(ctx); err != nil {
+		return err
+	}
+	var storeFailure *offsets.StorageError
+	if err := a.storeFirstCheckpoints(ctx); errors.As(err, &storeFailure) {
+		return err
+	} else if err != nil { // new partitions start together, so they fail together
+		a.result.Failures = append(a.result.Failures, Failure{sourcesOf(a.newPartitions()), err})
+		a.parts = slices.DeleteFunc(a.parts, a.isNew)
+	}
+	for _, p := range a.parts { // start all searches before the first wait
+		if a.cfg.StartAtTarget && a.missing[p.Source] != nil {
+			a.startResumeSearch(ctx, p, -1)
+		}
+	}
+	a.result.Checkpoints = map[route.Partition]offsets.Checkpoint{}
+	a.excludeFailed(func(p *Partition) error {
+		d := a.newDecision(p, a.stored[p.Source])
+		err := d.decide(ctx)
+		if err == nil {
+			a.result.Checkpoints[p.Source] = d.next
+			a.result.ProducerIDs = append(a.result.ProducerIDs, d.next.ProducerID)
+		} else if storeFailure == nil {
+			errors.As(err, &storeFailure)
+		}
+		return err
+	})
+	if storeFailure != nil {
+		return storeFailure
+	}
+	for _, at := range a.stored {
+		if at.ProducerID >= 0 {
+			a.result.ProducerIDs = append(a.result.ProducerIDs, at.ProducerID)
+		}
+	}
+	return nil
+}
+
+// excludeFailed moves the partitions for which try returns an error from a.parts to the failures.
+func (a *attempt) excludeFailed(try func(*Partition) error) {
+	a.parts = slices.DeleteFunc(a.parts, func(p *Partition) bool {
+		err := try(p)
+		if err != nil {
+			a.result.Failures = append(a.result.Failures, Failure{[]route.Partition{p.Source}, err})
+		}
+		return err != nil
+	})
+}
+
+func sourcesOf(parts []*Partition) []route.Partition {
+	sources := make([]route.Partition, len(parts))
+	for i, p := range parts {
+		sources[i] = p.Source
+	}
+	return sources
+}
+
+// load sets a.stored. An unreadable checkpoint halts only its own partition.
+func (a *attempt) load(ctx context.Context) (err error) {
+	a.stored, err = a.deps.Store.Load(ctx, sourcesOf(a.parts))
+	if err != nil {
+		var storeFailure *offsets.StorageError
+		if errors.Is(err, offsets.ErrUnavailable) || errors.As(err, &storeFailure) || ctx.Err() != nil {
+			return halt.StoreError("load checkpoints", err)
+		}
+		a.stored = map[route.Partition]offsets.Checkpoint{}
+		a.excludeFailed(func(p *Partition) error {
+			switch one, err := a.deps.Store.Load(ctx, []route.Partition{p.Source}); {
+			case errors.Is(err, offsets.ErrMissing):
+				a.markMissing(p.Source, err)
+			case err != nil:
+				return halt.StoreError("load checkpoint", err)
+			default:
+				maps.Copy(a.stored, one)
+			}
+			return nil
+		})
+	}
+	for _, p := range a.parts {
+		if p.HasRun && a.isNew(p) {
+			a.markMissing(p.Source, fmt.Errorf("load checkpoint of %s: %w", p.Source, offsets.ErrMissing))
+		}
+	}
+	return nil
+}
+
+// CheckClusters halts if the checkpoints belong to other clusters, because a wrong bootstrap address would be mirrored
+// from meaningless offsets. It stores cluster IDs that are new, and returns the route. An empty ID is unknown.
+func (r *Resolver) CheckClusters(ctx context.Context, source, target string) (offsets.Route, error) {
+	stored, err := r.deps.Store.Route(ctx)
+	if err != nil {
+		return stored, halt.StoreError("load route", err)
+	}
+	next := stored
+	next.SourceCluster, next.TargetCluster = cmp.Or(source, stored.SourceCluster), cmp.Or(target, stored.TargetCluster)
+	const mismatch = "%s: the positions are of cluster %s, the brokers belong to cluster %s"
+	switch {
+	case stored.SourceCluster != "" && stored.SourceCluster != next.SourceCluster:
+		return stored, halt.Errorf(mismatch, "source", stored.SourceCluster, source)
+	case stored.TargetCluster != "" && stored.TargetCluster != next.TargetCluster:
+		return stored, halt.Errorf(mismatch, "target", stored.TargetCluster, target)
+	case stored.SourceCluster == next.SourceCluster && stored.TargetCluster == next.TargetCluster:
+		return stored, nil
+	}
+	if err := r.deps.Store.SaveRoute(ctx, next); err != nil && !errors.Is(err, offsets.ErrConflict) {
+		return stored, fmt.Errorf("store cluster IDs: %w", err)
+	}
+	return next, nil
+}

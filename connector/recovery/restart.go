@@ -1,0 +1,108 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+// errKeepCheckpoint means that a restart needs no new epoch. If the problem persists, the next lane finds it again.
+var errKeepCheckpoint = errors.New("keep the stored checkpoint")
+
+// applyRestart moves d.next to where a partition resumes after its lane could not continue from the checkpoint.
+func (d *decision) applyRestart(ctx context.Context, restart mirror.Anew) error {
+	switch restart.Cause {
+	case mirror.Parted: // the source's log diverges from the copy at restart.At
+		d.next.SourceMarks = route.LogMarks{}
+		if restart.At < d.at.SourceOffset {
+			d.seek(restart.At)
+			d.emitWhenStored(d.event(events.SourceDiverged, events.Warning,
+				"resumed where the source's log diverges from the copy; the target keeps the records that the source has lost",
+				restart.Why).Range(restart.At, d.at.SourceOffset-1))
+			return nil
+		}
+	case mirror.Again: // the policy is to copy the whole source log again
+		first, err := d.sourceOffset(ctx, wire.AtStart)
+		if err != nil {
+			return err
+		}
+		d.seek(min(first, d.at.SourceOffset)) // the lane reports records that were deleted after the checkpoint
+		d.next.SourceMarks = route.LogMarks{}
+		if first < d.at.SourceOffset {
+			d.emitWhenStored(d.recopyEvent(restart.Why))
+			return nil
+		}
+	case mirror.LeftOut, mirror.Gone, mirror.ProducerIDForgotten:
+		return d.restartAtCheckpoint(ctx, restart)
+	case mirror.Lost: // the policy is to continue without the lost records, which the lane has reported
+		if err := d.moveToTargetEnd(ctx); err != nil {
+			return err
+		}
+	case mirror.Resent:
+		return d.resend(ctx, restart.Why)
+	case mirror.RecreatedWithoutID:
+		if err := d.restartSource(ctx, "source recreated in "+d.epochKey(), restart.Why); err != nil {
+			return err
+		}
+		d.next.SourceMarks = route.LogMarks{}
+		return d.discardSourceWithoutID("the source topic was recreated")
+	case mirror.Recreated, mirror.Uncounted: // resume handles a new topic ID before it gets here
+	}
+	d.warnIfUnclean(restart.Why)
+	return nil
+}
+
+// restartAtCheckpoint handles the causes for which the lane has established that the target has everything before
+// restart.At and nothing after it. If the lane's last commit failed, the checkpoint is older than that. A new epoch
+// would then skip or duplicate the records in between, so the next lane must repeat the takeover first.
+func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Anew) error {
+	switch {
+	case restart.At != d.at.SourceOffset:
+		return errKeepCheckpoint
+	case restart.Cause == mirror.LeftOut:
+		return d.skipRecord(ctx, restart)
+	case restart.Cause == mirror.Gone: // the source deleted records before they were copied; the lane emitted the event
+		d.seek(restart.To)
+		d.next.TargetOffset = cmp.Or(restart.End, d.at.TargetOffset)
+		return d.flushEvents(ctx)
+	}
+	d.onStored = append(d.onStored, func() {
+		d.deps.Log.Info("started a new producer epoch", "topic", d.source.Topic, "partition", d.source.Partition, "reason", restart.Why)
+	})
+	return nil
+}
+
+// skipRecord moves d.next past a record that the target rejects. The dead letter and the event are stored first.
+func (d *decision) skipRecord(ctx context.Context, restart mirror.Anew) error {
+	key, reason := fmt.Sprintf("record %d in %s", restart.At, d.epochKey()), restart.Kind+": "+restart.Why
+	if restart.Record != nil {
+		topic := deadletter.Topic(d.cfg.DeadLetter, d.source.Topic)
+		if topic == d.target.Topic {
+			return halt.Errorf("dead_letter.topic: %s is the target topic itself", topic)
+		}
+		if h := d.history(); h.deadLetter != key {
+			letter, err := deadletter.Make(restart.Record, deadletter.Origin{
+				Cluster: d.cfg.SourceCluster, Source: d.source, Offset: restart.At, Target: d.target, Reason: reason,
+			})
+			if err == nil {
+				err = d.deps.Topics.WriteDeadLetter(ctx, d.pair, topic, d.source, letter)
+			}
+			if err != nil {
+				return fmt.Errorf("write the record at offset %d to dead-letter topic %s: %w", restart.At, topic, err)
+			}
+			h.deadLetter = key
+		}
+		reason += "; it is on topic " + topic
+	}
+	d.emitOnce(key, d.event(events.RangeSkipped, events.Error, "skipped a record that the target rejects", reason))
+	d.next.SourceOffset, d.next.LeaderEpoch = restart.At+1, restart.LeaderEpoch
+	return d.flushEvents(ctx)
+}

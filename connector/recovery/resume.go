@@ -1,0 +1,267 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// resume decides for a partition that has no pending reset. It checks that the checkpoint still describes the same
+// logs and the same mapping. Otherwise its sequence and target offset have lost their meaning, and a new epoch starts.
+func (d *decision) resume(ctx context.Context) error {
+	if evidence := d.missing[d.source]; evidence != nil {
+		return d.resumeMissing(ctx, evidence)
+	}
+	if d.at.Foreign {
+		return d.adoptForeign(ctx)
+	}
+	d.next.Fingerprint = d.fingerprint(d.source)
+	was, now := parseFingerprint(d.at.Fingerprint), parseFingerprint(d.next.Fingerprint)
+	moved := was.hasTarget && was.target != d.target.Partition
+	var err error
+	switch restart := d.part.Restart; {
+	case d.at.TargetTopicID.Differs(d.pair.Target.ID):
+		moved, err = false, d.targetRecreated(ctx) // it sets the target offset itself
+	case d.at.SourceTopicID.Differs(d.pair.Source.ID):
+		err = d.sourceRecreated(ctx)
+	case moved:
+		reason := fmt.Sprintf("the target topic has %d partitions now: it goes to partition %d instead of %d",
+			len(d.pair.Target.Partitions), d.target.Partition, was.target)
+		d.emitWhenStored(d.event(events.TargetChanged, events.Warning,
+			"new records are copied to another target partition; earlier records stay where they are", reason))
+		d.warnIfUnclean(reason)
+	case was.processing != now.processing:
+		err = d.filterChanged(ctx)
+	case restart.Cause != 0 && restart.ProducerID == d.at.ProducerID && restart.ProducerEpoch == d.at.ProducerEpoch:
+		if err = d.applyRestart(ctx, restart); errors.Is(err, errKeepCheckpoint) {
+			d.next = d.at
+			return nil
+		}
+	default: // this includes a restart that another owner has already handled in a newer epoch
+		return nil
+	}
+	if err == nil && moved {
+		err = d.moveToTargetEnd(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return d.bumpEpoch(ctx)
+}
+
+// adoptForeign resumes from an offset that another program, such as uReplicator, has stored. It starts a new epoch,
+// because the old sequence does not count from that offset.
+func (d *decision) adoptForeign(ctx context.Context) (err error) {
+	if d.at.TargetTopicID.Differs(d.pair.Target.ID) {
+		return halt.Errorf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s",
+			d.target.Topic, d.pair.Target.ID, d.at.TargetTopicID)
+	}
+	if err := d.moveToTargetEnd(ctx); err != nil {
+		return err
+	}
+	d.seek(d.at.SourceOffset)
+	d.rebase()
+	severity := events.Warning
+	if d.at.ProducerID < 0 { // only uReplicator has mirrored the partition so far
+		if d.next.ProducerID, err = d.firstProducerID(ctx, d.source, d.next.TargetOffset); err != nil {
+			return err
+		}
+		d.next.ProducerEpoch, severity = -1, events.Info // the new epoch is 0
+	}
+	d.emitWhenStored(d.event(events.CheckpointOverridden, severity, "resumed from an offset that another program has stored", ""))
+	return d.overrideEpoch(ctx)
+}
+
+// staleTopicIDError is retriable. Treating the old ID as one more recreation would copy the topic twice.
+func staleTopicIDError(side, topic string, id route.TopicID) error {
+	return fmt.Errorf("%s: a broker still reports topic %s with the ID %s, which it had before it was recreated", side, topic, id)
+}
+
+// targetRecreated applies the target_lost policy to a target topic that has another ID than the checkpoint.
+func (d *decision) targetRecreated(ctx context.Context) error {
+	id := d.pair.Target.ID
+	if d.cfg.On.TargetLost == mirror.Halt {
+		return d.haltWithEvent("target topic ID "+id.String(), events.TargetChanged, "the target topic has another ID than the checkpoint",
+			fmt.Errorf("target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or the mapping was changed "+
+				"and %s was copied to another topic before; undo that, or copy it again: causeway partitions reset --to earliest",
+				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic))
+	}
+	if d.Replaced(id) {
+		return staleTopicIDError("target", d.target.Topic, id)
+	}
+	if err := d.moveToTargetEnd(ctx); err != nil {
+		return err
+	}
+	d.next.TargetTopicID = id
+	d.markReplaced(d.at.TargetTopicID)
+	reason := fmt.Sprintf("the target topic was recreated: its topic ID is %s, was %s", id, d.at.TargetTopicID)
+	if d.cfg.On.TargetLost != mirror.Resend {
+		d.emitWhenStored(d.event(events.TargetChanged, events.Error,
+			"continued in the recreated target topic, which lacks the records that were copied before", reason))
+		d.warnIfUnclean(reason)
+		return nil
+	}
+	if _, err := d.removeMisplaced(ctx); err != nil {
+		return err
+	}
+	if err := d.rewindToLogStart(ctx); err != nil {
+		return err
+	}
+	reports := []events.Event{d.resendEvent(reason)}
+	if d.next.TargetOffset > 0 {
+		reports = append(reports, d.event(events.DuplicatesPossible, events.Warning,
+			"the recreated target topic already had records; those that were in flight may be stored twice", reason).
+			Range(d.next.SourceOffset, d.at.SourceOffset))
+	}
+	d.emitOnce(reason, reports...)
+	return d.flushEvents(ctx)
+}
+
+// sourceRecreated applies the recreated policy to a source topic that has another ID than the checkpoint.
+func (d *decision) sourceRecreated(ctx context.Context) error {
+	id := d.pair.Source.ID
+	if d.Replaced(id) {
+		return staleTopicIDError("source", d.source.Topic, id)
+	}
+	reason := fmt.Sprintf("its topic ID is %s, was %s", id, d.at.SourceTopicID)
+	if err := d.restartSource(ctx, "source topic ID "+id.String(), reason); err != nil {
+		return err
+	}
+	d.markReplaced(d.at.SourceTopicID)
+	return nil
+}
+
+// restartSource halts or moves d.next to the log start offset of a recreated source topic, in which the old offsets
+// mean nothing. key identifies this recreation.
+func (d *decision) restartSource(ctx context.Context, key, reason string) error {
+	if d.cfg.On.Recreated == mirror.Halt {
+		return d.haltWithEvent(key, events.TopicRecreated, "the source topic was recreated",
+			fmt.Errorf("source topic %s was recreated, and route.on.recreated is %s; run `causeway partitions reset` to continue: %s",
+				d.source.Topic, mirror.Halt, reason))
+	}
+	first, err := d.sourceOffset(ctx, wire.AtStart)
+	d.seek(first)
+	d.next.SourceTopicID = d.pair.Source.ID
+	d.emitWhenStored(d.event(events.TopicRecreated, events.Warning,
+		"the source topic was recreated; copying it from its first record", reason).Range(first, d.at.SourceOffset))
+	return err
+}
+
+// discardSourceWithoutID drops what was read of a source topic that has no topic ID. It must precede a checkpoint that
+// may refer to a recreated topic. Without an ID, both topics have the same spill origin, so the old records would be
+// sent in place of the new records at their offsets.
+func (d *decision) discardSourceWithoutID(reason string) error {
+	if !d.pair.Source.ID.IsZero() {
+		return nil
+	}
+	return d.deps.DiscardSource(d.source, reason)
+}
+
+// Parts of a fingerprint, which is a stored format.
+const (
+	uncommittedMark = "+read_uncommitted"
+	dropMark        = "+drop"
+	targetMark      = ">" // precedes the number of the target partition if it differs from the source partition's
+)
+
+// fingerprint identifies everything that decides which records of a partition are forwarded, and to which partition.
+func (a *attempt) fingerprint(p route.Partition) string {
+	text := a.pair.Mapping.Fingerprint
+	if !a.cfg.ReadCommitted {
+		text += uncommittedMark
+	}
+	if a.cfg.DropLoops {
+		text += dropMark
+	}
+	if n := a.pair.TargetOf(p).Partition; n != p.Partition {
+		text += targetMark + strconv.Itoa(int(n))
+	}
+	return text
+}
+
+type fingerprintParts struct {
+	processing string // the filters, transforms and isolation level
+	target     int32
+	hasTarget  bool // false if both partitions have the same number, or if an older release wrote the checkpoint
+}
+
+func parseFingerprint(fingerprint string) fingerprintParts {
+	if processing, target, ok := strings.Cut(fingerprint, targetMark); ok {
+		if n, err := strconv.ParseInt(target, 10, 32); err == nil {
+			return fingerprintParts{processing, int32(n), true}
+		}
+	}
+	return fingerprintParts{processing: fingerprint}
+}
+
+// filterChanged resumes after a change of the filter, transform or isolation level. The target may have records after
+// the checkpoint that were sent with the old filter. The new filter forwards other records, so their sequences no longer
+// show where to resume. Their contents do.
+func (d *decision) filterChanged(ctx context.Context) error {
+	const reason = "the filter, transform or isolation was changed"
+	sameIsolation := strings.Contains(d.at.Fingerprint, uncommittedMark) == strings.Contains(d.next.Fingerprint, uncommittedMark)
+	if d.at.TargetOffset < 0 || !sameIsolation {
+		d.warnIfUnclean(reason)
+		return nil
+	}
+	state, err := d.producerState(ctx, d.at.ProducerID)
+	if err != nil && !cannotDescribe(err) {
+		return err
+	}
+	appended := int64(0) // the records after the checkpoint, according to the leader
+	if state.Epoch >= 0 && state.Epoch == d.at.ProducerEpoch {
+		appended = offsets.Ahead(d.at.Sequence, state.LastSequence) + 1
+	}
+	if d.at.Clean && appended <= 0 { // Clean alone is not enough: a checkpoint from a backup can be clean and out of date
+		return nil
+	}
+	matched, err := d.matchByDigest(ctx, appended)
+	if !matched {
+		d.emitWhenStored(d.inFlightEvent(reason))
+	}
+	return err
+}
+
+// digestSearchBytes limits how much of the source matchByDigest reads while the topic's other partitions wait. If the
+// old transform changed the records, none of them matches.
+const digestSearchBytes = 64 << 20
+
+// matchByDigest moves d.next past the source records that the target has after the checkpoint, if it can identify them.
+func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched bool, err error) {
+	target, err := d.openTarget(ctx)
+	// A target that ends before the checkpoint has lost records. The old target offset stays, so that the lane notices.
+	if err != nil || target.End < d.at.TargetOffset {
+		return false, err
+	}
+	digests, complete, err := target.Beyond(ctx, d.at, appended)
+	switch {
+	case err != nil:
+		return false, fmt.Errorf("target: %w", err)
+	case complete && appended > int64(len(digests)):
+		return false, fmt.Errorf("target: the records of the old epoch in %s are not all replicated yet", d.target)
+	case !complete || appended > 0 && appended != int64(len(digests)):
+		return false, nil
+	}
+	source, err := d.openSource(ctx, d.source)
+	if err != nil {
+		return false, err
+	}
+	from := route.Position{Offset: d.at.SourceOffset, LeaderEpoch: d.at.LeaderEpoch}
+	after, found, err := source.Follow(ctx, from, digests, digestSearchBytes)
+	if err != nil || !found {
+		return false, wrap("source", err)
+	}
+	d.next.SourceOffset, d.next.LeaderEpoch, d.next.TargetOffset = after.Offset, after.LeaderEpoch, target.End
+	d.next.AckedAt = time.Time{} // the first batch of the new epoch detects old batches that arrive late
+	return true, nil
+}

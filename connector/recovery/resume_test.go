@@ -1,0 +1,232 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+func TestRecreatedSourceHaltsByPolicyWithOneEvent(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.cfg.On.Recreated = mirror.Halt
+	at := f.store(func(at *offsets.Checkpoint) { at.SourceTopicID = route.TopicID{1} })
+	for range 3 {
+		_, err := f.resume(at, mirror.Anew{})
+		require.True(t, halt.Is(err), err)
+		require.Equal(t, at, f.load())
+	}
+	emitted := f.emitted()
+	require.Len(t, emitted, 1)
+	require.Equal(t, []any{events.TopicRecreated, events.Error}, []any{emitted[0].Type, emitted[0].Severity})
+}
+
+// A broker with stale metadata reported the ID that a topic had before it was recreated. That counted as another
+// recreation, and the topic was copied twice.
+func TestStaleSourceTopicIDIsRetried(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	old := route.TopicID{1}
+	at, err := f.resume(f.store(func(at *offsets.Checkpoint) { at.SourceTopicID = old }), mirror.Anew{})
+	require.NoError(t, err)
+	require.Equal(t, f.pair.Source.ID, at.SourceTopicID)
+
+	f.pair.Source.ID = old
+	_, err = f.resume(at, mirror.Anew{})
+	require.Error(t, err)
+	require.False(t, halt.Is(err))
+	require.Equal(t, at, f.load())
+	require.Len(t, f.emitted(), 1)
+}
+
+func TestRecreatedTargetContinuesByPolicy(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.cfg.On.TargetLost = mirror.Continue
+	old := route.TopicID{1}
+	was := f.store(func(at *offsets.Checkpoint) { at.TargetTopicID, at.Clean = old, true })
+	f.pair.Target.Partitions[0].Leader = -1
+	_, err := f.resume(was, mirror.Anew{})
+	require.Error(t, err)
+	require.Empty(t, f.emitted())
+
+	f.pair.Target.Partitions[0].Leader = 0
+	at, err := f.resume(was, mirror.Anew{})
+	require.NoError(t, err)
+	require.Equal(t, []any{was.SourceOffset, route.Offset(0), f.pair.Target.ID}, []any{at.SourceOffset, at.TargetOffset, at.TargetTopicID})
+
+	f.pair.Target.ID = old // a broker with stale metadata
+	_, err = f.resume(at, mirror.Anew{})
+	require.Error(t, err)
+	require.False(t, halt.Is(err))
+	require.Len(t, f.emitted(), 1)
+	require.Equal(t, events.TargetChanged, f.emitted()[0].Type)
+}
+
+// A changed mapping was reported as a recreated target. This test is about the wording.
+func TestOtherTargetTopicIDNamesBothCauses(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.at.TargetTopicID = route.TopicID{1}
+	_, err := f.resume(f.at, mirror.Anew{})
+	require.True(t, halt.Is(err), err)
+	require.ErrorContains(t, err, f.pair.Target.ID.String())
+	require.ErrorContains(t, err, "it was recreated, or the mapping was changed")
+}
+
+func TestDivergedSourceResumesOnceWhereItDiverges(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	at := f.store(func(at *offsets.Checkpoint) {
+		at.SourceOffset, at.TargetOffset, at.Sequence, at.LeaderEpoch = 50, 50, 50, 2
+	})
+	restart := mirror.Anew{Cause: mirror.Parted, At: 40, ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch}
+
+	next, err := f.resume(at, restart)
+	require.NoError(t, err)
+	require.Equal(t, route.Offset(40), next.SourceOffset)
+	require.Equal(t, at.ProducerEpoch+1, next.ProducerEpoch)
+	require.Equal(t, []int32{0, -1}, []int32{next.Sequence, next.LeaderEpoch})
+	emitted := f.emitted()
+	require.Len(t, emitted, 1)
+	require.Equal(t, events.SourceDiverged, emitted[0].Type)
+	require.Equal(t, []route.Offset{40, 49}, []route.Offset{*emitted[0].FirstOffset, *emitted[0].LastOffset})
+
+	again, err := f.resume(next, restart)
+	require.NoError(t, err)
+	require.Equal(t, next, again, "the restart was already applied")
+	restart.At, restart.ProducerID, restart.ProducerEpoch = 45, next.ProducerID, next.ProducerEpoch
+	again, err = f.resume(next, restart)
+	require.NoError(t, err)
+	require.Equal(t, route.Offset(40), again.SourceOffset, "records that are not acknowledged must not be skipped")
+}
+
+// A record is skipped only when the checkpoint has reached it. Its event is emitted once, before the new checkpoint.
+func TestSkippedRecordIsReportedBeforeTheCheckpointIsStored(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	at := f.at
+	restart := mirror.Anew{
+		Cause: mirror.LeftOut, At: at.SourceOffset + 1, Kind: "oversized", Why: "too large", LeaderEpoch: 3,
+		ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch,
+	}
+	same, err := f.resume(at, restart)
+	require.NoError(t, err)
+	require.Equal(t, at, same)
+	require.Empty(t, f.emitted())
+
+	restart.At = at.SourceOffset
+	outdated := at
+	outdated.TargetOffset++
+	for range 2 {
+		_, err = f.resume(outdated, restart)
+		require.ErrorIs(t, err, offsets.ErrConflict)
+		require.Len(t, f.emitted(), 1)
+	}
+	next, err := f.resume(at, restart)
+	require.NoError(t, err)
+	require.Equal(t, []any{at.SourceOffset + 1, at.ProducerEpoch + 1, int32(0), int32(3)},
+		[]any{next.SourceOffset, next.ProducerEpoch, next.Sequence, next.LeaderEpoch})
+	emitted := f.emitted()
+	require.Len(t, emitted, 1)
+	require.Equal(t, []any{events.RangeSkipped, events.Error}, []any{emitted[0].Type, emitted[0].Severity})
+	require.Equal(t, []route.Offset{at.SourceOffset, at.SourceOffset}, []route.Offset{*emitted[0].FirstOffset, *emitted[0].LastOffset})
+	require.Equal(t, "oversized: too large", emitted[0].Reason)
+	again, err := f.resume(next, restart)
+	require.NoError(t, err)
+	require.Equal(t, next, again)
+
+	// An operator resets the partition, and the target rejects the record again.
+	back := f.store(func(c *offsets.Checkpoint) { c.SourceOffset, c.ProducerEpoch = at.SourceOffset, c.ProducerEpoch+1 })
+	restart.ProducerEpoch = back.ProducerEpoch
+	_, err = f.resume(back, restart)
+	require.NoError(t, err)
+	require.Len(t, f.emitted(), 2, "the record was skipped without an event")
+}
+
+// Deleted records are skipped only when the checkpoint has reached them.
+func TestNewEpochStartsAfterDeletedRecords(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	at := f.at
+	restart := mirror.Anew{
+		Cause: mirror.Gone, At: at.SourceOffset + 1, To: at.SourceOffset + 9, Lost: 8, ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch,
+	}
+	same, err := f.resume(at, restart)
+	require.NoError(t, err)
+	require.Equal(t, at, same)
+
+	restart.At = at.SourceOffset
+	next, err := f.resume(at, restart)
+	require.NoError(t, err)
+	require.Equal(t, []any{restart.To, at.ProducerEpoch + 1, int32(0), int32(-1), at.TargetOffset},
+		[]any{next.SourceOffset, next.ProducerEpoch, next.Sequence, next.LeaderEpoch, next.TargetOffset})
+	require.Equal(t, next, f.load())
+	again, err := f.resume(next, restart)
+	require.NoError(t, err)
+	require.Equal(t, next, again, "the restart was already applied")
+}
+
+// The event of an attempt that failed was emitted again by the next attempt.
+func TestFailedEpochBumpEmitsNothing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	restart := mirror.Anew{Cause: mirror.Uncounted, ProducerID: f.at.ProducerID, ProducerEpoch: f.at.ProducerEpoch}
+	outdated := f.at
+	outdated.SourceOffset++
+	_, err := f.resume(outdated, restart)
+	require.ErrorIs(t, err, offsets.ErrConflict)
+	require.Empty(t, f.emitted())
+	_, err = f.resume(f.at, restart)
+	require.NoError(t, err)
+	require.Len(t, f.emitted(), 1)
+}
+
+// A checkpoint of a release that did not record the target partition resumes in the same epoch, and records it.
+func TestFingerprintRecordsTheTargetPartition(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for _, row := range []struct {
+		source, target int32 // partitions
+		stored, next   string
+	}{
+		{8, 4, "1:ab", "1:ab>1"},
+		{8, 4, "1:ab>1", "1:ab>1"},
+		{8, 8, "1:ab", "1:ab"},
+	} {
+		f.pair.Mapping.Fingerprint, f.pair.Alignment = "1:ab", align(t, row.source, row.target)
+		at := offsets.Checkpoint{Partition: route.Partition{Topic: "t", Partition: 5}, Fingerprint: row.stored, ProducerID: 7, Sequence: 9}
+		next, err := f.resume(at, mirror.Anew{})
+		require.NoError(t, err)
+		at.Fingerprint = row.next
+		require.Equal(t, at, next)
+	}
+	require.Equal(t, fingerprintParts{"1:ab+read_uncommitted", 12, true}, parseFingerprint("1:ab+read_uncommitted>12"))
+	require.Equal(t, fingerprintParts{processing: "1:ab>x"}, parseFingerprint("1:ab>x"))
+}
+
+// A reset whose checkpoint could not be stored was reported again by the attempt that succeeded.
+func TestRetriedResetIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	outdated := f.at
+	outdated.TargetOffset++
+	reset := func() {
+		d := f.decision(outdated, mirror.Anew{})
+		d.seek(9)
+		require.ErrorIs(t, d.storeReset(t.Context(), control.Place{}), offsets.ErrConflict)
+	}
+	reset()
+	reset()
+	require.Len(t, f.emitted(), 2, "one for the reset and one for the skipped range")
+	outdated.ProducerEpoch++
+	reset()
+	require.Len(t, f.emitted(), 4, "a reset in another epoch is another reset")
+}

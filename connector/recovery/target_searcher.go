@@ -1,0 +1,180 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Limits of log searches, in bytes. The search for evidence runs at every first start on a target that is not empty.
+const (
+	producerSearchBytes  = 64 << 20
+	timestampSearchBytes = 4 << 20 // the search starts at the record's timestamp
+	contentSearchBytes   = 64 << 20
+)
+
+// targetSearcher compares the end of one target partition with its source partition.
+type targetSearcher struct {
+	from, to route.Partition
+	source   *logscan.Source
+	// target includes the records after an open transaction. committed ends at the last stable offset and omits aborted
+	// records; it is searched for the records of another mirror, which may have used transactions.
+	target, committed logscan.Log
+	// ours are the producer IDs with which this route may have written the source partition's records, and others those with
+	// which it writes other source partitions into the same target partition.
+	ours, others map[int64]bool
+	// producerLimit is how many bytes of the target are searched for the IDs in ours.
+	producerLimit int64
+	// twoWay is set if another route copies the target's records to the source (loops: drop). Equal records then prove nothing.
+	twoWay bool
+}
+
+// searchResult is what a targetSearcher has found.
+type searchResult struct {
+	tail      logscan.Tail
+	ours      bool   // the tail has a producer ID of this route
+	evidence  string // why the target already has a copy of the source partition; empty if it has none
+	resume    route.Offset
+	targetEnd route.Offset
+}
+
+// newSearcher opens both logs and collects the route's producer IDs. It runs concurrently with Resolve, so it uses only
+// the fields of the attempt that do not change.
+func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSearcher, error) {
+	producers, err := a.producers()
+	if err != nil {
+		return nil, err
+	}
+	s := &targetSearcher{
+		from: p, to: a.pair.TargetOf(p), ours: map[int64]bool{}, producerLimit: producerSearchBytes, twoWay: a.cfg.DropLoops,
+	}
+	if a.pair.SharesTarget(p) {
+		s.others = producers.stored
+	} else {
+		maps.Copy(s.ours, producers.stored)
+	}
+	for _, id := range producers.lost { // state was certainly lost, so the whole log is worth reading
+		s.ours[id], s.producerLimit = true, logscan.Unlimited
+	}
+	if s.source, err = a.openSource(ctx, p); err != nil {
+		return nil, err
+	}
+	if s.committed, err = logscan.Open(ctx, a.deps.Target, s.to, true); err == nil {
+		s.target, err = logscan.Open(ctx, a.deps.Target, s.to, false)
+	}
+	return s, wrap("target", err)
+}
+
+// knownProducers are the producer IDs with which a route writes one topic.
+type knownProducers struct {
+	lost   []int64        // in the route's loop marker on the target, but not in stored
+	stored map[int64]bool // according to the store: the route's own ID and those of the topic's checkpoints
+	// predatesStore is set if the marker has a producer ID that was not allocated with the present state. Unlike lost, it
+	// stays set after another partition's checkpoint has been recovered: that checkpoint adopts the ID, but never in epoch 0.
+	predatesStore bool
+}
+
+func (a *attempt) loadProducers(ctx context.Context) (knownProducers, error) {
+	// A producer ID is stored in a checkpoint before it is added to the marker, so the marker must be read first. Markers are
+	// optional. Loop detection has read them before a new partition starts, or has reported why it could not.
+	marked := a.deps.MarkedProducers(a.pair.Mapping.Source)
+	r, err := a.deps.Store.Route(ctx)
+	if err != nil {
+		return knownProducers{}, fmt.Errorf("load route: %w", err)
+	}
+	checkpoints, err := a.deps.Store.Load(ctx, a.allSourcePartitions())
+	if err != nil && !errors.Is(err, offsets.ErrCorrupt) { // a corrupt or missing checkpoint is reported by its own partition
+		return knownProducers{}, fmt.Errorf("load checkpoints: %w", err)
+	}
+	stored, allocated := map[int64]bool{r.ProducerID: true}, map[int64]bool{r.ProducerID: true}
+	for _, at := range checkpoints {
+		stored[at.ProducerID] = true
+		allocated[at.ProducerID] = allocated[at.ProducerID] || at.ProducerEpoch == 0
+	}
+	delete(stored, -1)
+	predatesStore := slices.ContainsFunc(marked, func(id int64) bool { return !allocated[id] })
+	lost := slices.DeleteFunc(slices.Clone(marked), func(id int64) bool { return stored[id] })
+	return knownProducers{lost: lost, stored: stored, predatesStore: predatesStore}, nil
+}
+
+// last finds the last record that this route wrote or, if there is none, the last record of any other writer.
+func (s *targetSearcher) last(ctx context.Context) (result searchResult, err error) {
+	result.targetEnd = s.target.End
+	if len(s.ours) > 0 {
+		result.tail, err = s.target.Tail(ctx, func(id int64) bool { return s.ours[id] }, s.producerLimit)
+		result.ours = result.tail.Found
+	}
+	if err == nil && !result.ours && !s.twoWay {
+		result.tail, err = s.committed.Tail(ctx, func(id int64) bool { return !s.others[id] }, producerSearchBytes)
+	}
+	return result, wrap("target", err)
+}
+
+// evidence looks for records that this route wrote. The marker that names its producer IDs can expire or be unreadable, and
+// the route may have been renamed. With byContent, a last record that is also in the source therefore counts too.
+func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchResult, error) {
+	result, err := s.last(ctx)
+	if err != nil || !result.tail.Found {
+		return result, err
+	}
+	if result.ours {
+		result.evidence = fmt.Sprintf("target partition %s has records that this route wrote, up to offset %d (producer ID %d)",
+			s.to, result.tail.Offset, result.tail.ProducerID)
+		return result, nil
+	}
+	if !byContent {
+		return result, nil
+	}
+	limit := int64(timestampSearchBytes)
+	if !result.tail.IdentifiedByTimestamp() {
+		limit = contentSearchBytes
+	}
+	match, err := s.source.Locate(ctx, result.tail, limit)
+	if err != nil {
+		return result, fmt.Errorf("source: %w", err)
+	}
+	if match.Confirmed {
+		result.evidence = fmt.Sprintf("target partition %s already has a copy of its records: target offset %d equals source offset %d",
+			s.to, result.tail.Offset, match.After-1)
+	}
+	return result, nil
+}
+
+// resumePosition finds the source offset after the target's last record.
+func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, error) {
+	result, err := s.last(ctx)
+	if err != nil {
+		return result, err
+	}
+	noMatch := func(format string, args ...any) error {
+		return &NoMatchError{Source: s.from, Target: s.to, Reason: fmt.Sprintf(format, args...)}
+	}
+	if s.target.End == 0 {
+		result.resume = s.source.Start
+		return result, nil
+	}
+	if !result.tail.Found {
+		return result, noMatch("the target partition, which ends at offset %d, has no record that could be a copy", s.target.End)
+	}
+	match, err := s.source.Locate(ctx, result.tail, logscan.Unlimited)
+	switch {
+	case err != nil:
+		return result, fmt.Errorf("source: %w", err)
+	case match.Count == 0:
+		return result, noMatch("no source record equals target offset %d; the source may have deleted it, or another producer wrote it", result.tail.Offset)
+	case match.Count > 1:
+		return result, noMatch("the match is ambiguous, because several source records equal target offset %d; the first is at offset %d",
+			result.tail.Offset, match.After-1)
+	case !match.Confirmed:
+		return result, noMatch("the match is ambiguous, because source offset %d equals target offset %d but the records before them differ",
+			match.After-1, result.tail.Offset)
+	}
+	result.resume = match.After
+	return result, nil
+}

@@ -1,0 +1,175 @@
+package connector
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/spill"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+func (c *Connector) openSpill() error {
+	if !c.cfg.spills() {
+		return nil
+	}
+	opened, err := spill.Open(spill.Config{Spill: c.cfg.Spill, Retry: c.cfg.Timers.SpillRetryInterval}, spill.Deps{
+		Events: c.deps.Events, Pool: c.pool, Log: c.deps.Log.Named("spool"), Registerer: c.deps.Registerer, Route: c.deps.Route.String(),
+	})
+	c.mu.Lock() // Status may be called before Run
+	defer c.mu.Unlock()
+	c.spill = opened
+	return err
+}
+
+// openLines opens the spill lines of the partitions that start. A partition that fails is removed from t.parts.
+func (c *Connector) openLines(ctx context.Context, t *topicStart, at map[route.Partition]offsets.Checkpoint) error {
+	if c.spill == nil {
+		return nil
+	}
+	r, err := c.deps.Store.Route(ctx)
+	if err != nil {
+		return halt.StoreError("load route", err)
+	}
+	t.parts = slices.DeleteFunc(t.parts, func(p *partition) bool {
+		err := c.openLine(p, r.SourceCluster, at[p.source])
+		if err != nil {
+			c.markFailed([]*partition{p}, err)
+		}
+		return err != nil
+	})
+	return nil
+}
+
+// openLine opens the spill line of a partition that starts at a checkpoint. An open line of the same source log is kept.
+func (c *Connector) openLine(p *partition, clusterID string, at offsets.Checkpoint) error {
+	origin := clusterID + "/" + at.SourceTopicID.String()
+	if !c.cfg.readCommitted() {
+		origin += "/uncommitted" // the spill does not record which transactions were aborted
+	}
+	if line := c.lineOf(p); line != nil && line.Origin() == origin {
+		return nil
+	}
+	c.closeLine(p)
+	line, err := c.spill.Line(p.source, origin, c.mirror.Pace(p.source), func() { c.fetchers.Wake(p.source) })
+	if err != nil {
+		return fmt.Errorf("spill: %w", err)
+	}
+	c.mu.Lock()
+	assigned := c.parts[p.source] == p
+	if assigned {
+		p.line = line
+	}
+	c.mu.Unlock()
+	if !assigned { // Offline has removed it in the meantime
+		return line.Close()
+	}
+	return nil
+}
+
+func (c *Connector) lineOf(p *partition) *spill.Line {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return p.line
+}
+
+// closeLine closes a partition's spill line and drops its log identity. The files stay on disk.
+func (c *Connector) closeLine(p *partition) {
+	c.mu.Lock()
+	line := p.line
+	p.line, p.identity = nil, nil
+	c.mu.Unlock()
+	if line == nil {
+		return
+	}
+	c.fetchers.Remove(p.source)
+	if err := line.Close(); err != nil {
+		c.deps.Log.Error("failed to close the spill", "topic", p.source.Topic, "partition", p.source.Partition, "err", err)
+	}
+}
+
+// discardSource drops the log identity and sets aside the spill of a partition that has no lane.
+func (c *Connector) discardSource(source route.Partition, reason string) error {
+	c.mu.Lock()
+	p := c.parts[source]
+	c.mu.Unlock()
+	if p != nil {
+		c.closeLine(p)
+	}
+	if c.spill == nil {
+		return nil
+	}
+	if err := c.spill.SetAside(source, reason); err != nil {
+		return fmt.Errorf("set aside the spill of %s: %w", source, err)
+	}
+	return nil
+}
+
+// spillWithoutLanes fetches partitions to disk that cannot start because the target is unreachable. The source may
+// delete their records before the target is back. A partition without a checkpoint has no offset yet, and waits.
+func (c *Connector) spillWithoutLanes(ctx context.Context, parts []*partition, source *wire.Metadata) {
+	if c.spill == nil {
+		return
+	}
+	c.mu.Lock()
+	due := slices.DeleteFunc(slices.Clone(parts), func(p *partition) bool {
+		return p.line != nil || time.Since(p.since) < c.cfg.Spill.Limits.OverflowTimeout || c.heldLocked(p)
+	})
+	c.mu.Unlock()
+	if len(due) == 0 {
+		return
+	}
+	stored, err := c.deps.Store.Load(ctx, sourcesOf(due))
+	r, routeErr := c.deps.Store.Route(ctx)
+	if err != nil || routeErr != nil || source.ClusterID != r.SourceCluster {
+		return // the start of the partitions reports these errors
+	}
+	for _, p := range due {
+		at, ok := stored[p.source]
+		topic, exists := source.Topics[p.source.Topic]
+		if !ok || !exists || at.Foreign || topic.Err != nil || at.SourceTopicID != topic.ID {
+			continue
+		}
+		if err := c.spillWithoutLane(p, r.SourceCluster, at); err != nil {
+			c.deps.Log.Error("failed to spill the partition", "topic", p.source.Topic, "partition", p.source.Partition, "err", err)
+		}
+	}
+}
+
+func (c *Connector) spillWithoutLane(p *partition, clusterID string, at offsets.Checkpoint) error {
+	if err := c.openLine(p, clusterID, at); err != nil {
+		return err
+	}
+	line := c.lineOf(p)
+	if line == nil {
+		return nil // Offline has removed it in the meantime
+	}
+	if err := line.Begin(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch}); err != nil {
+		c.closeLine(p)
+		return fmt.Errorf("begin at %d: %w", at.SourceOffset, err)
+	}
+	identity := c.logIdentity(p, at)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.parts[p.source] == p {
+		c.holdLineLocked(p)
+		c.fetch(at, identity, line)
+	}
+	return nil
+}
+
+// heldLocked reports whether a partition must not be fetched to disk, because it is suspended, halted or paused.
+func (c *Connector) heldLocked(p *partition) bool {
+	return c.suspended || p.state == halted || c.pausedLocked(p.source)
+}
+
+// holdLineLocked applies heldLocked to a partition's spill line. Call it whenever that result may have changed.
+func (c *Connector) holdLineLocked(p *partition) {
+	if p.line != nil {
+		p.line.Hold(c.heldLocked(p))
+	}
+}

@@ -1,0 +1,126 @@
+package connector
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+// A partition that can't be started was counted nowhere, and its target was shown as "-0".
+func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
+	t.Parallel()
+	c := idle(t, io.Discard)
+	pair, part := one(t, c, nil)
+	require.Equal(t, map[mirror.State]int{mirror.Starting: 1}, c.countWaiting())
+	c.setTargets(pair, pair.TargetOf)
+	c.markFailed(pair.parts, halt.Errorf("no such target"))
+	require.Equal(t, map[mirror.State]int{mirror.Halted: 1}, c.countWaiting())
+	s := c.Status().Partitions[0]
+	require.Equal(t, "halted", s.State)
+	require.Equal(t, route.Partition{Topic: "t"}, s.Target)
+	require.EqualValues(t, -1, s.LagRecords)
+
+	c.markFailed(pair.parts, io.EOF)
+	c.markFailed(pair.parts, halt.Errorf("again"))
+	require.NoError(t, c.startTopic(t.Context(), pair))
+	require.Empty(t, c.countWaiting())
+	require.NotNil(t, part.lane)
+	emitted := c.deps.Events.Since(0)
+	require.Len(t, emitted, 2, "one event for the halt and one for the recovery")
+	require.Equal(t, events.PartitionHalted, emitted[0].Type)
+	require.Equal(t, events.PartitionRecovered, emitted[1].Type)
+}
+
+// While a cluster was unreachable all partitions of a topic were shown as going to the target's partition 0.
+func TestPartitionOfWhichNothingIsKnownKeepsItsNumber(t *testing.T) {
+	t.Parallel()
+	c := idle(t, io.Discard)
+	c.Add(route.Partition{Topic: "t", Partition: 3})
+	require.Equal(t, route.Partition{Partition: 3}, c.Status().Partitions[0].Target)
+}
+
+// Six new partitions of which one had no leader logged six warnings, most of them with another partition's error.
+func TestNewPartitionsThatCannotStartAreLoggedOnce(t *testing.T) {
+	t.Parallel()
+	var logged bytes.Buffer
+	c := idle(t, &logged)
+	topic, old := one(t, c, nil)
+	fresh, leaderless := newPartition(route.Partition{Topic: "t", Partition: 1}), newPartition(route.Partition{Topic: "t", Partition: 2})
+	topic.parts = append(topic.parts, fresh, leaderless)
+	topic.Source.Partitions = []wire.PartitionMetadata{{}, {Partition: 1}, {Partition: 2, Leader: -1}}
+	require.NoError(t, c.startTopic(t.Context(), topic))
+	require.Equal(t, running, old.state)
+	require.Equal(t, 1, strings.Count(logged.String(), "[WARN]"), logged.String())
+	require.Contains(t, logged.String(), "partitions=2 first=t-1")
+	require.Equal(t, leaderless.reason, fresh.reason)
+
+	logged.Reset()
+	c.markFailed([]*partition{fresh}, halt.Errorf("no such target"))
+	require.NotContains(t, logged.String(), "[WARN]", "the event of a halt is logged, so a warning would repeat it")
+}
+
+// An interrupt while partitions start is not a problem of a cluster.
+func TestShutdownDuringAStartIsNotLogged(t *testing.T) {
+	t.Parallel()
+	var logged bytes.Buffer
+	c := idle(t, &logged)
+	topic, _ := one(t, c, nil)
+	c.markFailed(topic.parts, fmt.Errorf("target: %w", context.Canceled))
+	require.Empty(t, logged.String())
+	c.markFailed(topic.parts, fmt.Errorf("target: %w", context.DeadlineExceeded))
+	require.Contains(t, logged.String(), "[WARN]")
+}
+
+// A worker that started after a topic had been deleted from the source was degraded for as long as it had the topic.
+func TestMissingSourceTopicHaltsOnlyItself(t *testing.T) {
+	t.Parallel()
+	c := idle(t, io.Discard)
+	topic, part := one(t, c, nil)
+	now := time.Now()
+	part.since = now.Add(-time.Hour)
+	c.markSourceMissing(topic.parts, kerr.UnknownTopicOrPartition, now)
+	require.Equal(t, starting, part.state, "a broker that has just started knows no topic")
+	require.Empty(t, c.startProblemLocked(now))
+	now = now.Add(c.cfg.Timers.MissingTopicAfter)
+	c.markSourceMissing(topic.parts, nil, now)
+	require.Equal(t, halted, part.state)
+	require.Empty(t, c.startProblemLocked(now))
+
+	c.markSourceMissing(topic.parts, kerr.LeaderNotAvailable, now)
+	require.Equal(t, starting, part.state)
+	c.markSourceMissing(topic.parts, kerr.TopicAuthorizationFailed, now)
+	require.Equal(t, halted, part.state)
+}
+
+func TestMissingSourceTopicStopsByPolicy(t *testing.T) {
+	t.Parallel()
+	c := idle(t, io.Discard)
+	c.cfg.On.Deleted = mirror.Stop
+	topic, part := one(t, c, nil)
+	part.missingSince = time.Now().Add(-c.cfg.Timers.MissingTopicAfter)
+	for range 2 {
+		c.newStartAttempt().mapTopics(&wire.Metadata{Topics: map[string]wire.TopicMetadata{"t": {Err: kerr.UnknownTopicOrPartition}}})
+		s := c.Status().Partitions[0]
+		require.Equal(t, []string{"stopped", mirror.ReasonDeleted, ""}, []string{s.State, s.Reason, s.LastError})
+	}
+	require.Equal(t, 1, c.countWaiting()[mirror.Stopped])
+	emitted := c.deps.Events.Since(0)
+	require.Len(t, emitted, 1)
+	require.Equal(t, []any{events.TopicDeleted, events.Warning}, []any{emitted[0].Type, emitted[0].Severity})
+
+	c.markFailed(topic.parts, kerr.LeaderNotAvailable)
+	require.Equal(t, "starting", c.Status().Partitions[0].State)
+}

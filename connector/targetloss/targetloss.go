@@ -1,0 +1,203 @@
+// Package targetloss checks that a target still has the records that it acknowledged. An idle partition sends no
+// request that could show a deleted, recreated or truncated target topic.
+package targetloss
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+var (
+	// ErrLost means that the target appears to have lost records. The cause can also be a broker with stale metadata.
+	ErrLost = errors.New("it no longer has all records that it acknowledged")
+	// ErrRecreated is the ErrLost of a topic that has a new topic ID.
+	ErrRecreated = fmt.Errorf("was recreated: %w", ErrLost)
+)
+
+// Position is what the target has acknowledged of one source partition.
+type Position struct {
+	Source, Target       route.Partition
+	TargetID             route.TopicID
+	SourceEnd, TargetEnd route.Offset // the offsets after the last acknowledged record
+	Copied               bool         // the current lane has copied records
+}
+
+// Checker compares positions with the clusters. It keeps no state.
+type Checker struct {
+	Source, Target *wire.Client
+	Store          offsets.Store
+	Handler        *handler.Handler
+	Topics         *topics.Manager
+	// Replaced reports whether a topic ID belongs to a topic that has since been recreated.
+	Replaced      func(route.TopicID) bool
+	ReadCommitted bool
+	DropLoops     bool // the route omits batches that another route has copied to the source
+}
+
+// Compare yields the positions that the target contradicts, with an error that wraps ErrLost, and those that it cannot
+// confirm, with another error. It yields what the metadata shows before it waits for the partition leaders.
+//
+// The positions must be read before the call. A batch that is acknowledged in the meantime then causes no alarm.
+func (c Checker) Compare(ctx context.Context, target *wire.Metadata, positions []Position) iter.Seq2[Position, error] {
+	return func(yield func(Position, error) bool) {
+		leaders := map[route.Partition]int32{}
+		var listed []Position
+		for _, p := range positions {
+			if broker, err := c.leader(target.Topics[p.Target.Topic], p); err == nil {
+				leaders[p.Target], listed = broker, append(listed, p)
+			} else if !yield(p, err) {
+				return
+			}
+		}
+		ends, _ := c.Target.ListOffsets(ctx, leaders, wire.AtEnd, false) // each partition has its own error
+		for _, p := range listed {
+			var err error
+			if end := ends[p.Target]; end.Err != nil {
+				err = fmt.Errorf("target: list the log end offset of %s: %w", p.Target, end.Err)
+			} else if end.Offset < p.TargetEnd {
+				err = fmt.Errorf("target partition %s ends at offset %d instead of %d: %w", p.Target, end.Offset, p.TargetEnd, ErrLost)
+			}
+			if err != nil && !yield(p, err) {
+				return
+			}
+		}
+	}
+}
+
+// leader returns the leader of a position's target partition, if the partition still exists in the same topic.
+func (c Checker) leader(topic wire.TopicMetadata, p Position) (int32, error) {
+	if p.TargetID.Differs(topic.ID) && !c.Replaced(topic.ID) {
+		return 0, fmt.Errorf("target topic %s %w", p.Target.Topic, ErrRecreated)
+	}
+	broker, err := topics.Leader(topic, p.Target)
+	if halt.Is(err) && (topic.Err == nil || cluster.Classify(topic.Err) == cluster.NotFound) {
+		return 0, fmt.Errorf("target topic %s: %w: %w", p.Target.Topic, cmp.Or(topic.Err, err), ErrLost)
+	}
+	if err = cmp.Or(topic.Err, err); err != nil {
+		return 0, fmt.Errorf("target topic %s: %w", p.Target.Topic, err)
+	}
+	return broker, nil
+}
+
+// Confirm returns nil only if the target has all acknowledged records of the positions, or retention explains their
+// absence. The positions belong to one source topic, whose partitions have the given leaders.
+func (c Checker) Confirm(ctx context.Context, positions []Position, sourceLeaders map[route.Partition]int32) error {
+	if len(positions) == 0 {
+		return nil
+	}
+	target, err := c.Target.Metadata(ctx, positions[0].Target.Topic)
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	for _, err := range c.Compare(ctx, target, positions) {
+		return err
+	}
+	leaders := map[route.Partition]int32{}
+	for _, p := range positions {
+		leaders[p.Target], _ = topics.Leader(target.Topics[p.Target.Topic], p.Target) // Compare has checked it
+	}
+	starts, _ := c.Target.ListOffsets(ctx, leaders, wire.AtStart, false) // each partition has its own error
+	var emptied []Position
+	for _, p := range positions {
+		switch start := starts[p.Target]; {
+		case start.Err != nil:
+			return fmt.Errorf("target: list the log start offset of %s: %w", p.Target, start.Err)
+		case start.Offset >= p.TargetEnd:
+			emptied = append(emptied, p)
+		}
+	}
+	return c.confirmExpired(ctx, emptied, sourceLeaders)
+}
+
+// retentionClockSkew is how far the clock of a target broker may be ahead of the worker's clock.
+const retentionClockSkew = time.Minute
+
+// confirmExpired checks that retention explains why the targets of these positions have deleted every acknowledged record.
+func (c Checker) confirmExpired(ctx context.Context, emptied []Position, sourceLeaders map[route.Partition]int32) error {
+	if len(emptied) == 0 || c.DropLoops { // with DropLoops, a record on the source may never have been copied
+		return nil
+	}
+	// The usual case is an idle topic that is empty on both clusters. It needs no configs.
+	emptied, _, err := c.withRecordsSince(ctx, emptied, sourceLeaders, wire.AtStart)
+	if err != nil || len(emptied) == 0 {
+		return err
+	}
+	since, known, err := c.Topics.RetainedSince(ctx, emptied[0].Source.Topic, time.Now().Add(retentionClockSkew))
+	if !known {
+		return err
+	}
+	emptied, firsts, err := c.withRecordsSince(ctx, emptied, sourceLeaders, cmp.Or(since, wire.AtStart))
+	if err != nil {
+		return err
+	}
+	for _, p := range emptied {
+		if err := c.confirmNotCopied(ctx, p, firsts[p.Source].Offset); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withRecordsSince keeps the partitions whose source has an acknowledged offset at or after a ListOffsets timestamp. It
+// also returns the first such offsets.
+func (c Checker) withRecordsSince(ctx context.Context, parts []Position, leaders map[route.Partition]int32, at int64) (
+	[]Position, map[route.Partition]wire.ListedOffset, error,
+) {
+	firsts, err := c.Source.ListOffsets(ctx, leaders, at, false)
+	for _, p := range parts {
+		err = cmp.Or(err, firsts[p.Source].Err)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("source: list offsets: %w", err)
+	}
+	return slices.DeleteFunc(parts, func(p Position) bool {
+		first := firsts[p.Source].Offset
+		return first < 0 || first >= p.SourceEnd
+	}), firsts, nil
+}
+
+// confirmNotCopied fails if the source has a copied record at or after an offset. Transaction markers, aborted records
+// and filtered records are not copied. Nothing counts as copied until the first acknowledgement after a start or a reset.
+func (c Checker) confirmNotCopied(ctx context.Context, p Position, from route.Offset) error {
+	if !p.Copied {
+		stored, err := c.Store.Load(ctx, []route.Partition{p.Source})
+		if err != nil {
+			return fmt.Errorf("load the checkpoint of %s: %w", p.Source, err)
+		}
+		if !stored[p.Source].Opened {
+			return nil
+		}
+	}
+	topic, err := c.Handler.Topic(p.Source.Topic)
+	if err != nil {
+		return err
+	}
+	log, err := logscan.Open(ctx, c.Source, p.Source, c.ReadCommitted)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	source := logscan.Source{Log: log, Records: topic.Records}
+	first, _, err := source.First(ctx, from, p.SourceEnd)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	if first < 0 {
+		return nil
+	}
+	return fmt.Errorf("target partition %s has deleted all copied records, but the source retains %s from offset %d "+
+		"(check the target's retention, then run `causeway partitions reset`): %w", p.Target, p.Source, first, ErrLost)
+}

@@ -1,0 +1,161 @@
+package topics
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+const (
+	// MaxPerRequest limits the topics of one admin request. An Admin runs one call at a time, so a long call would delay
+	// the partitions that are starting.
+	MaxPerRequest = 500
+
+	maxMessageBytes = "max.message.bytes"
+	timestampType   = "message.timestamp.type"
+)
+
+// watchedConfigs are the configs that decide which batches a target topic accepts and how it stores them.
+func watchedConfigs() []string {
+	return []string{timestampType, "cleanup.policy", "compression.type", maxMessageBytes, "segment.bytes"}
+}
+
+// Snapshot is a target topic at one time. It is immutable.
+type Snapshot struct {
+	ID         route.TopicID
+	Partitions int32
+	Configs    map[string]string // nil if they could not be read
+}
+
+// NewSnapshot returns the snapshot of a topic.
+func NewSnapshot(t wire.TopicMetadata, configs map[string]string) Snapshot {
+	return Snapshot{ID: t.ID, Partitions: int32(len(t.Partitions)), Configs: configs}
+}
+
+// KeepsTimestamps reports whether the topic stores the timestamps that records arrive with.
+func (s Snapshot) KeepsTimestamps() bool { return s.Configs[timestampType] != "LogAppendTime" }
+
+// BatchLimit returns the size of the largest batch that the topic accepts, in bytes, or 0 if it is unknown.
+func (s Snapshot) BatchLimit() (limit int) {
+	for _, key := range []string{maxMessageBytes, "segment.bytes"} {
+		if n, err := strconv.Atoi(s.Configs[key]); err == nil && n > 0 && (limit == 0 || n < limit) {
+			limit = n
+		}
+	}
+	return limit
+}
+
+// cachedTopic is the last known state of a target topic. It outlives the lanes, so that a change is reported once.
+type cachedTopic struct {
+	last     Snapshot
+	raisedTo string // the max.message.bytes that RaiseLimit has requested, which has its own event
+}
+
+// Track returns the snapshot of a pair's target topic, and caches it for ReportChanges. A cached snapshot of the same
+// topic is kept, because a partition that starts between two checks must not hide a change.
+func (m *Manager) Track(p *Pair) Snapshot {
+	now := NewSnapshot(p.Target, p.Configs)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if cached := m.cache[p.Mapping.Target]; cached == nil || cached.last.ID != now.ID {
+		m.cache[p.Mapping.Target] = &cachedTopic{last: now}
+	}
+	return now
+}
+
+// Retain removes the target topics from the cache for which keep returns false.
+func (m *Manager) Retain(keep func(target string) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.cache, func(name string, _ *cachedTopic) bool { return !keep(name) })
+}
+
+// WatchedConfigs reads the configs for snapshots of target topics. It omits the topics that cannot be read.
+func (m *Manager) WatchedConfigs(ctx context.Context, targets []string) map[string]map[string]string {
+	configs, _ := m.deps.TargetAdmin.NamedTopicConfigs(ctx, watchedConfigs(), targets...)
+	return configs
+}
+
+// ReportChanges emits an event if a target topic differs from its cached snapshot. sources must not be empty.
+func (m *Manager) ReportChanges(ctx context.Context, target string, sources []string, now Snapshot) {
+	changes, before := m.updateCache(target, now)
+	if now.Partitions > before && !m.grewWithSource(ctx, sources, now.Partitions) {
+		changes = append(changes, fmt.Sprintf("%d partitions instead of %d", now.Partitions, before))
+	}
+	if len(changes) > 0 {
+		m.deps.Events.Emit(events.Event{
+			Type: events.TargetChanged, Severity: events.Warning, Topic: sources[0], Message: "the target topic was changed",
+			Reason: "topic " + target + ": " + strings.Join(changes, "; "),
+		})
+	}
+}
+
+// updateCache returns the configs that have changed, and the previous number of partitions.
+func (m *Manager) updateCache(target string, now Snapshot) (changes []string, partitions int32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	cached := m.cache[target]
+	if cached == nil || cached.last.ID.Differs(now.ID) { // the partitions report a recreated topic as an error
+		return nil, now.Partitions
+	}
+	was := cached.last
+	now.Partitions = max(now.Partitions, was.Partitions) // topics do not shrink, but a broker may have stale metadata
+	if now.Configs == nil {
+		now.Configs = was.Configs
+	}
+	cached.last = now
+	for _, key := range watchedConfigs() {
+		switch from, to := was.Configs[key], now.Configs[key]; {
+		case from == "" || from == to:
+		case key == maxMessageBytes && to == cached.raisedTo:
+			cached.raisedTo = ""
+		default:
+			changes = append(changes, fmt.Sprintf("%s is %s instead of %s", key, to, from))
+		}
+	}
+	return changes, was.Partitions
+}
+
+// grewWithSource reports whether the route itself, on any worker, would give a target topic this many partitions.
+func (m *Manager) grewWithSource(ctx context.Context, sources []string, partitions int32) bool {
+	if !m.cfg.Create {
+		return false
+	}
+	meta, err := m.deps.Source.Metadata(ctx, sources...)
+	return err == nil && slices.ContainsFunc(sources, func(s string) bool { return len(meta.Topics[s].Partitions) >= int(partitions) })
+}
+
+// limitFor returns the max.message.bytes for a batch. It rounds up to whole MiB, so that slowly growing records do not
+// raise the limit one by one.
+func limitFor(batchBytes int) string {
+	const step = 1 << 20
+	return strconv.Itoa((batchBytes + step - 1) / step * step)
+}
+
+// RaiseLimit raises the max.message.bytes of a target topic that has rejected a batch of source. It does nothing if the
+// current limit is unknown or is not the reason for the rejection.
+func (m *Manager) RaiseLimit(ctx context.Context, target string, now Snapshot, source route.Partition, batchBytes int) {
+	limit, err := strconv.Atoi(now.Configs[maxMessageBytes])
+	if err != nil || batchBytes <= limit {
+		return
+	}
+	raised := limitFor(batchBytes)
+	m.mu.Lock()
+	if cached := m.cache[target]; cached != nil {
+		cached.raisedTo = raised
+	}
+	m.mu.Unlock()
+	if err := m.deps.TargetAdmin.SetTopicConfig(ctx, target, maxMessageBytes, raised); err != nil {
+		m.deps.Log.Warn("failed to raise the target topic's size limit", "topic", target, "max_message_bytes", raised, "err", err)
+		return
+	}
+	m.deps.Events.Emit(events.Of(source, events.TargetChanged, events.Warning, "the target topic's max.message.bytes was raised").
+		Because(fmt.Sprintf("topic %s: %s instead of %d, for a batch of %d bytes", target, raised, limit, batchBytes)))
+}

@@ -1,0 +1,250 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// Assignment is the topics of one worker.
+type Assignment struct {
+	Groups Groups // with sorted source topics
+	// Reports has the target topics whose conflicts this worker emits as events. In a cluster, every worker compares its
+	// own topics, but only the owner of partition 0 emits the event.
+	Reports map[string]bool
+}
+
+// ConflictMonitor compares the configs of target topics with those of their source topics.
+type ConflictMonitor struct {
+	manager  *Manager
+	assigned func() Assignment
+	setRisk  func(source, reason string)
+
+	mu       sync.Mutex             // guards byTarget; held while setRisk is called
+	byTarget map[string]configState // the latest comparisons
+}
+
+// NewConflictMonitor does no I/O. The monitor calls setRisk with the reason why the target may delete the records of a
+// source topic too early, and with "" when it does not.
+func NewConflictMonitor(m *Manager, assigned func() Assignment, setRisk func(source, reason string)) *ConflictMonitor {
+	return &ConflictMonitor{manager: m, assigned: assigned, setRisk: setRisk, byTarget: map[string]configState{}}
+}
+
+// configState is the result of the comparisons of one target topic.
+type configState struct {
+	readAt    time.Time
+	sources   []string // the source topics on this worker
+	reporter  bool     // this worker emits the topic's events
+	compared  bool     // a comparison has succeeded
+	conflicts []topicconfig.Conflict
+	err       error  // why the latest comparison failed; conflicts is then from an earlier one
+	reported  string // the reason of the latest event, or "" after a comparison without conflicts
+}
+
+// pending reports whether the first comparison has failed with a retriable error.
+func (s configState) pending() bool { return !s.compared && !rejected(s.err) }
+
+// risk returns why the data is not safe in the target topic, or "".
+func (s configState) risk(target string) string {
+	if s.pending() {
+		return fmt.Sprintf("the configs of target topic %s have not been compared with the source's yet: %v", target, s.err)
+	}
+	return topicconfig.Describe(target, topicconfig.Deleting(s.conflicts))
+}
+
+// record stores a comparison and updates the risks. It returns the new state, and whether it must be reported.
+func (w *ConflictMonitor) record(target string, next configState) (state configState, report bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	last := w.byTarget[target]
+	if next.readAt.Before(last.readAt) { // a starting partition and the periodic comparison can overlap
+		next.readAt, next.conflicts, next.err = last.readAt, last.conflicts, last.err
+	}
+	next.compared = next.err == nil || last.compared
+	if next.err != nil {
+		next.conflicts = last.conflicts
+	}
+	switch {
+	case !next.reporter:
+	case next.err == nil:
+		next.reported = topicconfig.Describe(target, next.conflicts)
+	case rejected(next.err):
+		next.reported = next.err.Error()
+	default:
+		next.reported = last.reported
+	}
+	w.byTarget[target] = next
+	for _, source := range next.sources {
+		w.setRisk(source, next.risk(target))
+	}
+	return next, next.reporter && next.reported != last.reported
+}
+
+// forget removes the state of the topics that had left this worker when local was listed.
+func (w *ConflictMonitor) forget(local Groups, listedAt time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for target, s := range w.byTarget {
+		if !s.readAt.Before(listedAt) {
+			continue
+		}
+		s.sources = slices.DeleteFunc(slices.Clone(s.sources), func(source string) bool {
+			left := !slices.Contains(local[target], source)
+			if left {
+				w.setRisk(source, "")
+			}
+			return left
+		})
+		if w.byTarget[target] = s; len(s.sources) == 0 {
+			delete(w.byTarget, target)
+		}
+	}
+}
+
+// targets lists the target topics whose state matches.
+func (w *ConflictMonitor) targets(match func(configState) bool) (targets []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for target, s := range w.byTarget {
+		if match(s) {
+			targets = append(targets, target)
+		}
+	}
+	return targets
+}
+
+// Run repeats all comparisons at an interval, because the configs can change on either cluster at any time. A first
+// comparison that has failed is repeated after retryInterval. Run returns when ctx ends.
+func (w *ConflictMonitor) Run(ctx context.Context, interval, retryInterval time.Duration) {
+	all, retry := time.NewTicker(interval), time.NewTicker(min(interval, retryInterval))
+	defer all.Stop()
+	defer retry.Stop()
+	for {
+		select {
+		case now := <-all.C:
+			w.forget(w.assigned().Groups, now)
+			w.compare(ctx, ctx, w.targets(func(configState) bool { return true }))
+		case <-retry.C:
+			w.compare(ctx, ctx, w.targets(configState.pending))
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// startComparisonTimeout limits how long comparisons delay the start of partitions. A topic that was not compared in
+// time is at risk until Run has compared it.
+const startComparisonTimeout = 2 * time.Second
+
+// CompareNew compares the topics that Run does not cover yet. Call it before their partitions start, so that a
+// partition never appears caught up before its topic has been compared.
+func (w *ConflictMonitor) CompareNew(ctx context.Context, pairs []*Pair) {
+	local := w.assigned()
+	var targets []string
+	w.mu.Lock()
+	for _, p := range pairs {
+		target := p.Mapping.Target
+		if s := w.byTarget[target]; !slices.Equal(s.sources, local.Groups[target]) || s.reporter != local.Reports[target] {
+			targets = append(targets, target)
+		}
+	}
+	w.mu.Unlock()
+	readCtx, cancel := context.WithTimeout(ctx, startComparisonTimeout)
+	defer cancel()
+	w.compare(ctx, readCtx, targets)
+}
+
+// compare compares target topics with their source topics, and reports the conflicts that have changed.
+// readCtx limits only the requests to Kafka.
+func (w *ConflictMonitor) compare(ctx, readCtx context.Context, targets []string) {
+	if len(targets) == 0 {
+		return
+	}
+	assigned := w.assigned()
+	local := assigned.Groups
+	targets = slices.DeleteFunc(targets, func(target string) bool { return local[target] == nil })
+	slices.Sort(targets)
+	var reports, denials []events.Event
+	for chunk := range slices.Chunk(slices.Compact(targets), MaxPerRequest) {
+		for target, next := range w.manager.readConflicts(readCtx, chunk, local) {
+			next.sources, next.reporter = local[target], assigned.Reports[target]
+			switch state, report := w.record(target, next); {
+			case !report:
+			case state.err != nil:
+				const message = "topic configs cannot be compared; the target may delete data earlier than the source"
+				denials = append(denials, conflictEvent(local[target][0], message, state.reported))
+			case state.reported == "":
+				w.manager.deps.Log.Info("config conflict resolved", "topic", local[target][0], "target_topic", target)
+			default:
+				const message = "the target topic's configs conflict with the source's"
+				reports = append(reports, conflictEvent(local[target][0], message, state.reported))
+			}
+		}
+	}
+	if len(denials) > 1 { // one missing ACL usually affects all topics, so one event covers them
+		e := denials[0]
+		e.Topic, e.Reason = "", fmt.Sprintf("%d topics are affected, for example: %s", len(denials), e.Reason)
+		denials = []events.Event{e}
+	}
+	w.manager.reportConflicts(ctx, append(denials, reports...))
+}
+
+// readConflicts returns the conflicts of each target topic, or the error that prevented the comparison.
+func (m *Manager) readConflicts(ctx context.Context, targets []string, local Groups) map[string]configState {
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)
+	defer cancel()
+	readAt, groups := time.Now(), Groups{}
+	for _, target := range targets {
+		groups[target] = local[target]
+	}
+	sources := m.describeSources(ctx, groups)
+	configs := describeConfigs(ctx, m.deps.TargetAdmin, targets)
+	meta, err := m.deps.Target.Metadata(ctx, targets...)
+	states := make(map[string]configState, len(targets))
+	for _, target := range targets {
+		state := configState{readAt: readAt, err: cmp.Or(err, sources[target].err, configs[target].err)}
+		switch {
+		case err == nil && len(meta.Topics[target].Partitions) == 0: // its partitions report the details
+			state.err = fmt.Errorf("target topic %s: %w", target, ErrUnknown)
+		case state.err == nil:
+			state.conflicts = m.cfg.Policy.Conflicts(sources[target].topics, topicconfig.Target{
+				Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target].values,
+			})
+		}
+		states[target] = state
+	}
+	return states
+}
+
+func conflictEvent(source, message, reason string) events.Event {
+	return events.Event{Type: events.ConfigConflict, Severity: events.Warning, Topic: source, Message: message, Reason: reason}
+}
+
+// maxStoredConflicts limits the events that one comparison stores. The store keeps offsets.MaxEvents events, and a
+// wrong default on thousands of topics must not evict the errors.
+const maxStoredConflicts = 100
+
+// reportConflicts emits events. In a cluster it also stores them, because the controller lists stored events only.
+func (m *Manager) reportConflicts(ctx context.Context, reports []events.Event) {
+	for i, e := range reports {
+		if m.cfg.Clustered && i < maxStoredConflicts {
+			m.deps.Events.EmitStored(e)
+		} else {
+			m.deps.Events.Emit(e)
+		}
+	}
+	if !m.cfg.Clustered || len(reports) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)
+	defer cancel()
+	if err := m.deps.Events.Flush(ctx); err != nil { // an idle topic has no commit that would flush them
+		m.deps.Log.Warn("failed to store events; retrying with the next commit", "err", err)
+	}
+}

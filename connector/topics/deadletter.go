@@ -1,0 +1,56 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// WriteDeadLetter writes a batch to a dead-letter topic, in the partition that corresponds to source. It creates the
+// topic and raises its size limit if necessary. The error is a *halt.Error if the target rejects the batch.
+func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {
+	err := m.writeDeadLetter(ctx, pair, topic, source, b)
+	if errors.Is(err, wire.ErrTooLarge) { // the topic exists for records that are too large elsewhere
+		if err = m.deps.TargetAdmin.SetTopicConfig(ctx, topic, maxMessageBytes, limitFor(len(b))); err == nil {
+			err = m.writeDeadLetter(ctx, pair, topic, source, b)
+		}
+	}
+	if errors.Is(err, wire.ErrRefused) || errors.Is(err, wire.ErrTooLarge) || cluster.Classify(err) == cluster.Authorization {
+		return halt.Wrap(err)
+	}
+	return err
+}
+
+func (m *Manager) writeDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {
+	meta, err := m.deps.Target.Metadata(ctx, topic)
+	if err != nil {
+		return err
+	}
+	if t := meta.Topics[topic]; len(t.Partitions) == 0 && m.cfg.Create && cluster.Classify(t.Err) != cluster.Authorization {
+		policy, keepAll := m.cfg.Policy.DeadLetter()
+		spec := Topic{Name: topic, Partitions: int32(len(pair.Target.Partitions)), Sources: []topicconfig.Source{keepAll}}
+		if err := m.create(ctx, policy, []Topic{spec}, Groups{topic: {source.Topic}})[topic]; err != nil {
+			return creationError(err)
+		}
+		if meta, err = m.deps.Target.Metadata(ctx, topic); err != nil {
+			return err
+		}
+	}
+	t := meta.Topics[topic]
+	if len(t.Partitions) == 0 {
+		return cmp.Or(t.Err, ErrUnknown)
+	}
+	to := route.Partition{Topic: topic, Partition: source.Partition % int32(len(t.Partitions))}
+	broker, err := Leader(t, to)
+	if err != nil {
+		return err
+	}
+	return m.deps.Target.Write(ctx, broker, to, b)
+}

@@ -1,0 +1,232 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// Config is how a Manager treats target topics.
+type Config struct {
+	Create            bool  // create missing topics and add missing partitions
+	ReplicationFactor int16 // of created topics; 0 means the target's default
+	Policy            topicconfig.Policy
+	Selection         loops.Selection // the source topics that the route selects by name
+	// Clustered is set if the route has other workers. Events are then stored, because the controller lists only those.
+	Clustered      bool
+	RequestTimeout time.Duration
+}
+
+// Deps are the clients that a Manager uses. The caller closes them.
+type Deps struct {
+	Log                      hclog.Logger
+	Events                   *events.Log
+	Handler                  *handler.Handler
+	Source, Target           *wire.Client
+	SourceAdmin, TargetAdmin *cluster.Admin
+}
+
+// Manager manages the target topics of one route on one worker. It is safe for concurrent use.
+type Manager struct {
+	cfg  Config
+	deps Deps
+
+	mu    sync.Mutex
+	cache map[string]*cachedTopic // by target topic; guarded by mu
+}
+
+// NewManager does no I/O.
+func NewManager(cfg Config, deps Deps) *Manager {
+	return &Manager{cfg: cfg, deps: deps, cache: map[string]*cachedTopic{}}
+}
+
+// Provision creates the missing target topics with one request, and adds partitions to those that have fewer than
+// their source. It returns the errors by source topic, and whether the target's metadata has changed.
+func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Metadata) (failed map[string]error, changed bool) {
+	failed, missing := map[string]error{}, Groups{}
+	for _, p := range pairs {
+		want, name := int32(len(p.Source.Partitions)), p.Mapping.Target
+		switch have := int32(len(target.Topics[name].Partitions)); {
+		case have >= want:
+		case have == 0 && !m.cfg.Create:
+			failed[p.Mapping.Source] = halt.Errorf("target topic %s: does not exist, and create-topics is false", name)
+		case have == 0:
+			missing[name] = append(missing[name], p.Mapping.Source)
+		case m.cfg.Create: // if this fails, the alignment decides whether the topic can start
+			if p.growErr = m.deps.TargetAdmin.CreatePartitions(ctx, name, want); p.growErr != nil {
+				m.deps.Log.Warn("failed to add partitions to the target topic", "topic", name, "partitions", want, "err", p.growErr)
+			}
+			changed = changed || p.growErr == nil
+		}
+	}
+	notCreated := m.createTargets(ctx, missing)
+	for name, err := range notCreated {
+		for _, source := range missing[name] {
+			failed[source] = creationError(err)
+		}
+	}
+	return failed, changed || len(notCreated) < len(missing)
+}
+
+// createTargets creates target topics with the configs of their source topics, and returns the errors by target topic.
+func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]error {
+	if len(groups) == 0 {
+		return nil
+	}
+	describing, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)
+	defer cancel()
+	failed := map[string]error{}
+	var specs []Topic
+	for target, sources := range m.describeSources(describing, groups) {
+		topic := Topic{Name: target, Sources: sources.topics}
+		for _, s := range sources.topics {
+			topic.Partitions = max(topic.Partitions, s.Partitions)
+		}
+		switch {
+		case sources.err != nil:
+			failed[target] = fmt.Errorf("topic %s needs the configs of its source topic, or must be created manually: %w",
+				target, sources.err)
+		case topic.Partitions == 0:
+			failed[target] = errors.New("the source topic no longer has partitions")
+		default:
+			specs = append(specs, topic)
+		}
+	}
+	if len(specs) > 0 {
+		maps.Copy(failed, m.create(ctx, m.cfg.Policy, specs, groups))
+	}
+	return failed
+}
+
+// create creates topics, reports the configs that the target rejected, and returns the errors by topic.
+func (m *Manager) create(ctx context.Context, policy topicconfig.Policy, specs []Topic, groups Groups) map[string]error {
+	broker, _ := m.deps.TargetAdmin.BrokerConfig(ctx) // the ACL is optional; the Creator allows for unknown defaults
+	creator := Creator{
+		Admin: m.deps.TargetAdmin, Policy: policy, ReplicationFactor: m.cfg.ReplicationFactor,
+		Defaults: topicconfig.BrokerDefaults(broker),
+	}
+	failed := map[string]error{}
+	var reports []events.Event
+	for name, result := range creator.Create(ctx, specs) {
+		if result.Err != nil {
+			failed[name] = result.Err
+		} else if len(result.Rejected) > 0 {
+			reports = append(reports, conflictEvent(groups[name][0], "the target topic was created without some of its configs",
+				fmt.Sprintf("target topic %s: the target rejected %s", name, Describe(result.Rejected))))
+		}
+	}
+	m.reportConflicts(ctx, reports)
+	return failed
+}
+
+// creationError halts if the target rejects the request itself, for example for a name that collides with another.
+func creationError(cause error) error {
+	err := fmt.Errorf("create target topic: %w", cause)
+	if rejected(cause) {
+		return halt.Wrap(err)
+	}
+	return err
+}
+
+// rejected reports whether a request fails until an operator changes something, such as an ACL.
+func rejected(err error) bool {
+	class := cluster.Classify(err)
+	return class == cluster.Authorization || class == cluster.Invalid
+}
+
+// retriable reports whether a request may succeed in a moment. NotFound counts, because a broker learns of a new topic
+// a little later than its controller.
+func retriable(err error) bool {
+	class := cluster.Classify(err)
+	return err != nil && (class == cluster.Unreachable || class == cluster.NotFound || class == cluster.Authentication)
+}
+
+// Describe completes pairs with their target's metadata and configs, and aligns their partitions. It returns the errors
+// of single pairs by source topic. The second error applies to all pairs.
+//
+// If the target denies DescribeConfigs, a pair has no configs, and its lanes learn the limits from rejected batches. A
+// retriable error fails the pair instead, because its lanes would use a wrong plan until the next periodic check.
+func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Metadata) (map[string]error, error) {
+	var existing []string // the error for a missing topic would also fail the topics whose configs are denied
+	for _, p := range pairs {
+		if p.Target = target.Topics[p.Mapping.Target]; len(p.Target.Partitions) > 0 {
+			existing = append(existing, p.Mapping.Target)
+		}
+	}
+	slices.Sort(existing)
+	configs, configErr := m.deps.TargetAdmin.TopicConfigs(ctx, slices.Compact(existing)...)
+	if configErr != nil && !retriable(configErr) {
+		m.deps.Log.Warn("failed to read the configs of target topics", "err", configErr)
+	}
+	expiration, err := m.idExpiration(ctx)
+	if err != nil {
+		return nil, err
+	}
+	noZstd, failed := m.noZstd(ctx, target), map[string]error{}
+	for _, p := range pairs {
+		p.Configs, p.IDExpiration, p.NoZstd = configs[p.Mapping.Target], expiration, noZstd
+		if err := m.align(p); err != nil {
+			failed[p.Mapping.Source] = err
+		} else if p.Configs == nil && retriable(configErr) {
+			failed[p.Mapping.Source] = fmt.Errorf("target: %w", configErr)
+		}
+	}
+	return failed, nil
+}
+
+func (m *Manager) align(p *Pair) (err error) {
+	if len(p.Target.Partitions) == 0 {
+		return fmt.Errorf("target topic %s: %w", p.Mapping.Target, cmp.Or(p.Target.Err, ErrUnknown))
+	}
+	p.Alignment, err = m.deps.Handler.Align(p.Mapping.Source, int32(len(p.Source.Partitions)), int32(len(p.Target.Partitions)))
+	switch {
+	case err == nil:
+		return nil
+	case p.growErr != nil:
+		return halt.Errorf("%w; adding partitions failed: %w", err, p.growErr)
+	}
+	return halt.Wrap(err)
+}
+
+// noZstd reports whether the target's brokers lack Produce v7, the first version that may carry zstd (KIP-110).
+func (m *Manager) noZstd(ctx context.Context, target *wire.Metadata) bool {
+	const produce, zstdVersion = 0, 7
+	for id := range target.Brokers {
+		if conn, err := m.deps.Target.Dial(ctx, id); err == nil {
+			newest := conn.MaxVersion(produce)
+			conn.Close()
+			return newest < zstdVersion
+		}
+	}
+	return false
+}
+
+// idExpiration returns the target's producer.id.expiration.ms, or Kafka's default if the target denies the request.
+func (m *Manager) idExpiration(ctx context.Context) (time.Duration, error) {
+	config, err := m.deps.TargetAdmin.BrokerConfig(ctx)
+	if retriable(err) || errors.Is(err, context.Canceled) {
+		return 0, err
+	}
+	if err != nil {
+		m.deps.Log.Warn("failed to read the target's broker config", "err", err)
+	} else if ms, err := strconv.ParseInt(config["producer.id.expiration.ms"], 10, 64); err == nil && ms > 0 {
+		return time.Duration(ms) * time.Millisecond, nil
+	}
+	return 24 * time.Hour, nil
+}

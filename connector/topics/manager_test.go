@@ -1,0 +1,27 @@
+package topics
+
+import (
+	"bytes"
+	"context"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+)
+
+// An interrupt while partitions start is not a problem of the cluster.
+func TestCancelledRequestIsNotLogged(t *testing.T) {
+	t.Parallel()
+	var logged bytes.Buffer
+	admin := cluster.NewAdmin(cluster.Config{Name: "target", Bootstrap: []string{"127.0.0.1:1"}}, hclog.NewNullLogger())
+	t.Cleanup(func() { require.NoError(t, admin.Close()) })
+	m := NewManager(Config{}, Deps{Log: hclog.New(&hclog.LoggerOptions{Output: &logged}), TargetAdmin: admin})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := m.Describe(ctx, nil, &wire.Metadata{})
+	require.ErrorIs(t, err, context.Canceled)
+	require.Empty(t, logged.String())
+}

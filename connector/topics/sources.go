@@ -1,0 +1,104 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// sourceSet is the source topics of one target topic, or the reason why their configs are unknown.
+type sourceSet struct {
+	topics []topicconfig.Source
+	err    error
+}
+
+// describeSources reads the source topics of each target topic. That includes the merged topics that other workers
+// mirror, because the worker that creates a target topic must create it for all of them.
+func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string]sourceSet {
+	merged, names := Groups{}, []string(nil)
+	for target, local := range groups {
+		merged[target] = m.mergedSources(target, local)
+		names = append(names, merged[target]...)
+	}
+	sets := make(map[string]sourceSet, len(groups))
+	meta, err := m.deps.Source.Metadata(ctx, names...)
+	if err != nil {
+		for target := range groups {
+			sets[target] = sourceSet{err: fmt.Errorf("source: %w", err)}
+		}
+		return sets
+	}
+	var configs map[string]topicConfigs
+	if m.cfg.Policy.NeedsSource() {
+		configs = describeConfigs(ctx, m.deps.SourceAdmin, names)
+	}
+	for target, sources := range merged {
+		var set sourceSet
+		for _, name := range sources {
+			partitions := int32(len(meta.Topics[name].Partitions))
+			if partitions == 0 && !slices.Contains(groups[target], name) {
+				continue // the mapping names a topic that does not exist
+			}
+			topic, _ := m.deps.Handler.Topic(name) // it maps to target, so there is no error
+			set.err = cmp.Or(set.err, configs[name].err)
+			set.topics = append(set.topics, topicconfig.Source{
+				Name: name, Partitions: partitions, Configs: configs[name].values, Rewritten: topic.Records != nil,
+			})
+		}
+		sets[target] = set
+	}
+	return sets
+}
+
+// mergedSources adds to the local source topics of a target topic the others that the route mirrors into it.
+func (m *Manager) mergedSources(target string, local []string) []string {
+	mapped, renamed := m.deps.Handler.Sources(target)
+	sources := slices.Clone(local)
+	for _, name := range append(mapped, renamed...) {
+		// Without patterns, operators add topics by name. A topic that has a mapping is then expected to be added.
+		expected := len(m.cfg.Selection.Include) == 0 && slices.Contains(mapped, name)
+		if !slices.Contains(sources, name) && (expected || m.cfg.Selection.Takes(name)) {
+			sources = append(sources, name)
+		}
+	}
+	slices.Sort(sources)
+	return sources
+}
+
+// topicConfigs is the result of DescribeConfigs for one topic.
+type topicConfigs struct {
+	values map[string]string
+	err    error
+}
+
+// describeConfigs returns a result for every topic.
+func describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) map[string]topicConfigs {
+	results := make(map[string]topicConfigs, len(names))
+	for chunk := range slices.Chunk(names, MaxPerRequest) {
+		configs, failed := admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), chunk...)
+		for _, topic := range chunk {
+			results[topic] = topicConfigs{values: configs[topic], err: failed[topic]}
+		}
+	}
+	return results
+}
+
+// RetainedSince returns the ListOffsets timestamp from which the target should still have the records of a source
+// topic at the time now. known is false if the configs give no such time, or if the source denies DescribeConfigs,
+// which a config_conflict event reports.
+func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Time) (since int64, known bool, err error) {
+	configs := describeConfigs(ctx, m.deps.SourceAdmin, []string{source})[source]
+	if rejected(configs.err) {
+		return 0, false, nil
+	}
+	if configs.err != nil {
+		return 0, false, fmt.Errorf("source: %w", configs.err)
+	}
+	since, known = m.cfg.Policy.RetainedSince(configs.values, now)
+	return since, known, nil
+}

@@ -1,0 +1,113 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/connector/targetloss"
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+var errNoLocalPartition = errors.New("no partition of it runs on this worker")
+
+// WaitCaughtUp lists the end offsets of a source topic once. It then waits until at most lag records before them are
+// not acknowledged, or until ctx ends. present is the remaining lag. Only this worker's partitions count in a cluster.
+func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
+	meta, err := c.source.Metadata(ctx, topic)
+	if err != nil {
+		return 0, false, fmt.Errorf("source: %w", err)
+	}
+	source := meta.Topics[topic]
+	if len(source.Partitions) == 0 {
+		return 0, false, fmt.Errorf("source topic %s: %w", topic, cmp.Or(source.Err, topics.ErrUnknown))
+	}
+	// The acknowledged offsets are read first. Otherwise a new record could make the source look truncated.
+	leaders, acked := map[route.Partition]int32{}, map[route.Partition]route.Offset{}
+	c.mu.Lock()
+	for _, p := range source.Partitions {
+		if key := (route.Partition{Topic: topic, Partition: p.Partition}); !c.cfg.Share || c.parts[key] != nil {
+			leaders[key], acked[key] = p.Leader, c.ackedOffsetLocked(key, source.ID)
+		}
+	}
+	c.mu.Unlock()
+	if len(leaders) == 0 {
+		return 0, false, fmt.Errorf("source topic %s: %w", topic, errNoLocalPartition)
+	}
+	// The log end offset, not the last stable offset: an open transaction also holds back committed records after it.
+	ends, err := c.source.ListOffsets(ctx, leaders, wire.AtEnd, false)
+	if err != nil {
+		return 0, false, fmt.Errorf("source: %w", err)
+	}
+	for p, end := range ends {
+		if end.Err != nil { // an unknown end offset must not count as reached
+			return 0, false, fmt.Errorf("source: find the end of %s: %w", p, end.Err)
+		}
+		if acked[p] > end.Offset {
+			return 0, false, &route.TruncatedError{Partition: p, Checkpoint: acked[p], End: end.Offset}
+		}
+	}
+	b := &backlog{c: c, id: source.ID, ends: ends}
+	c.waits.Wait(ctx, 0, func() bool { return b.count(lag) <= lag }, topic)
+	if present = b.count(math.MaxInt64); present > lag {
+		return present, false, nil
+	}
+	// An idle partition notices a target loss only at the next periodic check. A wait must not succeed in the meantime.
+	err = c.targetLoss.Confirm(ctx, c.acknowledgedPositions(leaders), leaders)
+	return present, err == nil, err
+}
+
+// ackedOffsetLocked returns the acknowledged source offset of a partition in the topic with this ID, or 0.
+func (c *Connector) ackedOffsetLocked(source route.Partition, id route.TopicID) route.Offset {
+	if p := c.parts[source]; p != nil && p.lane != nil {
+		if s := p.lane.Status(); !s.SourceTopicID.Differs(id) { // otherwise the topic was recreated, and nothing is copied yet
+			return s.Acked
+		}
+	}
+	return 0
+}
+
+// acknowledgedPositions returns the positions of those partitions whose target is not empty.
+func (c *Connector) acknowledgedPositions(sources map[route.Partition]int32) (positions []targetloss.Position) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for source := range sources {
+		if p := c.parts[source]; p != nil && p.lane != nil {
+			positions = append(positions, p.position())
+		}
+	}
+	return slices.DeleteFunc(positions, func(p targetloss.Position) bool { return p.TargetEnd <= 0 })
+}
+
+// backlog is the records of a topic that precede fixed end offsets and are not acknowledged.
+type backlog struct {
+	c       *Connector
+	id      route.TopicID
+	ends    map[route.Partition]wire.ListedOffset
+	slowest route.Partition // it alone exceeded the limit at the last count
+}
+
+// count returns the number of records, or any number above limit if there are more than that. It runs at every
+// acknowledgement and a topic may have thousands of partitions, so it first tries the one that exceeded the limit last.
+func (b *backlog) count(limit int64) (total int64) {
+	b.c.mu.Lock()
+	defer b.c.mu.Unlock()
+	remaining := func(p route.Partition) int64 { return max(int64(b.ends[p].Offset-b.c.ackedOffsetLocked(p, b.id)), 0) }
+	if n := remaining(b.slowest); n > limit {
+		return n
+	}
+	for p := range b.ends {
+		n := remaining(p)
+		if n > limit {
+			b.slowest = p
+			return n
+		}
+		total += n
+	}
+	return total
+}
