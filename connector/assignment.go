@@ -26,7 +26,7 @@ func (c *Connector) Add(parts ...route.Partition) {
 	defer c.mu.Unlock()
 	for _, source := range parts {
 		if c.parts[source] == nil {
-			c.parts[source] = newPartition(source)
+			c.parts[source] = newPartition(source, make(chan struct{}))
 		}
 		c.parts[source].unassigned = false
 	}

@@ -56,17 +56,17 @@ type partition struct {
 	identity *fetcher.LogIdentity // nil if the source topic has an ID
 }
 
-func newPartition(source route.Partition) *partition {
+func newPartition(source route.Partition, removed chan struct{}) *partition {
 	return &partition{
-		source: source, target: route.Partition{Partition: source.Partition}, removed: make(chan struct{}),
-		resume: recovery.Partition{Source: source}, since: time.Now(), reason: reasonStarting,
+		source: source, target: route.Partition{Partition: source.Partition}, removed: removed,
+		resume: recovery.Partition{Source: source, Removed: removed}, since: time.Now(), reason: reasonStarting,
 	}
 }
 
 // successor returns the partition that replaces a drained one for a restart.
 func (p *partition) successor() *partition {
-	next := newPartition(p.source)
-	next.target, next.removed, next.reason, next.haltReported = p.target, p.removed, "restarting", p.lane.Halted()
+	next := newPartition(p.source, p.removed)
+	next.target, next.reason, next.haltReported = p.target, "restarting", p.lane.Halted()
 	next.resume.Restart, next.resume.HasRun = p.resume.Restart, true
 	next.resume.Reset.Store(p.resume.Reset.Load())
 	return next

@@ -58,7 +58,7 @@ func TestNewPartitionsThatCannotStartAreLoggedOnce(t *testing.T) {
 	var logged bytes.Buffer
 	c := idle(t, &logged)
 	topic, old := one(t, c, nil)
-	fresh, leaderless := newPartition(route.Partition{Topic: "t", Partition: 1}), newPartition(route.Partition{Topic: "t", Partition: 2})
+	fresh, leaderless := newPartition(route.Partition{Topic: "t", Partition: 1}, nil), newPartition(route.Partition{Topic: "t", Partition: 2}, nil)
 	topic.parts = append(topic.parts, fresh, leaderless)
 	topic.Source.Partitions = []wire.PartitionMetadata{{}, {Partition: 1}, {Partition: 2, Leader: -1}}
 	require.NoError(t, c.startTopic(t.Context(), topic))

@@ -56,6 +56,8 @@ type Deps struct {
 // Partition is a partition that is waiting to start. Pass the same value to each Resolve until the partition runs.
 type Partition struct {
 	Source route.Partition
+	// Removed is closed when the partition has left the worker. That cancels its searches.
+	Removed <-chan struct{}
 	// Restart is why the previous lane could not continue from its checkpoint. Its Cause is 0 if it could.
 	Restart mirror.Anew
 	// HasRun is set if the partition has run on this worker, so that it must have a checkpoint.

@@ -66,6 +66,14 @@ func (a *attempt) startSearch(ctx context.Context, p *Partition, kind searchKind
 		s.previous, old.previous = old, nil
 	}
 	p.searches[kind] = s
+	ctx, cancel := context.WithCancel(ctx)
+	a.searching.Go(func() {
+		defer cancel()
+		select {
+		case <-p.Removed:
+		case <-s.done:
+		}
+	})
 	a.searching.Go(func() {
 		defer a.deps.Wake()
 		defer close(s.done)

@@ -1,0 +1,42 @@
+package connector
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/connector/recovery"
+	"github.com/causeway-mirror/causeway/internal/control"
+)
+
+// A search can read a whole log. It went on after its partition had left, and kept one of the worker's few search slots.
+func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
+	t.Parallel()
+	c, broker := idleWithBroker(t)
+	topic, part := one(t, c, nil)
+	to, err := control.ParsePlace("target")
+	require.NoError(t, err)
+	part.resume.Reset.Store(&recovery.ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
+	searching := make(chan struct{})
+	broker.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		close(searching)
+		return nil, nil, true // no response, so the search hangs until its request times out
+	})
+	require.NoError(t, c.startTopic(t.Context(), topic))
+	<-searching
+	require.Equal(t, starting, part.state)
+
+	require.NoError(t, c.Offline(t.Context(), part.source))
+	ended := make(chan struct{})
+	go func() {
+		c.recovery.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-time.After(requestTimeout / 2):
+		require.Fail(t, "the search is still running")
+	}
+}
