@@ -71,7 +71,6 @@ type Connector struct {
 	targetLoss   targetloss.Checker
 	transactions *transactionMonitor
 	deadLetters  *deadletter.Box
-	risks        risks
 
 	sourceProbe, targetProbe probe
 
@@ -153,9 +152,7 @@ func (c *Connector) buildComponents() {
 		Log: deps.Log, Events: deps.Events, Handler: deps.Handler,
 		Source: c.source, Target: c.target, SourceAdmin: c.sourceAdmin, TargetAdmin: targetAdmin,
 	})
-	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment, func(source, reason string) {
-		c.risks.setTopic(riskConfigConflict, source, reason)
-	})
+	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment)
 	c.recovery = recovery.New(cfg.recovery(deps.Worker, deps.Source.Name), recovery.Deps{
 		Log: deps.Log, Events: deps.Events, Store: deps.Store, Source: c.source, Target: c.target, Topics: c.topics,
 		MarkedProducers: c.loops.Producers, DiscardSource: c.discardSource, Wake: c.requestStart,
@@ -168,7 +165,7 @@ func (c *Connector) buildComponents() {
 		Source: c.source, Target: c.target, Store: deps.Store, Handler: deps.Handler, Topics: c.topics,
 		Replaced: c.recovery.Replaced, ReadCommitted: cfg.readCommitted(), DropLoops: cfg.DropLoops,
 	}
-	c.transactions = &transactionMonitor{stallTimeout: cfg.TransactionStallTimeout, risks: &c.risks, events: deps.Events}
+	c.transactions = &transactionMonitor{stallTimeout: cfg.TransactionStallTimeout, events: deps.Events}
 }
 
 // Run mirrors until ctx ends. It then drains and commits all partitions. An error means that the store has failed or

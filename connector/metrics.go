@@ -39,8 +39,8 @@ func (c *Connector) countRisks() map[[2]string]int64 {
 	defer c.mu.Unlock()
 	counts := map[[2]string]int64{}
 	for p := range c.parts {
-		for kind := range c.risks.of(p) {
-			counts[[2]string{p.Topic, string(kind)}]++
+		for _, r := range c.risksOf(p) {
+			counts[[2]string{p.Topic, r.kind}]++
 		}
 	}
 	return counts

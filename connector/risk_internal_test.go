@@ -3,6 +3,7 @@ package connector
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -13,45 +14,39 @@ import (
 
 func TestPartitionAtRiskIsNotShownAsMirroring(t *testing.T) {
 	t.Parallel()
-	var r risks
-	first, second := route.Partition{Topic: "orders"}, route.Partition{Topic: "orders", Partition: 1}
-	shown := func(p route.Partition, state string) [3]string {
-		s := PartitionStatus{Source: p, State: state, Reason: "own"}
-		r.apply(&s)
+	shown := func(state string, risks ...risk) [3]string {
+		s := PartitionStatus{State: state, Reason: "own"}
+		addRisks(&s, risks)
 		return [3]string{s.State, s.Reason, s.Risk}
 	}
-	r.setTopic("a", "orders", "short retention")
-	r.setPartition("b", second, "transaction")
-	require.Equal(t, [3]string{"degraded", "short retention", "short retention"}, shown(first, "mirroring"))
-	require.Equal(t, [3]string{"halted", "own", "short retention; transaction"}, shown(second, "halted"))
-	require.Equal(t, [3]string{"mirroring", "own", ""}, shown(route.Partition{Topic: "bills"}, "mirroring"))
-
-	r.setTopic("a", "orders", "")
-	r.setPartition("b", second, "")
-	require.Equal(t, [3]string{"mirroring", "own", ""}, shown(second, "mirroring"))
-	require.Empty(t, r.reasons)
+	retention, transaction := risk{reason: "short retention"}, risk{reason: "transaction"}
+	require.Equal(t, [3]string{"degraded", "short retention", "short retention"}, shown("mirroring", retention))
+	require.Equal(t, [3]string{"halted", "own", "short retention; transaction"}, shown("halted", retention, transaction))
+	require.Equal(t, [3]string{"mirroring", "own", ""}, shown("mirroring"))
 }
 
 func TestRiskOfATopicDoesNotHideASuspectedTargetLoss(t *testing.T) {
 	t.Parallel()
-	var r risks
-	r.setTopic("a", "orders", "short retention")
-	s := PartitionStatus{Source: route.Partition{Topic: "orders"}, Risk: "lost records"}
-	r.apply(&s)
+	s := PartitionStatus{Risk: "lost records"}
+	addRisks(&s, []risk{{reason: "short retention"}})
 	require.Equal(t, "lost records; short retention", s.Risk)
 }
 
 func TestRisksAppearInStatusAndMetrics(t *testing.T) {
 	t.Parallel()
 	c, _ := withLanes(t, 2)
-	c.risks.setTopic("a", "t1", "short retention")
-	c.risks.setTopic("a", "on-another-worker", "short retention")
+	hanging := map[route.Partition]route.Extent{{Topic: "t1"}: {End: 1}, {Topic: "on-another-worker"}: {End: 1}}
+	c.transactions.update(hanging, time.Now().Add(-time.Hour))
+	c.transactions.update(hanging, time.Now())
 	parts := c.Status().Partitions
 	require.Empty(t, parts[0].Risk)
-	require.Equal(t, "short retention", parts[1].Risk)
+	require.NotEmpty(t, parts[1].Risk)
 	require.NoError(t, testutil.GatherAndCompare(c.deps.Registerer.(prometheus.Gatherer), strings.NewReader(`
 # HELP causeway_partitions_at_risk Partitions whose data is not safe on the target, by the kind of risk.
 # TYPE causeway_partitions_at_risk gauge
-causeway_partitions_at_risk{kind="a",route="@src@dst@1",topic="t1"} 1
+causeway_partitions_at_risk{kind="open_transaction",route="@src@dst@1",topic="t1"} 1
 `), "causeway_partitions_at_risk"))
+
+	c.transactions.update(nil, time.Now())
+	require.Empty(t, c.Status().Partitions[1].Risk)
 }

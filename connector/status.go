@@ -73,7 +73,7 @@ func (c *Connector) Status() Status {
 		if c.cfg.readCommitted() {
 			c.transactions.apply(p)
 		}
-		c.risks.apply(p)
+		addRisks(p, c.risksOf(p.Source))
 		s.RecordsTotal += p.RecordsTotal
 		s.BytesTotal += p.BytesTotal
 		s.BytesPerSecond += p.BytesPerSecond

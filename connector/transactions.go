@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"sync"
@@ -24,15 +25,14 @@ func heldBack(x route.Extent) int64 {
 
 // openTransaction is a source partition whose last stable offset is below its log end offset.
 type openTransaction struct {
-	extent  route.Extent
-	since   time.Time // when this last stable offset was first seen
-	stalled bool      // the last stable offset has not moved for the stall timeout
+	extent route.Extent
+	since  time.Time // when this last stable offset was first seen
+	risk   string    // set if the last stable offset has not moved for the stall timeout
 }
 
 // transactionMonitor tracks the partitions that have records held back, and reports those that have stalled.
 type transactionMonitor struct {
 	stallTimeout time.Duration
-	risks        *risks
 	events       *events.Log
 
 	mu   sync.Mutex
@@ -55,31 +55,24 @@ func (m *transactionMonitor) update(extents map[route.Partition]route.Extent, no
 		if heldBack(x) == 0 {
 			continue
 		}
-		since := now
-		if last, ok := before[p]; ok && last.extent.LastStable == x.LastStable {
-			since = last.since
+		t, last := openTransaction{extent: x, since: now}, before[p]
+		if last.extent.LastStable == x.LastStable {
+			t.since = cmp.Or(last.since, now)
 		}
-		after[p] = openTransaction{extent: x, since: since, stalled: now.Sub(since) >= m.stallTimeout}
+		if now.Sub(t.since) >= m.stallTimeout {
+			t.risk = fmt.Sprintf("an open transaction on the source holds back %d records: "+
+				"the last stable offset has been %d for more than %s", heldBack(x), x.LastStable, m.stallTimeout)
+		}
+		after[p] = t
 	}
 	m.mu.Lock()
 	m.open = after
 	m.mu.Unlock()
-	for p := range before {
-		if !after[p].stalled {
-			m.risks.setPartition(riskOpenTransaction, p, "")
-		}
-	}
 	for p, t := range after {
-		if !t.stalled {
-			continue
-		}
-		reason := fmt.Sprintf("an open transaction on the source holds back %d records: "+
-			"the last stable offset has been %d for more than %s", heldBack(t.extent), t.extent.LastStable, m.stallTimeout)
-		m.risks.setPartition(riskOpenTransaction, p, reason)
-		if !before[p].stalled {
+		if t.risk != "" && before[p].risk == "" {
 			m.events.Emit(events.Of(p, events.TransactionStalled, events.Warning,
 				"records are not copied until a transaction on the source commits or aborts").
-				Range(t.extent.LastStable, t.extent.End-1).Because(reason))
+				Range(t.extent.LastStable, t.extent.End-1).Because(t.risk))
 		}
 	}
 }

@@ -24,8 +24,8 @@ func TestOnlyALastStableOffsetThatDoesNotMoveIsStalled(t *testing.T) {
 			busy: {LastStable: second, End: second + 5}, hanging: {LastStable: 100, End: 101 + second}, quiet: {LastStable: 7, End: idleEnd},
 		}, start.Add(time.Duration(second)*time.Second))
 		open := transactions.all()
-		require.False(t, open[busy].stalled)
-		require.False(t, open[quiet].stalled)
-		require.Equal(t, second >= 30, open[hanging].stalled)
+		require.Empty(t, open[busy].risk)
+		require.Empty(t, open[quiet].risk)
+		require.Equal(t, second >= 30, open[hanging].risk != "")
 	}
 }

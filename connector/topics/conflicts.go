@@ -24,16 +24,22 @@ type Assignment struct {
 type ConflictMonitor struct {
 	manager  *Manager
 	assigned func() Assignment
-	setRisk  func(source, reason string)
 
-	mu       sync.Mutex             // guards byTarget; held while setRisk is called
+	mu       sync.Mutex             // guards the maps; no other lock is taken while it is held
 	byTarget map[string]configState // the latest comparisons
+	risks    map[string]string      // by source topic
 }
 
-// NewConflictMonitor does no I/O. The monitor calls setRisk with the reason why the target may delete the records of a
-// source topic too early, and with "" when it does not.
-func NewConflictMonitor(m *Manager, assigned func() Assignment, setRisk func(source, reason string)) *ConflictMonitor {
-	return &ConflictMonitor{manager: m, assigned: assigned, setRisk: setRisk, byTarget: map[string]configState{}}
+// NewConflictMonitor does no I/O.
+func NewConflictMonitor(m *Manager, assigned func() Assignment) *ConflictMonitor {
+	return &ConflictMonitor{manager: m, assigned: assigned, byTarget: map[string]configState{}, risks: map[string]string{}}
+}
+
+// Risk returns why the target may delete the records of a source topic earlier than the source does, or "".
+func (w *ConflictMonitor) Risk(source string) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.risks[source]
 }
 
 // configState is the result of the comparisons of one target topic.
@@ -81,7 +87,7 @@ func (w *ConflictMonitor) record(target string, next configState) (state configS
 	}
 	w.byTarget[target] = next
 	for _, source := range next.sources {
-		w.setRisk(source, next.risk(target))
+		w.risks[source] = next.risk(target)
 	}
 	return next, next.reporter && next.reported != last.reported
 }
@@ -97,7 +103,7 @@ func (w *ConflictMonitor) forget(local Groups, listedAt time.Time) {
 		s.sources = slices.DeleteFunc(slices.Clone(s.sources), func(source string) bool {
 			left := !slices.Contains(local[target], source)
 			if left {
-				w.setRisk(source, "")
+				delete(w.risks, source)
 			}
 			return left
 		})
@@ -204,17 +210,17 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 		groups[target] = local[target]
 	}
 	sources := m.describeSources(ctx, groups)
-	configs := describeConfigs(ctx, m.deps.TargetAdmin, targets)
+	configs, errs := describeConfigs(ctx, m.deps.TargetAdmin, targets)
 	meta, err := m.deps.Target.Metadata(ctx, targets...)
 	states := make(map[string]configState, len(targets))
 	for _, target := range targets {
-		state := configState{readAt: readAt, err: cmp.Or(err, sources[target].err, configs[target].err)}
+		state := configState{readAt: readAt, err: cmp.Or(err, sources[target].err, errs[target])}
 		switch {
 		case err == nil && len(meta.Topics[target].Partitions) == 0: // its partitions report the details
 			state.err = fmt.Errorf("target topic %s: %w", target, ErrUnknown)
 		case state.err == nil:
 			state.conflicts = m.cfg.Policy.Conflicts(sources[target].topics, topicconfig.Target{
-				Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target].values,
+				Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target],
 			})
 		}
 		states[target] = state

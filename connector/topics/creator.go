@@ -118,16 +118,20 @@ func (e *DataLossError) Error() string {
 // Unwrap returns the broker's error.
 func (e *DataLossError) Unwrap() error { return e.cause }
 
-func (c Creator) send(ctx context.Context, attempts []*attempt) {
+func specsOf(attempts []*attempt) []cluster.TopicSpec {
 	specs := make([]cluster.TopicSpec, len(attempts))
 	for i, a := range attempts {
 		specs[i] = a.spec
 	}
+	return specs
+}
+
+func (c Creator) send(ctx context.Context, attempts []*attempt) {
 	create := c.Admin.CreateTopics
 	if c.ValidateOnly {
 		create = c.Admin.TryTopics
 	}
-	failed := create(ctx, specs...)
+	failed := create(ctx, specsOf(attempts)...)
 	for _, a := range attempts {
 		a.Err = failed[a.spec.Name]
 	}
@@ -144,15 +148,8 @@ func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt)
 		keys = slices.AppendSeq(keys, maps.Keys(desired[a]))
 	}
 	slices.Sort(keys)
-	validate := func() map[string]error {
-		specs := make([]cluster.TopicSpec, len(attempts))
-		for i, a := range attempts {
-			specs[i] = a.spec
-		}
-		return c.Admin.TryTopics(ctx, specs...)
-	}
 	// A topic that is invalid without any config, for example because of its name, keeps its first error.
-	failed := validate()
+	failed := c.Admin.TryTopics(ctx, specsOf(attempts)...)
 	attempts = slices.DeleteFunc(attempts, func(a *attempt) bool { return failed[a.spec.Name] != nil })
 	for _, key := range slices.Compact(keys) {
 		for _, a := range attempts {
@@ -160,7 +157,7 @@ func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt)
 				a.spec.Configs[key] = value
 			}
 		}
-		failed = validate()
+		failed = c.Admin.TryTopics(ctx, specsOf(attempts)...)
 		attempts = slices.DeleteFunc(attempts, func(a *attempt) bool { return !c.recordValidation(a, key, failed[a.spec.Name]) })
 	}
 	return attempts

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -33,9 +34,10 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 		}
 		return sets
 	}
-	var configs map[string]topicConfigs
+	var configs map[string]map[string]string
+	var errs map[string]error
 	if m.cfg.Policy.NeedsSource() {
-		configs = describeConfigs(ctx, m.deps.SourceAdmin, names)
+		configs, errs = describeConfigs(ctx, m.deps.SourceAdmin, names)
 	}
 	for target, sources := range merged {
 		var set sourceSet
@@ -45,9 +47,9 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 				continue // the mapping names a topic that does not exist
 			}
 			topic, _ := m.deps.Handler.Topic(name) // it maps to target, so there is no error
-			set.err = cmp.Or(set.err, configs[name].err)
+			set.err = cmp.Or(set.err, errs[name])
 			set.topics = append(set.topics, topicconfig.Source{
-				Name: name, Partitions: partitions, Configs: configs[name].values, Rewritten: topic.Records != nil,
+				Name: name, Partitions: partitions, Configs: configs[name], Rewritten: topic.Records != nil,
 			})
 		}
 		sets[target] = set
@@ -70,35 +72,28 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 	return sources
 }
 
-// topicConfigs is the result of DescribeConfigs for one topic.
-type topicConfigs struct {
-	values map[string]string
-	err    error
-}
-
-// describeConfigs returns a result for every topic.
-func describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) map[string]topicConfigs {
-	results := make(map[string]topicConfigs, len(names))
+// describeConfigs returns the configs that a topicconfig.Policy needs, or an error, for every topic.
+func describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) (map[string]map[string]string, map[string]error) {
+	configs, errs := map[string]map[string]string{}, map[string]error{}
 	for chunk := range slices.Chunk(names, MaxPerRequest) {
-		configs, failed := admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), chunk...)
-		for _, topic := range chunk {
-			results[topic] = topicConfigs{values: configs[topic], err: failed[topic]}
-		}
+		described, failed := admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), chunk...)
+		maps.Copy(configs, described)
+		maps.Copy(errs, failed)
 	}
-	return results
+	return configs, errs
 }
 
 // RetainedSince returns the ListOffsets timestamp from which the target should still have the records of a source
 // topic at the time now. known is false if the configs give no such time, or if the source denies DescribeConfigs,
 // which a config_conflict event reports.
 func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Time) (since int64, known bool, err error) {
-	configs := describeConfigs(ctx, m.deps.SourceAdmin, []string{source})[source]
-	if rejected(configs.err) {
+	configs, errs := describeConfigs(ctx, m.deps.SourceAdmin, []string{source})
+	if rejected(errs[source]) {
 		return 0, false, nil
 	}
-	if configs.err != nil {
-		return 0, false, fmt.Errorf("source: %w", configs.err)
+	if errs[source] != nil {
+		return 0, false, fmt.Errorf("source: %w", errs[source])
 	}
-	since, known = m.cfg.Policy.RetainedSince(configs.values, now)
+	since, known = m.cfg.Policy.RetainedSince(configs[source], now)
 	return since, known, nil
 }
