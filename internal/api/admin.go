@@ -19,7 +19,7 @@ import (
 // Term, a line in one of these interfaces, and a handler in adminRoutes. Errors have the kinds of package control.
 type Admin interface {
 	TopicAdmin
-	Operator
+	PartitionAdmin
 	WorkerAdmin
 	Save() controller.Saved
 	Restore(ctx context.Context, saved controller.Saved) error
@@ -33,6 +33,16 @@ type TopicAdmin interface {
 	AddFromSource(ctx context.Context, topic string) (partitions int32, err error)
 	Expand(ctx context.Context, topic string, partitions int32) error
 	Delete(ctx context.Context, topic string) error
+}
+
+// PartitionAdmin pauses, limits and repositions the mirrored topics and partitions.
+type PartitionAdmin interface {
+	PauseTopic(ctx context.Context, topic string, on bool) error
+	PausePartition(ctx context.Context, p route.Partition, on bool) error
+	LimitTopic(ctx context.Context, topic string, l control.Limits) error
+	LimitPartition(ctx context.Context, p route.Partition, l control.Limits) error
+	Reset(ctx context.Context, p route.Partition, to control.Place) error
+	Retry(ctx context.Context, p route.Partition) error
 }
 
 // WorkerAdmin changes which worker mirrors which partition.
@@ -118,34 +128,73 @@ func workerLister() lister[Worker] {
 	}
 }
 
-// adminRoutes are the calls that only the leader of a cluster can answer.
+// Limits of a request's body.
+const (
+	maxBodyBytes   = 1 << 20
+	maxBackupBytes = 64 << 20
+)
+
+// adminHandler handles a request on the leader.
+type adminHandler func(http.ResponseWriter, *http.Request, Admin)
+
+// adminRoutes registers the requests that only a controller serves.
 func (s *Server) adminRoutes(mux *router) {
-	for pattern, handle := range map[string]func(http.ResponseWriter, *http.Request, Admin){
-		"GET /api/v1/workers":                                     listWorkers,
-		"POST /api/v1/workers/{id}/drain":                         drainWorker(true),
-		"POST /api/v1/workers/{id}/enable":                        drainWorker(false),
-		"POST /api/v1/rebalance":                                  rebalance,
-		"POST /api/v1/topics":                                     addTopic,
-		"DELETE /api/v1/topics/{topic}":                           removeTopic,
-		"POST /api/v1/topics/{topic}/expand":                      expandTopic,
-		"POST /api/v1/topics/{topic}/partitions/{partition}/move": movePartition,
-		"GET /api/v1/backup":                                      backup,
-		"POST /api/v1/restore":                                    restore,
+	const topic, partition = "/api/v1/topics/{topic}", "/api/v1/topics/{topic}/partitions/{partition}"
+	for pattern, handle := range map[string]adminHandler{
+		"GET /api/v1/workers":                     listWorkers,
+		"POST /api/v1/workers/{id}/drain":         command(drainWorker(true)),
+		"POST /api/v1/workers/{id}/enable":        command(drainWorker(false)),
+		"POST /api/v1/rebalance":                  command(rebalance),
+		"POST /api/v1/topics":                     addTopic,
+		"DELETE " + topic:                         removeTopic,
+		"POST " + topic + "/expand":               command(expandTopic),
+		"POST " + topic + "/pause":                command(pauseTopic(true)),
+		"POST " + topic + "/resume":               command(pauseTopic(false)),
+		"PUT " + topic + "/limits":                command(limitTopic),
+		"POST " + partition + "/move":             onPartition(movePartition),
+		"POST " + partition + "/pause":            onPartition(pausePartition(true)),
+		"POST " + partition + "/resume":           onPartition(pausePartition(false)),
+		"PUT " + partition + "/limits":            onPartition(limitPartition),
+		"POST " + partition + "/retry":            onPartition(retryPartition),
+		"POST " + partition + "/reset":            onPartition(s.resetPartition),
+		"GET /api/v1/dead-letters/{topic}":        s.listDeadLetters,
+		"POST /api/v1/dead-letters/{topic}/retry": s.retryDeadLetters,
+		"GET /api/v1/backup":                      backup,
+		"POST /api/v1/restore":                    command(restore),
 	} {
+		limit := int64(maxBodyBytes)
+		if pattern == "POST /api/v1/restore" {
+			limit = maxBackupBytes
+		}
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			admin, ok := s.deps.Leadership.Admin()
 			if !ok {
 				s.forward(w, r, s.rejectLeaderless)
 				return
 			}
-			r.Body = http.MaxBytesReader(w, r.Body, mostBackup)
+			r.Body = http.MaxBytesReader(w, r.Body, limit)
 			handle(w, r, admin)
 		})
 	}
 }
 
-// mostBackup bounds what a call may bring: a backup of a large cluster.
-const mostBackup = 64 << 20
+// command returns a handler that responds 202 without a body if run succeeds.
+func command(run func(*http.Request, Admin) error) adminHandler {
+	return func(w http.ResponseWriter, r *http.Request, admin Admin) {
+		done(w, http.StatusAccepted, nil, run(r, admin))
+	}
+}
+
+// onPartition is command for the partition that the path names.
+func onPartition(run func(*http.Request, Admin, route.Partition) error) adminHandler {
+	return command(func(r *http.Request, admin Admin) error {
+		n, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
+		if err != nil {
+			return fmt.Errorf("%w: partition %q is no number", control.ErrInvalid, r.PathValue("partition"))
+		}
+		return run(r, admin, route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)})
+	})
+}
 
 // refuseWrite answers an error of the controller. The code says of what kind it is, and the message what is the matter.
 func refuseWrite(w http.ResponseWriter, err error) {
@@ -183,15 +232,6 @@ func done(w http.ResponseWriter, code int, body any, err error) {
 	}
 }
 
-// read is decode for a call that answers by itself; false: what is wrong is told.
-func read(w http.ResponseWriter, r *http.Request, into any) bool {
-	err := decode(r, into)
-	if err != nil {
-		refuseWrite(w, err)
-	}
-	return err == nil
-}
-
 func listWorkers(w http.ResponseWriter, r *http.Request, admin Admin) {
 	all := admin.Loads()
 	out := make([]Worker, 0, len(all))
@@ -201,15 +241,13 @@ func listWorkers(w http.ResponseWriter, r *http.Request, admin Admin) {
 	answerList(w, r, workerLister(), out)
 }
 
-func drainWorker(on bool) func(http.ResponseWriter, *http.Request, Admin) {
-	return func(w http.ResponseWriter, r *http.Request, admin Admin) {
-		done(w, http.StatusAccepted, nil, admin.Drain(r.Context(), r.PathValue("id"), on))
-	}
+func drainWorker(on bool) func(*http.Request, Admin) error {
+	return func(r *http.Request, admin Admin) error { return admin.Drain(r.Context(), r.PathValue("id"), on) }
 }
 
-func rebalance(w http.ResponseWriter, r *http.Request, admin Admin) {
+func rebalance(r *http.Request, admin Admin) error {
 	_, err := admin.Rebalance(r.Context())
-	done(w, http.StatusAccepted, nil, err)
+	return err
 }
 
 // newTopic is the body of POST /api/v1/topics. Without partitions it gets as many as the source has.
@@ -220,11 +258,9 @@ type newTopic struct {
 
 func addTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	var body newTopic
-	if !read(w, r, &body) {
-		return
-	}
-	var err error
+	err := decode(r, &body)
 	switch {
+	case err != nil:
 	case body.Topic == "":
 		err = fmt.Errorf("%w: topic is missing", control.ErrInvalid)
 	case body.Partitions < 0:
@@ -257,67 +293,51 @@ func removeTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	done(w, http.StatusNoContent, nil, admin.Delete(r.Context(), r.PathValue("topic")))
 }
 
-func expandTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
+func expandTopic(r *http.Request, admin Admin) error {
 	var body struct {
 		Partitions int32 `json:"partitions"`
 	}
-	if !read(w, r, &body) {
-		return
+	if err := decode(r, &body); err != nil {
+		return err
 	}
-	topic, _, err := admin.Topic(r.PathValue("topic"))
-	switch {
+	name := r.PathValue("topic")
+	switch topic, _, err := admin.Topic(name); {
 	case err != nil:
-		err = fmt.Errorf("%w: topic %q is not mirrored", control.ErrNotFound, r.PathValue("topic"))
+		return fmt.Errorf("%w: topic %q is not mirrored", control.ErrNotFound, name)
 	case body.Partitions < topic.Partitions:
-		err = fmt.Errorf("%w: partitions: %d: it has %d, and topics do not shrink", control.ErrInvalid, body.Partitions, topic.Partitions)
-	default:
-		if err = beyondSource(r.Context(), admin, r.PathValue("topic"), body.Partitions); err == nil {
-			err = admin.Expand(r.Context(), r.PathValue("topic"), body.Partitions)
-		}
+		return fmt.Errorf("%w: partitions: %d: it has %d, and topics do not shrink", control.ErrInvalid, body.Partitions, topic.Partitions)
 	}
-	done(w, http.StatusAccepted, nil, err)
+	if err := beyondSource(r.Context(), admin, name, body.Partitions); err != nil {
+		return err
+	}
+	return admin.Expand(r.Context(), name, body.Partitions)
 }
 
-// partitionOf is the partition that a path names.
-func partitionOf(r *http.Request) (route.Partition, error) {
-	n, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
-	if err != nil {
-		return route.Partition{}, fmt.Errorf("%w: partition %q is no number", control.ErrInvalid, r.PathValue("partition"))
-	}
-	return route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)}, nil
-}
-
-func movePartition(w http.ResponseWriter, r *http.Request, admin Admin) {
+func movePartition(r *http.Request, admin Admin, p route.Partition) error {
 	var body struct {
 		Worker *string `json:"worker"`
 	}
-	if !read(w, r, &body) {
-		return
+	if err := decode(r, &body); err != nil {
+		return err
 	}
-	p, err := partitionOf(r)
-	switch {
-	case err != nil:
-	case body.Worker == nil:
-		err = fmt.Errorf("%w: worker is missing; an empty one frees the partition", control.ErrInvalid)
-	default:
-		err = admin.Move(r.Context(), p, *body.Worker)
+	if body.Worker == nil {
+		return fmt.Errorf("%w: worker is missing; an empty one frees the partition", control.ErrInvalid)
 	}
-	done(w, http.StatusAccepted, nil, err)
+	return admin.Move(r.Context(), p, *body.Worker)
 }
 
 func backup(w http.ResponseWriter, _ *http.Request, admin Admin) {
 	answer(w, http.StatusOK, admin.Save())
 }
 
-func restore(w http.ResponseWriter, r *http.Request, admin Admin) {
+func restore(r *http.Request, admin Admin) error {
 	var body json.RawMessage
-	if !read(w, r, &body) {
-		return
+	if err := decode(r, &body); err != nil {
+		return err
 	}
 	var saved controller.Saved
-	if err := json.Unmarshal(body, &saved); err != nil { // unlike read, it accepts the fields of a newer release
-		refuseWrite(w, fmt.Errorf("%w: the body is not a backup: %w", control.ErrInvalid, err))
-		return
+	if err := json.Unmarshal(body, &saved); err != nil { // unlike decode, it accepts the fields of a newer release
+		return fmt.Errorf("%w: the body is not a backup: %w", control.ErrInvalid, err)
 	}
-	done(w, http.StatusAccepted, nil, admin.Restore(r.Context(), saved))
+	return admin.Restore(r.Context(), saved)
 }

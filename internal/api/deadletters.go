@@ -59,7 +59,7 @@ func deadLetterLister() lister[DeadLetter] {
 }
 
 // listDeadLetters reads all of them for each page: they are few, or the list is not what is needed.
-func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Operator) {
+func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
 	s.extend(w, s.cfg.MaxWait)
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
@@ -79,7 +79,7 @@ func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Opera
 }
 
 // retryDeadLetters takes as long as there are letters; what is done is done, also when the client has gone.
-func (s *Server) retryDeadLetters(w http.ResponseWriter, r *http.Request, _ Operator) {
+func (s *Server) retryDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
 	s.extend(w, s.cfg.MaxWait)
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()

@@ -51,9 +51,6 @@ func (s *Server) routes() *router {
 	if s.deps.Leadership != nil {
 		s.adminRoutes(mux)
 	}
-	if s.deps.Leadership != nil || s.deps.Operator != nil {
-		s.operatorRoutes(mux)
-	}
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.deps.Registry, promhttp.HandlerOpts{}))

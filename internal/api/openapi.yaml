@@ -116,7 +116,7 @@ paths:
       operationId: addTopic
       summary: Mirrors a topic. Without a number of partitions it gets as many as the source has.
       tags: [change]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/NewTopic'}}}}
       responses:
@@ -141,7 +141,7 @@ paths:
       operationId: removeTopic
       summary: Mirrors a topic no longer. Its positions stay.
       tags: [change]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
         '204': {description: It is not mirrored any more.}
@@ -154,7 +154,7 @@ paths:
       operationId: expandTopic
       summary: Lets a topic have at least so many partitions, but no more than the source has if that is known.
       tags: [change]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody:
         required: true
@@ -350,7 +350,7 @@ paths:
       operationId: movePartition
       summary: Brings a partition to a worker and keeps it there; an empty name frees it.
       tags: [change]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody:
         required: true
@@ -470,7 +470,7 @@ paths:
       operationId: listWorkers
       summary: The cluster's workers, also those that are gone.
       tags: [look]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
@@ -494,7 +494,7 @@ paths:
       operationId: drainWorker
       summary: Takes every partition from a worker.
       tags: [change]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
         '202': {description: They will move.}
@@ -507,7 +507,7 @@ paths:
       operationId: enableWorker
       summary: Lets a worker have its share again.
       tags: [change]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
         '202': {description: It will have it.}
@@ -519,7 +519,7 @@ paths:
       operationId: rebalance
       summary: Decides anew who mirrors what.
       tags: [change]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
         '202': {description: It is decided.}
@@ -530,7 +530,7 @@ paths:
       operationId: getBackup
       summary: The assignment and its settings.
       tags: [look]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       responses:
         '200': {description: What restore takes., content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
         '503': {$ref: '#/components/responses/NoLeader'}
@@ -539,7 +539,7 @@ paths:
       operationId: restoreBackup
       summary: Brings back what a backup has and is missing; takes nothing away.
       tags: [change]
-      x-roles: [controller]
+      x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
       responses:

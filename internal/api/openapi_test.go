@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -141,14 +142,10 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	id := h.server.deps.Identity
 	id.Role = role
 	deps := Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: id}
-	switch l, leads := lead.(leader); {
-	case role == "controller":
-		deps.Leadership = lead
+	if role != "worker" {
+		deps.Leadership = cmp.Or[Leadership](lead, leader{fakeAdmin{}})
+		l, _ := deps.Leadership.(leader)
 		deps.DeadLetters, _ = l.fleet.(DeadLetterStore)
-	case role == "standalone" && leads:
-		deps.Operator = l.fleet
-	case role == "standalone":
-		deps.Operator = fakeAdmin{}
 	}
 	deps.Translator = dictionary{}
 	s, err := New(cfg, deps)

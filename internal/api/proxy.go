@@ -114,7 +114,7 @@ func (s *Server) identify(resp *http.Response) error {
 		return nil
 	}
 	var status Status
-	err := json.NewDecoder(io.LimitReader(resp.Body, mostBody)).Decode(&status)
+	err := json.NewDecoder(io.LimitReader(resp.Body, maxBodyBytes)).Decode(&status)
 	if err = errors.Join(err, resp.Body.Close()); err != nil {
 		return fmt.Errorf("read the status: %w", err)
 	}

@@ -79,11 +79,9 @@ type Deps struct {
 	Events   Events
 	Registry *prometheus.Registry // served at /metrics; the server's own metrics are registered here too
 	Fallback http.Handler         // answers what is none of the server's own paths; nil: that is refused
-	// Leadership is set where a cluster of workers is led: the leader answers for it.
+	// Leadership is set on a controller, and in standalone mode.
 	Leadership Leadership
 	Peers      http.RoundTripper // the way to the leader, see NewPeers; needed beside Leadership
-	// Operator does what people ask of topics and partitions where there is no Leadership; nil: that is refused.
-	Operator Operator
 	// DeadLetters is needed with Leadership.
 	DeadLetters DeadLetterStore
 	// Translator finds source offsets on the target; nil: that is not served.
@@ -117,9 +115,6 @@ type Server struct {
 func New(cfg Config, deps Deps) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
-	}
-	if store, ok := deps.Operator.(DeadLetterStore); ok {
-		deps.DeadLetters = store
 	}
 	s := &Server{
 		cfg: cfg, deps: deps, metrics: newMetrics(deps.Registry, deps.Identity), admits: newAdmission(cfg, deps),

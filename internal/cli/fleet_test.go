@@ -263,6 +263,16 @@ func (f *fakeFleet) Restore(_ context.Context, saved controller.Saved) error {
 	return nil
 }
 
+// operatorOnly leads, and runs only the commands of a fakeOperator.
+type operatorOnly struct {
+	lacking
+	*fakeOperator
+}
+
+func (o operatorOnly) Admin() (api.Admin, bool)               { return o, true }
+func (operatorOnly) Leader(context.Context) (id, addr string) { return "w1", "" }
+func (operatorOnly) Loads() []controller.Load                 { return nil }
+
 // lead is who leads, as one controller sees it.
 type lead struct {
 	fleet  *fakeFleet // nil: another one does
@@ -296,7 +306,7 @@ func apiAt(t *testing.T, address, role string, behind any, change ...func(*api.C
 	case lead:
 		deps.Leadership, deps.DeadLetters = b, b.fleet
 	case *fakeOperator:
-		b.log, deps.Operator = log, b
+		b.log, deps.Leadership, deps.DeadLetters = log, operatorOnly{fakeOperator: b}, b
 		if b.mirror != nil {
 			deps.Mirror = b.mirror
 		}

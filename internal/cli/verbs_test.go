@@ -230,9 +230,6 @@ func TestAWorkerSaysThatTheControllerIsToBeAsked(t *testing.T) {
 		require.Equal(t, exitFailure, code, line)
 		require.Contains(t, stderr, "causeway: this is a worker; ask the controller: ", line)
 	}
-	code, _, stderr := command(t.Context(), "workers", "list", "--api", serve(t, apiOf(t, "standalone", nil)))
-	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "this mirror is one process of its own (standalone)")
 }
 
 // TestAStandbyLeadsToTheLeader: the call arrives there with method, body and token.

@@ -246,8 +246,8 @@ func serve(t testing.TB, c *crew, role string, lead api.Leadership, access acces
 		Log: hclog.NewNullLogger(), Mirror: c, Events: c.log, Registry: reg, Leadership: lead, DeadLetters: c,
 		Identity: api.Identity{Role: role, Version: "v1", Worker: "mirror-1", Route: r, Started: time.Now()},
 	}
-	if lead == nil {
-		deps.Operator = c
+	if role == "standalone" {
+		deps.Leadership = leads{c}
 	} else {
 		peers := api.NewPeers("")
 		t.Cleanup(peers.CloseIdleConnections)

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -111,14 +110,8 @@ func (c *Client) ExplainRole(ctx context.Context, err error) error {
 		return err
 	}
 	var status api.Status
-	if c.Get(ctx, "/api/v1/status", nil, &status) != nil {
-		return err
-	}
-	switch {
-	case status.Role == "worker":
+	if c.Get(ctx, "/api/v1/status", nil, &status) == nil && status.Role == "worker" {
 		return fmt.Errorf("this is a worker; ask the controller: %w", err)
-	case status.Role == "standalone" && (failed.Status == http.StatusMethodNotAllowed || strings.HasPrefix(failed.Message, "nothing is at ")):
-		return errors.New("this mirror is one process of its own (standalone); only the controller of a cluster can do that")
 	}
 	return err
 }

@@ -37,7 +37,7 @@ type Controller struct {
 	peers   *http.Transport // to the APIs of workers and other controllers
 	workers *workerPool
 	view    *view
-	letters *postOffice
+	letters *deadLetterStore
 	offsets translator
 }
 
@@ -83,7 +83,7 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 	p.OnReload(func(next *config.File) { c.SetDiscovery(withSelection(cfg.Discovery, next)) })
 	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped}
 	p.Go(func(ctx context.Context) { c.view.look(ctx, lookEvery) })
-	c.letters = newPostOffice(s, c.Controller, p.Log.Named("letters"))
+	c.letters = newDeadLetterStore(s, c.Controller, p.Log.Named("letters"))
 	c.offsets = translator{view: c.view, source: s.source, log: p.Log.Named("translate")}
 	return c, nil
 }

@@ -2,13 +2,13 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/app/httpd"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/loops"
 )
 
-// postOffice puts the dead letters of the route back, one call at a time. It connects for each: this is rare.
-type postOffice struct {
+// deadLetterStore lists and retries dead letters. It connects for each request, because requests are rare.
+type deadLetterStore struct {
 	mirrored func(topic string) error // fails for a topic that is not mirrored
 	target   endpoint
 	pattern  string // of the dead-letter topics' names
@@ -27,7 +27,7 @@ type postOffice struct {
 	turn     chan struct{}
 }
 
-func newPostOffice(s *settings, c *controller.Controller, log hclog.Logger) *postOffice {
+func newDeadLetterStore(s *settings, c *controller.Controller, log hclog.Logger) *deadLetterStore {
 	mirrored := func(topic string) error {
 		t, err := c.Term()
 		if err != nil {
@@ -36,16 +36,16 @@ func newPostOffice(s *settings, c *controller.Controller, log hclog.Logger) *pos
 		_, _, err = t.Topic(topic)
 		return err
 	}
-	return &postOffice{mirrored: mirrored, target: s.target, pattern: s.deadLetter, route: s.route.String(), drops: s.dropsLoops, log: log, turn: make(chan struct{}, 1)}
+	return &deadLetterStore{mirrored: mirrored, target: s.target, pattern: s.deadLetter, route: s.route.String(), drops: s.dropsLoops, log: log, turn: make(chan struct{}, 1)}
 }
 
 // RetryDeadLetters implements api.DeadLetterStore.
-func (o *postOffice) RetryDeadLetters(ctx context.Context, topic string) (api.DeadLetters, error) {
+func (o *deadLetterStore) RetryDeadLetters(ctx context.Context, topic string) (api.DeadLetters, error) {
 	did := api.DeadLetters{Topic: topic, DeadLetterTopic: deadletter.Topic(o.pattern, topic)}
 	select {
 	case o.turn <- struct{}{}:
 	default:
-		return httpd.DeadLetters(o.log, did, deadletter.Result{}, deadletter.ErrBusy)
+		return did, fmt.Errorf("%w: %w", control.ErrAlready, deadletter.ErrBusy)
 	}
 	defer func() { <-o.turn }()
 	var r deadletter.Result
@@ -53,21 +53,37 @@ func (o *postOffice) RetryDeadLetters(ctx context.Context, topic string) (api.De
 		r, err = box.PutBack(ctx, topic, did.DeadLetterTopic)
 		return err
 	})
-	return httpd.DeadLetters(o.log, did, r, err)
+	did.PutBack, did.Refused, did.Foreign = r.PutBack, r.Refused, r.Foreign
+	if r.PutBack > 0 || r.Refused > 0 {
+		o.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", did.DeadLetterTopic, "put_back", r.PutBack, "refused", r.Refused)
+		if err != nil {
+			err = fmt.Errorf("after %d records were written and %d were rejected again: %w", r.PutBack, r.Refused, err)
+		}
+	}
+	return did, err
 }
 
 // DeadLetters implements api.DeadLetterStore.
-func (o *postOffice) DeadLetters(ctx context.Context, topic string) ([]api.DeadLetter, error) {
-	var found []deadletter.Letter
-	err := o.open(ctx, topic, func(box *deadletter.Box) (err error) {
-		found, err = box.List(ctx, topic, deadletter.Topic(o.pattern, topic))
+func (o *deadLetterStore) DeadLetters(ctx context.Context, topic string) ([]api.DeadLetter, error) {
+	var all []api.DeadLetter
+	err := o.open(ctx, topic, func(box *deadletter.Box) error {
+		found, err := box.List(ctx, topic, deadletter.Topic(o.pattern, topic))
+		for i := range found {
+			l := &found[i]
+			all = append(all, api.DeadLetter{
+				DeadLetterTopic: l.At.Topic, DeadLetterPartition: l.At.Partition, DeadLetterOffset: int64(l.Offset),
+				Topic: l.From.Source.Topic, Partition: l.From.Source.Partition, Offset: int64(l.From.Offset),
+				TargetTopic: l.From.Target.Topic, TargetPartition: l.From.Target.Partition,
+				Reason: l.From.Reason, Time: l.Buried, Timestamp: l.Time, Bytes: l.Bytes,
+			})
+		}
 		return err
 	})
-	return httpd.ListDeadLetters(found, err)
+	return all, err
 }
 
 // open lets something be done with the route's letters over connections of its own.
-func (o *postOffice) open(ctx context.Context, topic string, do func(*deadletter.Box) error) error {
+func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadletter.Box) error) error {
 	if err := o.mirrored(topic); err != nil {
 		return err
 	}
@@ -89,11 +105,14 @@ func (o *postOffice) open(ctx context.Context, topic string, do func(*deadletter
 	if closeErr := admin.Close(); closeErr != nil {
 		o.log.Debug("connection of administration did not close well", "err", closeErr)
 	}
+	if errors.Is(err, deadletter.ErrNone) {
+		return fmt.Errorf("%w: %w", control.ErrNotFound, err)
+	}
 	return err
 }
 
 // claiming is what makes the producer id of letters known to the route back; nil where none must know.
-func (o *postOffice) claiming(target loops.Notes) func(ctx context.Context, source string, id int64) error {
+func (o *deadLetterStore) claiming(target loops.Notes) func(ctx context.Context, source string, id int64) error {
 	if !o.drops {
 		return nil
 	}

@@ -22,7 +22,7 @@ func TestLettersOfATwoWayRouteStayWhereTheirIDCannotBeClaimed(t *testing.T) {
 	f.Route.Target.Bootstrap = k.ListenAddrs()
 	s := settings{route: f.RouteName(), target: endpoint{cluster: f.Route.Target}, deadLetter: f.Route.DeadLetter.Topic}
 	retry := func() error {
-		office := newPostOffice(&s, nil, hclog.NewNullLogger())
+		office := newDeadLetterStore(&s, nil, hclog.NewNullLogger())
 		office.mirrored = func(string) error { return nil }
 		_, err := office.RetryDeadLetters(t.Context(), "orders")
 		return err

@@ -69,18 +69,16 @@ type operatorAdmin struct {
 	*fakeOperator
 }
 
-// operated is a server of a mirror in one process, or of a leader.
-func operated(t *testing.T, o *fakeOperator, leads bool) *Server {
+// operated is a server of a leader.
+func operated(t *testing.T, o *fakeOperator) *Server {
 	t.Helper()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
 	deps := Deps{
-		Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), Operator: o, Identity: Identity{Role: "standalone", Worker: "w1", Route: r},
+		Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), DeadLetters: o, Leadership: leader{operatorAdmin{fakeOperator: o}},
+		Identity: Identity{Role: "standalone", Worker: "w1", Route: r},
 		Mirror: &fakeMirror{snapshot: Snapshot{State: StateMirroring, Partitions: []Partition{
 			{Topic: "orders", Partition: 2, State: StateMirroring, Extent: Extent{SourceStart: 100, SourceEnd: 200}}, {Topic: "orders", Partition: 3, Extent: Extent{SourceStart: -1, SourceEnd: -1}},
 		}}},
-	}
-	if leads {
-		deps.Operator, deps.DeadLetters, deps.Leadership = nil, o, leader{operatorAdmin{fakeOperator: o}}
 	}
 	s, err := New(DefaultConfig(), deps)
 	require.NoError(t, err)
@@ -98,81 +96,75 @@ func call(t *testing.T, s *Server, method, path, body string) (int, string) {
 func TestWhatOperatorsAskIsPassedOn(t *testing.T) {
 	t.Parallel()
 	const part = "/api/v1/topics/orders/partitions/2"
-	for _, leads := range []bool{false, true} {
-		for _, row := range []struct{ method, path, body, want string }{
-			{"POST", part + "/reset", `{"to":"earliest"}`, "reset orders-2 earliest"},
-			{"POST", part + "/reset", `{"to":"latest"}`, "reset orders-2 latest"},
-			{"POST", part + "/reset", `{"to":150}`, "reset orders-2 150"},
-			{"POST", part + "/reset", `{"to":"150"}`, "reset orders-2 150"},
-			{"POST", part + "/reset", `{"to":"2026-01-02T03:04:05Z"}`, "reset orders-2 2026-01-02T03:04:05Z"},
-			{"POST", "/api/v1/topics/orders/partitions/3/reset", `{"to":5}`, "reset orders-3 5"},
-			{"POST", part + "/retry", ``, "retry orders-2"},
-			{"PUT", part + "/limits", `{"records_per_second":100,"bytes_per_second":1.5}`, "limit orders-2 100 1.5"},
-			{"PUT", "/api/v1/topics/orders/limits", `{"records_per_second":0}`, "limit orders 0 0"},
-			{"POST", "/api/v1/topics/orders/pause", ``, "pause orders true"},
-			{"POST", "/api/v1/topics/orders/resume", ``, "pause orders false"},
-			{"POST", part + "/pause", ``, "pause orders-2 true"},
-			{"POST", part + "/resume", ``, "pause orders-2 false"},
+	for _, row := range []struct{ method, path, body, want string }{
+		{"POST", part + "/reset", `{"to":"earliest"}`, "reset orders-2 earliest"},
+		{"POST", part + "/reset", `{"to":"latest"}`, "reset orders-2 latest"},
+		{"POST", part + "/reset", `{"to":150}`, "reset orders-2 150"},
+		{"POST", part + "/reset", `{"to":"150"}`, "reset orders-2 150"},
+		{"POST", part + "/reset", `{"to":"2026-01-02T03:04:05Z"}`, "reset orders-2 2026-01-02T03:04:05Z"},
+		{"POST", "/api/v1/topics/orders/partitions/3/reset", `{"to":5}`, "reset orders-3 5"},
+		{"POST", part + "/retry", ``, "retry orders-2"},
+		{"PUT", part + "/limits", `{"records_per_second":100,"bytes_per_second":1.5}`, "limit orders-2 100 1.5"},
+		{"PUT", "/api/v1/topics/orders/limits", `{"records_per_second":0}`, "limit orders 0 0"},
+		{"POST", "/api/v1/topics/orders/pause", ``, "pause orders true"},
+		{"POST", "/api/v1/topics/orders/resume", ``, "pause orders false"},
+		{"POST", part + "/pause", ``, "pause orders-2 true"},
+		{"POST", part + "/resume", ``, "pause orders-2 false"},
+	} {
+		o := &fakeOperator{}
+		s := operated(t, o)
+		code, body := call(t, s, row.method, row.path, row.body)
+		require.Equal(t, http.StatusAccepted, code, "%s %s: %s", row.path, row.body, body)
+		require.Empty(t, body)
+		require.Equal(t, []string{row.want}, o.asked)
+		for err, want := range map[error]int{
+			control.ErrNotFound: 404, control.ErrInvalid: 422, control.ErrAlready: 409, control.ErrImpossible: 409, errors.New("zookeeper is away"): 503,
 		} {
-			o := &fakeOperator{}
-			s := operated(t, o, leads)
-			code, body := call(t, s, row.method, row.path, row.body)
-			require.Equal(t, http.StatusAccepted, code, "%s %s: %s", row.path, row.body, body)
-			require.Empty(t, body)
-			require.Equal(t, []string{row.want}, o.asked)
-			for err, want := range map[error]int{
-				control.ErrNotFound: 404, control.ErrInvalid: 422, control.ErrAlready: 409, control.ErrImpossible: 409, errors.New("zookeeper is away"): 503,
-			} {
-				o.err = err
-				code, body = call(t, s, row.method, row.path, row.body)
-				require.Equal(t, want, code)
-				require.Contains(t, body, err.Error())
-				o.err = fmt.Errorf("%w: this is why", err)
-				_, body = call(t, s, row.method, row.path, row.body)
-				require.Equal(t, want == http.StatusServiceUnavailable, strings.Contains(body, err.Error()), "the code says of what kind it is")
-				require.Contains(t, body, "this is why")
-			}
+			o.err = err
+			code, body = call(t, s, row.method, row.path, row.body)
+			require.Equal(t, want, code)
+			require.Contains(t, body, err.Error())
+			o.err = fmt.Errorf("%w: this is why", err)
+			_, body = call(t, s, row.method, row.path, row.body)
+			require.Equal(t, want == http.StatusServiceUnavailable, strings.Contains(body, err.Error()), "the code says of what kind it is")
+			require.Contains(t, body, "this is why")
 		}
 	}
 }
 
 func TestDeadLettersAreAnsweredWithCounts(t *testing.T) {
 	t.Parallel()
-	for _, leads := range []bool{false, true} {
-		o := &fakeOperator{}
-		s := operated(t, o, leads)
-		code, body := call(t, s, "POST", "/api/v1/dead-letters/orders/retry", "")
-		require.Equal(t, http.StatusOK, code)
-		require.JSONEq(t, `{"topic":"orders","dead_letter_topic":"","put_back":2,"refused":0,"foreign":0}`, body)
-		require.Equal(t, []string{"letters orders"}, o.asked)
-		o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
-		code, body = call(t, s, "POST", "/api/v1/dead-letters/orders/retry", "")
-		require.Equal(t, http.StatusNotFound, code)
-		require.Contains(t, body, "this is why")
-	}
+	o := &fakeOperator{}
+	s := operated(t, o)
+	code, body := call(t, s, "POST", "/api/v1/dead-letters/orders/retry", "")
+	require.Equal(t, http.StatusOK, code)
+	require.JSONEq(t, `{"topic":"orders","dead_letter_topic":"","put_back":2,"refused":0,"foreign":0}`, body)
+	require.Equal(t, []string{"letters orders"}, o.asked)
+	o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
+	code, body = call(t, s, "POST", "/api/v1/dead-letters/orders/retry", "")
+	require.Equal(t, http.StatusNotFound, code)
+	require.Contains(t, body, "this is why")
 }
 
 // TestDeadLettersAreListedByPages: in the order in which they stand, and not read for a question that is wrong.
 func TestDeadLettersAreListedByPages(t *testing.T) {
 	t.Parallel()
-	for _, leads := range []bool{false, true} {
-		o := &fakeOperator{}
-		s := operated(t, o, leads)
-		code, body := call(t, s, "GET", "/api/v1/dead-letters/orders?limit=2", "")
-		require.Equal(t, http.StatusOK, code)
-		require.Regexp(t, `"dead_letter_offset":4,.*"dead_letter_offset":30,.*"next":"0000000000/00000000000000000030"`, body)
-		_, body = call(t, s, "GET", "/api/v1/dead-letters/orders?limit=2&after=0000000000/00000000000000000030", "")
-		require.Regexp(t, `"items":\[\{[^}]*"dead_letter_partition":1,[^}]*\}\],"next":""`, body)
-		_, body = call(t, s, "GET", "/api/v1/dead-letters/orders?filter=no+key", "")
-		require.Regexp(t, `"items":\[\{[^}]*"dead_letter_offset":30,[^}]*\}\]`, body)
-		asked := len(o.asked)
-		code, _ = call(t, s, "GET", "/api/v1/dead-letters/orders?sort=colour", "")
-		require.Equal(t, []any{http.StatusUnprocessableEntity, asked}, []any{code, len(o.asked)})
-		o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
-		code, body = call(t, s, "GET", "/api/v1/dead-letters/orders", "")
-		require.Equal(t, http.StatusNotFound, code)
-		require.Contains(t, body, "this is why")
-	}
+	o := &fakeOperator{}
+	s := operated(t, o)
+	code, body := call(t, s, "GET", "/api/v1/dead-letters/orders?limit=2", "")
+	require.Equal(t, http.StatusOK, code)
+	require.Regexp(t, `"dead_letter_offset":4,.*"dead_letter_offset":30,.*"next":"0000000000/00000000000000000030"`, body)
+	_, body = call(t, s, "GET", "/api/v1/dead-letters/orders?limit=2&after=0000000000/00000000000000000030", "")
+	require.Regexp(t, `"items":\[\{[^}]*"dead_letter_partition":1,[^}]*\}\],"next":""`, body)
+	_, body = call(t, s, "GET", "/api/v1/dead-letters/orders?filter=no+key", "")
+	require.Regexp(t, `"items":\[\{[^}]*"dead_letter_offset":30,[^}]*\}\]`, body)
+	asked := len(o.asked)
+	code, _ = call(t, s, "GET", "/api/v1/dead-letters/orders?sort=colour", "")
+	require.Equal(t, []any{http.StatusUnprocessableEntity, asked}, []any{code, len(o.asked)})
+	o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
+	code, body = call(t, s, "GET", "/api/v1/dead-letters/orders", "")
+	require.Equal(t, http.StatusNotFound, code)
+	require.Contains(t, body, "this is why")
 }
 
 func TestWhatOperatorsCannotMeanIsNamed(t *testing.T) {
@@ -200,7 +192,7 @@ func TestWhatOperatorsCannotMeanIsNamed(t *testing.T) {
 		{"PUT", "/api/v1/topics/orders/limits", `topic=orders`, "the body is not JSON: "},
 	} {
 		o := &fakeOperator{}
-		code, body := call(t, operated(t, o, false), row.method, row.path, row.body)
+		code, body := call(t, operated(t, o), row.method, row.path, row.body)
 		require.Equal(t, http.StatusUnprocessableEntity, code, "%s: %s", row.body, body)
 		require.Contains(t, body, row.want)
 		require.Contains(t, body, `"code":"invalid"`)

@@ -1,0 +1,143 @@
+package api
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+func pauseTopic(on bool) func(*http.Request, Admin) error {
+	return func(r *http.Request, admin Admin) error {
+		return admin.PauseTopic(r.Context(), r.PathValue("topic"), on)
+	}
+}
+
+func pausePartition(on bool) func(*http.Request, Admin, route.Partition) error {
+	return func(r *http.Request, admin Admin, p route.Partition) error {
+		return admin.PausePartition(r.Context(), p, on)
+	}
+}
+
+func limitTopic(r *http.Request, admin Admin) error {
+	limits, err := readLimits(r)
+	if err != nil {
+		return err
+	}
+	return admin.LimitTopic(r.Context(), r.PathValue("topic"), limits)
+}
+
+func limitPartition(r *http.Request, admin Admin, p route.Partition) error {
+	limits, err := readLimits(r)
+	if err != nil {
+		return err
+	}
+	return admin.LimitPartition(r.Context(), p, limits)
+}
+
+// readLimits reads limits in place of those that hold. One that is left out is none.
+func readLimits(r *http.Request) (control.Limits, error) {
+	var body struct {
+		Records *float64 `json:"records_per_second"`
+		Bytes   *float64 `json:"bytes_per_second"`
+	}
+	var limits control.Limits
+	if err := decode(r, &body); err != nil {
+		return limits, err
+	}
+	if body.Records == nil && body.Bytes == nil {
+		return limits, fmt.Errorf("%w: records_per_second and bytes_per_second are missing; 0 = none", control.ErrInvalid)
+	}
+	if body.Records != nil {
+		limits.RecordsPerSecond = *body.Records
+	}
+	if body.Bytes != nil {
+		limits.BytesPerSecond = *body.Bytes
+	}
+	return limits, limits.Validate()
+}
+
+func retryPartition(r *http.Request, admin Admin, p route.Partition) error {
+	return admin.Retry(r.Context(), p)
+}
+
+// resetPartition refuses at once what is known to be out of range: a log's beginning only ever moves on.
+func (s *Server) resetPartition(r *http.Request, admin Admin, p route.Partition) error {
+	to, err := readPlace(r)
+	if err != nil {
+		return err
+	}
+	if at, ok := to.Offset(); ok {
+		for _, one := range s.deps.Mirror.Snapshot().Partitions {
+			if one.id() == p && at < one.SourceStart {
+				return fmt.Errorf("%w: to: %d: the source begins at %d", control.ErrInvalid, at, one.SourceStart)
+			}
+		}
+	}
+	return admin.Reset(r.Context(), p, to)
+}
+
+// readPlace reads where a position is to be set. An offset may be a number or text.
+func readPlace(r *http.Request) (control.Place, error) {
+	var body struct {
+		To json.RawMessage `json:"to"`
+	}
+	if err := decode(r, &body); err != nil {
+		return control.Place{}, err
+	}
+	if len(body.To) == 0 {
+		return control.Place{}, fmt.Errorf("%w: to is missing: must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", control.ErrInvalid)
+	}
+	text := string(body.To)
+	if text[0] == '"' {
+		if err := json.Unmarshal(body.To, &text); err != nil {
+			return control.Place{}, fmt.Errorf("%w: to: %w", control.ErrInvalid, err)
+		}
+	}
+	to, err := control.ParsePlace(text)
+	if err != nil {
+		return control.Place{}, fmt.Errorf("%w: %w", control.ErrInvalid, err)
+	}
+	return to, nil
+}
+
+// decode reads a body in JSON; what it must not hold is a fault. An empty one leaves `into` as it is.
+func decode(r *http.Request, into any) error {
+	decoder := json.NewDecoder(r.Body)
+	decoder.DisallowUnknownFields()
+	var wrong *json.UnmarshalTypeError
+	switch err := decoder.Decode(into); {
+	case errors.Is(err, io.EOF):
+		return nil
+	case err == nil:
+		return alone(decoder)
+	case errors.As(err, &wrong) && wrong.Field != "":
+		return fmt.Errorf("%w: %s: %s: must be a number", control.ErrInvalid, wrong.Field, wrong.Value)
+	default:
+		return fmt.Errorf("%w: %s", control.ErrInvalid, misread(err))
+	}
+}
+
+// alone is a fault if something stands behind the value that was read.
+func alone(decoder *json.Decoder) error {
+	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w: something stands behind the JSON of the body", control.ErrInvalid)
+	}
+	return nil
+}
+
+// misread says what is wrong with a body that could not be read as it should be.
+func misread(err error) string {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return "the body is not JSON: " + syntax.Error()
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // whose words are about Go's types
+		return "the body is not what it should be: " + wrong.Value + " in place of an object"
+	}
+	return "the body is not what it should be: " + strings.TrimPrefix(err.Error(), "json: ")
+}
