@@ -48,7 +48,7 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		c, err := flags.open()
 		if err != nil {
-			return asExit(err)
+			return ended(cmd.Context(), err)
 		}
 		defer c.Close()
 		return ended(cmd.Context(), run(cmd.Context(), c, args))

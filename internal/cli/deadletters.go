@@ -38,8 +38,8 @@ func newDeadLettersList(stdout io.Writer) *cobra.Command {
 			t.row("TIME", "SOURCE", "OFFSET", "TARGET", "BYTES", "REASON")
 			for i := range letters {
 				l := &letters[i]
-				t.row(l.Time.UTC().Format(time.RFC3339), fmt.Sprintf("%s-%d", l.Topic, l.Partition), count(l.Offset),
-					fmt.Sprintf("%s-%d", l.TargetTopic, l.TargetPartition), count(l.Bytes), l.Reason)
+				t.row(l.Time.UTC().Format(time.RFC3339), fmt.Sprintf("%s-%d", l.Topic, l.Partition), human.Count(l.Offset),
+					fmt.Sprintf("%s-%d", l.TargetTopic, l.TargetPartition), human.Count(l.Bytes), l.Reason)
 			}
 		},
 	}.command(stdout)

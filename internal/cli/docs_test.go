@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -221,3 +224,5 @@ func headings(t *testing.T, path string) []string {
 	}
 	return all
 }
+
+func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -119,7 +121,7 @@ func (s *scannedLogs) producersLocked(ctx context.Context, client *kgo.Client, t
 		}
 	}
 	var all []activeProducer
-	for _, id := range sortedKeys(log.last) {
+	for _, id := range slices.Sorted(maps.Keys(log.last)) {
 		all = append(all, log.last[id])
 	}
 	return all, nil

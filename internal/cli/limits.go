@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/human"
 )
 
 // limits are what is taken of a topic or a partition in a second at most, as the API has them; 0 is no limit.
@@ -26,7 +27,7 @@ func (l *limits) flag(cmd *cobra.Command) {
 func (l *limits) String() string {
 	var parts []string
 	if l.Records > 0 {
-		parts = append(parts, count(int64(l.Records))+" records/s")
+		parts = append(parts, human.Count(int64(l.Records))+" records/s")
 	}
 	if l.Bytes > 0 {
 		text := conf.Bytes(l.Bytes).String()

@@ -6,13 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/replace"
 )
 
@@ -127,26 +129,6 @@ func blockStyle(n *yaml.Node) {
 	}
 }
 
-// count writes a number with thousands marked: 1,234,567; unknown numbers (-1) as a dash.
-func count[N ~int64 | ~int](n N) string {
-	if n < 0 {
-		return "-"
-	}
-	text := strconv.FormatInt(int64(n), 10)
-	for at := len(text) - 3; at > 0; at -= 3 {
-		text = text[:at] + "," + text[at:]
-	}
-	return text
-}
-
-// plural writes a number with its noun: 1 partition, 2,000 partitions.
-func plural[N ~int64 | ~int | ~int32](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return count(int64(n)) + " " + noun + "s"
-}
-
 // short writes a number in few signs: 1.25M, 20.1k, 900.
 func short(n float64) string {
 	switch {
@@ -162,9 +144,6 @@ func short(n float64) string {
 // rate writes records per second.
 func rate(perSecond float64) string { return short(perSecond) + "/s" }
 
-// megabytes writes bytes per second as MB/s (10^6).
-func megabytes(perSecond float64) string { return fmt.Sprintf("%.2f MB/s", perSecond/1e6) }
-
 // onDisk writes an amount of bytes; a few must not look like none.
 func onDisk(n int64) string {
 	switch {
@@ -173,7 +152,7 @@ func onDisk(n int64) string {
 	case n >= 1e5:
 		return fmt.Sprintf("%.1f MB", float64(n)/1e6)
 	default:
-		return count(n) + " B"
+		return human.Count(n) + " B"
 	}
 }
 
@@ -197,7 +176,7 @@ func behind(lag int64, s float64) string {
 // states writes counts by state, in order of names.
 func states(m map[string]int) string {
 	var parts []string
-	for _, name := range sortedKeys(m) {
+	for _, name := range slices.Sorted(maps.Keys(m)) {
 		parts = append(parts, fmt.Sprintf("%d %s", m[name], name))
 	}
 	if parts == nil {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/human"
 )
 
 // How often the progress is shown: redrawn often on a terminal, seldom where each is a line in a log.
@@ -44,11 +46,11 @@ func (p *progress) line(s api.Snapshot, now time.Time) string {
 		}
 	}
 	p.observe(lag, now)
-	behind := count(lag)
+	behind := human.Count(lag)
 	if dark == n && (n > 0 || s.State != api.StateMirroring) {
 		behind = "unknown"
 	}
-	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", s.State, plural(n, "partition"), behind, short(records), megabytes(bytes))
+	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", s.State, human.Plural(n, "partition"), behind, short(records), human.Throughput(bytes))
 	switch {
 	case s.State != api.StateMirroring || behind == "unknown": // the lag is what was known last
 	case dark > 0 && lag == 0:
@@ -94,7 +96,7 @@ func showProgress(ctx context.Context, s *screen, snapshot func() api.Snapshot) 
 		every = progressTerminal
 	}
 	var p progress
-	for pause(ctx, every) {
+	for backoff.Sleep(ctx, every) {
 		s.show(p.line(snapshot(), time.Now()))
 	}
 	s.finish()

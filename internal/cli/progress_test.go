@@ -80,9 +80,6 @@ func TestJSONIsNotEscapedForBrowsers(t *testing.T) {
 
 func TestFormats(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "1,234,567", count(1_234_567))
-	require.Equal(t, "999", count(999))
-	require.Equal(t, "-", count(-1))
 	require.Equal(t, "1.50M/s", rate(1.5e6))
 	require.Equal(t, "9999/s", rate(9999))
 	require.Equal(t, "59.9s", seconds(59.9))

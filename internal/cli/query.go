@@ -14,10 +14,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-const (
-	watchInterval = 2 * time.Second
-	clearScreen   = "\x1b[H\x1b[2J"
-)
+const clearScreen = "\x1b[H\x1b[2J"
+
+// watchInterval is the interval of --watch. Tests shorten it.
+var watchInterval = 2 * time.Second
 
 // query is a command that reads a value from the API and prints it as a table, JSON or YAML, once or with --watch.
 type query[T any] struct {

@@ -7,14 +7,11 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
-	"github.com/causeway-mirror/causeway/internal/lines"
-	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // Exit codes, as docs/cli.md lists them.
@@ -59,23 +56,15 @@ func report(err error, stderr io.Writer) int {
 	if err == nil {
 		return exitOK
 	}
-	queue := lines.NewQueue()
-	defer queue.Serve()(lastWords) // a failed process ends, also when nobody reads why
-	stderr = queue.To(stderr)
-	code := exitUsage
 	exit, ours := errors.AsType[*exitError](err)
-	if ours {
-		code = exit.code
-	}
-	if text := redact.Text(err.Error()); text != "" {
-		for line := range strings.SplitSeq(text, "\n") {
-			fmt.Fprintln(stderr, "causeway: "+line)
-		}
-	}
 	if !ours {
-		fmt.Fprintln(stderr, "causeway: try --help")
+		program.PrintError(stderr, "causeway", err.Error()+"\ntry --help")
+		return exitUsage
 	}
-	return code
+	if exit.err != nil {
+		program.PrintError(stderr, "causeway", err.Error())
+	}
+	return exit.code
 }
 
 // action turns a command's function into cobra's, and its errors into exit code 1 unless they carry another one.
@@ -83,33 +72,20 @@ func action(f func(ctx context.Context) error) func(*cobra.Command, []string) er
 	return func(cmd *cobra.Command, _ []string) error { return ended(cmd.Context(), f(cmd.Context())) }
 }
 
-// ended is asExit of what a command returned: where nothing but the interrupt of ctx kept it from its end, that is all that there is to say.
+// ended gives the error of a command an exit code. An error that only an interrupt has caused becomes "interrupted".
 func ended(ctx context.Context, err error) error {
-	err = asExit(err)
-	if err == nil || ctx.Err() == nil {
-		return err
-	}
-	if !errors.Is(err, context.Canceled) && !errors.Is(err, context.Cause(ctx)) {
-		return err
-	}
-	code := exitFailure
-	if exit, ok := errors.AsType[*exitError](err); ok {
-		code = exit.code
-	}
-	return &exitError{code, errors.New("interrupted")}
-}
-
-func asExit(err error) error {
 	if err == nil {
 		return nil
 	}
-	if exit, ok := errors.AsType[*exitError](err); ok {
-		return exit
-	}
+	exit := &exitError{exitFailure, err}
 	if errors.Is(err, program.ErrFault) {
-		return &exitError{exitFault, err}
+		exit.code = exitFault
 	}
-	return &exitError{exitFailure, err}
+	errors.As(err, &exit) // a command may choose another code
+	if ctx.Err() != nil && (errors.Is(exit, context.Canceled) || errors.Is(exit, context.Cause(ctx))) {
+		return &exitError{exit.code, errors.New("interrupted")}
+	}
+	return exit
 }
 
 func newRoot(stdout, stderr io.Writer) *cobra.Command {

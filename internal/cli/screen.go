@@ -5,10 +5,10 @@ import (
 	"io"
 	"os"
 	"sync"
-	"time"
 
 	"golang.org/x/term"
 
+	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/lines"
 )
 
@@ -33,8 +33,8 @@ func openConsole(stdout, stderr io.Writer) (s *screen, log io.Writer, finish fun
 	shown, logged := lines.NewQueue(), lines.NewQueue()
 	finishShown, finishLogged := shown.Serve(), logged.Serve()
 	finish = func() {
-		finishShown(lastWords)
-		finishLogged(lastWords)
+		finishShown(program.LastWords)
+		finishLogged(program.LastWords)
 	}
 	s = newScreen(stdout)
 	s.to = shown.To(stdout)
@@ -43,9 +43,6 @@ func openConsole(stdout, stderr io.Writer) (s *screen, log io.Writer, finish fun
 	}
 	return s, logged.To(stderr), finish
 }
-
-// lastWords is how long a process that ends waits for the reader of its output.
-const lastWords = 2 * time.Second
 
 // isTerminal says whether a person is likely to see w.
 func isTerminal(w io.Writer) bool {

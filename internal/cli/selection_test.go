@@ -72,7 +72,7 @@ func TestGlobThatSelectsNothingIsNotCaughtUp(t *testing.T) {
 	r.awaitStatus(t, correction)
 	code, body := get(t, r.api+"/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, code, body)
-	r.require(t, exitFailure, correction, "wait", "--timeout", "1s")
+	r.require(t, exitFailure, correction, "wait", "--timeout", "300ms")
 	r.require(t, exitIncomparable, correction, "verify")
 	r.require(t, exitOK, correction, "check")
 	_, output := r.run(t, "events", "--type", "pattern_matches_nothing")
@@ -94,7 +94,7 @@ func TestMistypedTopicFailsWaitAndVerify(t *testing.T) {
 	t.Parallel()
 	r := startRoute(t, embedded(t, "log1", "orders"), `route: {topics: {include: ["log1|odrers"]}}`)
 	r.require(t, exitOK, "caught up", "wait", "--topic", "log1")
-	r.require(t, exitFailure, `"orders"`, "wait", "--timeout", "1s")
+	r.require(t, exitFailure, `"orders"`, "wait", "--timeout", "300ms")
 	r.require(t, exitFailure, `"log1"`, "wait", "--topic", "Log1", "--timeout", "0s")
 	r.require(t, exitIncomparable, `"orders"`, "verify")
 }
@@ -120,7 +120,7 @@ func TestRecordsHeldBackByATransactionAreReported(t *testing.T) {
 	_, metrics := get(t, r.api+"/metrics")
 	require.Regexp(t, `(?m)^causeway_held_back_records\{.*topic="orders"\} 2$`, metrics)
 	require.Regexp(t, `(?m)^causeway_partitions_at_risk\{kind="open_transaction".* 1$`, metrics)
-	r.require(t, exitFailure, "2 records are held back", "wait", "--timeout", "1s")
+	r.require(t, exitFailure, "2 records are held back", "wait", "--timeout", "300ms")
 	r.require(t, exitIncomparable, "2 records of orders-0 held back", "verify", "--timeout", "100ms")
 	r.require(t, exitOK, "2 records of orders-0 held back", "check", "--timeout", "10s")
 

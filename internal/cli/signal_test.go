@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/human"
 )
 
 // launched is causeway in a process of its own.
@@ -175,7 +177,7 @@ func TestKilledUnderLoad(t *testing.T) {
 	require.Equal(t, 0, code, stdout+stderr+p.errs.String())
 	code, stdout, stderr = command(t.Context(), append([]string{"verify"}, clusters...)...)
 	require.Equal(t, 0, code, stdout+stderr)
-	require.Contains(t, stdout, "equal: "+count(g.sent.Load())+" records")
+	require.Contains(t, stdout, "equal: "+human.Count(g.sent.Load())+" records")
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
 	require.Equal(t, 0, p.wait(t), p.errs.String())
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
 )
 
 const recentEvents = "5"
@@ -51,13 +52,13 @@ func statusRows(t *table, view statusView) {
 	}
 	t.row("lag", lagText(r.LagRecords))
 	if r.HeldBackRecords > 0 {
-		t.row("held back", plural(r.HeldBackRecords, "record")+", by open transactions on the source")
+		t.row("held back", human.Plural(r.HeldBackRecords, "record")+", by open transactions on the source")
 	}
 	if r.SpilledBytes > 0 {
 		t.row("spilled", onDisk(r.SpilledBytes)+" wait on disk for the target")
 	}
-	t.row("throughput", rate(r.RecordsPerSecond)+", "+megabytes(r.BytesPerSecond))
-	t.row("workers", count(view.Workers))
+	t.row("throughput", rate(r.RecordsPerSecond)+", "+human.Throughput(r.BytesPerSecond))
+	t.row("workers", human.Count(view.Workers))
 	t.row("up", seconds(view.UptimeSeconds))
 	t.row("version", view.Role+" "+view.Version)
 	for i := range view.RecentEvents {
@@ -88,7 +89,7 @@ func lagText(records int64) string {
 	if records < 0 {
 		return "unknown"
 	}
-	return plural(records, "record")
+	return human.Plural(records, "record")
 }
 
 // routeText is a route in words, with the name that metrics and logs have for it.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/human"
 )
 
 // translation is what `offsets translate` is asked for.
@@ -75,8 +76,8 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 		table.row("SOURCE", "OFFSET", "TARGET", "OFFSET", "IS")
 		for i := range all {
 			one := &all[i]
-			table.row(fmt.Sprintf("%s-%d", one.Topic, one.Partition), count(one.Offset), fmt.Sprintf("%s-%d", one.TargetTopic, one.TargetPartition),
-				count(one.TargetOffset), how(one))
+			table.row(fmt.Sprintf("%s-%d", one.Topic, one.Partition), human.Count(one.Offset), fmt.Sprintf("%s-%d", one.TargetTopic, one.TargetPartition),
+				human.Count(one.TargetOffset), how(one))
 		}
 	}); err != nil {
 		return err

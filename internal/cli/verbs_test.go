@@ -196,7 +196,7 @@ func TestVerbsNeedToBeWholeAndRight(t *testing.T) {
 		"topics expand a":                                    {"--partitions: must be given"},
 		"topics limit a":                                     {"--records-per-second or --bytes-per-second: must be given"},
 		"topics limit a --bytes-per-second lots":             {"--bytes-per-second \"lots\": want a size such as 64KiB or 256MiB\n"},
-		"topics limit --records-per-second -1":               {`--records-per-second "-1": must be a whole number of at least 0`, "TOPIC: must be given"},
+		"topics limit --records-per-second -1":               {`--records-per-second "-1": must be a whole number of at least 0`},
 		"topics limit a --bytes-per-second -5":               {"--bytes-per-second \"-5\": must not be negative\n"},
 		"partitions pause":                                   {"--topic: must be given", "--partition: must be given"},
 		"partitions reset --topic a --partition x":           {`--partition "x": must be a whole number of at least 0`},

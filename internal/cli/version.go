@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"io"
 	"runtime"
 
@@ -19,10 +20,10 @@ func newVersion(stdout io.Writer) *cobra.Command {
 	var out output
 	cmd := &cobra.Command{
 		Use: "version", Short: "Print the version", Args: asUsed,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: action(func(context.Context) error {
 			v := versionView{Version: program.Version(), Revision: program.Revision(), GoVersion: runtime.Version()}
-			return asExit(out.print(stdout, v, func(t *table) { t.row("causeway "+v.Version, v.Revision, v.GoVersion) }))
-		},
+			return out.print(stdout, v, func(t *table) { t.row("causeway "+v.Version, v.Revision, v.GoVersion) })
+		}),
 	}
 	out.flag(cmd)
 	return cmd

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/human"
 )
 
 // waitPoll is the longest single request of `wait`; retryPause lies between attempts at a mirror or topic that is not there yet.
@@ -89,7 +90,7 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 func caughtUp(behind int64, asked time.Time) string {
 	then := "what the source had at " + asked.Format(time.TimeOnly)
 	if behind > 0 {
-		return plural(behind, "record") + " behind " + then
+		return human.Plural(behind, "record") + " behind " + then
 	}
 	return "caught up with " + then
 }

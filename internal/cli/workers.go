@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/human"
 )
 
 func newWorkers(stdout io.Writer) *cobra.Command {
@@ -34,7 +35,7 @@ func newWorkersList(stdout io.Writer) *cobra.Command {
 			t.row("WORKER", t.painted("STATE"), "PARTITIONS", "RECORDS", "BYTES")
 			for i := range workers {
 				w := &workers[i]
-				t.row(w.ID, t.painted(w.State), count(w.Partitions), rate(w.RecordsPerSecond), megabytes(w.BytesPerSecond))
+				t.row(w.ID, t.painted(w.State), human.Count(w.Partitions), rate(w.RecordsPerSecond), human.Throughput(w.BytesPerSecond))
 			}
 		},
 	}.command(stdout)

@@ -63,12 +63,7 @@ func (p Program) Report(err error, stderr io.Writer) int {
 	if err == nil {
 		return OK
 	}
-	queue := lines.NewQueue()
-	defer queue.Serve()(LastWords) // a failed process ends, also when nobody reads why
-	stderr = queue.To(stderr)
-	for line := range strings.SplitSeq(redact.Text(err.Error()), "\n") {
-		fmt.Fprintln(stderr, p.Name+": "+line)
-	}
+	PrintError(stderr, p.Name, err.Error())
 	switch {
 	case errors.Is(err, ErrUsage):
 		return Usage
@@ -76,6 +71,16 @@ func (p Program) Report(err error, stderr io.Writer) int {
 		return Fault
 	}
 	return Failure
+}
+
+// PrintError prints each line of text after the program's name, with secrets masked. It waits at most LastWords for
+// the reader, so that a failed process always exits.
+func PrintError(stderr io.Writer, name, text string) {
+	queue := lines.NewQueue()
+	defer queue.Serve()(LastWords)
+	for line := range strings.SplitSeq(redact.Text(text), "\n") {
+		fmt.Fprintln(queue.To(stderr), name+": "+line)
+	}
 }
 
 // The Makefile sets both with the linker's -X flag.
