@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -133,8 +134,10 @@ func (l lister[T]) sortNames() []string {
 
 func topicLister() lister[Topic] {
 	return lister[Topic]{
-		key:  func(t *Topic) string { return t.Topic },
-		text: func(t *Topic) []string { return append([]string{t.Topic, t.TargetTopic}, keys(t.States)...) },
+		key: func(t *Topic) string { return t.Topic },
+		text: func(t *Topic) []string {
+			return slices.AppendSeq([]string{t.Topic, t.TargetTopic}, maps.Keys(t.States))
+		},
 		sorts: map[string]func(a, b *Topic) int{
 			"topic":              func(a, b *Topic) int { return cmp.Compare(a.Topic, b.Topic) },
 			"lag_records":        func(a, b *Topic) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
@@ -171,12 +174,4 @@ func excludedLister() lister[Excluded] {
 			"reason": func(a, b *Excluded) int { return cmp.Compare(a.Reason, b.Reason) },
 		},
 	}
-}
-
-func keys(m map[string]int) []string {
-	out := make([]string, 0, len(m))
-	for k := range m {
-		out = append(out, k)
-	}
-	return out
 }

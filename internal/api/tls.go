@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/network"
 )
 
 // certificate is what the server shows. Its files are read at each handshake, so that replaced ones count for every new connection; they are
@@ -98,32 +99,16 @@ func NewPeers(caFile string) *http.Transport {
 	dialer := &net.Dialer{Timeout: peerDialTimeout}
 	return &http.Transport{
 		DialContext: dialer.DialContext,
-		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			roots, err := authorities(caFile)
+		DialTLSContext: func(ctx context.Context, protocol, address string) (net.Conn, error) {
+			roots, err := network.ReadCertPool(caFile)
 			if err != nil {
-				return nil, err
+				return nil, fmt.Errorf("read the authorities: %s: %w", caFile, err)
 			}
 			ctx, cancel := context.WithTimeout(ctx, peerDialTimeout)
 			defer cancel()
 			secure := &tls.Dialer{NetDialer: dialer, Config: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}}
-			return secure.DialContext(ctx, network, address)
+			return secure.DialContext(ctx, protocol, address)
 		},
 		MaxIdleConnsPerHost: peerIdleMost, IdleConnTimeout: peerIdleTimeout,
 	}
-}
-
-// authorities reads a file of them; nil means the system's.
-func authorities(file string) (*x509.CertPool, error) {
-	if file == "" {
-		return nil, nil //nolint:nilnil // crypto/tls takes a nil pool for the system's authorities
-	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, fmt.Errorf("read the authorities: %w", err)
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("read the authorities: %s holds no certificate in PEM", file)
-	}
-	return pool, nil
 }

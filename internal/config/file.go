@@ -275,35 +275,25 @@ func (f *File) Handler() (*handler.Handler, error) {
 }
 
 // WorkerID is the name under which a worker appears: the host's if none is given, and otherwise if that is not known.
-func (f *File) WorkerID(otherwise string) string { return named(f.Worker.ID, otherwise) }
+func (f *File) WorkerID(otherwise string) string { return HostName(f.Worker.ID, otherwise) }
 
 // ControllerID is the same for a controller.
-func (f *File) ControllerID(otherwise string) string { return named(f.Controller.ID, otherwise) }
+func (f *File) ControllerID(otherwise string) string { return HostName(f.Controller.ID, otherwise) }
 
-func named(id, otherwise string) string {
-	if id != "" {
-		return id
-	}
-	if name, err := os.Hostname(); err == nil {
-		return name
-	}
-	return otherwise
+// HostName returns name if it is not empty, else the name of this host, else fallback.
+func HostName(name, fallback string) string {
+	host, _ := os.Hostname() // empty after an error
+	return cmp.Or(name, host, fallback)
 }
 
 // Group is the consumer group under which positions are kept.
 func (f *File) Group() string {
-	if f.Offsets.Group != "" {
-		return f.Offsets.Group
-	}
-	return "causeway-" + f.Route.Source.Name + "-" + f.Route.Target.Name
+	return cmp.Or(f.Offsets.Group, "causeway-"+f.Route.Source.Name+"-"+f.Route.Target.Name)
 }
 
 // OffsetsZooKeeper is the ZooKeeper that keeps positions.
 func (f *File) OffsetsZooKeeper() string {
-	if f.Offsets.ZooKeeper != "" {
-		return f.Offsets.ZooKeeper
-	}
-	return f.Coordination.ZooKeeper
+	return cmp.Or(f.Offsets.ZooKeeper, f.Coordination.ZooKeeper)
 }
 
 // InFlight is the bound of unanswered bytes per target broker; 0 lets the producer find it.

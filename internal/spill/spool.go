@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
@@ -114,18 +115,11 @@ func (s *Spool) SetAside(p route.Partition, reason string) error { return s.stor
 
 // look has each line looked after from time to time.
 func (s *Spool) look(ctx context.Context) {
-	tick := time.NewTicker(s.every)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	backoff.Every(ctx, s.every, func() {
 		for _, l := range s.list() {
 			s.enqueue(l)
 		}
-	}
+	})
 }
 
 // work takes one line after the other. No line is with two workers at once.

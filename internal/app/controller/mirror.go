@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -30,18 +31,11 @@ type view struct {
 
 // look asks the workers until ctx ends.
 func (v *view) look(ctx context.Context, every time.Duration) {
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
-	for {
+	backoff.Every(ctx, every, func() {
 		if _, err := v.controller.Term(); err == nil {
 			_ = v.workers.poll(ctx) // the pool logs the workers that stop responding
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-	}
+	})
 }
 
 // Snapshot implements api.Mirror.

@@ -105,12 +105,12 @@ func fromOptions(args []string) (settings, error) {
 			return settings{}, fmt.Errorf("-config %s goes alone, without other options and arguments: %w", path, program.ErrUsage)
 		}
 		if file, err = cluster.LoadProperties(path); err != nil {
-			return settings{}, fault("config", path, err.Error())
+			return settings{}, legacyflags.Invalid("config", path, err.Error())
 		}
 	}
 	v.SetFile(withExamples(v, file))
 	if v.Bool("enableFederated") {
-		return settings{}, fault("enableFederated", "true", "federation is not possible yet; start one controller a route without it")
+		return settings{}, legacyflags.Invalid("enableFederated", "true", "federation is not possible yet; start one controller a route without it")
 	}
 	return fromValues(v)
 }
@@ -142,20 +142,15 @@ func fromValues(v *legacyflags.Values) (settings, error) {
 		controller: controller.DefaultConfig(), positions: zk.DefaultConfig(), log: config.Default().Log,
 	}
 	s.coordination.ZooKeeper, s.coordination.Cluster = strings.TrimSuffix(v.String("zookeeper"), "/"), helix.Cluster(v.String("helixClusterName"))
-	if s.coordination.Name = v.String("instanceId"); s.coordination.Name == "" {
-		s.coordination.Name = hostName()
-	}
-	if s.hostname == "" {
-		s.hostname = hostName()
-	}
+	s.coordination.Name, s.hostname = config.HostName(v.String("instanceId"), "localhost"), config.HostName(s.hostname, "localhost")
 	var faults []error
 	for _, name := range []string{"helixClusterName", "zookeeper", "port"} {
 		if v.String(name) == "" {
-			faults = append(faults, fault(name, "", "is required"))
+			faults = append(faults, legacyflags.Invalid(name, "", "is required"))
 		}
 	}
 	if port, err := strconv.ParseUint(v.String("port"), 10, 16); err != nil && v.String("port") != "" {
-		faults = append(faults, fault("port", v.String("port"), "must be a port number"))
+		faults = append(faults, legacyflags.Invalid("port", v.String("port"), "must be a port number"))
 	} else {
 		s.server.Listen = net.JoinHostPort("", strconv.FormatUint(port, 10))
 	}
@@ -245,7 +240,7 @@ func optionTimes(v *legacyflags.Values, s *settings) error {
 	}
 	exclude, err := regexp.Compile("^(?:" + text + ")$")
 	if err != nil {
-		return fault("patternToExcludeTopics", text, "not a regular expression (RE2): "+err.Error())
+		return legacyflags.Invalid("patternToExcludeTopics", text, "not a regular expression (RE2): "+err.Error())
 	}
 	d.Lists.Exclude = selection.Entries("-patternToExcludeTopics", text)
 	d.Refuse = func(topic string) string {
@@ -274,10 +269,10 @@ func optionClusters(v *legacyflags.Values, s *settings) error {
 	s.compat.UseSource = v.Bool("enableSrcKafkaValidation") || v.Bool("enableAutoWhitelist")
 	var faults []error
 	if s.compat.UseSource && !s.source.known() {
-		faults = append(faults, fault("srcKafkaZkPath", "", "is required to compare with the source or to find topics; srcBootstrapServers does as well"))
+		faults = append(faults, legacyflags.Invalid("srcKafkaZkPath", "", "is required to compare with the source or to find topics; srcBootstrapServers does as well"))
 	}
 	if v.Bool("enableAutoWhitelist") && !s.target.known() {
-		faults = append(faults, fault("destKafkaZkPath", "", "is required to find topics; destBootstrapServers does as well"))
+		faults = append(faults, legacyflags.Invalid("destKafkaZkPath", "", "is required to find topics; destBootstrapServers does as well"))
 	}
 	if group := v.String("groupId"); group != "" {
 		s.positions.Group = group
@@ -328,7 +323,7 @@ func optionBackup(v *legacyflags.Values, s *settings) error {
 	b.Dir = v.String("localBackupFilePath")
 	if !v.Bool("backUpToGit") {
 		if v.Given("backUpToGit") && !v.Given("localBackupFilePath") {
-			return fault("localBackupFilePath", "", "is required with -backUpToGit false")
+			return legacyflags.Invalid("localBackupFilePath", "", "is required with -backUpToGit false")
 		}
 		return nil
 	}
@@ -336,7 +331,7 @@ func optionBackup(v *legacyflags.Values, s *settings) error {
 	var faults []error
 	for _, name := range []string{"remoteBackupRepo", "localGitRepoClonePath"} {
 		if v.String(name) == "" {
-			faults = append(faults, fault(name, "", "is required with -backUpToGit true"))
+			faults = append(faults, legacyflags.Invalid(name, "", "is required with -backUpToGit true"))
 		}
 	}
 	return errors.Join(faults...)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -62,29 +62,11 @@ func (e endpoint) known() bool { return len(e.cluster.Bootstrap) > 0 || e.zookee
 
 // read understands a command line: the native file, or the old options.
 func read(args []string) (settings, error) {
-	if path, ok := nativeFile(args); ok {
+	// uReplicator's option of the same name takes a properties file.
+	if path := legacyflags.ConfigFile(args); path != "" && !strings.HasSuffix(path, ".properties") {
 		return fromNative(path)
 	}
 	return fromOptions(args)
-}
-
-// nativeFile finds the file if the line names one in YAML and nothing else; the old option of the same name takes properties.
-func nativeFile(args []string) (string, bool) {
-	path := ""
-	switch len(args) {
-	case 1:
-		name, value, _ := strings.Cut(strings.TrimLeft(args[0], "-"), "=")
-		if name != "config" || !strings.HasPrefix(args[0], "-") {
-			return "", false
-		}
-		path = value
-	case 2:
-		if args[0] != "-config" && args[0] != "--config" {
-			return "", false
-		}
-		path = args[1]
-	}
-	return path, path != "" && !strings.HasSuffix(path, ".properties")
 }
 
 // fromNative reads the native file; all faults at once.
@@ -179,21 +161,5 @@ func (s *settings) logger(w io.Writer) hclog.Logger {
 	return lines.NewLogger("causeway", s.log.Level, s.log.Format, w)
 }
 
-// hostName is the machine's, for lack of anything better.
-func hostName() string {
-	if name, err := os.Hostname(); err == nil {
-		return name
-	}
-	return "localhost"
-}
-
 // seconds turns an old option's number into a time.
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
-
-// fault is one thing wrong with an old option.
-func fault(option, value, reason string) error {
-	if value == "" {
-		return fmt.Errorf("-%s: %s", option, reason)
-	}
-	return fmt.Errorf("-%s %q: %s", option, value, reason)
-}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
@@ -43,9 +44,7 @@ const (
 
 // warnOfExpiry tells of certificates that end soon, at once and then daily, until ctx ends. Files that can't be read are told by who connects.
 func warnOfExpiry(ctx context.Context, log *events.Log, clusters []cluster.Config) {
-	tick := time.NewTicker(expiryTick)
-	defer tick.Stop()
-	for {
+	backoff.Every(ctx, expiryTick, func() {
 		for i := range clusters {
 			if end, err := clusters[i].CertificateExpiry(); err == nil && !end.IsZero() && time.Until(end) < expiryNotice {
 				log.Emit(events.Event{
@@ -54,10 +53,5 @@ func warnOfExpiry(ctx context.Context, log *events.Log, clusters []cluster.Confi
 				})
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -127,10 +128,7 @@ func (h *clusterHandler) run(ctx context.Context, commands coordination.Commands
 		log.Info("command was replaced or removed")
 	default:
 		log.Warn("command failed; retrying", "error", err, "backoff", commandRetryDelay)
-		select {
-		case <-time.After(commandRetryDelay):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, commandRetryDelay)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -63,7 +62,7 @@ func fromOptions(args []string) (settings, error) {
 		return settings{}, fmt.Errorf("-config goes alone, without other options and arguments: %w", program.ErrUsage)
 	}
 	if v.Bool("federated_enabled") {
-		return settings{}, fault("federated_enabled", "true", "federation is not possible yet; start the workers of each route without it")
+		return settings{}, legacyflags.Invalid("federated_enabled", "true", "federation is not possible yet; start the workers of each route without it")
 	}
 	s := settings{File: config.Default(), hostname: v.String("worker_hostname")}
 	for _, name := range withoutEffect() {
@@ -96,7 +95,7 @@ func (s *settings) readZooKeeperSecurity(v *legacyflags.Values) error {
 func (s *settings) listenOn(v *legacyflags.Values) error {
 	port := v.Int("worker_port")
 	if port < 0 || port > 65535 {
-		return fault("worker_port", strconv.Itoa(port), "must be 0 to 65535")
+		return legacyflags.Invalid("worker_port", strconv.Itoa(port), "must be 0 to 65535")
 	}
 	s.mute = port == 0
 	s.Server.Listen = net.JoinHostPort("", strconv.Itoa(port))
@@ -108,29 +107,18 @@ func (s *settings) listenOn(v *legacyflags.Values) error {
 func (s *settings) reportTo(v *legacyflags.Values) error {
 	port := v.Int("graphite_port")
 	if port < 0 || port > 65535 {
-		return fault("graphite_port", strconv.Itoa(port), "must be 0 to 65535")
+		return legacyflags.Invalid("graphite_port", strconv.Itoa(port), "must be 0 to 65535")
 	}
 	host := v.String("graphite_host")
 	if port == 0 || host == "" || !v.Bool("enable_graphite_report") {
 		return nil
 	}
-	name := s.hostname
-	if name == "" {
-		name = hostName()
-	}
+	name := config.HostName(s.hostname, "localhost")
 	s.graphite = graphite.Config{
 		Address: net.JoinHostPort(host, strconv.Itoa(port)), Interval: time.Duration(max(1, v.Int("graphite_report_freq_in_sec"))) * time.Second,
 		Prefix: strings.Join([]string{"stats", v.String("region"), "counter", v.String("metrics_prefix"), name}, "."),
 	}
 	return nil
-}
-
-// hostName is the machine's, or what uReplicator takes for lack of it.
-func hostName() string {
-	if name, err := os.Hostname(); err == nil {
-		return name
-	}
-	return "localhost"
 }
 
 func millis(n int) time.Duration { return time.Duration(n) * time.Millisecond }

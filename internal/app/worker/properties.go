@@ -27,7 +27,7 @@ func open(v *legacyflags.Values, option string, own []legacyflags.Option) (*file
 	path := v.String(option)
 	all, err := cluster.LoadProperties(path)
 	if err != nil {
-		return nil, fault(option, path, err.Error())
+		return nil, legacyflags.Invalid(option, path, err.Error())
 	}
 	keys, err := legacyflags.Parse(nil, own)
 	if err != nil {

@@ -2,11 +2,10 @@ package worker
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 )
 
@@ -25,24 +24,10 @@ type settings struct {
 
 // read understands a command line: the native file, or the old options.
 func read(args []string) (settings, error) {
-	if path, ok := nativeFile(args); ok {
+	if path := legacyflags.ConfigFile(args); path != "" {
 		return fromNative(path)
 	}
 	return fromOptions(args)
-}
-
-// nativeFile finds the file if the line names one and nothing else.
-func nativeFile(args []string) (string, bool) {
-	name, path, joined := strings.Cut(strings.TrimLeft(args[0], "-"), "=")
-	if name != "config" || !strings.HasPrefix(args[0], "-") {
-		return "", false
-	}
-	if !joined && len(args) == 2 {
-		path = args[1]
-	} else if len(args) != 1 {
-		return "", false
-	}
-	return path, path != ""
 }
 
 // fromNative reads the native file; all faults at once.
@@ -57,12 +42,4 @@ func fromNative(path string) (settings, error) {
 		return &next.File, err
 	}
 	return s, config.Judged(path, fileErr, judged)
-}
-
-// fault is one thing wrong with an old option.
-func fault(option, value, reason string) error {
-	if value == "" {
-		return fmt.Errorf("-%s: %s", option, reason)
-	}
-	return fmt.Errorf("-%s %q: %s", option, value, reason)
 }

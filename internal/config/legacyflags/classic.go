@@ -212,3 +212,22 @@ func Usage(program string, options []Option) string {
 	}
 	return b.String()
 }
+
+// ConfigFile returns the file of a command line that consists of -config FILE and nothing else, and otherwise "".
+func ConfigFile(args []string) string {
+	if len(args) == 1 {
+		args = strings.SplitN(args[0], "=", 2)
+	}
+	if len(args) != 2 || (args[0] != "-config" && args[0] != "--config") {
+		return ""
+	}
+	return args[1]
+}
+
+// Invalid returns the error for an option's value. value is empty if the option is missing.
+func Invalid(option, value, reason string) error {
+	if value == "" {
+		return fmt.Errorf("-%s: %s", option, reason)
+	}
+	return fmt.Errorf("-%s %q: %s", option, value, reason)
+}

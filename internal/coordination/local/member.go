@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -161,10 +162,7 @@ func (m *member) apply(ctx context.Context, h coordination.Handler, t transition
 		state = coordination.Failed
 	}
 	if state == coordination.Failed && t.to == coordination.Dropped {
-		select {
-		case <-time.After(dropRetryDelay):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, dropRetryDelay)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

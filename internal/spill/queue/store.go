@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -88,18 +88,12 @@ func Open(cfg Config, d Deps) (*Store, error) {
 // Run syncs what the queues have written, by group. It returns nil when ctx ends. A queue whose sync has failed refuses what is put to disk; that
 // is where its owner hears of it.
 func (s *Store) Run(ctx context.Context) error {
-	tick := time.NewTicker(s.cfg.SyncInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			for _, q := range s.all() {
-				_ = q.log.sync() // kept in the log
-			}
+	backoff.Every(ctx, s.cfg.SyncInterval, func() {
+		for _, q := range s.all() {
+			_ = q.log.sync() // kept in the log
 		}
-	}
+	})
+	return nil
 }
 
 // Partitions lists those of which something is in the folder, in order.
