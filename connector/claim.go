@@ -3,7 +3,6 @@ package connector
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -43,7 +42,7 @@ const (
 func (c *claims) claim(ctx context.Context, p route.Partition) error {
 	own := &claim{partition: p, done: make(chan struct{})}
 	c.put(own)
-	pause := backoff.New(claimBase, claimLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	pause := backoff.New(claimBase, claimLimit)
 	for {
 		select {
 		case <-own.done:

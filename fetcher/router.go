@@ -95,7 +95,7 @@ func newRouter(f *Fetchers) *router {
 }
 
 func newBackoff(limit time.Duration) *backoff.Backoff {
-	return backoff.New(min(retryBase, limit), limit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	return backoff.New(min(retryBase, limit), limit)
 }
 
 // post hands a message to the router. It never blocks.

@@ -9,24 +9,23 @@ import (
 // Backoff counts the failures of one caller. It is not for concurrent use.
 type Backoff struct {
 	base, limit time.Duration
-	random      *rand.Rand
 	failures    int
 }
 
 // New returns a Backoff whose n-th wait is random between zero and base·2ⁿ⁻¹, never above limit. Both must be positive and base at most
-// limit. The random source becomes the Backoff's own.
-func New(base, limit time.Duration, random *rand.Rand) *Backoff {
-	if base <= 0 || limit < base || random == nil {
-		panic("BUG: backoff needs 0 < base <= limit and a random source")
+// limit.
+func New(base, limit time.Duration) *Backoff {
+	if base <= 0 || limit < base {
+		panic("BUG: backoff needs 0 < base <= limit")
 	}
-	return &Backoff{base: base, limit: limit, random: random}
+	return &Backoff{base: base, limit: limit}
 }
 
 // Next counts a failure and gives the time to wait before the next try: more than zero, at most the ceiling of this failure.
 func (b *Backoff) Next() time.Duration {
 	ceiling := b.Ceiling()
 	b.failures++
-	return 1 + time.Duration(b.random.Int64N(int64(ceiling)))
+	return 1 + rand.N(ceiling)
 }
 
 // Ceiling is the longest that Next can answer now.

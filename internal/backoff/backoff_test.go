@@ -2,7 +2,6 @@ package backoff
 
 import (
 	"context"
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,11 +14,9 @@ import (
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-func seeded(a uint64) *rand.Rand { return rand.New(rand.NewPCG(a, 1)) }
-
 func TestCeilingDoublesUpToTheLimit(t *testing.T) {
 	t.Parallel()
-	b := New(100*time.Millisecond, time.Second, seeded(1))
+	b := New(100*time.Millisecond, time.Second)
 	var got []time.Duration
 	for range 7 {
 		got = append(got, b.Ceiling())
@@ -38,7 +35,7 @@ func TestEveryWaitIsWithinItsBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		base := time.Duration(rapid.Int64Range(1, int64(time.Hour)).Draw(t, "base"))
 		limit := time.Duration(rapid.Int64Range(int64(base), 1<<63-1).Draw(t, "limit"))
-		b := New(base, limit, seeded(rapid.Uint64().Draw(t, "seed")))
+		b := New(base, limit)
 		before := time.Duration(0)
 		for range 80 {
 			ceiling := b.Ceiling()
@@ -56,24 +53,25 @@ func TestEveryWaitIsWithinItsBounds(t *testing.T) {
 func TestJitterIsFull(t *testing.T) {
 	t.Parallel()
 	var quarters [4]int
-	b := New(time.Second, time.Second, seeded(7))
+	b := New(time.Second, time.Second)
 	const n = 4000
 	for range n {
 		quarters[min(int(b.Next()*4/time.Second), 3)]++
 	}
 	for _, q := range quarters {
-		require.InDelta(t, n/4, q, n/40)
+		require.InDelta(t, n/4, q, n/20)
 	}
 }
 
 func TestWaitTakesItsTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b, twin := New(time.Second, time.Minute, seeded(3)), New(time.Second, time.Minute, seeded(3))
+		b := New(time.Second, time.Minute)
 		for range 10 {
-			began := time.Now()
+			began, ceiling := time.Now(), b.Ceiling()
 			require.NoError(t, b.Wait(t.Context()))
-			require.Equal(t, twin.Next(), time.Since(began))
+			require.Positive(t, time.Since(began))
+			require.LessOrEqual(t, time.Since(began), ceiling)
 		}
 	})
 }
@@ -81,7 +79,7 @@ func TestWaitTakesItsTime(t *testing.T) {
 func TestWaitEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := New(time.Hour, time.Hour, seeded(3))
+		b := New(100_000*time.Hour, 100_000*time.Hour)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		began := time.Now()
@@ -97,9 +95,8 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 func TestNewRefusesNonsense(t *testing.T) {
 	t.Parallel()
 	for _, row := range [][2]time.Duration{{0, time.Second}, {-1, time.Second}, {time.Second, time.Millisecond}} {
-		require.Panics(t, func() { New(row[0], row[1], seeded(1)) })
+		require.Panics(t, func() { New(row[0], row[1]) })
 	}
-	require.Panics(t, func() { New(1, 1, nil) })
 }
 
 func TestEveryRunsAtOnceAndAtEachInterval(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -347,7 +346,7 @@ func (w *round) write(caller context.Context, to route.Partition, b batch.Batch)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), writeTimeout)
 	defer cancel()
 	b.Patch(batch.Producer{ID: w.id, Epoch: w.epoch, Sequence: w.next[to]})
-	pause := backoff.New(writeBase, writeLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	pause := backoff.New(writeBase, writeLimit)
 	for {
 		err := w.tryWrite(ctx, to, b)
 		if err == nil {

@@ -2,7 +2,6 @@ package zkconn
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -40,7 +39,7 @@ func (t Tree) audit(ctx context.Context, log hclog.Logger) {
 	if t.Security.TLS == nil {
 		log.Warn("the ZooKeeper password is sent in clear text because TLS is not configured", "key", t.Security.tlsKey())
 	}
-	retry := backoff.New(auditRetryMin, auditRetryMax, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	retry := backoff.New(auditRetryMin, auditRetryMax)
 	for {
 		report, err := t.Inspect(ctx, auditLimit)
 		if len(report.Open) > 0 {

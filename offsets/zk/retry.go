@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -72,7 +71,7 @@ func (s *Store) attempt(ctx context.Context, op string, try func(context.Context
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	wait := backoff.New(minBackoff, maxBackoff, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	wait := backoff.New(minBackoff, maxBackoff)
 	for {
 		switch err := try(ctx); {
 		case err == nil:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -86,7 +85,7 @@ const (
 
 // Run takes part until its context ends; then it gives leadership back and returns nil. What goes wrong is logged and tried again.
 func (c *Controller) Run(ctx context.Context) error {
-	pause := backoff.New(retryBase, retryLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	pause := backoff.New(retryBase, retryLimit)
 	said := ""
 	for {
 		err := c.session(ctx, pause)

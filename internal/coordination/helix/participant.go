@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -148,7 +147,7 @@ const (
 // the cluster, or without auto-join the instance, does not exist at the first attempt and NotSetUp is not there to be told; *TakenError when
 // another process is alive under the name. While ZooKeeper can't be reached, Run waits for it.
 func (p *Participant) Run(ctx context.Context) error {
-	pause := backoff.New(rejoinBase, rejoinLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	pause := backoff.New(rejoinBase, rejoinLimit)
 	joined := false
 	for {
 		was, err := p.serve(ctx)
@@ -202,7 +201,7 @@ func (p *Participant) serve(ctx context.Context) (was bool, err error) {
 
 // join joins, when the cluster is set up. A new session for each look at that would be a burden for ZooKeeper.
 func (p *Participant) join(ctx context.Context, t *tenure) error {
-	pause := backoff.New(rejoinBase, setUpLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	pause := backoff.New(rejoinBase, setUpLimit)
 	for {
 		err := t.join(ctx)
 		if p.deps.NotSetUp == nil || !errors.Is(err, ErrNotSetUp) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"path"
 	"sync"
 	"time"
@@ -100,7 +99,7 @@ func (h *Coordinator) Campaign(ctx context.Context, lead func(ctx context.Contex
 
 // awaitSetUp waits for ZooKeeper, and creates the cluster if it does not exist.
 func (h *Coordinator) awaitSetUp(ctx context.Context) error {
-	pause := backoff.New(retryBase, retryLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	pause := backoff.New(retryBase, retryLimit)
 	for denied := false; ; {
 		err := h.setUp(ctx)
 		h.suffer(err)

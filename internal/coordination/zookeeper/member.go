@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -125,7 +124,7 @@ func (m *Member) joined(ctx context.Context, s *helix.Session) {
 
 // retry calls do until it succeeds or ctx ends.
 func (m *Member) retry(ctx context.Context, action string, do func() error) {
-	pause := backoff.New(retryBase, retryLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	pause := backoff.New(retryBase, retryLimit)
 	for err := do(); err != nil && ctx.Err() == nil; err = do() {
 		m.log.Warn("failed to "+action+"; retrying", "err", err)
 		if pause.Wait(ctx) != nil {

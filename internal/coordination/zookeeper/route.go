@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -53,7 +52,7 @@ func (m *Member) UpdateRoute(ctx context.Context, change func(*coordination.Rout
 }
 
 func (m *Member) awaitSetUp(ctx context.Context, s *helix.Session) error {
-	pause := backoff.New(retryBase, setUpPollLimit, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	pause := backoff.New(retryBase, setUpPollLimit)
 	for {
 		err := helix.NewAdmin(s, m.cfg.Cluster).CheckCluster(ctx)
 		if !errors.Is(err, helix.ErrNotSetUp) {

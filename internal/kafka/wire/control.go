@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -28,11 +27,9 @@ type control struct {
 func newControl(cfg Config) *control {
 	return &control{
 		turn: make(chan struct{}, 1),
-		wait: backoff.New(cfg.RedialBackoff, cfg.RedialLimit, newRand()),
+		wait: backoff.New(cfg.RedialBackoff, cfg.RedialLimit),
 	}
 }
-
-func newRand() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
 
 // control gives the connection to a broker, dialled if there is none.
 func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (*Conn, error) {

@@ -163,7 +163,7 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 // it is loading; it is asked again a few times.
 func (c *Client) InitProducerID(ctx context.Context) (id int64, epoch int16, err error) {
 	const tries = 6
-	wait := backoff.New(c.cfg.RedialBackoff, c.cfg.RedialLimit, newRand())
+	wait := backoff.New(c.cfg.RedialBackoff, c.cfg.RedialLimit)
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionTimeoutMillis = math.MaxInt32 // means nothing without a transactional id, but must be valid
