@@ -154,7 +154,8 @@ func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.O
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		if _, err := c.source.Metadata(ctx, p.Topic); err != nil {
-			return out, fmt.Errorf("translate an offset of %s: the source cluster is unreachable, and a translation needs both clusters: %w", p, err)
+			return out, fmt.Errorf("translate an offset of %s: the source cluster is unreachable, "+
+				"and a translation needs both clusters: %w", p, err)
 		}
 	}
 	return out, err

@@ -84,8 +84,9 @@ type Config struct {
 // DefaultConfig returns the deerrs.
 func DefaultConfig() Config {
 	return Config{
-		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, ShutdownTimeout: 30 * time.Second,
-		Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true, On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
+		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, AckWindow: 1, CommitInterval: 5 * time.Second,
+		ShutdownTimeout: 30 * time.Second, Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true,
+		On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
 		Merge: true, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: queue.DefaultConfig(),
 		DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod, TargetRecheckAfter: 500 * time.Millisecond,
 		TransactionStallTimeout: 30 * time.Second, Timers: DefaultTimers(),

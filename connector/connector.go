@@ -126,7 +126,9 @@ func (c *Connector) buildDataPath() {
 	for topic := range c.deps.Handler.Limits() {
 		c.limitTopic(topic, control.Limits{})
 	}
-	c.producer = producer.New(c.cfg.producer(), producer.Deps{Client: c.target, Log: log.Named("producer"), Registerer: registerer, Route: label})
+	c.producer = producer.New(c.cfg.producer(), producer.Deps{
+		Client: c.target, Log: log.Named("producer"), Registerer: registerer, Route: label,
+	})
 	c.fetchers = fetcher.New(c.cfg.fetcher(c.deps.Source.ClientRack), fetcher.Deps{
 		Client: c.source, Pool: c.pool, Log: log.Named("fetcher"), Registerer: registerer, Route: label,
 	})

@@ -22,14 +22,16 @@ func (c *Connector) plan(pair *topics.Pair, target topics.Snapshot, p *partition
 	if filter := c.loops.Sieve(p.source.Topic); filter != nil { // a nil pointer would be a non-nil interface
 		plan.Sieve = filter
 	}
-	if r := p.resume.Restart; r.Cause == mirror.LeftOut && at.SourceOffset == r.At+1 || r.Cause == mirror.Gone && at.SourceOffset == r.To {
+	r := p.resume.Restart
+	if r.Cause == mirror.LeftOut && at.SourceOffset == r.At+1 || r.Cause == mirror.Gone && at.SourceOffset == r.To {
 		plan.Left = r // the lane's status mentions the records that were just skipped
 	}
 	if c.cfg.On.TargetLost != mirror.Halt {
 		plan.RecheckAfter = c.cfg.TargetRecheckAfter
 	}
 	if c.cfg.Merge {
-		plan.Merge, plan.Replicated = min(mergeBytes, cmp.Or(plan.MaxBatchBytes, mergeBytes)), len(pair.Target.Partitions[0].Replicas) > 1
+		plan.Merge = min(mergeBytes, cmp.Or(plan.MaxBatchBytes, mergeBytes))
+		plan.Replicated = len(pair.Target.Partitions[0].Replicas) > 1
 	}
 	return plan
 }

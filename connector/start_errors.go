@@ -43,7 +43,8 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 		}
 	case loop: // one event for the whole topic
 		c.deps.Events.Emit(events.Event{
-			Type: events.LoopRefused, Severity: events.Error, Topic: parts[0].source.Topic, Message: "the topic is not copied", Reason: err.Error(),
+			Type: events.LoopRefused, Severity: events.Error, Topic: parts[0].source.Topic,
+			Message: "the topic is not copied", Reason: err.Error(),
 		})
 	default:
 		kind := events.PartitionHalted

@@ -138,8 +138,8 @@ func laneStatus(l mirror.Status) PartitionStatus {
 	s := PartitionStatus{
 		Source: l.Source, Target: l.Target, State: string(l.State), Reason: l.Reason, Extent: l.Extent,
 		Position: l.Position, Acked: l.Acked, Committed: l.Committed, TargetEnd: l.TargetEnd,
-		LagRecords: l.LagRecords, LagBytes: l.LagBytes, LagSeconds: l.LagSeconds, BytesPerSecond: l.BytesPerSecond, Path: "rewrite", LastError: l.LastError,
-		RecordsTotal: l.Records, BytesTotal: l.Bytes, SourceTopicID: l.SourceTopicID,
+		LagRecords: l.LagRecords, LagBytes: l.LagBytes, LagSeconds: l.LagSeconds, BytesPerSecond: l.BytesPerSecond,
+		Path: "rewrite", LastError: l.LastError, RecordsTotal: l.Records, BytesTotal: l.Bytes, SourceTopicID: l.SourceTopicID,
 	}
 	if l.TargetSuspect {
 		s.Risk = "the target appears to have lost records: " + l.LastError

@@ -83,8 +83,8 @@ func (c *Connector) release(drain, commit context.Context, p *partition) error {
 		return nil
 	}
 	at := p.lane.Status().Acked
-	c.deps.Events.Emit(events.Of(p.source, events.DrainIncomplete, events.Warning, "stopped with batches in flight, or without a commit").
-		Range(at, at).Because(err.Error()))
+	c.deps.Events.Emit(events.Of(p.source, events.DrainIncomplete, events.Warning,
+		"stopped with batches in flight, or without a commit").Range(at, at).Because(err.Error()))
 	if storeFailure, ok := errors.AsType[*offsets.StorageError](err); ok {
 		return storeFailure
 	}

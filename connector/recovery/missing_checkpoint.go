@@ -134,5 +134,6 @@ type NoMatchError struct {
 // Error names both partitions, the reason and what to do.
 func (e *NoMatchError) Error() string {
 	return fmt.Sprintf("cannot find the last record of target partition %s in source partition %s: %s. Restore the state, or choose "+
-		"an offset with `causeway partitions reset --topic %s --partition %d --to OFFSET`", e.Target, e.Source, e.Reason, e.Source.Topic, e.Source.Partition)
+		"an offset with `causeway partitions reset --topic %s --partition %d --to OFFSET`",
+		e.Target, e.Source, e.Reason, e.Source.Topic, e.Source.Partition)
 }

@@ -69,7 +69,8 @@ func (d *decision) decide(ctx context.Context) error {
 		return resumeInstead(nil)
 	}
 	if err := d.locateReset(ctx, request.To); ResetRejected(err) {
-		d.deps.Events.EmitStored(d.event(events.CheckpointOverridden, events.Warning, "reset rejected; the position is unchanged", err.Error()))
+		d.deps.Events.EmitStored(d.event(events.CheckpointOverridden, events.Warning,
+			"reset rejected; the position is unchanged", err.Error()))
 		return resumeInstead(err)
 	} else if err != nil {
 		return err

@@ -167,7 +167,8 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 	case err != nil:
 		return result, fmt.Errorf("source: %w", err)
 	case match.Count == 0:
-		return result, noMatch("no source record equals target offset %d; the source may have deleted it, or another producer wrote it", result.tail.Offset)
+		return result, noMatch("no source record equals target offset %d; the source may have deleted it, or another producer wrote it",
+			result.tail.Offset)
 	case match.Count > 1:
 		return result, noMatch("the match is ambiguous, because several source records equal target offset %d; the first is at offset %d",
 			result.tail.Offset, match.After-1)

@@ -36,8 +36,8 @@ func checkOpened(side string, p route.Partition, id route.TopicID, log logscan.L
 	return nil
 }
 
-// check compares the checkpoint with both logs. confirmed is false if nothing contradicts the checkpoint, but neither a topic ID nor a record
-// proves that the target is the same log.
+// check compares the checkpoint with both logs. confirmed is false if nothing contradicts the checkpoint, but neither a
+// topic ID nor a record proves that the target is the same log.
 func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	at := &l.from
 	if at.TargetOffset < 0 {
@@ -47,10 +47,11 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	}
 	switch {
 	case l.source.End < at.SourceOffset:
-		return false, untranslatable("the source was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d", l.source.End, at.SourceOffset)
+		return false, untranslatable("the source was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
+			l.source.End, at.SourceOffset)
 	case l.target.End < at.TargetOffset:
-		return false, untranslatable("the target was truncated or recreated: its log ends at offset %d, and it had acknowledged everything before %d",
-			l.target.End, at.TargetOffset)
+		return false, untranslatable("the target was truncated or recreated: its log ends at offset %d, "+
+			"and it had acknowledged everything before %d", l.target.End, at.TargetOffset)
 	case at.TargetOffset == 0:
 		return true, nil
 	case l.target.Start >= at.TargetOffset:
@@ -64,12 +65,14 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	case last.Cleaned, !at.Opened && last.ProducerID != at.ProducerID: // before the first acknowledgement, the target ends with any record
 		return !at.TargetTopicID.IsZero(), nil
 	case last.ProducerID != at.ProducerID:
-		return false, untranslatable("the target was truncated or recreated: the record at offset %d was not written by this route", at.TargetOffset-1)
+		return false, untranslatable("the target was truncated or recreated: the record at offset %d was not written by this route",
+			at.TargetOffset-1)
 	}
 	return true, l.checkSource(ctx, last.Digest)
 }
 
-// locateCheckpoint finds the target offset of a checkpoint that has none. The log end offset is no substitute: the lane may have copied further.
+// locateCheckpoint finds the target offset of a checkpoint that has none. The log end offset is no substitute: the lane
+// may have copied further.
 func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
 	last := logscan.Sent{ID: l.from.ProducerID, Epoch: l.from.ProducerEpoch, Sequence: offsets.Plus(l.from.Sequence, -1)}
 	at, _, err := l.target.Find(ctx, last, l.target.End)
@@ -82,20 +85,22 @@ func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
 	return at + 1, nil
 }
 
-// checkExpired handles a target that has deleted every copied record. That is normal for an idle topic if the source has deleted them too.
+// checkExpired handles a target that has deleted every copied record. That is normal for an idle topic if the source
+// has deleted them too.
 func (l *lookup) checkExpired(ctx context.Context) error {
 	first, _, err := l.source.First(ctx, l.source.Start, l.from.SourceOffset)
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
 	if first >= 0 {
-		return untranslatable("the target has deleted all copied records (its log starts at offset %d), and the source still has records from offset %d",
-			l.target.Start, first)
+		return untranslatable("the target has deleted all copied records (its log starts at offset %d), "+
+			"and the source still has records from offset %d", l.target.Start, first)
 	}
 	return nil
 }
 
-// checkSource recognizes a recreated source that has no topic ID: its last record before the checkpoint is not the target's last copied record.
+// checkSource recognizes a recreated source that has no topic ID: its last record before the checkpoint is not the
+// target's last copied record.
 func (l *lookup) checkSource(ctx context.Context, copied uint64) error {
 	// Records that loop prevention drops, and records before a reset, are not the ones that were copied last.
 	if !l.from.SourceTopicID.IsZero() || !l.from.Opened || l.dropsLoops {
@@ -106,8 +111,8 @@ func (l *lookup) checkSource(ctx context.Context, copied uint64) error {
 		return fmt.Errorf("source: %w", err)
 	}
 	if back.Before != 0 && back.Before != copied {
-		return untranslatable("the source was recreated, truncated or compacted: its last record before offset %d is not the record that was copied last",
-			l.from.SourceOffset)
+		return untranslatable("the source was recreated, truncated or compacted: "+
+			"its last record before offset %d is not the record that was copied last", l.from.SourceOffset)
 	}
 	return nil
 }
