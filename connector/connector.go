@@ -43,7 +43,12 @@ type Deps struct {
 	Store          offsets.Store
 	Events         *events.Log
 	Handler        *handler.Handler
+	Admit          AdmitFunc // nil admits every topic
 }
+
+// AdmitFunc decides which topics may start, before their target topics are created or written. It gets the IDs of both
+// clusters and the target of each source topic. A rejected topic halts. After an error, all topics are tried again.
+type AdmitFunc func(ctx context.Context, sourceID, targetID string, targets map[string]string) (rejected map[string]error, err error)
 
 // Connector is one route on one worker.
 type Connector struct {

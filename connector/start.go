@@ -213,6 +213,9 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	if a.checkLoops(ctx, loopcheck.Admit, ends); len(a.topics) == 0 {
 		return nil
 	}
+	if err = a.admit(ctx, ends); err != nil || len(a.topics) == 0 {
+		return err
+	}
 	failed, changed := a.c.topics.Provision(ctx, a.pairs(), target)
 	for name, err := range failed {
 		a.exclude(name, err)
@@ -232,14 +235,35 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	return err
 }
 
-// checkLoops requests a step of the loop check. It excludes the topics that would be copied in a loop, and the
-// partitions that must wait for the step.
-func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends loops.Ends) {
-	targets, waiting := map[string]string{}, map[string][]route.Partition{}
+// admit excludes the topics that Deps.Admit rejects.
+func (a *startAttempt) admit(ctx context.Context, ends loops.Ends) error {
+	if a.c.deps.Admit == nil {
+		return nil
+	}
+	rejected, err := a.c.deps.Admit(ctx, ends.Source, ends.Target, a.targets())
+	if err != nil {
+		return err
+	}
+	for name, reason := range rejected {
+		a.exclude(name, halt.Wrap(reason))
+	}
+	return nil
+}
+
+// targets maps each source topic to its target topic.
+func (a *startAttempt) targets() map[string]string {
+	targets := make(map[string]string, len(a.topics))
 	for name, t := range a.topics {
 		targets[name] = t.Mapping.Target
 	}
-	for _, name := range a.c.loopCheck.Request(step, ends, targets) {
+	return targets
+}
+
+// checkLoops requests a step of the loop check. It excludes the topics that would be copied in a loop, and the
+// partitions that must wait for the step.
+func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends loops.Ends) {
+	waiting := map[string][]route.Partition{}
+	for _, name := range a.c.loopCheck.Request(step, ends, a.targets()) {
 		if t := a.topics[name]; !t.loopExempt {
 			waiting[name] = sourcesOf(t.parts)
 		}

@@ -239,3 +239,37 @@ func TestEndlessDemoEndsCleanly(t *testing.T) {
 	require.Equal(t, 0, code, stdout+stderr)
 	require.Equal(t, 0, p.end(t), p.errs.String())
 }
+
+func TestStandaloneRefusesTheStateDirectoryOfAnotherRoute(t *testing.T) {
+	t.Parallel()
+	source, target, state := embedded(t), embedded(t), t.TempDir()
+	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID("other-cluster"))
+	require.NoError(t, err)
+	t.Cleanup(other.Close)
+	require.NoError(t, source.CreateTopic("orders", 2, nil))
+	fill(t, source, "orders", sampleRecords()...)
+	args := func(to *kfake.Cluster, more ...string) []string {
+		return append([]string{
+			"standalone", "--topics", "orders", "--source", source.ListenAddrs()[0], "--target", to.ListenAddrs()[0],
+			"--listen", "127.0.0.1:0", "--state", state,
+		}, more...)
+	}
+	mirror := func(more ...string) {
+		p := start(t, args(target, more...)...)
+		exit, stdout, stderr := command(t.Context(), "wait", "--topic", "orders", "--timeout", "30s", "--api", p.api(t))
+		require.Equal(t, 0, exit, stdout+stderr+p.errs.String())
+		require.Equal(t, 0, p.end(t), p.errs.String())
+	}
+	mirror()
+	for key, foreign := range map[string][]string{
+		"route.target.bootstrap": args(other), "route.topics.rename": args(target, "--rename", "x.{topic}"),
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		exit, _, stderr := command(ctx, foreign...)
+		cancel()
+		require.Equal(t, 1, exit, stderr)
+		require.Contains(t, stderr, key)
+		require.Contains(t, stderr, filepath.Join(state, "route.json"))
+	}
+	mirror("--target-name", "renamed")
+}

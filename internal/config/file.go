@@ -265,7 +265,12 @@ func (f *File) Renamed() string {
 	if len(t.Mapping) > 0 || t.MappingFile != "" {
 		return ""
 	}
-	return strings.NewReplacer("{source}", f.Route.Source.Name, "{target}", f.Route.Target.Name).Replace(cmp.Or(t.Rename, "{topic}"))
+	return f.RenamePattern()
+}
+
+// RenamePattern returns route.topics.rename with the cluster names filled in.
+func (f *File) RenamePattern() string {
+	return strings.NewReplacer("{source}", f.Route.Source.Name, "{target}", f.Route.Target.Name).Replace(cmp.Or(f.Route.Topics.Rename, "{topic}"))
 }
 
 // Handler compiles the route's topic mapping, filters and transforms. It reads the mapping file.

@@ -34,11 +34,12 @@ type Deps struct {
 type Controller struct {
 	*controller.Controller
 
-	peers   *http.Transport // to the APIs of workers and other controllers
-	workers *workerPool
-	view    *view
-	letters *deadLetterStore
-	offsets translator
+	coordinator coordination.Coordinator
+	peers       *http.Transport // to the APIs of workers and other controllers
+	workers     *workerPool
+	view        *view
+	letters     *deadLetterStore
+	offsets     translator
 }
 
 // New adds a controller to a process whose Handler is loaded. f must be validated. It does no network I/O.
@@ -48,7 +49,7 @@ func New(p *process.Process, f *config.File, deps Deps) (*Controller, error) {
 }
 
 func newController(p *process.Process, s *settings, deps Deps) (*Controller, error) {
-	c := &Controller{peers: api.NewPeers(s.server.TLS.CAFile)}
+	c := &Controller{coordinator: deps.Coordinator, peers: api.NewPeers(s.server.TLS.CAFile)}
 	p.OnClose(func() error { c.peers.CloseIdleConnections(); return nil })
 	cfg := s.controller
 	cfg.ResetError = deps.ResetError

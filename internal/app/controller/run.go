@@ -7,12 +7,15 @@ import (
 	"io"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/app/routecheck"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
@@ -51,7 +54,28 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 		return errors.Join(config.Unflagged(err), p.Close())
 	}
 	log.Info("serving", "api", p.Address(), "cluster", s.coordination.Cluster, "id", p.ID(), "version", program.Version())
-	return p.Run(ctx, c.Run)
+	check := routeChecker(c.coordinator, &s, log)
+	return p.Run(ctx, func(ctx context.Context) error { return check.Run(ctx, c.Run) })
+}
+
+// routeChecker checks what the controller knows of the route. uReplicator's options name at most the two clusters.
+func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) routecheck.Checker {
+	if s.file != nil {
+		return routecheck.New(store, s.file, s.handler, log)
+	}
+	probe := func(at endpoint) routecheck.Probe {
+		if !at.known() {
+			return nil
+		}
+		return func(ctx context.Context) (string, error) {
+			cfg, err := at.config(ctx)
+			if err != nil {
+				return "", err
+			}
+			return routecheck.ClusterID(cfg)(ctx)
+		}
+	}
+	return routecheck.Checker{Store: store, Source: probe(s.source), Target: probe(s.target), Log: log}
 }
 
 // assemble adds the controller, its API and its Graphite reporter to the process.

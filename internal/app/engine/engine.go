@@ -33,6 +33,7 @@ type Deps struct {
 	Store      offsets.Store
 	Events     *events.Log
 	Handler    *handler.Handler
+	Admit      connector.AdmitFunc
 	Share      bool // other workers run the partitions that this one does not
 }
 
@@ -55,7 +56,7 @@ func New(f *config.File, worker string, deps Deps) (*Engine, error) {
 	cfg.Share = deps.Share
 	c, err := connector.New(cfg, connector.Deps{
 		Log: deps.Log, Registerer: deps.Registerer, Route: f.RouteName(), Worker: worker, Source: f.Route.Source, Target: f.Route.Target,
-		Store: deps.Store, Events: deps.Events, Handler: deps.Handler,
+		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit,
 	})
 	if err != nil {
 		return nil, err

@@ -3,12 +3,15 @@ package routecheck
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -16,9 +19,9 @@ import (
 
 const (
 	// ProbeTimeout is the longest time by which an unreachable Kafka cluster delays the join.
-	ProbeTimeout  = 2 * time.Second
-	retryInterval = 5 * time.Second
-	retryTimeout  = 30 * time.Second
+	ProbeTimeout   = 2 * time.Second
+	retryInterval  = 5 * time.Second
+	requestTimeout = 30 * time.Second
 )
 
 // Probe reads the ID of a Kafka cluster. The ID is empty if the brokers do not report one.
@@ -49,6 +52,26 @@ type Checker struct {
 	Log            hclog.Logger
 }
 
+// New returns the checker of a process with a validated file. h is nil if the process does not have the mapping file.
+func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log hclog.Logger) Checker {
+	c := Checker{
+		Store: store, Route: coordination.Route{Rename: f.RenamePattern()}, Log: log,
+		Source: ClusterID(f.Route.Source), Target: ClusterID(f.Route.Target),
+	}
+	if f.Offsets.Store != config.StoreFile {
+		c.Route.Group = f.Group()
+	}
+	filter, _ := f.Filter() // ValidateRoute has reported the errors
+	c.TargetTopic = func(topic string) string {
+		// The mapping of a topic may be removed together with its selection. Admit checks the topics added by hand.
+		if h == nil || filter.Exclusion(topic) != "" || len(f.Route.Topics.Include) > 0 && filter.Refusal(topic, false) != "" {
+			return ""
+		}
+		return h.TargetName(topic)
+	}
+	return c
+}
+
 // Run checks the route and then calls join, which takes part in the cluster until its context ends. If the route
 // differs, Run returns a *coordination.RouteMismatchError, without calling join or after stopping it.
 func (c Checker) Run(ctx context.Context, join func(context.Context) error) error {
@@ -62,7 +85,7 @@ func (c Checker) Run(ctx context.Context, join func(context.Context) error) erro
 	var background sync.WaitGroup
 	background.Go(func() {
 		for (c.Source != nil || c.Target != nil) && backoff.Sleep(ctx, retryInterval) {
-			if !c.probe(ctx, retryTimeout) {
+			if !c.probe(ctx, requestTimeout) {
 				continue
 			}
 			if mismatch = c.check(ctx); mismatch != nil {
@@ -121,9 +144,11 @@ func (c Checker) check(ctx context.Context) error {
 	}
 }
 
-// Admit implements connector.Deps.Admit. It records the target of each topic that has none yet. A topic with another
+// Admit is a connector.AdmitFunc. It records the target of each topic that has none yet. A topic with another
 // recorded target is rejected alone: during a rolling change of the mapping, the other topics must keep running.
 func (c Checker) Admit(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	own := c.Route
 	own.SourceID, own.TargetID = sourceID, targetID
 	rejected := map[string]error{}
@@ -142,7 +167,10 @@ func (c Checker) Admit(ctx context.Context, sourceID, targetID string, targets m
 		}
 		return nil
 	})
-	return rejected, err
+	if err != nil {
+		return nil, fmt.Errorf("check the route record: %w", err)
+	}
+	return rejected, nil
 }
 
 func (c Checker) mismatch(differences []coordination.Difference) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/coordination/local"
 )
@@ -130,4 +131,20 @@ func TestAdmitRejectsEveryTopicOfAnotherClusterButOnlyTheTopicWithAnotherTarget(
 	rejected, err = c.Admit(t.Context(), "s", "t", map[string]string{"clicks": "x"})
 	require.NoError(t, err)
 	require.Contains(t, rejected, "clicks")
+}
+
+func TestMappingOfATopicMayBeRemovedTogetherWithItsSelection(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		include, exclude []string
+		compared         bool
+	}{
+		{compared: true}, {include: []string{"ord.*"}, compared: true}, {include: []string{"clicks"}}, {exclude: []string{"orders"}},
+	} {
+		f := config.Default()
+		f.Route.Topics.Include, f.Route.Topics.Exclude = row.include, row.exclude
+		h, err := f.Handler()
+		require.NoError(t, err)
+		require.Equal(t, row.compared, routecheck.New(nil, &f, h, nil).TargetTopic("orders") != "", "%+v", row)
+	}
 }

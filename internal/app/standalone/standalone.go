@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/controller"
 	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/app/routecheck"
 	"github.com/causeway-mirror/causeway/internal/app/worker"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination/local"
@@ -32,6 +33,7 @@ type Mirror struct {
 
 	controller *controller.Controller
 	worker     *worker.Worker
+	check      routecheck.Checker
 }
 
 // Open opens the port and the state directory, and reports all errors at once. The caller must call Run or Close.
@@ -62,6 +64,7 @@ func (m *Mirror) compose(ctx context.Context, cfg Config, store *bolt.Store) err
 	if err = m.History.Load(ctx, store); err != nil { // before the first new event, so that event IDs keep growing
 		return err
 	}
+	m.check = routecheck.New(backend, cfg.File, m.Handler, m.Log)
 	m.worker, err = worker.New(m.Process, cfg.File, worker.Deps{Store: store, Member: backend.Member(m.ID(), ""), Alone: true})
 	if err != nil {
 		return err
@@ -80,5 +83,6 @@ func (m *Mirror) compose(ctx context.Context, cfg Config, store *bolt.Store) err
 
 // Run mirrors until ctx ends, drains, and closes everything. Errors wrap program.ErrFault if the process itself failed.
 func (m *Mirror) Run(ctx context.Context) error {
-	return m.Process.Run(ctx, func(ctx context.Context) error { return m.controller.RunWith(ctx, m.worker.Run) })
+	mirror := func(ctx context.Context) error { return m.controller.RunWith(ctx, m.worker.Run) }
+	return m.Process.Run(ctx, func(ctx context.Context) error { return m.check.Run(ctx, mirror) })
 }

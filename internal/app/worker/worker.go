@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/httpd"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/app/routecheck"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -50,20 +51,22 @@ type Worker struct {
 	stopLimit time.Duration
 	engine    *engine.Engine
 	model     *statemodel.Model
+	route     routecheck.Checker
 	mappings  selection.Reporter
 	draining  atomic.Bool
 }
 
 // New adds a worker to a process whose Handler is loaded. It does no network I/O.
 func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
+	route := routecheck.New(deps.Member, f, p.Handler, p.Log)
 	e, err := engine.New(f, p.ID(), engine.Deps{
-		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Share: !deps.Alone,
+		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Admit: route.Admit, Share: !deps.Alone,
 	})
 	if err != nil {
 		return nil, err
 	}
 	w := &Worker{
-		Translator: httpd.Translator{Dictionary: e}, deps: deps, log: p.Log, engine: e,
+		Translator: httpd.Translator{Dictionary: e}, deps: deps, log: p.Log, engine: e, route: route,
 		stopLimit: f.Worker.ShutdownTimeout.Duration() + stopGrace,
 		model:     statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: e, Events: p.Events, Log: p.Log.Named("states")}),
 	}
@@ -103,8 +106,16 @@ func (w *Worker) Run(ctx context.Context) error {
 		mirrored <- w.engine.Run(mirroring)
 		cancel()
 	}()
+	return w.participate(ctx, w.join, stopMirroring, mirrored)
+}
+
+// join is a member of the cluster until ctx ends, if the cluster mirrors this worker's route.
+func (w *Worker) join(ctx context.Context) error {
 	member := func(ctx context.Context) error { return w.deps.Member.Run(ctx, newHandler(w.model, w.engine, w.log)) }
-	return w.participate(ctx, member, stopMirroring, mirrored)
+	if w.deps.Alone { // the process has checked the route before it started its controller
+		return member(ctx)
+	}
+	return w.route.Run(ctx, member)
 }
 
 // participate runs member until ctx ends, and then stops the data path. Both share one shutdown timeout.

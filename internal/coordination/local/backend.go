@@ -50,7 +50,7 @@ func Open(dir string) (*Backend, error) {
 			Topics: map[string]coordination.Topic{}, Workers: map[string]coordination.Worker{}, Balancing: true,
 			Excluded: map[string]bool{}, Pins: map[route.Partition]string{}, Settings: map[string]control.Topic{},
 		},
-		commands: map[route.Partition]coordination.Command{},
+		commands:   map[route.Partition]coordination.Command{},
 		rejections: map[route.Partition]rejection{},
 	}
 	stored, err := load(dir, d)

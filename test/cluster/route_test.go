@@ -1,0 +1,86 @@
+package cluster_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/coordination/helix"
+	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// The worker of a second route with the same coordination.cluster was given partitions, and wrote them to its own target.
+func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
+	t.Parallel()
+	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: kafkatest.Name(t, "route")}
+	l.connect(t)
+	topic := kafkatest.Name(t, "orders")
+	l.kafka.CreateTopic(t, topic, 1, nil)
+	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 10})
+	ports, err := kafkad.FreePorts(1)
+	require.NoError(t, err)
+	const topics = `topics: {rename: "{topic}.copy"`
+	source, target := "src, bootstrap: ["+l.brokers(), "dst, bootstrap: ["+l.brokers()
+	otherSource, otherTarget := "src, bootstrap: ["+kafkad.Loopback(ports[0]), "dst, bootstrap: ["+kafkad.Loopback(ports[0])
+	file := func(id string, changes ...string) string {
+		return strings.NewReplacer(changes...).Replace(nativeFile(l, id, l.zookeeper.Addr()))
+	}
+	start := func(id string, changes ...string) *worker {
+		w := newWorker(t, id, file(id, changes...))
+		w.start(t)
+		return w
+	}
+	record := helix.Cluster(l.cluster).Property("causeway", "route")
+	requireRefusal := func(w *worker, key, value string) {
+		require.Eventually(t, func() bool { return !w.run.Running() }, upWithin, poll, "%s keeps running", w.id)
+		require.Equal(t, 1, w.run.ExitCode())
+		for _, text := range []string{key, value, record} {
+			require.Contains(t, w.log(), text)
+		}
+	}
+
+	b := newBoss(t, l, "boss", l.zookeeper.Addr())
+	b.start(t)
+	own := start("own", topics, topics+", mapping: {unmirrored: x}")
+	b.post(t, "/api/v1/topics", fmt.Sprintf(`{"topic":%q}`, topic), http.StatusCreated)
+	own.caughtUp(t, topic, 1)
+
+	// This worker cannot know that its target is another cluster, and its own checkpoint store does not show it either.
+	late := start("late", target, otherTarget, "offsets: {group: "+l.cluster, "offsets: {store: file, dir: "+t.TempDir())
+	b.post(t, "/api/v1/topics/"+topic+"/partitions/0/move", `{"worker":"late"}`, http.StatusAccepted)
+	require.Eventually(t, func() bool { return len(late.states(t)) > 0 }, upWithin, poll)
+	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(ports[0]), kfake.ClusterID("other-cluster"))
+	require.NoError(t, err)
+	t.Cleanup(other.Close)
+	requireRefusal(late, "route.target.bootstrap", "other-cluster")
+	require.Nil(t, other.TopicInfo(topic+".copy"), "the worker created a topic on its own target")
+
+	foreignController := &boss{worker: newWorker(t, "foreign", file("foreign", source, otherSource))}
+	foreignController.start(t)
+	requireRefusal(foreignController.worker, "route.source.bootstrap", "other-cluster")
+	requireRefusal(start("target", target, otherTarget), "route.target.bootstrap", "other-cluster")
+	requireRefusal(start("rename", "{topic}.copy", "ams.{topic}"), "route.topics.rename", "ams.{topic}")
+	mapped := start("mapping", topics, topics+", mapping: {"+topic+": "+topic+".elsewhere}")
+	requireRefusal(mapped, "route.topics.mapping."+topic, topic+".elsewhere")
+	instances, err := l.session.Children(t.Context(), "/"+l.cluster+"/INSTANCES", nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{"late", "own"}, instances)
+
+	// Other addresses, other names and the mapping of a topic that is not mirrored do not make another route.
+	direct := "new, bootstrap: [" + strings.Join(l.kafka.Bootstrap(), ", ")
+	same := start("same", target, direct, topics, topics+", mapping: {unmirrored: y}")
+	require.Eventually(t, func() bool { return l.live(t, "same") }, upWithin, poll)
+
+	// The documented way to change the route.
+	for _, w := range []*worker{b.worker, own, same} {
+		w.stop(t)
+	}
+	require.NoError(t, l.session.Delete(t.Context(), record, helix.AnyVersion))
+	mapped.start(t)
+	require.Eventually(t, func() bool { return l.live(t, "mapping") }, upWithin, poll)
+}
