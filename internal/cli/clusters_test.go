@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/cli/demo"
 )
 
 func embedded(t *testing.T, topics ...string) *kfake.Cluster {
 	t.Helper()
-	c, err := newEmbedded(t.Context(), kfake.NumBrokers(1))
+	c, err := demo.NewCluster(t.Context(), kfake.NumBrokers(1))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	for _, topic := range topics {

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/cli/demo"
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
@@ -133,27 +134,27 @@ func eventually(ok func() bool, within time.Duration) bool {
 // TestKilledUnderLoad is the promise: killed with kill -9 again and again while records flow, each record arrives once and in order.
 func TestKilledUnderLoad(t *testing.T) {
 	t.Parallel()
-	source, err := newEmbedded(t.Context(), kfake.NumBrokers(2))
+	source, err := demo.NewCluster(t.Context(), kfake.NumBrokers(2))
 	require.NoError(t, err)
 	t.Cleanup(source.Close)
-	target, err := newEmbedded(t.Context(), kfake.NumBrokers(2))
+	target, err := demo.NewCluster(t.Context(), kfake.NumBrokers(2))
 	require.NoError(t, err)
 	t.Cleanup(target.Close)
-	for _, topic := range demoTopics() {
-		require.NoError(t, source.CreateTopic(topic.name, topic.partitions, nil))
+	for _, topic := range demo.Topics() {
+		require.NoError(t, source.CreateTopic(topic.Name, topic.Partitions, nil))
 	}
-	g, err := newGenerator(source.ListenAddrs(), 5000)
+	g, err := demo.NewGenerator(source.ListenAddrs(), 5000)
 	require.NoError(t, err)
-	t.Cleanup(g.close)
+	t.Cleanup(g.Close)
 	clusters := []string{"--source", strings.Join(source.ListenAddrs(), ","), "--target", strings.Join(target.ListenAddrs(), ","), "--topics", ".*"}
 	args := append([]string{"standalone", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"), "--commit-interval", "500ms"}, clusters...)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var load errgroup.Group
-	load.Go(func() error { return g.run(ctx) })
+	load.Go(func() error { return g.Run(ctx) })
 	copied := func() (sum int64) {
-		for _, topic := range demoTopics() {
-			for _, info := range target.PartitionInfos(topic.name) {
+		for _, topic := range demo.Topics() {
+			for _, info := range target.PartitionInfos(topic.Name) {
 				sum += info.HighWatermark
 			}
 		}
@@ -177,7 +178,7 @@ func TestKilledUnderLoad(t *testing.T) {
 	require.Equal(t, 0, code, stdout+stderr+p.errs.String())
 	code, stdout, stderr = command(t.Context(), append([]string{"verify"}, clusters...)...)
 	require.Equal(t, 0, code, stdout+stderr)
-	require.Contains(t, stdout, "equal: "+human.Count(g.sent.Load())+" records")
+	require.Contains(t, stdout, "equal: "+human.Count(g.Sent())+" records")
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
 	require.Equal(t, 0, p.wait(t), p.errs.String())
 }

@@ -1,4 +1,4 @@
-package cli
+package demo
 
 import (
 	"context"
@@ -23,10 +23,10 @@ import (
 // embeddedTimeout bounds one look into an embedded cluster's log.
 const embeddedTimeout = 10 * time.Second
 
-// newEmbedded starts an in-process cluster whose brokers answer DescribeProducers (KIP-664) as Kafka's do. kfake's own answer leaves out
+// NewCluster starts an in-process cluster whose brokers answer DescribeProducers (KIP-664) as Kafka's do. kfake's own answer leaves out
 // producers without transactions, and then a mirror that starts again would think its target had lost everything. ctx bounds those answers,
 // not the cluster, which lives until Close.
-func newEmbedded(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) {
+func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) {
 	c, err := kfake.NewCluster(opts...)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package cli
+package demo
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // errOneEpoch is why positions can't be set in embedded clusters: a reset raises the epoch of one partition, and from then on such a cluster
@@ -36,11 +38,11 @@ func startEmbedded(ctx context.Context, dir string, endless bool) (embeddedClust
 	var c embeddedClusters
 	var err error
 	start := func(name string) (*kfake.Cluster, error) {
-		opts := []kfake.Opt{kfake.NumBrokers(demoBrokers), kfake.ClusterID("demo-" + name)}
+		opts := []kfake.Opt{kfake.NumBrokers(embeddedBrokers), kfake.ClusterID("demo-" + name)}
 		if dir != "" {
 			opts = append(opts, kfake.DataDir(filepath.Join(dir, name)))
 		}
-		cluster, startErr := newEmbedded(ctx, opts...)
+		cluster, startErr := NewCluster(ctx, opts...)
 		if startErr != nil {
 			return nil, fmt.Errorf("start %s cluster: %w", name, startErr)
 		}
@@ -58,28 +60,28 @@ func startEmbedded(ctx context.Context, dir string, endless bool) (embeddedClust
 func (c embeddedClusters) createTopics(endless bool) error {
 	configs := map[string]string{}
 	if endless {
-		configs["retention.ms"] = strconv.FormatInt(demoKeep.Milliseconds(), 10)
+		configs["retention.ms"] = strconv.FormatInt(endlessRetention.Milliseconds(), 10)
 	}
 	clusters := []*kfake.Cluster{c.source}
 	if endless {
 		clusters = append(clusters, c.target) // so that the target forgets too; else the mirror creates its topics
 	}
-	for _, t := range demoTopics() {
+	for _, t := range Topics() {
 		for _, cluster := range clusters {
-			if cluster.TopicInfo(t.name) != nil {
+			if cluster.TopicInfo(t.Name) != nil {
 				continue // kept from an earlier demo in the same folder
 			}
-			if err := cluster.CreateTopic(t.name, t.partitions, configs); err != nil {
-				return fmt.Errorf("create topic %s: %w", t.name, err)
+			if err := cluster.CreateTopic(t.Name, t.Partitions, configs); err != nil {
+				return fmt.Errorf("create topic %s: %w", t.Name, err)
 			}
 		}
 	}
 	return nil
 }
 
-// forget applies retention until ctx ends.
-func (c embeddedClusters) forget(ctx context.Context) {
-	for pause(ctx, demoKeep/10) {
+// applyRetention applies retention until ctx ends.
+func (c embeddedClusters) applyRetention(ctx context.Context) {
+	for backoff.Sleep(ctx, endlessRetention/10) {
 		c.source.ApplyRetention()
 		c.target.ApplyRetention()
 	}

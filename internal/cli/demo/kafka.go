@@ -1,4 +1,4 @@
-package cli
+package demo
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
@@ -46,14 +47,14 @@ func kafkaInstall() (in kafkad.Install, release string, err error) {
 	var faults []error
 	home := os.Getenv("JAVA_HOME")
 	if in.Java, err = kafkad.JDK(home, "java"); err == nil && home != "" && filepath.Dir(in.Java) != filepath.Join(home, "bin") {
-		faults = append(faults, fault("--kafka: JAVA_HOME", home, "has no bin/java: name the folder of a Java runtime, or unset it to use "+in.Java))
+		faults = append(faults, config.Fault("--kafka: JAVA_HOME", home, "has no bin/java: name the folder of a Java runtime, or unset it to use "+in.Java))
 	}
 	if err != nil {
 		faults = append(faults, errors.New("--kafka: java is neither in JAVA_HOME nor on the PATH: install a Java runtime (17 or later for Kafka 4)"))
 	}
 	if home = os.Getenv("KAFKA_HOME"); home != "" {
 		if in.Libs, release, err = kafkad.Installed(home); err != nil {
-			faults = append(faults, fault("--kafka: KAFKA_HOME", home, err.Error()+": name the folder of a Kafka installation, or unset it and run `make kafka`"))
+			faults = append(faults, config.Fault("--kafka: KAFKA_HOME", home, err.Error()+": name the folder of a Kafka installation, or unset it and run `make kafka`"))
 		}
 		return in, release, errors.Join(faults...)
 	}
@@ -76,7 +77,7 @@ func startReal(ctx context.Context, in kafkad.Install, dir string, endless, keep
 		configs = retention()
 	}
 	both, starting := errgroup.WithContext(ctx)
-	start := func(name string, id int, place **realBroker, topics []demoTopic) {
+	start := func(name string, id int, place **realBroker, topics []Topic) {
 		both.Go(func() (err error) {
 			if *place, err = startBroker(starting, in, filepath.Join(dir, name), id); err == nil {
 				err = (*place).createTopics(starting, topics, configs)
@@ -87,10 +88,10 @@ func startReal(ctx context.Context, in kafkad.Install, dir string, endless, keep
 			return nil
 		})
 	}
-	start("source", 1, &c.source, demoTopics())
-	var targetTopics []demoTopic
+	start("source", 1, &c.source, Topics())
+	var targetTopics []Topic
 	if endless { // so that the target forgets too; else the mirror creates its topics
-		targetTopics = demoTopics()
+		targetTopics = Topics()
 	}
 	start("target", 2, &c.target, targetTopics)
 	err := both.Wait()
@@ -103,8 +104,8 @@ func startReal(ctx context.Context, in kafkad.Install, dir string, endless, keep
 // retention makes a broker forget records as an embedded cluster does, a segment at a time.
 func retention() map[string]string {
 	return map[string]string{
-		"retention.ms": strconv.FormatInt(demoKeep.Milliseconds(), 10),
-		"segment.ms":   strconv.FormatInt(demoKeep.Milliseconds()/5, 10),
+		"retention.ms": strconv.FormatInt(endlessRetention.Milliseconds(), 10),
+		"segment.ms":   strconv.FormatInt(endlessRetention.Milliseconds()/5, 10),
 	}
 }
 
@@ -145,7 +146,7 @@ func prepareBroker(ctx context.Context, in kafkad.Install, dir string, id int) (
 		"listeners":                       "PLAINTEXT://" + address + ",CONTROLLER://" + controller,
 		"advertised.listeners":            "PLAINTEXT://" + address,
 		"listener.security.protocol.map":  "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
-		"log.retention.check.interval.ms": strconv.FormatInt((demoKeep / 10).Milliseconds(), 10),
+		"log.retention.check.interval.ms": strconv.FormatInt((endlessRetention / 10).Milliseconds(), 10),
 	})
 	if err = os.WriteFile(properties, kafkad.Render(conf), 0o600); err != nil {
 		return nil, fmt.Errorf("write broker configuration: %w", err)
@@ -182,14 +183,14 @@ func (b *realBroker) answers(ctx context.Context) error {
 
 // createTopics creates topics that are not there from an earlier demo, and returns when they are listed. A broker that has only just started may
 // not be known to its controller yet, and learns of a new topic a little later than that.
-func (b *realBroker) createTopics(ctx context.Context, topics []demoTopic, configs map[string]string) error {
+func (b *realBroker) createTopics(ctx context.Context, topics []Topic, configs map[string]string) error {
 	return b.Until(ctx, func(ctx context.Context) error {
 		return b.administer(ctx, func(ctx context.Context, admin *cluster.Admin) error {
 			var faults []error
 			for _, t := range topics {
-				err := admin.CreateTopic(ctx, cluster.TopicSpec{Name: t.name, Partitions: t.partitions, ReplicationFactor: 1, Configs: configs})
+				err := admin.CreateTopic(ctx, cluster.TopicSpec{Name: t.Name, Partitions: t.Partitions, ReplicationFactor: 1, Configs: configs})
 				if err != nil && cluster.Classify(err) != cluster.Exists {
-					faults = append(faults, fmt.Errorf("create topic %s: %w", t.name, err))
+					faults = append(faults, fmt.Errorf("create topic %s: %w", t.Name, err))
 				}
 			}
 			if err := errors.Join(faults...); err != nil {
@@ -197,8 +198,8 @@ func (b *realBroker) createTopics(ctx context.Context, topics []demoTopic, confi
 			}
 			there, err := admin.Topics(ctx)
 			for _, t := range topics {
-				if err == nil && there[t.name].Partitions != t.partitions {
-					err = fmt.Errorf("topic %s is not listed yet", t.name)
+				if err == nil && there[t.Name].Partitions != t.Partitions {
+					err = fmt.Errorf("topic %s is not listed yet", t.Name)
 				}
 			}
 			return err
@@ -217,8 +218,8 @@ func (c *realClusters) addresses() (source, target []string) {
 	return []string{c.source.address}, []string{c.target.address}
 }
 
-// forget does nothing: brokers apply retention themselves.
-func (*realClusters) forget(context.Context) {}
+// applyRetention does nothing: brokers apply retention themselves.
+func (*realClusters) applyRetention(context.Context) {}
 
 // close ends both brokers. Those whose data nobody will read again are not asked to write it to its end.
 func (c *realClusters) close() error {

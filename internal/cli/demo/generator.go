@@ -1,4 +1,4 @@
-package cli
+package demo
 
 import (
 	"context"
@@ -11,16 +11,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// demoTopic is a topic that the demo fills.
-type demoTopic struct {
-	name       string
-	partitions int32
+// Topic is a topic that the demo fills.
+type Topic struct {
+	Name       string
+	Partitions int32
 	codec      kgo.CompressionCodec
 }
 
-// demoTopics use every codec, so that the demo shows batches of each kind passing untouched.
-func demoTopics() []demoTopic {
-	return []demoTopic{
+// Topics use every codec, so that the demo shows batches of each kind passing untouched.
+func Topics() []Topic {
+	return []Topic{
 		{"clicks", 4, kgo.Lz4Compression()},
 		{"customers", 2, kgo.GzipCompression()},
 		{"orders", 6, kgo.ZstdCompression()},
@@ -29,38 +29,43 @@ func demoTopics() []demoTopic {
 	}
 }
 
-// generator produces made-up records to the demo's source.
-type generator struct {
+// Generator produces made-up records to the demo's source.
+type Generator struct {
 	rate    int // records per second over all topics
 	clients []*kgo.Client
-	topics  []demoTopic
+	topics  []Topic
 	random  *rand.Rand
 	sent    atomic.Int64
 	failure atomic.Pointer[error]
 }
 
-func newGenerator(bootstrap []string, perSecond int) (*generator, error) {
-	g := &generator{rate: perSecond, topics: demoTopics(), random: rand.New(rand.NewPCG(1, 2))}
+// NewGenerator returns a generator for the demo's Topics. The caller must call Close.
+func NewGenerator(bootstrap []string, perSecond int) (*Generator, error) {
+	g := &Generator{rate: perSecond, topics: Topics(), random: rand.New(rand.NewPCG(1, 2))}
 	for _, t := range g.topics {
-		client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ClientID("causeway-demo"), kgo.DefaultProduceTopic(t.name),
+		client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ClientID("causeway-demo"), kgo.DefaultProduceTopic(t.Name),
 			kgo.ProducerBatchCompression(t.codec), kgo.ProducerLinger(20*time.Millisecond))
 		if err != nil {
-			g.close()
-			return nil, fmt.Errorf("open generator of topic %s: %w", t.name, err)
+			g.Close()
+			return nil, fmt.Errorf("open generator of topic %s: %w", t.Name, err)
 		}
 		g.clients = append(g.clients, client)
 	}
 	return g, nil
 }
 
-func (g *generator) close() {
+// Sent returns the number of records that the brokers have acknowledged.
+func (g *Generator) Sent() int64 { return g.sent.Load() }
+
+// Close closes the clients.
+func (g *Generator) Close() {
 	for _, c := range g.clients {
 		c.Close()
 	}
 }
 
-// run produces until ctx ends and returns when all is acknowledged.
-func (g *generator) run(ctx context.Context) error {
+// Run produces until ctx ends and returns when all is acknowledged.
+func (g *Generator) Run(ctx context.Context) error {
 	const tick = 20 * time.Millisecond
 	began, made := time.Now(), 0
 	ticker := time.NewTicker(tick)
@@ -80,7 +85,7 @@ func (g *generator) run(ctx context.Context) error {
 	defer cancel()
 	for i, c := range g.clients {
 		if err := c.Flush(limited); err != nil {
-			return fmt.Errorf("flush topic %s: %w", g.topics[i].name, err)
+			return fmt.Errorf("flush topic %s: %w", g.topics[i].Name, err)
 		}
 	}
 	if p := g.failure.Load(); p != nil {
@@ -89,7 +94,7 @@ func (g *generator) run(ctx context.Context) error {
 	return nil
 }
 
-func (g *generator) produce(ctx context.Context, n int) {
+func (g *Generator) produce(ctx context.Context, n int) {
 	i := g.random.IntN(len(g.clients))
 	g.clients[i].Produce(ctx, g.record(n), func(_ *kgo.Record, err error) {
 		if err != nil {
@@ -101,7 +106,7 @@ func (g *generator) produce(ctx context.Context, n int) {
 }
 
 // record makes one of every sort that a mirror could get wrong: null and empty keys and values, repeated headers, null header values.
-func (g *generator) record(n int) *kgo.Record {
+func (g *Generator) record(n int) *kgo.Record {
 	id := g.random.IntN(5000)
 	rec := &kgo.Record{
 		Key:       fmt.Appendf(nil, "id-%d", id),

@@ -1,0 +1,200 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/standalone"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/cli/verify"
+	"github.com/causeway-mirror/causeway/internal/config"
+)
+
+const (
+	embeddedBrokers = 3
+	// catchUpTimeout bounds the wait for the last records after the generator has stopped.
+	catchUpTimeout = time.Minute
+	// startReportInterval is how often a slow start of real brokers is reported.
+	startReportInterval = 10 * time.Second
+	// endlessRetention is the retention of an endless demo, whose clusters may be in memory.
+	endlessRetention = 5 * time.Minute
+)
+
+// Config are the flags of the demo.
+type Config struct {
+	Rate     int           // records per second
+	Duration time.Duration // 0: until ctx ends, without a comparison
+	Dir      string        // keeps the clusters and the checkpoints; empty: memory and a temporary directory
+	Kafka    bool          // use real brokers
+}
+
+// Console is the output of the demo.
+type Console struct {
+	Log      hclog.Logger
+	Printf   func(format string, args ...any)                        // prints one line
+	Progress func(ctx context.Context, snapshot func() api.Snapshot) // shows the progress until ctx ends
+}
+
+// clusters are the source and the target of a demo.
+type clusters interface {
+	addresses() (source, target []string)
+	// applyRetention deletes old records until ctx ends, unless the brokers do that themselves.
+	applyRetention(ctx context.Context)
+	close() error
+}
+
+// Prepare creates Dir and reports all invalid flags at once.
+func (c Config) Prepare() error {
+	var errs []error
+	if c.Rate < 1 {
+		errs = append(errs, config.Fault("--rate", strconv.Itoa(c.Rate), "must be at least 1"))
+	}
+	if c.Duration < 0 {
+		errs = append(errs, config.Fault("--for", c.Duration.String(), "must be 0s or more"))
+	}
+	if c.Dir != "" {
+		if err := os.MkdirAll(c.Dir, 0o750); err != nil {
+			errs = append(errs, config.Fault("--dir", c.Dir, err.Error()))
+		}
+	}
+	if c.Kafka {
+		_, _, err := kafkaInstall()
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// Run runs a prepared demo. It sets the addresses of the clusters and the state directory in f.
+func Run(ctx context.Context, c Config, f *config.File, out Console) (err error) {
+	dir := c.Dir
+	if dir == "" {
+		dir, err = os.MkdirTemp("", "causeway-demo-")
+		defer func() { _ = os.RemoveAll(dir) }()
+	} else if c.Kafka { // checkpoints for embedded clusters do not fit real ones; brokers have their own working directory
+		dir, err = filepath.Abs(filepath.Join(dir, "kafka"))
+	}
+	if err != nil {
+		return fmt.Errorf("create the demo's directory: %w", err)
+	}
+	started, err := c.startClusters(ctx, dir, out)
+	if started != nil {
+		defer func() { err = errors.Join(err, started.close()) }()
+	}
+	if err != nil {
+		return err
+	}
+	f.Offsets.Dir = filepath.Join(dir, "state")
+	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = started.addresses()
+	cfg := standalone.Config{File: f, StateKey: "--dir"}
+	if !c.Kafka {
+		cfg.ResetError = errOneEpoch
+	}
+	mirror, err := standalone.Open(ctx, cfg, out.Log)
+	if err != nil {
+		return err
+	}
+	out.Printf("clusters        SOURCE=%s TARGET=%s", strings.Join(f.Route.Source.Bootstrap, ","), strings.Join(f.Route.Target.Bootstrap, ","))
+	out.Printf("API and UI      %s", mirror.ListenURL())
+	out.Printf("topics          %s", strings.Join(f.Route.Topics.Include, ", "))
+
+	mirroring, stop := context.WithCancel(context.WithoutCancel(ctx)) // the mirror runs until the copy is complete
+	ctx, cancel := context.WithCancel(ctx)
+	var background sync.WaitGroup
+	var mirrorErr error
+	background.Go(func() {
+		defer cancel()
+		mirrorErr = mirror.Run(mirroring)
+	})
+	if c.Duration == 0 {
+		background.Go(func() { started.applyRetention(mirroring) })
+	}
+	sent, err := c.generate(ctx, f, mirror.Route, out)
+	if err == nil && c.Duration > 0 {
+		err = c.compare(ctx, f, sent, out)
+	}
+	stop()
+	background.Wait()
+	return errors.Join(err, mirrorErr)
+}
+
+// startClusters starts both clusters. The caller closes a non-nil result even after an error.
+func (c Config) startClusters(ctx context.Context, dir string, out Console) (clusters, error) {
+	if !c.Kafka {
+		return startEmbedded(context.WithoutCancel(ctx), c.Dir, c.Duration == 0)
+	}
+	install, release, err := kafkaInstall()
+	if err != nil {
+		return nil, err
+	}
+	out.Printf("starting two brokers of Kafka %s (%s)", release, install.Libs)
+	defer inBackground(ctx, func(ctx context.Context) {
+		for began := time.Now(); backoff.Sleep(ctx, startReportInterval); {
+			out.Printf("they are still starting, for %s now", time.Since(began).Round(time.Second))
+		}
+	})()
+	return startReal(ctx, install, dir, c.Duration == 0, c.Dir != "")
+}
+
+// inBackground runs job until the returned function is called. That function waits for the job.
+func inBackground(ctx context.Context, job func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { job(ctx) })
+	return func() { cancel(); running.Wait() }
+}
+
+// generate produces records for the demo's duration, waits until the target has them, and returns their number.
+func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, out Console) (int64, error) {
+	generator, err := NewGenerator(f.Route.Source.Bootstrap, c.Rate)
+	if err != nil {
+		return 0, err
+	}
+	defer generator.Close()
+	defer inBackground(ctx, func(ctx context.Context) { out.Progress(ctx, route.Snapshot) })()
+	if c.Duration == 0 {
+		return 0, generator.Run(ctx)
+	}
+	generating, stop := context.WithTimeout(ctx, c.Duration)
+	defer stop()
+	if err = generator.Run(generating); err != nil {
+		return 0, err
+	}
+	if ctx.Err() != nil {
+		return 0, errors.New("interrupted before the copy could be compared")
+	}
+	waiting, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	switch lag, ok, err := route.WaitCaughtUp(waiting, "", 0); {
+	case err != nil:
+		return 0, fmt.Errorf("wait for the copy: %w", err)
+	case !ok:
+		return 0, fmt.Errorf("the copy was still %d records behind after %s", lag, catchUpTimeout)
+	}
+	return generator.Sent(), nil
+}
+
+// compare reads both clusters with an independent client and prints the result.
+func (c Config) compare(ctx context.Context, f *config.File, sent int64, out Console) error {
+	found, err := verify.Run(ctx, verify.Config{File: f, Timeout: 30 * time.Second, Sample: 1})
+	if err != nil {
+		return fmt.Errorf("could not compare: %w", err)
+	}
+	if found.Equal && c.Dir == "" && found.Records != sent { // clusters in Dir also have the records of earlier demos
+		found.Equal, found.Difference = false, fmt.Sprintf("%d records were produced and %d compared", sent, found.Records)
+	}
+	out.Printf("verdict: %s", found)
+	if !found.Equal {
+		return errors.New("the clusters differ")
+	}
+	return nil
+}
