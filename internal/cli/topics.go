@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -53,12 +54,12 @@ func topicRows(t *table, list any) {
 			t.row(e.Topic, e.Reason)
 		}
 	case []api.Topic:
-		t.spare = []string{"TARGET", "PARTITIONS"}
-		t.row("TOPIC", "TARGET", "PARTITIONS", t.painted("STATES"), "LAG", "BEHIND", "RECORDS", "BYTES")
+		t.spare = []string{"TARGET", "PARTITIONS", "ORIGIN"}
+		t.row("TOPIC", "TARGET", "PARTITIONS", t.painted("STATES"), "LAG", "BEHIND", "RECORDS", "BYTES", "ORIGIN")
 		for i := range topics {
 			p := &topics[i]
 			t.row(p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.painted(states(p.States)), human.Count(p.LagRecords),
-				behind(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond))
+				behind(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond), cmp.Or(p.Origin, "-"))
 		}
 	}
 }
@@ -72,6 +73,7 @@ func newTopicsDescribe(stdout io.Writer) *cobra.Command {
 		},
 		table: func(t *table, topic api.Topic) {
 			t.row("topic", topic.Topic+" -> "+topic.TargetTopic)
+			t.row("origin", cmp.Or(topic.Origin, "-"))
 			t.row("partitions", t.painted(states(topic.States)))
 			t.row("lag", fmt.Sprintf("%s, %s", lagText(topic.LagRecords), behind(topic.LagRecords, topic.LagSeconds)))
 			t.row("throughput", rate(topic.RecordsPerSecond)+", "+human.Throughput(topic.BytesPerSecond))
