@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/translate"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 )
@@ -106,7 +107,7 @@ func (c *Connector) Configure(topic string, t control.Topic) {
 		c.holdLineLocked(p)
 	}
 	c.mu.Unlock()
-	c.limitTopic(topic, t.Limits)
+	c.limitTopic(topic)
 	for number := range was.Partitions {
 		if _, still := t.Partitions[number]; !still {
 			c.mirror.SetPartitionLimits(route.Partition{Topic: topic, Partition: number}, mirror.Limits{})
@@ -117,8 +118,30 @@ func (c *Connector) Configure(topic string, t control.Topic) {
 	}
 }
 
+// Reconfigure applies a reloaded configuration: the selection, for loop markers and merged topics, and the topic limits
+// that the Handler has now. Calls must not overlap.
+func (c *Connector) Reconfigure(selection loops.Selection) {
+	c.loops.SetSelection(&selection)
+	c.topics.SetSelection(&selection)
+	c.limitConfiguredTopics()
+}
+
+// limitConfiguredTopics applies the Handler's topic limits, and lifts those that it no longer has.
+func (c *Connector) limitConfiguredTopics() {
+	before := c.configuredLimits
+	c.configuredLimits = slices.Collect(maps.Keys(c.deps.Handler.Limits()))
+	for _, topic := range slices.Concat(before, c.configuredLimits) {
+		c.limitTopic(topic)
+	}
+}
+
 // limitTopic applies an operator's rate limits to a topic. The configuration's limits apply where the operator set none.
-func (c *Connector) limitTopic(topic string, set control.Limits) {
+func (c *Connector) limitTopic(topic string) {
+	c.limiting.Lock()
+	defer c.limiting.Unlock()
+	c.mu.Lock()
+	set := c.settings[topic].Limits
+	c.mu.Unlock()
 	configured := c.deps.Handler.Limits()[topic]
 	c.mirror.SetTopicLimits(topic, mirror.Limits{
 		RecordsPerSecond: cmp.Or(set.RecordsPerSecond, configured.RecordsPerSecond),

@@ -89,6 +89,9 @@ type Connector struct {
 	suspended bool
 	settings  map[string]control.Topic // only of the topics that have settings
 	health    health
+
+	limiting         sync.Mutex // makes limitTopic atomic; taken before mu
+	configuredLimits []string   // the topics that had limits in the Handler at the last Reconfigure
 }
 
 // requestTimeout applies to requests that need no replication. A dead broker must be noticed within half a minute.
@@ -128,9 +131,7 @@ func (c *Connector) buildDataPath() {
 		Worker: c.deps.Worker, Waiting: c.countWaiting, Moved: func(p route.Partition) { c.waits.Signal(p.Topic) },
 	})
 	c.mirror.SetLimits(c.cfg.Limits)
-	for topic := range c.deps.Handler.Limits() {
-		c.limitTopic(topic, control.Limits{})
-	}
+	c.limitConfiguredTopics()
 	c.producer = producer.New(c.cfg.producer(), producer.Deps{
 		Client: c.target, Log: log.Named("producer"), Registerer: registerer, Route: label,
 	})

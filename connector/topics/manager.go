@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -44,8 +45,9 @@ type Deps struct {
 
 // Manager manages the target topics of one route on one worker. It is safe for concurrent use.
 type Manager struct {
-	cfg  Config
-	deps Deps
+	cfg       Config
+	deps      Deps
+	selection atomic.Pointer[loops.Selection] // replaces cfg.Selection
 
 	mu    sync.Mutex
 	cache map[string]*cachedTopic // by target topic; guarded by mu
@@ -53,8 +55,13 @@ type Manager struct {
 
 // NewManager does no I/O.
 func NewManager(cfg Config, deps Deps) *Manager {
-	return &Manager{cfg: cfg, deps: deps, cache: map[string]*cachedTopic{}}
+	m := &Manager{cfg: cfg, deps: deps, cache: map[string]*cachedTopic{}}
+	m.SetSelection(&cfg.Selection)
+	return m
 }
+
+// SetSelection replaces Config.Selection.
+func (m *Manager) SetSelection(s *loops.Selection) { m.selection.Store(s) }
 
 // Provision creates the missing target topics with one request, and adds partitions to those that have fewer than
 // their source. It returns the errors by source topic, and whether the target's metadata has changed.

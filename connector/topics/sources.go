@@ -63,8 +63,8 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 	sources := slices.Clone(local)
 	for _, name := range append(mapped, renamed...) {
 		// Without patterns, operators add topics by name. A topic that has a mapping is then expected to be added.
-		expected := len(m.cfg.Selection.Include) == 0 && slices.Contains(mapped, name)
-		if !slices.Contains(sources, name) && (expected || m.cfg.Selection.Takes(name)) {
+		expected := len(m.selection.Load().Include) == 0 && slices.Contains(mapped, name)
+		if !slices.Contains(sources, name) && (expected || m.selection.Load().Takes(name)) {
 			sources = append(sources, name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -84,6 +85,7 @@ type Watch struct {
 	source, target Notes
 	events         *events.Log
 	log            hclog.Logger
+	takes          atomic.Pointer[Selection] // replaces cfg.Takes
 
 	rounds sync.Mutex // one round of IO at a time; guards what follows; taken before mu
 	ends   Ends
@@ -122,13 +124,18 @@ type failing struct {
 
 // NewWatch does no IO.
 func NewWatch(cfg Config, source, target Notes, log hclog.Logger, happened *events.Log) *Watch {
-	return &Watch{
+	w := &Watch{
 		cfg: cfg, source: bounded{source}, target: bounded{target}, events: happened, log: log,
 		topics: map[string]*copied{}, before: map[string][]Hop{},
 		stored: map[string]Marker{}, texts: map[string]string{}, sides: map[string]*failing{}, cut: map[string]bool{}, refused: map[string]*RefusedError{},
 		sieves: map[string]*Sieve{}, asked: make(chan struct{}, 1), announced: map[string]ids{},
 	}
+	w.SetSelection(cfg.Takes)
+	return w
 }
+
+// SetSelection replaces Config.Takes. The next Review updates the markers.
+func (w *Watch) SetSelection(s *Selection) { w.takes.Store(s) }
 
 // Admit judges topics before anything is done for them: source topic → target topic. Those that are new are looked at, for the others the last
 // answer holds. It waits a while for clusters that don't answer; what can't be found out stops nobody, and is told.
@@ -356,7 +363,7 @@ func fresh(hops []Hop) []Hop {
 // own is the hop that says of a topic how this route copies it.
 func (w *Watch) own(topic string, c *copied) Hop {
 	h := Hop{
-		Route: w.cfg.Route, Cluster: w.ends.Source, Topic: topic, Since: c.since, Takes: w.cfg.Takes, Renewed: time.Now().UnixMilli(),
+		Route: w.cfg.Route, Cluster: w.ends.Source, Topic: topic, Since: c.since, Takes: w.takes.Load(), Renewed: time.Now().UnixMilli(),
 		Blind: w.sides[unread] != nil, Drop: w.cfg.Drop, Producers: c.ids.with(), Leaves: c.leaves.with(),
 	}
 	if w.ends.Producer >= 0 {

@@ -74,6 +74,7 @@ func LimitMemory(f *config.File) {
 
 // Reconfigure applies a reloaded file. A rate from SetRecordRate stays unless route.limits has changed.
 func (e *Engine) Reconfigure(f *config.File) {
+	e.Connector.Reconfigure(Selection(f))
 	if *e.limits.Swap(&f.Route.Limits) != f.Route.Limits {
 		e.SetRecordRate(f.Route.Limits.RecordsPerSecond)
 	}

@@ -27,6 +27,7 @@ export interface Route {
 export interface Topic {
   topic: string;
   target_topic: string;
+  origin?: "discovered" | "manual" | "unknown";
   partition_count: number;
   states: Partial<Record<State, number>>;
   lag_records: number;

@@ -93,7 +93,7 @@ function Totals({ of: t }: { of: TopicAnswer }): JSX.Element {
         <Figure name="Lag" value={records(t.lag_records)} note={t.lag_seconds > 0 ? `for ${duration(t.lag_seconds)}` : undefined} />
         <Figure name="Records" value={perSecond(t.records_per_second)} />
         <Figure name="Bytes" value={bytesPerSecond(t.bytes_per_second)} />
-        <Figure name="On the target" value={t.target_topic || "not known here"} />
+        <Figure name="On the target" value={t.target_topic || "not known here"} note={t.origin && `origin: ${t.origin}`} />
       </dl>
       <StateBar of={t.states} />
     </>

@@ -91,6 +91,7 @@ function Table({ place, sort, topics }: { place: Place; sort: string; topics: To
               <th scope="row">
                 <a href={"#/topics/" + encodeURIComponent(t.topic)}>{t.topic}</a>
                 {t.target_topic && t.target_topic !== t.topic && <small>→ {t.target_topic}</small>}
+                {t.origin === "manual" && <small>added by hand</small>}
               </th>
               <td data-label="Partitions" class="whole">
                 <StateCounts of={t.states} />
