@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/producer"
 )
 
@@ -55,8 +56,8 @@ type Config struct {
 	Merge bool
 	// Share is set if other workers run the partitions that this one does not.
 	Share bool
-	// Company returns which other worker may intentionally run a partition of a topic at the same time; nil means none.
-	Company func(topic string) mirror.Company
+	// Ownership returns which other worker may intentionally run a partition of a topic at the same time; nil means none.
+	Ownership func(topic string) takeover.Ownership
 	// Selection has the patterns that select source topics, for the loop markers. It is empty if topics are added by name.
 	Selection loops.Selection
 	// DropLoops omits batches that another route has copied from this route's target, instead of rejecting the topic.
@@ -180,11 +181,11 @@ func (c Config) readCommitted() bool { return c.Isolation == ReadCommitted }
 func (c Config) bufferBytes() int64  { return int64(float64(c.MemoryBytes) * bufferShare) }
 func (c Config) spills() bool        { return c.Spill.MaxBytes > 0 && c.Spill.Limits.OverflowCapacity > 0 }
 
-func (c Config) company(topic string) mirror.Company {
-	if c.Company == nil {
-		return mirror.Alone
+func (c Config) ownership(topic string) takeover.Ownership {
+	if c.Ownership == nil {
+		return takeover.Exclusive
 	}
-	return c.Company(topic)
+	return c.Ownership(topic)
 }
 
 func (c Config) mirror() mirror.Config {

@@ -19,10 +19,10 @@ func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 		lane := c.parts[route.Partition{Topic: topic}].lane
 		for range 3 {
 			require.Eventually(t, func() bool {
-				q, _ := lane.Inquiry()
-				return q.Question != offsets.NoQuestion
+				q, _ := lane.NextQuery()
+				return q.Kind != offsets.NoQuery
 			}, 10*time.Second, time.Millisecond)
-			lane.Hint(offsets.Hint{}, &route.Fault{Class: route.Moved, Code: "NOT_LEADER", Err: errors.New("never")}) //nolint:err113 // any reason
+			lane.HandleQueryResult(offsets.QueryResult{}, &route.Fault{Class: route.Moved, Code: "NOT_LEADER", Err: errors.New("never")}) //nolint:err113 // any reason
 		}
 	}
 	now := time.Now()
@@ -33,10 +33,10 @@ func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 	require.Contains(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "2 partitions make no progress, such as t1-0: NOT_LEADER")
 	lane := c.parts[route.Partition{Topic: "t1"}].lane
 	require.Eventually(t, func() bool {
-		q, _ := lane.Inquiry()
-		return q.Question != offsets.NoQuestion
+		q, _ := lane.NextQuery()
+		return q.Kind != offsets.NoQuery
 	}, 10*time.Second, time.Millisecond)
-	lane.Hint(offsets.Hint{Known: true, Last: 4, First: -1, Timestamp: -1, End: 5}, nil)
+	lane.HandleQueryResult(offsets.QueryResult{Known: true, Last: 4, First: -1, Timestamp: -1, End: 5}, nil)
 	lane.Extent(route.Extent{LastStable: 5, End: 5}) // nobody mirrors before the source has answered
 	require.Contains(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "1 partitions make no progress, such as t2-0")
 }
@@ -48,10 +48,10 @@ func TestSlowTakeoverHasMoreTime(t *testing.T) {
 	lane := c.parts[route.Partition{Topic: "t0"}].lane
 	for range 3 {
 		require.Eventually(t, func() bool {
-			q, _ := lane.Inquiry()
-			return q.Question != offsets.NoQuestion
+			q, _ := lane.NextQuery()
+			return q.Kind != offsets.NoQuery
 		}, 10*time.Second, time.Millisecond)
-		lane.Hint(offsets.Hint{Known: true, Epoch: 99}, nil)
+		lane.HandleQueryResult(offsets.QueryResult{Known: true, Epoch: 99}, nil)
 	}
 	now := time.Now()
 	require.Empty(t, c.progressProblemLocked(now))

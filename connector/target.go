@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // checkTargets notices what others change in target topics. Produce responses show few of these changes.
@@ -97,7 +98,7 @@ func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 	}
 	if now.Partitions > was.Partitions && p.source.Partition%now.Partitions != p.target.Partition {
 		// Records that an earlier or concurrent owner has sent after the checkpoint would be copied to both partitions.
-		return c.cfg.company(p.source.Topic) == mirror.Alone && p.lane.Even()
+		return c.cfg.ownership(p.source.Topic) == takeover.Exclusive && p.lane.Even()
 	}
 	return now.Configs != nil && (now.KeepsTimestamps() != was.KeepsTimestamps() || now.BatchLimit() != was.BatchLimit())
 }

@@ -19,7 +19,7 @@ func TestIDForgottenByTheAgeOfItsRecordsIsNoLoss(t *testing.T) {
 	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(-time.Hour)
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 	r.after(lateWriteWindow)
-	forgotten := offsets.Hint{First: -1, Timestamp: -1, End: 2}
+	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
 	r.feed(3, made{base: 2, numbers: []int{2}}) // records with the timestamp 1000, of 1970
 	r.hint(forgotten)
 	forgotten.Read, forgotten.Forgotten = true, true
@@ -37,8 +37,8 @@ func TestWhatTheLogShowsOfAForgottenIDIsStored(t *testing.T) {
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 	r.after(lateWriteWindow)
 	r.feed(4, made{base: 0, numbers: []int{0, 1}}, made{base: 2, numbers: []int{2, 3}})
-	r.hint(offsets.Hint{First: -1, Timestamp: -1, End: 14})
-	r.hint(offsets.Hint{
+	r.hint(offsets.QueryResult{First: -1, Timestamp: -1, End: 14})
+	r.hint(offsets.QueryResult{
 		Known: true, Last: 3, First: 2, After: 14, LastRecord: markOf(3), Timestamp: 1000, Start: 0, End: 14, Read: true, Forgotten: true,
 	})
 	require.Zero(t, r.lane.Next(), "a broker that has forgotten the id stores a repeat again")
@@ -69,9 +69,9 @@ func TestOldRecordsAreNotSentAgainWhileTheFirstCopyMayLinger(t *testing.T) {
 	r.hint(fresh)
 	require.Equal(t, -1, r.lane.Next(), "it must be asked again when nothing can be on its way any more")
 	began := r.clock
-	r.hint(offsets.Hint{First: -1, Timestamp: -1, End: 2})
+	r.hint(offsets.QueryResult{First: -1, Timestamp: -1, End: 2})
 	require.Equal(t, lateWriteWindow, r.clock.Sub(began))
-	r.hint(offsets.Hint{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true, Forgotten: true})
+	r.hint(offsets.QueryResult{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true, Forgotten: true})
 	require.Zero(t, r.lane.Next())
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 }
@@ -102,8 +102,8 @@ func TestOldRecordsThatTheLogShowsAreNotRepeated(t *testing.T) {
 	at.Opened, at.Clean, at.AckedAt = true, true, time.Unix(1_700_000_000, 0)
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 	r.feed(2, made{base: 0, numbers: []int{0, 1}})
-	r.hint(offsets.Hint{Known: true, Last: 1, First: -1, Timestamp: 1000, End: 2})
-	r.hint(offsets.Hint{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true})
+	r.hint(offsets.QueryResult{Known: true, Last: 1, First: -1, Timestamp: 1000, End: 2})
+	r.hint(offsets.QueryResult{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true})
 	require.Zero(t, r.lane.Next(), "a repeat may be stored again")
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 }
@@ -125,8 +125,8 @@ func TestGapBehindAForgottenIDIsNotSilent(t *testing.T) {
 			if more {
 				r.feed(6, made{base: 5, numbers: []int{5}})
 			}
-			r.hint(offsets.Hint{Known: true, Last: 4, First: -1, Timestamp: 1000, End: 3})
-			r.hint(offsets.Hint{Known: true, Last: 4, First: 4, After: 3, LastRecord: markOf(4), Timestamp: 1000, End: 3, Read: true})
+			r.hint(offsets.QueryResult{Known: true, Last: 4, First: -1, Timestamp: 1000, End: 3})
+			r.hint(offsets.QueryResult{Known: true, Last: 4, First: 4, After: 3, LastRecord: markOf(4), Timestamp: 1000, End: 3, Read: true})
 			if more {
 				r.take(true, 5, 5)
 				r.ok(true, 3)

@@ -14,7 +14,9 @@ import (
 
 const badTime = "INVALID_TIMESTAMP"
 
-func (r *rig) refuse(code string) { r.lane.Answer(true, route.NoOffset, fault(route.Refused, code)) }
+func (r *rig) refuse(code string) {
+	r.lane.HandleResponse(true, route.NoOffset, fault(route.Refused, code))
+}
 
 var four = made{base: 0, numbers: []int{0, 1, 2, 3}}
 

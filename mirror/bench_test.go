@@ -18,6 +18,6 @@ func BenchmarkSendAndAcknowledge(b *testing.B) {
 		l.in.held += int64(len(data))
 		l.Next()
 		l.Take()
-		l.Answer(true, next, nil)
+		l.HandleResponse(true, next, nil)
 	}
 }

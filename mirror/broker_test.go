@@ -296,12 +296,12 @@ func (c *cluster) timeout(r *replica) {
 }
 
 // ask answers an inquiry from one replica's log, which need not be the leader's.
-func (c *cluster) ask(r *replica, q offsets.Inquiry) (offsets.Hint, *route.Fault) {
-	h := offsets.Hint{Start: route.NoOffset, End: r.endAt(r.hw), Timestamp: -1, First: -1}
+func (c *cluster) ask(r *replica, q offsets.Query) (offsets.QueryResult, *route.Fault) {
+	h := offsets.QueryResult{Start: route.NoOffset, End: r.endAt(r.hw), Timestamp: -1, First: -1}
 	if known := r.known(q.ProducerID, c.now()); len(known) > 0 {
 		h.Known, h.Epoch, h.Last, h.Timestamp = true, known[0].epoch, known[0].last(), 1000+known[0].later
 	}
-	if q.Question != offsets.AskLog {
+	if q.Kind != offsets.QueryLog {
 		return h, nil
 	}
 	if !r.leads {

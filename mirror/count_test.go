@@ -16,7 +16,7 @@ func TestRecordsAfterCompactedOnesAreNotTakenForStored(t *testing.T) {
 	t.Parallel()
 	keep := Plan{KeepAppendTime: true}
 	for name, row := range map[string]struct {
-		hint    offsets.Hint // what the log shows
+		hint    offsets.QueryResult // what the log shows
 		noRead  bool
 		plan    Plan
 		recount bool
@@ -43,8 +43,8 @@ func TestRecordsAfterCompactedOnesAreNotTakenForStored(t *testing.T) {
 			r.hint(stamped(stands(103), row.hint.Timestamp))
 			r.feed(108, left...)
 			if row.noRead {
-				_, _ = r.lane.Inquiry()
-				r.lane.Hint(offsets.Hint{}, fault(route.Refused, "TOPIC_AUTHORIZATION_FAILED"))
+				_, _ = r.lane.NextQuery()
+				r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Refused, "TOPIC_AUTHORIZATION_FAILED"))
 			}
 			r.hint(row.hint)
 			recount := r.lane.Stale().Cause == Uncounted
@@ -66,7 +66,7 @@ func TestRecordsAfterCompactedOnesAreNotTakenForStored(t *testing.T) {
 func TestEmptyRangeMovesNothingBeforeTheTargetIsKnown(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
-		hint    offsets.Hint
+		hint    offsets.QueryResult
 		recount bool
 		acked   route.Offset // before anything is sent
 	}{
@@ -106,9 +106,9 @@ func TestBoundaryInsideABatchBehindAMarkerIsNoReasonForANewEpoch(t *testing.T) {
 	r := newRig(t, at, 1, Plan{KeepAppendTime: true})
 	r.hint(stamped(stands(52), 1000))
 	r.feed(106, made{base: 100, numbers: []int{100, 101}}, made{base: 103, numbers: []int{103, 104, 105}}) // 102 is the marker
-	q, _ := r.lane.Inquiry()
-	require.Equal(t, offsets.AskLog, q.Question, "counted without a look at the target")
-	r.lane.Hint(shows(52, 103), nil)
+	q, _ := r.lane.NextQuery()
+	require.Equal(t, offsets.QueryLog, q.Kind, "counted without a look at the target")
+	r.lane.HandleQueryResult(shows(52, 103), nil)
 	r.take(true, 53, 104, 105)
 	r.ok(true, 200)
 	require.Equal(t, route.Offset(106), r.commit().SourceOffset)

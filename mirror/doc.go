@@ -7,8 +7,9 @@
 //   - after any failure nothing new is sent before a takeover has found out what the target has (package takeover);
 //   - nothing is skipped without an event.
 //
-// The lane is a state machine: it does no IO and starts no goroutine, and is driven by its stream (handle), by a source (Want, Append,
-// Fail) and by a sink (Take, Answer, Inquiry, Hint). Each Stream has one goroutine that handles and one that commits; Run waits for both.
+// A lane does no I/O and starts no goroutine. It is called by its stream (handle), by a fetcher (Want, Append, Fail) and by a
+// producer (Take, HandleResponse, NextQuery, HandleQueryResult). Each Stream has one goroutine that handles batches and one
+// that commits checkpoints; Run waits for both.
 //
 // It must not import wire, cluster, fetcher, producer or connector: it sees batches and offsets, no Kafka type.
 package mirror

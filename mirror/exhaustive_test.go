@@ -44,7 +44,7 @@ type small struct {
 
 	space  space
 	faults int
-	said   map[*owner]offsets.Hint // answers to inquiries on their way, which grow stale meanwhile
+	said   map[*owner]offsets.QueryResult // answers to inquiries on their way, which grow stale meanwhile
 	story  []happening
 }
 
@@ -59,7 +59,7 @@ func newSmall(t testing.TB, in space) *small {
 		w.want = append(w.want, n)
 	}
 	w.store = &store{now: firstAt(0)}
-	s := &small{world: w, space: in, said: map[*owner]offsets.Hint{}}
+	s := &small{world: w, space: in, said: map[*owner]offsets.QueryResult{}}
 	for range in.owners {
 		w.owners = append(w.owners, s.begin(w.store.now))
 	}
@@ -129,10 +129,10 @@ func (s *small) movesOf(i int) (all []happening) {
 }
 
 func (s *small) inquire(o *owner, at *replica) {
-	q, due := o.lane.Inquiry()
-	if q.Question == offsets.NoQuestion {
+	q, due := o.lane.NextQuery()
+	if q.Kind == offsets.NoQuery {
 		s.clock = due
-		q, _ = o.lane.Inquiry()
+		q, _ = o.lane.NextQuery()
 	}
 	s.said[o], _ = s.target.ask(at, q)
 }

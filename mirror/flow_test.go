@@ -49,7 +49,7 @@ func TestFlowSaysSinceWhenTheTargetTakesNothing(t *testing.T) {
 func TestFlowForgetsAFailureOfALaneWithoutAnythingToSend(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.lane.Hint(fresh, fault(route.Unreachable, "CODE"))
+	r.lane.HandleQueryResult(fresh, fault(route.Unreachable, "CODE"))
 	require.NotZero(t, r.lane.Flow().Stalled)
 	r.hint(fresh)
 	require.NotZero(t, r.lane.Flow().Stalled, "that it answers is not that it takes anything")

@@ -69,7 +69,7 @@ func TestLostTargetByPolicy(t *testing.T) {
 
 		other := newRig(t, at, 1, Plan{On: Policies{TargetLost: policy}})
 		for other.lane.Status().State != Halted {
-			other.hint(offsets.Hint{Known: true, Epoch: 3, Last: 4, First: -1, Timestamp: -1})
+			other.hint(offsets.QueryResult{Known: true, Epoch: 3, Last: 4, First: -1, Timestamp: -1})
 		}
 		other.stale(0)
 	}

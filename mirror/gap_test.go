@@ -43,7 +43,7 @@ func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
 					h = stands(row.stored)
 				}
 				if row.stored < 0 {
-					h = offsets.Hint{Known: true, Last: 1<<31 - 1, First: -1, Timestamp: -1}
+					h = offsets.QueryResult{Known: true, Last: 1<<31 - 1, First: -1, Timestamp: -1}
 				}
 				gone := fault(route.SourceChanged, CodeOutOfRange)
 				gone.Extent = route.Extent{Start: row.start, LastStable: 30, End: 30}

@@ -58,8 +58,8 @@ func TestSuspendedLaneThatWasAskingDoesNotAsk(t *testing.T) {
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.lane.Suspend()
 	require.Zero(t, r.lane.Next())
-	q, _ := r.lane.Inquiry()
-	require.Equal(t, offsets.NoQuestion, q.Question)
+	q, _ := r.lane.NextQuery()
+	require.Equal(t, offsets.NoQuery, q.Kind)
 	r.lane.Resume()
 	r.openAt()
 }
@@ -89,7 +89,7 @@ func TestOwnerOfANewerEpochCastsDoubt(t *testing.T) {
 	require.False(t, doubted)
 	r.feed(3, made{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
-	r.lane.Answer(true, route.NoOffset, fault(route.Order, "INVALID_PRODUCER_EPOCH"))
+	r.lane.HandleResponse(true, route.NoOffset, fault(route.Order, "INVALID_PRODUCER_EPOCH"))
 	newer := stands(0)
 	newer.Epoch = 1
 	r.hint(newer)

@@ -69,8 +69,8 @@ func (w *twins) send(id int64, epoch int16, seq int32, records int) string {
 
 func (w *twins) admin() *kadm.Client { return kadm.NewClient(w.clients[0]) }
 
-func (w *twins) hint(id int64) offsets.Hint {
-	h, _ := w.model.ask(w.model.leader, offsets.Inquiry{Question: offsets.AskProducer, ProducerID: id})
+func (w *twins) hint(id int64) offsets.QueryResult {
+	h, _ := w.model.ask(w.model.leader, offsets.Query{Kind: offsets.QueryState, ProducerID: id})
 	return h
 }
 

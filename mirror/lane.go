@@ -40,8 +40,8 @@ type Plan struct {
 	Left Anew
 	// Merge is the size in bytes up to which small batches are merged while the lane stays behind; 0 = never.
 	Merge int
-	// Company is who else may have the partition at the same time by intention.
-	Company Company
+	// Ownership says whether another worker may own the partition at the same time on purpose.
+	Ownership takeover.Ownership
 	// Replicated says that the target keeps more than one replica, so that a broker's round through replication limits the batches per second.
 	Replicated bool
 }
@@ -57,7 +57,7 @@ type Sieve interface {
 // Wakers are how a lane tells others that it wants to be asked again. They must neither block nor call back into the lane.
 type Wakers struct {
 	Source func() // what Want answers has changed
-	Sink   func() // what Next or Inquiry answers has changed
+	Sink   func() // the result of Next or NextQuery has changed
 }
 
 // Lane is one partition's ring of batches between its source and its target, with four cursors: appended ≥ ready ≥ sent ≥ acked.
@@ -233,7 +233,7 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	if l.plan.SourceMarks != nil {
 		c.SourceMarks = l.plan.SourceMarks()
 	}
-	c.Clean = l.closing && l.plan.Company == Alone && l.cleanLocked() // another owner may have sent what we know nothing of
+	c.Clean = l.closing && l.plan.Ownership == takeover.Exclusive && l.cleanLocked() // another owner may have sent what we know nothing of
 	return c, true
 }
 

@@ -325,7 +325,7 @@ func TestTakeOverFromWhatTheTargetHas(t *testing.T) {
 	feed := func(r *rig) {
 		r.feed(8, made{base: 2, numbers: []int{2, 3, 4}}, made{base: 5, numbers: []int{5, 6}}, made{base: 7, numbers: []int{7}})
 	}
-	replicated := func(first, last int32) offsets.Hint {
+	replicated := func(first, last int32) offsets.QueryResult {
 		h := stands(last)
 		h.Read, h.First = true, first
 		return h
@@ -333,24 +333,24 @@ func TestTakeOverFromWhatTheTargetHas(t *testing.T) {
 	for _, row := range []struct {
 		name  string
 		at    offsets.Checkpoint
-		hints []offsets.Hint
+		hints []offsets.QueryResult
 		check func(r *rig)
 	}{
-		{"nothing beyond the checkpoint", opened, []offsets.Hint{stands(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
-		{"a batch beyond it", opened, []offsets.Hint{stands(4)}, func(r *rig) { r.take(true, 5, 5, 6) }},
-		{"everything: the last again", opened, []offsets.Hint{stands(7)}, func(r *rig) { r.take(true, 7, 7) }},
-		{"in the middle of a batch", opened, []offsets.Hint{stands(5)}, func(r *rig) { r.take(true, 6, 6) }},
-		{"unopened and one batch stored: the log must show it", firstAt(2), []offsets.Hint{stands(2), holding(shows(2, 4), 0, 2, 3, 4)}, func(r *rig) { r.take(true, 3, 5, 6) }},
-		{"unopened, stored and not replicated: waits", firstAt(2), []offsets.Hint{stands(2), replicated(-1, 2)}, func(r *rig) {
+		{"nothing beyond the checkpoint", opened, []offsets.QueryResult{stands(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
+		{"a batch beyond it", opened, []offsets.QueryResult{stands(4)}, func(r *rig) { r.take(true, 5, 5, 6) }},
+		{"everything: the last again", opened, []offsets.QueryResult{stands(7)}, func(r *rig) { r.take(true, 7, 7) }},
+		{"in the middle of a batch", opened, []offsets.QueryResult{stands(5)}, func(r *rig) { r.take(true, 6, 6) }},
+		{"unopened and one batch stored: the log must show it", firstAt(2), []offsets.QueryResult{stands(2), holding(shows(2, 4), 0, 2, 3, 4)}, func(r *rig) { r.take(true, 3, 5, 6) }},
+		{"unopened, stored and not replicated: waits", firstAt(2), []offsets.QueryResult{stands(2), replicated(-1, 2)}, func(r *rig) {
 			require.Equal(t, -1, r.lane.Next())
 		}},
-		{"only the log remembers: never again", opened, []offsets.Hint{{Known: true, Last: 7, First: 7, Read: true, Forgotten: true}}, func(r *rig) {
+		{"only the log remembers: never again", opened, []offsets.QueryResult{{Known: true, Last: 7, First: 7, Read: true, Forgotten: true}}, func(r *rig) {
 			require.Zero(t, r.lane.Next())
 			require.Contains(t, r.lane.Status().Reason, "unconfirmed")
 			r.feed(9, made{base: 8, numbers: []int{8}})
 			r.take(true, 8, 8)
 		}},
-		{"less than acknowledged: asks again", opened, []offsets.Hint{stands(0), stands(0), stands(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
+		{"less than acknowledged: asks again", opened, []offsets.QueryResult{stands(0), stands(0), stands(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -377,19 +377,19 @@ func TestRefusedRepeatGoesAgainWithTheTargetsBoundaries(t *testing.T) {
 	r.take(true, 2, 2, 3, 4)
 	r.fail(route.Order)
 	r.lane.Next()
-	require.Equal(t, offsets.AskLog, askOf(r))
+	require.Equal(t, offsets.QueryLog, askOf(r))
 	h := stands(4)
 	h.Read, h.First = true, 1
-	r.lane.Hint(h, nil)
+	r.lane.HandleQueryResult(h, nil)
 	r.take(true, 1, 1, 2, 3, 4)
 	r.ok(true, 1)
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 	require.EqualValues(t, 5, r.lane.Status().Records)
 }
 
-func askOf(r *rig) offsets.Question {
-	q, _ := r.lane.Inquiry()
-	return q.Question
+func askOf(r *rig) offsets.QueryKind {
+	q, _ := r.lane.NextQuery()
+	return q.Kind
 }
 
 func TestLostTargetIsBelievedAfterAMinuteOnly(t *testing.T) {
@@ -440,7 +440,7 @@ func TestAcknowledgementInTheFutureProvesNothing(t *testing.T) {
 	at := firstAt(2)
 	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(48*time.Hour)
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
-	forgotten := offsets.Hint{First: -1, Timestamp: -1, End: 2}
+	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
 	r.hint(forgotten)
 	forgotten.Read, forgotten.Forgotten = true, true
 	r.hint(forgotten)
@@ -455,8 +455,8 @@ func TestUnreachableTargetGivesMemoryToOthers(t *testing.T) {
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.feed(1, made{base: 0, numbers: []int{0}, pad: 2 * minFetch})
 	for range 3 {
-		require.Equal(t, offsets.AskProducer, askOf(r))
-		r.lane.Hint(offsets.Hint{}, fault(route.Unreachable, "UNREACHABLE"))
+		require.Equal(t, offsets.QueryState, askOf(r))
+		r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"))
 		r.after(3 * time.Second)
 	}
 	require.Zero(t, r.pool.Budget().Used())
@@ -498,7 +498,7 @@ func TestRunServesLanesUntilItEnds(t *testing.T) {
 	n := copy(s.Bytes(), made{base: 0, numbers: []int{0, 1}}.bytes())
 	r.lane.Append(0, s, []batch.Batch{s.Bytes()[:n:n]}, route.Position{Offset: 2, LeaderEpoch: -1}, route.Extent{LastStable: 2, End: 2})
 	s.Release()
-	r.lane.Hint(fresh, nil)
+	r.lane.HandleQueryResult(fresh, nil)
 	require.Eventually(t, func() bool { return r.lane.Next() > 0 }, 10*time.Second, time.Millisecond)
 	cancel()
 	require.NoError(t, <-done)

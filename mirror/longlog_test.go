@@ -22,19 +22,19 @@ func TestLongLogCostsNoPatience(t *testing.T) {
 	r.hint(stands(4))
 	for range 2 * takeover.MaxReadsIfTrimmed {
 		r.after(time.Second)
-		require.Equal(t, offsets.AskLog, askOf(r))
-		r.lane.Hint(offsets.Hint{}, fault(route.Busy, takeover.CodeLogLong))
+		require.Equal(t, offsets.QueryLog, askOf(r))
+		r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Busy, takeover.CodeLogLong))
 	}
 	require.Contains(t, r.lane.Status().LastError, takeover.CodeLogLong)
 	unseen := stands(4)
 	unseen.Read, unseen.First = true, -1
 	r.after(time.Second)
-	require.Equal(t, offsets.AskLog, askOf(r))
-	r.lane.Hint(unseen, nil)
+	require.Equal(t, offsets.QueryLog, askOf(r))
+	r.lane.HandleQueryResult(unseen, nil)
 	require.NotEqual(t, takeover.Reconciling, r.lane.takeover.State(), "what is not replicated was believed")
 	require.Zero(t, max(r.lane.Next(), 0))
 	r.after(time.Second)
-	require.Equal(t, offsets.AskLog, askOf(r))
+	require.Equal(t, offsets.QueryLog, askOf(r))
 }
 
 // What the target's retention has taken never shows again: waiting for it would be for ever, and without a pause between two looks.
@@ -50,8 +50,8 @@ func TestLogThatHasLostOurLastBatchIsNotReadForEver(t *testing.T) {
 	looks := 0
 	for ; r.lane.Next() < 0 && looks < 3*takeover.MaxReadsIfTrimmed; looks++ {
 		r.after(time.Minute)
-		require.Equal(t, offsets.AskLog, askOf(r))
-		r.lane.Hint(gone, nil)
+		require.Equal(t, offsets.QueryLog, askOf(r))
+		r.lane.HandleQueryResult(gone, nil)
 	}
 	require.InDelta(t, takeover.MaxReadsIfTrimmed, looks, 2)
 	require.Equal(t, Uncounted, r.lane.Stale().Cause, "the records cannot be compared, so a new epoch must begin")
@@ -80,7 +80,7 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 // an unacknowledged checkpoint read the log again and again and then halted.
 func TestStandbyTrailsATargetThatMovesWhileItsLogIsRead(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{Company: Standby})
+	r := newRig(t, firstAt(0), 1, Plan{Ownership: takeover.HotStandby})
 	r.hint(stands(0))
 	for last := range int32(2 * takeover.MaxReads) {
 		moving := stands(last + 1)

@@ -137,7 +137,7 @@ func (w *world) start(at offsets.Checkpoint) {
 	cfg.Streams, cfg.AckWindow = 1, []int{1, 3, 8}[w.rng.IntN(3)]
 	plan := Plan{Source: at.Partition, Target: route.Partition{Topic: "u"}, Records: w.filter, On: Policies{Refused: Skip}, IDExpiration: expiration, KeepAppendTime: w.target.aged}
 	if w.variant.trails {
-		plan.Company = []Company{FormerOwner, Standby}[w.rng.IntN(2)]
+		plan.Ownership = []takeover.Ownership{takeover.Handover, takeover.HotStandby}[w.rng.IntN(2)]
 	}
 	if w.rng.IntN(3) == 0 {
 		plan.MaxBatchBytes = batch.HeaderSize + 40
@@ -294,7 +294,7 @@ func (w *world) hint(o *owner) {
 		}
 	}
 	if !w.calm && w.rng.IntN(10) == 0 {
-		o.hint(offsets.Hint{}, fault(route.Unreachable, "UNREACHABLE"), to)
+		o.hint(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"), to)
 		return
 	}
 	h, f := w.target.ask(from, *o.asked)

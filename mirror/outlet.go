@@ -54,7 +54,7 @@ func (l *Lane) popLocked() {
 }
 
 // Next returns the size in bytes of the batch that Take would return, 0 if there is none, and a negative number if the
-// lane needs a query first (see Inquiry).
+// lane needs a query first (see NextQuery).
 func (l *Lane) Next() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,7 +67,7 @@ func (l *Lane) Next() int {
 	return 0
 }
 
-// Take returns the next batch, and whether it must be sent with acks=all. The producer calls Answer once for each batch,
+// Take returns the next batch, and whether it must be sent with acks=all. The producer calls HandleResponse once for each batch,
 // in the same order, even if the connection is lost. The batch stays valid until then.
 func (l *Lane) Take() (b batch.Batch, all bool) {
 	l.lock()
@@ -180,9 +180,9 @@ func (l *Lane) rewindLocked(refetch bool) {
 	}
 }
 
-// Answer processes the response to the oldest batch in flight. all is the acks setting with which it was sent, and base
+// HandleResponse processes the response to the oldest batch in flight. all is the acks setting with which it was sent, and base
 // is the target offset of its first record. If the batch failed, err is set.
-func (l *Lane) Answer(all bool, base route.Offset, err *route.Fault) {
+func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.Fault) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()

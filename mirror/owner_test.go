@@ -94,7 +94,7 @@ type owner struct {
 	conn    *conn
 	flying  []flight
 	fetched *fetch
-	asked   *offsets.Inquiry
+	asked   *offsets.Query
 	told    route.Offset // acked, as it was when the lane told last that it had moved
 }
 
@@ -203,7 +203,7 @@ func (o *owner) receive() {
 func (o *owner) take() *conn {
 	n := o.lane.Next()
 	if n < 0 && o.asked == nil {
-		if q, _ := o.lane.Inquiry(); q.Question != offsets.NoQuestion {
+		if q, _ := o.lane.NextQuery(); q.Kind != offsets.NoQuery {
 			o.asked = &q
 		}
 	}
@@ -246,7 +246,7 @@ func (o *owner) answer(a answer) {
 	if o.v.countAcksOne && a.f == nil {
 		a.all = true
 	}
-	o.lane.Answer(a.all, a.base, a.f)
+	o.lane.HandleResponse(a.all, a.base, a.f)
 }
 
 // cut loses the connection: everything unanswered is answered with a fault. What the broker has still to read, it reads.
@@ -265,14 +265,14 @@ func (o *owner) cut() {
 }
 
 // hint answers the lane's question with what one replica says, and sends to another from now on.
-func (o *owner) hint(h offsets.Hint, f *route.Fault, to *replica) {
+func (o *owner) hint(h offsets.QueryResult, f *route.Fault, to *replica) {
 	o.asked = nil
 	if o.broker != to {
 		o.cut()
 		o.broker = to
 	}
 	h.Forgotten = h.Forgotten && !o.v.forgetForgotten
-	o.lane.Hint(h, f)
+	o.lane.HandleQueryResult(h, f)
 	if m := &o.lane.takeover; m.State() == takeover.Halted && m.Err() != nil && m.Err().Code == takeover.CodeTargetLost {
 		broken("the target, whose elections are clean, is said to have lost something: %v", m.Err())
 	}

@@ -130,7 +130,7 @@ func TestReplacedRecordsByPolicy(t *testing.T) {
 		at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch, at.AckedAt = 50, true, 100, 3, time.Unix(1_700_000_000, 0)
 		r := newRig(t, at, 1, Plan{On: Policies{Diverged: policy}})
 		r.epoch = 4
-		walk := func(h offsets.Hint) {
+		walk := func(h offsets.QueryResult) {
 			r.hint(h)
 			r.feed(103, made{base: 100, numbers: []int{100}, epoch: 3}, made{base: 101, numbers: []int{201, 202}, epoch: 4})
 		}

@@ -20,13 +20,15 @@ func afterTwoRecords() offsets.Checkpoint {
 }
 
 // logEndsWith is what an old broker's log shows whose last batch holds the one record with this sequence and number.
-func logEndsWith(sequence int32, after route.Offset) offsets.Hint {
+func logEndsWith(sequence int32, after route.Offset) offsets.QueryResult {
 	h := shows(sequence, int(sequence))
 	h.Forgotten, h.After, h.End = true, after, after
 	return h
 }
 
-func (r *rig) reject(code string) { r.lane.Answer(true, route.NoOffset, fault(route.Order, code)) }
+func (r *rig) reject(code string) {
+	r.lane.HandleResponse(true, route.NoOffset, fault(route.Order, code))
+}
 
 // The previous owner stored record 2 and was killed. The new epoch must not store it again.
 func TestNewEpochForAForgottenProducerIDStartsAfterTheLastStoredRecord(t *testing.T) {
@@ -69,7 +71,7 @@ func TestOutOfOrderSequenceStartsANewEpochOnlyIfItLastsAndTheBrokerHasNoState(t 
 func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, afterTwoRecords(), 1, Plan{})
-	emptied := offsets.Hint{First: -1, Timestamp: -1, Read: true, Forgotten: true, Start: 5, End: 5}
+	emptied := offsets.QueryResult{First: -1, Timestamp: -1, Read: true, Forgotten: true, Start: 5, End: 5}
 	for range 3 {
 		r.hint(emptied) // the producer state
 		r.hint(emptied) // the log

@@ -22,7 +22,7 @@ func TestRecordsOfANewLeaderAreNotTakenForStored(t *testing.T) {
 	}
 	for name, row := range map[string]struct {
 		source       []made
-		hint         offsets.Hint // what the log shows
+		hint         offsets.QueryResult // what the log shows
 		noRead       bool
 		diverged     bool
 		unverifiable bool
@@ -43,8 +43,8 @@ func TestRecordsOfANewLeaderAreNotTakenForStored(t *testing.T) {
 				r.hint(stamped(stands(53), row.hint.Timestamp))
 				r.feed(105, row.source...)
 				if row.noRead {
-					_, _ = r.lane.Inquiry()
-					r.lane.Hint(offsets.Hint{}, fault(route.Refused, "TOPIC_AUTHORIZATION_FAILED"))
+					_, _ = r.lane.NextQuery()
+					r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Refused, "TOPIC_AUTHORIZATION_FAILED"))
 				}
 				r.hint(row.hint)
 				if _, _, room := r.lane.Want(); room > 0 {
@@ -87,7 +87,7 @@ func TestCountIsBelievedWhereEachOffsetIsARecordOfOneReign(t *testing.T) {
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch = 50, true, 100, 3
 	r := newRig(t, at, 1, Plan{KeepAppendTime: true})
-	r.hint(offsets.Hint{Known: true, Last: 53, First: -1, Timestamp: 1, End: 1000})
+	r.hint(offsets.QueryResult{Known: true, Last: 53, First: -1, Timestamp: 1, End: 1000})
 	r.feed(106, made{base: 100, numbers: []int{100, 101}, epoch: 3}, made{base: 102, numbers: []int{102, 103}, epoch: 3}, made{base: 104, numbers: []int{204, 205}, epoch: 4})
 	r.take(true, 54, 204, 205)
 	r.ok(true, 200)

@@ -78,13 +78,13 @@ func TestIdleLaneIsWellAsSoonAsItsTargetAnswers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	for range 4 {
-		q, due := r.lane.Inquiry()
-		if q.Question == offsets.NoQuestion {
+		q, due := r.lane.NextQuery()
+		if q.Kind == offsets.NoQuery {
 			r.clock = due
-			q, _ = r.lane.Inquiry()
+			q, _ = r.lane.NextQuery()
 		}
-		require.NotEqual(t, offsets.NoQuestion, q.Question)
-		r.lane.Hint(offsets.Hint{}, fault(route.Unreachable, "UNREACHABLE"))
+		require.NotEqual(t, offsets.NoQuery, q.Kind)
+		r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"))
 	}
 	state, _ := r.lane.State()
 	require.Equal(t, Degraded, state)

@@ -112,28 +112,28 @@ func (r *rig) handle() {
 }
 
 // hint answers the lane's question.
-func (r *rig) hint(h offsets.Hint) {
+func (r *rig) hint(h offsets.QueryResult) {
 	r.t.Helper()
 	require.Equal(r.t, -1, r.lane.Next(), "the lane does not want to ask")
-	q, due := r.lane.Inquiry()
-	if q.Question == offsets.NoQuestion {
+	q, due := r.lane.NextQuery()
+	if q.Kind == offsets.NoQuery {
 		require.True(r.t, due.After(r.clock))
 		r.clock = due
-		q, _ = r.lane.Inquiry()
+		q, _ = r.lane.NextQuery()
 	}
-	require.NotEqual(r.t, offsets.NoQuestion, q.Question)
-	r.lane.Hint(h, nil)
+	require.NotEqual(r.t, offsets.NoQuery, q.Kind)
+	r.lane.HandleQueryResult(h, nil)
 }
 
 // fresh is what a target says that never saw us.
-var fresh = offsets.Hint{First: -1, Timestamp: -1}
+var fresh = offsets.QueryResult{First: -1, Timestamp: -1}
 
-func stands(last int32) offsets.Hint {
-	return offsets.Hint{Known: true, Last: last, First: -1, Timestamp: -1, End: 1000}
+func stands(last int32) offsets.QueryResult {
+	return offsets.QueryResult{Known: true, Last: last, First: -1, Timestamp: -1, End: 1000}
 }
 
 // shows is what a target's log says whose last batch of ours begins at sequence `last` and holds the record with a number; 0 = a cleaner took it.
-func shows(last int32, number int) offsets.Hint {
+func shows(last int32, number int) offsets.QueryResult {
 	h := stands(last)
 	h.Read, h.First, h.Timestamp, h.TimestampsVary = true, last, 1000, true
 	if number > 0 {
@@ -143,7 +143,7 @@ func shows(last int32, number int) offsets.Hint {
 }
 
 // holding adds the records that the target's log has from a sequence on.
-func holding(h offsets.Hint, from int32, numbers ...int) offsets.Hint {
+func holding(h offsets.QueryResult, from int32, numbers ...int) offsets.QueryResult {
 	h.Stored = offsets.Run{From: from}
 	for i, n := range numbers {
 		h.Stored.Add(offsets.Plus(from, int32(i)), markOf(n).Digest)
@@ -152,12 +152,12 @@ func holding(h offsets.Hint, from int32, numbers ...int) offsets.Hint {
 }
 
 // marked gives the last record another timestamp.
-func marked(h offsets.Hint, timestamp int64) offsets.Hint {
+func marked(h offsets.QueryResult, timestamp int64) offsets.QueryResult {
 	h.LastRecord.Timestamp = timestamp
 	return h
 }
 
-func stamped(h offsets.Hint, timestamp int64) offsets.Hint {
+func stamped(h offsets.QueryResult, timestamp int64) offsets.QueryResult {
 	h.Timestamp = timestamp
 	return h
 }
@@ -174,9 +174,11 @@ func (r *rig) take(all bool, seq int32, numbers ...int) batch.Batch {
 	return b
 }
 
-func (r *rig) ok(all bool, base route.Offset) { r.lane.Answer(all, base, nil) }
+func (r *rig) ok(all bool, base route.Offset) { r.lane.HandleResponse(all, base, nil) }
 
-func (r *rig) fail(class route.FaultClass) { r.lane.Answer(true, route.NoOffset, fault(class, "CODE")) }
+func (r *rig) fail(class route.FaultClass) {
+	r.lane.HandleResponse(true, route.NoOffset, fault(class, "CODE"))
+}
 
 func (r *rig) commit() offsets.Checkpoint {
 	r.t.Helper()

@@ -21,7 +21,7 @@ func TestWalkThatTheSourceCannotEndIsEnded(t *testing.T) {
 	for name, row := range map[string]struct {
 		left    []made
 		end     route.Offset
-		shows   offsets.Hint
+		shows   offsets.QueryResult
 		cut     bool
 		recount bool
 		sends   []int // what is new

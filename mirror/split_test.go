@@ -23,13 +23,13 @@ func TestBatchTooLargeForARequestIsSplitBeforeItHalts(t *testing.T) {
 	both := made{base: 2, numbers: []int{2, 3}}
 	r.feed(4, both)
 	r.take(true, 2, 2, 3)
-	r.lane.Answer(true, route.NoOffset, tooLarge)
+	r.lane.HandleResponse(true, route.NoOffset, tooLarge)
 	require.False(t, r.lane.Halted())
 
 	r.hint(stands(1))
 	r.feed(4, both)
 	r.take(true, 2, 2)
-	r.lane.Answer(true, route.NoOffset, tooLarge)
+	r.lane.HandleResponse(true, route.NoOffset, tooLarge)
 	require.True(t, r.lane.Halted())
 	require.EqualValues(t, 2, r.lane.Status().Acked)
 }

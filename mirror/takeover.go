@@ -12,19 +12,9 @@ import (
 
 // This file connects a lane to its takeover.Machine: it passes query results in and applies the decisions.
 
-// Company says whether another worker may own the partition at the same time on purpose.
-type Company = takeover.Ownership
-
-// The kinds of Company.
-const (
-	Alone       = takeover.Exclusive
-	FormerOwner = takeover.Handover
-	Standby     = takeover.HotStandby
-)
-
 func newTakeover(s *Stream, plan *Plan, at *offsets.Checkpoint) takeover.Machine {
 	return takeover.New(takeover.Config{
-		Target: plan.Target, Ownership: plan.Company, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration,
+		Target: plan.Target, Ownership: plan.Ownership, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration,
 		RecheckAfter: plan.RecheckAfter, HoldFor: s.cfg.HoldFor, RetryInterval: s.cfg.RetryInterval,
 		DataLossGracePeriod: s.cfg.DataLossGracePeriod, LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter,
 	}, s.now(), at)
@@ -37,9 +27,9 @@ func (l *Lane) viewLocked() takeover.View {
 	}
 }
 
-// Inquiry returns the query that the producer must send to the target now. If the lane is backing off, it returns no
+// NextQuery returns the query that the producer must send to the target now. If the lane is backing off, it returns no
 // query and the time at which to call again.
-func (l *Lane) Inquiry() (q offsets.Inquiry, due time.Time) {
+func (l *Lane) NextQuery() (q offsets.Query, due time.Time) {
 	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,8 +39,8 @@ func (l *Lane) Inquiry() (q offsets.Inquiry, due time.Time) {
 	return l.takeover.NextQuery(now, &l.pos.checkpoint)
 }
 
-// Hint processes the result of a query. If the query failed, err is set and the lane retries with backoff.
-func (l *Lane) Hint(result offsets.Hint, err *route.Fault) {
+// HandleQueryResult processes the result of a query. If the query failed, err is set and the lane retries with backoff.
+func (l *Lane) HandleQueryResult(result offsets.QueryResult, err *route.Fault) {
 	l.lock()
 	defer l.mu.Unlock()
 	now := l.stream.now()

@@ -28,7 +28,7 @@ func (r *rig) moves(last int32) {
 // TestStandbySendsNothingWhileTheOtherOwnerDoes lets a lane trail, and take over when the target stands still.
 func TestStandbySendsNothingWhileTheOtherOwnerDoes(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, beside(), 1, Plan{Company: Standby})
+	r := newRig(t, beside(), 1, Plan{Ownership: takeover.HotStandby})
 	for n := 100; n < 160; n += 10 {
 		r.feed(route.Offset(n+10), made{base: route.Offset(n), numbers: numbers(n, 10)})
 		r.moves(int32(n + 4))
@@ -55,7 +55,7 @@ func TestStandbySendsNothingWhileTheOtherOwnerDoes(t *testing.T) {
 // TestNewOwnerSendsBesideTheFormerOne has a lane repeat what the former owner sends as soon as it is level, and trail when it is overtaken all the same.
 func TestNewOwnerSendsBesideTheFormerOne(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, beside(), 1, Plan{Company: FormerOwner})
+	r := newRig(t, beside(), 1, Plan{Ownership: takeover.Handover})
 	r.feed(110, made{base: 100, numbers: numbers(100, 10)})
 	r.moves(114)
 	r.feed(130, made{base: 110, numbers: numbers(110, 10)}, made{base: 120, numbers: numbers(120, 10)})
@@ -64,7 +64,7 @@ func TestNewOwnerSendsBesideTheFormerOne(t *testing.T) {
 	r.hint(stands(119))
 	b, all := r.lane.Take()
 	require.Equal(t, int32(120), b.BaseSequence())
-	r.lane.Answer(all, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
+	r.lane.HandleResponse(all, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
 	r.moves(189)
 	r.feed(200, made{base: 130, numbers: numbers(130, 70)})
 	r.moves(194)
@@ -85,14 +85,14 @@ func TestNewOwnerSendsBesideTheFormerOne(t *testing.T) {
 // TestOvertakenOwnerTrails refuses what another owner has sent long ago, to a lane that was the first before.
 func TestOvertakenOwnerTrails(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(100), 1, Plan{Company: Standby})
+	r := newRig(t, firstAt(100), 1, Plan{Ownership: takeover.HotStandby})
 	r.hint(fresh)
 	r.feed(110, made{base: 100, numbers: numbers(100, 10)})
 	_, all := r.lane.Take()
 	r.ok(all, 0)
 	r.feed(120, made{base: 110, numbers: numbers(110, 10)})
 	r.lane.Take()
-	r.lane.Answer(true, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
+	r.lane.HandleResponse(true, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
 	before := r.at()
 	r.moves(39)
 	r.feed(150, made{base: 120, numbers: numbers(120, 30)})
@@ -110,7 +110,7 @@ func TestOvertakenOwnerTrails(t *testing.T) {
 // TestStandbyBeginsAgainAtWhatTheOtherOwnerHasStored cuts the target's log behind a lane that has trailed for long.
 func TestStandbyBeginsAgainAtWhatTheOtherOwnerHasStored(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, beside(), 1, Plan{Company: Standby})
+	r := newRig(t, beside(), 1, Plan{Ownership: takeover.HotStandby})
 	for n := 100; n < 160; n += 10 {
 		r.feed(route.Offset(n+10), made{base: route.Offset(n), numbers: numbers(n, 10)})
 		r.moves(int32(n + 9))
@@ -140,7 +140,7 @@ func TestStandbyBeginsAgainAtWhatTheOtherOwnerHasStored(t *testing.T) {
 // TestOvertakenOwnerHasNothingLeftToStore acknowledges what another owner stores first: no alert shall tell that positions can't be stored.
 func TestOvertakenOwnerHasNothingLeftToStore(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, beside(), 1, Plan{Company: Standby})
+	r := newRig(t, beside(), 1, Plan{Ownership: takeover.HotStandby})
 	r.feed(110, made{base: 100, numbers: numbers(100, 10)})
 	for r.lane.Next() <= 0 {
 		r.hint(stands(99))
@@ -152,7 +152,7 @@ func TestOvertakenOwnerHasNothingLeftToStore(t *testing.T) {
 	r.lane.stored(c, true, nil)
 	r.feed(120, made{base: 110, numbers: numbers(110, 10)})
 	r.lane.Take()
-	r.lane.Answer(true, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
+	r.lane.HandleResponse(true, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
 	r.moves(139)
 	stored := c
 	stored.SourceOffset, stored.Sequence, stored.TargetOffset = 120, 120, 120
@@ -183,22 +183,22 @@ func TestOwnersThatTrailBreakNoPromise(t *testing.T) {
 }
 
 // asked is the lane's next question, after the time that it waits.
-func (r *rig) asked() offsets.Question {
+func (r *rig) asked() offsets.QueryKind {
 	r.t.Helper()
-	q, due := r.lane.Inquiry()
-	if q.Question == offsets.NoQuestion {
+	q, due := r.lane.NextQuery()
+	if q.Kind == offsets.NoQuery {
 		r.clock = due
-		q, _ = r.lane.Inquiry()
+		q, _ = r.lane.NextQuery()
 	}
-	require.NotEqual(r.t, offsets.NoQuestion, q.Question)
-	return q.Question
+	require.NotEqual(r.t, offsets.NoQuery, q.Kind)
+	return q.Kind
 }
 
 // TestNewOwnerJoinsBehindHoles: where the source has offsets that are no records, the log must be read before anything is sent, and the former owner has
 // gone on by then.
 func TestNewOwnerJoinsBehindHoles(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, beside(), 1, Plan{Company: FormerOwner})
+	r := newRig(t, beside(), 1, Plan{Ownership: takeover.Handover})
 	for range 2 { // it is read again for the comparison
 		r.feed(112, made{base: 102, numbers: numbers(100, 10)}, made{base: 112, numbers: numbers(110, 10)})
 		if r.joined() {
@@ -213,10 +213,10 @@ func (r *rig) joined() bool {
 	r.t.Helper()
 	for n := range 6 {
 		h := stands(int32(104 + n))
-		if r.asked() == offsets.AskLog {
+		if r.asked() == offsets.QueryLog {
 			h = holding(shows(int32(104+n), 104+n), 100, numbers(100, 5+n)...)
 		}
-		r.lane.Hint(h, nil)
+		r.lane.HandleQueryResult(h, nil)
 		if r.lane.Next() > 0 {
 			return true
 		}
@@ -231,7 +231,7 @@ func (r *rig) joined() bool {
 func TestNewOwnerJoinsAPartitionThatWasSilentForLong(t *testing.T) {
 	t.Parallel()
 	at := beside()
-	r := newRig(t, at, 1, Plan{Company: FormerOwner, IDExpiration: 24 * time.Hour})
+	r := newRig(t, at, 1, Plan{Ownership: takeover.Handover, IDExpiration: 24 * time.Hour})
 	r.lane.pos.checkpoint.AckedAt = r.clock.Add(-13 * time.Hour)
 	r.feed(120, made{base: 100, numbers: numbers(100, 10)}, made{base: 110, numbers: numbers(110, 10)})
 	require.True(t, r.joined(), "level again and again, and does not send beside the former owner")
@@ -240,23 +240,23 @@ func TestNewOwnerJoinsAPartitionThatWasSilentForLong(t *testing.T) {
 // TestNobodySendsOldRecordsBesideAnotherOwner: the broker may forget the id between two copies of a batch, and would store both.
 func TestNobodySendsOldRecordsBesideAnotherOwner(t *testing.T) {
 	t.Parallel()
-	for _, company := range []Company{FormerOwner, Standby} {
-		r := newRig(t, beside(), 1, Plan{Company: company, IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	for _, company := range []takeover.Ownership{takeover.Handover, takeover.HotStandby} {
+		r := newRig(t, beside(), 1, Plan{Ownership: company, IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 		old := r.clock.Add(-13 * time.Hour).UnixMilli()
 		r.feed(110, made{base: 100, numbers: numbers(100, 10)})
 		for range 3 {
-			r.lane.Hint(stamped(stands(104), old), nil)
+			r.lane.HandleQueryResult(stamped(stands(104), old), nil)
 		}
 		for began := r.clock; r.clock.Sub(began) < lateWriteWindow-time.Second; {
 			r.asked()
-			r.lane.Hint(stamped(stands(104), old), nil)
+			r.lane.HandleQueryResult(stamped(stands(104), old), nil)
 			require.Equal(t, takeover.Querying, r.lane.takeover.State(), "company %d sends after %v", company, r.clock.Sub(began))
 			require.False(t, r.lane.takeover.NeedsLog(), "company %d goes on after %v", company, r.clock.Sub(began))
 		}
 		for began := r.clock; r.lane.takeover.State() == takeover.Querying && r.lane.takeover.IsStandby() && !r.lane.takeover.NeedsLog(); {
 			require.Less(t, r.clock.Sub(began), 2*lateWriteWindow, "company %d waits for ever", company)
 			r.asked()
-			r.lane.Hint(stamped(stands(104), old), nil)
+			r.lane.HandleQueryResult(stamped(stands(104), old), nil)
 		}
 	}
 }
@@ -264,8 +264,8 @@ func TestNobodySendsOldRecordsBesideAnotherOwner(t *testing.T) {
 // TestOwnerThatHasReadNothingIsNotThere: the former owner would end, and the partition stand still until the source has answered.
 func TestOwnerThatHasReadNothingIsNotThere(t *testing.T) {
 	t.Parallel()
-	for _, company := range []Company{Alone, FormerOwner, Standby} {
-		r := newRig(t, beside(), 1, Plan{Company: company})
+	for _, company := range []takeover.Ownership{takeover.Exclusive, takeover.Handover, takeover.HotStandby} {
+		r := newRig(t, beside(), 1, Plan{Ownership: company})
 		for r.lane.takeover.State() == takeover.Querying {
 			r.hint(stands(99))
 		}
@@ -280,7 +280,7 @@ func TestOwnerThatHasReadNothingIsNotThere(t *testing.T) {
 // TestStandbyThatFallsFarBehindIsNotLevel: who looks at it must not take it for one that could go on at once.
 func TestStandbyThatFallsFarBehindIsNotLevel(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, beside(), 1, Plan{Company: Standby})
+	r := newRig(t, beside(), 1, Plan{Ownership: takeover.HotStandby})
 	r.feed(110, made{base: 100, numbers: numbers(100, 10)})
 	r.moves(104)
 	r.moves(109)
@@ -297,9 +297,9 @@ func TestStandbyThatFallsFarBehindIsNotLevel(t *testing.T) {
 // TestDeadTargetDoesNotHaveTheSourceReadAgainAndAgain counts what lanes read of a source while their target can't be asked.
 func TestDeadTargetDoesNotHaveTheSourceReadAgainAndAgain(t *testing.T) {
 	t.Parallel()
-	read := map[Company]int{}
-	for _, company := range []Company{Alone, FormerOwner, Standby} {
-		r := newRig(t, beside(), 1, Plan{Company: company})
+	read := map[takeover.Ownership]int{}
+	for _, company := range []takeover.Ownership{takeover.Exclusive, takeover.Handover, takeover.HotStandby} {
+		r := newRig(t, beside(), 1, Plan{Ownership: company})
 		for began := r.clock; r.clock.Sub(began) < 5*time.Minute; {
 			for at, _, room := r.lane.Want(); room > 0 && at.Offset < 64_100; at, _, room = r.lane.Want() {
 				r.feed(at.Offset+1000, made{base: at.Offset, numbers: numbers(int(at.Offset), 1000)})
@@ -307,19 +307,19 @@ func TestDeadTargetDoesNotHaveTheSourceReadAgainAndAgain(t *testing.T) {
 			}
 			r.asked()
 			r.after(5 * time.Millisecond)
-			r.lane.Hint(offsets.Hint{}, fault(route.Unreachable, "UNREACHABLE"))
+			r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"))
 		}
 		require.Less(t, r.lane.in.held, int64(minFetch), "company %d keeps memory from others", company)
 	}
-	require.LessOrEqual(t, read[FormerOwner], read[Alone])
-	require.LessOrEqual(t, read[Standby], read[Alone])
+	require.LessOrEqual(t, read[takeover.Handover], read[takeover.Exclusive])
+	require.LessOrEqual(t, read[takeover.HotStandby], read[takeover.Exclusive])
 }
 
 // TestNobodySaysCleanBesideAnotherOwner: the other one may have sent what lies beyond, and not have stored that yet.
 func TestNobodySaysCleanBesideAnotherOwner(t *testing.T) {
 	t.Parallel()
-	for company, clean := range map[Company]bool{Alone: true, FormerOwner: false, Standby: false} {
-		r := newRig(t, beside(), 1, Plan{Company: company})
+	for company, clean := range map[takeover.Ownership]bool{takeover.Exclusive: true, takeover.Handover: false, takeover.HotStandby: false} {
+		r := newRig(t, beside(), 1, Plan{Ownership: company})
 		r.feed(110, made{base: 100, numbers: numbers(100, 10)})
 		for r.lane.Next() <= 0 {
 			r.hint(stands(99))
@@ -335,7 +335,7 @@ func TestNobodySaysCleanBesideAnotherOwner(t *testing.T) {
 // would be stored again in a new epoch.
 func TestNewOwnerDecidesNothingWhileTheFormerOneIsAtWork(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, beside(), 1, Plan{Company: FormerOwner})
+	r := newRig(t, beside(), 1, Plan{Ownership: takeover.Handover})
 	for range 2 {
 		r.feed(122, made{base: 102, numbers: numbers(200, 10)}, made{base: 112, numbers: numbers(210, 10)})
 		if r.joined() {

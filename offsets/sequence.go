@@ -16,26 +16,23 @@ func Ahead(from, to int32) int64 {
 	return d
 }
 
-// Question is what must be asked about a partition's target before anything may be sent to it.
-type Question int8
+// QueryKind says how a takeover finds the last sequence of a producer ID on the target.
+type QueryKind int8
 
-// The questions.
+// The kinds of query.
 const (
-	// NoQuestion: nothing is to be asked now.
-	NoQuestion Question = iota
-	// AskProducer: what does the leader have of our producer id (DescribeProducers, KIP-664), and where does its log end.
-	AskProducer
-	// AskLog: read the log's batch headers from Inquiry.From to its end and look for our producer id and epoch.
-	AskLog
+	NoQuery    QueryKind = iota // no query is due
+	QueryState                  // DescribeProducers (KIP-664) and the log end offset
+	QueryLog                    // as QueryState, and read the log from Query.From to its end
 )
 
-// Inquiry is a question with what is needed to answer it.
-type Inquiry struct {
-	Question      Question
+// Query is a takeover's request for the target's state of one producer ID.
+type Query struct {
+	Kind          QueryKind
 	ProducerID    int64
 	ProducerEpoch int16
-	From          route.Offset // target offset to read from, for AskLog
-	Sequence      int32        // the checkpoint's sequence, where Hint.Stored begins
+	From          route.Offset // target offset to read from, for QueryLog
+	Sequence      int32        // the checkpoint's sequence, where QueryResult.Stored begins
 }
 
 // Mark tells one record from others without its content.
@@ -44,9 +41,9 @@ type Mark struct {
 	Timestamp int64  // in ms, as the log shows it
 }
 
-// Hint is an answer to an Inquiry. It is a hint and no more: what a replica says of its own log, replicated or not, may be gone or
-// overtaken a moment later. Only an acknowledgement with acks=all proves anything.
-type Hint struct {
+// QueryResult is the response to a Query. It describes one replica's log, replicated or not, and may be out of date a moment
+// later. Only an acknowledgement with acks=all proves that a record is stored.
+type QueryResult struct {
 	Known     bool  // the broker has an entry for our producer id
 	Epoch     int16 // of that entry
 	Last      int32 // last sequence of that entry
@@ -61,16 +58,16 @@ type Hint struct {
 	LastRecord Mark
 	// After is the target offset that follows the record at Last; only where First is known.
 	After route.Offset
-	// Stored summarizes the records of Epoch that the log has from the inquiry's Sequence to Last; only where First is known.
+	// Stored summarizes the records of Epoch that the log has from the query's Sequence to Last; only where First is known.
 	Stored Run
 	// TimestampsVary reports that the batches that were read do not all have the same timestamp, so that a timestamp helps
 	// to identify a record; only where First is known.
 	TimestampsVary bool
 
 	Start, End route.Offset // of the target's log up to its high watermark; NoOffset when not asked
-	Read       bool         // the log itself was read (AskLog) from ReadFrom to End
+	Read       bool         // the log itself was read (QueryLog) from ReadFrom to End
 	ReadFrom   route.Offset
-	// Replaced says that the record at the inquiry's From is there and is not ours.
+	// Replaced says that the record at the query's From is there and is not ours.
 	Replaced bool
 
 	TopicID route.TopicID // of the target topic as it is now; zero when the broker gives none

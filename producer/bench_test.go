@@ -19,9 +19,9 @@ type ready struct {
 	b batch.Batch
 }
 
-func (l *ready) Next() int                             { return len(l.b) }
-func (l *ready) Take() (batch.Batch, bool)             { return l.b, true }
-func (*ready) Answer(bool, route.Offset, *route.Fault) {}
+func (l *ready) Next() int                                     { return len(l.b) }
+func (l *ready) Take() (batch.Batch, bool)                     { return l.b, true }
+func (*ready) HandleResponse(bool, route.Offset, *route.Fault) {}
 
 // BenchmarkRequest builds requests of a batch from each of 100 lanes and hands out the answers: what the producer itself costs.
 func BenchmarkRequest(b *testing.B) {

@@ -16,7 +16,7 @@ import (
 // inquiry is a lane's question.
 type inquiry struct {
 	slot *Slot
-	offsets.Inquiry
+	offsets.Query
 	topic         route.TopicID // as metadata has it
 	leader, epoch int32         // who leads, and its leader epoch, -1 where metadata gives none
 }
@@ -40,7 +40,7 @@ func (p *Producer) round(ctx context.Context, asked []inquiry) {
 		f := classify(err)
 		f.Class, f.Code = route.Unreachable, "UNREACHABLE"
 		for _, q := range asked {
-			q.answer(offsets.Hint{}, f)
+			q.answer(offsets.QueryResult{}, f)
 		}
 		return
 	}
@@ -48,7 +48,7 @@ func (p *Producer) round(ctx context.Context, asked []inquiry) {
 	for _, q := range asked {
 		at, err := leaderOf(m, q.slot.target)
 		if err != nil {
-			q.answer(offsets.Hint{}, classify(err))
+			q.answer(offsets.QueryResult{}, classify(err))
 			continue
 		}
 		q.topic = m.Topics[q.slot.target.Topic].ID
@@ -82,9 +82,9 @@ func leaderOf(m *wire.Metadata, target route.Partition) (at wire.PartitionMetada
 }
 
 // answer hands the hint to the lane, which then wakes its link.
-func (q inquiry) answer(h offsets.Hint, f *route.Fault) {
+func (q inquiry) answer(h offsets.QueryResult, f *route.Fault) {
 	q.slot.queued.Store(false)
-	q.slot.lane.Hint(h, f)
+	q.slot.lane.HandleQueryResult(h, f)
 	if q.slot.link.Load() == nil {
 		q.slot.Wake()
 	}
@@ -106,7 +106,7 @@ func (p *Producer) askLeader(ctx context.Context, leader int32, qs []inquiry) {
 	if err != nil && !unsupported {
 		f := classify(err)
 		for _, q := range qs {
-			q.answer(offsets.Hint{}, f)
+			q.answer(offsets.QueryResult{}, f)
 		}
 		return
 	}
@@ -114,7 +114,7 @@ func (p *Producer) askLeader(ctx context.Context, leader int32, qs []inquiry) {
 	var logs []reading
 	for _, q := range qs {
 		h, f := hint(q, known[q.slot.target], ends[q.slot.target], endsErr)
-		if f == nil && (q.Question == offsets.AskLog || unsupported) {
+		if f == nil && (q.Kind == offsets.QueryLog || unsupported) {
 			logs = append(logs, reading{q, h})
 			continue
 		}
@@ -137,8 +137,8 @@ func (p *Producer) bind(s *Slot, common *link) {
 	s.link.Store(to)
 }
 
-func hint(q inquiry, known wire.Producers, end wire.ListedOffset, endErr error) (offsets.Hint, *route.Fault) {
-	h := offsets.Hint{Start: route.NoOffset, End: end.Offset, Timestamp: -1, First: -1, TopicID: q.topic}
+func hint(q inquiry, known wire.Producers, end wire.ListedOffset, endErr error) (offsets.QueryResult, *route.Fault) {
+	h := offsets.QueryResult{Start: route.NoOffset, End: end.Offset, Timestamp: -1, First: -1, TopicID: q.topic}
 	for _, err := range []error{known.Err, endErr, end.Err} {
 		if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // without READ the log can't be asked; writing shows the rest
 			return h, classify(err)

@@ -38,11 +38,11 @@ type fakeLane struct {
 	some    bool // wants acks=1
 	wrong   string
 
-	answering func() // called in Answer
+	answering func() // called in HandleResponse
 
-	question offsets.Question // 0 = AskProducer
-	hint     offsets.Hint     // the last
-	unread   []*route.Fault   // answers to inquiries
+	question offsets.QueryKind   // 0 = QueryState
+	hint     offsets.QueryResult // the last
+	unread   []*route.Fault      // answers to inquiries
 }
 
 func (l *fakeLane) Next() int {
@@ -78,7 +78,7 @@ func (l *fakeLane) SentAll() {
 	l.sentAll++
 }
 
-func (l *fakeLane) Answer(all bool, base route.Offset, f *route.Fault) {
+func (l *fakeLane) HandleResponse(all bool, base route.Offset, f *route.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.flying) == 0 {
@@ -109,17 +109,17 @@ func (l *fakeLane) Answer(all bool, base route.Offset, f *route.Fault) {
 	}
 }
 
-func (l *fakeLane) Inquiry() (q offsets.Inquiry, due time.Time) {
+func (l *fakeLane) NextQuery() (q offsets.Query, due time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.asking || l.asks || len(l.flying) > 0 {
 		return q, due
 	}
 	l.asks = true
-	return offsets.Inquiry{Question: max(l.question, offsets.AskProducer), ProducerID: 7}, due
+	return offsets.Query{Kind: max(l.question, offsets.QueryState), ProducerID: 7}, due
 }
 
-func (l *fakeLane) Hint(h offsets.Hint, f *route.Fault) {
+func (l *fakeLane) HandleQueryResult(h offsets.QueryResult, f *route.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.asks = false

@@ -133,7 +133,7 @@ func (l *link) refuse(err error) {
 			s.toControl()
 		case n > 0:
 			if b, all := s.lane.Take(); b != nil {
-				s.lane.Answer(all, route.NoOffset, f)
+				s.lane.HandleResponse(all, route.NoOffset, f)
 			}
 		}
 	}

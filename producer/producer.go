@@ -311,10 +311,10 @@ func (p *Producer) askDue(ctx context.Context, waiting []*Slot) (later []*Slot, 
 		if s.gone.Load() {
 			continue
 		}
-		q, due := s.lane.Inquiry()
+		q, due := s.lane.NextQuery()
 		switch {
-		case q.Question != 0:
-			now = append(now, inquiry{slot: s, Inquiry: q})
+		case q.Kind != 0:
+			now = append(now, inquiry{slot: s, Query: q})
 		case !due.IsZero():
 			later = append(later, s)
 			if next.IsZero() || due.Before(next) {

@@ -131,7 +131,7 @@ type told struct {
 	fault *route.Fault
 }
 
-func (l *told) Answer(_ bool, base route.Offset, f *route.Fault) { l.base, l.fault = base, f }
+func (l *told) HandleResponse(_ bool, base route.Offset, f *route.Fault) { l.base, l.fault = base, f }
 
 func TestOneAcksSettingARequest(t *testing.T) {
 	t.Parallel()

@@ -24,7 +24,7 @@ const (
 // reading is an inquiry for which the log must be read, and what its answer is so far.
 type reading struct {
 	inquiry
-	hint offsets.Hint
+	hint offsets.QueryResult
 }
 
 // found is how far a target's log was read and what was found there of one producer id. What lies below the high watermark stays as it is
@@ -48,15 +48,15 @@ type found struct {
 
 // subject is what a log was read for.
 type subject struct {
-	offsets.Inquiry
+	offsets.Query
 	topic         route.TopicID
 	leader, epoch int32
 }
 
-func (q inquiry) subject() subject { return subject{q.Inquiry, q.topic, q.leader, q.epoch} }
+func (q inquiry) subject() subject { return subject{q.Query, q.topic, q.leader, q.epoch} }
 
 // fill completes a hint with what the log shows. What the broker itself remembers counts more than what the log shows up to its high watermark.
-func (f *found) fill(h *offsets.Hint) {
+func (f *found) fill(h *offsets.QueryResult) {
 	h.Read, h.ReadFrom, h.Forgotten, h.Replaced = true, f.from, !h.Known, f.replaced
 	if !f.known {
 		return

@@ -43,9 +43,9 @@ func TestLogShowsTheLastRecordOfOurs(t *testing.T) {
 		return (&batch.Record{Key: []byte("k"), Value: []byte(value), Headers: []batch.Header{{Key: "h"}}}).Digest()
 	}
 	require.NotEqual(t, digest("c"), digest("f"))
-	forgotten, known := offsets.Hint{Forgotten: true, First: -1}, offsets.Hint{Known: true, Last: 5, First: -1}
+	forgotten, known := offsets.QueryResult{Forgotten: true, First: -1}, offsets.QueryResult{Known: true, Last: 5, First: -1}
 	for name, row := range map[string]struct {
-		hint  offsets.Hint
+		hint  offsets.QueryResult
 		reads [][]byte
 		first int32
 		want  offsets.Mark
@@ -60,7 +60,7 @@ func TestLogShowsTheLastRecordOfOurs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := row.hint
-			r := &logReader{found: &found{of: subject{Inquiry: offsets.Inquiry{ProducerID: 7}}}}
+			r := &logReader{found: &found{of: subject{Query: offsets.Query{ProducerID: 7}}}}
 			for _, b := range row.reads {
 				_, err := r.scan(b, 0)
 				require.NoError(t, err)
@@ -73,7 +73,7 @@ func TestLogShowsTheLastRecordOfOurs(t *testing.T) {
 }
 
 // asks makes lanes whose inquiries are due, each with a log of so many batches, and what they ask.
-func (r *rig) asks(question offsets.Question, parts []int32, batches int) (lanes []*fakeLane, asked []inquiry) {
+func (r *rig) asks(question offsets.QueryKind, parts []int32, batches int) (lanes []*fakeLane, asked []inquiry) {
 	for _, n := range parts {
 		part := route.Partition{Topic: "t", Partition: n}
 		r.k.with(func() {
@@ -85,8 +85,8 @@ func (r *rig) asks(question offsets.Question, parts []int32, batches int) (lanes
 		l := &fakeLane{slot: r.p.Slot(part), question: question, asking: true}
 		l.slot.lane = l
 		l.slot.queued.Store(true)
-		q, _ := l.Inquiry()
-		lanes, asked = append(lanes, l), append(asked, inquiry{slot: l.slot, Inquiry: q})
+		q, _ := l.NextQuery()
+		lanes, asked = append(lanes, l), append(asked, inquiry{slot: l.slot, Query: q})
 	}
 	return lanes, asked
 }
@@ -113,9 +113,9 @@ func TestLogThatTakesLongHoldsUpNobodyElse(t *testing.T) {
 			}
 		}
 	})
-	long, asked := r.asks(offsets.AskLog, []int32{0}, 3)
-	logs, also := r.asks(offsets.AskLog, []int32{1, 2}, 3)
-	others, more := r.asks(offsets.AskProducer, []int32{3, 4}, 0)
+	long, asked := r.asks(offsets.QueryLog, []int32{0}, 3)
+	logs, also := r.asks(offsets.QueryLog, []int32{1, 2}, 3)
+	others, more := r.asks(offsets.QueryState, []int32{3, 4}, 0)
 	done := make(chan struct{})
 	go func() { // owned by the test, which waits for it
 		defer close(done)
@@ -138,7 +138,7 @@ func TestLongLogIsReadInSeveralRounds(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	r.p.turn = 0 // one fetch a turn
-	lanes, asked := r.asks(offsets.AskLog, []int32{0, 1}, 5)
+	lanes, asked := r.asks(offsets.QueryLog, []int32{0, 1}, 5)
 	for _, l := range lanes {
 		l.look(func() { l.asks = false })
 		l.slot.queued.Store(false)
@@ -184,7 +184,7 @@ func TestFewLogsOfABrokerAreReadAtTheSameTime(t *testing.T) {
 			mu.Unlock()
 		}
 	})
-	lanes, asked := r.asks(offsets.AskLog, []int32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 20)
+	lanes, asked := r.asks(offsets.QueryLog, []int32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 20)
 	r.p.round(t.Context(), asked)
 	for _, l := range lanes {
 		require.True(t, l.hint.Read)

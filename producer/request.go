@@ -95,7 +95,7 @@ func (r *request) answered(resp *kmsg.ProduceResponse, err error) {
 		if fault != nil {
 			r.link.p.metrics.errors.WithLabelValues(fault.Code).Inc()
 		}
-		it.slot.lane.Answer(r.all, base, fault)
+		it.slot.lane.HandleResponse(r.all, base, fault)
 		if it.slot.inFlight.Add(-1) == 0 && it.slot.waitsForResponses.Swap(false) {
 			it.slot.Wake()
 		}

@@ -204,5 +204,5 @@ func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
 		f.Class = route.Moved
 	}
 	l.p.metrics.errors.WithLabelValues(f.Code).Inc()
-	s.lane.Answer(all, route.NoOffset, f)
+	s.lane.HandleResponse(all, route.NoOffset, f)
 }

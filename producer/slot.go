@@ -11,18 +11,18 @@ import (
 
 // Lane is the sending side of one partition, as the producer sees it. Its methods don't block.
 type Lane interface {
-	// Next is the size in bytes of the batch that Take would hand out; 0 = none now; negative = the lane wants an Inquiry first.
+	// Next is the size in bytes of the batch that Take would hand out; 0 = none now; negative = the lane needs a query first.
 	Next() int
 	// Take hands out the next batch, nil if there is none after all; all: it must go with acks=all. Each batch taken is answered once.
 	Take() (b batch.Batch, all bool)
 	// SentAll tells that the batch taken last went with acks=all although the lane did not ask for it.
 	SentAll()
-	// Answer hands back the answer to the oldest unanswered batch: the target offset of its first record, -1 if unknown, or the fault.
-	Answer(all bool, base route.Offset, f *route.Fault)
-	// Inquiry is what is to be asked now, or, if it is not due yet, when.
-	Inquiry() (q offsets.Inquiry, due time.Time)
-	// Hint answers an Inquiry.
-	Hint(h offsets.Hint, f *route.Fault)
+	// HandleResponse passes on the response to the oldest batch in flight: its base offset (-1 if unknown) or its error.
+	HandleResponse(all bool, base route.Offset, f *route.Fault)
+	// NextQuery returns the query to send now or, if none is due yet, the time at which to call again.
+	NextQuery() (q offsets.Query, due time.Time)
+	// HandleQueryResult is called once for each query, with its result or its error.
+	HandleQueryResult(h offsets.QueryResult, f *route.Fault)
 }
 
 // Slot is a lane's place in the producer.

@@ -36,14 +36,14 @@ func newRig(t *testing.T, change func(*Config, *offsets.Checkpoint)) *rig {
 }
 
 // respond waits for the backoff, starts a query and responds to it.
-func (r *rig) respond(result offsets.Hint, err *route.Fault) Decision {
+func (r *rig) respond(result offsets.QueryResult, err *route.Fault) Decision {
 	r.t.Helper()
 	q, due := r.NextQuery(r.now, &r.view.Checkpoint)
 	if !due.IsZero() {
 		r.now = due
 		q, _ = r.NextQuery(r.now, &r.view.Checkpoint)
 	}
-	require.NotEqual(r.t, offsets.NoQuestion, q.Question)
+	require.NotEqual(r.t, offsets.NoQuery, q.Kind)
 	require.False(r.t, r.WantsQuery(), "a second query while one is in flight")
 	d, ok := r.HandleResult(r.now, r.view, result, err)
 	require.True(r.t, ok)
@@ -69,16 +69,18 @@ func failure(class route.FaultClass, code string) *route.Fault {
 }
 
 // state is a DescribeProducers result in which the target expects the sequence next.
-func state(next int32) offsets.Hint { return offsets.Hint{Known: true, Last: next - 1, First: -1} }
+func state(next int32) offsets.QueryResult {
+	return offsets.QueryResult{Known: true, Last: next - 1, First: -1}
+}
 
 // inLog is the result of a log read whose last batch has the sequences from first up to next. first is -1 if the log
 // does not show the batch.
-func inLog(first, next int32) offsets.Hint {
-	return offsets.Hint{Known: true, Read: true, First: first, Last: next - 1, After: 90 + route.Offset(next)}
+func inLog(first, next int32) offsets.QueryResult {
+	return offsets.QueryResult{Known: true, Read: true, First: first, Last: next - 1, After: 90 + route.Offset(next)}
 }
 
 // expired is inLog for a broker that has no state for the producer ID.
-func expired(first, next int32) offsets.Hint {
+func expired(first, next int32) offsets.QueryResult {
 	result := inLog(first, next)
 	result.Forgotten = true
 	return result
@@ -86,10 +88,10 @@ func expired(first, next int32) offsets.Hint {
 
 func TestQueryResults(t *testing.T) {
 	t.Parallel()
-	type results = []offsets.Hint
+	type results = []offsets.QueryResult
 	unopened := func(_ *Config, c *offsets.Checkpoint) { c.Opened, c.Sequence = false, 0 }
 	silent := func(_ *Config, c *offsets.Checkpoint) { c.AckedAt = c.AckedAt.Add(-13 * time.Hour) }
-	unknown := offsets.Hint{First: -1, End: 100}
+	unknown := offsets.QueryResult{First: -1, End: 100}
 	for name, row := range map[string]struct {
 		setup    func(*Config, *offsets.Checkpoint)
 		results  results
@@ -137,7 +139,7 @@ func TestQueryResults(t *testing.T) {
 
 func TestDroppedRecordsAreRefetchedUnlessTheTargetStillHasThem(t *testing.T) {
 	t.Parallel()
-	for result, refetch := range map[offsets.Hint]bool{state(20): false, state(19): true, {}: true, {Known: true, Epoch: 1}: true} {
+	for result, refetch := range map[offsets.QueryResult]bool{state(20): false, state(19): true, {}: true, {Known: true, Epoch: 1}: true} {
 		r := newRig(t, nil)
 		r.view.Head, r.view.Next, r.view.Incomplete = 20, 25, true
 		require.Equal(t, refetch, r.respond(result, nil).Refetch, "%+v", result)
@@ -147,7 +149,7 @@ func TestDroppedRecordsAreRefetchedUnlessTheTargetStillHasThem(t *testing.T) {
 func TestLossIsReportedOnlyAfterTheWholeGracePeriod(t *testing.T) {
 	t.Parallel()
 	for name, interrupt := range map[string]func(*rig){
-		"failed query":    func(r *rig) { r.respond(offsets.Hint{}, failure(route.Unreachable, "UNREACHABLE")) },
+		"failed query":    func(r *rig) { r.respond(offsets.QueryResult{}, failure(route.Unreachable, "UNREACHABLE")) },
 		"process stopped": func(r *rig) { r.now = r.now.Add(time.Hour) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -175,17 +177,17 @@ func TestDeniedLogReadHaltsOnlyIfTheLogIsNeeded(t *testing.T) {
 	t.Parallel()
 	r, denied := newRig(t, nil), failure(route.Refused, "TOPIC_AUTHORIZATION_FAILED")
 	r.ReadLog(r.now)
-	require.Equal(t, Wait, r.respond(offsets.Hint{}, denied).Action)
+	require.Equal(t, Wait, r.respond(offsets.QueryResult{}, denied).Action)
 	require.False(t, r.NeedsLog())
-	r.respond(offsets.Hint{}, nil)
-	require.Equal(t, Halt, r.respond(offsets.Hint{}, denied).Action)
+	r.respond(offsets.QueryResult{}, nil)
+	require.Equal(t, Halt, r.respond(offsets.QueryResult{}, denied).Action)
 }
 
 func TestReconcileSteps(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
-		result   offsets.Hint // the target expects sequence 15
-		rejected bool         // the broker has rejected a resent batch
+		result   offsets.QueryResult // the target expects sequence 15
+		rejected bool                // the broker has rejected a resent batch
 		last     *Batch
 		hasNext  bool
 		want     Step

@@ -154,7 +154,7 @@ func (m *Machine) noteRejection(now time.Time, err *route.Fault) {
 	r.lasted, r.unknownID, r.verified = now.Sub(r.since), err.Code == CodeUnknownProducer, false
 }
 
-func (r *rejection) verify(result *offsets.Hint) {
+func (r *rejection) verify(result *offsets.QueryResult) {
 	r.verified = !r.since.IsZero() && result.Read && result.Forgotten
 }
 

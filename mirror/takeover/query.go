@@ -28,7 +28,7 @@ const StaleViewTimeout = time.Minute
 func (m *Machine) WantsQuery() bool { return m.state == Querying && !m.queryInFlight }
 
 // NextQuery starts a query. If the backoff has not ended, it returns no query and the time at which to call again.
-func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Inquiry, due time.Time) {
+func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Query, due time.Time) {
 	if !m.WantsQuery() {
 		return q, due
 	}
@@ -36,15 +36,15 @@ func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Inq
 		return q, m.queryAt
 	}
 	m.queryInFlight, m.queryStarted = true, now
-	q = offsets.Inquiry{
-		Question: offsets.AskProducer, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch,
+	q = offsets.Query{
+		Kind: offsets.QueryState, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch,
 		From: c.TargetOffset, Sequence: c.Sequence,
 	}
 	if c.Opened && c.TargetOffset > 0 {
 		q.From-- // the last acknowledged record shows whether this is still the log that acknowledged it
 	}
 	if m.readLog {
-		q.Question = offsets.AskLog
+		q.Kind = offsets.QueryLog
 	}
 	return q, due
 }
@@ -54,7 +54,7 @@ func (m *Machine) NeedsLog() bool { return m.readLog }
 
 // HandleResult processes the result of a query, or its error if err is not nil. It returns false, and ignores the
 // result, if the machine is no longer in Querying.
-func (m *Machine) HandleResult(now time.Time, v View, r offsets.Hint, err *route.Fault) (d Decision, ok bool) {
+func (m *Machine) HandleResult(now time.Time, v View, r offsets.QueryResult, err *route.Fault) (d Decision, ok bool) {
 	m.queryInFlight = false
 	switch {
 	case m.state != Querying:
@@ -94,7 +94,7 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.Fault) Decision
 	return Decision{Reason: err.Error()}
 }
 
-func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.Hint) Decision {
+func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult) Decision {
 	c, fromLog := &v.Checkpoint, m.readLog
 	m.readLog, m.contact = false, m.queryStarted
 	m.trouble.rejected.verify(r)
@@ -131,7 +131,7 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.Hint) Decisi
 
 // storedBeforeCheckpoint reports whether the target's last batch follows the checkpoint by its sequence, but precedes it
 // by its offset. The batch was then written to a recreated topic, and the process stopped before it saw the response.
-func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.Hint) bool {
+func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.QueryResult) bool {
 	if !c.Opened || r.First < 0 || r.After <= 0 || offsets.Ahead(c.Sequence, r.First) < 0 {
 		return false
 	}
@@ -139,7 +139,7 @@ func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.Hint) bool {
 }
 
 // sequenceFound handles a result that has the last sequence of the checkpoint's producer epoch.
-func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.Hint) Decision {
+func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) Decision {
 	c, next := &v.Checkpoint, offsets.Plus(r.Last, 1)
 	if offsets.Ahead(c.Sequence, next) < 0 {
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
@@ -188,7 +188,7 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.Hint) Decisio
 }
 
 // sequenceNotFound handles a producer epoch that is neither in the broker's state nor in the log after the checkpoint.
-func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offsets.Hint) Decision {
+func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
 	switch {
 	case r.End < c.TargetOffset:
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(

@@ -11,7 +11,7 @@ import (
 
 // lastBatch is what the latest query showed of the target's last batch, and the comparison of source records with it.
 type lastBatch struct {
-	result  offsets.Hint
+	result  offsets.QueryResult
 	trimmed bool // the target's log start offset is past the checkpoint
 	expired bool // the broker has forgotten the producer ID or may do so at any time, so it would store a duplicate
 

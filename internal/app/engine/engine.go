@@ -23,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -124,7 +125,7 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	cfg.On = mirror.PoliciesOf(f.Route.On)
 	cfg.Spill = f.Spill()
 	cfg.DeadLetter = f.Route.DeadLetter.Topic
-	cfg.Company = company(f)
+	cfg.Ownership = ownership(f)
 	cfg.Start = f.Route.Start
 	if back, err := time.ParseDuration(f.Route.Start); err == nil {
 		cfg.Start = now.Add(-back).UTC().Format(time.RFC3339)
@@ -133,15 +134,15 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 }
 
 // company says of a topic who else may have one of its partitions at the same time.
-func company(f *config.File) func(topic string) mirror.Company {
-	return func(topic string) mirror.Company {
+func ownership(f *config.File) func(topic string) takeover.Ownership {
+	return func(topic string) takeover.Ownership {
 		switch {
 		case f.Replicas(topic) > 1:
-			return mirror.Standby
+			return takeover.HotStandby
 		case f.Controller.Rebalance.Handover == config.HandoverOverlap:
-			return mirror.FormerOwner
+			return takeover.Handover
 		default:
-			return mirror.Alone
+			return takeover.Exclusive
 		}
 	}
 }

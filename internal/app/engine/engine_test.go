@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 func TestConnectorConfig(t *testing.T) {
@@ -59,11 +60,11 @@ func TestFileThatIsValidIsNotRefusedByTheConnector(t *testing.T) {
 func TestWhoMayHaveAPartitionAtOnce(t *testing.T) {
 	t.Parallel()
 	f := config.Default()
-	of := company(&f)
-	require.Equal(t, mirror.Alone, of("orders"))
+	of := ownership(&f)
+	require.Equal(t, takeover.Exclusive, of("orders"))
 	f.Controller.Rebalance.Handover = config.HandoverOverlap
-	require.Equal(t, mirror.FormerOwner, of("orders"))
+	require.Equal(t, takeover.Handover, of("orders"))
 	f.Route.Topics.Overrides = map[string]handler.TopicConfig{"orders": {Replicas: 2}}
-	require.Equal(t, mirror.Standby, of("orders"))
-	require.Equal(t, mirror.FormerOwner, of("clicks"))
+	require.Equal(t, takeover.HotStandby, of("orders"))
+	require.Equal(t, takeover.Handover, of("clicks"))
 }
