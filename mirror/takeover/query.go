@@ -169,18 +169,23 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	if next == c.Sequence {
 		return m.BeginConfirm(now)
 	}
-	// A leader that does not know the producer ID accepts any sequence. If only the current leader has the ID's batches and
-	// then fails, its successor would accept the confirming batch, and the skipped records would be lost. A log read ends
-	// at the high watermark, so it shows that they are replicated. It also shows the boundaries of the last batch.
-	if !r.Forgotten && (m.noResend || !m.knownToAllReplicas(now, c)) {
-		if !r.Read && !m.logDenied {
-			m.readLog = true
-			return Decision{}
-		}
-		if r.Read && !m.last.visible() {
-			if d := m.awaitLastBatch(now, c); d.Action != Wait {
-				return d
-			}
+	return m.beginReconcile(now, c, r)
+}
+
+// beginReconcile enters Reconciling, unless the target's log must be read first.
+//
+// A leader that does not know the producer ID accepts any sequence. If only the current leader has the ID's batches and
+// then fails, its successor would accept the confirming batch, and the skipped records would be lost. A log read ends at
+// the high watermark, so it shows that they are replicated. It also shows the boundaries of the last batch.
+func (m *Machine) beginReconcile(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
+	switch {
+	case r.Forgotten, !m.noResend && m.knownToAllReplicas(now, c): // Forgotten results come from the log
+	case !r.Read && !m.logDenied:
+		m.readLog = true
+		return Decision{}
+	case r.Read && !m.last.visible():
+		if d := m.awaitLastBatch(now, c); d.Action != Wait {
+			return d
 		}
 	}
 	m.enter(now, Reconciling)
