@@ -11,7 +11,6 @@ import (
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/translate"
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -156,18 +155,6 @@ func (c *Connector) pausedLocked(p route.Partition) bool {
 
 // SetLimits sets the rate limits for all partitions together.
 func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
-
-// DeadLetters lists the dead letters of a source topic that have not been replayed.
-func (c *Connector) DeadLetters(ctx context.Context, source string) ([]deadletter.Letter, error) {
-	return c.deadLetters.List(ctx, source, deadletter.Topic(c.cfg.DeadLetter, source))
-}
-
-// PutBack replays the dead letters of a source topic into its target topic. It also returns the dead-letter topic.
-func (c *Connector) PutBack(ctx context.Context, source string) (topic string, r deadletter.Result, err error) {
-	topic = deadletter.Topic(c.cfg.DeadLetter, source)
-	r, err = c.deadLetters.PutBack(ctx, source, topic)
-	return topic, r, err
-}
 
 // Translate finds the target offset of a source offset. If it is unknown, the result says why. The errors are
 // ErrElsewhere and those of the brokers and the store.

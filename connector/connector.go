@@ -19,7 +19,6 @@ import (
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -75,7 +74,6 @@ type Connector struct {
 	loopCheck    *loopcheck.Checker
 	targetLoss   targetloss.Checker
 	transactions *transactionMonitor
-	deadLetters  *deadletter.Box
 
 	sourceProbe, targetProbe probe
 
@@ -152,9 +150,6 @@ func (c *Connector) buildComponents() {
 	// must not block the calls that start partitions.
 	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Takes: &cfg.Selection, Alone: !cfg.Share, Drop: cfg.DropLoops},
 		newAdmin(deps.Source, "loops"), newAdmin(deps.Target, "loops"), deps.Log.Named("loops"), deps.Events)
-	c.deadLetters = deadletter.NewBox(deps.Route.String(), c.target, targetAdmin, func(ctx context.Context, source string, id int64) error {
-		return c.loops.Announce(ctx, source, id)
-	})
 	c.claims = newClaims(deps.Store, deps.Worker)
 	c.topics = topics.NewManager(cfg.topics(), topics.Deps{
 		Log: deps.Log, Events: deps.Events, Handler: deps.Handler,

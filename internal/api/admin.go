@@ -76,7 +76,7 @@ func (l leadership) Leader(ctx context.Context) (id, address string) {
 	return leader.ID, leader.Address
 }
 
-// Worker is a worker as the native API shows it. What nobody has measured is not counted in its rates.
+// Worker is a worker as the native API shows it. Its rates include only measured partitions.
 type Worker struct {
 	ID               string  `json:"id"`
 	State            string  `json:"state"` // active, standby, draining, silent, gone
@@ -91,7 +91,7 @@ const (
 	WorkerActive   = "active"
 	WorkerStandby  = "standby"
 	WorkerDraining = "draining"
-	WorkerSilent   = "silent" // it has a session, and does not answer
+	WorkerSilent   = "silent" // it has a session, and does not respond
 	WorkerGone     = "gone"
 )
 
@@ -196,7 +196,7 @@ func onPartition(run func(*http.Request, Admin, route.Partition) error) adminHan
 	})
 }
 
-// refuseWrite answers an error of the controller. The code says of what kind it is, and the message what is the matter.
+// refuseWrite responds with the status code for the kind of the error.
 func refuseWrite(w http.ResponseWriter, err error) {
 	for _, kind := range []struct {
 		of   error
@@ -220,7 +220,7 @@ func refuseWrite(w http.ResponseWriter, err error) {
 	fail(w, http.StatusServiceUnavailable, "unavailable", err.Error())
 }
 
-// done answers a write.
+// done responds to a write.
 func done(w http.ResponseWriter, code int, body any, err error) {
 	switch {
 	case err != nil:

@@ -106,38 +106,24 @@ func readPlace(r *http.Request) (control.Place, error) {
 	return to, nil
 }
 
-// decode reads a body in JSON; what it must not hold is a fault. An empty one leaves `into` as it is.
+// decode reads a JSON body and rejects unknown fields. An empty body leaves into unchanged.
 func decode(r *http.Request, into any) error {
 	decoder := json.NewDecoder(r.Body)
 	decoder.DisallowUnknownFields()
-	var wrong *json.UnmarshalTypeError
-	switch err := decoder.Decode(into); {
+	err := decoder.Decode(into)
+	wrong, wrongType := errors.AsType[*json.UnmarshalTypeError](err) // its message is about Go's types
+	switch {
 	case errors.Is(err, io.EOF):
 		return nil
-	case err == nil:
-		return alone(decoder)
-	case errors.As(err, &wrong) && wrong.Field != "":
+	case wrongType && wrong.Field != "":
 		return fmt.Errorf("%w: %s: %s: must be a number", control.ErrInvalid, wrong.Field, wrong.Value)
-	default:
-		return fmt.Errorf("%w: %s", control.ErrInvalid, misread(err))
+	case wrongType:
+		return fmt.Errorf("%w: invalid request body: expected a JSON object, found %s", control.ErrInvalid, wrong.Value)
+	case err != nil:
+		return fmt.Errorf("%w: invalid request body: %s", control.ErrInvalid, strings.TrimPrefix(err.Error(), "json: "))
 	}
-}
-
-// alone is a fault if something stands behind the value that was read.
-func alone(decoder *json.Decoder) error {
-	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: something stands behind the JSON of the body", control.ErrInvalid)
+	if _, err = decoder.Token(); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w: invalid request body: unexpected data after the JSON value", control.ErrInvalid)
 	}
 	return nil
-}
-
-// misread says what is wrong with a body that could not be read as it should be.
-func misread(err error) string {
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return "the body is not JSON: " + syntax.Error()
-	}
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // whose words are about Go's types
-		return "the body is not what it should be: " + wrong.Value + " in place of an object"
-	}
-	return "the body is not what it should be: " + strings.TrimPrefix(err.Error(), "json: ")
 }

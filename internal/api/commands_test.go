@@ -180,16 +180,16 @@ func TestWhatOperatorsCannotMeanIsNamed(t *testing.T) {
 		{"POST", part + "/reset", `{"to":["earliest"]}`, `to: [\"earliest\"]: must be`},
 		{"POST", part + "/reset", `{"to":99}`, "to: 99: the source begins at 100"},
 		{"POST", part + "/reset", `{"from":"latest"}`, `unknown field \"from\"`},
-		{"POST", part + "/reset", `{"to"`, "the body is not what it should be"},
+		{"POST", part + "/reset", `{"to"`, "invalid request body"},
 		{"POST", "/api/v1/topics/orders/partitions/x/reset", `{"to":"latest"}`, `partition \"x\" is no number`},
-		{"POST", part + "/reset", `{"to":"latest"} {"to":0}`, "something stands behind the JSON of the body"},
-		{"PUT", part + "/limits", `{"records_per_second":5}x`, "something stands behind the JSON of the body"},
+		{"POST", part + "/reset", `{"to":"latest"} {"to":0}`, "unexpected data after the JSON value"},
+		{"PUT", part + "/limits", `{"records_per_second":5}x`, "unexpected data after the JSON value"},
 		{"PUT", part + "/limits", ``, "records_per_second and bytes_per_second are missing"},
 		{"PUT", part + "/limits", `{"records_per_second":-5}`, "records_per_second: -5: must not be negative; 0 = none"},
 		{"PUT", part + "/limits", `{"bytes_per_second":"many"}`, "bytes_per_second: string: must be a number"},
 		{"PUT", "/api/v1/topics/orders/limits", `{"bytes":5}`, `unknown field \"bytes\"`},
-		{"PUT", "/api/v1/topics/orders/limits", `[]`, `the body is not what it should be: array in place of an object"`},
-		{"PUT", "/api/v1/topics/orders/limits", `topic=orders`, "the body is not JSON: "},
+		{"PUT", "/api/v1/topics/orders/limits", `[]`, `expected a JSON object, found array"`},
+		{"PUT", "/api/v1/topics/orders/limits", `topic=orders`, "invalid request body: invalid character"},
 	} {
 		o := &fakeOperator{}
 		code, body := call(t, operated(t, o), row.method, row.path, row.body)

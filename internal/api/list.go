@@ -123,14 +123,7 @@ func (l lister[T]) matches(item *T, filter string) bool {
 	return slices.ContainsFunc(l.text(item), func(s string) bool { return strings.Contains(strings.ToLower(s), filter) })
 }
 
-func (l lister[T]) sortNames() []string {
-	names := make([]string, 0, len(l.sorts))
-	for name := range l.sorts {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
+func (l lister[T]) sortNames() []string { return slices.Sorted(maps.Keys(l.sorts)) }
 
 func topicLister() lister[Topic] {
 	return lister[Topic]{

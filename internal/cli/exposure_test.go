@@ -94,7 +94,7 @@ func TestCLISendsNoTokenToAnUnverifiedRedirectTarget(t *testing.T) {
 	code, _, stderr := command(t.Context(), "topics", "pause", "orders", "--api", standby, "--token-file", writeFile(t, "s3cret"))
 	require.False(t, leaked.Load())
 	require.Equal(t, 1, code)
-	require.Contains(t, stderr, evil)
+	require.Contains(t, stderr, "http 307")
 }
 
 func TestGatewayDoesNotLendItsCertificateToAnonymousClients(t *testing.T) {

@@ -267,22 +267,16 @@ func TestALeaderThatCannotBeReachedIsNamed(t *testing.T) {
 	require.Contains(t, stderr, "(no_leader, http 503)")
 }
 
-func TestLeadersThatNameEachOtherAreNotFollowedForEver(t *testing.T) {
+func TestRedirectOfAnOlderStandbyNamesTheLeader(t *testing.T) {
 	t.Parallel()
-	asked := 0
-	var base string
-	base = serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked++
-		http.Redirect(w, r, base+r.URL.Path, http.StatusTemporaryRedirect)
+	old := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Location", "http://controller-0:8080/api/v1/topics")
+		w.WriteHeader(http.StatusTemporaryRedirect)
+		_, _ = w.Write([]byte(`{"code":"not_leader","message":"the leader is at controller-0:8080"}`))
 	}))
-	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", base)
+	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", old)
 	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "no leader found")
-	require.Equal(t, 3, asked)
-	nowhere := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTemporaryRedirect) }))
-	code, _, stderr = command(t.Context(), "topics", "add", "audit", "--api", nowhere)
-	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, `http 307`)
+	require.Contains(t, stderr, "the leader is at controller-0:8080")
 }
 
 func TestTheTokenIsNotSentUnencryptedWhereItWasNot(t *testing.T) {
@@ -292,7 +286,7 @@ func TestTheTokenIsNotSentUnencryptedWhereItWasNot(t *testing.T) {
 	t.Cleanup(secure.Close)
 	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", secure.URL, "--api-ca", authorityOf(t, secure), "--token-file", writeFile(t, "s3cret"))
 	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "the token is not sent there unencrypted")
+	require.Contains(t, stderr, "http 307")
 	require.NotContains(t, stderr, "s3cret")
 }
 

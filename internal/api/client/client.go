@@ -55,7 +55,7 @@ func New(cfg Config, log hclog.Logger) *Client {
 			TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cfg.RootCAs},
 			IdleConnTimeout:     idleTimeout,
 		},
-		// do follows redirects, because it must verify their target first.
+		// A redirect could send the token anywhere. Only older releases redirect, and their error message names the leader.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }

@@ -23,8 +23,6 @@ const (
 	maxResponseBytes = 256 << 20
 	// responseTimeout bounds a request that waits for nothing. Servers give up sooner.
 	responseTimeout = time.Minute
-	// maxAttempts is how many addresses one request may reach: a standby, the leader, and a leader that has just replaced it.
-	maxAttempts = 3
 )
 
 type request struct {
@@ -37,7 +35,6 @@ type response struct {
 	status    int
 	mediaType string
 	body      []byte
-	redirect  *url.URL // nil unless the response names the leader
 }
 
 // Error is an error response of the API.
@@ -52,22 +49,9 @@ func (e *Error) Error() string { return fmt.Sprintf("%s (%s, http %d)", e.Messag
 
 // do sends a request and decodes the response into v, unless v is nil.
 func (c *Client) do(ctx context.Context, req request, v any) error {
-	body, err := c.follow(ctx, req)
-	if err != nil || v == nil {
-		return err
-	}
-	if err = json.Unmarshal(body, v); err != nil {
-		return fmt.Errorf("decode response of %s: %w", req.path, err)
-	}
-	return nil
-}
-
-// follow returns the body of a successful response. If a standby redirects to the leader, it repeats the request there.
-// The token is sent to the leader only if the leader proves that it has the same token.
-func (c *Client) follow(ctx context.Context, req request) ([]byte, error) {
 	token, err := c.cfg.Token()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	text := c.cfg.URL + req.path
 	if len(req.query) > 0 {
@@ -75,47 +59,21 @@ func (c *Client) follow(ctx context.Context, req request) ([]byte, error) {
 	}
 	target, err := url.Parse(text)
 	if err != nil {
-		return nil, fmt.Errorf("request to %s: %w", redact.URL(text), unwrapURL(err))
+		return fmt.Errorf("request to %s: %w", redact.URL(text), unwrapURL(err))
 	}
-	server := "the mirror at --api " + redact.URL(c.cfg.URL)
-	var withheld error // the reason why the token is not sent to target
-	for range maxAttempts {
-		sent := token
-		if withheld != nil {
-			sent = "" // a leader without a token still accepts the request
-		}
-		got, err := c.exchange(ctx, req, target, sent)
-		if err != nil {
-			return nil, transportError(server, err)
-		}
-		next := got.redirect
-		switch {
-		case next == nil && got.status/100 == 2:
-			return got.body, nil
-		case next == nil && got.status == http.StatusUnauthorized && withheld != nil:
-			return nil, fmt.Errorf("the token was not sent to the leader: %w; if you trust that address, pass it as --api", withheld)
-		case next == nil:
-			return nil, got.asError(target, token)
-		case token != "" && target.Scheme == "https" && next.Scheme != "https":
-			return nil, fmt.Errorf("%s leads to %s: the token is not sent there unencrypted", origin(target), origin(next))
-		}
-		server = fmt.Sprintf("the leader at %s, which %s names", origin(next), origin(target))
-		target = next
-		if withheld = c.verifyLeader(ctx, target, token); withheld != nil && !errors.Is(withheld, api.ErrUnverified) {
-			return nil, transportError(server, withheld)
-		}
-	}
-	return nil, fmt.Errorf("no leader found: %s was the last of %d addresses to redirect; try again", origin(target), maxAttempts)
-}
-
-// verifyLeader checks that the token, if there is one, may be sent to the target of a redirect.
-func (c *Client) verifyLeader(ctx context.Context, leader *url.URL, token string) error {
-	if token == "" {
+	got, err := c.exchange(ctx, req, target, token)
+	switch {
+	case err != nil:
+		return transportError("the mirror at --api "+redact.URL(c.cfg.URL), err)
+	case got.status/100 != 2:
+		return got.asError(target, token)
+	case v == nil:
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
-	defer cancel()
-	return new(api.PeerVerifier).Verify(ctx, c.http.Transport, leader, token, false)
+	if err = json.Unmarshal(got.body, v); err != nil {
+		return fmt.Errorf("decode response of %s: %w", req.path, err)
+	}
+	return nil
 }
 
 // transportError describes a request without a response, with advice if the connection failed.
@@ -160,13 +118,7 @@ func (c *Client) exchange(ctx context.Context, req request, target *url.URL, tok
 		return response{}, unwrapURL(err)
 	}
 	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
-	got := response{status: resp.StatusCode, mediaType: kind, body: body}
-	if got.status == http.StatusTemporaryRedirect || got.status == http.StatusPermanentRedirect {
-		if got.redirect, err = resp.Location(); err != nil || got.redirect.Host == "" {
-			return response{}, fmt.Errorf("the redirect (http %d) has an invalid Location %q", got.status, resp.Header.Get("Location"))
-		}
-	}
-	return got, nil
+	return response{status: resp.StatusCode, mediaType: kind, body: body}, nil
 }
 
 // asError converts an error response into an *Error.
@@ -184,11 +136,8 @@ func (a *response) asError(target *url.URL, token string) error {
 	return failed
 }
 
-// origin returns the scheme, host and port of a URL.
-func origin(u *url.URL) string { return u.Scheme + "://" + u.Host }
-
 // withoutUserinfo returns a URL for messages and logs.
-func withoutUserinfo(u *url.URL) string { return origin(u) + u.RequestURI() }
+func withoutUserinfo(u *url.URL) string { return u.Scheme + "://" + u.Host + u.RequestURI() }
 
 // unwrapURL drops the method and address that net/http puts before a cause; our messages name the address already.
 func unwrapURL(err error) error {

@@ -53,7 +53,7 @@ func (c request) arg(i int) string {
 type resource struct {
 	counts     []int // of further parts that a path may have
 	slash      bool  // a trailing slash changes nothing
-	negotiated bool  // answers say that they might vary
+	negotiated bool  // responses say that they might vary
 	bare       bool  // POST takes no body
 	allow      []string
 	methods    map[string]func(http.ResponseWriter, request)
@@ -106,7 +106,7 @@ func (c *Controller) resources() map[string]resource {
 // mostBody bounds what a call may bring.
 const mostBody = 1 << 20
 
-// ServeHTTP answers.
+// ServeHTTP implements http.Handler.
 func (c *Controller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	parts := strings.Split(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	res, ok := c.resources()[parts[0]]

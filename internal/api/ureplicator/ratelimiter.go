@@ -10,7 +10,7 @@ import (
 // errNoRate is what uReplicator's limiter says of rates that are none.
 var errNoRate = errors.New("rate must be positive")
 
-// NewRateLimiter is the REST of uReplicator's worker: PUT /ratelimiter?messagerate=R with R in records a second. set is told of a good rate; its
+// NewRateLimiter is the REST of uReplicator's worker: PUT /ratelimiter?messagerate=R with R in records a second. set receives a valid rate; its
 // error goes to the client.
 func NewRateLimiter(set func(recordsPerSecond float64) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

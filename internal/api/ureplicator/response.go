@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
-// writeText answers as uReplicator does: everything is plain text, JSON too.
+// writeText responds as uReplicator does: everything is plain text, JSON too.
 func writeText(w http.ResponseWriter, code int, format string, args ...any) {
 	text := format
 	if len(args) > 0 {
@@ -22,7 +22,7 @@ func writeText(w http.ResponseWriter, code int, format string, args ...any) {
 	write(w, code, "text/plain;charset=utf-8", []byte(text))
 }
 
-// writeFailure answers what went wrong: 503 if this process leads no longer, so that the client tries again.
+// writeFailure responds 500, or 503 if this process is no longer the leader, so that the client retries.
 func writeFailure(w http.ResponseWriter, err error, format string, args ...any) {
 	if errors.Is(err, control.ErrNotLeader) {
 		noLeader(w)
@@ -31,7 +31,7 @@ func writeFailure(w http.ResponseWriter, err error, format string, args ...any) 
 	writeText(w, http.StatusInternalServerError, format, args...)
 }
 
-// writeJSON answers 200 with JSON.
+// writeJSON responds 200 with JSON.
 func writeJSON(w http.ResponseWriter, body any) {
 	text, err := json.Marshal(body)
 	if err != nil { // only our own types come here
@@ -42,10 +42,10 @@ func writeJSON(w http.ResponseWriter, body any) {
 
 func write(w http.ResponseWriter, code int, kind string, body []byte) {
 	w.Header().Set("Content-Type", kind)
-	w.Header().Set("X-Content-Type-Options", "nosniff") // what clients sent stands in answers
+	w.Header().Set("X-Content-Type-Options", "nosniff") // what clients sent stands in responses
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(code)
-	_, _ = bytes.NewReader(body).WriteTo(w) // plain text or JSON, which browsers are told not to take for anything else
+	_, _ = bytes.NewReader(body).WriteTo(w) // plain text or JSON, which nosniff keeps browsers from rendering
 }
 
 // statusText is what the HTTP framework of uReplicator said of a status: clients parse it.
@@ -69,7 +69,7 @@ func statusTextOf(code int) statusText {
 	return statusText{"Internal Server Error", "The server encountered an unexpected condition which prevented it from fulfilling the request", "10.5.1"}
 }
 
-// writeStatus answers with an error that is none of a resource's own, in the form that the client prefers.
+// writeStatus responds with an error that is none of a resource's own, in the form that the client prefers.
 func writeStatus(w http.ResponseWriter, r *http.Request, code int) {
 	f := statusTextOf(code)
 	uri := "http://www.w3.org/Protocols/rfc2616/rfc2616-sec10.html#sec" + f.section

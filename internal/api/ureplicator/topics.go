@@ -103,7 +103,7 @@ func parseTopic(r *http.Request) (topicBody, error) {
 	return topicBody{topic: fmt.Sprint(fields["topic"]), partitions: int32(n)}, nil
 }
 
-// describe is how answers name what was done.
+// describe is how responses name what was done.
 func describe(topic string, partitions int32) string {
 	return fmt.Sprintf("{topic: %s, partition: %d, pipeline: null}", topic, partitions)
 }

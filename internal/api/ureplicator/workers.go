@@ -12,13 +12,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// What uReplicator takes for the rate of a partition that nobody has measured.
+// The rates that uReplicator assumes for a partition that has not been measured.
 const (
 	unmeasuredBytes    = 1000.0
 	unmeasuredMessages = 1.0
 )
 
-// rateOf is a partition's rate as the answers show it.
+// rateOf is a partition's rate as the responses show it.
 func rateOf(t *controller.Term, w controller.Load, p route.Partition) controller.Rate {
 	if rate, ok := t.Rate(p); ok && w.Silent == 0 {
 		return rate
@@ -96,7 +96,7 @@ func (c *Controller) workerError(worker string, err error) string {
 	return err.Error()
 }
 
-// noOption answers what is no option of /admin.
+// noOption responds to an unknown option of /admin.
 func noOption(w http.ResponseWriter) { writeJSON(w, map[string]any{"opt": "No valid input!"}) }
 
 func (c *Controller) getAdmin(w http.ResponseWriter, call request) {

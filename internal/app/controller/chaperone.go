@@ -3,9 +3,12 @@ package controller
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
@@ -36,10 +39,10 @@ func (c *chaperone) Rates(ctx context.Context) (map[route.Partition]controller.R
 	topics := c.topics()
 	out := map[route.Partition]controller.Rate{}
 	end := time.Now().Add(-windowBehind).Truncate(windowBehind)
-	for _, names := range chunks(topics, topicsAtOnce) {
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(topics)), topicsAtOnce) {
 		q := url.Values{
 			"startSec": {strconv.FormatInt(end.Add(-windowBehind).Unix(), 10)}, "endSec": {strconv.FormatInt(end.Unix(), 10)},
-			"tier": {c.tier}, "topicList": {names},
+			"tier": {c.tier}, "topicList": {strings.Join(names, ",")},
 		}
 		var answer map[string][]window
 		if _, err := getJSON(ctx, c.client, "http://"+c.address+"/chaperone3/rawmetrics?"+q.Encode(), &answer); err != nil {
@@ -63,19 +66,4 @@ func (c *chaperone) Rates(ctx context.Context) (map[route.Partition]controller.R
 		}
 	}
 	return out, nil
-}
-
-// chunks joins names by commas, so many at a time.
-func chunks(topics map[string]int32, size int) []string {
-	var out []string
-	n := 0
-	for name := range topics {
-		if n%size == 0 {
-			out = append(out, name)
-		} else {
-			out[len(out)-1] += "," + name
-		}
-		n++
-	}
-	return out
 }

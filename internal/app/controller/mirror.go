@@ -3,7 +3,6 @@ package controller
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -62,9 +61,12 @@ func (v *view) snapshot() api.Snapshot {
 	if out.Reason, out.Unreachable = known.health(); out.Reason != "" {
 		out.State = api.StateDegraded
 	}
+	capacity := 0
 	for _, r := range known.byWorker {
 		out.Selection = slices.Concat(out.Selection, r.Selection)
+		capacity += len(r.Partitions)
 	}
+	out.Partitions = make([]api.Partition, 0, capacity)
 	for _, name := range s.TopicNames() {
 		topic := s.Topics[name]
 		for n := range topic.Partitions {
@@ -192,7 +194,7 @@ func (v *view) Excluded() []api.Excluded {
 func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
 	t, err := v.controller.Term()
 	if err != nil {
-		return 0, false, errors.New("this controller does not lead")
+		return 0, false, err
 	}
 	if present, ok, err = t.CaughtUp(ctx, topic, lag); ok {
 		err = v.refresh(ctx, t, topic)

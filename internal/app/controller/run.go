@@ -83,7 +83,7 @@ func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller
 	if err := p.Listen(ctx); err != nil {
 		return nil, err
 	}
-	var started *beginners
+	var started *handovers
 	if s.coordination.Overlap {
 		s.coordination.Begun = func(topic, partition, worker string) bool { return started.Begun(topic, partition, worker) }
 	}
@@ -106,7 +106,7 @@ func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller
 		return nil, err
 	}
 	if s.coordination.Overlap {
-		started = newBeginners(c.workers, p.Log.Named("beginners"))
+		started = newHandovers(c.workers, p.Log.Named("handovers"))
 		p.Go(started.run)
 	}
 	if s.graphite.Address != "" {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,6 +61,9 @@ func (t translator) owners(ctx context.Context) (*controller.State, map[string]w
 	term, err := t.view.controller.Term()
 	if err != nil {
 		return nil, nil, err
+	}
+	if done, problem := term.DiscoveryStatus(); !done && len(term.Topics()) == 0 { // "not mirrored" would hide the cause
+		return nil, nil, fmt.Errorf("cannot translate offsets before the topics are discovered: %s", cmp.Or(problem, "retry later"))
 	}
 	clients, err := t.view.workers.clients(ctx)
 	return term.State(), clients, err

@@ -318,6 +318,4 @@ func TestTheMeasuringServiceIsAskedAsEver(t *testing.T) {
 	require.Equal(t, map[route.Partition]controller.Rate{
 		{Topic: "orders", Partition: 0}: {Bytes: 1, Messages: 0.5}, {Topic: "orders", Partition: 1}: {Bytes: 1, Messages: 0.5},
 	}, rates)
-	require.Len(t, chunks(map[string]int32{"a": 1, "b": 1, "c": 1}, 2), 2)
-	require.Empty(t, chunks(nil, 2))
 }

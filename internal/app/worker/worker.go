@@ -12,7 +12,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/engine"
-	"github.com/causeway-mirror/causeway/internal/app/httpd"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
@@ -44,7 +43,7 @@ type Deps struct {
 
 // Worker runs the partitions that its controller assigns to it. It implements api.Mirror and api.Translator.
 type Worker struct {
-	httpd.Translator
+	api.Translator
 
 	deps      Deps
 	log       hclog.Logger
@@ -66,7 +65,7 @@ func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
 		return nil, err
 	}
 	w := &Worker{
-		Translator: httpd.Translator{Dictionary: e}, deps: deps, log: p.Log, engine: e, route: route,
+		Translator: e, deps: deps, log: p.Log, engine: e, route: route,
 		stopLimit: f.Worker.ShutdownTimeout.Duration() + stopGrace,
 		model:     statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: e, Events: p.Events, Log: p.Log.Named("states")}),
 	}

@@ -26,7 +26,7 @@ func TestNewOwnerIsAskedWhetherItHasBegun(t *testing.T) {
 			{Topic: r.URL.Query().Get("topic"), Partition: 1, State: api.StateStarting},
 		}}
 	})
-	b := newBeginners(poolOf(t, addresses{"w1": w.URL}), hclog.NewNullLogger())
+	b := newHandovers(poolOf(t, addresses{"w1": w.URL}), hclog.NewNullLogger())
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { defer close(ended); b.run(ctx) }() // owned by the test, which waits for it
@@ -45,14 +45,14 @@ func TestNewOwnerIsAskedWhetherItHasBegun(t *testing.T) {
 // TestNewOwnerThatHadThePartitionBeforeIsAskedAgain moves a partition away and back.
 func TestNewOwnerThatHadThePartitionBeforeIsAskedAgain(t *testing.T) {
 	t.Parallel()
-	b := newBeginners(poolOf(t, addresses{}), hclog.NewNullLogger())
+	b := newHandovers(poolOf(t, addresses{}), hclog.NewNullLogger())
 	require.False(t, b.Begun("orders", "0", "w1"))
-	for who := range b.wanted {
-		b.begun[who] = true
+	for _, one := range b.pending {
+		one.begun = true
 	}
 	require.True(t, b.Begun("orders", "0", "w1"))
-	for who := range b.wanted {
-		b.wanted[who] = time.Now().Add(-time.Hour)
+	for _, one := range b.pending {
+		one.checked = time.Now().Add(-time.Hour)
 	}
 	require.False(t, b.Begun("orders", "0", "w1"), "what it said an hour ago holds")
 }
