@@ -63,7 +63,7 @@ func newRestore(stdout io.Writer) *cobra.Command {
 			}
 			held, err := contents(backup)
 			if err != nil {
-				return "", fault("FILE", args[0], "is no backup: "+err.Error())
+				return "", config.Fault("FILE", args[0], "is no backup: "+err.Error())
 			}
 			err = c.Send(ctx, http.MethodPost, "/api/v1/restore", json.RawMessage(backup), nil)
 			return fmt.Sprintf("%s: restored; it holds %s", args[0], held), err

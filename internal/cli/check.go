@@ -38,14 +38,14 @@ func newCheck(stdout io.Writer) *cobra.Command {
 }
 
 func (c *checkCommand) run(ctx context.Context) error {
-	s, err := c.flags.loadShared()
+	s, err := c.flags.loadAny()
 	if err = errors.Join(err, config.Positive("--timeout", conf.Duration(c.timeout))); err != nil {
 		return err
 	}
 	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	// Open transactions get 3 s to end, and less if that would use up a short timeout.
-	report, err := check.Run(limited, check.Config{File: &s.File, TransactionWait: min(3*time.Second, c.timeout/20)})
+	report, err := check.Run(limited, check.Config{File: &s, TransactionWait: min(3*time.Second, c.timeout/20)})
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
@@ -60,18 +60,3 @@ func (c *checkCommand) run(ctx context.Context) error {
 	}
 	return err
 }
-
-// validateShared judges a file that may be of any of the programs: of one process, or of a cluster's workers and controllers.
-func (s *settings) validateShared() error {
-	var placeErr error
-	if s.clustered() {
-		placeErr = s.ValidateCoordination()
-	} else if len(s.Route.Topics.Include) == 0 {
-		placeErr = fault("route.topics.include (--topics)", "", "must name at least one topic or pattern")
-	}
-	return errors.Join(s.ValidateRoute(), s.ValidateMapping(), placeErr, s.ValidateWorker(), s.ValidateController(),
-		s.ValidateOffsets(config.StoreFile, config.StoreZooKeeper), s.ValidateLog(), s.ValidateServer())
-}
-
-// clustered says that workers share the route, and meet in a ZooKeeper.
-func (s *settings) clustered() bool { return s.Coordination.ZooKeeper != "" }

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -57,14 +57,14 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 
 // open returns a client. The mirror's configuration file supplies the values of flags that were not given.
 func (f *apiFlags) open() (*client.Client, error) {
-	given, s := f.cmd.Flags().Changed, defaultSettings()
+	given, s := f.cmd.Flags().Changed, standaloneDefaults()
 	address, err := f.address()
 	if f.config != "" {
-		if fileErr := s.loadFile(f.config); fileErr != nil {
+		if fileErr := s.Load(f.config); fileErr != nil {
 			return nil, fileErr
 		}
 		if !given("api") {
-			address, err = s.localAPI()
+			address, err = localAPI(&s)
 		}
 		if !given("token-file") {
 			f.tokenFile = cmp.Or(s.Server.Auth.TokenFile, f.tokenFile)
@@ -98,25 +98,18 @@ func (f *apiFlags) address() (string, error) {
 	return base, nil
 }
 
-// causeOf is an error of the file system without the names of files.
-func causeOf(err error) error {
-	if e, ok := errors.AsType[*os.PathError](err); ok {
-		return e.Err
+// localAPI returns the URL of the API of a mirror with this configuration that runs on this host.
+func localAPI(s *config.File) (string, error) {
+	host, port, err := net.SplitHostPort(s.Server.Listen)
+	if err != nil {
+		return "", config.Fault("server.listen (--listen)", s.Server.Listen, "must be HOST:PORT or :PORT")
 	}
-	if e, ok := errors.AsType[*os.LinkError](err); ok {
-		return e.Err
+	if ip := net.ParseIP(host); host == "" || (ip != nil && ip.IsUnspecified()) {
+		host = "127.0.0.1"
 	}
-	return err
-}
-
-// pause waits for d or until ctx ends, and says whether the time passed.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
+	scheme := "http://"
+	if s.Server.TLS.On() {
+		scheme = "https://"
 	}
+	return scheme + net.JoinHostPort(host, port), nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
@@ -26,12 +27,12 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
   causeway demo --kafka --for 10s`,
 		RunE: action(func(ctx context.Context) error {
 			s := demoSettings(listen, &flags)
-			if err := errors.Join(s.validate(), cfg.Prepare()); err != nil {
+			if err := errors.Join(validateStandalone(&s), cfg.Prepare()); err != nil {
 				return err
 			}
 			screen, logs, finish := openConsole(stdout, stderr)
 			defer finish()
-			return demo.Run(ctx, cfg, &s.File, demo.Console{
+			return demo.Run(ctx, cfg, &s, demo.Console{
 				Log: s.Logger("causeway", logs), Printf: screen.say,
 				Progress: func(ctx context.Context, snapshot func() api.Snapshot) { showProgress(ctx, screen, snapshot) },
 			})
@@ -49,8 +50,8 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 }
 
 // demoSettings returns the settings of the demo's mirror. The addresses are placeholders until the clusters have started.
-func demoSettings(listen string, flags *settingFlags) settings {
-	s := defaultSettings()
+func demoSettings(listen string, flags *settingFlags) config.File {
+	s := standaloneDefaults()
 	s.Route.Source.Bootstrap, s.Route.Target.Bootstrap = []string{"127.0.0.1:1"}, []string{"127.0.0.1:2"}
 	for _, t := range demo.Topics() {
 		s.Route.Topics.Include = append(s.Route.Topics.Include, t.Name)

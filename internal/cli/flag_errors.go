@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
@@ -30,7 +31,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("--%s: needs a value", e.GetFlag().Name)
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		return fault("--"+e.GetFlag().Name, e.GetValue(), reasonOf(e.GetFlag().Value.Type(), e.Unwrap()))
+		return config.Fault("--"+e.GetFlag().Name, e.GetValue(), reasonOf(e.GetFlag().Value.Type(), e.Unwrap()))
 	}
 	return errors.New("invalid flag syntax: write --NAME, --NAME=VALUE or -X")
 }

@@ -115,7 +115,7 @@ func readGatewayFile(path string, flags *pflag.FlagSet) error {
 		}
 		for _, value := range flagValues(all.Field(i)) {
 			if err := flags.Set(name, value); err != nil {
-				return fault(key, value, err.Error())
+				return config.Fault(key, value, err.Error())
 			}
 		}
 	}

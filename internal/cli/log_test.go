@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -20,7 +21,7 @@ func TestAQuietLogStillHasEveryWrite(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[string]int{"warn": 50, "error": 50, "off": 0} {
 		var (
-			s    settings
+			s    config.File
 			text bytes.Buffer
 		)
 		s.Log.Level = level
@@ -42,7 +43,7 @@ func TestTheLogLeavesOutRepeatedWarningsButNoEvent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // so that no timer outlives it
 		var text bytes.Buffer
-		log := (&settings{}).Logger("causeway", &text)
+		log := (&config.File{}).Logger("causeway", &text)
 		happened := events.NewLog(route.Route{}, "w1", 1, log.Named("events"), prometheus.NewRegistry())
 		defer happened.Close()
 		for range 50 {

@@ -169,11 +169,11 @@ func resetAll(ctx context.Context, c *client.Client, positions []position) error
 			break // the others would not get through either
 		}
 	}
-	var faults []error
+	var errs []error
 	for _, reason := range reasons {
-		faults = append(faults, fmt.Errorf("%s: %s", strings.Join(of[reason], ", "), reason))
+		errs = append(errs, fmt.Errorf("%s: %s", strings.Join(of[reason], ", "), reason))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // readExported reads a file, and finds everything in it that cannot be meant.
@@ -184,18 +184,18 @@ func readExported(file string) (exported, error) {
 		return saved, config.Unreadable("FILE", file, err)
 	}
 	if err = json.Unmarshal(text, &saved); err != nil {
-		return saved, fault("FILE", file, "holds no positions: "+err.Error())
+		return saved, config.Fault("FILE", file, "holds no positions: "+err.Error())
 	}
 	if saved.Version != exportVersion {
-		return saved, fault("FILE", file, fmt.Sprintf("v: %d: must be %d", saved.Version, exportVersion))
+		return saved, config.Fault("FILE", file, fmt.Sprintf("v: %d: must be %d", saved.Version, exportVersion))
 	}
-	var faults []error
+	var errs []error
 	for _, p := range saved.Offsets {
 		if p.Topic == "" || p.Partition < 0 || p.Offset < 0 {
-			faults = append(faults, fault("FILE", file, fmt.Sprintf("%s: offset %d: must be 0 or more, of a partition that has a name", p.of(), p.Offset)))
+			errs = append(errs, config.Fault("FILE", file, fmt.Sprintf("%s: offset %d: must be 0 or more, of a partition that has a name", p.of(), p.Offset)))
 		}
 	}
-	return saved, errors.Join(faults...)
+	return saved, errors.Join(errs...)
 }
 
 // exportedPosition returns the entry of a partition in an exported file.

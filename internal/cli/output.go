@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/replace"
 )
@@ -69,7 +71,7 @@ func (f *outputFile) write(content []byte, summary string) (string, error) {
 		return string(content), nil
 	}
 	if err := replace.File(f.String(), append(content, '\n')); err != nil {
-		return "", fault("--output", f.String(), "cannot be written: "+causeOf(err).Error())
+		return "", config.Fault("--output", f.String(), "cannot be written: "+causeOf(err).Error())
 	}
 	return f.String() + ": " + summary, nil
 }
@@ -183,4 +185,15 @@ func states(m map[string]int) string {
 		return "none"
 	}
 	return strings.Join(parts, ", ")
+}
+
+// causeOf is an error of the file system without the names of files.
+func causeOf(err error) error {
+	if e, ok := errors.AsType[*os.PathError](err); ok {
+		return e.Err
+	}
+	if e, ok := errors.AsType[*os.LinkError](err); ok {
+		return e.Err
+	}
+	return err
 }

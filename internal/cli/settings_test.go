@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
@@ -38,7 +39,7 @@ server: {listen: ":8080", idle_timeout: 1m}
 log: {level: debug, format: json}
 `
 
-func load(t *testing.T, args ...string) (settings, error) {
+func load(t *testing.T, args ...string) (config.File, error) {
 	t.Helper()
 	var f settingFlags
 	cmd := &cobra.Command{}

@@ -30,10 +30,10 @@ func newStandalone(stdout, stderr io.Writer) *cobra.Command {
 			if f.config != "" {
 				reload = func() (*config.File, error) {
 					next, err := f.load()
-					return &next.File, err
+					return &next, err
 				}
 			}
-			return runStandalone(ctx, &s.File, reload, stdout, stderr)
+			return runStandalone(ctx, &s, reload, stdout, stderr)
 		}),
 	}
 	f.all(cmd)

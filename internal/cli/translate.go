@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
@@ -40,23 +41,23 @@ func newOffsetsTranslate(stdout io.Writer) *cobra.Command {
 
 // groupOrOffset wants a group, or a topic and an offset.
 func groupOrOffset(cmd *cobra.Command, given []string) error {
-	faults := []error{asUsed(cmd, given)}
+	errs := []error{asUsed(cmd, given)}
 	changed := cmd.Flags().Changed
 	switch {
 	case changed("group"):
 		for _, name := range []string{"topic", "partition", "offset"} {
 			if changed(name) {
-				faults = append(faults, fmt.Errorf("--%s: does not go with --group", name))
+				errs = append(errs, fmt.Errorf("--%s: does not go with --group", name))
 			}
 		}
 	case !changed("topic") && !changed("offset"):
-		faults = append(faults, errors.New("--group, or --topic and --offset: must be given"))
+		errs = append(errs, errors.New("--group, or --topic and --offset: must be given"))
 	case !changed("topic"):
-		faults = append(faults, errors.New("--topic: must be given"))
+		errs = append(errs, errors.New("--topic: must be given"))
 	case !changed("offset"):
-		faults = append(faults, errors.New("--offset: must be given"))
+		errs = append(errs, errors.New("--offset: must be given"))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Writer) error {
@@ -92,7 +93,7 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 		}
 	}
 	if len(all) == 0 { // Kafka does not tell a group without offsets from one that there is not
-		return fault("--group", t.group, "has committed no offset in a partition that is mirrored here")
+		return config.Fault("--group", t.group, "has committed no offset in a partition that is mirrored here")
 	}
 	for i := range all {
 		if all[i].TargetOffset < 0 {

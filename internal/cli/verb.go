@@ -42,13 +42,13 @@ func (v verb) command(stdout io.Writer) *cobra.Command {
 // with also wants flags to be given; what is missing is told with what else is wrong.
 func with(args cobra.PositionalArgs, flags ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, given []string) error {
-		faults := []error{args(cmd, given)}
+		errs := []error{args(cmd, given)}
 		for _, name := range flags {
 			if !cmd.Flags().Changed(name) {
-				faults = append(faults, fmt.Errorf("--%s: must be given", name))
+				errs = append(errs, fmt.Errorf("--%s: must be given", name))
 			}
 		}
-		return errors.Join(faults...)
+		return errors.Join(errs...)
 	}
 }
 

@@ -39,7 +39,7 @@ func newVerify(stdout, stderr io.Writer) *cobra.Command {
 	}
 	v.flags.clusterFlags(cmd)
 	v.out.flag(cmd)
-	cmd.Flags().StringVar(&v.flags.state, "state", defaultSettings().Offsets.Dir, "`DIR` of standalone's positions, for --from checkpoint")
+	cmd.Flags().StringVar(&v.flags.state, "state", standaloneDefaults().Offsets.Dir, "`DIR` of standalone's positions, for --from checkpoint")
 	cmd.Flags().StringVar(&v.from, "from", "earliest", "`WHERE` to begin: checkpoint or earliest")
 	cmd.Flags().Float64Var(&v.sample, "sample", 1, "share of each topic's partitions to compare, at least one")
 	cmd.Flags().DurationVar(&v.timeout, "timeout", 30*time.Second, "how long to wait for a record that is missing on the target")
@@ -52,7 +52,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err != nil {
 		return &exitError{exitIncomparable, err}
 	}
-	if s.clustered() && len(v.flags.topics) == 0 {
+	if s.Clustered() && len(v.flags.topics) == 0 {
 		fmt.Fprintln(v.stderr, "only what route.topics.include matches is compared: name topics that were added by hand with --topics")
 	}
 	found, err := v.compare(ctx, &s)
@@ -75,23 +75,23 @@ func (v *verifyCommand) run(ctx context.Context) error {
 }
 
 // settings are standalone's, with the faults that matter for reading.
-func (v *verifyCommand) settings() (settings, error) {
-	s, err := v.flags.loadShared()
-	faults := []error{err, config.OneOf("--from", v.from, "earliest", "checkpoint"), config.Positive("--timeout", conf.Duration(v.timeout))}
+func (v *verifyCommand) settings() (config.File, error) {
+	s, err := v.flags.loadAny()
+	errs := []error{err, config.OneOf("--from", v.from, "earliest", "checkpoint"), config.Positive("--timeout", conf.Duration(v.timeout))}
 	if !(v.sample > 0 && v.sample <= 1) {
-		faults = append(faults, fault("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
+		errs = append(errs, config.Fault("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}
-	if s.clustered() && v.from == "checkpoint" {
-		faults = append(faults, fault("--from", v.from, "is for the folder of one process; a cluster's positions are in ZooKeeper: take earliest"))
+	if s.Clustered() && v.from == "checkpoint" {
+		errs = append(errs, config.Fault("--from", v.from, "is for the folder of one process; a cluster's positions are in ZooKeeper: take earliest"))
 	}
-	if s.clustered() && len(s.Route.Topics.Include) == 0 {
-		faults = append(faults, fault("route.topics.include (--topics)", "", "must name at least one topic or pattern"))
+	if s.Clustered() { // its file may name no topics, but a comparison needs them
+		errs = append(errs, requireTopics(&s))
 	}
-	return s, errors.Join(faults...)
+	return s, errors.Join(errs...)
 }
 
-func (v *verifyCommand) compare(ctx context.Context, s *settings) (found verify.Result, err error) {
-	cfg := verify.Config{File: &s.File, Timeout: v.timeout, Sample: v.sample}
+func (v *verifyCommand) compare(ctx context.Context, s *config.File) (found verify.Result, err error) {
+	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample}
 	if v.from == "checkpoint" {
 		if _, err = os.Stat(filepath.Join(s.Offsets.Dir, bolt.FileName)); err != nil { // Open would create the file
 			return found, fmt.Errorf("no checkpoints in --state %s: %w", s.Offsets.Dir, err)

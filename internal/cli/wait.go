@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
@@ -48,15 +49,15 @@ func newWait(stdout io.Writer) *cobra.Command {
 }
 
 func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) error {
-	var faults []error
+	var errs []error
 	if w.lag < 0 {
-		faults = append(faults, fault("--lag", strconv.FormatInt(w.lag, 10), "must be 0 or more"))
+		errs = append(errs, config.Fault("--lag", strconv.FormatInt(w.lag, 10), "must be 0 or more"))
 	}
 	if w.timeout < 0 {
-		faults = append(faults, fault("--timeout", w.timeout.String(), "must be 0s or more"))
+		errs = append(errs, config.Fault("--timeout", w.timeout.String(), "must be 0s or more"))
 	}
-	if len(faults) > 0 {
-		return errors.Join(faults...)
+	if len(errs) > 0 {
+		return errors.Join(errs...)
 	}
 	deadline := time.Now().Add(w.timeout)
 	for {

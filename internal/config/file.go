@@ -254,6 +254,9 @@ func LoadInto(path string, into any) error {
 	return nil
 }
 
+// Clustered reports whether the route is mirrored by workers that coordinate through ZooKeeper.
+func (f *File) Clustered() bool { return f.Coordination.ZooKeeper != "" }
+
 // RouteName is the route as metrics and logs write it.
 func (f *File) RouteName() route.Route {
 	return route.Route{Source: f.Route.Source.Name, Target: f.Route.Target.Name, ID: f.Route.ID}

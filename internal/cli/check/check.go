@@ -58,7 +58,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	p.checkAPI(ctx)
 	source.reach(ctx, &p.Report)
 	target.reach(ctx, &p.Report)
-	if p.clustered() {
+	if p.file.Clustered() {
 		p.checkZooKeeperTrees(ctx)
 	} else {
 		p.checkStateDir(p.file.Offsets.Dir)
@@ -69,9 +69,6 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	}
 	return &p.Report, nil
 }
-
-// clustered reports whether the route is mirrored by workers that coordinate through ZooKeeper.
-func (p *checker) clustered() bool { return p.file.Coordination.ZooKeeper != "" }
 
 // minFreeBytes is where the alert CausewayDiskFull begins, in bytes.
 const minFreeBytes = 100e6

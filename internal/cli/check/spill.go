@@ -20,7 +20,7 @@ func (p *checker) checkSpill() {
 	info, err := os.Stat(cfg.Dir)
 	missing := errors.Is(err, os.ErrNotExist)
 	switch {
-	case missing && p.clustered():
+	case missing && p.file.Clustered():
 		at.Reason = "is not on this host; its room can be told only where a worker has it"
 	case err != nil && !missing:
 		at.Severity, at.Reason, at.Remedy = Error, err.Error(), "name a folder that the mirror's user may read and write"

@@ -108,7 +108,7 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 // checkNonEmptyTargets warns a mirror without a folder of positions of targets that have been written to: that may have been itself, with another folder.
 func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
 	s := p.file
-	if _, err := os.Stat(s.Offsets.Dir); p.clustered() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(s.Offsets.Dir); p.file.Clustered() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
 		return
 	}
 	var topics []*topicInfo

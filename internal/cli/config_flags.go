@@ -60,7 +60,7 @@ func (f *settingFlags) clusterFlags(cmd *cobra.Command) {
 
 // mirrorFlags are the others.
 func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
-	d := defaultSettings()
+	d := standaloneDefaults()
 	set := cmd.Flags()
 	set.StringVar(&f.start, "start", d.Route.Start, "`WHERE` topics of the first discovery begin: earliest, latest, a time (RFC 3339) or a duration back; "+
 		"target resumes every partition without a checkpoint after the last record of its target partition")
@@ -80,7 +80,7 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 }
 
 func (f *settingFlags) logFlags(cmd *cobra.Command) {
-	d := defaultSettings()
+	d := standaloneDefaults()
 	cmd.Flags().StringVar(&f.logLevel, "log-level", d.Log.Level, "`LEVEL`: trace, debug, info, warn, error or off")
 	cmd.Flags().StringVar(&f.logFormat, "log-format", d.Log.Format, "`FORM`: text or json")
 	logChoices(cmd)
@@ -92,25 +92,25 @@ func logChoices(cmd *cobra.Command) {
 }
 
 // load returns the effective settings of standalone, or everything that is wrong with the file and the flags.
-func (f *settingFlags) load() (settings, error) {
-	return f.loadFor(defaultSettings(), (*settings).validate)
+func (f *settingFlags) load() (config.File, error) {
+	return f.loadFor(standaloneDefaults(), validateStandalone)
 }
 
-// loadShared is load for commands that take the file of any of the programs. A cluster's workers and controllers have defaults of their own.
-func (f *settingFlags) loadShared() (settings, error) {
-	s, err := f.loadFor(defaultSettings(), (*settings).validateShared)
-	if s.clustered() {
-		return f.loadFor(clusterSettings(), (*settings).validateShared)
+// loadAny is load for commands that take the file of any of the programs. A cluster's workers and controllers have defaults of their own.
+func (f *settingFlags) loadAny() (config.File, error) {
+	s, err := f.loadFor(standaloneDefaults(), validateAny)
+	if s.Clustered() {
+		return f.loadFor(config.Default(), validateAny)
 	}
 	return s, err
 }
 
 // loadFor returns the effective settings, s where nothing is said, or what judge and reading them find wrong.
-func (f *settingFlags) loadFor(s settings, judge func(*settings) error) (settings, error) {
+func (f *settingFlags) loadFor(s config.File, judge func(*config.File) error) (config.File, error) {
 	var fileErr error
 	f.unread = nil
 	if f.config != "" {
-		fileErr = s.loadFile(f.config)
+		fileErr = s.Load(f.config)
 	}
 	flagErr := errors.Join(f.applyClusters(&s), f.applyMirror(&s))
 	if s.Route.Topics.Rename == "" { // names are kept; shown as such
@@ -130,7 +130,7 @@ func over[T any](f *settingFlags, name string, value T, place *T) {
 	}
 }
 
-func (f *settingFlags) applyClusters(s *settings) error {
+func (f *settingFlags) applyClusters(s *config.File) error {
 	sourceErr := f.applyCluster(&s.Route.Source, "source", f.source, f.sourceConfig)
 	targetErr := f.applyCluster(&s.Route.Target, "target", f.target, f.targetConfig)
 	over(f, "source-name", f.sourceName, &s.Route.Source.Name)
@@ -150,7 +150,7 @@ func (f *settingFlags) applyCluster(c *cluster.Config, flag, bootstrap, file str
 		properties, err := cluster.LoadProperties(file)
 		if err != nil {
 			f.unread = append(f.unread, &conf.FaultError{Key: "route." + flag})
-			return fault("--"+flag+"-config", file, err.Error())
+			return config.Fault("--"+flag+"-config", file, err.Error())
 		}
 		read, err := cluster.FromProperties(c.Name, properties)
 		if len(read.Bootstrap) == 0 || f.given(flag) {
@@ -165,7 +165,7 @@ func (f *settingFlags) applyCluster(c *cluster.Config, flag, bootstrap, file str
 	return nil
 }
 
-func (f *settingFlags) applyMirror(s *settings) error {
+func (f *settingFlags) applyMirror(s *config.File) error {
 	over(f, "start", f.start, &s.Route.Start)
 	over(f, "delivery", f.delivery, &s.Route.Delivery)
 	over(f, "isolation", f.isolation, &s.Route.Isolation)
@@ -185,7 +185,7 @@ func (f *settingFlags) size(name, text string, place *conf.Bytes) error {
 		return nil
 	}
 	if err := place.UnmarshalText([]byte(text)); err != nil {
-		return fault("--"+name, text, withoutValue(err))
+		return config.Fault("--"+name, text, withoutValue(err))
 	}
 	return nil
 }
