@@ -1,8 +1,6 @@
 package mirror
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/causeway-mirror/causeway/mirror/takeover"
@@ -40,27 +38,6 @@ func DefaultConfig() Config {
 		Streams: 4, LaneBytes: 32 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, HoldFor: 2 * time.Second,
 		RetryInterval: 10 * time.Second, DataLossGracePeriod: takeover.StaleViewTimeout, LateWriteWindow: 5 * time.Second,
 	}
-}
-
-// Validate reports all faults at once.
-func (c Config) Validate() error {
-	var faults []error
-	if c.Streams < 1 {
-		faults = append(faults, fmt.Errorf("streams: %d: must be at least 1", c.Streams))
-	}
-	if c.LaneBytes < leastLimit {
-		faults = append(faults, fmt.Errorf("lane bytes: %d: must be at least %d, or a lane could not hold one fetch", c.LaneBytes, leastLimit))
-	}
-	if c.AckWindow < 1 {
-		faults = append(faults, fmt.Errorf("ack_window: %d: must be at least 1", c.AckWindow))
-	}
-	if c.CommitInterval <= 0 {
-		faults = append(faults, fmt.Errorf("commit_interval: %s: must be positive", c.CommitInterval))
-	}
-	if c.HoldFor <= 0 || c.RetryInterval <= 0 {
-		faults = append(faults, fmt.Errorf("hold for %s, retry interval %s: must be positive", c.HoldFor, c.RetryInterval))
-	}
-	return errors.Join(faults...)
 }
 
 // longestPause is how long positions may stay unstored for the store's sake, where the commit interval is not longer.

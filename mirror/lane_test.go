@@ -504,15 +504,6 @@ func TestRunServesLanesUntilItEnds(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-func TestConfigReportsAllFaults(t *testing.T) {
-	t.Parallel()
-	require.NoError(t, DefaultConfig().Validate())
-	err := Config{}.Validate()
-	for _, name := range []string{"streams", "lane bytes", "ack_window", "commit_interval", "hold for"} {
-		require.ErrorContains(t, err, name)
-	}
-}
-
 // A commit that had waited six seconds for a store that was away was followed by none for a minute.
 func TestCommitThatWaitedForTheStoreDelaysTheNextByLittle(t *testing.T) {
 	t.Parallel()
