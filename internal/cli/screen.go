@@ -33,8 +33,10 @@ func openConsole(stdout, stderr io.Writer) (s *screen, log io.Writer, finish fun
 	shown, logged := lines.NewQueue(), lines.NewQueue()
 	finishShown, finishLogged := shown.Serve(), logged.Serve()
 	finish = func() {
-		finishShown(program.LastWords)
+		var both sync.WaitGroup // two blocked readers delay the exit no longer than one
+		both.Go(func() { finishShown(program.LastWords) })
 		finishLogged(program.LastWords)
+		both.Wait()
 	}
 	s = newScreen(stdout)
 	s.to = shown.To(stdout)
