@@ -17,21 +17,21 @@ const (
 	fastLink = 100e6 // what the advice is good for
 )
 
-// checkBuffer holds the brokers' socket buffer against the distance: a connection carries one buffer a round trip at most.
+// checkBuffer compares the brokers' socket buffer with the round-trip time. A connection carries at most one buffer per round trip.
 func (s *clusterInfo) checkBuffer(ctx context.Context, r *Report, host string) {
 	name := "socket.receive.buffer.bytes"
 	if s.role == "source" {
 		name = "socket.send.buffer.bytes"
 	}
 	size, err := strconv.ParseInt(s.configs[name], 10, 64)
-	if err != nil { // not told; the mirror needs no right to it
+	if err != nil { // the config could not be read, and the mirror does not need it
 		return
 	}
 	at := result{Severity: OK, Key: s.role + " " + name, Value: decimal(size)}
 	switch {
 	case size <= 0:
 		at.Reason = "the brokers' system fits it to the distance"
-	case isLoopback(ctx, host): // a late answer tells of a busy machine then
+	case isLoopback(ctx, host): // a slow response then only means that the host is busy
 		at.Reason = "the brokers are on this host"
 	default:
 		if trip, tripErr := s.roundTrip(ctx); tripErr != nil {

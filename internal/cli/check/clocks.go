@@ -10,10 +10,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// clockSlack is how far a record may lie ahead unremarked. It is more than requestTimeout, so that what is written while we ask is not taken for it.
+// clockSlack is how far in the future a timestamp may be. It exceeds requestTimeout, so that a record written during the request is not reported.
 const clockSlack = 30 * time.Second
 
-// checkClocks looks for records from the future. No request tells a broker's time, and a clock that is behind looks like a quiet topic.
+// checkClocks finds records with future timestamps. No request returns a broker's time, and a slow clock looks like an idle topic.
 func (p *checker) checkClocks(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	var sources, stamped []*topicInfo
 	bounded := map[int64][]*topicInfo{} // source topics, by how far in the future their target accepts a timestamp
@@ -47,7 +47,7 @@ func (p *checker) checkClocks(ctx context.Context, source, target *clusterInfo, 
 
 // maxTimestampAhead is how many milliseconds a record may lie in the future, if that is bounded.
 func (t *topicInfo) maxTimestampAhead() (int64, bool) {
-	const unbounded = 100 * 365 * 24 * time.Hour // Kafka says it with the greatest number, which no Duration holds
+	const unbounded = 100 * 365 * 24 * time.Hour // Kafka uses the largest int64, which overflows a Duration
 	for _, name := range []string{"message.timestamp.after.max.ms", "message.timestamp.difference.max.ms"} {
 		if bound, ok := t.setting(name); ok && bound < unbounded.Milliseconds() {
 			return bound, true
@@ -56,7 +56,7 @@ func (t *topicInfo) maxTimestampAhead() (int64, bool) {
 	return 0, false
 }
 
-// ahead names the topics with a record that lies so far in the future, and counts the partitions that answered.
+// ahead returns the topics with a record that is at least by in the future, and the number of partitions that responded.
 func (s *clusterInfo) ahead(ctx context.Context, topics []*topicInfo, by time.Duration) (names []string, answered int) {
 	from := time.Now().Add(by).UnixMilli()
 	listed, _ := s.listOffsets(ctx, topics, from, false) // a partial result is still useful

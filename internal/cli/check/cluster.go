@@ -32,7 +32,7 @@ const (
 	zstdVersion        = 7                   // of Produce, the first that may carry zstd (KIP-110)
 )
 
-// clusterInfo is one cluster of the route, asked by the clients that a mirror uses.
+// clusterInfo is one cluster of the route, queried with the clients that a mirror uses.
 type clusterInfo struct {
 	role       string // source or target
 	cfg        cluster.Config
@@ -59,12 +59,12 @@ func newClusterInfo(role string, cfg cluster.Config) (*clusterInfo, error) {
 
 func (s *clusterInfo) close() {
 	s.client.Close()
-	_ = s.admin.Close() // it has only been asked
+	_ = s.admin.Close() // it has only read
 }
 
 func (s *clusterInfo) key(name string) string { return "route." + s.role + "." + name }
 
-// reach connects to each bootstrap address, and then to each broker under the address that it tells.
+// reach connects to each bootstrap address, and then to the advertised address of each broker.
 func (s *clusterInfo) reach(ctx context.Context, r *Report) {
 	s.checkOwnCertificate(r)
 	found := make([]result, len(s.cfg.Bootstrap))
@@ -91,7 +91,7 @@ func (s *clusterInfo) reach(ctx context.Context, r *Report) {
 	}
 }
 
-// tryAddress goes all the way to an answer, through TLS and SASL.
+// tryAddress sends a Metadata request to one address, through TLS and SASL.
 func (s *clusterInfo) tryAddress(ctx context.Context, address string) result {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -138,7 +138,7 @@ func certificateEnd(conn net.Conn) (first time.Time) {
 func (s *clusterInfo) checkOwnCertificate(r *Report) {
 	end, err := s.cfg.CertificateExpiry()
 	switch {
-	case err != nil || end.IsZero(): // Validate has told what is wrong with the files
+	case err != nil || end.IsZero(): // Validate has reported invalid files
 	case time.Until(end) <= 0:
 		r.add(result{Error, s.key("tls"), end.UTC().Format(time.RFC3339), "our own certificate has ended", "issue another one"})
 	case time.Until(end) < certificateWarning:
@@ -186,7 +186,7 @@ func (s *clusterInfo) reachBrokers(ctx context.Context, r *Report) {
 		s.reachable = false
 		return
 	}
-	if metadata.Version >= 8 && metadata.Version <= 10 { // KIP-430; later versions ask elsewhere, and need no IdempotentWrite
+	if metadata.Version >= 8 && metadata.Version <= 10 { // KIP-430; newer brokers omit the field and do not need IdempotentWrite
 		s.operations = metadata.AuthorizedOperations
 	}
 	s.brokers = len(metadata.Brokers)
@@ -243,7 +243,7 @@ func (s *clusterInfo) recordVersions(conn *wire.Conn) {
 	}
 }
 
-// checkVersions wants record batches of version 2 (Kafka 0.11), and idempotent producers from a target.
+// checkVersions requires record batches of version 2 (Kafka 0.11), and idempotent producers on the target.
 func (s *clusterInfo) checkVersions(r *Report) {
 	if len(s.oldest) == 0 {
 		return
@@ -280,7 +280,7 @@ func (s *clusterInfo) checkTopicIDs(r *Report) {
 	r.add(result{Warning, s.role + " topic IDs", "none", reason, "upgrade the brokers, or run `causeway partitions reset` after you recreate a topic"})
 }
 
-// describe asks for metadata, with what we may do; an empty list is of no topic.
+// describe requests metadata, including the authorized operations. An empty list requests no topic.
 func describe(ctx context.Context, client *wire.Client, topics []string) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.IncludeClusterAuthorizedOperations, req.IncludeTopicAuthorizedOperations = true, true
@@ -304,7 +304,7 @@ func describe(ctx context.Context, client *wire.Client, topics []string) (*kmsg.
 	return resp, err
 }
 
-// unknownOperations is what brokers say that do not tell rights (before Kafka 2.3), or were not asked.
+// unknownOperations means that the broker did not report the authorized operations, as before Kafka 2.3.
 const unknownOperations = -1 << 31
 
 // allows says whether an operation is among those that a broker lists as allowed.

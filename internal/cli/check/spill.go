@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/engine"
 )
 
-// checkSpill wants room for all that may be spilled: else a full disk shows only in the outage that it was meant for.
+// checkSpill checks that the disk can hold worker.spill.max_bytes. Otherwise a full disk would show only during an outage.
 func (p *checker) checkSpill() {
 	cfg := p.file.Spill()
 	if cfg.MaxBytes == 0 {
@@ -38,14 +38,14 @@ func (p *checker) checkSpill() {
 	p.add(at)
 }
 
-// availableBytes is what a folder holds and may still get, in bytes. One that is not there would be made on the disk of the nearest above it.
+// availableBytes returns the size of a directory plus the free space of its disk. For a missing directory it uses the nearest parent.
 func availableBytes(dir string) (float64, error) {
 	available, err := engine.FreeBytes(dir)
 	for above := dir; errors.Is(err, os.ErrNotExist) && above != filepath.Dir(above); {
 		above = filepath.Dir(above)
 		available, err = engine.FreeBytes(above)
 	}
-	_ = fs.WalkDir(os.DirFS(dir), ".", func(_ string, entry fs.DirEntry, _ error) error { // what can't be seen counts as no room
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(_ string, entry fs.DirEntry, _ error) error { // unreadable files count as 0 bytes
 		if entry != nil && entry.Type().IsRegular() {
 			if info, infoErr := entry.Info(); infoErr == nil {
 				available += float64(info.Size())

@@ -88,11 +88,11 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 	}
 }
 
-// checkSelfCopy looks for topics that would be their own copies, under whichever addresses the one cluster is named.
+// checkSelfCopy finds topics that would be copied onto themselves, also if the cluster is configured under two addresses.
 func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	from, fromErr := source.client.Metadata(ctx, pairs[0].Source)
 	to, toErr := target.client.Metadata(ctx, pairs[0].Target)
-	if fromErr != nil || toErr != nil || !wire.OneCluster(from, to) { // who does not answer is told of by the other checks
+	if fromErr != nil || toErr != nil || !wire.OneCluster(from, to) { // other checks report an unreachable cluster
 		return
 	}
 	for _, t := range pairs {
@@ -105,7 +105,8 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 	}
 }
 
-// checkNonEmptyTargets warns a mirror without a folder of positions of targets that have been written to: that may have been itself, with another folder.
+// checkNonEmptyTargets warns if there is no state directory but a target topic has records. This mirror may have written them
+// with another directory.
 func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
 	s := p.file
 	if _, err := os.Stat(s.Offsets.Dir); p.file.Clustered() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
@@ -130,9 +131,9 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	}
 }
 
-// checkLoops looks for topics that other routes would bring back. Whoever can't see that mirrors all the same.
+// checkLoops finds topics that other routes would copy back. Unreadable loop markers do not stop a mirror, so they are a warning.
 func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
-	if source.id == "" || target.id == "" { // the mirror doesn't look either
+	if source.id == "" || target.id == "" { // the mirror also skips loop detection without cluster IDs
 		return
 	}
 	topics := make(map[string]string, len(pairs))
@@ -178,7 +179,7 @@ func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[
 	return pairs
 }
 
-// facts asks for topics by name, without their settings.
+// facts describes topics by name, without their configs.
 func (s *clusterInfo) facts(ctx context.Context, topics []string) (map[string]*topicInfo, error) {
 	all := make(map[string]*topicInfo, len(topics))
 	if len(topics) == 0 {
@@ -214,7 +215,7 @@ func (s *clusterInfo) facts(ctx context.Context, topics []string) (map[string]*t
 	return all, nil
 }
 
-// describePairs fills in what both clusters say of the pairs; false: one of them does not answer, which is told.
+// describePairs reads the metadata and configs of the pairs from both clusters. It reports a failed request and returns false.
 func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) bool {
 	for _, side := range []*clusterInfo{source, target} {
 		names := make([]string, len(pairs))
@@ -259,7 +260,7 @@ func (s *clusterInfo) readConfigs(ctx context.Context, facts map[string]*topicIn
 	return nil
 }
 
-// checkSource looks whether a topic can be read.
+// checkSource checks that a source topic can be read.
 func (p *checker) checkSource(t *topicPair) {
 	f := &t.source
 	if f.err != nil {
@@ -280,7 +281,7 @@ func (p *checker) checkLeaders(part, topic string, f *topicInfo) {
 	}
 }
 
-// checkTarget looks whether the copy can be written, made or grown.
+// checkTarget checks that a target topic can be written, created or expanded.
 func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, t *topicPair) {
 	f := &t.target
 	switch class := cluster.Classify(f.err); {
@@ -305,7 +306,7 @@ func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, t *topic
 	p.checkLimits(target, t)
 }
 
-// checkTargetACLs holds what we may do against the table of docs/security.md.
+// checkTargetACLs compares the authorized operations with the table in docs/security.md.
 func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 	if f.operations == unknownOperations {
 		p.add(result{Warning, "target rights", "unknown", "the brokers do not tell them (before Kafka 2.3)", "compare with docs/security.md by hand"})
@@ -377,7 +378,7 @@ func (s *clusterInfo) creationRejected(at result, err error, right string) resul
 	return at
 }
 
-// checkGrowth wants a place on the target for each partition.
+// checkGrowth checks that each source partition has, or would get, a target partition.
 func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topicPair) {
 	want, have := t.source.partitions, t.target.partitions
 	if have >= want || want == 0 {
@@ -418,7 +419,7 @@ func (p *checker) checkReplicas(t *topicPair) {
 	}
 }
 
-// checkLimits looks for records that the source takes and the target refuses or changes.
+// checkLimits finds configs with which the target rejects or changes records that the source accepts.
 func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
 	if t.source.configs == nil {
 		p.add(result{Warning, "source rights", "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, t.Source)
@@ -442,7 +443,7 @@ func decimal[N ~int16 | ~int32 | ~int64](n N) string { return strconv.FormatInt(
 // checkIDExpiration: a day is assumed where it can't be read.
 func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	const key = "target producer.id.expiration.ms"
-	err := cmp.Or(ctx.Err(), target.configsErr) // as the last to look, it tells that time has run out
+	err := cmp.Or(ctx.Err(), target.configsErr) // this check runs last, so it reports an expired timeout
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
 	case cluster.Classify(err) == cluster.Authorization:

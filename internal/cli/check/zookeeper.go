@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// checkZooKeeper wants one address that serves; a client finds the others by itself. It reports whether one does.
+// checkZooKeeper reports whether at least one address responds. A client needs only one.
 func (p *checker) checkZooKeeper(ctx context.Context, key, text string, security zkconn.Security) bool {
 	hosts, _ := zkconn.SplitAddress(text)
 	said := make([]string, len(hosts))

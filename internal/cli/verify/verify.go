@@ -63,7 +63,7 @@ type Result struct {
 	// Warnings lists the topics and patterns that are ignored or match nothing.
 	Warnings []string `json:"warnings,omitempty"`
 
-	absent []string // topics that the target lacks: a difference, told when there is no other
+	absent []string // topics that the target lacks; reported as the difference if there is no other
 }
 
 // String returns the result as one line.
