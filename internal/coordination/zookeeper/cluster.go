@@ -220,7 +220,7 @@ func (c *cluster) Changed() <-chan struct{} {
 	return c.changed
 }
 
-// refresh makes the state anew.
+// refresh builds a new state from the watches.
 func (c *cluster) refresh() {
 	instances := c.term.Instances()
 	names := c.term.Resources()
@@ -234,8 +234,7 @@ func (c *cluster) refresh() {
 	defer c.mu.Unlock()
 	s := &coordination.State{
 		Topics: make(map[string]coordination.Topic, len(resources)), Torn: map[string]bool{}, Workers: make(map[string]coordination.Worker, len(instances)),
-		Views: make(map[string]coordination.Assignment, len(resources)), Balancing: c.balance, Maintenance: c.term.Maintenance(), Excluded: c.excluded, Pins: c.pins,
-		Settings: c.settings,
+		Views: make(map[string]coordination.Assignment, len(resources)), Maintenance: c.term.Maintenance(),
 	}
 	for _, i := range instances {
 		s.Workers[i.Name] = coordination.Worker{ID: i.Name, Live: i.Live(), Draining: slices.Contains(i.Tags, drainTag), Disabled: !i.Enabled}
@@ -260,8 +259,18 @@ func (c *cluster) refresh() {
 	c.publishLocked(s)
 }
 
-// publishLocked lays own writes over a state and makes it the present one.
+// publish applies change to the fields under mu, and publishes the current state with them. The maps excluded, pins and
+// settings are shared with earlier states, so change must replace them.
+func (c *cluster) publish(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
+	c.publishLocked(new(*c.state))
+}
+
+// publishLocked adds this term's own writes to a state and makes it the current one.
 func (c *cluster) publishLocked(s *coordination.State) {
+	s.Balancing, s.Excluded, s.Pins, s.Settings = c.balance, c.excluded, c.pins, c.settings
 	if len(c.wrote) > 0 {
 		s.Topics = maps.Clone(s.Topics) // readers may have them from an earlier state
 	}
@@ -368,14 +377,12 @@ func (*cluster) viewLocked(r helix.Resource) coordination.Assignment {
 
 // own notes what was written, so that the next change builds on it.
 func (c *cluster) own(writes ...ownWrite) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, w := range writes {
-		w.at = time.Now()
-		c.wrote[w.topic.Name] = w
-	}
-	next := *c.state
-	c.publishLocked(&next)
+	c.publish(func() {
+		for _, w := range writes {
+			w.at = time.Now()
+			c.wrote[w.topic.Name] = w
+		}
+	})
 }
 
 // idealState is a topic's new record; what an old one holds beside is kept.
@@ -533,11 +540,7 @@ func (c *cluster) Drain(ctx context.Context, worker string, on bool) error {
 	if err != nil {
 		return translate(err)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.tagged[worker] = ownTag{on, time.Now()}
-	next := *c.state
-	c.publishLocked(&next)
+	c.publish(func() { c.tagged[worker] = ownTag{on, time.Now()} })
 	c.wake(helix.Event{}) // from now on there is something to hold
 	return nil
 }
@@ -551,12 +554,7 @@ func (c *cluster) SetBalancing(ctx context.Context, on bool) error {
 	if err := c.term.Admin().SetConfig(ctx, helix.ClusterScope(), map[string]string{keyBalancing: value}); err != nil {
 		return translate(err)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.balance = on
-	next := *c.state
-	next.Balancing = on
-	c.publishLocked(&next)
+	c.publish(func() { c.balance = on })
 	return nil
 }
 
@@ -573,16 +571,7 @@ func (c *cluster) Exclude(ctx context.Context, topic string, on bool) error {
 	if err := c.guarded(ctx, op); err != nil && !errors.Is(err, done) {
 		return translate(err)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.excluded = maps.Clone(c.excluded)
-	delete(c.excluded, topic)
-	if on {
-		c.excluded[topic] = true
-	}
-	next := *c.state
-	next.Excluded = c.excluded
-	c.publishLocked(&next)
+	c.publish(func() { c.excluded = withEntry(c.excluded, topic, true, on) })
 	return nil
 }
 
@@ -601,16 +590,7 @@ func (c *cluster) Pin(ctx context.Context, p route.Partition, worker string) err
 	if err != nil {
 		return translate(err)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pins = maps.Clone(c.pins)
-	delete(c.pins, p)
-	if worker != "" {
-		c.pins[p] = worker
-	}
-	next := *c.state
-	next.Pins = c.pins
-	c.publishLocked(&next)
+	c.publish(func() { c.pins = withEntry(c.pins, p, worker, worker != "") })
 	return nil
 }
 
@@ -654,6 +634,15 @@ func translate(err error) error {
 		return fmt.Errorf("%w: %w", control.ErrConflict, err)
 	}
 	return err
+}
+
+// withEntry returns a copy of m that has the entry if present is true, and lacks it otherwise.
+func withEntry[K comparable, V any](m map[K]V, key K, value V, present bool) map[K]V {
+	m = maps.Clone(m)
+	if m[key] = value; !present {
+		delete(m, key)
+	}
+	return m
 }
 
 // partitionName is the name of a partition in Helix records: its number.

@@ -51,13 +51,13 @@ type Coordinator struct {
 // config must be valid.
 func NewCoordinator(cfg helix.ControllerConfig, address string, log hclog.Logger, reg prometheus.Registerer) *Coordinator {
 	h := &Coordinator{cfg: cfg, address: address, log: log, reg: reg, connecting: make(chan struct{}, 1)}
-	h.cfg.Waiting = h.suffer
+	h.cfg.Waiting = h.setTrouble
 	h.connecting <- struct{}{}
 	return h
 }
 
-// suffer notes why ZooKeeper can't be reached.
-func (h *Coordinator) suffer(trouble error) {
+// setTrouble records why ZooKeeper is unreachable.
+func (h *Coordinator) setTrouble(trouble error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.trouble = trouble
@@ -102,7 +102,7 @@ func (h *Coordinator) awaitSetUp(ctx context.Context) error {
 	pause := backoff.New(retryBase, retryLimit)
 	for denied := false; ; {
 		err := h.setUp(ctx)
-		h.suffer(err)
+		h.setTrouble(err)
 		if err == nil {
 			return nil
 		}

@@ -25,7 +25,7 @@ func (h *Coordinator) UpdateRoute(ctx context.Context, change func(*coordination
 	if err == nil {
 		err = updateRoute(ctx, s, h.cfg.Config, change)
 	}
-	h.suffer(err)
+	h.setTrouble(err)
 	return err
 }
 

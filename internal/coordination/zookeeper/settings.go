@@ -48,9 +48,7 @@ func (c *cluster) Configure(ctx context.Context, topic string, change func(*cont
 	if err != nil {
 		return translate(err)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.publishSettingsLocked(topic, now)
+	c.publish(func() { c.settings = withEntry(c.settings, topic, now, !now.IsZero()) })
 	return nil
 }
 
@@ -67,19 +65,6 @@ func (c *cluster) update(ctx context.Context, change func(*helix.Record) error, 
 	return c.term.Admin().UpdateProperty(ctx, change, at...)
 }
 
-// publishSettingsLocked shows what holds for a topic now.
-func (c *cluster) publishSettingsLocked(topic string, now control.Topic) {
-	settings := maps.Clone(c.settings)
-	settings[topic] = now
-	if now.IsZero() {
-		delete(settings, topic)
-	}
-	c.settings = settings
-	next := *c.state
-	next.Settings, next.Pins = settings, c.pins
-	c.publishLocked(&next)
-}
-
 // forget removes what operators asked of a topic that is no more.
 func (c *cluster) forget(ctx context.Context, topic string) error {
 	err := c.update(ctx, func(r *helix.Record) error {
@@ -94,10 +79,9 @@ func (c *cluster) forget(ctx context.Context, topic string) error {
 			return translate(err)
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pins = maps.Clone(c.pins)
-	maps.DeleteFunc(c.pins, func(p route.Partition, _ string) bool { return p.Topic == topic })
-	c.publishSettingsLocked(topic, control.Topic{})
+	c.publish(func() {
+		c.pins, c.settings = maps.Clone(c.pins), withEntry(c.settings, topic, control.Topic{}, false)
+		maps.DeleteFunc(c.pins, func(p route.Partition, _ string) bool { return p.Topic == topic })
+	})
 	return nil
 }
