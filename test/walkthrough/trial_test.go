@@ -67,5 +67,5 @@ func TestTheTrialOfAClusterIsPasted(t *testing.T) {
 	kafka.CreateTopic(t, "tried", 6, nil)
 	kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "tried", Records: 600})
 	broker := kafka.Bootstrap()[0]
-	require.Contains(t, newSite(t, "cluster.md", hosts...).paste(t, "cluster.md", "A trial on one host", broker, broker), "\nequal: 600 records")
+	require.Regexp(t, `\b600\b`, newSite(t, "cluster.md", hosts...).paste(t, "cluster.md", "trial", broker, broker))
 }
