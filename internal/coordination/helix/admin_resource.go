@@ -53,30 +53,6 @@ func (a *Admin) IdealState(ctx context.Context, resource string) (*IdealState, e
 	return &IdealState{Record: record, Version: stat.Version}, nil
 }
 
-// IdealStates reads all; those that are malformed are left out, with their errors.
-func (a *Admin) IdealStates(ctx context.Context) (states []*IdealState, faults []error, err error) {
-	names, err := a.Resources(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	found, faulty := make([]*IdealState, len(names)), make([]error, len(names))
-	err = a.session.Each(ctx, len(names), func(ctx context.Context, i int) (err error) {
-		found[i], err = a.IdealState(ctx, names[i])
-		switch {
-		case errors.Is(err, ErrMalformed), errors.Is(err, ErrEmpty):
-			faulty[i] = err
-		case !errors.Is(err, ErrNotFound): // one that went meanwhile is gone
-			return err
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, nil, err
-	}
-	isNil := func(err error) bool { return err == nil }
-	return slices.DeleteFunc(found, func(s *IdealState) bool { return s == nil }), slices.DeleteFunc(faulty, isNil), nil
-}
-
 // SetIdealState replaces an ideal state that was read before, by compare-and-set on its version: ErrBadVersion if somebody else changed it,
 // ErrNotFound if it is gone. On success the version is the new one. A lost answer is looked up.
 func (a *Admin) SetIdealState(ctx context.Context, is *IdealState) error {

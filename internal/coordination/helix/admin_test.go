@@ -131,11 +131,8 @@ func TestIdealStatesAreChangedByCompareAndSet(t *testing.T) {
 	require.False(t, now.Enabled())
 
 	require.NoError(t, r.session().Create(ctx, r.cfg.Cluster.idealState("torn"), []byte(`{"id":"torn","simpleFi`)))
-	states, faults, err := a.IdealStates(ctx)
-	require.NoError(t, err)
-	require.Len(t, states, 1)
-	require.Len(t, faults, 1)
-	require.ErrorIs(t, faults[0], ErrMalformed)
+	_, err = a.IdealState(ctx, "torn")
+	require.ErrorIs(t, err, ErrMalformed)
 	require.NoError(t, a.DropResource(ctx, "topic"))
 	require.NoError(t, a.DropResource(ctx, "topic"))
 	_, err = a.IdealState(ctx, "topic")
