@@ -113,7 +113,7 @@ func TestMoveWithOverlapPausesNothing(t *testing.T) {
 	testkit.Alone(t)
 	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: strings.ToLower(t.Name())}
 	b := newBoss(t, l, "boss", l.zookeeper.Addr())
-	b.amended(t, "controller: {", "controller: {rebalance: {handover: overlap}, ")
+	b.amended(t, "rebalance: {", "rebalance: {handover: overlap, ")
 	b.start(t)
 	const topic, parts = "overlapped", 4
 	workers := map[string]*worker{}
