@@ -62,6 +62,7 @@ func (s *site) shows(t *testing.T, c command, text string) {
 	t.Helper()
 	run := s.start(t, strings.Join(c.words[1:], ""), c)
 	awaitLog(t, run, text)
+	require.NoError(t, run.Stop()) // a follower would fail if the test later serves TLS on the same port
 }
 
 func awaitLog(t *testing.T, run *kafkatest.Program, text string) {
