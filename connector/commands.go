@@ -16,17 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// The types of resets and translations.
-type (
-	// Reset is an operator's request to move a partition's checkpoint.
-	Reset = recovery.Reset
-	// RangeError means that the offset of a reset is outside the source's log.
-	RangeError = recovery.RangeError
-	// NoMatchError means that a reset to the target found no single matching source record.
-	NoMatchError = recovery.NoMatchError
-	// Translation is the target offset that corresponds to a source offset.
-	Translation = translate.Translation
-)
+// Reset is an operator's request to move a partition's checkpoint.
+type Reset = recovery.Reset
 
 var (
 	// ErrElsewhere means that a partition is not assigned to this worker.
@@ -40,7 +31,7 @@ func ResetRejected(err error) bool { return recovery.ResetRejected(err) }
 
 // Reset drains a partition and restarts it from another position, in a new producer epoch. It returns when the new
 // checkpoint is stored or the reset is rejected, and waits for unreachable clusters and stores. The errors are
-// *RangeError, *NoMatchError, ErrElsewhere, ErrBusy, that of r.Note, and the context's, which withdraws the reset.
+// *recovery.RangeError, *recovery.NoMatchError, ErrElsewhere, ErrBusy, that of r.Note, and the context's, which withdraws the reset.
 func (c *Connector) Reset(ctx context.Context, source route.Partition, r Reset) error {
 	request := &recovery.ResetRequest{Reset: r, Result: make(chan error, 1)}
 	c.mu.Lock()
@@ -158,7 +149,7 @@ func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 
 // Translate finds the target offset of a source offset. If it is unknown, the result says why. The errors are
 // ErrElsewhere and those of the brokers and the store.
-func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.Offset) (Translation, error) {
+func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.Offset) (translate.Translation, error) {
 	out, err := c.translate(ctx, p, at)
 	if errors.Is(err, ErrElsewhere) { // without the source no partition is discovered, so this error would hide the cause
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -171,8 +162,8 @@ func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.O
 	return out, err
 }
 
-func (c *Connector) translate(ctx context.Context, source route.Partition, at route.Offset) (Translation, error) {
-	out := Translation{Source: source, Offset: at, TargetOffset: route.NoOffset}
+func (c *Connector) translate(ctx context.Context, source route.Partition, at route.Offset) (translate.Translation, error) {
+	out := translate.Translation{Source: source, Offset: at, TargetOffset: route.NoOffset}
 	c.mu.Lock()
 	p := c.parts[source]
 	if p == nil {
@@ -200,12 +191,12 @@ func (c *Connector) translate(ctx context.Context, source route.Partition, at ro
 }
 
 // TranslateGroup translates the committed offsets of a source consumer group for this worker's partitions, in order.
-func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]Translation, error) {
+func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]translate.Translation, error) {
 	committed, err := c.sourceAdmin.GroupOffsets(ctx, group)
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
-	all := make([]Translation, 0, len(committed))
+	all := make([]translate.Translation, 0, len(committed))
 	for _, p := range slices.SortedFunc(maps.Keys(committed), route.Partition.Compare) {
 		if one, err := c.translate(ctx, p, committed[p]); err == nil {
 			all = append(all, one)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -19,8 +20,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// recovery is a source topic with one partition, its copy, and a state directory that a test can lose or restore.
-type recovery struct {
+// recoveryFixture is a source topic with one partition, its copy, and a state directory that a test can lose or restore.
+type recoveryFixture struct {
 	t      *testing.T
 	k      *kafkatest.Cluster
 	part   route.Partition
@@ -34,12 +35,12 @@ type recovery struct {
 	stop   func()
 }
 
-func newRecovery(t *testing.T, topic string, targetConfig map[string]string) *recovery {
+func newRecovery(t *testing.T, topic string, targetConfig map[string]string) *recoveryFixture {
 	t.Helper()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, topic, 1, nil)
 	k.CreateTopic(t, topic+"-copy", 1, targetConfig)
-	return &recovery{
+	return &recoveryFixture{
 		t: t, k: k, part: route.Partition{Topic: topic}, state: t.TempDir(), writer: k.Client(t),
 		began: time.Now().Add(-time.Hour), step: time.Millisecond,
 	}
@@ -55,7 +56,7 @@ func awaitState(t *testing.T, c *connector.Connector, p route.Partition, state m
 }
 
 // writeTo writes the numbers from first to before end. A number has the same timestamp in every topic.
-func (r *recovery) writeTo(topic string, first, end int) {
+func (r *recoveryFixture) writeTo(topic string, first, end int) {
 	r.t.Helper()
 	var records []*kgo.Record
 	for i := first; i < end; i++ {
@@ -64,9 +65,9 @@ func (r *recovery) writeTo(topic string, first, end int) {
 	produce(r.t, r.writer, records...)
 }
 
-func (r *recovery) write(first, end int) { r.writeTo(r.part.Topic, first, end) }
+func (r *recoveryFixture) write(first, end int) { r.writeTo(r.part.Topic, first, end) }
 
-func (r *recovery) start(start string) {
+func (r *recoveryFixture) start(start string) {
 	r.t.Helper()
 	store, err := bolt.Open(r.state)
 	require.NoError(r.t, err)
@@ -75,7 +76,7 @@ func (r *recovery) start(start string) {
 }
 
 // mirrorOnce writes records, mirrors them and stops.
-func (r *recovery) mirrorOnce(first, end int) {
+func (r *recoveryFixture) mirrorOnce(first, end int) {
 	r.t.Helper()
 	r.write(first, end)
 	r.start(connector.StartEarliest)
@@ -83,18 +84,18 @@ func (r *recovery) mirrorOnce(first, end int) {
 	r.stop()
 }
 
-func (r *recovery) backup() string {
+func (r *recoveryFixture) backup() string {
 	r.t.Helper()
 	dir := r.t.TempDir()
 	require.NoError(r.t, os.CopyFS(dir, os.DirFS(r.state)))
 	return dir
 }
 
-func (r *recovery) reset(to string) error {
+func (r *recoveryFixture) reset(to string) error {
 	return r.c.Reset(r.t.Context(), r.part, connector.Reset{To: place(r.t, to)})
 }
 
-func (r *recovery) targetEnd() int {
+func (r *recoveryFixture) targetEnd() int {
 	r.t.Helper()
 	ends, err := kadm.NewClient(r.writer).ListEndOffsets(r.t.Context(), r.part.Topic+"-copy")
 	require.NoError(r.t, err)
@@ -102,14 +103,14 @@ func (r *recovery) targetEnd() int {
 	return int(end.Offset)
 }
 
-func (r *recovery) requireCheckpointMissing(targetEnd int) {
+func (r *recoveryFixture) requireCheckpointMissing(targetEnd int) {
 	r.t.Helper()
 	require.Eventually(r.t, func() bool { return slices.Contains(told(r.events, r.part), events.CheckpointMissing) }, 60*time.Second, 5*time.Millisecond)
 	require.EqualValues(r.t, mirror.Halted, stateOf(r.c, r.part).State)
 	require.Equal(r.t, targetEnd, r.targetEnd())
 }
 
-func (r *recovery) requireTarget(want []string) {
+func (r *recoveryFixture) requireTarget(want []string) {
 	r.t.Helper()
 	caughtUp(r.t, r.c, r.part.Topic)
 	require.Equal(r.t, len(want), r.targetEnd())
@@ -194,7 +195,7 @@ func TestLostStateHaltsAfterTheSourceHasDeletedTheCopiedRecords(t *testing.T) {
 		r.stop()
 	}
 	r.start(connector.StartEarliest)
-	var unmatched *connector.NoMatchError
+	var unmatched *recovery.NoMatchError
 	require.ErrorAs(t, r.reset("target"), &unmatched)
 	require.NoError(t, r.reset("earliest"))
 	r.requireTarget(append(numbers(0, 100), numbers(120, 150)...))

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -109,9 +110,9 @@ func TestResetSetsThePositionInANewEpoch(t *testing.T) {
 	// out of range: told, and nothing is changed
 	at, _ := store.at(t, part)
 	err := reset("21")
-	outside, ok := errors.AsType[*connector.RangeError](err)
+	outside, ok := errors.AsType[*recovery.RangeError](err)
 	require.True(t, ok, "%v", err)
-	require.Equal(t, connector.RangeError{To: 21, Start: 0, End: 20}, *outside)
+	require.Equal(t, recovery.RangeError{To: 21, Start: 0, End: 20}, *outside)
 	write(t, cl, 20, 21)
 	caughtUp(t, c, topic)
 	now, _ := store.at(t, part)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/replace"
@@ -156,7 +157,7 @@ func (s SavedTopic) check() error {
 
 // restoreTopic writes the settings and the pins first, and what is taken off together with the topic: nothing runs for a moment that shall not.
 func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
-	return t.change(ctx, func(s *State) error {
+	return t.change(ctx, func(s *coordination.State) error {
 		if s.Torn[saved.Topic] {
 			return s.CheckTopic(saved.Topic)
 		}
@@ -178,7 +179,7 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 			return err
 		}
 		if exists {
-			return t.cluster.Write(ctx, []Topic{topic})
+			return t.cluster.Write(ctx, []coordination.Topic{topic})
 		}
 		var there *control.ExistsError
 		if err = t.cluster.Create(ctx, topic); errors.As(err, &there) {
@@ -189,21 +190,21 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 }
 
 // restored is a topic with what a backup has of it beside. *InvalidError if nobody is there to note at that a partition is taken off.
-func (t *Term) restored(s *State, topic Topic, saved SavedTopic) (Topic, error) {
+func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved SavedTopic) (coordination.Topic, error) {
 	topic.Name, topic.Partitions = saved.Topic, max(topic.Partitions, saved.Partitions)
 	topic.Origin = cmp.Or(topic.Origin, saved.Origin)
 	for p, owner := range saved.Owners {
 		if topic.Owner(p) == "" && s.Workers[owner].Usable() {
-			topic.Assigned[p] = map[string]string{owner: Online}
+			topic.Assigned[p] = map[string]string{owner: coordination.Online}
 		}
 	}
-	topic = t.place(s, []Topic{topic})[0]
+	topic = t.place(s, []coordination.Topic{topic})[0]
 	for _, p := range saved.Off {
 		owner := cmp.Or(topic.Owner(p), saved.Owners[p])
 		if owner == "" {
-			return Topic{}, &control.InvalidError{Key: "partition", Value: p, Reason: "no worker is there to note at that it is taken off"}
+			return coordination.Topic{}, &control.InvalidError{Key: "partition", Value: p, Reason: "no worker is there to note at that it is taken off"}
 		}
-		topic.Assigned[p] = map[string]string{owner: Offline}
+		topic.Assigned[p] = map[string]string{owner: coordination.Offline}
 	}
 	return topic, nil
 }
@@ -257,13 +258,13 @@ func (b *backups) run(ctx context.Context) error {
 // backupFiles gives the files of a backup by name: our own, and the two that uReplicator's tools read.
 func (t *Term) backupFiles(saved Saved) map[string]any {
 	type ideal struct {
-		Topic string     `json:"topic"`
-		Meta  Assignment `json:"idealStateMeta"`
+		Topic string                  `json:"topic"`
+		Meta  coordination.Assignment `json:"idealStateMeta"`
 	}
 	type view struct {
-		Topic    string     `json:"topic"`
-		Ideal    Assignment `json:"idealState"`
-		External Assignment `json:"externalView"`
+		Topic    string                  `json:"topic"`
+		Ideal    coordination.Assignment `json:"idealState"`
+		External coordination.Assignment `json:"externalView"`
 	}
 	s := t.cluster.State()
 	ideals, views := []ideal{}, []view{}

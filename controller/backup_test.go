@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -99,7 +100,7 @@ func TestRestoreBringsNothingOnlineThatIsTakenOff(t *testing.T) {
 	r.cluster.live("w1", false)
 	saved.Topics[0].Topic = "payments"
 	require.NoError(t, term.Restore(t.Context(), saved), "without a worker, too")
-	require.Equal(t, Assignment{1: {"w1": Offline}}, term.State().Topics["payments"].Assigned)
+	require.Equal(t, coordination.Assignment{1: {"w1": coordination.Offline}}, term.State().Topics["payments"].Assigned)
 }
 
 // Partitions moved again in a cluster that was restored.
@@ -120,7 +121,7 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 	require.False(t, term.Balancing())
 	require.NoError(t, term.Restore(t.Context(), on))
 	require.False(t, term.Balancing(), "what somebody has turned off since is not taken away")
-	r.cluster.edit(func(s *State) { s.Balancing, s.Maintenance = true, true })
+	r.cluster.edit(func(s *coordination.State) { s.Balancing, s.Maintenance = true, true })
 	require.False(t, term.Balancing())
 	require.False(t, term.Save().BalancingOff, "that Helix is in maintenance is no setting of ours")
 }
@@ -157,7 +158,7 @@ type watched struct {
 	did []string
 }
 
-func (w *watched) Create(ctx context.Context, topics ...Topic) error {
+func (w *watched) Create(ctx context.Context, topics ...coordination.Topic) error {
 	for _, one := range topics {
 		w.did = append(w.did, fmt.Sprintf("create %s: %v", one.Name, one.Assigned))
 	}

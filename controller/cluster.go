@@ -7,27 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-)
-
-// The controller works on the types of package coordination.
-type (
-	Assignment  = coordination.Assignment
-	Topic       = coordination.Topic
-	Worker      = coordination.Worker
-	State       = coordination.State
-	Cluster     = coordination.Cluster
-	Coordinator = coordination.Coordinator
-	Leader      = coordination.Leader
-)
-
-// States of a partition on a worker.
-const (
-	Online  = coordination.Online
-	Offline = coordination.Offline
-	Failed  = coordination.Failed
 )
 
 // Kafka is what the controller asks a Kafka cluster.

@@ -111,25 +111,22 @@ func (c Config) Validate() error {
 	bad := func(key string, value any, reason string) {
 		faults = append(faults, fmt.Errorf("%s: %v: %s", key, value, reason))
 	}
-	for _, d := range []struct {
-		key   string
-		value time.Duration
-	}{
-		{"discovery.interval", c.Discovery.Interval},
-		{"discovery.first", c.Discovery.First},
-		{"rebalance.delay", c.Rebalance.Delay},
-		{"rebalance.settle_time", c.Rebalance.SettleTime},
-		{"rebalance.period", c.Rebalance.Period},
-		{"rebalance.min_interval", c.Rebalance.MinInterval},
-		{"lag.interval", c.Lag.Interval},
-		{"lag.first", c.Lag.First},
-		{"lag.min_time", c.Lag.MinTime},
-		{"lag.valid", c.Lag.Valid},
-		{"stuck.after", c.Stuck.After},
-		{"backup.interval", c.Backup.Interval},
+	for key, d := range map[string]time.Duration{
+		"discovery.interval":     c.Discovery.Interval,
+		"discovery.first":        c.Discovery.First,
+		"rebalance.delay":        c.Rebalance.Delay,
+		"rebalance.settle_time":  c.Rebalance.SettleTime,
+		"rebalance.period":       c.Rebalance.Period,
+		"rebalance.min_interval": c.Rebalance.MinInterval,
+		"lag.interval":           c.Lag.Interval,
+		"lag.first":              c.Lag.First,
+		"lag.min_time":           c.Lag.MinTime,
+		"lag.valid":              c.Lag.Valid,
+		"stuck.after":            c.Stuck.After,
+		"backup.interval":        c.Backup.Interval,
 	} {
-		if d.value < 0 {
-			bad(d.key, d.value, "must not be negative")
+		if d < 0 {
+			bad(key, d, "must not be negative")
 		}
 	}
 	if c.WeighInterval <= 0 {

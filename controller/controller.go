@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -22,7 +23,7 @@ type Deps struct {
 	Registerer     prometheus.Registerer
 	Route          route.Route
 	ID             string // instance name
-	Coordinator    Coordinator
+	Coordinator    coordination.Coordinator
 	Source, Target Kafka
 	Positions      Positions
 	Workload       Workload
@@ -73,12 +74,12 @@ func (c *Controller) Term() (*Term, error) {
 func (c *Controller) Elected() <-chan struct{} { return c.elected }
 
 // Leader says who leads at the moment.
-func (c *Controller) Leader(ctx context.Context) (Leader, error) {
+func (c *Controller) Leader(ctx context.Context) (coordination.Leader, error) {
 	return c.deps.Coordinator.Leader(ctx)
 }
 
 // lead is one term, from the election until ctx ends.
-func (c *Controller) lead(ctx context.Context, cluster Cluster) error {
+func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) error {
 	t := newTerm(c, cluster)
 	c.term.Store(t)
 	c.first.Do(func() { close(c.elected) })
@@ -100,7 +101,7 @@ type Term struct {
 	deps    Deps
 	metrics *metrics
 	tallies *tallies
-	cluster Cluster
+	cluster coordination.Cluster
 	began   time.Time
 	turns   chan struct{} // holds one token while nobody changes ideal states
 	kick    chan struct{} // wakes the watch
@@ -113,7 +114,7 @@ type Term struct {
 	discovery discoveryState
 }
 
-func newTerm(c *Controller, cluster Cluster) *Term {
+func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 	now := time.Now()
 	if c.cfg.Replicas != nil {
 		cluster = &pairs{Cluster: cluster, replicas: c.cfg.Replicas}
@@ -185,7 +186,7 @@ func (t *Term) turn(ctx context.Context) (release func(), err error) {
 const conflictTries = 5
 
 // change makes one change of ideal states: alone, and again if another writer came in between: the cluster knows by then what that one wrote.
-func (t *Term) change(ctx context.Context, do func(s *State) error) error {
+func (t *Term) change(ctx context.Context, do func(s *coordination.State) error) error {
 	release, err := t.turn(ctx)
 	if err != nil {
 		return err

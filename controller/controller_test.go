@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -49,8 +50,8 @@ func TestATopicWhoseNameIsIllegalCanBeRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, discovering("orders"), "w1")
 		term := r.lead(t)
-		r.cluster.edit(func(s *State) {
-			s.Topics["or ders"] = Topic{Name: "or ders", Partitions: 1}
+		r.cluster.edit(func(s *coordination.State) {
+			s.Topics["or ders"] = coordination.Topic{Name: "or ders", Partitions: 1}
 			s.Torn = map[string]bool{"torn ü": true}
 		})
 		require.NoError(t, term.Delete(t.Context(), "or ders"))
@@ -132,11 +133,11 @@ func TestAnotherWritersChangeIsNotUndone(t *testing.T) {
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		r.cluster.rival = func() {
 			topic := r.cluster.State().Topics["orders"].Clone()
-			topic.Assigned[0] = map[string]string{"w1": Offline}
-			require.NoError(t, r.cluster.Write(t.Context(), []Topic{topic}))
+			topic.Assigned[0] = map[string]string{"w1": coordination.Offline}
+			require.NoError(t, r.cluster.Write(t.Context(), []coordination.Topic{topic}))
 		}
 		require.NoError(t, term.Expand(t.Context(), "orders", 2))
-		require.Equal(t, Assignment{0: {"w1": Offline}, 1: {"w1": Online}}, r.cluster.State().Topics["orders"].Assigned)
+		require.Equal(t, coordination.Assignment{0: {"w1": coordination.Offline}, 1: {"w1": coordination.Online}}, r.cluster.State().Topics["orders"].Assigned)
 	})
 }
 
@@ -149,7 +150,7 @@ func TestWhatIsTakenOffStaysOffThroughMovesAndExpansion(t *testing.T) {
 		require.NoError(t, term.TakeOff(ctx, part("orders", 0), true))
 		var already *control.AlreadyError
 		require.ErrorAs(t, term.TakeOff(ctx, part("orders", 0), true), &already)
-		require.Equal(t, Offline, already.State)
+		require.Equal(t, coordination.Offline, already.State)
 		require.ErrorAs(t, term.TakeOff(ctx, part("orders", 1), false), &already)
 		require.True(t, isGone(term.TakeOff(ctx, part("orders", 9), true)))
 		require.True(t, isGone(term.TakeOff(ctx, part("orders", -1), true)))
@@ -260,13 +261,13 @@ func TestAWorkerThatDoesNotAnswerMovesNothing(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
 		load := &fakeWorkload{rates: map[route.Partition]Rate{}}
 		r.Controller.deps.Workload = load
-		r.cluster.edit(func(s *State) {
+		r.cluster.edit(func(s *coordination.State) {
 			for i := range 44 {
 				name, owner, rate := fmt.Sprintf("light%02d", i), "w2", 1e5
 				if i < 4 {
 					name, owner, rate = fmt.Sprintf("heavy%d", i), "w1", 1e6
 				}
-				s.Topics[name] = Topic{Name: name, Partitions: 1, Assigned: Assignment{0: {owner: Online}}}
+				s.Topics[name] = coordination.Topic{Name: name, Partitions: 1, Assigned: coordination.Assignment{0: {owner: coordination.Online}}}
 				load.rates[part(name, 0)] = Rate{Bytes: rate}
 			}
 		})
@@ -294,10 +295,10 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2", "w3")
 		load, pulse := &fakeWorkload{rates: map[route.Partition]Rate{}}, &fakePulse{}
 		r.Controller.deps.Workload, r.Controller.deps.Pulse = load, pulse
-		r.cluster.edit(func(s *State) {
-			s.Topics["orders"] = Topic{Name: "orders", Partitions: 12, Assigned: Assignment{}}
+		r.cluster.edit(func(s *coordination.State) {
+			s.Topics["orders"] = coordination.Topic{Name: "orders", Partitions: 12, Assigned: coordination.Assignment{}}
 			for n := range int32(12) {
-				s.Topics["orders"].Assigned[n] = map[string]string{fmt.Sprintf("w%d", 1+n%3): Online}
+				s.Topics["orders"].Assigned[n] = map[string]string{fmt.Sprintf("w%d", 1+n%3): coordination.Online}
 				load.rates[part("orders", n)] = Rate{Bytes: 1e6}
 			}
 		})
@@ -342,7 +343,7 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 // A look that was asked for while another one was under way was forgotten.
 func TestALookThatIsAskedForDuringAnotherIsMade(t *testing.T) {
 	c, now := &schedule{}, time.Now()
-	c.observe(&State{Workers: map[string]Worker{"w1": {ID: "w1", Live: true}}}, now)
+	c.observe(&coordination.State{Workers: map[string]coordination.Worker{"w1": {ID: "w1", Live: true}}}, now)
 	now = now.Add(debounce)
 	require.True(t, c.due(now))
 	require.False(t, c.due(now))
@@ -364,7 +365,7 @@ func TestATakeOverDoesNotWaitForRepair(t *testing.T) {
 		r.cluster.mu.Lock()
 		r.cluster.hold = hold
 		r.cluster.mu.Unlock()
-		r.cluster.edit(func(*State) {
+		r.cluster.edit(func(*coordination.State) {
 			for p := range int32(4) {
 				r.cluster.failing[part("orders", p)] = true
 			}
@@ -705,14 +706,14 @@ func TestPartitionsInErrorAreResetLessAndLessOften(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 2))
-		r.cluster.edit(func(*State) { r.cluster.failing[part("orders", 1)] = true })
+		r.cluster.edit(func(*coordination.State) { r.cluster.failing[part("orders", 1)] = true })
 		pass(500 * time.Millisecond)
 		require.Empty(t, r.cluster.reset())
 		pass(10 * time.Minute)
 		require.InDelta(t, 14, len(r.cluster.reset()), 3)
 		require.NotContains(t, r.cluster.reset(), part("orders", 0))
 		n := len(r.cluster.reset())
-		r.cluster.edit(func(*State) { delete(r.cluster.failing, part("orders", 1)) })
+		r.cluster.edit(func(*coordination.State) { delete(r.cluster.failing, part("orders", 1)) })
 		pass(time.Hour)
 		require.Len(t, r.cluster.reset(), n)
 	})

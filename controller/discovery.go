@@ -156,7 +156,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 	}
 	s := t.cluster.State()
 	report := t.newReport(ctx, d, s, source)
-	var found []Topic
+	var found []coordination.Topic
 	errs, failed := []error{stopErr}, 0
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		if topic, ok := s.Topics[name]; ok {
@@ -171,7 +171,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 		} else if reason := d.refusal(s, name, target, report.sources[name]); reason != "" {
 			report.excluded[name] = reason
 		} else {
-			found = append(found, Topic{Name: name, Partitions: source[name], Origin: coordination.OriginDiscovered})
+			found = append(found, coordination.Topic{Name: name, Partitions: source[name], Origin: coordination.OriginDiscovered})
 		}
 	}
 	if err = t.saveFirstDiscovery(ctx, s, source, found); err == nil && len(found) > 0 {
@@ -203,7 +203,7 @@ func (t *Term) listTopics(ctx context.Context, cluster Kafka) (map[string]int32,
 }
 
 // newReport starts the report of a round. It warns once about each deleted source topic and each shared target topic.
-func (t *Term) newReport(ctx context.Context, d *Discovery, s *State, source map[string]int32) *discoveryReport {
+func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.State, source map[string]int32) *discoveryReport {
 	before := t.discovery.report.Load()
 	report := &discoveryReport{
 		excluded: map[string]string{}, missing: map[string]bool{}, differs: map[string]int32{}, sources: map[string][]string{},
@@ -241,7 +241,7 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *State, source map
 
 // refusal returns why a topic of the source is not added, or "". copyOf lists the topics whose copies have its name.
 // A topic without a legal target name is added: its worker then reports its partitions as halted.
-func (d *Discovery) refusal(s *State, name string, target map[string]int32, copyOf []string) string {
+func (d *Discovery) refusal(s *coordination.State, name string, target map[string]int32, copyOf []string) string {
 	if reason := d.unselected(name); reason != "" {
 		return reason
 	}
@@ -290,7 +290,7 @@ func (d *Discovery) stopReason(name, origin string) string {
 func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 	var errs []error
 	for _, name := range t.Topics() {
-		err := t.change(ctx, func(s *State) error {
+		err := t.change(ctx, func(s *coordination.State) error {
 			topic, mirrored := s.Topics[name]
 			reason := d.stopReason(name, topic.Origin)
 			if !mirrored || reason == "" {
@@ -313,7 +313,7 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 }
 
 // keepSettings stores the settings of a dropped topic again, together with the pauses that were part of its assignment.
-func (t *Term) keepSettings(ctx context.Context, topic Topic, settings control.Topic) error {
+func (t *Term) keepSettings(ctx context.Context, topic coordination.Topic, settings control.Topic) error {
 	for p := range topic.Partitions {
 		if topic.Off(p) {
 			settings.Pause(p, true)
@@ -327,16 +327,16 @@ func (t *Term) keepSettings(ctx context.Context, topic Topic, settings control.T
 
 // adopt adds discovered topics. An operator may have added or removed some since they were listed, so it tries all at
 // once and then one by one, and skips those that are excluded by now.
-func (t *Term) adopt(ctx context.Context, found []Topic) error {
-	err := t.change(ctx, func(s *State) error {
-		found = slices.DeleteFunc(found, func(topic Topic) bool { return s.Excluded[topic.Name] })
+func (t *Term) adopt(ctx context.Context, found []coordination.Topic) error {
+	err := t.change(ctx, func(s *coordination.State) error {
+		found = slices.DeleteFunc(found, func(topic coordination.Topic) bool { return s.Excluded[topic.Name] })
 		return t.create(ctx, s, found...)
 	})
 	var exists *control.ExistsError
 	if errors.As(err, &exists) && len(found) > 1 {
 		var faults []error
 		for _, topic := range found {
-			if err = t.adopt(ctx, []Topic{topic}); err != nil {
+			if err = t.adopt(ctx, []coordination.Topic{topic}); err != nil {
 				faults = append(faults, err)
 			}
 		}
@@ -359,7 +359,7 @@ func (t *Term) adopt(ctx context.Context, found []Topic) error {
 
 // follow expands a topic to the source's partition count and reports whether it did. It never removes partitions: a source
 // topic with fewer partitions was recreated.
-func (t *Term) follow(ctx context.Context, topic Topic, count int32) (grown bool, err error) {
+func (t *Term) follow(ctx context.Context, topic coordination.Topic, count int32) (grown bool, err error) {
 	if count <= topic.Partitions || !t.discovery.config.Load().Expand {
 		return false, nil
 	}
@@ -387,7 +387,7 @@ func (t *Term) Discrepancy() Discrepancy {
 }
 
 // inState gives the partitions of a view that are in a state, each with the worker that says so.
-func inState(view Assignment, topic, state string) map[route.Partition]string {
+func inState(view coordination.Assignment, topic, state string) map[route.Partition]string {
 	out := map[route.Partition]string{}
 	for p, workers := range view {
 		for id, is := range workers {

@@ -80,7 +80,7 @@ func TestDeselectedTopicsStop(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := discoveryRig(t, selecting([]string{"orders", "clicks", "old"}), all...)
-				require.NoError(t, r.cluster.Create(t.Context(), Topic{Name: "old", Partitions: 2}))
+				require.NoError(t, r.cluster.Create(t.Context(), coordination.Topic{Name: "old", Partitions: 2}))
 				term := r.lead(t)
 				require.NoError(t, term.Add(t.Context(), "manual", 2))
 				pass(time.Second)
@@ -101,7 +101,7 @@ func TestDeselectedTopicsStop(t *testing.T) {
 func TestTopicOfUnknownOriginOutsideIncludeIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := discoveryRig(t, selecting([]string{"orders"}), "orders", "old", "manual")
-		require.NoError(t, r.cluster.Create(t.Context(), Topic{Name: "old", Partitions: 2}))
+		require.NoError(t, r.cluster.Create(t.Context(), coordination.Topic{Name: "old", Partitions: 2}))
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "manual", 2))
 		pass(time.Minute)

@@ -25,15 +25,15 @@ import (
 
 // fakeCluster is the local backend with simulated workers, which reach their assigned states at once, and with hooks for faults.
 type fakeCluster struct {
-	Cluster     // a term of the local backend that lasts for the whole test
-	Coordinator // except for Campaign
+	coordination.Cluster     // a term of the local backend that lasts for the whole test
+	coordination.Coordinator // except for Campaign
 
 	backend *local.Backend
 
 	mu      sync.Mutex
-	overlay State  // the fields that the backend does not provide: Workers (Live only), Torn and Maintenance
-	base    *State // the backend's snapshot from which state was built
-	state   *State
+	overlay coordination.State  // the fields that the backend does not provide: Workers (Live only), Torn and Maintenance
+	base    *coordination.State // the backend's snapshot from which state was built
+	state   *coordination.State
 	writes  int    // topics written, creations included
 	rival   func() // called once before the next write, as another writer that is faster
 	resets  []route.Partition
@@ -53,13 +53,13 @@ func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
 	backend, err := local.Open("")
 	require.NoError(t, err)
 	c := &fakeCluster{
-		backend: backend, Coordinator: backend.Coordinator("c1", "http://c1"), overlay: State{Workers: map[string]Worker{}},
+		backend: backend, Coordinator: backend.Coordinator("c1", "http://c1"), overlay: coordination.State{Workers: map[string]coordination.Worker{}},
 		failing: map[route.Partition]bool{}, orders: map[route.Partition]control.Command{},
 	}
-	elected, over := make(chan Cluster), make(chan struct{})
+	elected, over := make(chan coordination.Cluster), make(chan struct{})
 	var term sync.WaitGroup
 	term.Go(func() {
-		_ = c.Coordinator.Campaign(context.Background(), func(_ context.Context, cluster Cluster) error {
+		_ = c.Coordinator.Campaign(context.Background(), func(_ context.Context, cluster coordination.Cluster) error {
 			elected <- cluster
 			<-over
 			return nil
@@ -74,10 +74,10 @@ func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
 }
 
 // edit changes the overlay and Balancing, and adds the topics that change puts into the empty s.Topics.
-func (c *fakeCluster) edit(change func(s *State)) {
+func (c *fakeCluster) edit(change func(s *coordination.State)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.overlay.Topics, c.overlay.Balancing = map[string]Topic{}, c.Cluster.State().Balancing
+	c.overlay.Topics, c.overlay.Balancing = map[string]coordination.Topic{}, c.Cluster.State().Balancing
 	change(&c.overlay)
 	ctx := context.Background()
 	if err := errors.Join(c.Cluster.Create(ctx, slices.Collect(maps.Values(c.overlay.Topics))...), c.Cluster.SetBalancing(ctx, c.overlay.Balancing)); err != nil {
@@ -86,13 +86,13 @@ func (c *fakeCluster) edit(change func(s *State)) {
 }
 
 func (c *fakeCluster) live(id string, on bool) {
-	c.edit(func(s *State) {
+	c.edit(func(s *coordination.State) {
 		c.backend.Member(id, "")
-		s.Workers[id] = Worker{Live: on}
+		s.Workers[id] = coordination.Worker{Live: on}
 	})
 }
 
-func (c *fakeCluster) State() *State {
+func (c *fakeCluster) State() *coordination.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	base := c.Cluster.State()
@@ -100,17 +100,17 @@ func (c *fakeCluster) State() *State {
 		return c.state
 	}
 	s := *base
-	s.Torn, s.Maintenance, s.Workers, s.Views = c.overlay.Torn, c.overlay.Maintenance, map[string]Worker{}, map[string]Assignment{}
+	s.Torn, s.Maintenance, s.Workers, s.Views = c.overlay.Torn, c.overlay.Maintenance, map[string]coordination.Worker{}, map[string]coordination.Assignment{}
 	for id, w := range base.Workers {
 		w.Live = c.overlay.Workers[id].Live
 		s.Workers[id] = w
 	}
 	for name, topic := range s.Topics {
-		s.Views[name] = Assignment{}
+		s.Views[name] = coordination.Assignment{}
 		for p, workers := range topic.Assigned {
 			for id, state := range workers {
 				if c.failing[part(name, p)] {
-					state = Failed
+					state = coordination.Failed
 				}
 				if s.Workers[id].Live {
 					s.Views[name][p] = map[string]string{id: state}
@@ -133,18 +133,18 @@ func (c *fakeCluster) overtake() {
 	}
 }
 
-func (c *fakeCluster) Create(ctx context.Context, topics ...Topic) error {
+func (c *fakeCluster) Create(ctx context.Context, topics ...coordination.Topic) error {
 	c.overtake()
 	return c.count(topics, c.Cluster.Create(ctx, topics...))
 }
 
-func (c *fakeCluster) Write(ctx context.Context, topics []Topic) error {
+func (c *fakeCluster) Write(ctx context.Context, topics []coordination.Topic) error {
 	c.overtake()
 	return c.count(topics, c.Cluster.Write(ctx, topics))
 }
 
 // count records a successful write.
-func (c *fakeCluster) count(topics []Topic, err error) error {
+func (c *fakeCluster) count(topics []coordination.Topic, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil {
@@ -195,7 +195,7 @@ func (c *fakeCluster) Reset(_ context.Context, _, topic string, partitions ...in
 	return nil
 }
 
-func (c *fakeCluster) Campaign(ctx context.Context, lead func(ctx context.Context, c Cluster) error) error {
+func (c *fakeCluster) Campaign(ctx context.Context, lead func(ctx context.Context, c coordination.Cluster) error) error {
 	return lead(ctx, c)
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -17,7 +18,7 @@ const addedTopicTimeout = 5 * time.Second
 
 // saveFirstDiscovery stores which topics route.start applies to, once per route. Workers copy all other partitions from
 // their first record. source has the partition counts of the source, and found the topics that are about to be added.
-func (t *Term) saveFirstDiscovery(ctx context.Context, s *State, source map[string]int32, found []Topic) error {
+func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, source map[string]int32, found []coordination.Topic) error {
 	if !t.discovers() || t.deps.Positions == nil || t.discovery.firstSaved.Load() {
 		return nil
 	}
@@ -46,7 +47,7 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *State, source map[stri
 // firstTopics returns the partition counts of the mirrored and found topics that have no checkpoints. If a mirrored
 // topic has a checkpoint, the route ran before, under an older release or without patterns. The found topics then count
 // as found later.
-func (t *Term) firstTopics(ctx context.Context, s *State, source map[string]int32, found []Topic) (map[string]int32, error) {
+func (t *Term) firstTopics(ctx context.Context, s *coordination.State, source map[string]int32, found []coordination.Topic) (map[string]int32, error) {
 	first := map[string]int32{}
 	for name := range s.Topics {
 		if source[name] > 0 {

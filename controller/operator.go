@@ -45,7 +45,7 @@ func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l control.
 
 // configure changes what holds for a topic. In turn with others, so that none of it outlives a topic that is just deleted.
 func (t *Term) configure(ctx context.Context, topic string, change func(*control.Topic)) error {
-	return t.change(ctx, func(s *State) error {
+	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckTopic(topic); err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func (t *Term) Retry(ctx context.Context, p route.Partition) error {
 		return err
 	}
 	topic := s.Topics[p.Topic]
-	if owner := topic.Owner(p.Partition); s.Views[p.Topic][p.Partition][owner] == Failed {
+	if owner := topic.Owner(p.Partition); s.Views[p.Topic][p.Partition][owner] == coordination.Failed {
 		// Refused: it is not in ERROR any more, or about to leave it.
 		if err := t.cluster.Reset(ctx, owner, p.Topic, p.Partition); err != nil && !errors.Is(err, coordination.ErrNotFailed) {
 			return fmt.Errorf("bring %s out of ERROR on %s: %w", p, owner, err)
@@ -109,7 +109,7 @@ func (t *Term) Retry(ctx context.Context, p route.Partition) error {
 
 // command leaves a command for whoever runs the partition.
 func (t *Term) command(ctx context.Context, p route.Partition, c control.Command) error {
-	return t.change(ctx, func(s *State) error {
+	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -102,7 +103,7 @@ func TestCommandsAreLeftForTheWorkers(t *testing.T) {
 		r.cluster.mu.Lock()
 		r.cluster.failing[p] = true
 		r.cluster.mu.Unlock()
-		r.cluster.edit(func(*State) {})
+		r.cluster.edit(func(*coordination.State) {})
 		require.NoError(t, term.Retry(ctx, p))
 		require.Contains(t, r.cluster.reset(), p, "one in ERROR is brought out of it")
 
@@ -120,7 +121,7 @@ func TestARetryIsLeftAlsoWhenThePartitionLeavesERROR(t *testing.T) {
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		p := part("orders", 0)
 		r.cluster.failing[p], r.cluster.refused = true, true
-		r.cluster.edit(func(*State) {})
+		r.cluster.edit(func(*coordination.State) {})
 		require.NoError(t, term.Retry(t.Context(), p))
 		left, _ := r.cluster.ordered(p)
 		require.Equal(t, "retry", left.String())

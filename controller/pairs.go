@@ -6,35 +6,36 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // pairs is a Cluster in which each partition of some topics has two workers: the owner, which is decided as that of any other partition, and a hot
 // standby that mirrors it as well. Whatever is written of such a topic gets its standbys here.
 type pairs struct {
-	Cluster
+	coordination.Cluster
 
 	replicas func(topic string) int
 }
 
 // Create implements Cluster.
-func (c *pairs) Create(ctx context.Context, topics ...Topic) error {
+func (c *pairs) Create(ctx context.Context, topics ...coordination.Topic) error {
 	return c.Cluster.Create(ctx, c.completed(topics)...)
 }
 
 // Write implements Cluster.
-func (c *pairs) Write(ctx context.Context, topics []Topic) error {
+func (c *pairs) Write(ctx context.Context, topics []coordination.Topic) error {
 	return c.Cluster.Write(ctx, c.completed(topics))
 }
 
-func (c *pairs) completed(topics []Topic) []Topic {
-	concerned := func(t Topic) bool { return c.replicas(t.Name) > 1 || len(t.First) > 0 }
+func (c *pairs) completed(topics []coordination.Topic) []coordination.Topic {
+	concerned := func(t coordination.Topic) bool { return c.replicas(t.Name) > 1 || len(t.First) > 0 }
 	if !slices.ContainsFunc(topics, concerned) {
 		return topics
 	}
 	s := c.State()
 	busy := held(s)
-	out := make([]Topic, len(topics))
+	out := make([]coordination.Topic, len(topics))
 	for i, topic := range topics {
 		if out[i] = topic; concerned(topic) {
 			out[i] = paired(s, topic, c.replicas(topic.Name) > 1, busy)
@@ -44,7 +45,7 @@ func (c *pairs) completed(topics []Topic) []Topic {
 }
 
 // held counts what each worker has, as owner or standby.
-func held(s *State) map[string]int {
+func held(s *coordination.State) map[string]int {
 	busy := map[string]int{}
 	for _, topic := range s.Topics {
 		for _, workers := range topic.Assigned {
@@ -58,7 +59,7 @@ func held(s *State) map[string]int {
 
 // paired gives each partition of a topic that is mirrored a standby, if a worker is there, or with on false takes them away. One that has a standby
 // which can work keeps it; else who had the partition before goes before all others, and then who has least, by busy, which is kept up to date.
-func paired(s *State, topic Topic, on bool, busy map[string]int) Topic {
+func paired(s *coordination.State, topic coordination.Topic, on bool, busy map[string]int) coordination.Topic {
 	before := s.Topics[topic.Name]
 	topic = topic.Clone()
 	first := map[int32]string{}
@@ -66,7 +67,7 @@ func paired(s *State, topic Topic, on bool, busy map[string]int) Topic {
 		owner := topic.Owner(p)
 		state := topic.Assigned[p][owner]
 		second := ""
-		if on && state == Online {
+		if on && state == coordination.Online {
 			second = standbyFor(s, topic, before, route.Partition{Topic: topic.Name, Partition: p}, owner, busy)
 		}
 		topic.Assigned[p] = map[string]string{owner: state}
@@ -81,7 +82,7 @@ func paired(s *State, topic Topic, on bool, busy map[string]int) Topic {
 }
 
 // standbyFor is who stands by for a partition; empty if nobody can.
-func standbyFor(s *State, topic, before Topic, p route.Partition, owner string, busy map[string]int) string {
+func standbyFor(s *coordination.State, topic, before coordination.Topic, p route.Partition, owner string, busy map[string]int) string {
 	can := func(id string) bool { return id != owner && s.Workers[id].Usable() }
 	had := before.Owner(p.Partition)
 	for _, workers := range []map[string]string{topic.Assigned[p.Partition], before.Assigned[p.Partition]} {
@@ -103,8 +104,8 @@ func standbyFor(s *State, topic, before Topic, p route.Partition, owner string, 
 
 // promoted is the state with standbys in the place of owners that can't work, but for those that are waited for; changed are the topics of which that,
 // a standby that is missing, or that they shall have none any more, must be written.
-func promoted(s *State, replicas func(topic string) int, waits func(worker string) bool) (next *State, changed map[string]Topic) {
-	changed = map[string]Topic{}
+func promoted(s *coordination.State, replicas func(topic string) int, waits func(worker string) bool) (next *coordination.State, changed map[string]coordination.Topic) {
+	changed = map[string]coordination.Topic{}
 	for name, topic := range s.Topics {
 		if replicas(name) < 2 {
 			if len(topic.First) > 0 {
@@ -132,7 +133,7 @@ func promoted(s *State, replicas func(topic string) int, waits func(worker strin
 }
 
 // replaced is a topic with standbys in the place of owners that can't work and are not waited for; whole says that nothing of it is to be written.
-func replaced(s *State, topic Topic, waits func(worker string) bool) (fixed Topic, whole bool) {
+func replaced(s *coordination.State, topic coordination.Topic, waits func(worker string) bool) (fixed coordination.Topic, whole bool) {
 	fixed, whole = topic.Clone(), true
 	for p, workers := range topic.Assigned {
 		owner := topic.Owner(p)
@@ -149,7 +150,7 @@ func replaced(s *State, topic Topic, waits func(worker string) bool) (fixed Topi
 }
 
 // sameWorkers says that each partition has the same workers, and the same of them as owner.
-func sameWorkers(t, o Topic) bool {
+func sameWorkers(t, o coordination.Topic) bool {
 	for p := range max(t.Partitions, o.Partitions) {
 		if !maps.Equal(t.Assigned[p], o.Assigned[p]) || t.Owner(p) != o.Owner(p) {
 			return false

@@ -6,16 +6,18 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
 // crewOf are workers that can take partitions, but for those named with a "-" before.
-func crewOf(ids ...string) map[string]Worker {
-	all := map[string]Worker{}
+func crewOf(ids ...string) map[string]coordination.Worker {
+	all := map[string]coordination.Worker{}
 	for _, id := range ids {
 		if id[0] == '-' {
-			all[id[1:]] = Worker{ID: id[1:]}
+			all[id[1:]] = coordination.Worker{ID: id[1:]}
 		} else {
-			all[id] = Worker{ID: id, Live: true}
+			all[id] = coordination.Worker{ID: id, Live: true}
 		}
 	}
 	return all
@@ -26,10 +28,10 @@ func twoOf(string) int { return 2 }
 func nobodyIsWaitedFor(string) bool { return false }
 
 // hot is a topic whose single partition has an owner and a standby; empty: none.
-func hot(owner, standby string) Topic {
-	t := Topic{Name: "hot", Partitions: 1, Assigned: Assignment{0: {owner: Online}}}
+func hot(owner, standby string) coordination.Topic {
+	t := coordination.Topic{Name: "hot", Partitions: 1, Assigned: coordination.Assignment{0: {owner: coordination.Online}}}
 	if standby != "" {
-		t.Assigned[0][standby] = Online
+		t.Assigned[0][standby] = coordination.Online
 		t.First = map[int32]string{0: owner}
 	}
 	return t
@@ -40,11 +42,11 @@ func TestHotStandbyIsGiven(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name           string
-		workers        map[string]Worker
-		before, now    Topic
+		workers        map[string]coordination.Worker
+		before, now    coordination.Topic
 		owner, standby string
 	}{
-		{"a new topic", crewOf("a", "b", "c"), Topic{}, hot("b", ""), "b", "a"},
+		{"a new topic", crewOf("a", "b", "c"), coordination.Topic{}, hot("b", ""), "b", "a"},
 		{"it stays where it is", crewOf("a", "b", "c"), hot("c", "b"), hot("c", "b"), "c", "b"},
 		{"the owner moves, the standby stays", crewOf("a", "b", "c"), hot("a", "c"), hot("b", ""), "b", "c"},
 		{"the owner moves to the standby", crewOf("a", "b", "c"), hot("a", "c"), hot("c", ""), "c", "a"},
@@ -53,19 +55,19 @@ func TestHotStandbyIsGiven(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			s := &State{Topics: map[string]Topic{"hot": row.before}, Workers: row.workers}
+			s := &coordination.State{Topics: map[string]coordination.Topic{"hot": row.before}, Workers: row.workers}
 			got := paired(s, row.now, true, held(s))
 			require.Equal(t, row.owner, got.Owner(0))
-			want := map[string]string{row.owner: Online}
+			want := map[string]string{row.owner: coordination.Online}
 			if row.standby != "" {
-				want[row.standby] = Online
+				want[row.standby] = coordination.Online
 			}
 			require.Equal(t, want, got.Assigned[0])
 		})
 	}
 	off := hot("a", "")
-	off.Assigned[0]["a"] = Offline
-	s := &State{Topics: map[string]Topic{}, Workers: crewOf("a", "b")}
+	off.Assigned[0]["a"] = coordination.Offline
+	s := &coordination.State{Topics: map[string]coordination.Topic{}, Workers: crewOf("a", "b")}
 	require.Len(t, paired(s, off, true, held(s)).Assigned[0], 1, "a partition that is taken off has a standby")
 	require.Len(t, paired(s, hot("a", "b"), false, held(s)).Assigned[0], 1, "a topic that shall have none keeps its standbys")
 }
@@ -73,7 +75,7 @@ func TestHotStandbyIsGiven(t *testing.T) {
 // TestHotStandbyTakesThePlaceOfAnOwnerThatIsGone decides who owns a pair of which one is gone.
 func TestHotStandbyTakesThePlaceOfAnOwnerThatIsGone(t *testing.T) {
 	t.Parallel()
-	s := &State{Topics: map[string]Topic{"hot": hot("a", "c")}, Workers: crewOf("-a", "b", "c")}
+	s := &coordination.State{Topics: map[string]coordination.Topic{"hot": hot("a", "c")}, Workers: crewOf("-a", "b", "c")}
 	next, changed := promoted(s, twoOf, nobodyIsWaitedFor)
 	require.Equal(t, "c", next.Topics["hot"].Owner(0))
 	require.Equal(t, []string{"hot"}, slices.Collect(maps.Keys(changed)))
@@ -97,12 +99,12 @@ func TestHotStandbyEndsWithItsSetting(t *testing.T) {
 	t.Parallel()
 	others := hot("a", "b")
 	others.Name, others.First = "others", nil
-	s := &State{Topics: map[string]Topic{"hot": hot("b", "a"), "others": others}, Workers: crewOf("a", "b")}
+	s := &coordination.State{Topics: map[string]coordination.Topic{"hot": hot("b", "a"), "others": others}, Workers: crewOf("a", "b")}
 	oneOf := func(string) int { return 1 }
 	next, changed := promoted(s, oneOf, nobodyIsWaitedFor)
 	require.Equal(t, []string{"hot"}, slices.Collect(maps.Keys(changed)))
 	done := paired(next, changed["hot"], false, held(next))
-	require.Equal(t, Assignment{0: {"b": Online}}, done.Assigned)
+	require.Equal(t, coordination.Assignment{0: {"b": coordination.Online}}, done.Assigned)
 	s.Topics["hot"] = done
 	_, changed = promoted(s, oneOf, nobodyIsWaitedFor)
 	require.Empty(t, changed, "it is written again and again")

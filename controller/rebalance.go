@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -97,12 +98,12 @@ func (t *Term) rebalance(ctx context.Context, atOnce bool) (int, error) {
 	moved := 0
 	began := time.Now()
 	t.checkOutage(began)
-	err := t.change(ctx, func(s *State) error {
+	err := t.change(ctx, func(s *coordination.State) error {
 		if !s.MovesAllowed() {
 			return nil
 		}
 		spilled := t.spilled(s)
-		var standbys map[string]Topic // whose standbys change
+		var standbys map[string]coordination.Topic // whose standbys change
 		if t.cfg.Replicas != nil {
 			s, standbys = promoted(s, t.cfg.Replicas, func(worker string) bool {
 				return len(spilled[worker]) > 0 || !atOnce && t.schedule.delayed(worker, time.Now())
@@ -147,7 +148,7 @@ func (t *Term) rebalance(ctx context.Context, atOnce bool) (int, error) {
 }
 
 // writeStandbys writes topics whose standbys change; which they get is found when they are written.
-func (t *Term) writeStandbys(ctx context.Context, topics map[string]Topic) error {
+func (t *Term) writeStandbys(ctx context.Context, topics map[string]coordination.Topic) error {
 	if len(topics) == 0 {
 		return nil
 	}
@@ -197,8 +198,8 @@ func (t *Term) note(moves []assign.Move) {
 }
 
 // applied gives the topics that the moves change.
-func applied(s *State, moves []assign.Move) []Topic {
-	changed := map[string]Topic{}
+func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
+	changed := map[string]coordination.Topic{}
 	for _, m := range moves {
 		topic, ok := changed[m.Partition.Topic]
 		if !ok {
@@ -206,15 +207,15 @@ func applied(s *State, moves []assign.Move) []Topic {
 			changed[topic.Name] = topic
 		}
 		p := m.Partition.Partition
-		state := Online
+		state := coordination.Online
 		if topic.Off(p) {
-			state = Offline
+			state = coordination.Offline
 		}
 		if m.To != "" {
 			topic.Assigned[p] = map[string]string{m.To: state}
 		}
 	}
-	out := make([]Topic, 0, len(changed))
+	out := make([]coordination.Topic, 0, len(changed))
 	for _, name := range slices.Sorted(maps.Keys(changed)) {
 		out = append(out, changed[name])
 	}
@@ -223,7 +224,7 @@ func applied(s *State, moves []assign.Move) []Topic {
 
 // workers gives the workers as assign counts them, and the rules. Unless atOnce, one that has just come is left out until its delay has
 // passed, if it owns nothing.
-func (t *Term) workers(s *State, atOnce bool) ([]assign.Worker, assign.Options) {
+func (t *Term) workers(s *coordination.State, atOnce bool) ([]assign.Worker, assign.Options) {
 	owners := map[string]bool{}
 	for _, topic := range s.Topics {
 		for p := range topic.Assigned {
@@ -252,7 +253,7 @@ func (t *Term) workers(s *State, atOnce bool) ([]assign.Worker, assign.Options) 
 }
 
 // held keeps partitions with owners that are gone, but not for long enough to give them up.
-func (t *Term) held(s *State, parts []assign.Partition) []assign.Partition {
+func (t *Term) held(s *coordination.State, parts []assign.Partition) []assign.Partition {
 	now := time.Now()
 	for i := range parts {
 		owner := parts[i].Owner
@@ -263,7 +264,7 @@ func (t *Term) held(s *State, parts []assign.Partition) []assign.Partition {
 
 // spilled are, by worker, the partitions of which it has records on disk. An owner keeps them, also one that drains: the source may not have these any
 // more, and only that worker can send them. Of one that is gone they come too late.
-func (t *Term) spilled(s *State) map[string]map[route.Partition]bool {
+func (t *Term) spilled(s *coordination.State) map[string]map[route.Partition]bool {
 	if t.deps.Pulse == nil {
 		return nil
 	}
@@ -281,7 +282,7 @@ func (t *Term) spilled(s *State) map[string]map[route.Partition]bool {
 }
 
 // weighed gives all partitions as assign counts them.
-func (t *Term) weighed(s *State) []assign.Partition {
+func (t *Term) weighed(s *coordination.State) []assign.Partition {
 	now := time.Now()
 	parts := s.Partitions()
 	out := make([]assign.Partition, 0, len(parts))

@@ -49,10 +49,10 @@ func (t *Term) repairAll(ctx context.Context) {
 }
 
 // repair resets what is due and says when to look again.
-func (t *Term) repair(ctx context.Context, s *State) time.Duration {
+func (t *Term) repair(ctx context.Context, s *coordination.State) time.Duration {
 	failed := map[route.Partition]string{}
 	for topic := range s.Topics {
-		for p, worker := range inState(s.Views[topic], topic, Failed) {
+		for p, worker := range inState(s.Views[topic], topic, coordination.Failed) {
 			if s.Workers[worker].Live {
 				failed[p] = worker
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -62,11 +63,11 @@ func (s *simulation) startController(t *testing.T) {
 	t.Cleanup(s.stop)
 }
 
-func (s *simulation) Campaign(ctx context.Context, lead func(context.Context, Cluster) error) error {
+func (s *simulation) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
 	return lead(ctx, s)
 }
 
-func (s *simulation) Write(ctx context.Context, topics []Topic) error {
+func (s *simulation) Write(ctx context.Context, topics []coordination.Topic) error {
 	before := s.State().Topics["orders"]
 	s.lock.Lock()
 	for p := range before.Partitions {

@@ -3,6 +3,8 @@ package controller
 import (
 	"sync"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
 const (
@@ -34,7 +36,7 @@ type member struct {
 
 // observe returns the workers that joined and left since the last call. In the first call, live workers count at once.
 // The delay of the others starts now, because the time of their departure is unknown.
-func (c *schedule) observe(s *State, now time.Time) (joined, left []string) {
+func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	first, members := c.members == nil, make(map[string]member, len(s.Workers))
@@ -67,7 +69,7 @@ func (c *schedule) observe(s *State, now time.Time) (joined, left []string) {
 	return joined, left
 }
 
-func hasOwners(s *State) bool {
+func hasOwners(s *coordination.State) bool {
 	for _, topic := range s.Topics {
 		if len(topic.Assigned) > 0 {
 			return true

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -49,7 +50,7 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 
 // unknownOrigins reports the topics that stay mirrored only because nobody has recorded how they were added. Without this
 // warning, removing such a topic from include would silently have no effect.
-func (d *Discovery) unknownOrigins(s *State) []selection.Problem {
+func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
 	if d.Exclusion == nil || d.Refuse == nil {
 		return nil
 	}

@@ -31,14 +31,14 @@ func checkTopic(topic string, partitions int32) error {
 func (t *Term) Topics() []string { return t.cluster.State().TopicNames() }
 
 // State is the cluster as last seen.
-func (t *Term) State() *State { return t.cluster.State() }
+func (t *Term) State() *coordination.State { return t.cluster.State() }
 
 // Topic gives a topic's ideal state and its external view; neither may be changed. *NotFoundError.
-func (t *Term) Topic(name string) (Topic, Assignment, error) {
+func (t *Term) Topic(name string) (coordination.Topic, coordination.Assignment, error) {
 	s := t.cluster.State()
 	topic, ok := s.Topics[name]
 	if !ok {
-		return Topic{}, nil, &control.NotFoundError{What: "topic", Name: name}
+		return coordination.Topic{}, nil, &control.NotFoundError{What: "topic", Name: name}
 	}
 	return topic, s.Views[name], nil
 }
@@ -64,8 +64,8 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 		t.deps.Log.Warn("failed to store that route.start applies to the added topic; it may be copied from its first record",
 			"topic", name, "error", err)
 	}
-	topic := Topic{Name: name, Partitions: partitions, Origin: coordination.OriginManual}
-	return t.change(ctx, func(s *State) error { return t.create(ctx, s, topic) })
+	topic := coordination.Topic{Name: name, Partitions: partitions, Origin: coordination.OriginManual}
+	return t.change(ctx, func(s *coordination.State) error { return t.create(ctx, s, topic) })
 }
 
 // AddFromSource is Add with as many partitions as the source has, which it returns. *AbsentError, ErrNoSource.
@@ -101,7 +101,7 @@ func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 }
 
 // create places and creates new topics. The caller has the turn.
-func (t *Term) create(ctx context.Context, s *State, topics ...Topic) error {
+func (t *Term) create(ctx context.Context, s *coordination.State, topics ...coordination.Topic) error {
 	for _, topic := range topics {
 		if _, ok := s.Topics[topic.Name]; ok {
 			return &control.ExistsError{Topic: topic.Name}
@@ -114,22 +114,22 @@ func (t *Term) create(ctx context.Context, s *State, topics ...Topic) error {
 }
 
 // place gives owners to the partitions of topics that have none; topics are new or grown, and cover what s says of them.
-func (t *Term) place(s *State, topics []Topic) []Topic {
-	now := make(map[string]Topic, len(topics))
+func (t *Term) place(s *coordination.State, topics []coordination.Topic) []coordination.Topic {
+	now := make(map[string]coordination.Topic, len(topics))
 	for _, topic := range topics {
 		now[topic.Name] = topic.Clone()
 	}
-	merged := &State{Topics: make(map[string]Topic, len(s.Topics)+len(now)), Workers: s.Workers, Pins: s.Pins}
+	merged := &coordination.State{Topics: make(map[string]coordination.Topic, len(s.Topics)+len(now)), Workers: s.Workers, Pins: s.Pins}
 	maps.Copy(merged.Topics, s.Topics)
 	maps.Copy(merged.Topics, now)
 	workers, options := t.workers(merged, true)
 	plan := assign.Place(workers, t.weighed(merged), options)
 	for _, m := range plan.Moves {
 		if topic, ok := now[m.Partition.Topic]; ok && m.To != "" {
-			topic.Assigned[m.Partition.Partition] = map[string]string{m.To: Online}
+			topic.Assigned[m.Partition.Partition] = map[string]string{m.To: coordination.Online}
 		}
 	}
-	out := make([]Topic, 0, len(topics))
+	out := make([]coordination.Topic, 0, len(topics))
 	for _, topic := range topics {
 		out = append(out, now[topic.Name])
 	}
@@ -142,7 +142,7 @@ func (t *Term) Expand(ctx context.Context, name string, partitions int32) error 
 	if err := checkTopic(name, partitions); err != nil {
 		return err
 	}
-	return t.change(ctx, func(s *State) error {
+	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckTopic(name); err != nil {
 			return err
 		}
@@ -151,7 +151,7 @@ func (t *Term) Expand(ctx context.Context, name string, partitions int32) error 
 			return nil
 		}
 		topic.Partitions = partitions
-		return t.cluster.Write(ctx, t.place(s, []Topic{topic}))
+		return t.cluster.Write(ctx, t.place(s, []coordination.Topic{topic}))
 	})
 }
 
@@ -164,7 +164,7 @@ func (t *Term) Delete(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	return t.change(ctx, func(s *State) error {
+	return t.change(ctx, func(s *coordination.State) error {
 		if _, ok := s.Topics[name]; !ok && !s.Torn[name] {
 			return &control.NotFoundError{What: "topic", Name: name}
 		}
@@ -183,14 +183,14 @@ func (t *Term) Exclude(ctx context.Context, name string, on bool) error {
 // TakeOff stops the mirroring of one partition (off) or lets it go on, wherever it is. *NotFoundError, *AlreadyError; *InvalidError if no
 // worker is there to note it at.
 func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
-	return t.change(ctx, func(s *State) error {
+	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {
 			return err
 		}
 		topic := s.Topics[p.Topic]
-		state := Online
+		state := coordination.Online
 		if off {
-			state = Offline
+			state = coordination.Offline
 		}
 		if !off && s.Settings[p.Topic].Partitions[p.Partition].Paused { // see PausePartition and keepSettings
 			if err := t.cluster.Configure(ctx, p.Topic, func(now *control.Topic) { now.Pause(p.Partition, false) }); err != nil {
@@ -201,12 +201,12 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 		if owner != "" && topic.Off(p.Partition) == off {
 			return &control.AlreadyError{State: state}
 		}
-		topic = t.place(s, []Topic{topic})[0]
+		topic = t.place(s, []coordination.Topic{topic})[0]
 		if owner = topic.Owner(p.Partition); owner == "" {
 			return &control.InvalidError{Key: "partition", Value: p.String(), Reason: "no worker can take it at the moment"}
 		}
 		topic.Assigned[p.Partition] = map[string]string{owner: state}
-		return t.cluster.Write(ctx, []Topic{topic})
+		return t.cluster.Write(ctx, []coordination.Topic{topic})
 	})
 }
 
@@ -236,7 +236,7 @@ func (t *Term) Off() []route.Partition {
 // have it, and it comes back when the worker does. An empty name takes the pin off and moves nothing.
 // *NotFoundError, *InvalidError.
 func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error {
-	return t.change(ctx, func(s *State) error {
+	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {
 			return err
 		}
@@ -262,13 +262,13 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 		if topic.Owner(p.Partition) == worker {
 			return nil
 		}
-		state := Online
+		state := coordination.Online
 		if topic.Off(p.Partition) {
-			state = Offline
+			state = coordination.Offline
 		}
 		topic = topic.Clone()
 		topic.Assigned[p.Partition] = map[string]string{worker: state}
-		return t.cluster.Write(ctx, []Topic{topic})
+		return t.cluster.Write(ctx, []coordination.Topic{topic})
 	})
 }
 

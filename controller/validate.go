@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
 // Validation compares ideal states with external views.
@@ -17,7 +18,7 @@ type Validation struct {
 // Validate compares now. No IO.
 func (t *Term) Validate() Validation { return validation(t.cluster.State()) }
 
-func validation(s *State) Validation {
+func validation(s *coordination.State) Validation {
 	v := Validation{Topics: len(s.Topics), Ideal: map[string]int{}, External: map[string]int{}}
 	for name, topic := range s.Topics {
 		v.Partitions += int(topic.Partitions)
@@ -34,11 +35,11 @@ func validation(s *State) Validation {
 			for id, state := range workers {
 				v.External[id]++
 				switch state {
-				case Online:
+				case coordination.Online:
 					v.Online++
-				case Offline:
+				case coordination.Offline:
 					v.Offline++
-				case Failed:
+				case coordination.Failed:
 					v.Error++
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -48,7 +49,7 @@ func SilentFor(lastResponse time.Time) time.Duration {
 
 // Load is a worker with what it owns.
 type Load struct {
-	Worker
+	coordination.Worker
 
 	Partitions []route.Partition // taken off ones too, in order
 	Standby    bool              // it is held back

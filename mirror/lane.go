@@ -131,9 +131,6 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 // Source is the partition that the lane reads.
 func (l *Lane) Source() route.Partition { return l.plan.Source }
 
-// Target is the partition that the lane writes.
-func (l *Lane) Target() route.Partition { return l.plan.Target }
-
 func (l *Lane) emit(e events.Event) { l.stream.deps.Events.Emit(e) }
 
 // releaseLocked gives back what an entry holds.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -27,7 +28,7 @@ type Admin interface {
 
 // TopicAdmin changes which topics are mirrored.
 type TopicAdmin interface {
-	Topic(name string) (controller.Topic, controller.Assignment, error)
+	Topic(name string) (coordination.Topic, coordination.Assignment, error)
 	InSource(ctx context.Context, topic string) (partitions int32, err error)
 	Add(ctx context.Context, topic string, partitions int32) error
 	AddFromSource(ctx context.Context, topic string) (partitions int32, err error)

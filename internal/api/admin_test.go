@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
 func TestAWorkerIsShownAsItStands(t *testing.T) {
@@ -15,12 +16,12 @@ func TestAWorkerIsShownAsItStands(t *testing.T) {
 		worker        controller.Load
 		state, reason string
 	}{
-		{controller.Load{Worker: controller.Worker{Live: true}}, WorkerActive, ""},
-		{controller.Load{Worker: controller.Worker{Live: true}, Standby: true}, WorkerStandby, ""},
-		{controller.Load{Worker: controller.Worker{Live: true, Draining: true}, Standby: true}, WorkerDraining, ""},
-		{controller.Load{Worker: controller.Worker{Live: true}, Silent: 20 * time.Second}, WorkerSilent, "it has not answered for 20s"},
-		{controller.Load{Worker: controller.Worker{Live: true, Draining: true}, Silent: 20 * time.Second}, WorkerDraining, "it has not answered for 20s"},
-		{controller.Load{Worker: controller.Worker{Draining: true}}, WorkerGone, ""},
+		{controller.Load{Worker: coordination.Worker{Live: true}}, WorkerActive, ""},
+		{controller.Load{Worker: coordination.Worker{Live: true}, Standby: true}, WorkerStandby, ""},
+		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Standby: true}, WorkerDraining, ""},
+		{controller.Load{Worker: coordination.Worker{Live: true}, Silent: 20 * time.Second}, WorkerSilent, "it has not answered for 20s"},
+		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Silent: 20 * time.Second}, WorkerDraining, "it has not answered for 20s"},
+		{controller.Load{Worker: coordination.Worker{Draining: true}}, WorkerGone, ""},
 	} {
 		is := workerOf(row.worker)
 		require.Equal(t, row.state, is.State)

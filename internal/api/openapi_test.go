@@ -24,6 +24,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -64,11 +65,11 @@ type fakeAdmin struct {
 	err error
 }
 
-func (f fakeAdmin) Topic(string) (controller.Topic, controller.Assignment, error) {
+func (f fakeAdmin) Topic(string) (coordination.Topic, coordination.Assignment, error) {
 	if errors.Is(f.err, control.ErrNotFound) {
-		return controller.Topic{}, nil, f.err
+		return coordination.Topic{}, nil, f.err
 	}
-	return controller.Topic{Partitions: 3}, nil, nil
+	return coordination.Topic{Partitions: 3}, nil, nil
 }
 
 func (f fakeAdmin) Add(context.Context, string, int32) error { return f.err }
@@ -102,8 +103,8 @@ func (f fakeAdmin) PausePartition(context.Context, route.Partition, bool) error 
 func (f fakeAdmin) Rebalance(context.Context) (int, error)                      { return 0, f.err }
 func (fakeAdmin) Loads() []controller.Load {
 	return []controller.Load{
-		{Worker: controller.Worker{ID: "w1", Live: true}, Partitions: []route.Partition{{Topic: "orders"}}, Rate: controller.Rate{Bytes: 1.5, Messages: 2}},
-		{Worker: controller.Worker{ID: "w2"}},
+		{Worker: coordination.Worker{ID: "w1", Live: true}, Partitions: []route.Partition{{Topic: "orders"}}, Rate: controller.Rate{Bytes: 1.5, Messages: 2}},
+		{Worker: coordination.Worker{ID: "w2"}},
 	}
 }
 

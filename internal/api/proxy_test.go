@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
 // standby is a process that does not lead.
@@ -143,8 +143,8 @@ type small struct {
 	did *[]string
 }
 
-func (small) Topic(string) (controller.Topic, controller.Assignment, error) {
-	return controller.Topic{Partitions: 2}, nil, nil
+func (small) Topic(string) (coordination.Topic, coordination.Assignment, error) {
+	return coordination.Topic{Partitions: 2}, nil, nil
 }
 
 func (small) InSource(_ context.Context, topic string) (int32, error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -153,14 +154,14 @@ func (f *fakeFleet) Topics() []string {
 	return slices.Sorted(maps.Keys(f.topics))
 }
 
-func (f *fakeFleet) Topic(name string) (controller.Topic, controller.Assignment, error) {
+func (f *fakeFleet) Topic(name string) (coordination.Topic, coordination.Assignment, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n, ok := f.topics[name]
 	if !ok {
-		return controller.Topic{}, nil, control.ErrNotFound
+		return coordination.Topic{}, nil, control.ErrNotFound
 	}
-	return controller.Topic{Partitions: n}, nil, nil
+	return coordination.Topic{Partitions: n}, nil, nil
 }
 
 func (f *fakeFleet) Add(_ context.Context, topic string, partitions int32) error {
@@ -213,7 +214,7 @@ func (f *fakeFleet) Loads() []controller.Load {
 	for _, id := range slices.Sorted(maps.Keys(f.drained)) {
 		p := route.Partition{Topic: "orders", Partition: int32(len(out))}
 		out = append(out, controller.Load{
-			Worker: controller.Worker{ID: id, Live: true, Draining: f.drained[id]}, Partitions: []route.Partition{p},
+			Worker: coordination.Worker{ID: id, Live: true, Draining: f.drained[id]}, Partitions: []route.Partition{p},
 			Rate: controller.Rate{Bytes: 2e6, Messages: 1500},
 		})
 	}

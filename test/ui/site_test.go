@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -190,7 +191,7 @@ func (s standby) Leader(context.Context) (id, address string) {
 func newCrew(topics, partitions int, trouble bool) *crew {
 	c := &crew{}
 	for _, id := range []string{"mirror-1", "mirror-2", "mirror-3"} {
-		c.workers = append(c.workers, controller.Load{Worker: controller.Worker{ID: id, Live: true}})
+		c.workers = append(c.workers, controller.Load{Worker: coordination.Worker{ID: id, Live: true}})
 	}
 	for t := range topics {
 		name := fmt.Sprintf("topic-%04d", t)

@@ -14,36 +14,37 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // deposed is a coordinator whose leader does not know yet that its term has ended: every write fails.
 type deposed struct {
-	controller.Coordinator
-	controller.Cluster
+	coordination.Coordinator
+	coordination.Cluster
 
-	state *controller.State
+	state *coordination.State
 }
 
-func (d *deposed) Campaign(ctx context.Context, lead func(context.Context, controller.Cluster) error) error {
+func (d *deposed) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
 	return lead(ctx, d)
 }
 
-func (d *deposed) State() *controller.State                        { return d.state }
-func (*deposed) Changed() <-chan struct{}                          { return nil }
-func (*deposed) Create(context.Context, ...controller.Topic) error { return control.ErrNotLeader }
-func (*deposed) Write(context.Context, []controller.Topic) error   { return control.ErrNotLeader }
-func (*deposed) Drop(context.Context, string) error                { return control.ErrNotLeader }
-func (*deposed) Drain(context.Context, string, bool) error         { return control.ErrNotLeader }
-func (*deposed) SetBalancing(context.Context, bool) error          { return control.ErrNotLeader }
+func (d *deposed) State() *coordination.State                        { return d.state }
+func (*deposed) Changed() <-chan struct{}                            { return nil }
+func (*deposed) Create(context.Context, ...coordination.Topic) error { return control.ErrNotLeader }
+func (*deposed) Write(context.Context, []coordination.Topic) error   { return control.ErrNotLeader }
+func (*deposed) Drop(context.Context, string) error                  { return control.ErrNotLeader }
+func (*deposed) Drain(context.Context, string, bool) error           { return control.ErrNotLeader }
+func (*deposed) SetBalancing(context.Context, bool) error            { return control.ErrNotLeader }
 
 // uReplicator's clients retry after 503, but not after 500.
 func TestRequestToADeposedLeaderIsUnavailable(t *testing.T) {
 	d, log, reg := &deposed{}, hclog.NewNullLogger(), prometheus.NewRegistry()
-	d.state = &controller.State{
-		Topics:  map[string]controller.Topic{"a": {Name: "a", Partitions: 1, Assigned: controller.Assignment{}}},
-		Workers: map[string]controller.Worker{"w1": {ID: "w1", Live: true}}, Balancing: true,
+	d.state = &coordination.State{
+		Topics:  map[string]coordination.Topic{"a": {Name: "a", Partitions: 1, Assigned: coordination.Assignment{}}},
+		Workers: map[string]coordination.Worker{"w1": {ID: "w1", Live: true}}, Balancing: true,
 	}
 	leader, err := controller.New(controller.DefaultConfig(), controller.Deps{
 		Log: log, Registerer: reg, Coordinator: d, Events: events.NewLog(route.Route{}, "c1", 100, log, reg),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -35,7 +36,7 @@ func (*Controller) getTopics(w http.ResponseWriter, call request) {
 }
 
 // topicView is a topic in the form of GET /topics/{t}.
-func topicView(name string, ideal, external controller.Assignment) map[string]any {
+func topicView(name string, ideal, external coordination.Assignment) map[string]any {
 	type states map[string]string
 	servers, online := map[string]states{}, map[string]int{}
 	for p, workers := range external {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/app/httpd"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -58,7 +57,7 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 		// The worker halts a topic that the target lacks. Discovery must not wait for the target, or nothing would spill.
 		cfg.SingleProcess, cfg.Discovery.NeedTarget = true, false
 	} else {
-		client := &http.Client{Transport: api.WithToken(c.peers, httpd.Config(s.server))}
+		client := &http.Client{Transport: api.WithToken(c.peers, process.APIConfig(s.server))}
 		c.workers = newWorkerPool(httpWorkers{deps.Coordinator, client}, p.Log.Named("workers"))
 	}
 	inputs := controller.Deps{

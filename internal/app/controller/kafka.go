@@ -3,10 +3,9 @@ package controller
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -80,6 +79,8 @@ func (e endpoint) config(ctx context.Context) (cluster.Config, error) {
 
 // metadata asks, and forgets brokers that were found through ZooKeeper when none of them answers: there may be others by now.
 func (k *kafka) metadata(ctx context.Context, topics ...string) (*wire.Client, *wire.Metadata, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	client, err := k.connect(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -89,28 +90,9 @@ func (k *kafka) metadata(ctx context.Context, topics ...string) (*wire.Client, *
 		if len(k.at.cluster.Bootstrap) == 0 && ctx.Err() == nil && k.client.CompareAndSwap(client, nil) {
 			client.Close()
 		}
-		return nil, nil, fmt.Errorf("%s: %w", k, explain(err))
+		return nil, nil, fmt.Errorf("%s: %s: %w", k, cluster.Classify(err), err)
 	}
 	return client, m, nil
-}
-
-// errClosed replaces a bare EOF.
-var errClosed = errors.New("the connection was closed before a response arrived: the listener is not Kafka, requires TLS or SASL, " +
-	"or is shutting down")
-
-// explain adds the class of an error, and reduces that of an unreachable cluster to its cause.
-func explain(err error) error {
-	class := cluster.Classify(err)
-	cause, network := errors.AsType[*net.OpError](err)
-	_, explained := errors.AsType[*cluster.DisconnectError](err)
-	switch {
-	case class != cluster.Unreachable, explained:
-	case network:
-		err = cause
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		err = errClosed
-	}
-	return fmt.Errorf("%s: %w", class, err)
 }
 
 // String implements controller.Kafka.
@@ -124,8 +106,6 @@ func (k *kafka) String() string {
 
 // Counts implements controller.Kafka.
 func (k *kafka) Counts(ctx context.Context, topics ...string) (map[string]int32, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	_, m, err := k.metadata(ctx, topics...)
 	if err != nil {
 		return nil, err
@@ -141,8 +121,6 @@ func (k *kafka) Counts(ctx context.Context, topics ...string) (map[string]int32,
 
 // HiddenTopics implements controller.Kafka.
 func (k *kafka) HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	_, m, err := k.metadata(ctx, topics...)
 	if err != nil {
 		return nil, err
@@ -158,8 +136,6 @@ func (k *kafka) HiddenTopics(ctx context.Context, topics ...string) (map[string]
 
 // TopicIDs implements controller.Kafka.
 func (k *kafka) TopicIDs(ctx context.Context, topics ...string) (map[string]route.TopicID, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	_, m, err := k.metadata(ctx, topics...)
 	if err != nil {
 		return nil, err
@@ -193,14 +169,10 @@ func (k *kafka) listEnds(ctx context.Context, parts []route.Partition, stable bo
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	wanted := map[string]bool{}
-	var topics []string
 	for _, p := range parts {
-		if !wanted[p.Topic] {
-			wanted[p.Topic] = true
-			topics = append(topics, p.Topic)
-		}
+		wanted[p.Topic] = true
 	}
-	client, m, err := k.metadata(ctx, topics...)
+	client, m, err := k.metadata(ctx, slices.Collect(maps.Keys(wanted))...)
 	if err != nil {
 		return nil, err
 	}

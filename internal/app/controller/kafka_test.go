@@ -2,13 +2,16 @@ package controller
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 // Whoever asked, and the end of the process, waited as long as the first one did for a ZooKeeper that does not answer.
@@ -41,5 +44,14 @@ func TestNobodyWaitsForAnothersQuestionAboutBrokers(t *testing.T) {
 // A target that was the port of an HTTP server was reported as "unexpected EOF".
 func TestClosedConnectionIsExplained(t *testing.T) {
 	t.Parallel()
-	require.ErrorIs(t, explain(fmt.Errorf("no broker is left: %w", io.ErrUnexpectedEOF)), errClosed)
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.Config.ReadTimeout = 100 * time.Millisecond
+	server.Start()
+	defer server.Close()
+	at := endpoint{cluster: cluster.Config{Name: "target", Bootstrap: []string{server.Listener.Addr().String()}}}
+	k := newKafka(at, "target", false, hclog.NewNullLogger())
+	defer k.close()
+	_, err := k.Counts(t.Context())
+	var explained *cluster.DisconnectError
+	require.ErrorAs(t, err, &explained)
 }

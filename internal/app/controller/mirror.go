@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -97,7 +98,7 @@ func (v *view) snapshot() api.Snapshot {
 }
 
 // standingBy is what one that does not lead says, by who does as far as it knows.
-func (v *view) standingBy(leader controller.Leader, err error) api.Snapshot {
+func (v *view) standingBy(leader coordination.Leader, err error) api.Snapshot {
 	if err == nil && leader.ID != "" {
 		v.joined.Store(true)
 		return api.Snapshot{State: api.StateStandby, Reason: leader.ID + " leads"}
@@ -126,7 +127,7 @@ func addMeasuredLag(t *controller.Term, p route.Partition, one *api.Partition) {
 
 // shown is a partition by what its worker last said, as long as that is the owner, which told says; else by what should be. Where it goes on the
 // target any worker knows that ever had it.
-func (v *view) shown(s *controller.State, topic controller.Topic, p route.Partition, known *reports) (one api.Partition, told bool) {
+func (v *view) shown(s *coordination.State, topic coordination.Topic, p route.Partition, known *reports) (one api.Partition, told bool) {
 	owner := topic.Owner(p.Partition)
 	last := known.partition(p, owner)
 	if one, told = last, last.Worker != "" && last.Worker == owner; !told {
@@ -151,7 +152,7 @@ func (v *view) shown(s *controller.State, topic controller.Topic, p route.Partit
 }
 
 // standing says how a partition is, as far as ideal state and external view tell.
-func standing(s *controller.State, topic controller.Topic, p route.Partition, owner string) (state, reason string) {
+func standing(s *coordination.State, topic coordination.Topic, p route.Partition, owner string) (state, reason string) {
 	switch {
 	case owner == "":
 		return api.StateUnassigned, "no worker can take it"
@@ -163,9 +164,9 @@ func standing(s *controller.State, topic controller.Topic, p route.Partition, ow
 		return api.StatePaused, "its topic is paused"
 	}
 	switch s.Views[p.Topic][p.Partition][owner] {
-	case controller.Online:
+	case coordination.Online:
 		return api.StateMirroring, ""
-	case controller.Failed:
+	case coordination.Failed:
 		return api.StateHalted, "its worker reports ERROR"
 	}
 	return api.StateStarting, "its worker has not begun yet"

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/zkconn"
@@ -157,8 +158,8 @@ func TestTargetTopicIsNamedBeforeAWorkerTells(t *testing.T) {
 		return s
 	}
 	s := file(`rename: "{source}.{topic}", mapping: {clicks: views}`)
-	topic := controller.Topic{Name: "orders", Partitions: 1, Assigned: map[int32]map[string]string{0: {"w1": controller.Online}}}
-	state := &controller.State{Workers: map[string]controller.Worker{"w1": {Live: true}}}
+	topic := coordination.Topic{Name: "orders", Partitions: 1, Assigned: map[int32]map[string]string{0: {"w1": coordination.Online}}}
+	state := &coordination.State{Workers: map[string]coordination.Worker{"w1": {Live: true}}}
 	p := route.Partition{Topic: "orders"}
 	v := &view{mapped: s.mapped}
 	one, told := v.shown(state, topic, p, &reports{})
@@ -261,7 +262,7 @@ func TestAPortThatIsTakenIsToldInOneLine(t *testing.T) {
 	require.NoError(t, err)
 	s.server.Listen = "256.0.0.1:1"
 	var out bytes.Buffer
-	require.Equal(t, program.Failure, this().Report(serve(context.Background(), s, &out), &out))
+	require.Equal(t, program.Failure, program.Program{}.Report(serve(context.Background(), s, &out), &out))
 	require.Contains(t, out.String(), `server.listen "256.0.0.1:1": listen tcp`)
 }
 

@@ -19,9 +19,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -257,15 +257,15 @@ func TestAControllerThatHasKnownALeaderIsSuspendedAndDoesNotStart(t *testing.T) 
 	v := &view{}
 	refused := errors.New("connection refused")
 	for _, row := range []struct {
-		leader        controller.Leader
+		leader        coordination.Leader
 		err           error
 		state, reason string
 	}{
-		{controller.Leader{}, refused, api.StateStarting, "the cluster can't be reached: connection refused"},
-		{controller.Leader{}, nil, api.StateStarting, "nobody leads"},
-		{controller.Leader{ID: "c1"}, nil, api.StateStandby, "c1 leads"},
-		{controller.Leader{}, refused, api.StateSuspended, "connection refused"},
-		{controller.Leader{}, nil, api.StateSuspended, "nobody leads"},
+		{coordination.Leader{}, refused, api.StateStarting, "the cluster can't be reached: connection refused"},
+		{coordination.Leader{}, nil, api.StateStarting, "nobody leads"},
+		{coordination.Leader{ID: "c1"}, nil, api.StateStandby, "c1 leads"},
+		{coordination.Leader{}, refused, api.StateSuspended, "connection refused"},
+		{coordination.Leader{}, nil, api.StateSuspended, "nobody leads"},
 	} {
 		s := v.standingBy(row.leader, row.err)
 		require.Equal(t, row.state, s.State)

@@ -23,13 +23,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
-func this() program.Program {
-	return program.Program{Name: "causeway-controller", Options: options}
-}
-
 // Run is causeway-controller: a controller over the ZooKeeper backend. It returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	return this().Run(args, stdout, stderr, func() error {
+	return program.Program{Name: "causeway-controller", Options: options}.Run(args, stdout, stderr, func() error {
 		s, err := read(args)
 		if err != nil {
 			return err

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -57,7 +57,7 @@ func (t translator) TranslateGroup(ctx context.Context, group string) ([]api.Tra
 	return t.translateAll(ctx, state, clients, committed), nil
 }
 
-func (t translator) owners(ctx context.Context) (*controller.State, map[string]workerClient, error) {
+func (t translator) owners(ctx context.Context) (*coordination.State, map[string]workerClient, error) {
 	term, err := t.view.controller.Term()
 	if err != nil {
 		return nil, nil, err
@@ -70,7 +70,7 @@ func (t translator) owners(ctx context.Context) (*controller.State, map[string]w
 }
 
 // translateAll returns one item for each offset in a mirrored topic. A failure becomes the reason of its item.
-func (t translator) translateAll(ctx context.Context, s *controller.State, clients map[string]workerClient,
+func (t translator) translateAll(ctx context.Context, s *coordination.State, clients map[string]workerClient,
 	committed map[route.Partition]route.Offset,
 ) []api.Translation {
 	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
@@ -104,7 +104,7 @@ func (t translator) translateAll(ctx context.Context, s *controller.State, clien
 	return all
 }
 
-func translateAtOwner(ctx context.Context, s *controller.State, clients map[string]workerClient, p route.Partition,
+func translateAtOwner(ctx context.Context, s *coordination.State, clients map[string]workerClient, p route.Partition,
 	offset route.Offset,
 ) (api.Translation, error) {
 	if err := s.CheckPartition(p); err != nil {

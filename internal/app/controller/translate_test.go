@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -33,16 +33,16 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 	require.NoError(t, pool.Take(t.Context()))
 	clients, err := pool.clients(t.Context())
 	require.NoError(t, err)
-	topic := controller.Topic{Name: "orders", Partitions: 6, Assigned: controller.Assignment{}}
+	topic := coordination.Topic{Name: "orders", Partitions: 6, Assigned: coordination.Assignment{}}
 	for p, owner := range []string{"w1", "w1", "w2", "w2", "gone"} {
-		topic.Assigned[int32(p)] = map[string]string{owner: controller.Online}
+		topic.Assigned[int32(p)] = map[string]string{owner: coordination.Online}
 	}
 	committed := map[route.Partition]route.Offset{{Topic: "not-mirrored"}: 7}
 	for p := range int32(7) { // partition 5 has no owner, and partition 6 is not discovered yet
 		committed[route.Partition{Topic: "orders", Partition: p}] = 7
 	}
 
-	state := &controller.State{Topics: map[string]controller.Topic{"orders": topic}}
+	state := &coordination.State{Topics: map[string]coordination.Topic{"orders": topic}}
 	all := translator{view: &view{workers: pool, mapped: unnamed}}.translateAll(t.Context(), state, clients, committed)
 	require.Len(t, all, 7)
 	for p, one := range all {

@@ -5,16 +5,16 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // BenchmarkLocalView measures what the controller adds to a worker's snapshot of 10,000 partitions in standalone mode.
 func BenchmarkLocalView(b *testing.B) {
-	w, topic := &fakeWorker{}, controller.Topic{Name: "orders", Partitions: 10_000, Assigned: controller.Assignment{}}
+	w, topic := &fakeWorker{}, coordination.Topic{Name: "orders", Partitions: 10_000, Assigned: coordination.Assignment{}}
 	for p := range topic.Partitions {
-		topic.Assigned[p] = map[string]string{"w1": controller.Online}
+		topic.Assigned[p] = map[string]string{"w1": coordination.Online}
 		w.snapshot.Partitions = append(w.snapshot.Partitions, api.Partition{Topic: topic.Name, Partition: p, TargetTopic: "copy", Worker: "w1"})
 	}
 	v := &view{workers: newLocalWorkerPool("w1", w, hclog.NewNullLogger())}

@@ -249,11 +249,11 @@ func TestAWorkerDoesNotAnswerForItsFormerSelf(t *testing.T) {
 func TestWhatASilentWorkerHasIsDegraded(t *testing.T) {
 	c := poolOf(t, addresses{})
 	v := &view{workers: c, mapped: unnamed}
-	online := controller.Assignment{0: {"w1": controller.Online}}
-	topic := controller.Topic{Name: "orders", Partitions: 1, Assigned: online}
-	s := &controller.State{
-		Topics: map[string]controller.Topic{"orders": topic}, Views: map[string]controller.Assignment{"orders": online},
-		Workers: map[string]controller.Worker{"w1": {ID: "w1", Live: true}},
+	online := coordination.Assignment{0: {"w1": coordination.Online}}
+	topic := coordination.Topic{Name: "orders", Partitions: 1, Assigned: online}
+	s := &coordination.State{
+		Topics: map[string]coordination.Topic{"orders": topic}, Views: map[string]coordination.Assignment{"orders": online},
+		Workers: map[string]coordination.Worker{"w1": {ID: "w1", Live: true}},
 	}
 	p := route.Partition{Topic: "orders"}
 	one, told := v.shown(s, topic, p, c.current())
@@ -265,7 +265,7 @@ func TestWhatASilentWorkerHasIsDegraded(t *testing.T) {
 	one, _ = v.shown(s, topic, p, c.current())
 	require.Equal(t, api.StateDegraded, one.State)
 	require.Equal(t, "its worker w1 has not answered for 20s", one.Reason)
-	s.Workers["w1"] = controller.Worker{ID: "w1"}
+	s.Workers["w1"] = coordination.Worker{ID: "w1"}
 	one, _ = v.shown(s, topic, p, c.current())
 	require.Equal(t, api.StateUnassigned, one.State, "now it is gone")
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/app/httpd"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -31,7 +30,7 @@ type Config struct {
 	ID       string
 	Route    route.Route
 	Server   config.Server
-	Hostname string // under which other processes reach the API; empty: see httpd.Address
+	Hostname string // under which other processes reach the API; empty: see advertisedAddress
 }
 
 // Process holds what the components of one process share. Set it up from one goroutine, then call Run or Close.
@@ -78,7 +77,7 @@ func (p *Process) Address() string {
 	if p.listener == nil {
 		return ""
 	}
-	return httpd.Address(p.listener.Addr(), p.cfg.Server, p.cfg.Hostname)
+	return advertisedAddress(p.listener.Addr(), p.cfg.Server, p.cfg.Hostname)
 }
 
 // ListenURL is the base URL of the address that the API is bound to. Call Listen first.
@@ -106,7 +105,7 @@ func (p *Process) Serve(deps api.Deps) (err error) {
 		Started: time.Now(),
 	}
 	p.mirror = deps.Mirror
-	p.server, err = api.New(httpd.Config(p.cfg.Server), deps)
+	p.server, err = api.New(APIConfig(p.cfg.Server), deps)
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -43,7 +44,7 @@ func (r *recorder) Reset(ctx context.Context, p route.Partition, reset connector
 		return nil // it is in epoch 7/1
 	}
 	if at, ok := reset.To.Offset(); ok && at > 100 {
-		return &connector.RangeError{To: at, End: 100}
+		return &recovery.RangeError{To: at, End: 100}
 	}
 	if reset.From == nil {
 		if err := reset.Note(ctx, from); err != nil {

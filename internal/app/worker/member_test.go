@@ -249,7 +249,7 @@ func TestSilentZooKeeperSuspendsInTime(t *testing.T) {
 	st.proxy.Refuse()
 	require.Eventually(t, suspended, soon, poll)
 	require.Eventually(t, func() bool {
-		live, err := st.admin.LiveInstances(t.Context())
+		live, err := st.session.Children(t.Context(), "/"+st.cluster+"/LIVEINSTANCES", nil)
 		return err == nil && len(live) == 0
 	}, soon, poll)
 	require.NoError(t, st.proxy.Heal())

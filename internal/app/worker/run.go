@@ -31,13 +31,9 @@ const minStoreSession = 10 * time.Second
 // errNoLimiter matches uReplicator's worker, which also rejects the request.
 var errNoLimiter = errors.New("no rate limiter: consumer.num.of.messages.rate is not set")
 
-func this() program.Program {
-	return program.Program{Name: "causeway-worker", Options: options}
-}
-
 // Run is causeway-worker: a worker over the ZooKeeper backend. It returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	return this().Run(args, stdout, stderr, func() error {
+	return program.Program{Name: "causeway-worker", Options: options}.Run(args, stdout, stderr, func() error {
 		s, err := read(args)
 		if err != nil {
 			return err

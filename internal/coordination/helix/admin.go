@@ -233,9 +233,6 @@ func ClusterScope() Scope {
 // ParticipantScope is an instance's config.
 func ParticipantScope(instance string) Scope { return scope(instance, Cluster.configParticipant) }
 
-// ResourceScope is a resource's config.
-func ResourceScope(resource string) Scope { return scope(resource, Cluster.configResource) }
-
 // Config reads a config record; ErrNotFound if there is none.
 func (a *Admin) Config(ctx context.Context, s Scope) (*Record, error) {
 	record, _, err := a.session.GetRecord(ctx, s.path(a.cluster), nil)

@@ -134,11 +134,6 @@ func (a *Admin) Instance(ctx context.Context, name string) (Instance, error) {
 	return parseInstance(name, r), nil
 }
 
-// LiveInstances lists the instances that are alive, by name.
-func (a *Admin) LiveInstances(ctx context.Context) ([]string, error) {
-	return a.session.Children(ctx, a.cluster.liveInstances(), nil)
-}
-
 // EnableInstance lets an instance have partitions ONLINE or not. ErrNotFound for an unknown one, as below.
 func (a *Admin) EnableInstance(ctx context.Context, name string, on bool) error {
 	return a.changeInstance(ctx, name, func(r *Record) { setEnabled(r, on) })

@@ -103,7 +103,7 @@ func TestIdealStatesAreChangedByCompareAndSet(t *testing.T) {
 	require.ErrorIs(t, a.AddResource(ctx, unknown), ErrNotFound)
 	require.NoError(t, a.AddResource(ctx, is))
 	require.ErrorIs(t, a.AddResource(ctx, is), ErrExists)
-	config, err := a.Config(ctx, ResourceScope("topic"))
+	config, err := a.Config(ctx, scope("topic", Cluster.configResource))
 	require.NoError(t, err)
 	require.Equal(t, NewRecord("topic"), config)
 
@@ -137,7 +137,7 @@ func TestIdealStatesAreChangedByCompareAndSet(t *testing.T) {
 	require.NoError(t, a.DropResource(ctx, "topic"))
 	_, err = a.IdealState(ctx, "topic")
 	require.ErrorIs(t, err, ErrNotFound)
-	_, err = a.Config(ctx, ResourceScope("topic"))
+	_, err = a.Config(ctx, scope("topic", Cluster.configResource))
 	require.ErrorIs(t, err, ErrNotFound)
 }
 

@@ -124,7 +124,7 @@ func TestStopInterruptsResetsAndLeaves(t *testing.T) {
 	await(t, "the transition", entered)
 	require.NoError(t, m.stop())
 	require.Equal(t, [][]Partition{{{"topic", "0"}, {"topic", "slow"}}}, m.model.resets)
-	live, err := r.admin.LiveInstances(t.Context())
+	live, err := r.admin.session.Children(t.Context(), r.admin.cluster.liveInstances(), nil)
 	require.NoError(t, err)
 	require.Empty(t, live)
 }

@@ -122,9 +122,6 @@ func newConn(nc net.Conn, broker int32, addr string, client *Client) *Conn {
 	return c
 }
 
-// Broker is the id of the broker at the other end, -1 if the connection was made to a bootstrap address.
-func (c *Conn) Broker() int32 { return c.broker }
-
 // Addr is the host:port at the other end.
 func (c *Conn) Addr() string { return c.addr }
 

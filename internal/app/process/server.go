@@ -1,4 +1,4 @@
-package httpd
+package process
 
 import (
 	"net"
@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// Config is the API's configuration by the section server of the native file.
-func Config(s config.Server) api.Config {
+// APIConfig is the API's configuration by the section server of the native file.
+func APIConfig(s config.Server) api.Config {
 	cfg := api.DefaultConfig()
 	cfg.IdleTimeout = s.IdleTimeout.Duration()
 	cfg.Connections = network.Quotas{PerAddress: s.MaxConnectionsPerAddress, Overrides: map[string]int{}, Total: s.MaxConnections}
@@ -26,9 +26,9 @@ func Config(s config.Server) api.Config {
 	return cfg
 }
 
-// Address is the base URL under which others reach the API that is served at an address: with the host that `listen` names, since a certificate
+// advertisedAddress is the base URL under which others reach the API that is served at an address: with the host that `listen` names, since a certificate
 // is for a name; if it names none, with hostname, or this machine's name if that is empty.
-func Address(at net.Addr, s config.Server, hostname string) string {
+func advertisedAddress(at net.Addr, s config.Server, hostname string) string {
 	scheme := "http://"
 	if s.TLS.On() {
 		scheme = "https://"

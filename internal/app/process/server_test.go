@@ -1,4 +1,4 @@
-package httpd
+package process
 
 import (
 	"net"
@@ -15,12 +15,12 @@ import (
 func TestConfigIsThatOfTheFile(t *testing.T) {
 	t.Parallel()
 	s := config.Default().Server
-	require.NoError(t, Config(s).Validate())
+	require.NoError(t, APIConfig(s).Validate())
 	s.MaxConnectionsOf = map[string]int{"10.0.0.5": 500, "FE80::0:1": 0}
-	require.Equal(t, network.Quotas{PerAddress: 100, Overrides: map[string]int{"10.0.0.5": 500, "fe80::1": 0}, Total: 1000}, Config(s).Connections)
-	require.Equal(t, 5*time.Minute, Config(s).IdleTimeout)
+	require.Equal(t, network.Quotas{PerAddress: 100, Overrides: map[string]int{"10.0.0.5": 500, "fe80::1": 0}, Total: 1000}, APIConfig(s).Connections)
+	require.Equal(t, 5*time.Minute, APIConfig(s).IdleTimeout)
 	s.TLS, s.Auth.TokenFile = config.ServerTLS{CertFile: "c", KeyFile: "k"}, "t"
-	c := Config(s)
+	c := APIConfig(s)
 	require.Equal(t, []string{"c", "k", "t"}, []string{c.CertFile, c.KeyFile, c.TokenFile})
 }
 
@@ -43,6 +43,6 @@ func TestAddressIsWhereOthersReachIt(t *testing.T) {
 	} {
 		at, err := net.ResolveTCPAddr("tcp", row.at)
 		require.NoError(t, err)
-		require.Equal(t, row.want, Address(at, config.Server{Listen: row.listen, TLS: row.tls}, row.hostname))
+		require.Equal(t, row.want, advertisedAddress(at, config.Server{Listen: row.listen, TLS: row.tls}, row.hostname))
 	}
 }

@@ -1,9 +1,0 @@
-package httpd
-
-import (
-	"testing"
-
-	"github.com/causeway-mirror/causeway/internal/testkit"
-)
-
-func TestMain(m *testing.M) { testkit.Main(m) }
