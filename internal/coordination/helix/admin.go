@@ -10,30 +10,31 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// Admin changes a cluster's configuration. Its writes are compare-and-set or all-or-nothing; ErrLost comes back only where the outcome
-// can't be found out by looking.
+// Admin changes the configuration of a Helix cluster. Every write is a compare-and-set or a transaction. A method
+// returns ErrLost only if the response was lost and reading the znodes cannot show whether the write was applied.
 type Admin struct {
 	session *Session
 	cluster Cluster
 	guard   *Guard
 }
 
-// Guard is a condition on every write: the znode at Path still has the version. An election changes it, so that a leader which does not know yet
-// that it is none writes nothing any more.
+// Guard fences the writes of a leader: a write succeeds only if the znode at Path still has this Version. Every
+// election changes the version, so a former leader cannot write even if it has not noticed the election.
 type Guard struct {
 	Path    string
 	Version int32
 }
 
-// NewAdmin gives an Admin in that session.
+// NewAdmin returns an Admin that uses session s.
 func NewAdmin(s *Session, cluster Cluster) *Admin { return &Admin{session: s, cluster: cluster} }
 
-// Guarded gives an Admin whose writes fail with ErrDeposed when the guard's znode has another version.
+// Guarded returns an Admin whose writes fail with ErrDeposed once the version of the guard's znode has changed.
 func (a *Admin) Guarded(g Guard) *Admin {
 	return &Admin{session: a.session, cluster: a.cluster, guard: &g}
 }
 
-// transact carries out the operations, and the guard's check, or nothing. MultiError.Index counts the operations without the guard's.
+// transact runs the operations and the guard's version check in one transaction. MultiError.Index is an index into ops;
+// it does not count the version check.
 func (a *Admin) transact(ctx context.Context, ops ...Op) error {
 	if a.guard == nil {
 		return a.session.Multi(ctx, ops...)
@@ -50,7 +51,8 @@ func (a *Admin) transact(ctx context.Context, ops ...Op) error {
 	return err
 }
 
-// create creates a persistent znode; what is missing above it too. ErrExists only if somebody else made it.
+// create creates a persistent znode and its missing ancestors. If a response is lost and the retry finds a znode with
+// the same data, create assumes that its first attempt succeeded. Otherwise an existing znode is ErrExists.
 func (a *Admin) create(ctx context.Context, path string, data []byte) error {
 	for lost := false; ; {
 		err := a.transact(ctx, zkconn.CreateOp(path, data))
@@ -74,13 +76,13 @@ func (a *Admin) create(ctx context.Context, path string, data []byte) error {
 	}
 }
 
-// update is Session.Update under the guard.
-func (a *Admin) update(ctx context.Context, u updated, change func(*Record) error) error {
+// update is Session.Update with the guard's version check.
+func (a *Admin) update(ctx context.Context, u updateTarget, change func(*Record) error) error {
 	return a.session.update(ctx, u, a.transact, change)
 }
 
-// CreateCluster creates what is missing of a cluster's tree and its state model, and sets the given keys of its config (such as
-// allowParticipantAutoJoin). It may be called again.
+// CreateCluster creates the missing znodes and the state model of a cluster, and sets the given keys in the cluster
+// config (such as allowParticipantAutoJoin). It is idempotent.
 func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) error {
 	if err := checkName("cluster", string(a.cluster)); err != nil {
 		return err
@@ -91,13 +93,13 @@ func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) err
 	}
 	history := NewRecord(keyHistory)
 	history.List[string(a.cluster)] = []string{}
-	past, err := history.Encode()
+	historyData, err := history.Encode()
 	if err != nil {
 		return err
 	}
 	nodes := append([]string{a.cluster.Root()}, a.cluster.required()...)
 	for _, path := range nodes {
-		data := map[string][]byte{a.cluster.configCluster(): empty, a.cluster.controllerHistory(): past}[path]
+		data := map[string][]byte{a.cluster.configCluster(): empty, a.cluster.controllerHistory(): historyData}[path]
 		err := a.create(ctx, path, data)
 		if path == a.cluster.Root() { // Below the root, ErrDenied means that the credentials are wrong.
 			err = a.session.ExistsIfDenied(ctx, path, err)
@@ -115,24 +117,24 @@ func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) err
 	return a.SetConfig(ctx, ClusterScope(), config)
 }
 
-// CheckCluster finds out whether the cluster has all that peers require; *MissingError if not.
+// CheckCluster returns a *MissingError if any znode that Helix requires for the cluster does not exist.
 func (a *Admin) CheckCluster(ctx context.Context) error {
 	return a.session.checkSetUp(ctx, "cluster "+string(a.cluster), a.cluster.required())
 }
 
-// checkSetUp gives a MissingError that lists which of the paths don't exist.
-func (s *Session) checkSetUp(ctx context.Context, what string, paths []string) error {
-	there := make([]bool, len(paths))
+// checkSetUp returns a *MissingError that lists the paths that do not exist, or nil if all exist.
+func (s *Session) checkSetUp(ctx context.Context, subject string, paths []string) error {
+	exists := make([]bool, len(paths))
 	err := s.Each(ctx, len(paths), func(ctx context.Context, i int) (err error) {
-		there[i], _, err = s.Exists(ctx, paths[i], nil)
+		exists[i], _, err = s.Exists(ctx, paths[i], nil)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	missing := &MissingError{What: what}
+	missing := &MissingError{What: subject}
 	for i, path := range paths {
-		if !there[i] {
+		if !exists[i] {
 			missing.Paths = append(missing.Paths, path)
 		}
 	}
@@ -152,23 +154,23 @@ func (s *Session) checkSetUp(ctx context.Context, what string, paths []string) e
 	return missing
 }
 
-// DropCluster removes the cluster with everything in it. ErrRefused while an instance or a controller is alive.
+// DropCluster deletes the cluster and all its znodes. It returns ErrRejected if an instance or a controller is live.
 func (a *Admin) DropCluster(ctx context.Context) error {
 	live, err := a.session.Children(ctx, a.cluster.liveInstances(), nil)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return err
 	}
-	led, _, err := a.session.Exists(ctx, a.cluster.leader(), nil)
+	hasLeader, _, err := a.session.Exists(ctx, a.cluster.leader(), nil)
 	if err != nil {
 		return err
 	}
-	if len(live) > 0 || led {
-		return fmt.Errorf("drop cluster %s: %w: %d live instances, controller alive: %t", a.cluster, ErrRefused, len(live), led)
+	if len(live) > 0 || hasLeader {
+		return fmt.Errorf("drop cluster %s: %w: the cluster is in use (live instances: %d, live controller: %t)", a.cluster, ErrRefused, len(live), hasLeader)
 	}
 	return a.session.DeleteTree(ctx, a.cluster.Root())
 }
 
-// AddStateModel writes the definition of OnlineOffline if there is none.
+// AddStateModel creates the OnlineOffline state model definition if it does not exist.
 func (a *Admin) AddStateModel(ctx context.Context) error {
 	data, err := stateModelRecord().Encode()
 	if err != nil {
@@ -180,7 +182,7 @@ func (a *Admin) AddStateModel(ctx context.Context) error {
 	return nil
 }
 
-// EnableCluster ends or begins a pause: controllers send nothing while it lasts.
+// EnableCluster resumes or pauses the cluster. Controllers send no messages while the cluster is paused.
 func (a *Admin) EnableCluster(ctx context.Context, on bool) error {
 	if on {
 		return a.remove(ctx, a.cluster.pause())
@@ -195,8 +197,8 @@ func (a *Admin) EnableCluster(ctx context.Context, on bool) error {
 	return nil
 }
 
-// remove deletes znodes with all that somebody has put below them, which peers never do, in one transaction if it is not very much. Those that are
-// gone already are no error.
+// remove deletes znodes, including any children (Helix itself never creates children under these znodes). It uses one
+// transaction unless there are too many znodes. A znode that does not exist is not an error.
 func (a *Admin) remove(ctx context.Context, paths ...string) error {
 	for {
 		ops, err := a.session.DeleteTreeOps(ctx, paths...)
@@ -211,41 +213,41 @@ func (a *Admin) remove(ctx context.Context, paths ...string) error {
 		switch {
 		case errors.Is(err, ErrDeposed):
 			return err
-		case errors.Is(err, ErrNotEmpty), errors.Is(err, ErrNotFound), errors.Is(err, ErrLost): // looked at again
+		case errors.Is(err, ErrNotEmpty), errors.Is(err, ErrNotFound), errors.Is(err, ErrLost): // list the znodes again and retry
 		default:
 			return err
 		}
 	}
 }
 
-// Scope says whose config is meant.
+// Scope selects a config record: that of the cluster, an instance or a resource.
 type Scope struct{ path, id func(Cluster) string }
 
 func scope(id string, path func(Cluster, string) string) Scope {
 	return Scope{path: func(c Cluster) string { return path(c, id) }, id: func(Cluster) string { return id }}
 }
 
-// ClusterScope is the cluster's own config.
+// ClusterScope selects the cluster config.
 func ClusterScope() Scope {
 	return Scope{path: Cluster.configCluster, id: func(c Cluster) string { return string(c) }}
 }
 
-// ParticipantScope is an instance's config.
+// ParticipantScope selects the config of an instance.
 func ParticipantScope(instance string) Scope { return scope(instance, Cluster.configParticipant) }
 
-// Config reads a config record; ErrNotFound if there is none.
+// Config reads a config record. It returns ErrNotFound if the record does not exist.
 func (a *Admin) Config(ctx context.Context, s Scope) (*Record, error) {
 	record, _, err := a.session.GetRecord(ctx, s.path(a.cluster), nil)
 	return record, err
 }
 
-// SetConfig sets simple fields and removes others; all else stays. A missing record is created.
+// SetConfig sets and removes the given simple fields and keeps all other fields. It creates the record if necessary.
 func (a *Admin) SetConfig(ctx context.Context, s Scope, set map[string]string, remove ...string) error {
 	id := s.id(a.cluster)
 	if err := checkName("config", id); err != nil {
 		return err
 	}
-	return a.update(ctx, updated{path: s.path(a.cluster), id: id}, func(r *Record) error {
+	return a.update(ctx, updateTarget{path: s.path(a.cluster), id: id}, func(r *Record) error {
 		maps.Copy(r.Simple, set)
 		for _, key := range remove {
 			delete(r.Simple, key)

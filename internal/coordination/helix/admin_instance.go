@@ -9,19 +9,20 @@ import (
 	"strings"
 )
 
-// Instance is an instance's config.
+// Instance is the config of a Helix instance.
 type Instance struct {
-	Name    string // <host>_<port> where nobody says otherwise
+	Name    string // by convention <host>_<port>
 	Host    string
 	Port    string
 	Enabled bool
 	Tags    []string
-	// Disabled are partitions that should be OFFLINE on this instance, by resource.
+	// Disabled maps a resource to the partitions that must stay OFFLINE on this instance.
 	Disabled map[string][]string
 }
 
-// newInstance is what a participant says of itself when it joins: host and port from its name, if it has both. Java peers of uReplicator look a
-// host up by its port and break over an empty one.
+// newInstance returns the config that a participant registers when it joins. Host and port are parsed from the name if
+// possible. The port is never empty, because uReplicator's Java processes use it to look up the host and fail on an
+// empty value.
 func newInstance(name string) Instance {
 	in := Instance{Name: name, Host: name, Port: "0", Enabled: true}
 	if at := strings.LastIndexByte(name, '_'); at > 0 && at < len(name)-1 {
@@ -62,7 +63,8 @@ func splitList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// disable adds partitions to those disabled, or takes them away; an empty list stays behind, as Java leaves it.
+// disable adds partitions to the disabled list of a resource, or removes them if off is false. Like Java Helix, it
+// keeps the entry when the list becomes empty.
 func disable(r *Record, resource string, partitions []string, off bool) {
 	if r.Map[keyDisabledPartition] == nil {
 		r.Map[keyDisabledPartition] = map[string]string{}
@@ -79,7 +81,8 @@ func disable(r *Record, resource string, partitions []string, off bool) {
 	r.Map[keyDisabledPartition][resource] = strings.Join(slices.Sorted(maps.Keys(set)), ",")
 }
 
-// AddInstance creates an instance's config and folders. ErrExists if it has a config, *MissingError if the cluster is not set up.
+// AddInstance creates the config and the directories of an instance. It returns ErrExists if the instance already has a
+// config, and a *MissingError if the cluster is not set up.
 func (a *Admin) AddInstance(ctx context.Context, in Instance) error {
 	if err := checkName("instance", in.Name); err != nil {
 		return err
@@ -94,15 +97,15 @@ func (a *Admin) AddInstance(ctx context.Context, in Instance) error {
 	if err := a.create(ctx, a.cluster.configParticipant(in.Name), data); err != nil {
 		return fmt.Errorf("add instance %s: %w", in.Name, err)
 	}
-	for _, folder := range a.cluster.instanceFolders(in.Name) {
-		if err := a.create(ctx, folder, nil); err != nil && !errors.Is(err, ErrExists) {
+	for _, dir := range a.cluster.instanceDirs(in.Name) {
+		if err := a.create(ctx, dir, nil); err != nil && !errors.Is(err, ErrExists) {
 			return fmt.Errorf("add instance %s: %w", in.Name, err)
 		}
 	}
 	return nil
 }
 
-// DropInstance removes an instance's config and folders. ErrRefused while it is alive.
+// DropInstance deletes the config and the directories of an instance. It returns ErrRejected if the instance is live.
 func (a *Admin) DropInstance(ctx context.Context, name string) error {
 	if err := checkName("instance", name); err != nil {
 		return err
@@ -112,7 +115,7 @@ func (a *Admin) DropInstance(ctx context.Context, name string) error {
 		return err
 	}
 	if live {
-		return fmt.Errorf("drop instance %s: %w: it is alive", name, ErrRefused)
+		return fmt.Errorf("drop instance %s: %w: the instance is live; stop it first", name, ErrRefused)
 	}
 	if err := a.remove(ctx, a.cluster.configParticipant(name)); err != nil {
 		return err
@@ -120,12 +123,12 @@ func (a *Admin) DropInstance(ctx context.Context, name string) error {
 	return a.session.DeleteTree(ctx, a.cluster.instance(name))
 }
 
-// Instances lists the instances that have a config, by name.
+// Instances returns the sorted names of the instances that have a config.
 func (a *Admin) Instances(ctx context.Context) ([]string, error) {
 	return a.session.Children(ctx, a.cluster.configParticipants(), nil)
 }
 
-// Instance reads an instance's config; ErrNotFound if there is none.
+// Instance reads the config of an instance. It returns ErrNotFound if the config does not exist.
 func (a *Admin) Instance(ctx context.Context, name string) (Instance, error) {
 	r, err := a.Config(ctx, ParticipantScope(name))
 	if err != nil {
@@ -134,17 +137,18 @@ func (a *Admin) Instance(ctx context.Context, name string) (Instance, error) {
 	return parseInstance(name, r), nil
 }
 
-// EnableInstance lets an instance have partitions ONLINE or not. ErrNotFound for an unknown one, as below.
+// EnableInstance enables or disables an instance. A disabled instance cannot have ONLINE partitions. It returns
+// ErrNotFound for an unknown instance, as do EnablePartitions, AddTag and RemoveTag.
 func (a *Admin) EnableInstance(ctx context.Context, name string, on bool) error {
 	return a.changeInstance(ctx, name, func(r *Record) { setEnabled(r, on) })
 }
 
-// EnablePartitions does the same for some partitions of a resource on that instance.
+// EnablePartitions enables or disables partitions of a resource on one instance.
 func (a *Admin) EnablePartitions(ctx context.Context, name, resource string, partitions []string, on bool) error {
 	return a.changeInstance(ctx, name, func(r *Record) { disable(r, resource, partitions, !on) })
 }
 
-// AddTag gives an instance a tag that it may have already.
+// AddTag adds a tag to an instance. It does nothing if the instance already has the tag.
 func (a *Admin) AddTag(ctx context.Context, name, tag string) error {
 	return a.changeInstance(ctx, name, func(r *Record) {
 		if !slices.Contains(r.List[keyTagList], tag) {
@@ -153,7 +157,7 @@ func (a *Admin) AddTag(ctx context.Context, name, tag string) error {
 	})
 }
 
-// RemoveTag takes a tag away that the instance may not have.
+// RemoveTag removes a tag from an instance. It does nothing if the instance does not have the tag.
 func (a *Admin) RemoveTag(ctx context.Context, name, tag string) error {
 	return a.changeInstance(ctx, name, func(r *Record) {
 		r.List[keyTagList] = slices.DeleteFunc(r.List[keyTagList], func(t string) bool { return t == tag })
@@ -164,7 +168,7 @@ func (a *Admin) changeInstance(ctx context.Context, name string, change func(*Re
 	if err := checkName("instance", name); err != nil {
 		return err
 	}
-	return a.update(ctx, updated{path: a.cluster.configParticipant(name), id: name, mustExist: true}, func(r *Record) error {
+	return a.update(ctx, updateTarget{path: a.cluster.configParticipant(name), id: name, mustExist: true}, func(r *Record) error {
 		change(r)
 		return nil
 	})

@@ -5,16 +5,18 @@ import (
 	"fmt"
 )
 
-// UpdateProperty changes a record of the property store as Session.Update does, under the guard. The record's id is its node's name.
+// UpdateProperty updates a record in the property store. It works like Session.Update, with the guard's version check.
+// The record ID is the name of the znode.
 func (a *Admin) UpdateProperty(ctx context.Context, change func(*Record) error, parts ...string) error {
 	at := a.cluster.Property(parts...)
-	if err := a.update(ctx, updated{path: at, id: parts[len(parts)-1]}, change); err != nil {
-		return fmt.Errorf("change property %s: %w", at, err)
+	if err := a.update(ctx, updateTarget{path: at, id: parts[len(parts)-1]}, change); err != nil {
+		return fmt.Errorf("update property %s: %w", at, err)
 	}
 	return nil
 }
 
-// RemoveProperty removes a node of the property store with all below it, under the guard. That it is not there is no error.
+// RemoveProperty deletes a znode of the property store and its descendants, with the guard's version check. A znode
+// that does not exist is not an error.
 func (a *Admin) RemoveProperty(ctx context.Context, parts ...string) error {
 	at := a.cluster.Property(parts...)
 	if err := a.remove(ctx, at); err != nil {

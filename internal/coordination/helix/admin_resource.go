@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// AddResource creates a resource with its ideal state and an empty config. ErrExists if it has an ideal state; ErrNotFound if its state model
-// is not defined.
+// AddResource creates a resource with the given ideal state and an empty config. It returns ErrExists if the resource
+// already has an ideal state, and ErrNotFound if its state model is not defined.
 func (a *Admin) AddResource(ctx context.Context, is *IdealState) error {
 	r := is.Resource()
 	if err := checkName("resource", r); err != nil {
@@ -38,23 +38,25 @@ func (a *Admin) AddResource(ctx context.Context, is *IdealState) error {
 	return nil
 }
 
-// Resources lists the resources that have an ideal state, by name.
+// Resources returns the sorted names of the resources that have an ideal state.
 func (a *Admin) Resources(ctx context.Context) ([]string, error) {
 	return a.session.Children(ctx, a.cluster.idealStates(), nil)
 }
 
-// IdealState reads a resource's ideal state; ErrNotFound, ErrMalformed.
+// IdealState reads the ideal state of a resource. It returns ErrNotFound if the znode does not exist, and ErrMalformed
+// or ErrEmpty if the znode does not contain a record.
 func (a *Admin) IdealState(ctx context.Context, resource string) (*IdealState, error) {
 	record, stat, err := a.session.GetRecord(ctx, a.cluster.idealState(resource), nil)
 	if err != nil {
 		return nil, err
 	}
-	record.ID = resource // the znode's name is what peers go by
+	record.ID = resource // Helix identifies a resource by the znode name
 	return &IdealState{Record: record, Version: stat.Version}, nil
 }
 
-// SetIdealState replaces an ideal state that was read before, by compare-and-set on its version: ErrBadVersion if somebody else changed it,
-// ErrNotFound if it is gone. On success the version is the new one. A lost answer is looked up.
+// SetIdealState replaces a previously read ideal state with a compare-and-set on is.Version, and updates is.Version on
+// success. It returns ErrBadVersion if another client changed the ideal state, and ErrNotFound if it was deleted. If
+// the response is lost, it reads the znode to find out whether the write was applied.
 func (a *Admin) SetIdealState(ctx context.Context, is *IdealState) error {
 	data, err := is.Record.Encode()
 	if err != nil {
@@ -81,14 +83,16 @@ func (a *Admin) SetIdealState(ctx context.Context, is *IdealState) error {
 	return nil
 }
 
-// UpdateIdealState changes an ideal state by compare-and-set as often as needed: change may be called again, with what is there then.
+// UpdateIdealState updates an ideal state with a compare-and-set. After a conflict it calls change again with the
+// current ideal state.
 func (a *Admin) UpdateIdealState(ctx context.Context, resource string, change func(*IdealState) error) error {
-	return a.update(ctx, updated{path: a.cluster.idealState(resource), id: resource, mustExist: true}, func(r *Record) error {
+	return a.update(ctx, updateTarget{path: a.cluster.idealState(resource), id: resource, mustExist: true}, func(r *Record) error {
 		return change(&IdealState{Record: r})
 	})
 }
 
-// DropResource removes a resource's ideal state and config; the controller then has its partitions dropped. One that is gone is no error.
+// DropResource deletes the ideal state and the config of a resource. The controller then drops its partitions. A
+// resource that does not exist is not an error.
 func (a *Admin) DropResource(ctx context.Context, resource string) error {
 	if err := checkName("resource", resource); err != nil {
 		return err
@@ -96,7 +100,7 @@ func (a *Admin) DropResource(ctx context.Context, resource string) error {
 	return a.remove(ctx, a.cluster.idealState(resource), a.cluster.configResource(resource))
 }
 
-// EnableResource lets a resource's partitions be ONLINE or not.
+// EnableResource enables or disables a resource. The partitions of a disabled resource cannot be ONLINE.
 func (a *Admin) EnableResource(ctx context.Context, resource string, on bool) error {
 	return a.UpdateIdealState(ctx, resource, func(is *IdealState) error {
 		setEnabled(is.Record, on)
@@ -104,7 +108,8 @@ func (a *Admin) EnableResource(ctx context.Context, resource string, on bool) er
 	})
 }
 
-// CurrentStates reads what a live instance says of a resource: partition → state. ErrNotFound if the instance is not alive.
+// CurrentStates returns the state that a live instance reports for each partition of a resource. It returns ErrNotFound
+// if the instance is not live.
 func (a *Admin) CurrentStates(ctx context.Context, instance, resource string) (map[string]State, error) {
 	session, err := a.liveSession(ctx, instance)
 	if err != nil {
@@ -130,17 +135,21 @@ func partitionStates(r *Record) map[string]State {
 	return states
 }
 
-// liveSession is the session of a live instance: the owner of its node, as newer controllers see it.
+// liveSession returns the session ID of a live instance. Like newer Helix controllers, it uses the ephemeral owner of
+// the live instance znode.
 func (a *Admin) liveSession(ctx context.Context, instance string) (string, error) {
 	_, stat, err := a.session.Get(ctx, a.cluster.liveInstance(instance), nil)
 	return stat.Owner, err
 }
 
-// ResetPartitions has partitions that are in ERROR on an instance go OFFLINE, from where the controller takes them. ErrRefused, and nothing is
-// done, unless all are assigned there, in ERROR, and without a pending message; ErrNotFound if the instance is not alive or the resource is
-// unknown.
+// ResetPartitions sends ERROR→OFFLINE transitions to an instance. The controller then moves the partitions from OFFLINE
+// to their ideal state.
+//
+// Every partition must be in the ideal state, be in ERROR on the instance, and have no pending message. Otherwise
+// ResetPartitions sends nothing and returns ErrRejected. It returns ErrNotFound if the instance is not live or the
+// resource does not exist.
 func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, partitions ...string) error {
-	refuse := func(partition, reason string) error {
+	reject := func(partition, reason string) error {
 		return fmt.Errorf("reset partition %s of %s on %s: %w: %s", partition, resource, instance, ErrRefused, reason)
 	}
 	session, err := a.liveSession(ctx, instance)
@@ -167,11 +176,11 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 	for _, p := range partitions {
 		switch {
 		case is.Record.Map[p] == nil:
-			return refuse(p, "not in the ideal state")
+			return reject(p, "not in the ideal state")
 		case states[p] != Error:
-			return refuse(p, "not in state ERROR")
+			return reject(p, "not in state ERROR")
 		case pending[p]:
-			return refuse(p, "a message for it is pending")
+			return reject(p, "a state transition message is pending")
 		}
 		m := newTransition(Message{
 			Source: host + "-ADMIN", Target: instance, TargetSession: session, Resource: resource, From: Error, To: Offline, Created: time.Now(),
@@ -190,7 +199,7 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 	return nil
 }
 
-// pending gives the partitions of a resource for which a transition waits in the instance's queue.
+// pending returns the partitions of a resource that have a transition message in the instance's queue.
 func (a *Admin) pending(ctx context.Context, instance, resource string) (map[string]bool, error) {
 	names, err := a.session.Children(ctx, a.cluster.messages(instance), nil)
 	if err != nil {

@@ -9,14 +9,14 @@ import (
 
 func TestClusterHasWhatPeersRequire(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	ctx, c := t.Context(), r.cfg.Cluster
 	require.NoError(t, r.admin.CheckCluster(ctx))
-	require.NoError(t, r.admin.CreateCluster(ctx, nil), "again")
+	require.NoError(t, r.admin.CreateCluster(ctx, nil), "CreateCluster is idempotent")
 	config, err := r.admin.Config(ctx, ClusterScope())
 	require.NoError(t, err)
 	require.Equal(t, string(c), config.ID)
-	require.Equal(t, map[string]string{keyAutoJoin: configTrue}, config.Simple, "a second creation takes nothing away")
+	require.Equal(t, map[string]string{keyAutoJoin: configTrue}, config.Simple, "the second CreateCluster must keep the existing config")
 	for _, path := range c.required() {
 		data, _, err := r.session().Get(ctx, path, nil)
 		require.NoError(t, err, path)
@@ -50,7 +50,7 @@ func TestClusterHasWhatPeersRequire(t *testing.T) {
 
 func TestInstancesAreAddedChangedAndDropped(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	ctx, a := t.Context(), r.admin
 	in := Instance{Name: "host1_9001", Host: "host1", Port: "9001", Enabled: true, Tags: []string{"x"}, Disabled: map[string][]string{}}
 	require.NoError(t, a.AddInstance(ctx, in))
@@ -94,7 +94,7 @@ func TestInstancesAreAddedChangedAndDropped(t *testing.T) {
 
 func TestIdealStatesAreChangedByCompareAndSet(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	ctx, a := t.Context(), r.admin
 	is := NewIdealState("topic", 2, 1)
 	is.Assign("0", "a_1", Online)
@@ -113,11 +113,11 @@ func TestIdealStatesAreChangedByCompareAndSet(t *testing.T) {
 	second := first.Clone()
 	first.Assign("1", "b_1", Online)
 	require.NoError(t, a.SetIdealState(ctx, first))
-	require.NoError(t, a.SetIdealState(ctx, first), "the version goes along")
+	require.NoError(t, a.SetIdealState(ctx, first), "SetIdealState updates the version")
 	second.Assign("1", "c_1", Online)
 	require.ErrorIs(t, a.SetIdealState(ctx, second), ErrBadVersion)
-	fault := errors.New("no")
-	require.ErrorIs(t, a.UpdateIdealState(ctx, "topic", func(*IdealState) error { return fault }), fault)
+	errInjected := errors.New("no")
+	require.ErrorIs(t, a.UpdateIdealState(ctx, "topic", func(*IdealState) error { return errInjected }), errInjected)
 	require.NoError(t, a.UpdateIdealState(ctx, "topic", func(is *IdealState) error {
 		is.Unassign("0")
 		is.SetPartitions(3)
@@ -143,17 +143,17 @@ func TestIdealStatesAreChangedByCompareAndSet(t *testing.T) {
 
 func TestGuardedWritesFailAfterTheNextElection(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	ctx, epoch := t.Context(), r.cfg.Cluster.Property("causeway", "epoch")
 	require.NoError(t, r.session().CreateAll(ctx, epoch, nil))
 	guarded := r.admin.Guarded(Guard{Path: epoch, Version: 0})
 	require.NoError(t, guarded.AddInstance(ctx, newInstance("a_1")))
 	is := NewIdealState("topic", 1, 1)
 	require.NoError(t, guarded.AddResource(ctx, is))
-	require.ErrorIs(t, guarded.AddResource(ctx, is), ErrExists, "an operation's own failure is no deposition")
+	require.ErrorIs(t, guarded.AddResource(ctx, is), ErrExists, "a failed operation is not reported as ErrDeposed")
 	require.NotErrorIs(t, guarded.AddResource(ctx, is), ErrDeposed)
 
-	_, err := r.session().Set(ctx, epoch, nil, 0) // the next election
+	_, err := r.session().Set(ctx, epoch, nil, 0) // simulate the next election
 	require.NoError(t, err)
 	for name, write := range map[string]func() error{
 		"config":   func() error { return guarded.SetConfig(ctx, ClusterScope(), map[string]string{"a": "b"}) },
@@ -176,8 +176,8 @@ func TestGuardedWritesFailAfterTheNextElection(t *testing.T) {
 
 func TestAdministrationGoesOnOverCutConnections(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := NewAdmin(r.open(r.through()), r.cfg.Cluster)
+	r := newFixture(t)
+	a := NewAdmin(r.open(r.proxied()), r.cfg.Cluster)
 	stop, cut := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(cut)
@@ -187,7 +187,7 @@ func TestAdministrationGoesOnOverCutConnections(t *testing.T) {
 				return
 			default:
 				r.proxy.Cut()
-				_, _ = r.session().Children(t.Context(), r.cfg.Cluster.Root(), nil) // a round trip's pause
+				_, _ = r.session().Children(t.Context(), r.cfg.Cluster.Root(), nil) // wait for one round trip
 				_ = n
 			}
 		}

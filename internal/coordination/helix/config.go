@@ -8,21 +8,21 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// Config is how a cluster's ZooKeeper is reached. The roles have their own settings beside it.
+// Config holds the ZooKeeper connection settings that participants and controllers have in common.
 type Config struct {
-	// ZooKeeper is the servers and, optionally, the path below which everything lives: "zk1:2181,zk2:2181/chroot".
+	// ZooKeeper is the connection string, with an optional chroot: "zk1:2181,zk2:2181/chroot".
 	ZooKeeper string
 	Cluster   Cluster
 	// Security holds the credentials and TLS settings, and decides the ACL of new nodes.
 	Security zkconn.Security
-	// SessionTimeout is what ZooKeeper is asked for; it may grant another one.
+	// SessionTimeout is the requested session timeout. ZooKeeper may negotiate a different value.
 	SessionTimeout time.Duration
-	// Waiting, if set, is told every now and then that ZooKeeper is waited for, and why it can't be reached, as far as known.
-	// A participant also calls it with an ErrDenied error when an ACL prevents it from joining.
-	Waiting func(trouble error)
+	// Waiting, if set, is called periodically while ZooKeeper is unreachable, with the connection error if one is
+	// known. A participant also calls it with an ErrDenied error when an ACL prevents it from joining.
+	Waiting func(err error)
 }
 
-// DefaultConfig lacks only the address and the cluster.
+// DefaultConfig returns the default settings. The caller must set ZooKeeper and Cluster.
 func DefaultConfig() Config { return Config{SessionTimeout: zkconn.DefaultSessionTimeout} }
 
 const (
@@ -30,17 +30,17 @@ const (
 	maxSessionTimeout = 10 * time.Minute
 )
 
-// Validate reports all faults at once.
+// Validate returns an error that lists every invalid setting.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	if err := zkconn.ValidateAddress(c.ZooKeeper); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
 	if err := checkName("cluster", string(c.Cluster)); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
 	if c.SessionTimeout < minSessionTimeout || c.SessionTimeout > maxSessionTimeout {
-		faults = append(faults, fmt.Errorf("session_timeout: %s: must be 1s to 10m", c.SessionTimeout))
+		errs = append(errs, fmt.Errorf("session_timeout: %s: must be 1s to 10m", c.SessionTimeout))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -13,42 +13,44 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// ControllerDeps is what a Controller works with.
+// ControllerDeps holds the dependencies of a Controller.
 type ControllerDeps struct {
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
-	// Lead is called in each term, when the cluster is known, and must return soon after its context ends, which is when leadership is lost,
-	// ZooKeeper has said nothing for too long, or Run's context ends. If it returns earlier, its error says why this process can't lead:
-	// another one is given the chance.
+	// Lead is called once per term, after the cluster state has been loaded. It must return promptly when its context
+	// is canceled. That happens when leadership is lost, when ZooKeeper has not responded for too long, or when the
+	// context of Run is canceled. If Lead returns earlier, the controller logs the error and gives up leadership so
+	// that another process can take it.
 	Lead func(ctx context.Context, t *Term) error
 }
 
-// Controller takes part in the election of a cluster's controller, and while it leads, has the participants do what the ideal states say and
-// writes the external views.
+// Controller takes part in the leader election of a cluster. While it is the leader, it sends participants the state
+// transitions that the ideal states require, and it writes the external views.
 type Controller struct {
 	cfg     ControllerConfig
 	deps    ControllerDeps
 	metrics *controllerMetrics
 
 	mu     sync.Mutex
-	leader string   // guarded by mu; who leads, as far as known
-	open   *Session // guarded by mu; the newest; nil before the first
+	leader string   // guarded by mu; last known leader
+	open   *Session // guarded by mu; latest session, nil before the first
 	denied error    // guarded by mu; set if an ACL ended the last session
 }
 
-// NewController gives a Controller that does nothing until Run. The config must be valid.
+// NewController returns a Controller, which is idle until Run is called. cfg must be valid.
 func NewController(cfg ControllerConfig, deps ControllerDeps) *Controller {
 	return &Controller{cfg: cfg, deps: deps, metrics: newControllerMetrics(deps.Registerer)}
 }
 
-// Leader is the name of the controller that leads, or empty: it may be this one, and have changed.
+// Leader returns the name of the last known leader, which may be this controller. It is empty if no leader is known.
 func (c *Controller) Leader() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.leader
 }
 
-// Trouble is why ZooKeeper can't be reached, as far as known of the newest session; nil if it was at the last attempt.
+// ConnectionError returns the reason why the latest session cannot reach ZooKeeper, or the ACL error that ended the
+// last session. It returns nil if the last connection attempt succeeded.
 func (c *Controller) Trouble() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,7 +69,7 @@ func (c *Controller) setLeader(name string) {
 	c.leader = name
 }
 
-// recordDenied keeps the error that ended a session for Trouble, if an ACL caused it.
+// recordDenied stores the error that ended a session for ConnectionError, if an ACL caused it.
 func (c *Controller) recordDenied(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,33 +79,34 @@ func (c *Controller) recordDenied(err error) {
 	}
 }
 
-// Between attempts, when ZooKeeper answers but something is wrong.
+// Backoff between attempts after a session has ended with an error.
 const (
 	retryBase  = 100 * time.Millisecond
 	retryLimit = 5 * time.Second
 )
 
-// Run takes part until its context ends; then it gives leadership back and returns nil. What goes wrong is logged and tried again.
+// Run takes part in the election until ctx is canceled. It then gives up leadership and returns nil. Errors are logged
+// and retried.
 func (c *Controller) Run(ctx context.Context) error {
-	pause := backoff.New(retryBase, retryLimit)
-	said := ""
+	retry := backoff.New(retryBase, retryLimit)
+	lastLogged := ""
 	for {
-		err := c.session(ctx, pause)
+		err := c.runSession(ctx, retry)
 		c.setLeader("")
 		c.recordDenied(err)
 		if ctx.Err() != nil {
-			return nil //nolint:nilerr // the end was asked for
+			return nil //nolint:nilerr // cancellation is a normal shutdown
 		}
-		if text := fmt.Sprint(err); text != said { // once, however often it is tried
-			c.deps.Log.Warn("controller begins again", "err", err)
-			said = text
+		if text := fmt.Sprint(err); text != lastLogged { // log a repeated error only once
+			c.deps.Log.Warn("controller session ended; retrying", "error", err)
+			lastLogged = text
 		}
-		_ = pause.Wait(ctx) // its end is seen above
+		_ = retry.Wait(ctx) // the next iteration checks for cancellation
 	}
 }
 
-// session takes part with one session, until that or the context ends, or something goes wrong.
-func (c *Controller) session(ctx context.Context, pause *backoff.Backoff) error {
+// runSession opens a session and takes part in elections until the session ends, ctx is canceled or an error occurs.
+func (c *Controller) runSession(ctx context.Context, retry *backoff.Backoff) error {
 	s, err := Open(ctx, c.cfg.Config, c.deps.Log)
 	if err != nil {
 		return err
@@ -112,7 +115,7 @@ func (c *Controller) session(ctx context.Context, pause *backoff.Backoff) error 
 	c.mu.Lock()
 	c.open = s
 	c.mu.Unlock()
-	// Requests would outlive a session that is over.
+	// Cancel pending requests when the session ends.
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -134,21 +137,21 @@ func (c *Controller) session(ctx context.Context, pause *backoff.Backoff) error 
 		}
 		c.recordDenied(nil)
 		err = c.term(ctx, s, guard)
-		c.setLeader("") // whoever leads now, it is not this process
+		c.setLeader("") // the new leader is not known yet
 		if err != nil && !errors.Is(err, errSilent) && !errors.Is(err, errNotLeader) {
 			return err
 		}
-		pause.Reset()
+		retry.Reset()
 	}
 }
 
-// errSilent ends a term: ZooKeeper may have forgotten the session by now, or will before long.
-var errSilent = errors.New("zookeeper is silent")
+// errSilent ends a term when ZooKeeper has not responded for so long that the session has expired or soon will.
+var errSilent = errors.New("no response from ZooKeeper; the session may have expired")
 
-// errNotLeader ends a term: the node LEADER is gone or somebody else's.
-var errNotLeader = errors.New("the leader's node is not ours")
+// errNotLeader ends a term when the LEADER znode was deleted or belongs to another session.
+var errNotLeader = errors.New("the LEADER znode is not owned by this session")
 
-// term leads until something ends it.
+// term runs one term of leadership and returns the reason why it ended.
 func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var children sync.WaitGroup
@@ -157,8 +160,8 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	children.Go(func() { cancel(watchSilence(ctx, s)) })
 	children.Go(func() { cancel(c.watchLeader(ctx, s)) })
 	t := newTerm(c, s, guard)
-	c.deps.Log.Info("leads", "epoch", t.Epoch(), "session", s.ID())
-	defer c.deps.Log.Info("leads no longer", "epoch", t.Epoch(), "session", s.ID())
+	c.deps.Log.Info("became the leader", "epoch", t.Epoch(), "session", s.ID())
+	defer c.deps.Log.Info("no longer the leader", "epoch", t.Epoch(), "session", s.ID())
 	err := t.prepare(ctx)
 	if err == nil {
 		c.metrics.leader.Set(1)
@@ -179,10 +182,11 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	return err
 }
 
-// silenceChecks is how often the silence is looked at within its limit.
+// silenceChecks is the number of times that watchSilence checks the session per SilenceLimit.
 const silenceChecks = 20
 
-// watchSilence returns errSilent when whoever leads must stop: the silence began when the last request that was answered was sent.
+// watchSilence returns errSilent when ZooKeeper has not responded for SilenceLimit, so that the leader stops before its
+// session can expire. The time is measured from when the last successful request was sent.
 func watchSilence(ctx context.Context, s *Session) error {
 	ticker := time.NewTicker(s.SilenceLimit() / silenceChecks)
 	defer ticker.Stop()
@@ -196,7 +200,7 @@ func watchSilence(ctx context.Context, s *Session) error {
 	return errSilent
 }
 
-// watchLeader returns when the node LEADER is no longer ours.
+// watchLeader returns errNotLeader when this session no longer owns the LEADER znode.
 func (c *Controller) watchLeader(ctx context.Context, s *Session) error {
 	for {
 		changed := make(chan struct{}, 1)

@@ -6,27 +6,30 @@ import (
 	"time"
 )
 
-// ControllerConfig is how a controller leads its cluster.
+// ControllerConfig configures a Controller.
 type ControllerConfig struct {
 	Config
-	// Name is the controller's own, under which it is written into LEADER.
+	// Name is the name of this controller. It is written to the LEADER znode.
 	Name string
-	// Debounce is how long changes are collected before they are read and acted on.
+	// Debounce is how long the controller collects watch events before it reads and processes the changes.
 	Debounce time.Duration
-	// ViewInterval is the least time between two writes of external views.
+	// ViewInterval is the minimum time between two writes of external views.
 	ViewInterval time.Duration
-	// MaxOutstanding bounds the messages in one instance's queue: ZooKeeper answers a list of more than about 26,000 no more.
+	// MaxOutstanding is the maximum number of messages in the queue of one instance. A queue with more than about
+	// 26,000 messages cannot be listed, because the response exceeds ZooKeeper's size limit.
 	MaxOutstanding int
-	// StaleAfter is how long a message may wait that can't be carried out any more before it is removed.
+	// StaleAfter is how long a message that can no longer be executed stays in a queue before the controller deletes
+	// it.
 	StaleAfter time.Duration
-	// Overlap lets a new owner come ONLINE, and begin, while the old one still is. Only for participants that may have two owners at once.
+	// Overlap lets the new owner of a partition go ONLINE and start working while the old owner is still ONLINE. Enable
+	// it only if the participants tolerate two owners at the same time.
 	Overlap bool
-	// Begun says whether an instance that is ONLINE with a partition does its work already, so that an old owner may go. It is asked again and again,
-	// and must not wait. nil: whoever is ONLINE does.
+	// Started reports whether an instance that has a partition ONLINE has started working on it, so that the old owner
+	// can go OFFLINE. It is polled and must not block. If it is nil, ONLINE counts as started.
 	Begun func(resource, partition, instance string) bool
 }
 
-// DefaultControllerConfig lacks the address, the cluster and the name.
+// DefaultControllerConfig returns the default settings. The caller must set ZooKeeper, Cluster and Name.
 func DefaultControllerConfig() ControllerConfig {
 	return ControllerConfig{
 		Config: DefaultConfig(), Debounce: 20 * time.Millisecond, ViewInterval: 50 * time.Millisecond, MaxOutstanding: 2000,
@@ -35,29 +38,31 @@ func DefaultControllerConfig() ControllerConfig {
 }
 
 const (
-	mostDebounce    = 10 * time.Second
-	mostOutstanding = 20_000
+	maxDebounce         = 10 * time.Second
+	maxOutstandingLimit = 20_000
 )
 
-// Validate reports all faults at once.
+// Validate returns an error that lists every invalid setting.
 func (c ControllerConfig) Validate() error {
-	faults := []error{c.Config.Validate()}
+	errs := []error{c.Config.Validate()}
 	if err := checkName("controller", c.Name); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
 	for _, row := range []struct {
 		key   string
 		value time.Duration
 	}{{"debounce", c.Debounce}, {"view_interval", c.ViewInterval}} {
-		if row.value < 0 || row.value > mostDebounce {
-			faults = append(faults, fmt.Errorf("%s: %s: must be 0s to 10s", row.key, row.value))
+		if row.value < 0 || row.value > maxDebounce {
+			errs = append(errs, fmt.Errorf("%s: %s: must be 0s to 10s", row.key, row.value))
 		}
 	}
-	if c.MaxOutstanding < 1 || c.MaxOutstanding > mostOutstanding {
-		faults = append(faults, fmt.Errorf("max_outstanding: %d: must be 1 to %d, or a queue could not be listed", c.MaxOutstanding, mostOutstanding))
+	if c.MaxOutstanding < 1 || c.MaxOutstanding > maxOutstandingLimit {
+		errs = append(errs, fmt.Errorf(
+			"max_outstanding: %d: must be 1 to %d, because ZooKeeper cannot list a larger message queue", c.MaxOutstanding, maxOutstandingLimit))
 	}
 	if c.StaleAfter < time.Second {
-		faults = append(faults, fmt.Errorf("stale_after: %s: must be at least 1s: a participant needs time to remove it itself", c.StaleAfter))
+		errs = append(errs, fmt.Errorf(
+			"stale_after: %s: must be at least 1s, so that participants have time to delete stale messages themselves", c.StaleAfter))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

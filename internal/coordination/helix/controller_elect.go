@@ -12,29 +12,31 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// keyEpoch counts the elections that a Causeway controller won. Its znode's version is what the leader's writes are checked with.
+// keyEpoch is the record field that counts the elections won by Causeway controllers. The leader's writes are fenced by
+// the version of the epoch znode, not by this field.
 const (
-	keyEpoch       = "EPOCH"
-	keyLeader      = "LEADER"
-	mostHistory    = 10
-	epochFolder    = "causeway"
-	epochNode      = "epoch"
-	historyDate    = "2006-01-02-15:04:05"
-	restandMinimum = 10 * time.Millisecond
+	keyEpoch           = "EPOCH"
+	keyLeader          = "LEADER"
+	maxHistory         = 10
+	epochDir           = "causeway"
+	epochNode          = "epoch"
+	historyDate        = "2006-01-02-15:04:05"
+	campaignRetryDelay = 10 * time.Millisecond
 )
 
-// epochPath is the znode that every election sets.
-func (c Cluster) epochPath() string { return c.Property(epochFolder, epochNode) }
+// epochPath returns the path of the epoch znode, which is written in every election.
+func (c Cluster) epochPath() string { return c.Property(epochDir, epochNode) }
 
-// elect waits until this session holds the node LEADER. It looks time and again, and has one watch of LEADER at most.
+// elect blocks until this session owns the LEADER znode. It polls in addition to watching, and keeps at most one watch
+// on LEADER.
 func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 	changed, watched := make(chan struct{}, 1), false
 	for {
 		var notify Notify
 		if !watched {
-			notify = func(Event) { ring(changed) }
+			notify = func(Event) { trySignal(changed) }
 		}
-		guard, won, err := c.stand(ctx, s, notify)
+		guard, won, err := c.campaign(ctx, s, notify)
 		if won {
 			c.setLeader(c.cfg.Name)
 			return guard, nil
@@ -42,9 +44,9 @@ func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 		if err != nil && !errors.Is(err, ErrBadVersion) && !errors.Is(err, ErrLost) && !errors.Is(err, ErrNotFound) {
 			return Guard{}, err
 		}
-		wait := pollEvery
-		if err != nil { // somebody else was faster at one node or the other, or nobody knows
-			wait = restandMinimum
+		wait := pollInterval
+		if err != nil { // another candidate was faster, or the response was lost
+			wait = campaignRetryDelay
 		} else {
 			watched = true
 		}
@@ -61,14 +63,16 @@ func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 	}
 }
 
-// stand tries to become the leader: it sets the epoch and creates LEADER in one transaction, so that no write of an earlier leader passes
-// from then on. If somebody leads, which is no error, notify is called when that may have changed.
-func (c *Controller) stand(ctx context.Context, s *Session, notify Notify) (Guard, bool, error) {
+// campaign makes one attempt to become the leader and reports whether it succeeded. It writes the epoch znode and
+// creates LEADER in one transaction, which fences all later writes of earlier leaders. If another controller is the
+// leader, campaign returns no error, and notify is called when LEADER changes.
+func (c *Controller) campaign(ctx context.Context, s *Session, notify Notify) (Guard, bool, error) {
 	leader, stat, err := s.GetRecord(ctx, c.cfg.Cluster.leader(), notify)
 	unreadable := errors.Is(err, ErrMalformed) || errors.Is(err, ErrEmpty)
 	switch {
-	case stat.Owner == "" && (err == nil || unreadable): // copied with the tree, or made by hand: it would never go
-		c.deps.Log.Warn("node LEADER is of no session and is removed", "path", c.cfg.Cluster.leader())
+	// A persistent LEADER znode was copied from another ZooKeeper or created by hand. It would never expire.
+	case stat.Owner == "" && (err == nil || unreadable):
+		c.deps.Log.Warn("deleting LEADER znode that is not ephemeral", "path", c.cfg.Cluster.leader())
 		if err = s.DeleteTreeAtVersion(ctx, c.cfg.Cluster.leader(), stat.Version); err == nil {
 			err = ErrBadVersion
 		}
@@ -78,7 +82,7 @@ func (c *Controller) stand(ctx context.Context, s *Session, notify Notify) (Guar
 	case err == nil:
 		c.setLeader(leader.ID)
 		return Guard{}, false, nil
-	case unreadable: // it is somebody's all the same
+	case unreadable: // another session owns LEADER, even though its name is unreadable
 		c.setLeader("")
 		return Guard{}, false, nil
 	case !errors.Is(err, ErrNotFound):
@@ -89,12 +93,12 @@ func (c *Controller) stand(ctx context.Context, s *Session, notify Notify) (Guar
 	if err != nil {
 		return Guard{}, false, err
 	}
-	set, create, err := c.candidacy(s, epoch+1)
+	set, create, err := c.electionRecords(s, epoch+1)
 	if err != nil {
 		return Guard{}, false, err
 	}
 	err = s.Multi(ctx, zkconn.SetOp(c.cfg.Cluster.epochPath(), set, version), zkconn.CreateEphemeralOp(c.cfg.Cluster.leader(), create))
-	if errors.Is(err, ErrExists) { // looked at again, with a watch
+	if errors.Is(err, ErrExists) { // make the caller read LEADER again and watch it
 		return Guard{}, false, ErrBadVersion
 	}
 	if err != nil {
@@ -103,8 +107,8 @@ func (c *Controller) stand(ctx context.Context, s *Session, notify Notify) (Guar
 	return Guard{Path: c.cfg.Cluster.epochPath(), Version: version + 1}, true, nil
 }
 
-// candidacy gives the records of the epoch and of LEADER.
-func (c *Controller) candidacy(s *Session, epoch int64) (set, create []byte, err error) {
+// electionRecords returns the encoded records for the epoch znode and the LEADER znode.
+func (c *Controller) electionRecords(s *Session, epoch int64) (set, create []byte, err error) {
 	e := NewRecord(epochNode)
 	e.Simple[keyEpoch], e.Simple[keyLeader] = strconv.FormatInt(epoch, 10), c.cfg.Name
 	e.Simple[keySessionID] = s.ID()
@@ -122,19 +126,21 @@ func (c *Controller) candidacy(s *Session, epoch int64) (set, create []byte, err
 	return set, create, err
 }
 
-// guard is that of a term which this session has won already, for instance by a transaction whose answer was lost.
+// guard returns the Guard of an election that this session has already won, for example in a transaction whose response
+// was lost.
 func (c *Controller) guard(ctx context.Context, s *Session) (Guard, bool, error) {
 	record, stat, err := s.GetRecord(ctx, c.cfg.Cluster.epochPath(), nil)
 	if err != nil {
 		return Guard{}, false, err
 	}
 	if record.Simple[keySessionID] != s.ID() {
-		return Guard{}, false, fmt.Errorf("%w: the epoch is of session %q", ErrRefused, record.Simple[keySessionID])
+		return Guard{}, false, fmt.Errorf("%w: the epoch znode was written by session %q", ErrRefused, record.Simple[keySessionID])
 	}
 	return Guard{Path: c.cfg.Cluster.epochPath(), Version: stat.Version}, true, nil
 }
 
-// readEpoch creates the epoch's znode if it is missing. One that can't be read begins at 0 again: it is the version that counts.
+// readEpoch returns the epoch and the version of its znode, and creates the znode if necessary. An unreadable epoch
+// restarts at 0. That is safe because fencing uses only the znode version.
 func (c *Controller) readEpoch(ctx context.Context, s *Session) (epoch int64, version int32, err error) {
 	at := c.cfg.Cluster.epochPath()
 	record, stat, err := s.GetRecord(ctx, at, nil)
@@ -161,17 +167,18 @@ func (c *Controller) readEpoch(ctx context.Context, s *Session) (epoch int64, ve
 	return epoch, stat.Version, nil
 }
 
-// install writes what every controller writes when it begins: its entry in the history, and the state model, whatever was there.
+// install makes the writes of a newly elected Helix controller: it adds an entry to the controller history and
+// overwrites the state model definition.
 func (t *Term) install(ctx context.Context) error {
 	name, now := t.c.cfg.Name, time.Now()
 	cluster := string(t.c.cfg.Cluster)
-	err := t.admin.update(ctx, updated{path: t.c.cfg.Cluster.controllerHistory(), id: keyHistory}, func(r *Record) error {
+	err := t.admin.update(ctx, updateTarget{path: t.c.cfg.Cluster.controllerHistory(), id: keyHistory}, func(r *Record) error {
 		entry := fmt.Sprintf("{DATE=%s, CONTROLLER=%s, TIME=%d}", now.Format(historyDate), name, now.UnixMilli())
 		r.List[cluster] = newest(append(r.List[cluster], name))
 		r.List[keyHistory] = newest(append(r.List[keyHistory], entry))
 		return nil
 	})
-	if err != nil && !errors.Is(err, ErrMalformed) { // nobody needs it
+	if err != nil && !errors.Is(err, ErrMalformed) { // the history is only informational
 		return err
 	}
 	model := stateModelRecord()
@@ -179,7 +186,7 @@ func (t *Term) install(ctx context.Context) error {
 		*r = *model.Clone()
 		return nil
 	}
-	err = t.admin.update(ctx, updated{path: t.c.cfg.Cluster.stateModel(OnlineOffline), id: OnlineOffline}, write)
+	err = t.admin.update(ctx, updateTarget{path: t.c.cfg.Cluster.stateModel(OnlineOffline), id: OnlineOffline}, write)
 	if errors.Is(err, ErrMalformed) {
 		var data []byte
 		if data, err = model.Encode(); err == nil {
@@ -189,4 +196,4 @@ func (t *Term) install(ctx context.Context) error {
 	return err
 }
 
-func newest(list []string) []string { return list[max(0, len(list)-mostHistory):] }
+func newest(list []string) []string { return list[max(0, len(list)-maxHistory):] }

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Term is the time in which a controller leads. What it says of the cluster comes from memory and is as old as the last watch event.
-// Its methods are safe for concurrent use; records that they give must not be changed.
+// Term is one period of leadership of a controller. Its methods return the cluster state from memory, as of the last
+// watch event that was processed. They are safe for concurrent use. Callers must not modify the returned records.
 type Term struct {
 	c        *Controller
 	log      hclog.Logger
@@ -21,54 +21,55 @@ type Term struct {
 	guard    Guard
 	session  *Session
 	changed  chan struct{}
-	follow   *follower
+	watcher  *watcher
 	dispatch dispatcher
 	views    viewWriter
 
 	mu   sync.RWMutex
-	snap *snapshot // guarded by mu; changed by run alone
+	snap *snapshot // guarded by mu; modified only by the goroutine of run
 }
 
 func newTerm(c *Controller, s *Session, guard Guard) *Term {
 	t := &Term{
 		c: c, log: c.deps.Log, admin: NewAdmin(s, c.cfg.Cluster).Guarded(guard), guard: guard, session: s, changed: make(chan struct{}, 1),
-		follow: newFollower(s, c.deps.Log), snap: newSnapshot(),
+		watcher: newWatcher(s, c.deps.Log), snap: newSnapshot(),
 	}
-	t.follow.unwatched = t.readOnce
-	t.follow.awaited = func(p point) bool { return p.path == t.cluster().pause() || p.path == t.cluster().maintenance() }
-	t.follow.malformed = c.metrics.malformed.Inc
-	t.follow.reads = func(n int) { c.metrics.reads.Add(float64(n)) }
+	t.watcher.unwatched = t.readOnce
+	t.watcher.awaited = func(p znodeRef) bool { return p.path == t.cluster().pause() || p.path == t.cluster().maintenance() }
+	t.watcher.malformed = c.metrics.malformed.Inc
+	t.watcher.reads = func(n int) { c.metrics.reads.Add(float64(n)) }
 	t.dispatch = dispatcher{t: t, deferred: map[string]map[string]bool{}, stale: map[string]time.Time{}}
-	t.dispatch.reliefs = reliefs{begun: c.cfg.Begun, since: map[string]map[string]time.Time{}}
+	t.dispatch.handovers = handovers{started: c.cfg.Begun, since: map[string]map[string]time.Time{}}
 	t.views = viewWriter{t: t, written: map[string]*Record{}, due: map[string]struct{}{}}
 	return t
 }
 
-// Epoch grows with each election. It is the version of the znode that guards the writes.
+// Epoch returns the version of the znode that fences the leader's writes. It increases with every election.
 func (t *Term) Epoch() int32 { return t.guard.Version }
 
-// Admin changes the cluster as this term's leader: its writes fail with ErrDeposed once another one is elected.
+// Admin returns an Admin whose writes fail with ErrDeposed once another leader has been elected.
 func (t *Term) Admin() *Admin { return t.admin }
 
-// Guard is the condition on the leader's writes.
+// Guard returns the version check that fences the writes of this term.
 func (t *Term) Guard() Guard { return t.guard }
 
-// Session is the one that leads. It is not the caller's to close.
+// Session returns the leader's session. The caller must not close it.
 func (t *Term) Session() *Session { return t.session }
 
-// Changed has a value when anything of the cluster may have changed since it was last received. It is for one receiver.
+// Changed returns a channel that is signaled when the cluster state may have changed. Only one goroutine may receive
+// from it.
 func (t *Term) Changed() <-chan struct{} { return t.changed }
 
-// LiveInstance is an instance that is alive or has a configuration, or both.
+// LiveInstance is an instance that is live, has a config, or both.
 type LiveInstance struct {
 	Instance
-	Session string // empty: not alive
+	Session string // empty if the instance is not live
 }
 
-// Live says that the instance has a session.
+// Live reports whether the instance has a session.
 func (i LiveInstance) Live() bool { return i.Session != "" }
 
-// Instances are all that are alive or configured, by name.
+// Instances returns all instances that are live or have a config, sorted by name.
 func (t *Term) Instances() []LiveInstance {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -93,37 +94,37 @@ func (t *Term) Instances() []LiveInstance {
 	return all
 }
 
-// Resource is an ideal state beside what live instances say.
+// Resource holds the ideal state of a resource and the current states that live instances report for it.
 type Resource struct {
 	Name string
-	// Ideal is nil when the resource is gone and some instance still has partitions of it.
+	// Ideal is nil if the resource was deleted but an instance still has some of its partitions.
 	Ideal *IdealState
-	// States is partition → instance → state, of live instances.
+	// States maps partition → instance → state. It contains only live instances.
 	States map[string]map[string]State
-	// Underway is the number of messages for it that wait in queues.
+	// InFlight is the number of transition messages for the resource that are still in the queues of instances.
 	Underway int
 }
 
-// Resources are all with an ideal state or with partitions at a live instance, by name.
+// Resources returns the sorted names of the resources that have an ideal state or have partitions on a live instance.
 func (t *Term) Resources() []string {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.snap.resources()
 }
 
-// Resource gives one; false if there is none.
+// Resource returns the named resource, or false if it does not exist.
 func (t *Term) Resource(name string) (Resource, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	ideal, held := t.snap.ideals[name], t.snap.held[name]
-	if ideal == nil && held == nil {
+	ideal, reported := t.snap.ideals[name], t.snap.reported[name]
+	if ideal == nil && reported == nil {
 		return Resource{}, false
 	}
 	r := Resource{Name: name, States: map[string]map[string]State{}}
 	if ideal != nil {
 		r.Ideal = &IdealState{Record: ideal.record, Version: ideal.version}
 	}
-	for instance, h := range held {
+	for instance, h := range reported {
 		for partition, state := range h.states {
 			if r.States[partition] == nil {
 				r.States[partition] = map[string]State{}
@@ -137,41 +138,42 @@ func (t *Term) Resource(name string) (Resource, bool) {
 	return r, true
 }
 
-// Paused says that nothing is sent to instances at the moment.
+// Paused reports whether the cluster is paused. No messages are sent to instances while it is paused.
 func (t *Term) Paused() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.snap.paused
 }
 
-// Maintenance says that somebody asks for assignments to stay as they are. It is the caller's to respect; what is assigned is carried out.
+// Maintenance reports whether the cluster is in maintenance mode, in which assignments should not change. The caller
+// must enforce that. The controller keeps sending the transitions that the ideal states require.
 func (t *Term) Maintenance() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.snap.upkeep
+	return t.snap.maintenance
 }
 
 func (t *Term) cluster() Cluster { return t.c.cfg.Cluster }
 
-// readOnce are points that nobody else changes (external views) or that never change (messages).
-func (t *Term) readOnce(p point) bool {
-	return strings.HasPrefix(p.path, t.cluster().externalViews()) || !p.folder && strings.Contains(p.path, "/MESSAGES/")
+// readOnce reports whether a znode needs no watch: only the leader writes external views, and messages never change.
+func (t *Term) readOnce(p znodeRef) bool {
+	return strings.HasPrefix(p.path, t.cluster().externalViews()) || !p.dir && strings.Contains(p.path, "/MESSAGES/")
 }
 
-// prepare reads the whole cluster.
+// prepare makes the initial writes of the term and loads the whole cluster state.
 func (t *Term) prepare(ctx context.Context) error {
 	if err := t.install(ctx); err != nil {
 		return err
 	}
 	c := t.cluster()
-	for _, folder := range []string{c.liveInstances(), c.configParticipants(), c.idealStates(), c.externalViews(), c.controllerMessages()} {
-		t.follow.mark(point{folder, true})
+	for _, dir := range []string{c.liveInstances(), c.configParticipants(), c.idealStates(), c.externalViews(), c.controllerMessages()} {
+		t.watcher.mark(znodeRef{dir, true})
 	}
-	t.follow.mark(point{c.pause(), false}, point{c.maintenance(), false})
-	return t.follow.refresh(ctx, t.apply)
+	t.watcher.mark(znodeRef{c.pause(), false}, znodeRef{c.maintenance(), false})
+	return t.watcher.refresh(ctx, t.apply)
 }
 
-// run keeps the cluster known and does what is to be done, until the context ends or something fails for good.
+// run keeps the snapshot up to date and acts on changes until ctx is canceled or a non-retriable error occurs.
 func (t *Term) run(ctx context.Context) error {
 	tick := time.NewTicker(t.c.cfg.StaleAfter / staleChecks)
 	defer tick.Stop()
@@ -179,10 +181,10 @@ func (t *Term) run(ctx context.Context) error {
 		if err := t.act(ctx); err != nil {
 			return err
 		}
-		later := time.NewTimer(t.rest())
+		later := time.NewTimer(t.idleTimeout())
 		select {
-		case <-t.follow.woken:
-			t.collect(ctx)
+		case <-t.watcher.woken:
+			t.debounce(ctx)
 		case <-later.C:
 		case <-tick.C:
 			if err := t.dispatch.sweep(ctx); err != nil {
@@ -194,25 +196,25 @@ func (t *Term) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := t.follow.refresh(ctx, t.apply); err != nil {
+		if err := t.watcher.refresh(ctx, t.apply); err != nil {
 			return err
 		}
 	}
 }
 
-// rest is how long there is nothing to do unless something happens.
-func (t *Term) rest() time.Duration {
+// idleTimeout returns how long run may sleep if no watch fires.
+func (t *Term) idleTimeout() time.Duration {
 	if t.snap.paused {
 		return neverDue
 	}
-	if len(t.dispatch.reliefs.since) > 0 {
-		return min(reliefEvery, t.views.wait())
+	if len(t.dispatch.handovers.since) > 0 {
+		return min(handoverPollInterval, t.views.wait())
 	}
 	return t.views.wait()
 }
 
-// collect waits for the changes that come with the first one.
-func (t *Term) collect(ctx context.Context) {
+// debounce waits for the Debounce interval, so that related changes are processed together.
+func (t *Term) debounce(ctx context.Context) {
 	timer := time.NewTimer(t.c.cfg.Debounce)
 	defer timer.Stop()
 	select {
@@ -221,13 +223,13 @@ func (t *Term) collect(ctx context.Context) {
 	}
 }
 
-// act sends the transitions and writes the views that the dirty resources need.
+// act sends the transitions and writes the external views of the dirty resources.
 func (t *Term) act(ctx context.Context) error {
 	if t.snap.paused {
-		return nil // what is dirty stays so
+		return nil // resources stay dirty until the cluster is resumed
 	}
-	t.dispatch.revive()
-	t.dispatch.relieve()
+	t.dispatch.markDeferredDirty()
+	t.dispatch.markHandoversDirty()
 	dirty := slices.Sorted(maps.Keys(t.snap.dirty))
 	t.mu.Lock()
 	clear(t.snap.dirty)
@@ -239,13 +241,13 @@ func (t *Term) act(ctx context.Context) error {
 	return t.views.write(ctx)
 }
 
-// apply notes what was read and says what else must be.
-func (t *Term) apply(readings []reading) []point {
+// apply updates the snapshot with read results and returns the znodes that must be read next.
+func (t *Term) apply(results []readResult) []znodeRef {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var more []point
-	for _, r := range readings {
-		more = append(more, t.note(r)...)
+	var more []znodeRef
+	for _, r := range results {
+		more = append(more, t.applyResult(r)...)
 	}
 	select {
 	case t.changed <- struct{}{}:
@@ -254,8 +256,8 @@ func (t *Term) apply(readings []reading) []point {
 	return more
 }
 
-// note sorts a reading by where it comes from. Paths are those of the cluster's tree: /<cluster>/<folder>/….
-func (t *Term) note(r reading) []point {
+// applyResult dispatches a read result by its path, which has the form /<cluster>/<directory>/….
+func (t *Term) applyResult(r readResult) []znodeRef {
 	parts := strings.Split(strings.TrimPrefix(r.path, t.cluster().Root()+"/"), "/")
 	at := func(i int) string {
 		if i < len(parts) {
@@ -265,54 +267,56 @@ func (t *Term) note(r reading) []point {
 	}
 	switch at(0) {
 	case "LIVEINSTANCES":
-		return t.noteLive(r, at(1))
+		return t.applyLiveInstance(r, at(1))
 	case "CONFIGS":
-		return t.noteConfig(r, at(2))
+		return t.applyConfig(r, at(2))
 	case "IDEALSTATES":
-		return t.noteIdeal(r, at(1))
+		return t.applyIdealState(r, at(1))
 	case "EXTERNALVIEW":
-		return t.noteView(r, at(1))
+		return t.applyView(r, at(1))
 	case "CONTROLLER":
-		return t.noteController(r, at(1), at(2))
+		return t.applyController(r, at(1), at(2))
 	case "INSTANCES":
 		if at(2) == "MESSAGES" {
-			return t.noteMessage(r, at(1), at(3))
+			return t.applyMessage(r, at(1), at(3))
 		}
-		return t.noteState(r, at(1), at(3), at(4))
+		return t.applyCurrentState(r, at(1), at(3), at(4))
 	}
-	panic("BUG: nobody follows " + r.path)
+	panic("BUG: no handler for znode " + r.path)
 }
 
-// children handles a folder whose children are followed: gone gets the names of those that went.
-func (t *Term) children(r reading, gone func(name string)) []point {
-	came, went := t.follow.fresh(r)
-	for _, name := range went {
+// children processes a directory listing. It calls gone for each deleted child and returns the new children, which must
+// be read.
+func (t *Term) children(r readResult, gone func(name string)) []znodeRef {
+	added, removed := t.watcher.diffChildren(r)
+	for _, name := range removed {
 		gone(name)
 	}
-	points := make([]point, len(came))
-	for i, name := range came {
-		points[i] = r.child(name)
+	refs := make([]znodeRef, len(added))
+	for i, name := range added {
+		refs[i] = r.child(name)
 	}
-	return points
+	return refs
 }
 
-func (t *Term) noteLive(r reading, name string) []point {
-	if r.folder {
+func (t *Term) applyLiveInstance(r readResult, name string) []znodeRef {
+	if r.dir {
 		return t.children(r, func(name string) { t.setLive(name, nil) })
 	}
 	var n *liveNode
 	if r.record != nil {
 		n = newLive(r.record, r.stat)
 		if checkName("session", n.session) != nil {
-			t.log.Warn("live instance has no session and is skipped", "instance", name)
+			t.log.Warn("skipping live instance that has no ZooKeeper session", "instance", name)
 			n = nil
 		}
 	}
 	return t.setLive(name, n)
 }
 
-// setLive follows what belongs to a live session, and no longer what belonged to the one before.
-func (t *Term) setLive(name string, n *liveNode) []point {
+// setLive records the session of an instance, or with nil that the instance is not live. It stops tracking the
+// directories of the previous session and returns those of the new session, which must be read.
+func (t *Term) setLive(name string, n *liveNode) []znodeRef {
 	c := t.cluster()
 	before := t.snap.live[name]
 	if before != nil && n != nil && before.session == n.session {
@@ -320,20 +324,20 @@ func (t *Term) setLive(name string, n *liveNode) []point {
 		return nil
 	}
 	if before != nil {
-		t.follow.forget(point{c.sessionStates(name, before.session), true})
-		t.follow.forget(point{c.messages(name), true})
-		t.log.Info("instance is gone", "instance", name, "session", before.session)
+		t.watcher.forget(znodeRef{c.sessionStates(name, before.session), true})
+		t.watcher.forget(znodeRef{c.messages(name), true})
+		t.log.Info("instance left the cluster", "instance", name, "session", before.session)
 	}
 	t.snap.setLive(name, n)
 	if n == nil {
 		return nil
 	}
-	t.log.Info("instance is alive", "instance", name, "session", n.session)
-	return []point{{c.sessionStates(name, n.session), true}, {c.messages(name), true}}
+	t.log.Info("instance is live", "instance", name, "session", n.session)
+	return []znodeRef{{c.sessionStates(name, n.session), true}, {c.messages(name), true}}
 }
 
-func (t *Term) noteConfig(r reading, name string) []point {
-	if r.folder {
+func (t *Term) applyConfig(r readResult, name string) []znodeRef {
+	if r.dir {
 		return t.children(r, func(name string) { t.snap.setConfig(name, nil) })
 	}
 	if r.record == nil {
@@ -344,12 +348,13 @@ func (t *Term) noteConfig(r reading, name string) []point {
 	return nil
 }
 
-func (t *Term) noteIdeal(r reading, name string) []point {
+func (t *Term) applyIdealState(r readResult, name string) []znodeRef {
 	switch {
-	case r.folder:
+	case r.dir:
 		return t.children(r, func(name string) { t.snap.setIdeal(name, nil) })
 	case r.exists && r.record == nil:
-		// Nothing is done for it until it can be read; to take it for dropped would end its partitions.
+		// The ideal state is unreadable. Keep the last valid version, or an empty placeholder if there is none.
+		// Treating the resource as deleted would drop its partitions.
 		if t.snap.ideals[name] == nil {
 			t.snap.setIdeal(name, &idealNode{record: NewRecord(name), version: r.stat.Version})
 		}
@@ -360,94 +365,95 @@ func (t *Term) noteIdeal(r reading, name string) []point {
 	}
 	ideal := newIdeal(r.record, r.stat.Version)
 	if !ideal.usable {
-		t.log.Warn("ideal state is not CUSTOMIZED with OnlineOffline and is skipped", "resource", name)
+		t.log.Warn("skipping ideal state that does not use CUSTOMIZED mode and the OnlineOffline state model", "resource", name)
 	}
 	t.snap.setIdeal(name, ideal)
 	return nil
 }
 
-// noteView is called while the term is prepared: from then on nobody else writes views.
-func (t *Term) noteView(r reading, name string) []point {
-	if r.folder {
+// applyView loads the existing external views at the start of the term. After that, only this leader writes them.
+func (t *Term) applyView(r readResult, name string) []znodeRef {
+	if r.dir {
 		return t.children(r, func(string) {})
 	}
 	if r.exists {
 		if r.record == nil {
-			r.record = NewRecord("") // as good as another one: it is written anew
+			r.record = NewRecord("") // differs from any valid view, so it will be overwritten
 		}
 		t.views.written[name] = r.record
-		t.snap.touch(name)
+		t.snap.markDirty(name)
 	}
 	return nil
 }
 
-func (t *Term) noteController(r reading, name, message string) []point {
+func (t *Term) applyController(r readResult, name, message string) []znodeRef {
 	switch {
 	case name == "PAUSE":
-		paused := r.record != nil // an empty node is no pause
+		paused := r.record != nil // an empty PAUSE znode does not pause the cluster
 		if t.snap.paused && !paused {
-			t.snap.touchAll()
+			t.snap.markAllDirty()
 		}
 		if t.snap.paused != paused {
-			t.log.Info("pause changed", "paused", paused)
+			t.log.Info("cluster pause state changed", "paused", paused)
 		}
 		t.snap.paused = paused
 	case name == "MAINTENANCE":
-		t.snap.upkeep = r.exists
-	case r.folder:
+		t.snap.maintenance = r.exists
+	case r.dir:
 		return t.children(r, func(string) {})
 	case r.record != nil:
-		return t.noteSync(r, message)
+		return t.applySync(r, message)
 	}
 	return nil
 }
 
-// noteSync looks at all live instances again when a participant asks for it, since it was sent something in a session that it has lost.
-func (t *Term) noteSync(r reading, id string) []point {
+// applySync handles a message to the controller. A participant sends a session change message when it receives a
+// message for one of its previous sessions. The controller then reads all live instances again.
+func (t *Term) applySync(r readResult, id string) []znodeRef {
 	m := parseMessage(id, r.record)
 	if m.Type != msgSessionChange && m.Type != msgNoOp {
 		return nil
 	}
 	t.dispatch.done = append(t.dispatch.done, t.cluster().controllerMessage(id))
-	var points []point
+	var refs []znodeRef
 	if m.Type == msgSessionChange {
 		for name := range t.snap.live {
-			points = append(points, point{t.cluster().liveInstance(name), false})
+			refs = append(refs, znodeRef{t.cluster().liveInstance(name), false})
 		}
 	}
-	return points
+	return refs
 }
 
-func (t *Term) noteState(r reading, instance, session, resource string) []point {
+func (t *Term) applyCurrentState(r readResult, instance, session, resource string) []znodeRef {
 	if live := t.snap.live[instance]; live == nil || live.session != session {
 		return nil
 	}
 	switch {
-	case r.folder:
-		return t.children(r, func(name string) { t.snap.setHeld(name, instance, nil) })
+	case r.dir:
+		return t.children(r, func(name string) { t.snap.setReported(name, instance, nil) })
 	case r.record != nil:
-		held := newHeld(r.record, session)
-		if held == nil {
-			t.log.Warn("current state is of another session or model and is skipped", "instance", instance, "resource", resource)
+		reported := newReportedStates(r.record, session)
+		if reported == nil {
+			t.log.Warn("skipping current state that belongs to another session or state model", "instance", instance, "resource", resource)
 		}
-		t.snap.setHeld(resource, instance, held)
+		t.snap.setReported(resource, instance, reported)
 	case !r.exists:
-		t.snap.setHeld(resource, instance, nil)
+		t.snap.setReported(resource, instance, nil)
 	}
 	return nil
 }
 
-func (t *Term) noteMessage(r reading, instance, id string) []point {
+func (t *Term) applyMessage(r readResult, instance, id string) []znodeRef {
 	if t.snap.live[instance] == nil {
 		return nil
 	}
 	switch {
-	case r.folder:
-		var left []point
-		points := t.children(r, func(id string) { left = append(left, t.leave(instance, id)...) })
-		return append(points, distinct(left)...)
+	case r.dir:
+		var left []znodeRef
+		refs := t.children(r, func(id string) { left = append(left, t.messageDeleted(instance, id)...) })
+		return append(refs, distinct(left)...)
 	case !r.exists:
-		return t.leave(instance, id)
+		return t.messageDeleted(instance, id)
 	}
 	var m *Message
 	if r.record != nil {
@@ -460,23 +466,25 @@ func (t *Term) noteMessage(r reading, instance, id string) []point {
 	return nil
 }
 
-// leave notes that a message is gone, and has read what came of it: what was read before may be older, if a connection was lost in between, and
-// to take the partition for OFFLINE would give it a second owner.
-func (t *Term) leave(instance, id string) []point {
+// messageDeleted removes a message from the snapshot and returns the current state znode that must be read again. The
+// cached current state may be older than the deletion, for example after a connection loss. If the controller treated
+// an ONLINE partition as OFFLINE, it could give the partition a second owner.
+func (t *Term) messageDeleted(instance, id string) []znodeRef {
 	m, live := t.snap.queues[instance][id], t.snap.live[instance]
 	t.snap.setQueued(instance, id, nil, true)
 	if m == nil || m.TargetSession != live.session {
 		return nil
 	}
-	return []point{{t.cluster().currentState(instance, live.session, m.Resource), false}}
+	return []znodeRef{{t.cluster().currentState(instance, live.session, m.Resource), false}}
 }
 
-func distinct(points []point) []point {
-	slices.SortFunc(points, func(a, b point) int { return strings.Compare(a.path, b.path) })
-	return slices.Compact(points)
+func distinct(refs []znodeRef) []znodeRef {
+	slices.SortFunc(refs, func(a, b znodeRef) int { return strings.Compare(a.path, b.path) })
+	return slices.Compact(refs)
 }
 
-// spoils says that a transaction failed because of one of its operations, and not because of the guard: the others may be carried out.
-func spoils(err error) bool {
+// isOpError reports whether a transaction failed because of one of its operations and not because of the guard. The
+// other operations can then be retried individually.
+func isOpError(err error) bool {
 	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrNotEmpty) || errors.Is(err, ErrDenied)
 }

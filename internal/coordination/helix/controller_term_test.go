@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// offlineTerm is a term without ZooKeeper: what it reads is given to apply.
+// offlineTerm returns a Term without a ZooKeeper session. Tests pass read results directly to apply.
 func offlineTerm() *Term {
 	cfg := DefaultControllerConfig()
 	cfg.Cluster, cfg.Name = "C", "ctrl"
@@ -19,14 +19,14 @@ func offlineTerm() *Term {
 	return newTerm(c, nil, Guard{})
 }
 
-// found is what reading a record gives; its node is of the session that it names.
-func found(path string, r *Record) reading {
-	return reading{point: point{path: path}, exists: true, record: r, stat: Stat{Owner: r.Simple[keySessionID]}}
+// found returns the result of reading a record. The znode is owned by the session named in the record.
+func found(path string, r *Record) readResult {
+	return readResult{znodeRef: znodeRef{path: path}, exists: true, record: r, stat: Stat{Owner: r.Simple[keySessionID]}}
 }
 
-// listed is what reading a folder gives.
-func listed(path string, names ...string) reading {
-	return reading{point: point{path: path, folder: true}, exists: true, names: names}
+// listed returns the result of listing a directory.
+func listed(path string, names ...string) readResult {
+	return readResult{znodeRef: znodeRef{path: path, dir: true}, exists: true, names: names}
 }
 
 func liveRecord(name, session string) *Record {
@@ -35,21 +35,21 @@ func liveRecord(name, session string) *Record {
 	return r
 }
 
-// TestAMessageThatWentHasItsStateReadAgain: when a message is gone, the state that was read before it may be older than the message's end. Taken
-// for true, it would give a partition that has just gone ONLINE a second owner.
+// When a message is deleted, the cached current state may be older than the deletion. Using the cached state would give
+// a second owner to a partition that has just gone ONLINE.
 func TestAMessageThatWentHasItsStateReadAgain(t *testing.T) {
 	t.Parallel()
 	term := offlineTerm()
-	require.Equal(t, []point{{"/C/LIVEINSTANCES/a", false}}, term.apply([]reading{listed("/C/LIVEINSTANCES", "a")}))
-	require.Equal(t, []point{{"/C/INSTANCES/a/CURRENTSTATES/1f", true}, {"/C/INSTANCES/a/MESSAGES", true}},
-		term.apply([]reading{found("/C/LIVEINSTANCES/a", liveRecord("a", "1f"))}))
+	require.Equal(t, []znodeRef{{"/C/LIVEINSTANCES/a", false}}, term.apply([]readResult{listed("/C/LIVEINSTANCES", "a")}))
+	require.Equal(t, []znodeRef{{"/C/INSTANCES/a/CURRENTSTATES/1f", true}, {"/C/INSTANCES/a/MESSAGES", true}},
+		term.apply([]readResult{found("/C/LIVEINSTANCES/a", liveRecord("a", "1f"))}))
 	m := newTransition(Message{Target: "a", TargetSession: "1f", Resource: "topic", From: Offline, To: Online}, "0")
-	term.dispatch.note([]*Message{m}, nil)
-	require.Empty(t, term.apply([]reading{listed("/C/INSTANCES/a/MESSAGES", m.ID)}), "our own are not read")
-	require.Equal(t, []point{{"/C/INSTANCES/a/CURRENTSTATES/1f/topic", false}}, term.apply([]reading{listed("/C/INSTANCES/a/MESSAGES")}))
+	term.dispatch.recordSent([]*Message{m}, nil)
+	require.Empty(t, term.apply([]readResult{listed("/C/INSTANCES/a/MESSAGES", m.ID)}), "the controller does not read its own messages back")
+	require.Equal(t, []znodeRef{{"/C/INSTANCES/a/CURRENTSTATES/1f/topic", false}}, term.apply([]readResult{listed("/C/INSTANCES/a/MESSAGES")}))
 }
 
-// TestSessionThatIsOver: what is still read of an instance's last session does not count.
+// Current states that belong to an instance's previous session are ignored.
 func TestSessionThatIsOver(t *testing.T) {
 	t.Parallel()
 	term := offlineTerm()
@@ -59,17 +59,17 @@ func TestSessionThatIsOver(t *testing.T) {
 		r.Map["0"] = map[string]string{keyCurrentState: string(Online)}
 		return r
 	}
-	term.apply([]reading{found("/C/LIVEINSTANCES/a", liveRecord("a", "1")), found("/C/INSTANCES/a/CURRENTSTATES/1/topic", states("1"))})
+	term.apply([]readResult{found("/C/LIVEINSTANCES/a", liveRecord("a", "1")), found("/C/INSTANCES/a/CURRENTSTATES/1/topic", states("1"))})
 	require.Equal(t, []string{"topic"}, term.Resources())
-	term.apply([]reading{found("/C/LIVEINSTANCES/a", liveRecord("a", "2"))})
+	term.apply([]readResult{found("/C/LIVEINSTANCES/a", liveRecord("a", "2"))})
 	require.Empty(t, term.Resources())
-	term.apply([]reading{found("/C/INSTANCES/a/CURRENTSTATES/1/topic", states("1")), found("/C/INSTANCES/a/CURRENTSTATES/2/topic", states("1"))})
+	term.apply([]readResult{found("/C/INSTANCES/a/CURRENTSTATES/1/topic", states("1")), found("/C/INSTANCES/a/CURRENTSTATES/2/topic", states("1"))})
 	require.Empty(t, term.Resources())
-	term.apply([]reading{found("/C/INSTANCES/a/CURRENTSTATES/2/topic", states("2"))})
+	term.apply([]readResult{found("/C/INSTANCES/a/CURRENTSTATES/2/topic", states("2"))})
 	require.Equal(t, []string{"topic"}, term.Resources())
 }
 
-// TestAnythingMayBeRead: whatever stands in the znodes, nothing panics, and what is sent is complete.
+// With arbitrary znode contents, the controller does not panic and sends only complete messages.
 func TestAnythingMayBeRead(t *testing.T) {
 	t.Parallel()
 	words := rapid.SampledFrom([]string{
@@ -106,11 +106,11 @@ func TestAnythingMayBeRead(t *testing.T) {
 				}
 				r = listed(p.path, path[strings.LastIndexByte(path, '/')+1:])
 			}
-			term.apply([]reading{r})
+			term.apply([]readResult{r})
 		}
 		for _, resource := range append(term.snap.resources(), "unknown") {
 			for _, m := range term.dispatch.compose(term.snap.decide(resource, false)) {
-				require.Empty(t, m.faults())
+				require.Empty(t, m.invalidFields())
 				data, err := m.record().Encode()
 				require.NoError(t, err)
 				require.True(t, json.Valid(data))
@@ -126,7 +126,7 @@ func TestAnythingMayBeRead(t *testing.T) {
 		for instance, queue := range term.snap.queues {
 			for _, m := range queue {
 				if m != nil {
-					term.snap.hopeless(instance, m)
+					term.snap.isStale(instance, m)
 				}
 			}
 		}

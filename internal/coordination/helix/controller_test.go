@@ -14,10 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestControllerBegins is HC1 and HC22: LEADER, history and state model as Java peers expect them, whatever state model was there.
+// A new leader writes LEADER, the history and the state model in the format that Java Helix expects. It overwrites an
+// existing state model.
 func TestControllerBegins(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	old := stateModelRecord()
 	old.List[keyStatePriority] = []string{"DROPPED", "ERROR", "OFFLINE", "ONLINE"}
 	require.NoError(t, r.session().Put(t.Context(), r.cfg.Cluster.stateModel(OnlineOffline), encoded(t, old)))
@@ -42,11 +43,11 @@ func TestControllerBegins(t *testing.T) {
 	require.True(t, model.Equal(stateModelRecord()))
 }
 
-// TestHandOver is HC4: the new owner's message comes only when the old one is OFFLINE and its message is gone.
+// The new owner receives its message only after the old owner is OFFLINE and the old owner's message is deleted.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a, b := r.puppet("a_1"), r.puppet("b_1")
+	r := newFixture(t)
+	a, b := r.fakeInstance("a_1"), r.fakeInstance("b_1")
 	r.controller("ctrl1").term(t)
 	r.add("topic", "a_1")
 	m := a.awaitQueue(1)[0]
@@ -55,12 +56,12 @@ func TestHandOver(t *testing.T) {
 	require.Equal(t, [...]string{"new", "ctrl1", "a_1", a.session.ID(), "topic", OnlineOffline, DefaultFactory}, [...]string{
 		m.Status, m.Source, m.Target, m.TargetSession, m.Resource, m.StateModel, m.Factory,
 	})
-	require.Empty(t, m.faults())
+	require.Empty(t, m.invalidFields())
 
 	r.assign("topic", "b_1")
 	a.report("topic", map[string]State{"0": Online})
 	r.awaitView("topic", "a_1")
-	require.Len(t, a.queue(), 1, "the message underway comes first")
+	require.Len(t, a.queue(), 1, "the pending message must finish first")
 	a.finish(m)
 	var down *Message
 	eventually(t, func() error {
@@ -75,16 +76,17 @@ func TestHandOver(t *testing.T) {
 
 	a.report("topic", map[string]State{"0": Offline})
 	r.awaitStates("topic", map[string]map[string]string{"0": {"a_1": "OFFLINE"}})
-	require.Empty(t, b.queue(), "the message of the old owner is still there")
+	require.Empty(t, b.queue(), "the old owner's message has not been deleted yet")
 	a.finish(down)
 	up, drop := b.awaitQueue(1)[0], a.awaitQueue(1)[0]
 	require.Equal(t, [4]State{Offline, Online, Offline, Dropped}, [4]State{up.From, up.To, drop.From, drop.To})
 }
 
-// TestMovesUnderOurParticipants: with slow participants, partitions go round; none ever has two owners, and each comes to rest where it belongs.
+// Partitions move repeatedly between slow participants. No partition ever has two owners, and each one ends up on its
+// assigned instance.
 func TestMovesUnderOurParticipants(t *testing.T) {
 	t.Parallel()
-	r, s := newRig(t), newStage()
+	r, s := newFixture(t), newOwnerTracker()
 	names := []string{"a_1", "b_1", "c_1"}
 	slow := func(ctx context.Context, tr Transition) error {
 		if tr.From == Online {
@@ -96,7 +98,7 @@ func TestMovesUnderOurParticipants(t *testing.T) {
 		return nil
 	}
 	for _, name := range names {
-		r.enter(s, name, slow)
+		r.startParticipant(s, name, slow)
 	}
 	r.controller("ctrl1").term(t)
 	owners := make([]string, 12)
@@ -110,31 +112,31 @@ func TestMovesUnderOurParticipants(t *testing.T) {
 			owners[i] = names[(i+round*(i%2)+1)%3]
 		}
 		r.assign("topic", owners...)
-		if round%2 == 0 { // half of them overtake each other
+		if round%2 == 0 { // in the other rounds, the next assignment starts before this one completes
 			r.awaitView("topic", owners...)
 		}
 	}
 	r.awaitView("topic", owners...)
 	require.NoError(t, r.admin.DropResource(t.Context(), "topic"))
 	r.awaitStates("topic", nil)
-	r.quiet(names...)
-	require.Empty(t, s.twice)
+	r.awaitEmptyQueues(names...)
+	require.Empty(t, s.multiplyOwned)
 	for _, line := range s.log()[len(s.log())-12:] {
 		require.Contains(t, line, "OFFLINE>DROPPED")
 	}
 }
 
-// TestErrors is HC7 to HC9: a partition in ERROR is left alone until it is reset, taken away or dropped; disabling spares it.
+// A partition stays in ERROR until it is reset, unassigned or dropped. Disabling it does not change its state.
 func TestErrors(t *testing.T) {
 	t.Parallel()
-	r, s := newRig(t), newStage()
-	sick := make(chan struct{})
-	r.enter(s, "a_1", func(_ context.Context, tr Transition) error {
+	r, s := newFixture(t), newOwnerTracker()
+	failing := make(chan struct{})
+	r.startParticipant(s, "a_1", func(_ context.Context, tr Transition) error {
 		select {
-		case <-sick:
+		case <-failing:
 		default:
 			if tr.To == Online && tr.Name != "1" {
-				return errors.New("sick")
+				return errors.New("injected failure")
 			}
 		}
 		return nil
@@ -164,20 +166,20 @@ func TestErrors(t *testing.T) {
 	is("ERROR", "OFFLINE", "ERROR")
 	require.NoError(t, r.admin.EnableResource(t.Context(), "topic", true))
 	is("ERROR", "ONLINE", "ERROR")
-	close(sick)
-	r.quiet("a_1")
+	close(failing)
+	r.awaitEmptyQueues("a_1")
 	require.NoError(t, r.admin.ResetPartitions(t.Context(), "a_1", "topic", "0"))
 	is("ONLINE", "ONLINE", "ERROR")
 	r.assign("topic", "a_1", "a_1")
 	is("ONLINE", "ONLINE", "")
 }
 
-// TestInstanceGoesAndComesBack is HC10 to HC12: what is gone vanishes from the view and gets no messages; what was sent to the old session does
-// not count in the new one.
+// An instance that leaves is removed from the external view and receives no messages. Messages for its old session are
+// ignored in its new session.
 func TestInstanceGoesAndComesBack(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.puppet("a_1")
+	r := newFixture(t)
+	a := r.fakeInstance("a_1")
 	term := r.controller("ctrl1").term(t)
 	r.add("topic", "a_1")
 	old := a.awaitQueue(1)[0]
@@ -185,11 +187,11 @@ func TestInstanceGoesAndComesBack(t *testing.T) {
 	r.awaitView("topic", "a_1")
 	a.session.Close()
 	r.awaitView("topic")
-	there, _, err := r.session().Exists(t.Context(), r.cfg.Cluster.currentState("a_1", a.session.ID(), "topic"), nil)
+	exists, _, err := r.session().Exists(t.Context(), r.cfg.Cluster.currentState("a_1", a.session.ID(), "topic"), nil)
 	require.NoError(t, err)
-	require.True(t, there, "nothing of it is deleted")
+	require.True(t, exists, "the controller must not delete the old current state")
 
-	a = r.puppet("a_1")
+	a = r.fakeInstance("a_1")
 	queue := a.awaitQueue(2)
 	next := queue[slices.IndexFunc(queue, func(m *Message) bool { return m.ID != old.ID })]
 	require.Equal(t, a.session.ID(), next.TargetSession)
@@ -202,10 +204,10 @@ func TestInstanceGoesAndComesBack(t *testing.T) {
 	require.Equal(t, []string{"topic"}, term.Resources())
 }
 
-// TestDropWithoutLiveInstance is HC13: the view goes at once.
+// If no instance is live, dropping a resource deletes its external view immediately.
 func TestDropWithoutLiveInstance(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	r.controller("ctrl1").term(t)
 	r.add("topic", "a_1")
 	r.awaitStates("topic", map[string]map[string]string{})
@@ -213,11 +215,10 @@ func TestDropWithoutLiveInstance(t *testing.T) {
 	r.awaitStates("topic", nil)
 }
 
-// TestPause is HC14.
 func TestPause(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.puppet("a_1")
+	r := newFixture(t)
+	a := r.fakeInstance("a_1")
 	term := r.controller("ctrl1").term(t)
 	paused := func(want bool) {
 		eventually(t, func() error {
@@ -227,7 +228,7 @@ func TestPause(t *testing.T) {
 			return nil
 		})
 	}
-	require.NoError(t, r.session().Create(t.Context(), r.cfg.Cluster.pause(), nil)) // an empty node is none
+	require.NoError(t, r.session().Create(t.Context(), r.cfg.Cluster.pause(), nil)) // an empty znode does not pause the cluster
 	r.add("before", "a_1")
 	a.finish(a.awaitQueue(1)[0])
 	require.NoError(t, r.admin.EnableCluster(t.Context(), true))
@@ -236,11 +237,11 @@ func TestPause(t *testing.T) {
 	r.add("topic", "a_1")
 	eventually(t, func() error {
 		if _, ok := term.Resource("topic"); !ok {
-			return errors.New("not known yet")
+			return errors.New("the controller has not read the resource yet")
 		}
 		return nil
 	})
-	require.False(t, slices.ContainsFunc(a.queue(), func(m *Message) bool { return m.Resource == "topic" }), "nothing is sent")
+	require.False(t, slices.ContainsFunc(a.queue(), func(m *Message) bool { return m.Resource == "topic" }), "no messages are sent while the cluster is paused")
 	require.Nil(t, r.view("topic"))
 	require.NoError(t, r.admin.EnableCluster(t.Context(), true))
 	paused(false)
@@ -260,22 +261,22 @@ func TestPause(t *testing.T) {
 	})
 }
 
-// A view that was due when the pause began made the loop run without a rest for as long as it lasted.
+// Regression test: if a view was due when the pause started, the controller was in a busy loop until the pause ended.
 func TestPausedLeaderRests(t *testing.T) {
 	t.Parallel()
 	term := &Term{c: &Controller{cfg: DefaultControllerConfig()}, snap: newSnapshot()}
 	term.views = viewWriter{t: term, due: map[string]struct{}{"topic": {}}}
-	require.Zero(t, term.rest(), "due")
+	require.Zero(t, term.idleTimeout(), "a view is due")
 	term.snap.paused = true
-	require.Equal(t, neverDue, term.rest())
+	require.Equal(t, neverDue, term.idleTimeout())
 }
 
-// TestBatchMessages is HC15: a thousand partitions need a handful of messages; drops come one by one, since Java participants lose all but the
-// first of a batch.
+// A thousand partitions need only a few batch messages. Drops are sent individually, because Java participants handle
+// only the first drop of a batch.
 func TestBatchMessages(t *testing.T) {
 	t.Parallel()
-	r, s := newRig(t), newStage()
-	r.enter(s, "a_1", nil)
+	r, s := newFixture(t), newOwnerTracker()
+	r.startParticipant(s, "a_1", nil)
 	l := r.controller("ctrl1")
 	l.term(t)
 	const n = 1000
@@ -297,21 +298,21 @@ func TestBatchMessages(t *testing.T) {
 	r.awaitStates("topic", nil)
 	require.LessOrEqual(t, l.count(t, "causeway_helix_messages_sent_total"), 2.0+n)
 	require.Equal(t, 3.0*n, l.count(t, "causeway_helix_transitions_sent_total"))
-	r.quiet("a_1")
+	r.awaitEmptyQueues("a_1")
 }
 
-// TestMalformedZnodes is HC17 and HC18: what can't be read is skipped, and everything else goes on.
+// The controller skips unreadable znodes and keeps managing all other resources.
 func TestMalformedZnodes(t *testing.T) {
 	t.Parallel()
-	r, s := newRig(t), newStage()
+	r, s := newFixture(t), newOwnerTracker()
 	c, ctx := r.cfg.Cluster, t.Context()
-	r.enter(s, "a_1", nil)
-	p := r.puppet("p_1")
+	r.startParticipant(s, "a_1", nil)
+	p := r.fakeInstance("p_1")
 	put := func(path, data string) { require.NoError(t, r.session().Put(ctx, path, []byte(data))) }
 	foreign := newTransition(Message{
-		Source: "somebody", Target: "other_1", TargetSession: "1", Resource: "topic", From: Offline, To: Online, Created: time.Now(),
+		Source: "other-controller", Target: "other_1", TargetSession: "1", Resource: "topic", From: Offline, To: Online, Created: time.Now(),
 	}, "0").record()
-	litter := func(suffix string) {
+	writeJunk := func(suffix string) {
 		put(c.idealState("torn"+suffix), `{"id":"torn","simpleFi`)
 		put(c.idealState("empty"+suffix), "")
 		put(c.idealState("foreign"+suffix), `{"id":"foreign","simpleFields":{"STATE_MODEL_DEF_REF":"MasterSlave","REBALANCE_MODE":"SEMI_AUTO"}}`)
@@ -327,7 +328,7 @@ func TestMalformedZnodes(t *testing.T) {
 		put(c.externalView("torn"+suffix), `}`)
 		put(c.join("STATEMODELDEFS", "Odd"+suffix), `}`)
 	}
-	litter("-before")
+	writeJunk("-before")
 	put(c.stateModel(OnlineOffline), `}`)
 	put(c.epochPath(), `}`)
 	put(c.controllerHistory(), `}`)
@@ -335,13 +336,13 @@ func TestMalformedZnodes(t *testing.T) {
 	term := l.term(t)
 	r.add("topic", "a_1", "p_1")
 	r.awaitView("topic", "a_1")
-	litter("-after")
+	writeJunk("-after")
 	r.add("later", "a_1")
 	r.awaitView("later", "a_1")
-	require.Len(t, p.queue2("topic"), 1)
+	require.Len(t, p.messagesFor("topic"), 1)
 	require.NotEmpty(t, l.count(t, "causeway_helix_malformed_total"))
 
-	// One that was in order keeps its partitions when it is damaged, and goes on when it is mended.
+	// A resource keeps its partitions while its ideal state is corrupt, and is managed again after the repair.
 	record, _, err := r.session().GetRecord(ctx, c.idealState("later"), nil)
 	require.NoError(t, err)
 	put(c.idealState("later"), `{"id":"later"`)
@@ -351,12 +352,12 @@ func TestMalformedZnodes(t *testing.T) {
 	clear(record.Map)
 	put(c.idealState("later"), string(encoded(t, record)))
 	r.awaitView("later")
-	require.Empty(t, l.terms, "one term, without interruption")
+	require.Empty(t, l.terms, "the term must not be interrupted")
 	require.NoError(t, term.Admin().EnableCluster(ctx, true))
 }
 
-// queue2 are the puppet's messages about one resource, of those that can be read.
-func (p *puppet) queue2(resource string) []string {
+// messagesFor returns the IDs of the instance's readable messages for a resource.
+func (p *fakeInstance) messagesFor(resource string) []string {
 	ids, err := p.session.Children(p.r.t.Context(), p.r.cfg.Cluster.messages(p.name), nil)
 	require.NoError(p.r.t, err)
 	return slices.DeleteFunc(ids, func(id string) bool {
@@ -365,11 +366,11 @@ func (p *puppet) queue2(resource string) []string {
 	})
 }
 
-// TestOneMoreTopicCostsAFewReads is HC19: the reads do not depend on how many topics there are.
+// The number of reads for a new topic does not depend on the number of existing topics.
 func TestOneMoreTopicCostsAFewReads(t *testing.T) {
 	t.Parallel()
-	r, s := newRig(t), newStage()
-	r.enter(s, "a_1", nil)
+	r, s := newFixture(t), newOwnerTracker()
+	r.startParticipant(s, "a_1", nil)
 	l := r.controller("ctrl1")
 	l.term(t)
 	const n = 300
@@ -381,7 +382,7 @@ func TestOneMoreTopicCostsAFewReads(t *testing.T) {
 	for i := range n {
 		r.awaitView(fmt.Sprintf("topic-%03d", i), "a_1")
 	}
-	r.quiet("a_1")
+	r.awaitEmptyQueues("a_1")
 	reads, views := l.count(t, "causeway_helix_reads_total"), l.count(t, "causeway_helix_views_written_total")
 	r.add("one-more", "a_1")
 	r.awaitView("one-more", "a_1")
@@ -389,12 +390,12 @@ func TestOneMoreTopicCostsAFewReads(t *testing.T) {
 	require.LessOrEqual(t, l.count(t, "causeway_helix_views_written_total")-views, 3.0)
 }
 
-// TestQueuesAreBounded is HC20 in small: no more than the cap waits at once, and everything gets through, whether many partitions wait or
-// many topics.
+// A queue never holds more than MaxOutstanding messages, and all transitions are eventually sent. This holds both for
+// one large topic and for many small topics.
 func TestQueuesAreBounded(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.puppet("a_1")
+	r := newFixture(t)
+	a := r.fakeInstance("a_1")
 	r.controller("ctrl1", func(c *ControllerConfig) { c.MaxOutstanding = 10 }).term(t)
 	const large, small = 15, 20
 	r.add("large", slices.Repeat([]string{"a_1"}, large)...)
@@ -418,7 +419,7 @@ func TestQueuesAreBounded(t *testing.T) {
 			a.finish(m)
 		}
 		if done += len(queue); done < large+small {
-			return fmt.Errorf("%d transitions came", done)
+			return fmt.Errorf("only %d transitions received", done)
 		}
 		return nil
 	})
@@ -428,32 +429,32 @@ func TestQueuesAreBounded(t *testing.T) {
 	}
 }
 
-// TestStaleMessagesAreRemoved: a message that nobody will carry out keeps its partition from moving no longer than it may.
+// A message that will never be executed blocks its partition only until StaleAfter has passed.
 func TestStaleMessagesAreRemoved(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.puppet("a_1")
+	r := newFixture(t)
+	a := r.fakeInstance("a_1")
 	l := r.controller("ctrl1", func(c *ControllerConfig) { c.StaleAfter = time.Second })
 	l.term(t)
 	r.add("topic", "a_1")
 	stale := a.awaitQueue(1)[0]
-	a.report("topic", map[string]State{"0": Online}) // done, but the message was forgotten
+	a.report("topic", map[string]State{"0": Online}) // the transition is done, but the message is not deleted
 	r.awaitView("topic", "a_1")
 	r.assign("topic", "")
 	eventually(t, func() error {
 		if q := a.queue(); len(q) == 1 && q[0].ID != stale.ID && q[0].From == Online {
 			return nil
 		}
-		return errors.New("the stale message is in the way")
+		return errors.New("the stale message still blocks the partition")
 	})
 	require.Equal(t, 1.0, l.count(t, "causeway_helix_stale_messages_total"))
 }
 
-// TestFailover: a standby takes over at once when the leader leaves, and goes on where it was, without sending again what is underway.
+// A standby takes over as soon as the leader stops, and does not send in-flight messages again.
 func TestFailover(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.puppet("a_1")
+	r := newFixture(t)
+	a := r.fakeInstance("a_1")
 	first := r.controller("ctrl1")
 	term := first.term(t)
 	second := r.controller("ctrl2")
@@ -461,15 +462,15 @@ func TestFailover(t *testing.T) {
 	m := a.awaitQueue(1)[0]
 	eventually(t, func() error {
 		if second.Leader() != "ctrl1" {
-			return fmt.Errorf("the standby thinks that %q leads", second.Leader())
+			return fmt.Errorf("the standby reports %q as the leader", second.Leader())
 		}
 		return nil
 	})
 	require.Empty(t, second.terms)
-	began := time.Now()
+	startedAt := time.Now()
 	first.stop()
 	require.NotEqual(t, term.Epoch(), second.term(t).Epoch())
-	require.Less(t, time.Since(began), 5*time.Second)
+	require.Less(t, time.Since(startedAt), 5*time.Second)
 	r.add("later", "a_1")
 	queue := a.awaitQueue(2)
 	require.Contains(t, []string{queue[0].ID, queue[1].ID}, m.ID)
@@ -477,13 +478,13 @@ func TestFailover(t *testing.T) {
 	require.Equal(t, "ctrl2", second.Leader())
 }
 
-// TestFailoverInTheMiddle is HP28 from our side: the leader leaves while hundreds of transitions are underway; the next one carries on, and no
-// partition is told anything twice.
+// The leader stops while hundreds of transitions are in flight. The next leader completes them, and no transition runs
+// twice.
 func TestFailoverInTheMiddle(t *testing.T) {
 	t.Parallel()
-	r, s := newRig(t), newStage()
+	r, s := newFixture(t), newOwnerTracker()
 	gate := make(chan struct{}, 1000)
-	r.enter(s, "a_1", func(ctx context.Context, _ Transition) error {
+	r.startParticipant(s, "a_1", func(ctx context.Context, _ Transition) error {
 		select {
 		case <-gate:
 			return nil
@@ -511,48 +512,48 @@ func TestFailoverInTheMiddle(t *testing.T) {
 	close(gate)
 	r.awaitView("topic", owners...)
 	require.Len(t, s.log(), n)
-	require.Empty(t, s.twice)
+	require.Empty(t, s.multiplyOwned)
 }
 
-// TestControllerWaitsForItsCluster: it may be started before the cluster is set up.
+// A controller can be started before its cluster is set up.
 func TestControllerWaitsForItsCluster(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	require.NoError(t, r.session().DeleteTree(t.Context(), r.cfg.Cluster.Root()))
 	l := r.controller("ctrl1")
-	r.cfg.Cluster += "-unrelated" // something to be busy with meanwhile
+	r.cfg.Cluster += "-unrelated" // creating another cluster gives the controller time for an attempt
 	require.NoError(t, NewAdmin(r.session(), r.cfg.Cluster).CreateCluster(t.Context(), nil))
 	require.Empty(t, l.terms)
 	require.NoError(t, r.admin.CreateCluster(t.Context(), nil))
 	l.term(t)
 }
 
-// TestDeposedLeaderWritesNothing is HC21: a leader that is cut off stops by itself before its session ends, another one leads, and when the
-// first can speak again it is a standby.
+// A leader that is cut off from ZooKeeper stops before its session expires, and another controller takes over. After it
+// reconnects, the former leader is a standby.
 func TestDeposedLeaderWritesNothing(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.puppet("a_1")
-	first := r.controller("ctrl1", func(c *ControllerConfig) { c.Config = r.through(); c.SessionTimeout = 6 * time.Second })
+	r := newFixture(t)
+	a := r.fakeInstance("a_1")
+	first := r.controller("ctrl1", func(c *ControllerConfig) { c.Config = r.proxied(); c.SessionTimeout = 6 * time.Second })
 	term := first.term(t)
 	second := r.controller("ctrl2")
 	r.proxy.Blackhole()
 	eventually(t, func() error {
 		if first.count(t, "causeway_controller_leader") != 0 {
-			return errors.New("it still leads")
+			return errors.New("the first controller is still the leader")
 		}
 		return nil
 	})
 	leader, _, err := r.session().GetRecord(t.Context(), r.cfg.Cluster.leader(), nil)
 	require.NoError(t, err)
-	require.Equal(t, "ctrl1", leader.ID, "it stopped before its session was over")
+	require.Equal(t, "ctrl1", leader.ID, "the leader must stop before its session expires")
 	second.term(t)
 	r.add("topic", "a_1")
 	a.awaitQueue(1)
 	require.NoError(t, r.proxy.Heal())
 	eventually(t, func() error {
 		if first.Leader() != "ctrl2" {
-			return fmt.Errorf("it thinks that %q leads", first.Leader())
+			return fmt.Errorf("the first controller reports %q as the leader", first.Leader())
 		}
 		return nil
 	})
@@ -563,11 +564,11 @@ func TestDeposedLeaderWritesNothing(t *testing.T) {
 	}
 }
 
-// TestShortSilenceKeepsLeadership: when the connection comes back in time, the same session leads on.
+// If the connection is restored in time, the leader keeps its session and its term.
 func TestShortSilenceKeepsLeadership(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	first := r.controller("ctrl1", func(c *ControllerConfig) { c.Config = r.through(); c.SessionTimeout = 20 * time.Second })
+	r := newFixture(t)
+	first := r.controller("ctrl1", func(c *ControllerConfig) { c.Config = r.proxied(); c.SessionTimeout = 20 * time.Second })
 	term := first.term(t)
 	r.proxy.Cut()
 	r.add("topic", "a_1")
@@ -578,14 +579,14 @@ func TestShortSilenceKeepsLeadership(t *testing.T) {
 
 func TestLeaderWhoseTermHasEndedInSilenceNamesNobody(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	l := r.controller("ctrl1", func(c *ControllerConfig) { c.Config = r.through() })
+	r := newFixture(t)
+	l := r.controller("ctrl1", func(c *ControllerConfig) { c.Config = r.proxied() })
 	l.term(t)
 	require.Equal(t, "ctrl1", l.Leader())
 	r.proxy.Blackhole()
 	eventually(t, func() error {
 		if leader := l.Leader(); leader != "" {
-			return fmt.Errorf("%s leads", leader)
+			return fmt.Errorf("%s is still reported as the leader", leader)
 		}
 		return nil
 	})
@@ -594,10 +595,11 @@ func TestLeaderWhoseTermHasEndedInSilenceNamesNobody(t *testing.T) {
 	require.Equal(t, "ctrl1", l.Leader(), "in the next term")
 }
 
-// A standby set a watch of LEADER at each look, every second, and none was ever taken away while the leader lived.
+// Regression test: a standby added a watch on LEADER at every poll, and the watches accumulated as long as the leader
+// was running.
 func TestStandbyWatchesTheLeaderOnce(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	first := r.controller("ctrl1")
 	first.term(t)
 	cfg := DefaultControllerConfig()
@@ -608,22 +610,22 @@ func TestStandbyWatchesTheLeaderOnce(t *testing.T) {
 		_, err := c.elect(t.Context(), s)
 		elected <- err
 	}()
-	looks := time.NewTimer(3*pollEvery + pollEvery/2)
-	defer looks.Stop()
+	polls := time.NewTimer(3*pollInterval + pollInterval/2)
+	defer polls.Stop()
 	select {
-	case <-looks.C:
+	case <-polls.C:
 	case err := <-elected:
-		require.Fail(t, "a second leader", err)
+		require.Fail(t, "a second leader was elected", err)
 	}
 	require.Equal(t, 1, s.Watches(r.cfg.Cluster.leader()))
 	first.stop()
-	require.NoError(t, <-elected, "and it is told")
+	require.NoError(t, <-elected, "the standby is elected after the leader stops")
 }
 
-// TestEpochFencesALeaderThatLives: when an operator deletes LEADER, the next term's epoch shuts the last one's writes out, in one session too.
+// After an operator deletes LEADER, the new epoch fences the writes of the previous term, even in the same session.
 func TestEpochFencesALeaderThatLives(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	l := r.controller("ctrl1")
 	term := l.term(t)
 	require.NoError(t, r.session().Delete(t.Context(), r.cfg.Cluster.leader(), AnyVersion))
@@ -636,20 +638,20 @@ func TestEpochFencesALeaderThatLives(t *testing.T) {
 
 func (a *Admin) guardOf() Guard { return *a.guard }
 
-// TestLeadThatFails: a process that can't lead gives others the chance.
+// A controller whose Lead function fails gives up leadership, so that another controller can take over.
 func TestLeadThatFails(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	cfg := DefaultControllerConfig()
-	cfg.Config, cfg.Name = r.cfg, "sick"
+	cfg.Config, cfg.Name = r.cfg, "failing"
 	tries := make(chan struct{}, 100)
-	sick := NewController(cfg, ControllerDeps{Log: testLog(t), Registerer: newRegistry(), Lead: func(context.Context, *Term) error {
+	failing := NewController(cfg, ControllerDeps{Log: testLog(t), Registerer: newRegistry(), Lead: func(context.Context, *Term) error {
 		tries <- struct{}{}
 		return errors.New("no store")
 	}})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- sick.Run(ctx) }()
+	go func() { ended <- failing.Run(ctx) }()
 	<-tries
 	healthy := r.controller("healthy")
 	healthy.term(t)
@@ -657,11 +659,11 @@ func TestLeadThatFails(t *testing.T) {
 	require.NoError(t, <-ended)
 }
 
-// TestCompressedIdealState is HC24: it is read, and its view is compressed too.
+// The controller reads a compressed ideal state and also compresses its external view.
 func TestCompressedIdealState(t *testing.T) {
 	t.Parallel()
-	r, s := newRig(t), newStage()
-	r.enter(s, "a_1", nil)
+	r, s := newFixture(t), newOwnerTracker()
+	r.startParticipant(s, "a_1", nil)
 	r.controller("ctrl1").term(t)
 	is := NewIdealState("topic", 1, 1)
 	is.Record.Simple[keyCompress] = configTrue
@@ -673,18 +675,18 @@ func TestCompressedIdealState(t *testing.T) {
 	require.True(t, strings.HasPrefix(string(data), "\x1f\x8b"))
 }
 
-// TestSessionSync: a participant's wish that the controller look again is granted and removed.
+// The controller processes and deletes a participant's session sync request.
 func TestSessionSync(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.puppet("a_1")
+	r := newFixture(t)
+	a := r.fakeInstance("a_1")
 	r.controller("ctrl1").term(t)
 	sync := &Message{ID: sessionSync, Type: msgSessionChange, Status: msgNew, Source: "a_1", Target: controllerName, TargetSession: anySession}
 	require.NoError(t, r.session().Create(t.Context(), r.cfg.Cluster.controllerMessage(sessionSync), encoded(t, sync.record())))
 	eventually(t, func() error {
-		there, _, err := r.session().Exists(t.Context(), r.cfg.Cluster.controllerMessage(sessionSync), nil)
-		if there {
-			return errors.New("still there")
+		exists, _, err := r.session().Exists(t.Context(), r.cfg.Cluster.controllerMessage(sessionSync), nil)
+		if exists {
+			return errors.New("the sync message still exists")
 		}
 		return err
 	})
@@ -692,11 +694,11 @@ func TestSessionSync(t *testing.T) {
 	a.awaitQueue(1)
 }
 
-// TestNoConfigurationOfAnInstance is HC16: it is assigned partitions all the same.
+// A live instance without a config still receives its partitions.
 func TestNoConfigurationOfAnInstance(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.puppet("a_1")
+	r := newFixture(t)
+	a := r.fakeInstance("a_1")
 	r.controller("ctrl1").term(t)
 	require.NoError(t, r.session().Delete(t.Context(), r.cfg.Cluster.configParticipant("a_1"), AnyVersion))
 	r.add("topic", "a_1")

@@ -11,7 +11,7 @@ func TestParticipantDecides(t *testing.T) {
 	t.Parallel()
 	now := time.UnixMilli(1_795_991_644_149)
 	states := map[Partition]State{{"topic", "on"}: Online, {"topic", "off"}: Offline, {"topic", "err"}: Error, {"topic", "busy"}: Offline}
-	sight := beholder{
+	state := participantState{
 		instance: "a_1", session: "5e", now: now,
 		state: func(p Partition) State {
 			if s := states[p]; s != "" {
@@ -35,34 +35,34 @@ func TestParticipantDecides(t *testing.T) {
 		change     func(*Message)
 		want       decision
 	}{
-		{"starts", Offline, Online, []string{"off"}, nil, decision{verdict: run, parts: parts("off")}},
-		{"starts what was never seen", Offline, Online, []string{"new"}, nil, decision{verdict: run, parts: parts("new")}},
-		{"stops", Online, Offline, []string{"on"}, nil, decision{verdict: run, parts: parts("on")}},
-		{"drops", Offline, Dropped, []string{"off"}, nil, decision{verdict: run, parts: parts("off")}},
-		{"resets", Error, Offline, []string{"err"}, nil, decision{verdict: run, parts: parts("err")}},
-		{"drops from error", Error, Dropped, []string{"err"}, nil, decision{verdict: run, parts: parts("err")}},
-		{"is there", Offline, Online, []string{"on"}, nil, decision{verdict: discard, reason: "does not fit the state", restate: true}},
-		{"is elsewhere", Online, Offline, []string{"err"}, nil, decision{verdict: discard, reason: "does not fit the state", restate: true}},
-		{"is busy", Offline, Online, []string{"busy"}, nil, decision{verdict: discard, reason: "does not fit the state"}},
-		{"no such step", Online, Dropped, []string{"on"}, nil, decision{verdict: run, broken: parts("on")}},
-		{"batch", Offline, Online, []string{"new", "on", "busy", "off", "new"}, nil, decision{verdict: run, parts: parts("new", "off")}},
+		{"starts", Offline, Online, []string{"off"}, nil, decision{verdict: run, valid: parts("off")}},
+		{"starts an unknown partition", Offline, Online, []string{"new"}, nil, decision{verdict: run, valid: parts("new")}},
+		{"stops", Online, Offline, []string{"on"}, nil, decision{verdict: run, valid: parts("on")}},
+		{"drops", Offline, Dropped, []string{"off"}, nil, decision{verdict: run, valid: parts("off")}},
+		{"resets", Error, Offline, []string{"err"}, nil, decision{verdict: run, valid: parts("err")}},
+		{"drops from error", Error, Dropped, []string{"err"}, nil, decision{verdict: run, valid: parts("err")}},
+		{"already in the to-state", Offline, Online, []string{"on"}, nil, decision{verdict: discard, reason: "from-state does not match the current state", resendStates: true}},
+		{"in a different state", Online, Offline, []string{"err"}, nil, decision{verdict: discard, reason: "from-state does not match the current state", resendStates: true}},
+		{"is busy", Offline, Online, []string{"busy"}, nil, decision{verdict: discard, reason: "from-state does not match the current state"}},
+		{"invalid transition", Online, Dropped, []string{"on"}, nil, decision{verdict: run, invalid: parts("on")}},
+		{"batch", Offline, Online, []string{"new", "on", "busy", "off", "new"}, nil, decision{verdict: run, valid: parts("new", "off")}},
 		{"no operation", "", "", nil, func(m *Message) { m.Type = msgNoOp }, decision{verdict: discard, reason: "no operation"}},
 		{
 			"other session", Offline, Online,
 			[]string{"off"},
 			func(m *Message) { m.TargetSession = "5f" },
-			decision{verdict: stale, reason: "of another session"},
+			decision{verdict: stale, reason: "addressed to another session"},
 		},
-		{"any session", Offline, Online, []string{"off"}, func(m *Message) { m.TargetSession = "*" }, decision{verdict: run, parts: parts("off")}},
+		{"any session", Offline, Online, []string{"off"}, func(m *Message) { m.TargetSession = "*" }, decision{verdict: run, valid: parts("off")}},
 		{
 			"other instance", Offline, Online,
 			[]string{"off"},
 			func(m *Message) { m.Target = "b_1" },
-			decision{verdict: leave, reason: "for another instance"},
+			decision{verdict: leave, reason: "addressed to another instance"},
 		},
-		{"read before", Offline, Online, []string{"off"}, func(m *Message) { m.Status = "read" }, decision{verdict: leave, reason: "state read"}},
+		{"already read", Offline, Online, []string{"off"}, func(m *Message) { m.Status = "read" }, decision{verdict: leave, reason: "state read"}},
 		{"expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Second }, decision{verdict: discard, reason: "expired"}},
-		{"not expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Hour }, decision{verdict: run, parts: parts("off")}},
+		{"not expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Hour }, decision{verdict: run, valid: parts("off")}},
 		{
 			"cancellation", Offline, Online,
 			[]string{"off"},
@@ -83,7 +83,7 @@ func TestParticipantDecides(t *testing.T) {
 			if tc.change != nil {
 				tc.change(m)
 			}
-			require.Equal(t, tc.want, sight.decide(m))
+			require.Equal(t, tc.want, state.decide(m))
 		})
 	}
 }

@@ -12,58 +12,58 @@ import (
 )
 
 const (
-	// messagesPerTransaction is where larger transactions stopped being faster.
+	// messagesPerTransaction is the size beyond which larger transactions were measured to be no faster.
 	messagesPerTransaction = 100
-	// partitionsPerBatch bounds a batch message, so that one can't outgrow a znode.
+	// partitionsPerBatch limits a batch message so that it fits in a znode.
 	partitionsPerBatch = 2000
-	// staleChecks is how often messages are looked at within StaleAfter.
+	// staleChecks is the number of checks for stale messages per StaleAfter.
 	staleChecks = 4
 )
 
-// dispatcher puts messages into the queues of instances. It belongs to its term's run.
+// dispatcher writes messages to the queues of instances. Only the goroutine of Term.run uses it.
 type dispatcher struct {
 	t *Term
-	// deferred are resources that wait for room in an instance's queue.
-	deferred map[string]map[string]bool
-	stale    map[string]time.Time // path of a message → since when it can't be carried out any more
-	reliefs  reliefs
-	done     []string // messages to the controller that have been carried out
+	// deferred maps an instance to the resources that are waiting for free space in its queue.
+	deferred  map[string]map[string]bool
+	stale     map[string]time.Time // message path → when it was first found stale
+	handovers handovers
+	done      []string // paths of processed messages to the controller
 }
 
-// send decides for the given resources and sends what is to be sent.
+// send computes the transitions of the given resources and sends as many as the queues allow.
 func (d *dispatcher) send(ctx context.Context, resources []string) error {
 	if err := d.acknowledge(ctx); err != nil {
 		return err
 	}
 	var messages []*Message
-	room := map[string]int{}
+	free := map[string]int{}
 	for _, resource := range resources {
 		transitions := d.t.snap.decide(resource, d.t.c.cfg.Overlap)
 		if d.t.c.cfg.Overlap {
-			transitions = d.reliefs.held(d.t.snap, resource, transitions, time.Now())
+			transitions = d.handovers.filter(d.t.snap, resource, transitions, time.Now())
 		}
 		for _, m := range d.compose(transitions) {
-			if _, ok := room[m.Target]; !ok {
-				room[m.Target] = d.t.c.cfg.MaxOutstanding - len(d.t.snap.queues[m.Target])
+			if _, ok := free[m.Target]; !ok {
+				free[m.Target] = d.t.c.cfg.MaxOutstanding - len(d.t.snap.queues[m.Target])
 			}
-			if room[m.Target] <= 0 {
+			if free[m.Target] <= 0 {
 				d.postpone(m)
 				continue
 			}
-			room[m.Target]--
+			free[m.Target]--
 			messages = append(messages, m)
 		}
 	}
 	return d.write(ctx, messages)
 }
 
-// compose makes messages of one resource's transitions; those that may share one do.
+// compose builds the messages for the transitions of one resource, using batch messages where possible.
 func (d *dispatcher) compose(transitions []transition) []*Message {
 	now := time.Now()
 	var messages []*Message
 	var last transition
 	for i, t := range transitions {
-		if n := len(messages); i > 0 && t.batch && t.sharesWith(last) && len(messages[n-1].Partitions) < partitionsPerBatch {
+		if n := len(messages); i > 0 && t.batch && t.canBatchWith(last) && len(messages[n-1].Partitions) < partitionsPerBatch {
 			messages[n-1].Partitions = append(messages[n-1].Partitions, t.partition)
 			continue
 		}
@@ -77,13 +77,13 @@ func (d *dispatcher) compose(transitions []transition) []*Message {
 	return messages
 }
 
-// sharesWith says that two transitions may be in one batch message.
-func (t transition) sharesWith(o transition) bool {
+// canBatchWith reports whether two transitions can be sent in the same batch message.
+func (t transition) canBatchWith(o transition) bool {
 	return o.batch && t.instance == o.instance && t.session == o.session && t.resource == o.resource && t.from == o.from && t.to == o.to &&
 		t.factory == o.factory
 }
 
-// postpone has the resource looked at again when the instance's queue is shorter.
+// postpone defers the message's resource until the queue of the target instance is shorter.
 func (d *dispatcher) postpone(m *Message) {
 	if d.deferred[m.Target] == nil {
 		d.deferred[m.Target] = map[string]bool{}
@@ -91,17 +91,18 @@ func (d *dispatcher) postpone(m *Message) {
 	d.deferred[m.Target][m.Resource] = true
 }
 
-// relieve has those resources looked at again of which an old owner waits for the new one.
-func (d *dispatcher) relieve() {
+// markHandoversDirty marks the resources dirty in which an old owner is waiting for the new owner to start.
+func (d *dispatcher) markHandoversDirty() {
 	d.t.mu.Lock()
 	defer d.t.mu.Unlock()
-	for resource := range d.reliefs.since {
-		d.t.snap.touch(resource)
+	for resource := range d.handovers.since {
+		d.t.snap.markDirty(resource)
 	}
 }
 
-// revive marks what waited for room. It waits until half a queue is free, or each message that leaves would have everything looked at.
-func (d *dispatcher) revive() {
+// markDeferredDirty marks deferred resources dirty once the instance's queue is half empty. Without that threshold,
+// every deleted message would cause all deferred resources to be evaluated again.
+func (d *dispatcher) markDeferredDirty() {
 	d.t.mu.Lock()
 	defer d.t.mu.Unlock()
 	for instance, resources := range d.deferred {
@@ -109,23 +110,24 @@ func (d *dispatcher) revive() {
 			continue
 		}
 		for resource := range resources {
-			d.t.snap.touch(resource)
+			d.t.snap.markDirty(resource)
 		}
 		delete(d.deferred, instance)
 	}
 }
 
-// write creates the messages, many in a transaction, and notes those that are there as underway, before anything is decided again.
+// write creates the messages in batched transactions. It adds them to the snapshot immediately, so that the next
+// decision counts them as in flight without waiting for a watch event.
 func (d *dispatcher) write(ctx context.Context, messages []*Message) error {
 	ops := make([]Op, 0, len(messages))
-	kept := messages[:0]
+	encodable := messages[:0]
 	for _, m := range messages {
 		data, err := m.record().Encode()
 		if err != nil {
-			d.t.log.Error("message can't be written", "resource", m.Resource, "instance", m.Target, "err", err)
+			d.t.log.Error("failed to encode Helix message; skipping it", "resource", m.Resource, "instance", m.Target, "error", err)
 			continue
 		}
-		ops, kept = append(ops, zkconn.CreateOp(d.t.cluster().message(m.Target, m.ID), data)), append(kept, m)
+		ops, encodable = append(ops, zkconn.CreateOp(d.t.cluster().message(m.Target, m.ID), data)), append(encodable, m)
 	}
 	chunks := zkconn.Chunks(ops, messagesPerTransaction)
 	starts := make([]int, len(chunks))
@@ -134,65 +136,67 @@ func (d *dispatcher) write(ctx context.Context, messages []*Message) error {
 		n += len(chunks[i])
 	}
 	var mu sync.Mutex
-	var sent, unsure []*Message
+	var sent, unknown []*Message
 	err := d.t.session.Each(ctx, len(chunks), func(ctx context.Context, i int) error {
-		all := kept[starts[i] : starts[i]+len(chunks[i])]
-		there, err := d.writeChunk(ctx, all, chunks[i])
+		all := encodable[starts[i] : starts[i]+len(chunks[i])]
+		written, err := d.writeChunk(ctx, all, chunks[i])
 		mu.Lock()
 		defer mu.Unlock()
-		sent = append(sent, there...)
+		sent = append(sent, written...)
 		if errors.Is(err, ErrLost) {
-			unsure = append(unsure, all...)
+			unknown = append(unknown, all...)
 			return nil
 		}
 		return err
 	})
-	d.note(sent, unsure)
+	d.recordSent(sent, unknown)
 	return err
 }
 
-// writeChunk gives the messages that were written. ErrLost: nobody knows.
+// writeChunk writes messages in one transaction and returns those that were written. ErrLost means that the outcome is
+// unknown.
 func (d *dispatcher) writeChunk(ctx context.Context, messages []*Message, ops []Op) ([]*Message, error) {
 	err := d.t.admin.transact(ctx, ops...)
 	if err == nil {
 		return messages, nil
 	}
-	if !spoils(err) {
+	if !isOpError(err) {
 		return nil, err
 	}
-	if len(ops) == 1 { // an instance whose folder is gone has no use for a message
-		d.t.log.Warn("message can't be delivered", "instance", messages[0].Target, "resource", messages[0].Resource, "err", err)
+	if len(ops) == 1 { // for example, the instance's queue was deleted
+		d.t.log.Warn("failed to write Helix message to the instance's queue", "instance", messages[0].Target, "resource", messages[0].Resource, "error", err)
 		return nil, nil
 	}
 	var sent []*Message
-	for i := range ops { // one of them spoils it for all
-		there, err := d.writeChunk(ctx, messages[i:i+1], ops[i:i+1])
+	for i := range ops { // one operation failed the transaction, so retry each one separately
+		written, err := d.writeChunk(ctx, messages[i:i+1], ops[i:i+1])
 		if err != nil {
 			return sent, err
 		}
-		sent = append(sent, there...)
+		sent = append(sent, written...)
 	}
 	return sent, nil
 }
 
-// note makes messages known that were sent. Of those that nobody knows of, the queues are read before anything is decided again.
-func (d *dispatcher) note(sent, unsure []*Message) {
+// recordSent adds sent messages to the snapshot. For messages with an unknown outcome, it schedules a read of the queue
+// before the next decision.
+func (d *dispatcher) recordSent(sent, unknown []*Message) {
 	c := d.t.cluster()
 	d.t.mu.Lock()
 	defer d.t.mu.Unlock()
-	for _, m := range unsure {
-		d.t.follow.mark(point{c.messages(m.Target), true})
-		d.t.snap.touch(m.Resource)
+	for _, m := range unknown {
+		d.t.watcher.mark(znodeRef{c.messages(m.Target), true})
+		d.t.snap.markDirty(m.Resource)
 	}
 	for _, m := range sent {
-		d.t.follow.learn(point{c.message(m.Target, m.ID), false})
+		d.t.watcher.addKnown(znodeRef{c.message(m.Target, m.ID), false})
 		d.t.snap.setQueued(m.Target, m.ID, m, false)
 		d.t.c.metrics.sent.Inc()
 		d.t.c.metrics.transitions.Add(float64(len(m.Partitions)))
 	}
 }
 
-// acknowledge removes messages to the controller.
+// acknowledge deletes the processed messages from the controller's queue.
 func (d *dispatcher) acknowledge(ctx context.Context) error {
 	for ; len(d.done) > 0; d.done = d.done[1:] {
 		if err := d.remove(ctx, d.done[0]); err != nil {
@@ -202,7 +206,7 @@ func (d *dispatcher) acknowledge(ctx context.Context) error {
 	return nil
 }
 
-// remove deletes a message. One that may not be deleted stays.
+// remove deletes a message. If an ACL denies the deletion, the message is left in place.
 func (d *dispatcher) remove(ctx context.Context, path string) error {
 	if err := d.t.admin.remove(ctx, path); !errors.Is(err, ErrDenied) {
 		return err
@@ -210,15 +214,15 @@ func (d *dispatcher) remove(ctx context.Context, path string) error {
 	return nil
 }
 
-// sweep removes messages that can't be carried out any more, once they have been so for long: participants remove what they refuse themselves,
-// and one that they forgot would keep its partition from ever moving again.
+// sweep deletes messages that have been stale for StaleAfter. Participants normally delete the messages that they
+// reject. If a participant fails to do so, the message would block its partition from moving forever.
 func (d *dispatcher) sweep(ctx context.Context) error {
 	now := time.Now()
 	before := maps.Clone(d.stale)
 	clear(d.stale)
 	for instance, queue := range d.t.snap.queues {
 		for id, m := range queue {
-			if m == nil || !d.t.snap.hopeless(instance, m) {
+			if m == nil || !d.t.snap.isStale(instance, m) {
 				continue
 			}
 			path := d.t.cluster().message(instance, id)
@@ -233,7 +237,7 @@ func (d *dispatcher) sweep(ctx context.Context) error {
 		if now.Sub(d.stale[path]) < d.t.c.cfg.StaleAfter {
 			continue
 		}
-		d.t.log.Warn("stale message is removed", "path", path)
+		d.t.log.Warn("deleting stale Helix message", "path", path)
 		d.t.c.metrics.stale.Inc()
 		if err := d.remove(ctx, path); err != nil {
 			return err
@@ -242,11 +246,12 @@ func (d *dispatcher) sweep(ctx context.Context) error {
 	return nil
 }
 
-// hopeless says that a message is for another session, or that none of its partitions is in the state that it begins with.
-func (s *snapshot) hopeless(instance string, m *Message) bool {
+// isStale reports whether a message can no longer be executed: it is addressed to another session, or none of its
+// partitions is in the message's from-state.
+func (s *snapshot) isStale(instance string, m *Message) bool {
 	live := s.live[instance]
 	if live == nil {
-		return false // its queue is of no concern
+		return false // the queues of instances that are not live are ignored
 	}
 	if m.TargetSession != live.session && m.TargetSession != anySession {
 		return true

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// transition is one step that a partition of an instance should take next.
+// transition is the next state change of a partition on an instance.
 type transition struct {
 	instance, session   string
 	resource, partition string
 	from, to            State
 	factory             string
-	timeout             time.Duration // 0: none
-	batch               bool          // may share a message with others
+	timeout             time.Duration // 0 means no timeout
+	batch               bool          // may be sent in a batch message
 }
 
-// compare gives the order in which transitions are sent.
+// compare defines the order in which transitions are sent.
 func (t transition) compare(o transition) int {
 	return cmp.Or(
 		cmp.Compare(t.instance, o.instance), cmp.Compare(t.resource, o.resource), cmp.Compare(t.from, o.from), cmp.Compare(t.to, o.to),
@@ -26,12 +26,12 @@ func (t transition) compare(o transition) int {
 	)
 }
 
-// comparePartitions orders numbers as numbers: they are not padded.
+// comparePartitions sorts partition names numerically. The names are numbers without zero padding.
 func comparePartitions(a, b string) int {
 	return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 }
 
-// nextState is the first step on the way between two states of the model OnlineOffline; empty if there is none.
+// nextState returns the next state on the path between two states of the OnlineOffline model, or "" if there is none.
 func nextState(from, to State) State {
 	switch {
 	case from == Online && (to == Offline || to == Dropped), from == Error && to == Offline:
@@ -42,7 +42,7 @@ func nextState(from, to State) State {
 	return ""
 }
 
-// precedence is the model's priority among transitions of one partition.
+// precedence returns the state model's priority of a transition. Lower values come first.
 func precedence(from, to State) int {
 	switch {
 	case from == Offline && to == Online:
@@ -55,10 +55,10 @@ func precedence(from, to State) int {
 	return 3
 }
 
-// decide gives the transitions that a resource needs now, in the order of sending. overlap lets a new owner come ONLINE before the old one is
-// OFFLINE, as Helix does from 0.8.0 on.
+// decide returns the transitions that a resource needs now, in sending order. If overlap is true, a new owner may go
+// ONLINE before the old owner is OFFLINE, as in Helix 0.8.0 and later.
 func (s *snapshot) decide(resource string, overlap bool) []transition {
-	ideal, holders := s.ideals[resource], s.held[resource]
+	ideal, holders := s.ideals[resource], s.reported[resource]
 	if ideal != nil && !ideal.usable || ideal == nil && len(holders) == 0 {
 		return nil
 	}
@@ -82,12 +82,12 @@ func (s *snapshot) decide(resource string, overlap bool) []transition {
 	return all
 }
 
-// underway is what has been sent for one partition: by instance, the messages.
-type underway map[string][]*Message
+// inFlightMessages maps an instance to its pending messages for one partition.
+type inFlightMessages map[string][]*Message
 
-// busy collects what has been sent for a resource and is still in the queues of live sessions, by partition.
-func (s *snapshot) busy(resource string) map[string]underway {
-	busy := map[string]underway{}
+// busy returns, per partition, the messages for a resource that are still in the queues of live sessions.
+func (s *snapshot) busy(resource string) map[string]inFlightMessages {
+	busy := map[string]inFlightMessages{}
 	for instance, ids := range s.pending[resource] {
 		live := s.live[instance]
 		if live == nil {
@@ -96,11 +96,11 @@ func (s *snapshot) busy(resource string) map[string]underway {
 		for id := range ids {
 			m := s.queues[instance][id]
 			if m.TargetSession != live.session && m.TargetSession != anySession {
-				continue // the participant deletes it when it sees it
+				continue // the participant will delete this message without executing it
 			}
 			for _, partition := range m.Partitions {
 				if busy[partition] == nil {
-					busy[partition] = underway{}
+					busy[partition] = inFlightMessages{}
 				}
 				busy[partition][instance] = append(busy[partition][instance], m)
 			}
@@ -109,11 +109,12 @@ func (s *snapshot) busy(resource string) map[string]underway {
 	return busy
 }
 
-// decidePartition compares what should be with what is, and holds back what would exceed the bound.
-func (s *snapshot) decidePartition(resource, partition string, busy underway, overlap bool) []transition {
+// decidePartition compares the ideal and current states of a partition and returns the transitions to send. Unless
+// overlap is true, it holds back transitions that would exceed the replica limit.
+func (s *snapshot) decidePartition(resource, partition string, busy inFlightMessages, overlap bool) []transition {
 	ideal := s.ideals[resource]
 	instances := map[string]bool{}
-	for instance, h := range s.held[resource] {
+	for instance, h := range s.reported[resource] {
 		if _, ok := h.states[partition]; ok {
 			instances[instance] = true
 		}
@@ -126,7 +127,7 @@ func (s *snapshot) decidePartition(resource, partition string, busy underway, ov
 	var wanted []transition
 	for _, instance := range slices.Sorted(maps.Keys(instances)) {
 		live := s.live[instance]
-		if live == nil || len(busy[instance]) > 0 { // whatever is underway must end first
+		if live == nil || len(busy[instance]) > 0 { // a pending transition must finish first
 			continue
 		}
 		current, _ := s.state(resource, partition, instance)
@@ -137,40 +138,40 @@ func (s *snapshot) decidePartition(resource, partition string, busy underway, ov
 		t := transition{
 			instance: instance, session: live.session, resource: resource, partition: partition, from: current, to: to, factory: DefaultFactory,
 		}
-		s.dress(&t)
+		s.setMessageOptions(&t)
 		wanted = append(wanted, t)
 	}
 	if overlap {
 		return wanted
 	}
-	return s.bounded(wanted, partition, busy)
+	return s.limitReplicas(wanted, partition, busy)
 }
 
-// dress completes a transition with what the resource's records say.
-func (s *snapshot) dress(t *transition) {
-	ideal, held := s.ideals[t.resource], s.held[t.resource][t.instance]
-	if held != nil {
-		t.factory, t.batch = held.factory, held.batch
+// setMessageOptions sets the factory, batch mode and timeout of a transition from the resource's records.
+func (s *snapshot) setMessageOptions(t *transition) {
+	ideal, reported := s.ideals[t.resource], s.reported[t.resource][t.instance]
+	if reported != nil {
+		t.factory, t.batch = reported.factory, reported.batch
 	}
 	if ideal != nil {
 		t.factory, t.batch = ideal.factory, ideal.batch
 		t.timeout = millis(ideal.record.Simple[string(t.from)+"-"+string(t.to)+"_TIMEOUT"])
 	}
-	// Java participants take only one partition of a batch out of their current state.
+	// Drops are not batched: Java participants remove only one partition of a batch from their current state.
 	t.batch = t.batch && s.live[t.instance].batches && t.to != Dropped
 }
 
-// desired is where a live instance's partition should be; empty: where it is.
+// desired returns the target state of a partition on a live instance, or "" if its state should not change.
 func (s *snapshot) desired(resource, partition, instance string) State {
 	ideal, config := s.ideals[resource], s.configs[instance]
-	current, held := s.state(resource, partition, instance)
+	current, reported := s.state(resource, partition, instance)
 	if ideal == nil {
 		return Dropped
 	}
 	state, assigned := ideal.record.Map[partition][instance]
-	blocked := ideal.off || config.blocks(resource, partition)
+	blocked := ideal.disabled || config.blocks(resource, partition)
 	switch {
-	case held && blocked: // one that was taken away while it is disabled stays OFFLINE, too
+	case reported && blocked: // a disabled partition stays OFFLINE even if it is no longer assigned
 		if current == Error {
 			return ""
 		}
@@ -180,15 +181,16 @@ func (s *snapshot) desired(resource, partition, instance string) State {
 	case blocked || current == Error:
 		return ""
 	}
-	if to := State(strings.ToUpper(state)); held || to != Dropped { // it has nothing to drop
+	if to := State(strings.ToUpper(state)); reported || to != Dropped { // an instance cannot drop a partition that it does not have
 		return to
 	}
 	return ""
 }
 
-// bounded accepts transitions of one partition as long as no state gets more replicas than it may. It counts a transition underway for both of
-// its states, so a new owner comes ONLINE only after the old one is OFFLINE and the message that made it so is gone.
-func (s *snapshot) bounded(wanted []transition, partition string, busy underway) []transition {
+// limitReplicas filters the transitions of one partition so that it is not ONLINE on more instances than REPLICAS
+// allows. An in-flight transition counts for both its from-state and its to-state. A new owner therefore goes ONLINE
+// only after the old owner is OFFLINE and the message for that transition has been deleted.
+func (s *snapshot) limitReplicas(wanted []transition, partition string, busy inFlightMessages) []transition {
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -203,7 +205,7 @@ func (s *snapshot) bounded(wanted []transition, partition string, busy underway)
 		return wanted
 	}
 	online := 0
-	for _, h := range s.held[resource] {
+	for _, h := range s.reported[resource] {
 		if h.states[partition] == Online {
 			online++
 		}
@@ -232,13 +234,14 @@ func (s *snapshot) bounded(wanted []transition, partition string, busy underway)
 	return accepted
 }
 
-// view is a resource's external view, or nil if it should have none. before is the one that is there, whose fields survive the ideal state.
+// view computes the external view of a resource, or nil if it should have none. before is the stored view. Its simple
+// fields are kept if the ideal state has been deleted.
 func (s *snapshot) view(resource string, before *Record) *Record {
-	ideal, holders := s.ideals[resource], s.held[resource]
+	ideal, holders := s.ideals[resource], s.reported[resource]
 	switch {
 	case ideal != nil && !ideal.usable:
-		return before // not ours to judge
-	case ideal != nil && ideal.hidden:
+		return before // this controller does not manage the resource
+	case ideal != nil && ideal.viewDisabled:
 		return nil
 	}
 	v := NewRecord(resource)

@@ -1,18 +1,26 @@
-// Package helix speaks the Helix protocol over ZooKeeper: records, sessions, and the three roles that Causeway plays in a cluster of the
-// state model OnlineOffline in CUSTOMIZED mode (participant, controller, administrator) beside Java peers of any Helix version.
+// Package helix implements the Apache Helix protocol on ZooKeeper. It provides Helix records, sessions and four roles:
+// [Participant], [Controller], [Admin] and [Spectator]. It supports the OnlineOffline state model in CUSTOMIZED mode
+// and can share a cluster with Java processes of any Helix version.
 //
-// It owns the paths and records below a cluster's root. Package zkconn provides the connection. It promises:
-//   - what it writes, every Java peer can read: no null map, no record without id, session ids in lower-case hex, znode name = record id;
-//   - what it reads may be anything: a record that is malformed, unknown or half gone is logged once and skipped;
-//   - a write belongs to one session. A [Session] never turns into another one: when ZooKeeper has forgotten it, everything that it still
-//     holds fails with [ErrExpired];
-//   - a participant never takes the name of a live one, runs the transitions of one partition one after the other, and reports a state only
-//     when the handler has reached it;
-//   - a controller writes nothing once another one has been elected, looks again only at what has changed, and brings a partition ONLINE at
-//     its new owner only when the old one is OFFLINE and the message that made it so is gone.
+// The package owns the paths and records under a cluster's root znode. Package zkconn provides the connection.
 //
-// Goroutines: those of a Session end in Close, which waits for them; those of a Participant, a Controller or a
-// Spectator end before its Run returns.
+// # Guarantees
 //
-// The package must not import anything of this module but internal packages and route.
+//   - Java Helix can read everything that this package writes. Maps are never null, every record has an ID that equals
+//     its znode name, and session IDs are lower-case hexadecimal.
+//   - Malformed, unknown or partly deleted records are logged once and skipped.
+//   - Every write belongs to one ZooKeeper session. A [Session] is never replaced by a new one: after it expires, all
+//     its requests fail with [ErrExpired].
+//   - A participant never takes the name of a live instance. It runs the transitions of a partition one at a time, and
+//     reports a state only after the handler has reached it.
+//   - A controller cannot write after another controller has been elected. It evaluates only the resources that
+//     changed. Unless [ControllerConfig.Overlap] is set, it brings a partition ONLINE on its new owner only after the
+//     old owner is OFFLINE and the message for that transition has been deleted.
+//
+// # Concurrency
+//
+// Close waits for the goroutines of a Session. The goroutines of a Participant, Controller or Spectator exit before its
+// Run method returns.
+//
+// Within this module, the package may import only internal packages and route.
 package helix

@@ -7,52 +7,53 @@ import (
 	"time"
 )
 
-// What the rules of Helix refuse; compare with errors.Is.
+// Errors of the Helix protocol. Compare them with errors.Is.
 var (
-	// ErrMalformed: a znode's bytes are no record. The error that wraps it names the fault.
+	// ErrMalformed means that the data of a znode is not a valid record. The wrapping error gives the reason.
 	ErrMalformed = errors.New("malformed record")
-	// ErrEmpty: a znode has no bytes where a record is expected.
+	// ErrEmpty means that a znode that should contain a record has no data.
 	ErrEmpty = errors.New("empty record")
-	// ErrDeposed: another controller has been elected since the guard's epoch.
+	// ErrDeposed means that a guarded write failed because another controller has been elected.
 	ErrDeposed = errors.New("no longer the leader")
-	// ErrRefused: the operation's precondition does not hold; nothing was changed.
-	ErrRefused = errors.New("refused")
-	// ErrNotSetUp: the cluster or the instance lacks nodes that every peer requires.
+	// ErrRejected means that a precondition of the operation is not met. Nothing was changed.
+	ErrRefused = errors.New("operation rejected")
+	// ErrNotSetUp means that znodes that Helix requires for the cluster or instance do not exist.
 	ErrNotSetUp = errors.New("not set up")
 )
 
-// isUnreadable says that a znode is there and holds nothing that could be understood. It is somebody else's fault, and no reason to stop.
+// isUnreadable reports whether a znode exists but is malformed, empty or protected by an ACL. Another client wrote such
+// a znode, so callers skip it and continue.
 func isUnreadable(err error) bool {
 	return errors.Is(err, ErrMalformed) || errors.Is(err, ErrEmpty) || errors.Is(err, ErrDenied)
 }
 
-// MissingError says which nodes are missing. It is ErrNotSetUp.
+// MissingError lists required znodes that do not exist. It matches ErrNotSetUp.
 type MissingError struct {
-	What  string // "cluster mirrors", "instance worker-1"
+	What  string // for example "cluster mirrors" or "instance worker-1"
 	Paths []string
-	Whole bool   // not a single one is there
-	Root  string // the path below which the session lives, if not even that is there
+	Whole bool   // none of the required znodes exists
+	Root  string // the session's chroot, set only if it does not exist either
 }
 
 func (e *MissingError) Error() string {
 	if e.Root != "" {
-		return fmt.Sprintf("%s is not set up: zookeeper has no path %s", e.What, e.Root)
+		return fmt.Sprintf("%s is not set up: ZooKeeper path %s does not exist", e.What, e.Root)
 	}
 	return fmt.Sprintf("%s is not set up: missing %s", e.What, strings.Join(e.Paths, ", "))
 }
 
-// Is makes it ErrNotSetUp.
+// Is reports whether target is ErrNotSetUp.
 func (*MissingError) Is(target error) bool { return target == ErrNotSetUp }
 
-// TakenError says that another process is alive under the instance's name.
+// InstanceInUseError means that another live process is using the instance name.
 type TakenError struct {
 	Instance string
-	Session  string        // of the other one
-	Process  string        // as it says itself: <pid>@<host>; may be empty
-	Waited   time.Duration // for its node to go
+	Session  string        // session ID of the other process
+	Process  string        // <pid>@<host> as reported by the other process; may be empty
+	Waited   time.Duration // how long this process waited for the live instance znode to expire
 }
 
 func (e *TakenError) Error() string {
-	return fmt.Sprintf("instance %s is alive in another process (%s, session %s), also after %s: give each worker its own id",
+	return fmt.Sprintf("instance %s is still in use by another process (%s, session %s) after waiting %s: give each worker its own id",
 		e.Instance, e.Process, e.Session, e.Waited)
 }

@@ -10,46 +10,49 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// oddNames can't be the name of one znode; some of them make a path that ZooKeeper's library refuses.
-func oddNames() []string { return []string{"..", ".", "a/b", "a//b", "../x", "a\x01b"} }
+// invalidZnodeNames returns names that are not valid for a znode. The client library rejects the paths built from some
+// of them.
+func invalidZnodeNames() []string { return []string{"..", ".", "a/b", "a//b", "../x", "a\x01b"} }
 
-// foreignStep is what somebody sends who does not look.
-func foreignStep(target, session, resource string) *Message {
+// foreignTransition returns a message from a sender that does not validate resource names.
+func foreignTransition(target, session, resource string) *Message {
 	return newTransition(Message{
 		Source: "test", Target: target, TargetSession: session, Resource: resource, From: Offline, To: Online, Created: time.Now(),
 	}, "0")
 }
 
-// A transition of such a resource was carried out; its result could not be written, so the participant left the cluster, joined again, and so on.
+// Regression test: the participant executed such a transition, failed to write the result, and then left and rejoined
+// the cluster in a loop.
 func TestMessageWhoseResourceIsNoZnodeNameThrowsNobodyOut(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
-	m.bring("topic", Offline, Online, "0")
+	m.transition("topic", Offline, Online, "0")
 	session := m.p.Session()
-	for _, name := range oddNames() {
-		m.post(foreignStep("a_1", anySession, name))
+	for _, name := range invalidZnodeNames() {
+		m.post(foreignTransition("a_1", anySession, name))
 	}
 	m.idle()
-	m.bring("topic", Offline, Online, "1")
+	m.transition("topic", Offline, Online, "1")
 	require.Equal(t, all(2, Online), m.reported("topic"))
 	require.Len(t, m.model.transitions(), 2)
 	require.Same(t, session, m.p.Session())
 }
 
-// When such a message left an instance's queue, the controller looked for what had come of it, and its term ended by the answer.
+// Regression test: when such a message was deleted, the controller tried to read the resource's current state, and the
+// error ended its term.
 func TestMessageWhoseResourceIsNoZnodeNameEndsNoTerm(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	p := r.puppet("p_1")
+	r := newFixture(t)
+	p := r.fakeInstance("p_1")
 	l := r.controller("ctrl1")
 	l.term(t)
-	for _, name := range oddNames() {
-		msg := foreignStep("p_1", p.session.ID(), name)
+	for _, name := range invalidZnodeNames() {
+		msg := foreignTransition("p_1", p.session.ID(), name)
 		require.NoError(t, r.session().Create(t.Context(), r.cfg.Cluster.message("p_1", msg.ID), encoded(t, msg.record())))
 	}
 	r.add("topic", "p_1")
-	for _, m := range p.awaitQueue(len(oddNames()) + 1) {
+	for _, m := range p.awaitQueue(len(invalidZnodeNames()) + 1) {
 		if m.Resource == "topic" {
 			p.report("topic", map[string]State{"0": Online})
 		}
@@ -58,17 +61,18 @@ func TestMessageWhoseResourceIsNoZnodeNameEndsNoTerm(t *testing.T) {
 	r.awaitView("topic", "p_1")
 	r.assign("topic", "")
 	require.Equal(t, Online, p.awaitQueue(1)[0].From)
-	require.Empty(t, l.terms, "one term, without interruption")
+	require.Empty(t, l.terms, "the term must not be interrupted")
 }
 
-// The controller took "it has children" for gone, and tried and told it again at each look.
+// Regression test: the controller treated ErrNotEmpty as a successful deletion, so it retried and logged the deletion
+// at every check.
 func TestStaleMessageWithAChildIsRemoved(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	p := r.puppet("p_1")
+	r := newFixture(t)
+	p := r.fakeInstance("p_1")
 	l := r.controller("ctrl1", func(c *ControllerConfig) { c.StaleAfter = time.Second })
 	l.term(t)
-	msg := foreignStep("p_1", "ffff", "topic")
+	msg := foreignTransition("p_1", "ffff", "topic")
 	at := r.cfg.Cluster.message("p_1", msg.ID)
 	create := func(ops ...Op) { require.NoError(t, r.session().Multi(t.Context(), ops...)) }
 	create(zkconn.CreateOp(at, encoded(t, msg.record())), zkconn.CreateOp(at+"/child", nil), zkconn.CreateOp(at+"/child/child", nil))
@@ -79,7 +83,7 @@ func TestStaleMessageWithAChildIsRemoved(t *testing.T) {
 	eventually(t, func() error {
 		found, _, err := r.session().Exists(t.Context(), noOp, nil)
 		if err == nil && found {
-			err = fmt.Errorf("%s stays", noOp)
+			err = fmt.Errorf("%s still exists", noOp)
 		}
 		return err
 	})
@@ -87,7 +91,7 @@ func TestStaleMessageWithAChildIsRemoved(t *testing.T) {
 
 func TestWhatHasForeignChildrenCanBeRemoved(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	ctx, s := t.Context(), r.session()
 	is := NewIdealState("topic", 1, 1)
 	require.NoError(t, r.admin.AddResource(ctx, is))
@@ -106,11 +110,11 @@ func TestWhatHasForeignChildrenCanBeRemoved(t *testing.T) {
 	}
 }
 
-// A tree that is copied to another ZooKeeper has nodes of sessions that are none: nobody was elected, instances could not join, and others counted as
-// alive for ever.
+// Copying a tree to another ZooKeeper turns ephemeral znodes into persistent ones. Those used to block elections and
+// joins, and made dead instances appear live forever.
 func TestNodesOfNoSessionHoldNobodyUp(t *testing.T) {
 	t.Parallel()
-	r, s := newRig(t), newStage()
+	r, s := newFixture(t), newOwnerTracker()
 	c := r.cfg.Cluster
 	require.NoError(t, r.session().CreateAll(t.Context(), c.leader()+"/child", nil))
 	for at, name := range map[string]string{c.leader(): "old", c.liveInstance("a_1"): "a_1", c.liveInstance("ghost"): "ghost"} {
@@ -118,7 +122,7 @@ func TestNodesOfNoSessionHoldNobodyUp(t *testing.T) {
 	}
 	r.add("topic", "a_1")
 	term := r.controller("ctrl1").term(t)
-	r.enter(s, "a_1", nil)
+	r.startParticipant(s, "a_1", nil)
 	r.awaitView("topic", "a_1")
 	for _, i := range term.Instances() {
 		require.Equal(t, i.Name == "a_1", i.Live(), i.Name)

@@ -6,15 +6,16 @@ import (
 	"strings"
 )
 
-// IdealState is what a resource should look like: partition → instance → state. The record may hold more than what Causeway knows; it is kept.
+// IdealState is the desired assignment of a resource: partition → instance → state. Record fields that Causeway does
+// not know are preserved.
 type IdealState struct {
 	Record *Record
-	// Version is the znode's when it was read; SetIdealState compares it.
+	// Version is the znode version at the time of the read. SetIdealState uses it for its compare-and-set.
 	Version int32
 }
 
-// NewIdealState is the CUSTOMIZED ideal state of a resource without assignments, as uReplicator writes it: partitions are announced as their
-// number, replicas bounds how many instances may have one of them ONLINE.
+// NewIdealState returns a CUSTOMIZED ideal state without assignments, in the format that uReplicator writes. partitions
+// is the partition count. replicas is the maximum number of instances on which one partition may be ONLINE.
 func NewIdealState(resource string, partitions, replicas int) *IdealState {
 	s := &IdealState{Record: NewRecord(resource)}
 	maps.Copy(s.Record.Simple, map[string]string{
@@ -25,16 +26,16 @@ func NewIdealState(resource string, partitions, replicas int) *IdealState {
 	return s
 }
 
-// Resource is the resource's name.
+// Resource returns the name of the resource.
 func (s *IdealState) Resource() string { return s.Record.ID }
 
-// SetPartitions says how many partitions the resource has. It assigns nothing.
+// SetPartitions sets the partition count. It does not change any assignment.
 func (s *IdealState) SetPartitions(n int) {
 	s.Record.Simple[keyNumPartitions] = strconv.Itoa(n)
 	s.Record.Simple[keyMaxPerInstance] = strconv.Itoa(n)
 }
 
-// Partitions is how many partitions the resource says it has; 0 if it does not say.
+// Partitions returns the partition count, or 0 if the field is missing or invalid.
 func (s *IdealState) Partitions() int {
 	n, err := strconv.Atoi(s.Record.Simple[keyNumPartitions])
 	if err != nil || n < 0 {
@@ -43,8 +44,8 @@ func (s *IdealState) Partitions() int {
 	return n
 }
 
-// Usable says whether it is CUSTOMIZED with OnlineOffline. Nothing is done for a resource of another kind, nor for one whose record could not be
-// read, which is blank.
+// Usable reports whether the ideal state uses CUSTOMIZED mode and the OnlineOffline state model. The controller ignores
+// all other resources, including those with a blank record.
 func (s *IdealState) Usable() bool {
 	mode := s.Record.Simple[keyRebalanceMode]
 	if mode == "" {
@@ -53,20 +54,20 @@ func (s *IdealState) Usable() bool {
 	return strings.EqualFold(mode, modeCustomized) && s.Record.Simple[keyStateModelRef] == OnlineOffline
 }
 
-// Blank says that the record holds nothing: that of a resource whose znode could not be read.
+// Blank reports whether the record has no fields. A blank record is the placeholder for an unreadable znode.
 func (s *IdealState) Blank() bool {
 	return len(s.Record.Simple) == 0 && len(s.Record.Map) == 0 && len(s.Record.List) == 0
 }
 
-// Enabled says whether the resource is enabled: no word means yes.
+// Enabled reports whether the resource is enabled, which is the default.
 func (s *IdealState) Enabled() bool { return enabled(s.Record) }
 
-// Assign makes one instance the only one that a partition is assigned to, in that state.
+// Assign assigns a partition to one instance with the given state, replacing its previous assignments.
 func (s *IdealState) Assign(partition, instance string, state State) {
 	s.Record.Map[partition] = map[string]string{instance: string(state)}
 }
 
-// Unassign takes the partition from everybody.
+// Unassign removes all assignments of a partition.
 func (s *IdealState) Unassign(partition string) { delete(s.Record.Map, partition) }
 
 // Clone returns a deep copy.
@@ -74,13 +75,13 @@ func (s *IdealState) Clone() *IdealState {
 	return &IdealState{Record: s.Record.Clone(), Version: s.Version}
 }
 
-// enabled reads HELIX_ENABLED of an ideal state or an instance's config.
+// enabled reads the HELIX_ENABLED field of an ideal state or an instance config.
 func enabled(r *Record) bool {
 	v, ok := r.Simple[keyEnabled]
 	return !ok || v == "" || r.flag(keyEnabled)
 }
 
-// stateModelRecord is the definition of OnlineOffline that Java controllers install when they start, whatever was there before.
+// stateModelRecord returns the OnlineOffline definition. It is the same one that Java controllers write at startup.
 func stateModelRecord() *Record {
 	r := NewRecord(OnlineOffline)
 	r.Simple[keyInitialState] = string(Offline)

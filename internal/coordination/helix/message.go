@@ -10,29 +10,29 @@ import (
 	"time"
 )
 
-// Message is what one peer leaves for another in a MESSAGES folder. Only what state transitions need is here; a message of another type has its
-// Type and little else.
+// Message is a Helix message, stored as a znode in the MESSAGES directory of its recipient. It has only the fields that
+// state transitions need, so most fields are empty for other message types.
 type Message struct {
-	ID            string // also the znode's name
-	Type          string // STATE_TRANSITION…, upper case
-	Status        string // MSG_STATE: new, read, unprocessable; lower case
-	Source        string // who sent it
-	SourceSession string // empty from administrators
-	Target        string // the instance
-	TargetSession string // * = any
+	ID            string // also the znode name
+	Type          string // upper case, such as STATE_TRANSITION
+	Status        string // MSG_STATE in lower case: new, read or unprocessable
+	Source        string // name of the sender
+	SourceSession string // empty if the sender is an admin client
+	Target        string // name of the receiving instance
+	TargetSession string // "*" matches any session
 	Resource      string
-	// Partitions are the partitions that change: one, or those of a batch message.
+	// Partitions lists the partitions to transition. Only a batch message has more than one.
 	Partitions []string
 	Batch      bool
 	From, To   State
 	StateModel string
 	Factory    string // DEFAULT if absent
 	Created    time.Time
-	Timeout    time.Duration // 0 = none
-	Expiry     time.Duration // 0 = never
+	Timeout    time.Duration // 0 means no timeout
+	Expiry     time.Duration // 0 means that the message never expires
 }
 
-// newMessageID is a random UUID (version 4): Java names messages so.
+// newMessageID returns a random version 4 UUID, the format that Java Helix uses for message IDs.
 func newMessageID() string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // never fails
@@ -40,14 +40,16 @@ func newMessageID() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// newTransition completes a message that a controller or administrator sends; it says from whom, to whom, what and when.
+// newTransition builds a state transition message from m, in which the caller has set the source, target, resource,
+// states and creation time.
 func newTransition(m Message, partitions ...string) *Message {
 	m.ID, m.Type, m.Status, m.StateModel, m.Factory = newMessageID(), msgTransition, msgNew, OnlineOffline, DefaultFactory
 	m.Partitions, m.Batch = partitions, len(partitions) > 1
 	return &m
 }
 
-// record has every field that some Java peer requires: without MSG_STATE or TGT_SESSION_ID a 0.6.8 participant's queue stands still.
+// record converts the message to a record with every field that any Java Helix version requires. For example, a message
+// without MSG_STATE or TGT_SESSION_ID blocks the queue of a 0.6.8 participant.
 func (m *Message) record() *Record {
 	r := NewRecord(m.ID)
 	maps.Copy(r.Simple, map[string]string{
@@ -74,7 +76,8 @@ func (m *Message) record() *Record {
 	return r
 }
 
-// parseMessage reads what there is; what is missing stays empty. The znode's name counts, not the record's id.
+// parseMessage converts a record to a Message and leaves missing fields empty. The message ID is the znode name, not
+// the record ID.
 func parseMessage(name string, r *Record) *Message {
 	m := &Message{
 		ID: name, Type: strings.ToUpper(r.Simple[keyMsgType]), Status: strings.ToLower(r.Simple[keyMsgState]),
@@ -98,7 +101,7 @@ func parseMessage(name string, r *Record) *Message {
 	return m
 }
 
-// millis reads a duration in milliseconds; what is no positive number is none.
+// millis parses a duration in milliseconds. It returns 0 unless the text is a positive number of at most one year.
 func millis(text string) time.Duration {
 	ms, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || ms < 1 || ms > int64(24*time.Hour/time.Millisecond)*365 {
@@ -107,8 +110,8 @@ func millis(text string) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// faults says what a state transition lacks or has in a form that can't be; nothing for one that is in order.
-func (m *Message) faults() []string {
+// invalidFields returns the sorted names of the required fields of a state transition that are missing or invalid.
+func (m *Message) invalidFields() []string {
 	var missing []string
 	for key, value := range map[string]string{
 		keyMsgState: m.Status, keyTarget: m.Target, keyResource: m.Resource, keyFrom: string(m.From), keyTo: string(m.To), keyStateModel: m.StateModel,
@@ -120,7 +123,7 @@ func (m *Message) faults() []string {
 	if len(m.Partitions) == 0 {
 		missing = append(missing, keyPartition)
 	}
-	if m.Resource != "" && checkName("resource", m.Resource) != nil { // it is part of paths
+	if m.Resource != "" && checkName("resource", m.Resource) != nil { // the resource name is used in znode paths
 		missing = append(missing, keyResource)
 	}
 	slices.Sort(missing)

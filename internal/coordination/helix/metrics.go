@@ -5,10 +5,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// participantMetrics is what a participant counts.
 type participantMetrics struct {
 	transitions *prometheus.CounterVec // by from, to, result
-	messages    *prometheus.CounterVec // by what was done with them
+	messages    *prometheus.CounterVec // by verdict
 	commits     prometheus.Counter
 	joins       prometheus.Counter
 	suspended   prometheus.Gauge
@@ -18,19 +17,19 @@ func newParticipantMetrics(reg prometheus.Registerer) *participantMetrics {
 	factory := promauto.With(reg)
 	return &participantMetrics{
 		transitions: factory.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_helix_transitions_total", Help: "State transitions that ended, by their result: ok, error, forgotten.",
+			Name: "causeway_helix_transitions_total", Help: "Finished state transitions by result: ok, error, or forgotten (interrupted by shutdown or session loss).",
 		}, []string{"from", "to", "result"}),
 		messages: factory.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_helix_messages_total", Help: "Helix messages read, by what was done with them: run, discarded, left.",
+			Name: "causeway_helix_messages_total", Help: "Helix messages read, by verdict: run, discarded, or left (in the queue).",
 		}, []string{"verdict"}),
 		commits: factory.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_helix_commits_total", Help: "Transactions by which reached states were reported to ZooKeeper.",
+			Name: "causeway_helix_commits_total", Help: "ZooKeeper transactions that reported current states.",
 		}),
 		joins: factory.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_helix_joins_total", Help: "How often the instance joined its cluster, each time with a new session.",
+			Name: "causeway_helix_joins_total", Help: "Times that the instance joined its cluster. Each join uses a new ZooKeeper session.",
 		}),
 		suspended: factory.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_helix_suspended", Help: "1 while partitions are suspended because ZooKeeper is silent.",
+			Name: "causeway_helix_suspended", Help: "1 while partitions are suspended because ZooKeeper is not responding, otherwise 0.",
 		}),
 	}
 }

@@ -2,43 +2,44 @@ package helix
 
 import "time"
 
-// State is a state of the model OnlineOffline, always upper case on the wire.
+// State is a state of the OnlineOffline model. States are stored in upper case.
 type State string
 
-// States of the model OnlineOffline, and the two that every model has.
+// The states of the OnlineOffline model, and DROPPED and ERROR, which every Helix state model has.
 const (
 	Offline State = "OFFLINE" // the initial state
 	Online  State = "ONLINE"
-	Dropped State = "DROPPED" // never stored: the entry goes
-	Error   State = "ERROR"   // left by an administrator's reset or by dropping
+	Dropped State = "DROPPED" // never stored; the partition's entry is deleted instead
+	Error   State = "ERROR"   // ends when the partition is reset or dropped
 )
 
-// The one state model and factory that Causeway knows.
+// The only state model and factory that Causeway supports.
 const (
 	OnlineOffline  = "OnlineOffline"
 	DefaultFactory = "DEFAULT"
 )
 
-// PublishedVersion is the Helix version that we say we are. Java peers up to 0.9 compare versions part by part without stopping at the first
-// that is greater, so that 1.x and 2.x would be "incompatible" for them; 0.6.8 passes everywhere, for batch messages too.
+// PublishedVersion is the Helix version that Causeway advertises. Java Helix up to 0.9 compares every component of a
+// version, even after a greater one, so it considers 1.x and 2.x incompatible. All versions accept 0.6.8, including for
+// batch messages.
 const PublishedVersion = "0.6.8"
 
-// Keys of records. What each means stands beside its users.
+// Field names in Helix records.
 const (
 	keySessionID    = "SESSION_ID"
-	keyLiveInstance = "LIVE_INSTANCE" // <pid>@<host>, for people
+	keyLiveInstance = "LIVE_INSTANCE" // <pid>@<host>, informational
 	keyHelixVersion = "HELIX_VERSION"
 
 	keyEnabled           = "HELIX_ENABLED" // absent = enabled
 	keyHost              = "HELIX_HOST"
 	keyPort              = "HELIX_PORT"
 	keyTagList           = "TAG_LIST"                 // list
-	keyDisabledPartition = "HELIX_DISABLED_PARTITION" // map: resource → comma list; in old records a list of partitions of every resource
+	keyDisabledPartition = "HELIX_DISABLED_PARTITION" // map: resource → comma-separated partitions; in old records, a list for all resources
 	keyAutoJoin          = "allowParticipantAutoJoin"
 	keyCompress          = "enableCompression"
 
 	keyRebalanceMode    = "REBALANCE_MODE"
-	keyIdealStateMode   = "IDEAL_STATE_MODE" // what REBALANCE_MODE was called first
+	keyIdealStateMode   = "IDEAL_STATE_MODE" // old name of REBALANCE_MODE
 	keyStateModelRef    = "STATE_MODEL_DEF_REF"
 	keyFactory          = "STATE_MODEL_FACTORY_NAME"
 	keyNumPartitions    = "NUM_PARTITIONS"
@@ -52,7 +53,7 @@ const (
 	keyCurrentState     = "CURRENT_STATE"
 	keyPreviousState    = "PREVIOUS_STATE"
 	keyInfo             = "INFO"
-	keyStartTime        = "START_TIME" // ms since 1970, as all times here
+	keyStartTime        = "START_TIME" // Unix time in milliseconds, like all timestamps in records
 	keyEndTime          = "END_TIME"
 	keyTriggeredBy      = "TRIGGERED_BY"
 	keyHistory          = "HISTORY" // list
@@ -69,11 +70,11 @@ const (
 	keyMsgState      = "MSG_STATE"
 	keyCreated       = "CREATE_TIMESTAMP"
 	keyExpiryPeriod  = "EXPIRY_PERIOD" // ms
-	keyTimeout       = "TIMEOUT"       // ms; absent or below 1: none
+	keyTimeout       = "TIMEOUT"       // ms; no timeout if absent or less than 1
 	keyFrom          = "FROM_STATE"
 	keyTo            = "TO_STATE"
 	keyResource      = "RESOURCE_NAME"
-	keyPartition     = "PARTITION_NAME" // simple, in a batch also a list
+	keyPartition     = "PARTITION_NAME" // simple field; in a batch message also a list field
 	keySource        = "SRC_NAME"
 	keySourceSession = "SRC_SESSION_ID"
 	keySourceType    = "SRC_INSTANCE_TYPE"
@@ -90,7 +91,7 @@ const (
 	msgNew     = "new"
 	anySession = "*"
 
-	sessionSync    = "SESSION-SYNC" // the name of the message by which a participant tells the controller to look again
+	sessionSync    = "SESSION-SYNC" // ID of the message that makes the controller read the live instances again
 	controllerName = "Controller"
 )
 
@@ -99,5 +100,5 @@ const (
 	configFalse = "false"
 )
 
-// pollEvery is how often a state is looked at that ZooKeeper announces too, in case the announcement is lost.
-const pollEvery = time.Second
+// pollInterval is how often a watched znode is also polled, in case a watch event is lost.
+const pollInterval = time.Second

@@ -13,56 +13,59 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// Partition is a partition of a resource on this instance.
+// Partition identifies a partition of a Helix resource.
 type Partition struct{ Resource, Name string }
 
 func (p Partition) String() string { return p.Resource + "/" + p.Name }
 
-// Transition is one step of a partition. The steps are OFFLINE→ONLINE, ONLINE→OFFLINE, OFFLINE→DROPPED, ERROR→OFFLINE and ERROR→DROPPED.
+// Transition is a state change of a partition. The valid transitions are OFFLINE→ONLINE, ONLINE→OFFLINE,
+// OFFLINE→DROPPED, ERROR→OFFLINE and ERROR→DROPPED.
 type Transition struct {
 	Partition
 
 	From, To State
 }
 
-// Handler carries out what a participant is told.
+// Handler executes the state transitions of a participant.
 type Handler interface {
-	// Transition brings a partition from one state to the next, and returns when it is there. An error puts it into the state ERROR,
-	// which is left by ERROR→OFFLINE or ERROR→DROPPED. Calls for one partition never overlap; many partitions' do. When the
-	// context ends, the session is over or the participant stops, and what the call returns is forgotten.
+	// Transition moves a partition to the state t.To and returns when it has reached that state. An error puts the
+	// partition in the ERROR state, which it leaves through ERROR→OFFLINE or ERROR→DROPPED. Calls for different
+	// partitions are concurrent, but calls for the same partition never overlap. If the session ends or the participant
+	// stops, ctx is canceled and the result of the call is ignored.
 	Transition(ctx context.Context, t Transition) error
-	// Reset brings partitions to OFFLINE that may be anything else: the session is over, the participant stops, or a partition was told to
-	// take a step that does not exist. No Transition of them runs and none begins before it returns. At the end of a session the context
-	// is not ended by that of Run: the handler bounds its own work.
+	// Reset moves partitions from any state to OFFLINE. It is called when the session ends, when the participant stops,
+	// and when a message requests an invalid transition. No Transition call for these partitions runs at the same time.
+	// At the end of a session, ctx is not canceled together with the context of Run, so the handler must apply its own
+	// timeout.
 	Reset(ctx context.Context, partitions []Partition)
-	// Suspend says that ZooKeeper has been silent for so long that the session may soon be over and another instance take the
-	// partitions. It must not wait for anything.
+	// Suspend is called when ZooKeeper has not responded for so long that the session may soon expire and the
+	// partitions may be assigned to another instance. It must not block.
 	Suspend()
-	// Resume takes Suspend back: the session is alive and the instance is still its owner's, or there is a new session after a Reset. It
-	// must not wait for anything.
+	// Resume undoes Suspend. It is called when the session is confirmed to be alive and still owns the live instance
+	// znode, or when a new session has joined after a Reset. It must not block.
 	Resume()
 }
 
-// ParticipantConfig is how an instance takes part.
+// ParticipantConfig configures a Participant.
 type ParticipantConfig struct {
 	Config
 
-	// Instance is the name in the cluster: <host>_<port> where nobody says otherwise.
+	// Instance is the instance name in the cluster, by convention <host>_<port>.
 	Instance string
-	// Concurrency bounds how many transitions run at once.
+	// Concurrency is the maximum number of transitions that run at the same time.
 	Concurrency int
-	// CommitDelay is how long a reached state waits for others to be reported with it in one transaction.
+	// CommitDelay is how long the participant collects finished transitions before it reports them in one transaction.
 	CommitDelay time.Duration
-	// TakeoverGrace is added to the session timeout while a live node of the same name, perhaps of this process's former self, is
-	// waited for to go.
+	// TakeoverGrace is how much longer than the session timeout the participant waits for an existing live instance
+	// znode with its name to expire. Such a znode usually belongs to a previous run of the same process.
 	TakeoverGrace time.Duration
-	// RetryLeast is how long a partition stays in ERROR, after its first failure, until the participant itself brings it to OFFLINE, from
-	// where the controller takes it. It doubles with each failure in a row, up to RetryMost. 0 leaves that to administrators, as Java
-	// participants do.
+	// RetryMin is how long a partition stays in ERROR after its first failure. The participant then moves it to
+	// OFFLINE, so that the controller can bring it ONLINE again. The delay doubles with each consecutive failure, up to
+	// RetryMax. If RetryMin is 0, the partition stays in ERROR until it is reset externally, as with Java participants.
 	RetryLeast, RetryMost time.Duration
 }
 
-// DefaultParticipantConfig lacks the address, the cluster and the instance.
+// DefaultParticipantConfig returns the default settings. The caller must set ZooKeeper, Cluster and Instance.
 func DefaultParticipantConfig() ParticipantConfig {
 	return ParticipantConfig{
 		Config: DefaultConfig(), Concurrency: 1000, CommitDelay: 10 * time.Millisecond, TakeoverGrace: 5 * time.Second,
@@ -70,114 +73,122 @@ func DefaultParticipantConfig() ParticipantConfig {
 	}
 }
 
-// Validate reports all faults at once.
+// Validate returns an error that lists every invalid setting.
 func (c ParticipantConfig) Validate() error {
-	faults := []error{c.Config.Validate(), checkName("instance", c.Instance)}
+	errs := []error{c.Config.Validate(), checkName("instance", c.Instance)}
 	if c.Concurrency < 1 {
-		faults = append(faults, fmt.Errorf("transition_concurrency: %d: must be at least 1", c.Concurrency))
+		errs = append(errs, fmt.Errorf("transition_concurrency: %d: must be at least 1", c.Concurrency))
 	}
 	if c.CommitDelay < 0 || c.CommitDelay > time.Second {
-		faults = append(faults, fmt.Errorf("state_commit_delay: %s: must be 0s to 1s", c.CommitDelay))
+		errs = append(errs, fmt.Errorf("state_commit_delay: %s: must be 0s to 1s", c.CommitDelay))
 	}
 	if c.TakeoverGrace < 0 {
-		faults = append(faults, fmt.Errorf("takeover_grace: %s: must not be negative", c.TakeoverGrace))
+		errs = append(errs, fmt.Errorf("takeover_grace: %s: must not be negative", c.TakeoverGrace))
 	}
 	if c.RetryLeast != 0 && c.RetryLeast < time.Millisecond {
-		faults = append(faults, fmt.Errorf("retry_least: %s: must be at least 1ms, or 0s for never", c.RetryLeast))
+		errs = append(errs, fmt.Errorf("retry_least: %s: must be at least 1ms, or 0s to disable retries", c.RetryLeast))
 	}
 	if c.RetryLeast != 0 && c.RetryMost < c.RetryLeast {
-		faults = append(faults, fmt.Errorf("retry_most: %s: must be at least retry_least, which is %s", c.RetryMost, c.RetryLeast))
+		errs = append(errs, fmt.Errorf("retry_most: %s: must be at least retry_least, which is %s", c.RetryMost, c.RetryLeast))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// retryPause is how long a partition stays in ERROR that was in it so many times before, in a row.
-func (c ParticipantConfig) retryPause(before int) time.Duration {
-	pause := c.RetryLeast
+// retryBackoff returns how long a partition stays in ERROR, given its number of previous consecutive failures.
+func (c ParticipantConfig) retryBackoff(before int) time.Duration {
+	retry := c.RetryLeast
 	for range before {
-		if pause >= c.RetryMost/2 {
+		if retry >= c.RetryMost/2 {
 			return c.RetryMost
 		}
-		pause *= 2
+		retry *= 2
 	}
-	return pause
+	return retry
 }
 
-// ParticipantDeps is what a participant needs from others.
+// ParticipantDeps holds the dependencies of a Participant.
 type ParticipantDeps struct {
 	Handler    Handler
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
-	// Joined, if set, is called each time the instance has joined, for what else shall live with the session. Its context ends with the
-	// session or the participant; the participant waits for it to return, and goes on meanwhile.
+	// Joined, if set, is called in its own goroutine after each join, to run work that should last as long as the
+	// session. Its context is canceled when the session ends or the participant stops. The participant then waits for
+	// it to return.
 	Joined func(ctx context.Context, s *Session)
-	// NotSetUp, if set, is told each time that the instance can't join since the cluster, or without auto-join the instance, does not exist.
-	// That is waited for then, and Run does not fail by it.
+	// NotSetUp, if set, is called after each join attempt that fails because the cluster does not exist, or because the
+	// instance does not exist and auto-join is disabled. With NotSetUp set, Run keeps retrying instead of returning
+	// that error.
 	NotSetUp func(err error)
 }
 
-// Participant is an instance of a cluster: it joins, does what messages tell, reports, and joins again when its session was lost.
+// Participant is a Helix instance. It joins a cluster, executes state transition messages and reports its current
+// states. It rejoins after losing its session.
 type Participant struct {
 	cfg     ParticipantConfig
 	deps    ParticipantDeps
 	log     hclog.Logger
 	metrics *participantMetrics
-	session atomic.Pointer[Session] // while joined
-	// suspended is the handler's: Suspend was called last. Only the goroutine of Run and the watchdog that it waits for use it.
+	session atomic.Pointer[Session] // nil unless the instance has joined
+	// suspended is true between Handler.Suspend and Handler.Resume. It needs no lock: only Run and watchSilence use it,
+	// and never at the same time.
 	suspended bool
 }
 
-// NewParticipant starts nothing.
+// NewParticipant returns a Participant, which is idle until Run is called.
 func NewParticipant(cfg ParticipantConfig, deps ParticipantDeps) *Participant {
 	log := deps.Log.With("instance", cfg.Instance)
 	return &Participant{cfg: cfg, deps: deps, log: log, metrics: newParticipantMetrics(deps.Registerer)}
 }
 
-// Session is the session in which the instance is a member of the cluster; nil while it is none.
+// Session returns the session with which the instance has joined the cluster, or nil if it is not a member right now.
 func (p *Participant) Session() *Session { return p.session.Load() }
 
-// rejoinAfter bounds the pauses between attempts to join again.
+// Backoff between join attempts. setUpLimit is the maximum backoff while waiting for the cluster to be set up.
 const (
 	rejoinBase  = 100 * time.Millisecond
 	rejoinLimit = 10 * time.Second
 	setUpLimit  = 3 * time.Second
 )
 
-// Run takes part until the context ends, which brings all partitions to OFFLINE, leaves the cluster and returns nil. Errors: ErrNotSetUp when
-// the cluster, or without auto-join the instance, does not exist at the first attempt and NotSetUp is not there to be told; *TakenError when
-// another process is alive under the name. While ZooKeeper can't be reached, Run waits for it.
+// Run keeps the instance in the cluster until ctx is canceled. It then moves all partitions to OFFLINE, leaves the
+// cluster and returns nil. While ZooKeeper is unreachable, Run keeps retrying.
+//
+// Run returns an *InstanceInUseError if another live process has the same instance name. If NotSetUp is nil, it returns
+// ErrNotSetUp when, before the first join, the cluster does not exist, or the instance does not exist and auto-join is
+// disabled.
 func (p *Participant) Run(ctx context.Context) error {
-	pause := backoff.New(rejoinBase, rejoinLimit)
+	retry := backoff.New(rejoinBase, rejoinLimit)
 	joined := false
 	for {
-		was, err := p.serve(ctx)
-		if ctx.Err() != nil { // what was asked for
-			return nil //nolint:nilerr // see above
+		wasMember, err := p.serve(ctx)
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // cancellation is a normal shutdown
 		}
 		var taken *TakenError
-		if errors.As(err, &taken) || !joined && !was && errors.Is(err, ErrNotSetUp) {
+		if errors.As(err, &taken) || !joined && !wasMember && errors.Is(err, ErrNotSetUp) {
 			return err
 		}
-		if was {
+		if wasMember {
 			joined = true
-			pause.Reset()
+			retry.Reset()
 		}
 		if errors.Is(err, ErrDenied) && p.cfg.Waiting != nil {
 			p.cfg.Waiting(err)
 		}
-		p.log.Warn("out of the cluster, joining again", "err", err)
-		_ = pause.Wait(ctx) // its end is seen above
+		p.log.Warn("not a member of the Helix cluster; rejoining", "error", err)
+		_ = retry.Wait(ctx) // the next iteration checks for cancellation
 	}
 }
 
-// serve is one session, from its beginning until it is over or the context ends; was says whether the instance was a member.
-func (p *Participant) serve(ctx context.Context) (was bool, err error) {
+// serve opens a session, joins the cluster and processes messages until the session ends or ctx is canceled. The first
+// result reports whether the join succeeded.
+func (p *Participant) serve(ctx context.Context) (wasMember bool, err error) {
 	session, err := Open(ctx, p.cfg.Config, p.log)
 	if err != nil {
 		return false, err
 	}
 	defer session.Close()
-	t := newTenure(p, session)
+	t := newParticipantSession(p, session)
 	if err := p.join(ctx, t); err != nil {
 		return false, fmt.Errorf("join cluster %s: %w", p.cfg.Cluster, err)
 	}
@@ -190,8 +201,8 @@ func (p *Participant) serve(ctx context.Context) (was bool, err error) {
 	}
 	err = t.run(ctx)
 	drain := context.WithoutCancel(ctx)
-	if touched := t.touched(); len(touched) > 0 {
-		p.deps.Handler.Reset(drain, touched)
+	if toReset := t.partitionsToReset(); len(toReset) > 0 {
+		p.deps.Handler.Reset(drain, toReset)
 	}
 	if ctx.Err() != nil {
 		t.leave(drain)
@@ -199,16 +210,17 @@ func (p *Participant) serve(ctx context.Context) (was bool, err error) {
 	return true, err
 }
 
-// join joins, when the cluster is set up. A new session for each look at that would be a burden for ZooKeeper.
-func (p *Participant) join(ctx context.Context, t *tenure) error {
-	pause := backoff.New(rejoinBase, setUpLimit)
+// join joins the cluster. If NotSetUp is set, it waits for the cluster to be set up. It retries within the same
+// session, because creating a session for every attempt would put unnecessary load on ZooKeeper.
+func (p *Participant) join(ctx context.Context, t *participantSession) error {
+	retry := backoff.New(rejoinBase, setUpLimit)
 	for {
 		err := t.join(ctx)
 		if p.deps.NotSetUp == nil || !errors.Is(err, ErrNotSetUp) {
 			return err
 		}
 		p.deps.NotSetUp(err)
-		if err := pause.Wait(ctx); err != nil {
+		if err := retry.Wait(ctx); err != nil {
 			return err
 		}
 	}
@@ -217,13 +229,13 @@ func (p *Participant) join(ctx context.Context, t *tenure) error {
 func (p *Participant) suspend() {
 	p.suspended = true
 	p.metrics.suspended.Set(1)
-	p.log.Warn("zookeeper is silent, partitions are suspended")
+	p.log.Warn("ZooKeeper is not responding; suspending partitions")
 	p.deps.Handler.Suspend()
 }
 
 func (p *Participant) resume() {
 	p.suspended = false
 	p.metrics.suspended.Set(0)
-	p.log.Info("zookeeper answers again, partitions are resumed")
+	p.log.Info("ZooKeeper is responding again; resuming partitions")
 	p.deps.Handler.Resume()
 }

@@ -2,19 +2,20 @@ package helix
 
 import "time"
 
-// verdict is what a participant does with a message.
+// verdict is the action that a participant takes for a message.
 type verdict int8
 
 const (
-	// leave: not for us, or being worked at; it stays.
+	// leave keeps the message in the queue, because it is not for this participant or is already being processed.
 	leave verdict = iota
-	// discard: done with; it is deleted, nothing else.
+	// discard deletes the message without executing it.
 	discard
-	// stale: of another session. It is deleted, and if it is newer than this session, the controller is told to look again.
+	// stale deletes a message that is addressed to another session. If the message is newer than this session, the
+	// participant also asks the controller to read the live instances again.
 	stale
-	// cancel: takes back a transition that has not begun.
+	// cancel cancels a transition that has not started.
 	cancel
-	// run: transitions begin.
+	// run starts the transitions of the message.
 	run
 )
 
@@ -22,25 +23,25 @@ func (v verdict) String() string {
 	return [...]string{leave: "left", discard: "discarded", stale: "discarded", cancel: "discarded", run: "run"}[v]
 }
 
-// beholder is what a decision needs to know of the participant.
-type beholder struct {
+// participantState is the part of a participant's state that is needed to decide what to do with a message.
+type participantState struct {
 	instance, session string
 	now               time.Time
-	state             func(Partition) State // OFFLINE for an unknown one
-	busy              func(Partition) bool  // a transition of it has not ended
+	state             func(Partition) State // returns OFFLINE for an unknown partition
+	busy              func(Partition) bool  // reports whether the partition has an unfinished transition
 }
 
-// decision is a verdict with its reason; parts and broken belong to run.
+// decision is a verdict and its reason. valid and invalid are set only if the verdict is run.
 type decision struct {
-	verdict verdict
-	reason  string
-	parts   []Partition // to bring to the message's TO
-	broken  []Partition // the model has no such step: they go to ERROR
-	restate bool        // the sender believes a partition elsewhere than it is
+	verdict      verdict
+	reason       string
+	valid        []Partition // partitions to move to the message's to-state
+	invalid      []Partition // partitions whose transition is not in the state model; they go to ERROR
+	resendStates bool        // the sender has an outdated state, so report the current states again
 }
 
-// isStep knows the transitions of OnlineOffline, and those that every model has.
-func isStep(from, to State) bool {
+// isValidTransition reports whether the OnlineOffline model, including ERROR and DROPPED, allows a transition.
+func isValidTransition(from, to State) bool {
 	switch from {
 	case Offline:
 		return to == Online || to == Dropped
@@ -53,16 +54,17 @@ func isStep(from, to State) bool {
 	return false
 }
 
-// decide says what to do with a message, by the rules of Helix's newer versions where they differ: a message that does not fit the partition's
-// state is deleted, the state is written again in case it was lost, and the controller sends another one if that is still right.
-func (b beholder) decide(m *Message) decision {
+// decide returns the action to take for a message. Where Helix versions differ, it follows the newer ones. A message
+// whose from-state does not match the partition's state is deleted, and the current state is written again in case it
+// was lost. The controller then sends a new message if one is still needed.
+func (b participantState) decide(m *Message) decision {
 	switch {
 	case m.Type == msgNoOp:
 		return decision{verdict: discard, reason: "no operation"}
 	case m.TargetSession != b.session && m.TargetSession != anySession:
-		return decision{verdict: stale, reason: "of another session"}
+		return decision{verdict: stale, reason: "addressed to another session"}
 	case m.Target != "" && m.Target != b.instance:
-		return decision{verdict: leave, reason: "for another instance"}
+		return decision{verdict: leave, reason: "addressed to another instance"}
 	case m.Status != msgNew && m.Status != "":
 		return decision{verdict: leave, reason: "state " + m.Status}
 	case m.Expiry > 0 && b.now.After(m.Created.Add(m.Expiry)):
@@ -71,7 +73,7 @@ func (b beholder) decide(m *Message) decision {
 		return decision{verdict: cancel, reason: "cancellation"}
 	case m.Type != msgTransition:
 		return decision{verdict: discard, reason: "unknown type"}
-	case len(m.faults()) > 0:
+	case len(m.invalidFields()) > 0:
 		return decision{verdict: discard, reason: "incomplete"}
 	case m.StateModel != OnlineOffline || m.Factory != DefaultFactory:
 		return decision{verdict: leave, reason: "unknown state model"}
@@ -79,8 +81,8 @@ func (b beholder) decide(m *Message) decision {
 	return b.decideTransition(m)
 }
 
-func (b beholder) decideTransition(m *Message) decision {
-	d := decision{verdict: discard, reason: "does not fit the state"}
+func (b participantState) decideTransition(m *Message) decision {
+	d := decision{verdict: discard, reason: "from-state does not match the current state"}
 	seen := make(map[string]bool, len(m.Partitions))
 	for _, name := range m.Partitions {
 		p := Partition{m.Resource, name}
@@ -88,26 +90,27 @@ func (b beholder) decideTransition(m *Message) decision {
 			continue
 		}
 		if b.state(p) != m.From {
-			d.restate = true
+			d.resendStates = true
 			continue
 		}
 		seen[name] = true
-		if isStep(m.From, m.To) {
-			d.parts = append(d.parts, p)
+		if isValidTransition(m.From, m.To) {
+			d.valid = append(d.valid, p)
 		} else {
-			d.broken = append(d.broken, p)
+			d.invalid = append(d.invalid, p)
 		}
 	}
-	if len(d.parts)+len(d.broken) > 0 { // which states them all again
-		d.verdict, d.reason, d.restate = run, "", false
+	if len(d.valid)+len(d.invalid) > 0 { // running a transition also rewrites all current states of the resource
+		d.verdict, d.reason, d.resendStates = run, "", false
 	}
 	return d
 }
 
-// expected says whether a reason is everyday.
+// expected reports whether the reason occurs in normal operation and therefore needs no warning.
 func (d decision) expected() bool {
 	switch d.reason {
-	case "", "no operation", "of another session", "does not fit the state", "cancellation", "expired":
+	case "", "no operation", "addressed to another session", "from-state does not match the current state",
+		"cancellation", "expired":
 		return true
 	}
 	return false

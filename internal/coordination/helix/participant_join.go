@@ -13,35 +13,36 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// historyLength is how many joins an instance's history keeps, as newer Java participants do.
+// historyLength is the number of joins kept in an instance's history, the same as in newer Java participants.
 const historyLength = 20
 
-// join makes the instance a member: its nodes, its own name, the states that an earlier session left, the live node.
-func (t *tenure) join(ctx context.Context) error {
+// join makes the instance a member of the cluster. It creates the instance's znodes, waits until its name is free,
+// carries over the current states of earlier sessions and creates the live instance znode.
+func (t *participantSession) join(ctx context.Context) error {
 	if err := NewAdmin(t.session, t.cluster).CheckCluster(ctx); err != nil {
 		return err
 	}
 	if err := t.setUp(ctx); err != nil {
 		return err
 	}
-	if err := t.enter(ctx); err != nil {
+	if err := t.register(ctx); err != nil {
 		return err
 	}
-	t.forgetSessions(ctx)
+	t.deleteOldSessions(ctx)
 	if err := t.recordHistory(ctx, time.Now(), true); err != nil {
-		t.log.Debug("history not written", "err", err)
+		t.log.Debug("failed to write the instance history", "error", err)
 	}
 	return nil
 }
 
-// setUp creates the instance's config and folders, if the cluster lets instances join by themselves.
-func (t *tenure) setUp(ctx context.Context) error {
-	folders := t.cluster.instanceFolders(t.instance)
-	needed := append([]string{t.cluster.configParticipant(t.instance)}, folders[:requiredOfInstance]...)
+// setUp checks that the instance's config and directories exist, and creates them if the cluster allows auto-join.
+func (t *participantSession) setUp(ctx context.Context) error {
+	dirs := t.cluster.instanceDirs(t.instance)
+	needed := append([]string{t.cluster.configParticipant(t.instance)}, dirs[:requiredInstanceDirs]...)
 	err := t.session.checkSetUp(ctx, "instance "+t.instance, needed)
 	if !errors.Is(err, ErrNotSetUp) {
-		if err == nil { // the others are not required by everybody
-			err = t.createFolders(ctx, folders[requiredOfInstance:])
+		if err == nil { // only some Helix versions require the remaining directories
+			err = t.createDirs(ctx, dirs[requiredInstanceDirs:])
 		}
 		return err
 	}
@@ -50,7 +51,7 @@ func (t *tenure) setUp(ctx context.Context) error {
 		return configErr
 	}
 	if configErr != nil || !config.flag(keyAutoJoin) {
-		return fmt.Errorf("%w, and the cluster does not allow instances to join by themselves (%s)", err, keyAutoJoin)
+		return fmt.Errorf("%w, and auto-join is not enabled in the cluster config (%s)", err, keyAutoJoin)
 	}
 	data, err := newInstance(t.instance).record().Encode()
 	if err != nil {
@@ -59,21 +60,22 @@ func (t *tenure) setUp(ctx context.Context) error {
 	if err := t.session.CreateAll(ctx, t.cluster.configParticipant(t.instance), data); err != nil && !errors.Is(err, ErrExists) {
 		return err
 	}
-	return t.createFolders(ctx, folders)
+	return t.createDirs(ctx, dirs)
 }
 
-func (t *tenure) createFolders(ctx context.Context, folders []string) error {
-	for _, folder := range folders {
-		if err := t.session.CreateAll(ctx, folder, nil); err != nil && !errors.Is(err, ErrExists) {
+func (t *participantSession) createDirs(ctx context.Context, dirs []string) error {
+	for _, dir := range dirs {
+		if err := t.session.CreateAll(ctx, dir, nil); err != nil && !errors.Is(err, ErrExists) {
 			return err
 		}
 	}
 	return nil
 }
 
-// enter creates the live node and this session's current states, in one transaction where that is possible: so nobody sees the instance
-// without its states, and of two processes with one name the second changes nothing.
-func (t *tenure) enter(ctx context.Context) error {
+// register creates the live instance znode and the current states of this session, in one transaction if possible.
+// Other clients then never see the instance without its states, and if two processes use the same name, the second one
+// changes nothing.
+func (t *participantSession) register(ctx context.Context) error {
 	live := NewRecord(t.instance)
 	live.Simple[keySessionID], live.Simple[keyHelixVersion], live.Simple[keyLiveInstance] = t.session.ID(), PublishedVersion, processName()
 	data, err := live.Encode()
@@ -89,19 +91,20 @@ func (t *tenure) enter(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		entered, obstructed, err := t.enterWhole(ctx, liveOp, ops)
-		if obstructed {
-			entered, err = t.enterFirst(ctx, liveOp, ops)
+		registered, needsFallback, err := t.registerAtomically(ctx, liveOp, ops)
+		if needsFallback {
+			registered, err = t.registerInSteps(ctx, liveOp, ops)
 		}
-		if entered || err != nil {
+		if registered || err != nil {
 			return err
 		}
 	}
 }
 
-// enterWhole tries one transaction. It gives neither true if a rival was faster or nothing is known yet; obstructed says that it can't work:
-// there are too many states, or something stands where they belong.
-func (t *tenure) enterWhole(ctx context.Context, liveOp Op, ops []Op) (entered, obstructed bool, err error) {
+// registerAtomically tries to register in one transaction. needsFallback is true if that cannot work, because the
+// states are too large or one of their znodes cannot be created. Both results are false if another process took the
+// name first, or if the response was lost and the transaction was not applied.
+func (t *participantSession) registerAtomically(ctx context.Context, liveOp Op, ops []Op) (registered, needsFallback bool, err error) {
 	all := append(slices.Clone(ops), liveOp)
 	if len(zkconn.Chunks(all, len(all))) > 1 {
 		return false, true, nil
@@ -117,27 +120,27 @@ func (t *tenure) enterWhole(ctx context.Context, liveOp Op, ops []Op) (entered, 
 	if !errors.Is(err, ErrLost) && !errors.Is(err, ErrExists) {
 		return false, false, err
 	}
-	entered, err = t.isMine(ctx)
-	return entered, false, err
+	registered, err = t.ownsLiveInstance(ctx)
+	return registered, false, err
 }
 
-// enterFirst creates the live node before the current states, as Helix 0.6.8 does, when they don't fit into one transaction or something
-// stands in its way. It gives false if a rival was faster.
-func (t *tenure) enterFirst(ctx context.Context, liveOp Op, ops []Op) (bool, error) {
-	if err := t.createFolders(ctx, t.cluster.instanceFolders(t.instance)); err != nil {
+// registerInSteps creates the live instance znode first and the current states afterwards, like Helix 0.6.8. It is the
+// fallback for registerAtomically. It returns false if this session did not get the live instance znode.
+func (t *participantSession) registerInSteps(ctx context.Context, liveOp Op, ops []Op) (bool, error) {
+	if err := t.createDirs(ctx, t.cluster.instanceDirs(t.instance)); err != nil {
 		return false, err
 	}
 	if err := t.session.Multi(ctx, liveOp); err != nil && !errors.Is(err, ErrExists) && !errors.Is(err, ErrLost) {
 		return false, err
 	}
-	mine, err := t.isMine(ctx)
-	if err != nil || !mine {
+	owned, err := t.ownsLiveInstance(ctx)
+	if err != nil || !owned {
 		return false, err
 	}
 	return true, t.apply(ctx, ops)
 }
 
-// processName is the form in which Java names a process.
+// processName returns <pid>@<host>, the format that Java uses to identify a process.
 func processName() string {
 	host, err := os.Hostname()
 	if err != nil {
@@ -146,50 +149,53 @@ func processName() string {
 	return strconv.Itoa(os.Getpid()) + "@" + host
 }
 
-// isMine says whether the live node is this session's.
-func (t *tenure) isMine(ctx context.Context) (bool, error) {
+// ownsLiveInstance reports whether this session owns the live instance znode.
+func (t *participantSession) ownsLiveInstance(ctx context.Context) (bool, error) {
 	found, stat, err := t.session.Exists(ctx, t.cluster.liveInstance(t.instance), nil)
 	return found && stat.Owner == t.session.ID(), err
 }
 
-// awaitName waits until no other session holds the live node: that of this process's former self goes within its session timeout. If it
-// stays, somebody is alive, and nothing of his is touched: *TakenError.
-func (t *tenure) awaitName(ctx context.Context) error {
-	began := time.Now()
-	patience := t.session.Timeout() + t.p.cfg.TakeoverGrace
+// awaitName waits until no other session owns the live instance znode. A znode left by a previous run of this process
+// expires within the session timeout. If it still exists after that time plus TakeoverGrace, another process is using
+// the name. awaitName then returns an *InstanceInUseError and leaves that process's znodes unchanged.
+func (t *participantSession) awaitName(ctx context.Context) error {
+	startedAt := time.Now()
+	timeout := t.session.Timeout() + t.p.cfg.TakeoverGrace
 	tick := time.NewTicker(max(t.session.Timeout()/nameChecks, time.Millisecond))
 	defer tick.Stop()
-	links := t.session.Links()
-	for over, last := false, began; ; {
-		moved := make(chan struct{}, 1)
-		data, stat, err := t.holder(ctx, func(Event) { ring(moved) })
+	connections := t.session.Links()
+	for timedOut, last := false, startedAt; ; {
+		changed := make(chan struct{}, 1)
+		data, stat, err := t.readLiveInstance(ctx, func(Event) { trySignal(changed) })
 		if errors.Is(err, ErrNotFound) || err == nil && stat.Owner == t.session.ID() {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if over { // and the node is there all the same
-			taken := &TakenError{Instance: t.instance, Session: stat.Owner, Waited: time.Since(began).Round(time.Millisecond)}
+		if timedOut { // the timeout has passed and the znode still exists
+			taken := &TakenError{Instance: t.instance, Session: stat.Owner, Waited: time.Since(startedAt).Round(time.Millisecond)}
 			if record, err := DecodeRecord(data); err == nil {
 				taken.Process = record.Simple[keyLiveInstance]
 			}
 			return taken
 		}
-		t.log.Info("waiting for a live node of this instance's name", "owner", stat.Owner, "patience", patience.String())
+		t.log.Info("instance name is in use by another session; waiting for that session to expire",
+			"owner", stat.Owner, "timeout", timeout.String())
 		for again := false; !again; {
 			select {
-			case <-moved:
+			case <-changed:
 				again = true
 			case now := <-tick.C:
-				// While ZooKeeper was silent, or this process stood still, nobody counted the other session's time here; and a server
-				// that was started anew counts it from the beginning.
-				if t.session.Silence() > t.session.SilenceLimit() || now.Sub(last) > t.session.SilenceLimit() || t.session.Links() != links {
-					began, links = now, t.session.Links()
+				// Restart the wait if ZooKeeper stopped responding, this process was paused, or the client reconnected.
+				// In those cases the elapsed time does not prove that the other session should have expired. In
+				// particular, a restarted ZooKeeper server restarts the timeout of every session.
+				if t.session.Silence() > t.session.SilenceLimit() || now.Sub(last) > t.session.SilenceLimit() || t.session.Links() != connections {
+					startedAt, connections = now, t.session.Links()
 				}
 				last = now
-				over = now.Sub(began) >= patience
-				again = over
+				timedOut = now.Sub(startedAt) >= timeout
+				again = timedOut
 			case <-t.session.Done():
 				return t.session.Err()
 			case <-ctx.Done():
@@ -199,39 +205,40 @@ func (t *tenure) awaitName(ctx context.Context) error {
 	}
 }
 
-// holder reads the live node of the name. One without a session, which was copied with the tree or made by hand, would never go, and is removed.
-func (t *tenure) holder(ctx context.Context, notify Notify) (data []byte, stat Stat, err error) {
+// readLiveInstance reads the live instance znode with this instance's name. It deletes a persistent znode (one copied
+// from another ZooKeeper or created by hand), because that would never expire.
+func (t *participantSession) readLiveInstance(ctx context.Context, notify Notify) (data []byte, stat Stat, err error) {
 	path := t.cluster.liveInstance(t.instance)
 	for {
 		data, stat, err = t.session.Get(ctx, path, notify)
 		if err != nil || stat.Owner != "" {
 			return data, stat, err
 		}
-		t.log.Warn("live node of this instance's name is of no session and is removed", "path", path)
-		if err = t.session.DeleteTreeAtVersion(ctx, path, stat.Version); err != nil && !overtaken(err) {
+		t.log.Warn("deleting live instance znode that is not ephemeral", "path", path)
+		if err = t.session.DeleteTreeAtVersion(ctx, path, stat.Version); err != nil && !needsReread(err) {
 			return nil, Stat{}, err
 		}
 	}
 }
 
-// overtaken says that a znode was not as it had been read, or that nobody knows: it is looked at again.
-func overtaken(err error) bool {
+// needsReread reports whether a write failed because the znode changed after it was read, or has an unknown outcome.
+func needsReread(err error) bool {
 	return errors.Is(err, ErrBadVersion) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrNotEmpty) || errors.Is(err, ErrLost)
 }
 
-// nameChecks is how often within a session's timeout the wait for a name is looked at.
+// nameChecks is the number of times per session timeout that awaitName checks its deadline.
 const nameChecks = 20
 
-// carryOver gives the operations that create this session's current states from those of earlier sessions, all OFFLINE: so the controller
-// knows what the instance once had, and has it brought ONLINE again or dropped.
-func (t *tenure) carryOver(ctx context.Context) ([]Op, error) {
+// carryOver returns the operations that create this session's current states. They list every partition of the earlier
+// sessions as OFFLINE, so that the controller brings each of them ONLINE again or drops it.
+func (t *participantSession) carryOver(ctx context.Context) ([]Op, error) {
 	names, err := t.session.Children(ctx, t.cluster.currentStates(t.instance), nil)
 	if err != nil {
 		return nil, err
 	}
-	t.former = slices.DeleteFunc(names, func(name string) bool { return name == t.session.ID() })
+	t.oldSessions = slices.DeleteFunc(names, func(name string) bool { return name == t.session.ID() })
 	t.reports = map[string]*report{}
-	for _, former := range t.former {
+	for _, former := range t.oldSessions {
 		if err := t.carryOverSession(ctx, former); err != nil {
 			return nil, err
 		}
@@ -254,7 +261,7 @@ func (t *tenure) carryOver(ctx context.Context) ([]Op, error) {
 	return ops, nil
 }
 
-func (t *tenure) carryOverSession(ctx context.Context, former string) error {
+func (t *participantSession) carryOverSession(ctx context.Context, former string) error {
 	names, err := t.session.Children(ctx, t.cluster.sessionStates(t.instance, former), nil)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return err
@@ -267,7 +274,7 @@ func (t *tenure) carryOverSession(ctx context.Context, former string) error {
 		case err == nil:
 			records[i] = record
 		case isUnreadable(err):
-			t.log.Warn("malformed current state of an earlier session skipped", "path", path, "err", err)
+			t.log.Warn("skipping malformed current state of an earlier session", "path", path, "error", err)
 		case !errors.Is(err, ErrNotFound):
 			return err
 		}
@@ -290,17 +297,17 @@ func (t *tenure) carryOverSession(ctx context.Context, former string) error {
 	return nil
 }
 
-// forgetSessions removes what earlier sessions left. What can't be removed now is, at the next start.
-func (t *tenure) forgetSessions(ctx context.Context) {
-	for _, former := range t.former {
+// deleteOldSessions deletes the current states of earlier sessions. A failed deletion is retried at the next join.
+func (t *participantSession) deleteOldSessions(ctx context.Context) {
+	for _, former := range t.oldSessions {
 		if err := t.session.DeleteTree(ctx, t.cluster.sessionStates(t.instance, former)); err != nil {
-			t.log.Warn("current states of an earlier session not removed", "session", former, "err", err)
+			t.log.Warn("failed to delete the current states of an earlier session", "session", former, "error", err)
 		}
 	}
 }
 
-// recordHistory notes for people that the instance came or left.
-func (t *tenure) recordHistory(ctx context.Context, now time.Time, online bool) error {
+// recordHistory adds a join or a departure to the instance's history, which is only informational.
+func (t *participantSession) recordHistory(ctx context.Context, now time.Time, online bool) error {
 	at := strconv.FormatInt(now.UnixMilli(), 10)
 	return t.session.Update(ctx, t.cluster.history(t.instance), t.instance, func(r *Record) error {
 		if r.Simple[keyLastOffline] = at; online {
@@ -317,20 +324,20 @@ func (t *tenure) recordHistory(ctx context.Context, now time.Time, online bool) 
 	})
 }
 
-// javaDate is 2006-01-02T15:04:05:000: Helix puts a colon before the milliseconds.
+// javaDate formats a time as 2006-01-02T15:04:05:000. Helix puts a colon before the milliseconds.
 func javaDate(t time.Time) string {
 	return t.Format("2006-01-02T15:04:05:") + fmt.Sprintf("%03d", t.Nanosecond()/int(time.Millisecond))
 }
 
-// leave notes the end; the live node goes with the session.
-func (t *tenure) leave(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, leaveWithin)
+// leave records the departure in the history. The live instance znode is deleted when the session closes.
+func (t *participantSession) leave(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	if err := t.recordHistory(ctx, time.Now(), false); err != nil {
-		t.log.Debug("history not written", "err", err)
+		t.log.Debug("failed to write the instance history", "error", err)
 	}
 	t.log.Info("left the cluster", "cluster", string(t.cluster))
 }
 
-// leaveWithin bounds what is only politeness.
-const leaveWithin = time.Second
+// leaveTimeout limits how long the optional history write can delay shutdown.
+const leaveTimeout = time.Second

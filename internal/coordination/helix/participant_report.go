@@ -9,17 +9,18 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// opsPerCommit bounds a transaction of reports.
+// opsPerCommit is the maximum number of operations in a transaction that reports current states.
 const opsPerCommit = 250
 
-// report is a resource's current states as this session reports them. Nobody else writes them, so they are never read.
+// report is the in-memory copy of a resource's current state record. This session is its only writer, so the record is
+// never read back from ZooKeeper.
 type report struct {
 	record *Record
-	stored bool // the znode exists, as far as known
+	stored bool // the znode is believed to exist
 }
 
-// report gives a resource's report, a new one if need be.
-func (t *tenure) report(resource string) *report {
+// report returns the report of a resource and creates it if necessary.
+func (t *participantSession) report(resource string) *report {
 	r := t.reports[resource]
 	if r == nil {
 		r = &report{record: NewRecord(resource)}
@@ -31,9 +32,10 @@ func (t *tenure) report(resource string) *report {
 	return r
 }
 
-// reportAll writes outcomes, those that are there together in few transactions: a resource's states once, and its messages' deletion with them,
-// so that the controller never sees a state without the message being gone, nor the other way round.
-func (t *tenure) reportAll(ctx context.Context) error {
+// reportLoop writes the results of finished messages to ZooKeeper in batches. It writes the current state of a resource
+// once per batch, together with the deletion of the resource's messages, so that the controller sees the new state and
+// the deletion at the same time.
+func (t *participantSession) reportLoop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -58,9 +60,9 @@ func (t *tenure) reportAll(ctx context.Context) error {
 	}
 }
 
-// reportOps merges outcomes into the reports and gives the operations, each resource's together.
-func (t *tenure) reportOps(finished []outcome) []Op {
-	byResource, order := map[string][]outcome{}, []string{}
+// reportOps merges message results into the reports and returns the ZooKeeper operations, grouped by resource.
+func (t *participantSession) reportOps(finished []messageResult) []Op {
+	byResource, order := map[string][]messageResult{}, []string{}
 	for _, o := range finished {
 		resource := o.message.Resource
 		if byResource[resource] == nil {
@@ -75,18 +77,18 @@ func (t *tenure) reportOps(finished []outcome) []Op {
 			if len(o.changes) > 0 {
 				t.merge(resource, o)
 			}
-			changed = changed || o.restate || len(o.changes) > 0
+			changed = changed || o.resendStates || len(o.changes) > 0
 		}
 		if changed {
 			states, err := t.stateOps(resource)
-			if err != nil { // the messages stay, and so does everybody's belief; nothing else must suffer
-				t.log.Error("current states can't be written", "resource", resource, "err", err)
+			if err != nil { // keep this resource's messages in the queue and continue with the other resources
+				t.log.Error("failed to encode the current states of a resource", "resource", resource, "error", err)
 				continue
 			}
 			ops = append(ops, states...)
 		}
 		for _, o := range byResource[resource] {
-			if o.message.ID != "" { // else nobody sent it
+			if o.message.ID != "" { // transitions started by retry have no message znode
 				ops = append(ops, zkconn.DeleteOp(t.cluster.message(t.instance, o.message.ID), AnyVersion))
 			}
 		}
@@ -94,11 +96,11 @@ func (t *tenure) reportOps(finished []outcome) []Op {
 	return ops
 }
 
-// merge brings an outcome into its resource's report.
-func (t *tenure) merge(resource string, o outcome) {
+// merge applies a message result to the report of its resource.
+func (t *participantSession) merge(resource string, o messageResult) {
 	r := t.report(resource).record
 	if o.message.Batch {
-		r.Simple[keyBatchMode] = configTrue // a Java controller then drops in batches too when the ideal state is gone
+		r.Simple[keyBatchMode] = configTrue // lets a Java controller keep using batches after the ideal state is deleted
 	}
 	for _, c := range o.changes {
 		if c.reached == Dropped {
@@ -107,7 +109,7 @@ func (t *tenure) merge(resource string, o outcome) {
 		}
 		fields := map[string]string{
 			keyCurrentState: string(c.reached), keyInfo: c.info, keyPreviousState: string(c.From),
-			keyStartTime: strconv.FormatInt(c.began.UnixMilli(), 10), keyEndTime: strconv.FormatInt(c.ended.UnixMilli(), 10),
+			keyStartTime: strconv.FormatInt(c.startedAt.UnixMilli(), 10), keyEndTime: strconv.FormatInt(c.ended.UnixMilli(), 10),
 		}
 		if o.message.Source != "" {
 			fields[keyTriggeredBy] = o.message.Source
@@ -116,10 +118,11 @@ func (t *tenure) merge(resource string, o outcome) {
 	}
 }
 
-// stateOps brings a resource's znode to what its report says. One without partitions must not exist.
-func (t *tenure) stateOps(resource string) ([]Op, error) {
+// stateOps returns the operations that make a resource's current state znode match its report. The znode is deleted
+// when the report has no partitions.
+func (t *participantSession) stateOps(resource string) ([]Op, error) {
 	if t.reports[resource] == nil {
-		return nil, nil // to be stated again, but dropped since
+		return nil, nil // a rewrite was requested, but the resource has no partitions on this instance
 	}
 	r := t.report(resource)
 	if len(r.record.Map) == 0 {
@@ -137,7 +140,7 @@ func (t *tenure) stateOps(resource string) ([]Op, error) {
 	return []Op{op}, nil
 }
 
-func (t *tenure) reportOp(resource string, r *report) (Op, error) {
+func (t *participantSession) reportOp(resource string, r *report) (Op, error) {
 	data, err := r.record.Encode()
 	if err != nil {
 		return Op{}, err
@@ -149,9 +152,10 @@ func (t *tenure) reportOp(resource string, r *report) (Op, error) {
 	return zkconn.CreateOp(path, data), nil
 }
 
-// apply carries out operations in order, in few transactions. What the world is like already is no error: a message that the controller
-// took away, a folder that somebody removed. A lost answer is repeated, since all of them may be.
-func (t *tenure) apply(ctx context.Context, ops []Op) error {
+// apply executes operations in order, in as few transactions as possible. A transaction can fail harmlessly, for
+// example because the controller already deleted a message or an operator deleted a directory. After such a failure or
+// a lost response, apply repeats the operations individually. All of them are idempotent.
+func (t *participantSession) apply(ctx context.Context, ops []Op) error {
 	for _, chunk := range zkconn.Chunks(ops, opsPerCommit) {
 		t.p.metrics.commits.Inc()
 		err := t.session.Multi(ctx, chunk...)
@@ -165,8 +169,8 @@ func (t *tenure) apply(ctx context.Context, ops []Op) error {
 	return nil
 }
 
-// applyEach carries out operations one by one, states before deletions.
-func (t *tenure) applyEach(ctx context.Context, ops []Op) error {
+// applyEach executes operations individually, with all state writes before the deletions.
+func (t *participantSession) applyEach(ctx context.Context, ops []Op) error {
 	for _, deletions := range []bool{false, true} {
 		err := t.session.Each(ctx, len(ops), func(ctx context.Context, i int) error {
 			switch op := ops[i]; {
@@ -185,15 +189,15 @@ func (t *tenure) applyEach(ctx context.Context, ops []Op) error {
 	return nil
 }
 
-// remove deletes a message or a state that is done with, and what somebody may have put below it. What can't be deleted stays, and is told: it
-// must not cost the instance its place in the cluster.
-func (t *tenure) remove(ctx context.Context, path string) error {
+// remove deletes a message or current state znode and any children. If the znode cannot be deleted, remove only logs a
+// warning, because that should not make the instance leave the cluster.
+func (t *participantSession) remove(ctx context.Context, path string) error {
 	err := t.session.DeleteIfExists(ctx, path)
 	if errors.Is(err, ErrNotEmpty) {
 		err = t.session.DeleteTree(ctx, path)
 	}
 	if errors.Is(err, ErrNotEmpty) || errors.Is(err, ErrDenied) {
-		t.log.Warn("znode can't be removed and stays", "path", path, "err", err)
+		t.log.Warn("failed to delete znode; leaving it in place", "path", path, "error", err)
 		return nil
 	}
 	return err

@@ -14,15 +14,15 @@ import (
 
 func TestShortSilenceChangesNothing(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
-	m.bring("topic", Offline, Online, "0")
+	m.transition("topic", Offline, Online, "0")
 	session := m.p.Session().ID()
 	for range 3 {
 		r.proxy.Cut()
-		m.bring("topic", Online, Offline, "0")
+		m.transition("topic", Online, Offline, "0")
 		r.proxy.Cut()
-		m.bring("topic", Offline, Online, "0")
+		m.transition("topic", Offline, Online, "0")
 	}
 	require.Equal(t, session, m.p.Session().ID())
 	require.Len(t, m.model.transitions(), 7)
@@ -31,18 +31,18 @@ func TestShortSilenceChangesNothing(t *testing.T) {
 
 func TestSilenceSuspendsBeforeTheSessionCanEndAndAnAnswerResumes(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
-	m.bring("topic", Offline, Online, "0")
+	m.transition("topic", Offline, Online, "0")
 	session := m.p.Session()
-	r.proxy.HoldAnswers() // requests reach the server: the session goes on, but we can't know
+	r.proxy.HoldAnswers() // requests still reach the server, so the session stays alive without the client knowing
 	eventually(t, func() error {
 		if suspended, _ := m.model.suspensions(); suspended == 0 {
 			return errors.New("not suspended")
 		}
 		return nil
 	})
-	require.Less(t, session.Silence(), session.Timeout(), "in time")
+	require.Less(t, session.Silence(), session.Timeout(), "partitions are suspended before the session can expire")
 	require.NoError(t, r.proxy.Heal())
 	eventually(t, func() error {
 		if _, resumed := m.model.suspensions(); resumed == 0 {
@@ -52,31 +52,31 @@ func TestSilenceSuspendsBeforeTheSessionCanEndAndAnAnswerResumes(t *testing.T) {
 	})
 	require.Same(t, session, m.p.Session())
 	require.Zero(t, m.model.resetCount())
-	m.bring("topic", Online, Offline, "0")
+	m.transition("topic", Online, Offline, "0")
 	require.Equal(t, all(1, Offline), m.reported("topic"))
 }
 
 func TestExpiredSessionResetsAndJoinsAnew(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.SessionTimeout = 2 * time.Second })
-	entered := make(chan struct{}, 1)
+	started := make(chan struct{}, 1)
 	m.model.hook = func(ctx context.Context, tr Transition) error {
-		if tr.Name != "slow" || len(entered) > 0 {
+		if tr.Name != "slow" || len(started) > 0 {
 			return nil
 		}
-		entered <- struct{}{}
-		<-ctx.Done() // the session's end
+		started <- struct{}{}
+		<-ctx.Done() // block until the session ends
 		return ctx.Err()
 	}
 	m.run()
 	m.awaitMember("")
-	m.bring("topic", Offline, Online, "0", "1")
+	m.transition("topic", Offline, Online, "0", "1")
 	former := m.p.Session().ID()
 	lost := m.send("topic", Offline, Online, "slow")
 	eventually(t, func() error {
-		if len(entered) == 0 {
-			return errors.New("not begun")
+		if len(started) == 0 {
+			return errors.New("the transition has not started")
 		}
 		return nil
 	})
@@ -84,44 +84,44 @@ func TestExpiredSessionResetsAndJoinsAnew(t *testing.T) {
 	_, _, err := r.session().Get(t.Context(), r.cfg.Cluster.liveInstance("a_1"), func(Event) { close(gone) })
 	require.NoError(t, err)
 	r.proxy.Blackhole()
-	await(t, "the session's end", gone)
+	await(t, "the session to expire", gone)
 	suspended, _ := m.model.suspensions()
-	require.Equal(t, 1, suspended, "before")
+	require.Equal(t, 1, suspended, "partitions are suspended before the session expires")
 	require.NoError(t, r.proxy.Heal())
 	m.awaitMember(former)
 
 	require.Equal(t, [][]Partition{{{"topic", "0"}, {"topic", "1"}, {"topic", "slow"}}}, m.model.resets)
-	require.Equal(t, all(2, Offline), m.reported("topic"), "carried over")
+	require.Equal(t, all(2, Offline), m.reported("topic"), "states are carried over as OFFLINE")
 	sessions, err := r.session().Children(t.Context(), r.cfg.Cluster.currentStates("a_1"), nil)
 	require.NoError(t, err)
-	require.Equal(t, []string{m.p.Session().ID()}, sessions, "the former one is removed")
+	require.Equal(t, []string{m.p.Session().ID()}, sessions, "the states of the previous session are deleted")
 	_, resumed := m.model.suspensions()
 	require.Equal(t, 1, resumed)
 	m.idle()
-	require.NotContains(t, m.queue(), lost.ID, "of the former session")
-	m.bring("topic", Offline, Online, "0", "1", "slow")
+	require.NotContains(t, m.queue(), lost.ID, "the message for the previous session is deleted")
+	m.transition("topic", Offline, Online, "0", "1", "slow")
 	require.Equal(t, map[string]State{"0": Online, "1": Online, "slow": Online}, m.reported("topic"))
 }
 
 func TestStopInterruptsResetsAndLeaves(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.prepare("a_1")
-	entered := make(chan struct{})
+	started := make(chan struct{})
 	m.model.hook = func(ctx context.Context, tr Transition) error {
 		if tr.Name == "slow" {
-			close(entered)
+			close(started)
 			<-ctx.Done()
 		}
 		return nil
 	}
 	m.run()
 	m.awaitMember("")
-	m.bring("topic", Offline, Online, "0")
-	m.bring("topic", Offline, Online, "1")
-	m.bring("topic", Online, Offline, "1")
+	m.transition("topic", Offline, Online, "0")
+	m.transition("topic", Offline, Online, "1")
+	m.transition("topic", Online, Offline, "1")
 	m.send("topic", Offline, Online, "slow")
-	await(t, "the transition", entered)
+	await(t, "the transition", started)
 	require.NoError(t, m.stop())
 	require.Equal(t, [][]Partition{{{"topic", "0"}, {"topic", "slow"}}}, m.model.resets)
 	live, err := r.admin.session.Children(t.Context(), r.admin.cluster.liveInstances(), nil)
@@ -131,10 +131,11 @@ func TestStopInterruptsResetsAndLeaves(t *testing.T) {
 
 func TestRestartWaitsForItsFormerSelfAndCarriesOver(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	c := r.cfg.Cluster
-	// What a killed process leaves: its live node until the session ends, current states of a million lives, messages.
-	dead := r.open(func() Config { cfg := r.through(); cfg.SessionTimeout = 3 * time.Second; return cfg }())
+	// A killed process leaves its live instance znode (until the session expires), the current states of several
+	// sessions, and messages.
+	dead := r.open(func() Config { cfg := r.proxied(); cfg.SessionTimeout = 3 * time.Second; return cfg }())
 	require.NoError(t, r.admin.AddInstance(t.Context(), newInstance("a_1")))
 	live := NewRecord("a_1")
 	live.Simple[keySessionID], live.Simple[keyLiveInstance] = dead.ID(), "4711@elsewhere"
@@ -178,38 +179,38 @@ func TestRestartWaitsForItsFormerSelfAndCarriesOver(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{m.p.Session().ID()}, sessions)
 	sync, _, err := r.session().GetRecord(t.Context(), c.controllerMessage(sessionSync), nil)
-	require.NoError(t, err, "the message was newer than the session: the controller lives in the past")
+	require.NoError(t, err, "a new message for the old session must trigger a session sync")
 	require.Equal(t, msgSessionChange, sync.Simple[keyMsgType])
 
-	m.bring("other", Offline, Dropped, "0")
+	m.transition("other", Offline, Dropped, "0")
 	require.Empty(t, m.reported("other"))
 	require.Equal(t, []Transition{{Partition{"other", "0"}, Offline, Dropped}}, m.model.transitions())
 }
 
 func TestSecondProcessOfOneNameIsRefusedAndStealsNothing(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	first := r.join("a_1")
-	first.bring("topic", Offline, Online, "0")
+	first.transition("topic", Offline, Online, "0")
 	second := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.SessionTimeout = time.Second })
-	began := time.Now()
+	startedAt := time.Now()
 	err := second.p.Run(t.Context())
 	var taken *TakenError
 	require.ErrorAs(t, err, &taken)
 	require.Equal(t, first.p.Session().ID(), taken.Session)
 	require.Equal(t, processName(), taken.Process)
-	require.GreaterOrEqual(t, time.Since(began), 1500*time.Millisecond, "session timeout and grace")
+	require.GreaterOrEqual(t, time.Since(startedAt), 1500*time.Millisecond, "the wait lasts for the session timeout plus the grace period")
 	require.Empty(t, second.model.transitions())
 	require.Equal(t, all(1, Online), first.reported("topic"))
 	require.Zero(t, first.model.resetCount())
-	first.bring("topic", Online, Offline, "0")
+	first.transition("topic", Online, Offline, "0")
 }
 
-// A server that was started again gives every session its whole time-out anew: so the node of a former self may stay for much longer than
-// one, and a process that counted on regardless took it for somebody alive and gave up.
+// A restarted ZooKeeper server restarts the timeout of every session, so the znode of a previous run can outlive one
+// session timeout. The participant used to conclude that another process had its name, and exited.
 func TestWaitForItsNameBeginsAgainWithEveryConnection(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	first := r.open(r.cfg)
 	require.NoError(t, r.admin.AddInstance(t.Context(), newInstance("a_1")))
 	path := r.cfg.Cluster.liveInstance("a_1")
@@ -228,7 +229,7 @@ func TestWaitForItsNameBeginsAgainWithEveryConnection(t *testing.T) {
 			r.proxy.Cut()
 			require.NoError(t, r.proxy.Heal())
 		case <-m.done:
-			require.NoError(t, m.stop(), "it gave up although no session's time had passed without a new connection")
+			require.NoError(t, m.stop(), "the participant gave up although it reconnected within every session timeout")
 		}
 	}
 	require.NoError(t, first.Delete(t.Context(), path, AnyVersion))
@@ -237,7 +238,7 @@ func TestWaitForItsNameBeginsAgainWithEveryConnection(t *testing.T) {
 
 func TestTooManyStatesForATransactionAreCarriedOverAfterTheLiveNode(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	const resources = 3000
 	require.NoError(t, r.admin.AddInstance(t.Context(), newInstance("a_1")))
 	require.NoError(t, r.session().CreateAll(t.Context(), r.cfg.Cluster.sessionStates("a_1", "older"), nil))
@@ -257,15 +258,15 @@ func TestTooManyStatesForATransactionAreCarriedOverAfterTheLiveNode(t *testing.T
 	names, err := r.session().Children(t.Context(), r.cfg.Cluster.sessionStates("a_1", m.p.Session().ID()), nil)
 	require.NoError(t, err)
 	require.Len(t, names, resources)
-	m.bring("topic-2999", Offline, Online, "0")
+	m.transition("topic-2999", Offline, Online, "0")
 	require.Equal(t, all(1, Online), m.reported("topic-2999"))
 }
 
 func TestRemovedLiveNodeIsMadeAgainInAnotherSession(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
-	m.bring("topic", Offline, Online, "0")
+	m.transition("topic", Offline, Online, "0")
 	former := m.p.Session().ID()
 	require.NoError(t, r.session().Delete(t.Context(), r.cfg.Cluster.liveInstance("a_1"), AnyVersion))
 	m.awaitMember(former)
@@ -275,7 +276,7 @@ func TestRemovedLiveNodeIsMadeAgainInAnotherSession(t *testing.T) {
 
 func TestLostAnswersAndRemovedNodesDoNotStopReports(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
 	states := r.cfg.Cluster.sessionStates("a_1", m.p.Session().ID())
 	for i := range 6 {
@@ -287,7 +288,7 @@ func TestLostAnswersAndRemovedNodesDoNotStopReports(t *testing.T) {
 		switch i {
 		case 1, 2:
 			r.proxy.Cut()
-		case 3: // perhaps at work, perhaps never seen: an impatient controller collects it, and sends another one
+		case 3: // the controller deletes a message that may already be running, and sends a new one
 			err := r.session().Delete(t.Context(), r.cfg.Cluster.message("a_1", msg.ID), AnyVersion)
 			require.True(t, err == nil || errors.Is(err, ErrNotFound), err)
 			m.send("topic", Offline, Online, partition)
@@ -301,21 +302,21 @@ func TestLostAnswersAndRemovedNodesDoNotStopReports(t *testing.T) {
 
 func TestLostCurrentStateIsWrittenAgainWhenTheControllerGoesWrong(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
-	m.bring("topic", Offline, Online, "0", "1")
+	m.transition("topic", Offline, Online, "0", "1")
 	require.NoError(t, r.session().Delete(t.Context(), r.cfg.Cluster.currentState("a_1", m.p.Session().ID(), "topic"), AnyVersion))
 	require.Empty(t, m.reported("topic"))
-	m.bring("topic", Offline, Online, "0") // as a controller would, which believes it OFFLINE
+	m.transition("topic", Offline, Online, "0") // sent by a controller that believes the partition is OFFLINE
 	require.Equal(t, all(2, Online), m.reported("topic"))
-	m.bring("topic", Online, Offline, "7") // of a partition that was never here
+	m.transition("topic", Online, Offline, "7") // a partition that this instance never had
 	require.Equal(t, all(2, Online), m.reported("topic"))
 	require.Len(t, m.model.transitions(), 2)
 }
 
 func TestJoinedLivesWithTheSession(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	joined, ended := make(chan *Session, 1), make(chan struct{})
 	m := r.join("a_1", func(_ *ParticipantConfig, d *ParticipantDeps) {
 		d.Joined = func(ctx context.Context, s *Session) {
@@ -326,6 +327,6 @@ func TestJoinedLivesWithTheSession(t *testing.T) {
 	})
 	require.Same(t, m.p.Session(), <-joined)
 	require.NoError(t, m.stop())
-	await(t, "the end", ended)
+	await(t, "Joined to return", ended)
 	require.Nil(t, m.p.Session())
 }

@@ -21,15 +21,15 @@ import (
 
 func TestJoinCreatesWhatPeersExpect(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("host1_9001")
 	ctx, c := t.Context(), r.cfg.Cluster
 	in, err := r.admin.Instance(ctx, "host1_9001")
 	require.NoError(t, err)
 	require.Equal(t, Instance{Name: "host1_9001", Host: "host1", Port: "9001", Enabled: true, Disabled: map[string][]string{}}, in)
-	folders, err := r.session().Children(ctx, c.instance("host1_9001"), nil)
+	dirs, err := r.session().Children(ctx, c.instance("host1_9001"), nil)
 	require.NoError(t, err)
-	require.Equal(t, []string{"CURRENTSTATES", "CUSTOMIZEDSTATES", "ERRORS", "HISTORY", "MESSAGES", "STATUSUPDATES", "TASKCURRENTSTATES"}, folders)
+	require.Equal(t, []string{"CURRENTSTATES", "CUSTOMIZEDSTATES", "ERRORS", "HISTORY", "MESSAGES", "STATUSUPDATES", "TASKCURRENTSTATES"}, dirs)
 	live, stat, err := r.session().GetRecord(ctx, c.liveInstance("host1_9001"), nil)
 	require.NoError(t, err)
 	require.Equal(t, m.p.Session().ID(), stat.Owner)
@@ -44,7 +44,7 @@ func TestJoinCreatesWhatPeersExpect(t *testing.T) {
 	require.NoError(t, m.stop())
 	found, _, err := r.session().Exists(ctx, c.liveInstance("host1_9001"), nil)
 	require.NoError(t, err)
-	require.False(t, found, "gone at once")
+	require.False(t, found, "the live instance znode is deleted immediately")
 	history, _, err = r.session().GetRecord(ctx, c.history("host1_9001"), nil)
 	require.NoError(t, err)
 	require.NotEqual(t, "-1", history.Simple[keyLastOffline])
@@ -52,11 +52,11 @@ func TestJoinCreatesWhatPeersExpect(t *testing.T) {
 
 func TestJoinRefusedWithoutAutoJoinOrCluster(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	require.NoError(t, r.admin.SetConfig(t.Context(), ClusterScope(), nil, keyAutoJoin))
 	err := r.prepare("a_1").p.Run(t.Context())
 	require.ErrorIs(t, err, ErrNotSetUp)
-	require.ErrorContains(t, err, "does not allow instances to join by themselves")
+	require.ErrorContains(t, err, "auto-join is not enabled")
 	names, err := r.admin.Instances(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, names, "nothing was created")
@@ -73,43 +73,45 @@ func TestJoinRefusedWithoutAutoJoinOrCluster(t *testing.T) {
 	require.Equal(t, []string{path}, missing.Paths)
 }
 
-// A participant that was there before its cluster made a new session for each look, one or two in a second.
+// Regression test: a participant that started before its cluster existed created a new session for every attempt, one
+// or two per second.
 func TestAClusterThatIsNotSetUpIsWaitedForInOneSession(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	cfg := r.cfg
 	cfg.Cluster = "late-" + r.cfg.Cluster
 	var log bytes.Buffer
-	told := make(chan error, 100)
+	errs := make(chan error, 100)
 	m := r.prepare("a_1", func(c *ParticipantConfig, d *ParticipantDeps) {
-		c.Config, d.Log, d.NotSetUp = cfg, hclog.New(&hclog.LoggerOptions{Output: &log}), func(err error) { told <- err }
+		c.Config, d.Log, d.NotSetUp = cfg, hclog.New(&hclog.LoggerOptions{Output: &log}), func(err error) { errs <- err }
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- m.p.Run(ctx) }() // owned by the test, which waits below
 	for range 3 {
 		var missing *MissingError
-		require.ErrorAs(t, <-told, &missing)
+		require.ErrorAs(t, <-errs, &missing)
 		require.True(t, missing.Whole)
 	}
 	require.NoError(t, NewAdmin(r.session(), cfg.Cluster).CreateCluster(t.Context(), map[string]string{keyAutoJoin: "true"}))
 	require.Eventually(t, func() bool { return m.p.Session() != nil }, 30*time.Second, 10*time.Millisecond)
 	cancel()
 	require.NoError(t, <-ended)
-	require.Equal(t, 1, strings.Count(log.String(), "zookeeper session established"))
+	require.Equal(t, 1, strings.Count(log.String(), "ZooKeeper session established"))
 }
 
-// Who only takes part makes no place for a cluster: the path may be a slip of the pen, and whoever sets clusters up says so.
+// A participant does not create a missing chroot, because the path may be a typo. An Admin creates it and logs a
+// warning.
 func TestPathThatIsNotThereIsMadeByAdministratorsAlone(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	root := "/no-" + string(r.cfg.Cluster)
 	cfg := r.cfg
 	cfg.ZooKeeper += root + "/such"
 	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.Config = cfg })
 	err := m.p.Run(t.Context())
 	require.ErrorIs(t, err, ErrNotSetUp)
-	require.ErrorContains(t, err, "zookeeper has no path "+root+"/such")
+	require.ErrorContains(t, err, "ZooKeeper path "+root+"/such does not exist")
 	found, _, err := r.session().Exists(t.Context(), root, nil)
 	require.NoError(t, err)
 	require.False(t, found)
@@ -119,14 +121,14 @@ func TestPathThatIsNotThereIsMadeByAdministratorsAlone(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, NewAdmin(s, cfg.Cluster).CreateCluster(t.Context(), nil))
 	s.Close()
-	require.Contains(t, log.String(), "zookeeper has no such path, and it is created: path="+root+"/such")
+	require.Contains(t, log.String(), "created missing ZooKeeper chroot: path="+root+"/such")
 }
 
 func TestTransitionsAreRunReportedAndTheirMessagesDeleted(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
-	m.bring("topic", Offline, Online, "0", "1")
+	m.transition("topic", Offline, Online, "0", "1")
 	require.Equal(t, all(2, Online), m.reported("topic"))
 	record, _, err := r.session().GetRecord(t.Context(), r.cfg.Cluster.currentState("a_1", m.p.Session().ID(), "topic"), nil)
 	require.NoError(t, err)
@@ -136,21 +138,21 @@ func TestTransitionsAreRunReportedAndTheirMessagesDeleted(t *testing.T) {
 	require.Equal(t, "test", record.Map["0"][keyTriggeredBy])
 	require.Equal(t, "OFFLINE", record.Map["0"][keyPreviousState])
 
-	m.bring("topic", Online, Offline, "0")
-	m.bring("topic", Offline, Dropped, "0")
+	m.transition("topic", Online, Offline, "0")
+	m.transition("topic", Offline, Dropped, "0")
 	require.Equal(t, map[string]State{"1": Online}, m.reported("topic"))
-	m.bring("topic", Online, Offline, "1")
-	m.bring("topic", Offline, Dropped, "1")
+	m.transition("topic", Online, Offline, "1")
+	m.transition("topic", Offline, Dropped, "1")
 	names, err := r.session().Children(t.Context(), r.cfg.Cluster.sessionStates("a_1", m.p.Session().ID()), nil)
 	require.NoError(t, err)
-	require.Empty(t, names, "an empty current state is no znode")
-	m.bring("topic", Offline, Online, "7")
-	require.Equal(t, map[string]State{"7": Online}, m.reported("topic"), "and comes again")
+	require.Empty(t, names, "an empty current state znode is deleted")
+	m.transition("topic", Offline, Online, "7")
+	require.Equal(t, map[string]State{"7": Online}, m.reported("topic"), "the znode is recreated when needed")
 }
 
 func TestFailedTransitionIsErrorUntilResetOrDropped(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	fails := true
 	m := r.prepare("a_1")
 	m.model.hook = func(_ context.Context, tr Transition) error {
@@ -166,30 +168,30 @@ func TestFailedTransitionIsErrorUntilResetOrDropped(t *testing.T) {
 		is.Assign(p, "a_1", Online)
 	}
 	require.NoError(t, r.admin.AddResource(t.Context(), is))
-	m.bring("topic", Offline, Online, numbers(3)...)
+	m.transition("topic", Offline, Online, numbers(3)...)
 	require.Equal(t, map[string]State{"0": Error, "1": Online, "2": Online}, m.reported("topic"))
 
 	require.ErrorIs(t, r.admin.ResetPartitions(t.Context(), "a_1", "topic", "0", "1"), ErrRefused)
-	require.Empty(t, m.queue(), "refused as a whole")
+	require.Empty(t, m.queue(), "no partition is reset if one is rejected")
 	fails = false
 	require.NoError(t, r.admin.ResetPartitions(t.Context(), "a_1", "topic", "0"))
 	m.idle()
 	require.Equal(t, map[string]State{"0": Offline, "1": Online, "2": Online}, m.reported("topic"))
-	m.bring("topic", Offline, Online, "0")
+	m.transition("topic", Offline, Online, "0")
 	require.Equal(t, all(3, Online), m.reported("topic"))
 
 	fails = true
-	m.bring("topic", Online, Offline, "0")
-	m.bring("topic", Offline, Online, "0")
-	m.bring("topic", Error, Dropped, "0")
+	m.transition("topic", Online, Offline, "0")
+	m.transition("topic", Offline, Online, "0")
+	m.transition("topic", Error, Dropped, "0")
 	require.Equal(t, map[string]State{"1": Online, "2": Online}, m.reported("topic"))
 }
 
 func TestErrorIsLeftWithoutAHuman(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	const least = 50 * time.Millisecond
-	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.RetryLeast, c.RetryMost = least, 4*least })
+	r := newFixture(t)
+	const minBackoff = 50 * time.Millisecond
+	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.RetryLeast, c.RetryMost = minBackoff, 4*minBackoff })
 	var mu sync.Mutex
 	var failed time.Time
 	var waited []time.Duration
@@ -201,7 +203,7 @@ func TestErrorIsLeftWithoutAHuman(t *testing.T) {
 				return nil
 			}
 			failed = time.Now()
-			return errors.New("not even that")
+			return errors.New("the reset fails too")
 		}
 		failed = time.Now()
 		return errors.New("broken")
@@ -210,7 +212,7 @@ func TestErrorIsLeftWithoutAHuman(t *testing.T) {
 	m.awaitMember("")
 	offline := func() {
 		t.Helper()
-		m.bring("topic", Offline, Online, "0") // as the controller does, again and again
+		m.transition("topic", Offline, Online, "0") // the controller would send this after every reset
 		eventually(t, func() error {
 			if state := m.reported("topic")["0"]; state != Offline {
 				return fmt.Errorf("in %s", state)
@@ -227,39 +229,39 @@ func TestErrorIsLeftWithoutAHuman(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	require.Len(t, waited, 4)
-	for i, pause := range []time.Duration{least, 2 * least, 4 * least, 4 * least} {
-		require.GreaterOrEqual(t, waited[i], pause, "pause before try %d", i+1)
+	for i, pause := range []time.Duration{minBackoff, 2 * minBackoff, 4 * minBackoff, 4 * minBackoff} {
+		require.GreaterOrEqual(t, waited[i], pause, "backoff before attempt %d", i+1)
 	}
 }
 
 func TestPauseInErrorGrowsToItsBound(t *testing.T) {
 	t.Parallel()
 	c, last := DefaultParticipantConfig(), time.Duration(0)
-	require.Equal(t, c.RetryLeast, c.retryPause(0))
+	require.Equal(t, c.RetryLeast, c.retryBackoff(0))
 	for n := range 100 {
-		require.GreaterOrEqual(t, c.retryPause(n), last)
-		last = c.retryPause(n)
+		require.GreaterOrEqual(t, c.retryBackoff(n), last)
+		last = c.retryBackoff(n)
 	}
 	require.Equal(t, c.RetryMost, last)
 }
 
-// A message that somebody had put a child under could not be deleted: the participant left the cluster, reset everything, joined again, and
-// so on for ever. One that may not be read did the same.
+// Regression test: the participant could not delete a message that had a child znode, so it left the cluster, reset all
+// partitions and rejoined in a loop. A message with an ACL that denied reading had the same effect.
 func TestForeignZnodesInTheQueueThrowNobodyOut(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
-	m.bring("topic", Offline, Online, "0")
+	m.transition("topic", Offline, Online, "0")
 	session := m.p.Session()
-	for _, target := range []string{session.ID(), "ffff"} { // one to be carried out, one to be refused
+	for _, target := range []string{session.ID(), "ffff"} { // one message is executed and the other is discarded
 		msg := newTransition(Message{Source: "test", Target: "a_1", TargetSession: target, Resource: "topic", From: Offline, To: Online, Created: time.Now()}, "1")
 		path := r.cfg.Cluster.message("a_1", msg.ID)
 		require.NoError(t, r.session().Multi(t.Context(), zkconn.CreateOp(path, encoded(t, msg.record())), zkconn.CreateOp(path+"/child", nil)))
 	}
 	m.idle()
-	stranger := r.cfg
-	stranger.Security.Digest = zkconn.NewDigest("some", "body")
-	require.NoError(t, r.open(stranger).Create(t.Context(), r.cfg.Cluster.message("a_1", "secret"), []byte("{}")))
+	otherUser := r.cfg
+	otherUser.Security.Digest = zkconn.NewDigest("some", "body")
+	require.NoError(t, r.open(otherUser).Create(t.Context(), r.cfg.Cluster.message("a_1", "secret"), []byte("{}")))
 	m.send("topic", Offline, Online, "2")
 	eventually(t, func() error {
 		if queue := m.queue(); len(queue) != 1 {
@@ -274,13 +276,13 @@ func TestForeignZnodesInTheQueueThrowNobodyOut(t *testing.T) {
 
 func TestMessagesThatDoNotFitAreDeletedWithoutATrace(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
-	m.bring("topic", Offline, Online, "0")
+	m.transition("topic", Offline, Online, "0")
 	done := len(m.model.transitions())
-	m.send("topic", Offline, Online, "0")  // again
-	m.send("topic", Online, Offline, "7")  // never seen
-	m.send("topic", Offline, Dropped, "0") // is ONLINE
+	m.send("topic", Offline, Online, "0")  // duplicate
+	m.send("topic", Online, Offline, "7")  // unknown partition
+	m.send("topic", Offline, Dropped, "0") // the partition is ONLINE
 	noOp := &Message{ID: newMessageID(), Type: msgNoOp, Status: msgNew, Target: "a_1", TargetSession: m.p.Session().ID(), Created: time.Now()}
 	user := &Message{ID: newMessageID(), Type: "USER_DEFINE_MSG", Status: msgNew, Target: "a_1", TargetSession: m.p.Session().ID(), Created: time.Now()}
 	m.post(noOp, user)
@@ -288,14 +290,14 @@ func TestMessagesThatDoNotFitAreDeletedWithoutATrace(t *testing.T) {
 	require.Equal(t, map[string]State{"0": Online}, m.reported("topic"))
 	require.Len(t, m.model.transitions(), done)
 
-	m.bring("topic", Online, "SLAVE", "0") // there is no such step: it must not stay half alive
+	m.transition("topic", Online, "SLAVE", "0") // an invalid transition must stop the partition
 	require.Equal(t, map[string]State{"0": Error}, m.reported("topic"))
 	require.Equal(t, 1, m.model.resetCount())
 }
 
 func TestMalformedMessagesStayAndHurtNobody(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
 	whole := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "topic", From: Offline, To: Online, Created: time.Now()}, "0")
 	data, err := whole.record().Encode()
@@ -316,7 +318,7 @@ func TestMalformedMessagesStayAndHurtNobody(t *testing.T) {
 		return nil
 	})
 	require.Equal(t, all(1, Online), m.reported("topic"))
-	require.NoError(t, r.session().DeleteTree(t.Context(), r.cfg.Cluster.messages("a_1")), "somebody cleans up too well")
+	require.NoError(t, r.session().DeleteTree(t.Context(), r.cfg.Cluster.messages("a_1")), "delete the queue itself")
 	eventually(t, func() error {
 		found, _, err := r.session().Exists(t.Context(), r.cfg.Cluster.messages("a_1"), nil)
 		if err == nil && !found {
@@ -324,13 +326,13 @@ func TestMalformedMessagesStayAndHurtNobody(t *testing.T) {
 		}
 		return err
 	})
-	m.bring("topic", Online, Offline, "0")
+	m.transition("topic", Online, Offline, "0")
 	require.Equal(t, all(1, Offline), m.reported("topic"))
 }
 
 func TestIncompleteMessagesAreDeleted(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
 	for _, key := range []string{keyMsgState, keyTarget, keyTargetSession, keyResource, keyPartition, keyFrom, keyTo, keyStateModel} {
 		msg := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "topic", From: Offline, To: Online, Created: time.Now()}, key)
@@ -347,7 +349,7 @@ func TestIncompleteMessagesAreDeleted(t *testing.T) {
 
 func TestPartitionsOfAThousandAreReportedInFewWrites(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
 	const n = 1000
 	messages := func(from, to State) []*Message {
@@ -364,7 +366,7 @@ func TestPartitionsOfAThousandAreReportedInFewWrites(t *testing.T) {
 	require.LessOrEqual(t, testutil.ToFloat64(m.p.metrics.commits)-before, 20.0)
 	_, stat, err := r.session().Get(t.Context(), r.cfg.Cluster.currentState("a_1", m.p.Session().ID(), "topic"), nil)
 	require.NoError(t, err)
-	require.LessOrEqual(t, stat.Version, int32(20), "the node is a hundred kilobytes")
+	require.LessOrEqual(t, stat.Version, int32(20), "the znode is about 100 KB, so writes must be batched")
 	m.post(messages(Online, Offline)...)
 	m.idle()
 	m.post(messages(Offline, Dropped)...)
@@ -375,7 +377,7 @@ func TestPartitionsOfAThousandAreReportedInFewWrites(t *testing.T) {
 
 func TestReportBeyondAZnodesSizeIsCompressed(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.join("a_1")
 	names := make([]string, 7000) // about 1.3 MB of JSON
 	for i := range names {
@@ -396,7 +398,7 @@ func TestReportBeyondAZnodesSizeIsCompressed(t *testing.T) {
 
 func TestBatchIsReportedWithItsFailures(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.prepare("a_1")
 	m.model.hook = func(_ context.Context, tr Transition) error {
 		if tr.Name == "1" {
@@ -406,7 +408,7 @@ func TestBatchIsReportedWithItsFailures(t *testing.T) {
 	}
 	m.run()
 	m.awaitMember("")
-	m.bring("topic", Offline, Online, "2") // is there already when the batch comes
+	m.transition("topic", Offline, Online, "2") // already ONLINE when the batch arrives
 	m.send("topic", Offline, Online, "0", "1", "2", "3", "0")
 	m.idle()
 	require.Equal(t, map[string]State{"0": Online, "1": Error, "2": Online, "3": Online}, m.reported("topic"))
@@ -415,14 +417,14 @@ func TestBatchIsReportedWithItsFailures(t *testing.T) {
 
 func TestSecondMessageForABusyPartitionIsDeleted(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.prepare("a_1")
-	entered, release := make(chan struct{}), make(chan struct{})
+	started, release := make(chan struct{}), make(chan struct{})
 	m.model.hook = func(ctx context.Context, tr Transition) error {
 		if tr.Name != "0" {
 			return nil
 		}
-		close(entered)
+		close(started)
 		select {
 		case <-release:
 		case <-ctx.Done():
@@ -432,7 +434,7 @@ func TestSecondMessageForABusyPartitionIsDeleted(t *testing.T) {
 	m.run()
 	m.awaitMember("")
 	first := m.send("topic", Offline, Online, "0")
-	await(t, "the first transition", entered)
+	await(t, "the first transition", started)
 	m.send("topic", Offline, Online, "0")
 	m.send("topic", Offline, Online, "1")
 	eventually(t, func() error {
@@ -441,7 +443,7 @@ func TestSecondMessageForABusyPartitionIsDeleted(t *testing.T) {
 		}
 		return nil
 	})
-	require.Equal(t, map[string]State{"1": Online}, m.reported("topic"), "nobody waits for another partition")
+	require.Equal(t, map[string]State{"1": Online}, m.reported("topic"), "partitions do not wait for each other")
 	close(release)
 	m.idle()
 	require.Equal(t, all(2, Online), m.reported("topic"))
@@ -450,11 +452,11 @@ func TestSecondMessageForABusyPartitionIsDeleted(t *testing.T) {
 
 func TestCancellationTakesBackWhatHasNotBegun(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.Concurrency = 1 })
-	entered, release := make(chan struct{}, 8), make(chan struct{})
+	started, release := make(chan struct{}, 8), make(chan struct{})
 	m.model.hook = func(ctx context.Context, _ Transition) error {
-		entered <- struct{}{}
+		started <- struct{}{}
 		select {
 		case <-release:
 		case <-ctx.Done():
@@ -463,9 +465,9 @@ func TestCancellationTakesBackWhatHasNotBegun(t *testing.T) {
 	}
 	m.run()
 	m.awaitMember("")
-	m.send("topic", Offline, Online, "0") // runs
-	await(t, "the first transition", entered)
-	m.send("topic", Offline, Online, "1") // waits for room
+	m.send("topic", Offline, Online, "0") // starts running
+	await(t, "the first transition", started)
+	m.send("topic", Offline, Online, "1") // waits for a free slot
 	cancelOf := func(partition string) *Message {
 		c := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "topic", From: Offline, To: Online, Created: time.Now()}, partition)
 		c.Type = msgCancellation
@@ -478,9 +480,9 @@ func TestCancellationTakesBackWhatHasNotBegun(t *testing.T) {
 		return nil
 	})
 	together := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "topic", From: Offline, To: Online, Created: time.Now()}, "2")
-	m.post(cancelOf("0"), cancelOf("1"), cancelOf("2"), together) // running, waiting, in the same breath
+	m.post(cancelOf("0"), cancelOf("1"), cancelOf("2"), together) // cancel a running, a waiting and a simultaneous transition
 	eventually(t, func() error {
-		if queue := m.queue(); len(queue) != 2 { // those at work
+		if queue := m.queue(); len(queue) != 2 { // the running and the waiting message
 			return fmt.Errorf("queue %v", queue)
 		}
 		return nil
@@ -493,7 +495,7 @@ func TestCancellationTakesBackWhatHasNotBegun(t *testing.T) {
 
 func TestTimeoutOfAMessageEndsItsTransition(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	m := r.prepare("a_1")
 	m.model.hook = func(ctx context.Context, _ Transition) error {
 		<-ctx.Done()
@@ -514,7 +516,7 @@ func TestMetricsAreClean(t *testing.T) {
 	m := newParticipantMetrics(reg)
 	m.transitions.WithLabelValues("OFFLINE", "ONLINE", "ok").Inc()
 	m.messages.WithLabelValues("run").Inc()
-	faults, err := testutil.GatherAndLint(reg)
+	problems, err := testutil.GatherAndLint(reg)
 	require.NoError(t, err)
-	require.Empty(t, faults)
+	require.Empty(t, problems)
 }

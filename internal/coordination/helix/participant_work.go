@@ -6,55 +6,56 @@ import (
 	"time"
 )
 
-// errNoStep: a message asks for a transition that the model does not have.
-var errNoStep = errors.New("the state model has no such transition")
+// errInvalidTransition means that a message requests a transition that is not in the state model.
+var errInvalidTransition = errors.New("the state model has no such transition")
 
-// job is one partition's transition.
+// job is the transition of one partition.
 type job struct {
 	Transition
 
-	unit      *unit
-	broken    bool // there is no such transition
-	started   bool // guarded by tenure.mu
-	cancelled bool // guarded by tenure.mu; before it started
+	parent    *activeMessage
+	invalid   bool // the transition is not in the state model
+	started   bool // guarded by participantSession.mu
+	cancelled bool // guarded by participantSession.mu; set only before the job starts
 }
 
-// unit is a message at work: its partitions are reported together, when the last has ended.
-type unit struct {
+// activeMessage is a message that is being executed. Its partitions are reported together when the last job finishes.
+type activeMessage struct {
 	message *Message
-	open    int      // guarded by tenure.mu; jobs that have not ended
-	changes []change // guarded by tenure.mu
+	open    int           // guarded by participantSession.mu; number of unfinished jobs
+	changes []stateChange // guarded by participantSession.mu
 }
 
-// change is what became of a partition.
-type change struct {
+// stateChange is the result of one partition's transition.
+type stateChange struct {
 	Transition
 
-	reached      State
-	info         string
-	began, ended time.Time
+	reached          State
+	info             string
+	startedAt, ended time.Time
 }
 
-// outcome is a message that is done with, and what it changed.
-type outcome struct {
+// messageResult is a fully processed message and the state changes that it caused.
+type messageResult struct {
 	message *Message
-	changes []change
-	// restate has the resource's states written again: the sender does not know them.
-	restate bool
+	changes []stateChange
+	// resendStates forces a write of the resource's current states, because the sender's view of them is outdated.
+	resendStates bool
 }
 
-// beginLocked starts a goroutine for each partition of a message.
-func (t *tenure) beginLocked(ctx context.Context, m *Message, d decision) {
-	u := &unit{message: m, open: len(d.parts) + len(d.broken)}
-	for i, p := range append(d.parts, d.broken...) {
-		j := &job{Transition: Transition{Partition: p, From: m.From, To: m.To}, unit: u, broken: i >= len(d.parts)}
+// startJobsLocked starts a goroutine for each partition of a message.
+func (t *participantSession) startJobsLocked(ctx context.Context, m *Message, d decision) {
+	u := &activeMessage{message: m, open: len(d.valid) + len(d.invalid)}
+	for i, p := range append(d.valid, d.invalid...) {
+		j := &job{Transition: Transition{Partition: p, From: m.From, To: m.To}, parent: u, invalid: i >= len(d.valid)}
 		t.jobs[p] = j
-		t.work.Go(func() { t.do(ctx, j) })
+		t.work.Go(func() { t.runJob(ctx, j) })
 	}
 }
 
-// do runs a job when there is room. What the end of the context interrupts stays in jobs, so that the handler is told to reset it.
-func (t *tenure) do(ctx context.Context, j *job) {
+// runJob runs a job as soon as a slot is free. A job that is interrupted by ctx stays in t.jobs, so that its partition
+// is passed to Handler.Reset.
+func (t *participantSession) runJob(ctx context.Context, j *job) {
 	select {
 	case t.slots <- struct{}{}:
 	case <-ctx.Done():
@@ -62,10 +63,10 @@ func (t *tenure) do(ctx context.Context, j *job) {
 	}
 	defer func() { <-t.slots }()
 	if !t.start(j) {
-		t.end(j, nil)
+		t.finishJob(j, nil)
 		return
 	}
-	c := change{Transition: j.Transition, reached: j.To, began: time.Now()}
+	c := stateChange{Transition: j.Transition, reached: j.To, startedAt: time.Now()}
 	err := t.call(ctx, j)
 	if ctx.Err() != nil {
 		t.p.metrics.transitions.WithLabelValues(string(j.From), string(j.To), "forgotten").Inc()
@@ -75,23 +76,23 @@ func (t *tenure) do(ctx context.Context, j *job) {
 	result := "ok"
 	if err != nil {
 		result, c.reached, c.info = "error", Error, shorten(err.Error())
-		t.log.Error("transition failed", "resource", j.Resource, "partition", j.Name, "from", string(j.From), "to", string(j.To), "err", err)
+		t.log.Error("state transition failed", "resource", j.Resource, "partition", j.Name, "from", string(j.From), "to", string(j.To), "error", err)
 	}
 	t.p.metrics.transitions.WithLabelValues(string(j.From), string(j.To), result).Inc()
-	t.end(j, &c)
+	t.finishJob(j, &c)
 }
 
-// maxInfoBytes bounds the reason that a current state carries: there may be thousands in a znode.
+// maxInfoBytes limits the error text in a current state entry, because one znode can hold thousands of entries.
 const maxInfoBytes = 200
 
 func shorten(text string) string { return text[:min(len(text), maxInfoBytes)] }
 
-func (t *tenure) call(ctx context.Context, j *job) error {
-	if j.broken { // whatever it is in now, it must not go on under the name of ERROR
+func (t *participantSession) call(ctx context.Context, j *job) error {
+	if j.invalid { // stop the partition, so that it does not keep running while it is reported as ERROR
 		t.p.deps.Handler.Reset(ctx, []Partition{j.Partition})
-		return errNoStep
+		return errInvalidTransition
 	}
-	if timeout := j.unit.message.Timeout; timeout > 0 {
+	if timeout := j.parent.message.Timeout; timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
@@ -99,39 +100,40 @@ func (t *tenure) call(ctx context.Context, j *job) error {
 	return t.p.deps.Handler.Transition(ctx, j.Transition)
 }
 
-// start says whether the job may run; from then on it can't be taken back.
-func (t *tenure) start(j *job) bool {
+// start marks a job as started, after which it cannot be canceled. It returns false if the job was already canceled.
+func (t *participantSession) start(j *job) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	j.started = !j.cancelled
 	return j.started
 }
 
-// end notes what became of a job; nil for one that was taken back.
-func (t *tenure) end(j *job, c *change) {
+// finishJob records the result of a job. c is nil if the job was canceled.
+func (t *participantSession) finishJob(j *job, c *stateChange) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.jobs, j.Partition)
 	if c != nil {
-		j.unit.changes = append(j.unit.changes, *c)
+		j.parent.changes = append(j.parent.changes, *c)
 		if t.states[j.Partition] = c.reached; c.reached == Dropped {
 			delete(t.states, j.Partition)
 		}
-		t.judgeLocked(j.Partition, c)
+		t.trackFailureLocked(j.Partition, c)
 	}
-	if j.unit.open--; j.unit.open == 0 {
-		t.finishLocked(outcome{message: j.unit.message, changes: j.unit.changes})
+	if j.parent.open--; j.parent.open == 0 {
+		t.finishLocked(messageResult{message: j.parent.message, changes: j.parent.changes})
 	}
 }
 
-// finishLocked hands an outcome to the reporting goroutine.
-func (t *tenure) finishLocked(o outcome) {
+// finishLocked passes a message result to reportLoop.
+func (t *participantSession) finishLocked(o messageResult) {
 	t.finished = append(t.finished, o)
-	ring(t.ready)
+	trySignal(t.ready)
 }
 
-// judgeLocked notes whether a partition has failed. OFFLINE says nothing: it is how ERROR is left.
-func (t *tenure) judgeLocked(p Partition, c *change) {
+// trackFailureLocked updates the retry state of a partition. Reaching OFFLINE does not reset the failure count, because
+// every retry passes through OFFLINE.
+func (t *participantSession) trackFailureLocked(p Partition, c *stateChange) {
 	switch c.reached {
 	case Online, Dropped:
 		delete(t.failures, p)
@@ -144,16 +146,16 @@ func (t *tenure) judgeLocked(p Partition, c *change) {
 			f = &failure{}
 			t.failures[p] = f
 		}
-		f.retryAt = c.ended.Add(t.p.cfg.retryPause(f.times))
+		f.retryAt = c.ended.Add(t.p.cfg.retryBackoff(f.times))
 		f.times++
-		ring(t.fails)
+		trySignal(t.fails)
 	case Offline:
 	}
 }
 
-// retry begins to bring those to OFFLINE that have been in ERROR for long enough, and says how long the next one has. No message asked for it, so
-// none is deleted.
-func (t *tenure) retry(ctx context.Context, now time.Time) time.Duration {
+// retry starts ERROR→OFFLINE for the partitions whose backoff has elapsed, and returns the time until the next one is
+// due. These transitions have no message znode to delete.
+func (t *participantSession) retry(ctx context.Context, now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	next := neverDue
@@ -165,8 +167,8 @@ func (t *tenure) retry(ctx context.Context, now time.Time) time.Duration {
 			next = min(next, wait)
 			continue
 		}
-		t.log.Info("partition leaves the state ERROR", "resource", p.Resource, "partition", p.Name)
-		t.beginLocked(ctx, &Message{Resource: p.Resource, Partitions: []string{p.Name}, From: Error, To: Offline}, decision{parts: []Partition{p}})
+		t.log.Info("resetting partition from ERROR to OFFLINE to retry it", "resource", p.Resource, "partition", p.Name)
+		t.startJobsLocked(ctx, &Message{Resource: p.Resource, Partitions: []string{p.Name}, From: Error, To: Offline}, decision{valid: []Partition{p}})
 	}
 	return next
 }

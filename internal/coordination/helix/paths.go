@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// Cluster is the name of a Helix cluster and gives the paths of its tree, relative to the session's chroot.
+// Cluster is the name of a Helix cluster. Its methods return znode paths relative to the session's chroot.
 type Cluster string
 
-// join puts a path together below the cluster.
+// join builds a path under the cluster's root.
 func (c Cluster) join(parts ...string) string {
 	return "/" + string(c) + "/" + strings.Join(parts, "/")
 }
 
-// Root is the cluster's own node.
+// Root returns the path of the cluster's root znode.
 func (c Cluster) Root() string { return "/" + string(c) }
 
-// ConfigScopes: one record a cluster, participants, resources, constraints.
+// Paths of the standard Helix znodes.
 func (c Cluster) configCluster() string             { return c.join("CONFIGS", "CLUSTER", string(c)) }
 func (c Cluster) configParticipants() string        { return c.join("CONFIGS", "PARTICIPANT") }
 func (c Cluster) configParticipant(i string) string { return c.join("CONFIGS", "PARTICIPANT", i) }
@@ -48,12 +48,12 @@ func (c Cluster) controllerMessage(id string) string { return c.join("CONTROLLER
 func (c Cluster) pause() string                      { return c.join("CONTROLLER", "PAUSE") }
 func (c Cluster) maintenance() string                { return c.join("CONTROLLER", "MAINTENANCE") }
 
-// Property is a path in the property store, which belongs to the application: Property("causeway", "epoch").
+// Property returns a path in the property store, which holds application data. Example: Property("causeway", "epoch").
 func (c Cluster) Property(parts ...string) string {
 	return c.join(append([]string{"PROPERTYSTORE"}, parts...)...)
 }
 
-// required lists what must exist before any Java manager connects.
+// required returns the znodes that must exist before a Java HelixManager can connect.
 func (c Cluster) required() []string {
 	return []string{
 		c.idealStates(), c.configCluster(), c.configParticipants(), c.configResources(), c.Property(), c.liveInstances(), c.instances(),
@@ -62,27 +62,28 @@ func (c Cluster) required() []string {
 	}
 }
 
-// instanceFolders lists the nodes of an instance; the last three are not required by every version, and harmless for all.
-func (c Cluster) instanceFolders(i string) []string {
-	folders := []string{"MESSAGES", "CURRENTSTATES", "ERRORS", "STATUSUPDATES", "HISTORY", "TASKCURRENTSTATES", "CUSTOMIZEDSTATES"}
-	for n, folder := range folders {
-		folders[n] = c.join("INSTANCES", i, folder)
+// instanceDirs returns the child znodes of an instance. Only some Helix versions require the last three; the other
+// versions ignore them.
+func (c Cluster) instanceDirs(i string) []string {
+	dirs := []string{"MESSAGES", "CURRENTSTATES", "ERRORS", "STATUSUPDATES", "HISTORY", "TASKCURRENTSTATES", "CUSTOMIZEDSTATES"}
+	for n, dir := range dirs {
+		dirs[n] = c.join("INSTANCES", i, dir)
 	}
-	return folders
+	return dirs
 }
 
-// requiredOfInstance is how many of instanceFolders must exist for an instance to count as set up.
-const requiredOfInstance = 4
+// requiredInstanceDirs is the number of leading instanceDirs that must exist for an instance to count as set up.
+const requiredInstanceDirs = 4
 
-// checkName refuses what can't be the name of one znode.
-func checkName(what, name string) error {
+// checkName returns an error if name is not a valid znode name.
+func checkName(kind, name string) error {
 	if name == "" || name == "." || name == ".." || strings.ContainsRune(name, '/') || strings.IndexFunc(name, unprintable) >= 0 {
-		return fmt.Errorf("%s: %q: must be the name of one znode", what, name)
+		return fmt.Errorf("%s: %q: must be a valid znode name (not empty, . or .., and without / or control characters)", kind, name)
 	}
 	return nil
 }
 
-// unprintable says whether ZooKeeper refuses the character in a path.
+// unprintable reports whether ZooKeeper rejects the character in a path.
 func unprintable(r rune) bool {
 	return r <= 0x1f || r >= 0x7f && r <= 0x9f || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0
 }

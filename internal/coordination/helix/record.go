@@ -13,19 +13,21 @@ import (
 )
 
 const (
-	// maxRecordBytes is Helix's own limit for a znode's data, a little below ZooKeeper's default of 1 MiB for a request.
+	// maxRecordBytes is Helix's limit for the data of a znode. It is slightly below ZooKeeper's default request limit
+	// of 1 MiB.
 	maxRecordBytes = 1000 * 1024
-	// maxInflatedBytes bounds what a compressed record may become: the bytes are foreign.
+	// maxInflatedBytes limits the decompressed size of a record, because the input is untrusted.
 	maxInflatedBytes = 256 << 20
 )
 
-// Record is what Helix stores in a znode (its ZNRecord). The maps of a record made by [NewRecord] or [DecodeRecord] are never nil.
+// Record is a Helix ZNRecord, the content of a znode. The maps of a record from [NewRecord] or [DecodeRecord] are never
+// nil.
 type Record struct {
 	ID     string
 	Simple map[string]string
 	List   map[string][]string
 	Map    map[string]map[string]string
-	// Raw is Helix's rawPayload, kept for whoever wrote it; nil if there is none.
+	// Raw is Helix's rawPayload, or nil. Causeway preserves it but does not interpret it.
 	Raw []byte
 }
 
@@ -46,16 +48,16 @@ func (r *Record) Clone() *Record {
 	return c
 }
 
-// Equal compares contents; nil and empty are equal.
+// Equal reports whether two records have the same content. Nil and empty values are equal.
 func (r *Record) Equal(o *Record) bool {
 	return r.ID == o.ID && maps.Equal(r.Simple, o.Simple) && maps.EqualFunc(r.List, o.List, slices.Equal[[]string]) &&
 		maps.EqualFunc(r.Map, o.Map, maps.Equal[map[string]string, map[string]string]) && bytes.Equal(r.Raw, o.Raw)
 }
 
-// flag reads a boolean of the simple fields as Java does: "true" in any case.
+// flag parses a simple field as a boolean. As in Java, only "true" is true, ignoring case.
 func (r *Record) flag(key string) bool { return strings.EqualFold(r.Simple[key], configTrue) }
 
-// wireRecord is the record's JSON. The order is that of Helix's own streaming writer.
+// wireRecord is the JSON form of a record. The field order matches Helix's streaming serializer.
 type wireRecord struct {
 	ID     string                       `json:"id"`
 	Simple map[string]string            `json:"simpleFields"`
@@ -64,14 +66,17 @@ type wireRecord struct {
 	Raw    []byte                       `json:"rawPayload,omitempty"`
 }
 
-// Encode gives the znode's bytes: JSON that every Java peer reads, gzip if the record asks for it (enableCompression) or does not fit
-// otherwise. Errors: ErrTooLarge; ErrMalformed for a record without id, which would stop a Java controller for good.
+// Encode returns the record as JSON that all Java Helix versions can read. It uses gzip if the record sets
+// enableCompression or would otherwise be too large.
+//
+// It returns ErrTooLarge if the record does not fit even when compressed. It returns ErrMalformed if the record has no
+// ID, because such a record would permanently stop a Java controller.
 func (r *Record) Encode() ([]byte, error) {
 	if r.ID == "" {
 		return nil, fmt.Errorf("%w: no id", ErrMalformed)
 	}
 	w := wireRecord{ID: r.ID, Simple: orEmpty(r.Simple), List: maps.Clone(orEmpty(r.List)), Map: maps.Clone(orEmpty(r.Map)), Raw: r.Raw}
-	for key, list := range w.List { // a nil one would be written as null
+	for key, list := range w.List { // a nil list would be encoded as null
 		if list == nil {
 			w.List[key] = []string{}
 		}
@@ -90,7 +95,7 @@ func (r *Record) Encode() ([]byte, error) {
 		data = compress(data)
 	}
 	if len(data) > maxRecordBytes {
-		return nil, fmt.Errorf("encode record %s: %w: %d bytes of at most %d", r.ID, ErrTooLarge, len(data), maxRecordBytes)
+		return nil, fmt.Errorf("encode record %s: %w: %d bytes, the limit is %d", r.ID, ErrTooLarge, len(data), maxRecordBytes)
 	}
 	return data, nil
 }
@@ -105,13 +110,14 @@ func orEmpty[M ~map[string]V, V any](m M) M {
 func compress(data []byte) []byte {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
-	_, _ = w.Write(data) // a bytes.Buffer takes everything
+	_, _ = w.Write(data) // writing to a bytes.Buffer cannot fail
 	_ = w.Close()
 	return packed.Bytes()
 }
 
-// DecodeRecord reads a znode's bytes, gzip or not. It takes everything that some peer takes: members that are missing, unknown or null, numbers
-// and booleans as strings. Errors: ErrEmpty for no bytes at all (many nodes are folders only), ErrMalformed.
+// DecodeRecord parses the data of a znode, which may be compressed with gzip. It is as lenient as Java Helix: fields
+// may be missing, unknown or null, and numbers and booleans are read as strings. It returns ErrEmpty if there is no
+// data, which is normal for directory znodes, and ErrMalformed if the data is invalid.
 func DecodeRecord(data []byte) (*Record, error) {
 	if len(data) == 0 {
 		return nil, ErrEmpty
@@ -122,7 +128,7 @@ func DecodeRecord(data []byte) (*Record, error) {
 			return nil, err
 		}
 	}
-	// A decoder, since what follows the object is nobody's concern: Java stops reading there.
+	// Use a Decoder to ignore any data after the JSON object, as Java Helix does.
 	var members map[string]json.RawMessage
 	if err := json.NewDecoder(bytes.NewReader(data)).Decode(&members); err != nil {
 		return nil, malformed(err)
@@ -159,7 +165,7 @@ func decompress(data []byte) ([]byte, error) {
 }
 
 func decodeID(data json.RawMessage, r *Record) error {
-	var id text
+	var id scalar
 	if err := json.Unmarshal(data, &id); err != nil {
 		return fmt.Errorf("id: %w", err)
 	}
@@ -171,9 +177,9 @@ func decodeID(data json.RawMessage, r *Record) error {
 }
 
 func decodeMaps(members map[string]json.RawMessage, r *Record) error {
-	var simple map[string]text
-	var list map[string][]text
-	var nested map[string]map[string]text
+	var simple map[string]scalar
+	var list map[string][]scalar
+	var nested map[string]map[string]scalar
 	for key, into := range map[string]any{"simpleFields": &simple, "listFields": &list, "mapFields": &nested} {
 		if data, ok := members[key]; ok {
 			if err := json.Unmarshal(data, into); err != nil {
@@ -181,7 +187,7 @@ func decodeMaps(members map[string]json.RawMessage, r *Record) error {
 			}
 		}
 	}
-	r.Simple = strs(simple)
+	r.Simple = stringMap(simple)
 	for key, values := range list {
 		r.List[key] = make([]string, 0, len(values))
 		for _, v := range values {
@@ -189,7 +195,7 @@ func decodeMaps(members map[string]json.RawMessage, r *Record) error {
 		}
 	}
 	for key, m := range nested {
-		r.Map[key] = strs(m)
+		r.Map[key] = stringMap(m)
 	}
 	return nil
 }
@@ -204,8 +210,8 @@ func decodeRaw(data json.RawMessage, r *Record) error {
 	return nil
 }
 
-// strs leaves nulls out: a key without value is no key.
-func strs(in map[string]text) map[string]string {
+// stringMap converts decoded values to strings and omits keys whose value is null.
+func stringMap(in map[string]scalar) map[string]string {
 	out := make(map[string]string, len(in))
 	for key, v := range in {
 		if !v.null {
@@ -215,14 +221,14 @@ func strs(in map[string]text) map[string]string {
 	return out
 }
 
-// text is a JSON scalar read as a string.
-type text struct {
+// scalar is a JSON scalar that is decoded as a string.
+type scalar struct {
 	string
 	null bool
 }
 
-// UnmarshalJSON takes strings, numbers, booleans and null.
-func (t *text) UnmarshalJSON(data []byte) error {
+// UnmarshalJSON accepts strings, numbers, booleans and null.
+func (t *scalar) UnmarshalJSON(data []byte) error {
 	switch data[0] {
 	case '"':
 		return json.Unmarshal(data, &t.string)

@@ -17,7 +17,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// golden reads a record as a Java peer wrote it.
+// golden reads a record that Java Helix wrote.
 func golden(t *testing.T, name string) *Record {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join("testdata", name+".json"))
@@ -59,7 +59,7 @@ func TestOurRecordsAreThoseOfJavaPeers(t *testing.T) {
 
 	read := golden(t, "message")
 	m := parseMessage(read.ID, read)
-	require.Empty(t, m.faults())
+	require.Empty(t, m.invalidFields())
 	m.Status = msgNew
 	want := read.Clone()
 	want.Simple[keyMsgState] = msgNew
@@ -85,7 +85,7 @@ func TestDecodeTakesWhatSomePeerTakes(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, data string
-		want       *Record // nil: wantErr
+		want       *Record // nil if wantErr is set
 		wantErr    error
 	}{
 		{"members missing", `{"id":"a"}`, NewRecord("a"), nil},
@@ -99,9 +99,9 @@ func TestDecodeTakesWhatSomePeerTakes(t *testing.T) {
 			}, nil,
 		},
 		{"empty id", `{"id":"","simpleFields":{}}`, NewRecord(""), nil},
-		{"something behind", `{"id":"a"} garbage`, NewRecord("a"), nil},
+		{"trailing data", `{"id":"a"} garbage`, NewRecord("a"), nil},
 		{"payload", `{"id":"a","rawPayload":"aGk="}`, &Record{ID: "a", Simple: map[string]string{}, List: map[string][]string{}, Map: map[string]map[string]string{}, Raw: []byte("hi")}, nil},
-		{"nothing", ``, nil, ErrEmpty},
+		{"no data", ``, nil, ErrEmpty},
 		{"space", ` `, nil, ErrMalformed},
 		{"null", `null`, nil, ErrMalformed},
 		{"array", `[]`, nil, ErrMalformed},
@@ -110,7 +110,7 @@ func TestDecodeTakesWhatSomePeerTakes(t *testing.T) {
 		{"truncated", `{"id":"a","simpleFields":{"k":"v`, nil, ErrMalformed},
 		{"nested value", `{"id":"a","simpleFields":{"k":{}}}`, nil, ErrMalformed},
 		{"list for a map", `{"id":"a","mapFields":{"k":[]}}`, nil, ErrMalformed},
-		{"no gzip", "\x1f\x8bxx", nil, ErrMalformed},
+		{"invalid gzip", "\x1f\x8bxx", nil, ErrMalformed},
 		{"payload not base64", `{"id":"a","rawPayload":"?"}`, nil, ErrMalformed},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -169,11 +169,11 @@ func TestRecordsSurviveTheWire(t *testing.T) {
 		again, err := DecodeRecord(data)
 		require.NoError(t, err)
 		require.True(t, r.Equal(again), "%s", data)
-		require.True(t, r.Equal(before), "encoding changes nothing")
+		require.True(t, r.Equal(before), "Encode must not modify the record")
 		var generic struct {
 			Simple map[string]string `json:"simpleFields"`
 		}
-		require.NoError(t, json.Unmarshal(data, &generic), "another decoder")
+		require.NoError(t, json.Unmarshal(data, &generic), "the standard JSON decoder accepts the data")
 		if r.Simple[keyCompress] == "" {
 			require.True(t, maps.Equal(generic.Simple, r.Simple))
 		}
@@ -199,7 +199,7 @@ func FuzzDecodeRecord(f *testing.F) {
 			require.True(t, errors.Is(err, ErrMalformed) || errors.Is(err, ErrEmpty), err)
 			return
 		}
-		parseMessage("name", r).faults()
+		parseMessage("name", r).invalidFields()
 		parseInstance("name", r)
 		if r.ID == "" {
 			return
@@ -219,11 +219,16 @@ func FuzzDecodeRecord(f *testing.F) {
 
 func TestValidateReportsAllErrors(t *testing.T) {
 	t.Parallel()
-	cfg := ParticipantConfig{Config: Config{ZooKeeper: "zk", Cluster: "a/b"}, Instance: "", CommitDelay: time.Hour, TakeoverGrace: -1, RetryLeast: -1, RetryMost: -2}
+	cfg := ParticipantConfig{
+		Config: Config{ZooKeeper: "zk", Cluster: "a/b"}, Instance: "", CommitDelay: time.Hour, TakeoverGrace: -1,
+		RetryLeast: -1, RetryMost: -2,
+	}
+	const badName = "must be a valid znode name (not empty, . or .., and without / or control characters)"
 	require.EqualError(t, cfg.Validate(), strings.Join([]string{
-		`cluster: "a/b": must be the name of one znode`, `session_timeout: 0s: must be 1s to 10m`, `instance: "": must be the name of one znode`,
-		`transition_concurrency: 0: must be at least 1`, `state_commit_delay: 1h0m0s: must be 0s to 1s`, `takeover_grace: -1ns: must not be negative`,
-		`retry_least: -1ns: must be at least 1ms, or 0s for never`, `retry_most: -2ns: must be at least retry_least, which is -1ns`,
+		`cluster: "a/b": ` + badName, `session_timeout: 0s: must be 1s to 10m`, `instance: "": ` + badName,
+		`transition_concurrency: 0: must be at least 1`, `state_commit_delay: 1h0m0s: must be 0s to 1s`,
+		`takeover_grace: -1ns: must not be negative`, `retry_least: -1ns: must be at least 1ms, or 0s to disable retries`,
+		`retry_most: -2ns: must be at least retry_least, which is -1ns`,
 	}, "\n"))
 	cfg = DefaultParticipantConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = "zk", "mirrors", "a_1"

@@ -26,7 +26,8 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error) {
 	return &Session{s}, nil
 }
 
-// GetRecord reads a znode's record. After ErrMalformed and ErrEmpty the watch is set and the Stat is valid.
+// GetRecord reads the record in a znode. If it returns ErrMalformed or ErrEmpty, the watch is still set and the Stat is
+// valid.
 func (s *Session) GetRecord(ctx context.Context, path string, notify Notify) (*Record, Stat, error) {
 	data, stat, err := s.Get(ctx, path, notify)
 	if err != nil {
@@ -43,17 +44,17 @@ func (s *Session) GetRecord(ctx context.Context, path string, notify Notify) (*R
 // called again after a conflict or a lost response, so it must be idempotent. A missing record is created with its
 // ancestors, and an unchanged one is not written. If change fails, Update writes nothing and returns that error.
 func (s *Session) Update(ctx context.Context, path, id string, change func(*Record) error) error {
-	return s.update(ctx, updated{path: path, id: id}, s.Multi, change)
+	return s.update(ctx, updateTarget{path: path, id: id}, s.Multi, change)
 }
 
-// updated identifies the record of an update.
-type updated struct {
+// updateTarget identifies the record to update.
+type updateTarget struct {
 	path, id  string
-	mustExist bool // a missing record is ErrNotFound
+	mustExist bool // return ErrNotFound instead of creating a missing record
 }
 
 // update is Update with the caller's write function.
-func (s *Session) update(ctx context.Context, u updated, write func(context.Context, ...Op) error, change func(*Record) error) error {
+func (s *Session) update(ctx context.Context, u updateTarget, write func(context.Context, ...Op) error, change func(*Record) error) error {
 	for {
 		record, stat, err := s.GetRecord(ctx, u.path, nil)
 		absent := errors.Is(err, ErrNotFound) && !u.mustExist

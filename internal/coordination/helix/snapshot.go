@@ -7,27 +7,27 @@ import (
 	"strings"
 )
 
-// snapshot is a cluster as a controller knows it, kept in memory and brought up to date znode by znode. It does no IO. Records in it are
-// never changed once they are stored, so they may be handed out.
+// snapshot is the controller's in-memory copy of the cluster state. It is updated one znode at a time and does no I/O.
+// Stored records are never modified, so they can be shared with callers.
 //
-// Whatever changes marks the resources that it concerns in dirty; those alone are looked at again.
+// Every update adds the affected resources to dirty. The controller evaluates only those resources again.
 type snapshot struct {
 	live    map[string]*liveNode
 	configs map[string]*instanceNode
 	ideals  map[string]*idealNode
-	// held is what live instances have reported in their live session: resource → instance → states.
-	held    map[string]map[string]*heldStates
-	queues  map[string]map[string]*Message        // instance → message id → transition; whatever else is there is nil
-	pending map[string]map[string]map[string]bool // resource → instance → ids of its transitions in queues
-	paused  bool
-	upkeep  bool // maintenance mode
-	dirty   map[string]struct{}
+	// reported holds the current states of live sessions: resource → instance → states.
+	reported    map[string]map[string]*reportedStates
+	queues      map[string]map[string]*Message        // instance → message ID → message (nil unless it is a transition)
+	pending     map[string]map[string]map[string]bool // resource → instance → IDs of queued transitions
+	paused      bool
+	maintenance bool
+	dirty       map[string]struct{}
 }
 
 func newSnapshot() *snapshot {
 	return &snapshot{
 		live: map[string]*liveNode{}, configs: map[string]*instanceNode{}, ideals: map[string]*idealNode{},
-		held: map[string]map[string]*heldStates{}, queues: map[string]map[string]*Message{},
+		reported: map[string]map[string]*reportedStates{}, queues: map[string]map[string]*Message{},
 		pending: map[string]map[string]map[string]bool{}, dirty: map[string]struct{}{},
 	}
 }
@@ -35,16 +35,18 @@ func newSnapshot() *snapshot {
 // liveNode is a live instance.
 type liveNode struct {
 	session string
-	batches bool // its version knows batch messages
+	batches bool // the instance's Helix version supports batch messages
 }
 
-// newLive reads a live instance. Its session is the node's owner, which can't lie. A node without one, which was copied with the tree or made by
-// hand, is of nobody who lives.
+// newLive parses a live instance znode. It takes the session ID from the znode's ephemeral owner, which is more
+// reliable than the record. A persistent znode (copied from another ZooKeeper or created by hand) has no owner, so its
+// session is empty and callers treat the instance as not live.
 func newLive(r *Record, stat Stat) *liveNode {
 	return &liveNode{session: stat.Owner, batches: atLeast(r.Simple[keyHelixVersion], 0, 6, 1)}
 }
 
-// atLeast compares versions such as 0.6.8 and helix-0.6.8. A part that is no number ends the comparison.
+// atLeast reports whether a version such as 0.6.8 or helix-0.6.8 is at least the wanted version. It returns true on
+// reaching a component that is not a number.
 func atLeast(version string, wanted ...int) bool {
 	version = version[strings.LastIndexByte(version, '-')+1:]
 	if version == "" {
@@ -66,15 +68,15 @@ func atLeast(version string, wanted ...int) bool {
 	return true
 }
 
-// instanceNode is what an instance's configuration says.
+// instanceNode is a parsed instance config.
 type instanceNode struct {
 	Instance
-	disabled map[string]map[string]bool // resource → partitions
-	always   map[string]bool            // partitions of every resource, the old form
+	disabled           map[string]map[string]bool // resource → partitions
+	disabledEverywhere map[string]bool            // old format: partitions that are disabled for every resource
 }
 
 func newInstanceNode(name string, r *Record) *instanceNode {
-	p := &instanceNode{Instance: parseInstance(name, r), disabled: map[string]map[string]bool{}, always: setOf(r.List[keyDisabledPartition])}
+	p := &instanceNode{Instance: parseInstance(name, r), disabled: map[string]map[string]bool{}, disabledEverywhere: setOf(r.List[keyDisabledPartition])}
 	for resource, partitions := range p.Disabled {
 		p.disabled[resource] = setOf(partitions)
 	}
@@ -89,28 +91,29 @@ func setOf(names []string) map[string]bool {
 	return set
 }
 
-// blocks says that the instance may not have the partition beyond OFFLINE. An instance without configuration may.
+// blocks reports whether the instance or the partition is disabled, so that the partition must stay OFFLINE. An
+// instance without a config blocks nothing.
 func (p *instanceNode) blocks(resource, partition string) bool {
-	return p != nil && (!p.Enabled || p.always[partition] || p.disabled[resource][partition])
+	return p != nil && (!p.Enabled || p.disabledEverywhere[partition] || p.disabled[resource][partition])
 }
 
-// idealNode is an ideal state.
+// idealNode is a parsed ideal state.
 type idealNode struct {
-	record   *Record
-	version  int32
-	usable   bool // CUSTOMIZED and of the model that we know
-	off      bool
-	replicas int // most that may be ONLINE; negative: no bound
-	anyLive  bool
-	batch    bool
-	hidden   bool // has no external view
-	factory  string
+	record       *Record
+	version      int32
+	usable       bool // uses CUSTOMIZED mode and the OnlineOffline state model
+	disabled     bool
+	replicas     int // maximum number of ONLINE replicas; negative means no limit
+	anyLive      bool
+	batch        bool
+	viewDisabled bool // has no external view
+	factory      string
 }
 
 func newIdeal(r *Record, version int32) *idealNode {
 	n := &idealNode{
 		record: r, version: version, usable: (&IdealState{Record: r}).Usable(),
-		off: !enabled(r), batch: r.flag(keyBatchMode), hidden: r.flag(keyExternalViewOff), factory: r.Simple[keyFactory],
+		disabled: !enabled(r), batch: r.flag(keyBatchMode), viewDisabled: r.flag(keyExternalViewOff), factory: r.Simple[keyFactory],
 	}
 	if n.factory == "" {
 		n.factory = DefaultFactory
@@ -122,78 +125,78 @@ func newIdeal(r *Record, version int32) *idealNode {
 	var err error
 	if n.replicas, err = strconv.Atoi(replicas); err != nil {
 		n.replicas = 0
-		if len(r.Map) > 0 { // as peers do: those of the partition that is first by name
+		if len(r.Map) > 0 { // like Java Helix, use the replica count of the first partition by name
 			n.replicas = len(r.Map[slices.Min(slices.Collect(maps.Keys(r.Map)))])
 		}
 	}
 	return n
 }
 
-// heldStates is a current state.
-type heldStates struct {
+// reportedStates is a parsed current state record.
+type reportedStates struct {
 	states  map[string]State
 	factory string
 	batch   bool
 }
 
-// newHeld reads a current state of a session; nil if it is of another one or of another model.
-func newHeld(r *Record, session string) *heldStates {
+// newReportedStates parses a current state record. It returns nil if the record belongs to another session or state
+// model.
+func newReportedStates(r *Record, session string) *reportedStates {
 	if r.Simple[keySessionID] != session || r.Simple[keyStateModel] != OnlineOffline {
 		return nil
 	}
-	h := &heldStates{states: partitionStates(r), factory: r.Simple[keyFactory], batch: r.flag(keyBatchMode)}
+	h := &reportedStates{states: partitionStates(r), factory: r.Simple[keyFactory], batch: r.flag(keyBatchMode)}
 	if h.factory == "" {
 		h.factory = DefaultFactory
 	}
 	return h
 }
 
-// touch marks a resource.
-func (s *snapshot) touch(resource string) { s.dirty[resource] = struct{}{} }
+func (s *snapshot) markDirty(resource string) { s.dirty[resource] = struct{}{} }
 
-// touchAll marks everything.
-func (s *snapshot) touchAll() {
+func (s *snapshot) markAllDirty() {
 	for _, resource := range s.resources() {
-		s.touch(resource)
+		s.markDirty(resource)
 	}
 }
 
-// touchInstance marks what an instance is concerned with.
-func (s *snapshot) touchInstance(instance string) {
+// markInstanceDirty marks the resources dirty that are assigned to the instance or have partitions on it.
+func (s *snapshot) markInstanceDirty(instance string) {
 	for resource, ideal := range s.ideals {
 		for _, replicas := range ideal.record.Map {
 			if _, ok := replicas[instance]; ok {
-				s.touch(resource)
+				s.markDirty(resource)
 				break
 			}
 		}
 	}
-	for resource, holders := range s.held {
+	for resource, holders := range s.reported {
 		if holders[instance] != nil {
-			s.touch(resource)
+			s.markDirty(resource)
 		}
 	}
 }
 
-// resources are those with an ideal state or with states of a live instance, in order.
+// resources returns the sorted names of the resources that have an ideal state or a current state on a live instance.
 func (s *snapshot) resources() []string {
 	all := map[string]struct{}{}
 	for resource := range s.ideals {
 		all[resource] = struct{}{}
 	}
-	for resource := range s.held {
+	for resource := range s.reported {
 		all[resource] = struct{}{}
 	}
 	return slices.Sorted(maps.Keys(all))
 }
 
-// setLive notes a live instance, or with nil that it is gone; what an earlier session of it reported does not count any more.
+// setLive stores a live instance, or removes it if n is nil. It discards the states and messages of the instance's
+// previous session.
 func (s *snapshot) setLive(instance string, n *liveNode) {
 	before := s.live[instance]
 	if before != nil && n != nil && *before == *n {
 		return
 	}
-	s.touchInstance(instance)
+	s.markInstanceDirty(instance)
 	if n == nil {
 		delete(s.live, instance)
 	} else {
@@ -202,14 +205,14 @@ func (s *snapshot) setLive(instance string, n *liveNode) {
 	if before != nil && (n == nil || n.session != before.session) {
 		s.forget(instance)
 	}
-	s.touchInstance(instance)
+	s.markInstanceDirty(instance)
 }
 
-// forget drops what an instance reported and what was sent to it.
+// forget removes the current states and queued messages of an instance.
 func (s *snapshot) forget(instance string) {
-	for resource, holders := range s.held {
+	for resource, holders := range s.reported {
 		if holders[instance] != nil {
-			s.setHeld(resource, instance, nil)
+			s.setReported(resource, instance, nil)
 		}
 	}
 	for id := range s.queues[instance] {
@@ -218,25 +221,25 @@ func (s *snapshot) forget(instance string) {
 	delete(s.queues, instance)
 }
 
-// setHeld notes what an instance reports of a resource; nil: nothing.
-func (s *snapshot) setHeld(resource, instance string, h *heldStates) {
-	s.touch(resource)
+// setReported stores an instance's current states for a resource, or removes them if h is nil.
+func (s *snapshot) setReported(resource, instance string, h *reportedStates) {
+	s.markDirty(resource)
 	if h == nil {
-		delete(s.held[resource], instance)
-		if len(s.held[resource]) == 0 {
-			delete(s.held, resource)
+		delete(s.reported[resource], instance)
+		if len(s.reported[resource]) == 0 {
+			delete(s.reported, resource)
 		}
 		return
 	}
-	if s.held[resource] == nil {
-		s.held[resource] = map[string]*heldStates{}
+	if s.reported[resource] == nil {
+		s.reported[resource] = map[string]*reportedStates{}
 	}
-	s.held[resource][instance] = h
+	s.reported[resource][instance] = h
 }
 
-// setIdeal notes an ideal state; nil: it is gone.
+// setIdeal stores an ideal state, or removes it if n is nil.
 func (s *snapshot) setIdeal(resource string, n *idealNode) {
-	s.touch(resource)
+	s.markDirty(resource)
 	if n == nil {
 		delete(s.ideals, resource)
 		return
@@ -244,17 +247,18 @@ func (s *snapshot) setIdeal(resource string, n *idealNode) {
 	s.ideals[resource] = n
 }
 
-// setConfig notes a participant's configuration; nil: it is gone.
+// setConfig stores an instance config, or removes it if p is nil.
 func (s *snapshot) setConfig(instance string, p *instanceNode) {
 	if p == nil {
 		delete(s.configs, instance)
 	} else {
 		s.configs[instance] = p
 	}
-	s.touchInstance(instance)
+	s.markInstanceDirty(instance)
 }
 
-// setQueued notes a message in a live instance's queue, or that it is gone. What is no transition (nil) counts for the queue's length alone.
+// setQueued stores a message in the queue of a live instance, or removes it if gone is true. m is nil for a message
+// that is not a transition. Such a message only counts toward the queue length.
 func (s *snapshot) setQueued(instance, id string, m *Message, gone bool) {
 	if old := s.queues[instance][id]; old != nil {
 		ids := s.pending[old.Resource][instance]
@@ -265,7 +269,7 @@ func (s *snapshot) setQueued(instance, id string, m *Message, gone bool) {
 		if len(s.pending[old.Resource]) == 0 {
 			delete(s.pending, old.Resource)
 		}
-		s.touch(old.Resource)
+		s.markDirty(old.Resource)
 	}
 	if gone {
 		delete(s.queues[instance], id)
@@ -287,9 +291,9 @@ func (s *snapshot) setQueued(instance, id string, m *Message, gone bool) {
 	s.pending[m.Resource][instance][id] = true
 }
 
-// state is what an instance says of a partition; OFFLINE if it says nothing, then reported is false.
+// state returns the state that an instance reports for a partition, or OFFLINE and false if it reports none.
 func (s *snapshot) state(resource, partition, instance string) (state State, reported bool) {
-	if h := s.held[resource][instance]; h != nil {
+	if h := s.reported[resource][instance]; h != nil {
 		if state, reported = h.states[partition]; reported {
 			return state, true
 		}

@@ -10,12 +10,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Spectator knows who serves what: external views, live instances and their addresses, kept up to date by watches. It writes nothing. While no
-// controller leads, views are as old as its end; instances that are gone are left out all the same.
+// Spectator is a read-only view of which instances serve which partitions. It watches the external views, the live
+// instances and their addresses. External views are not updated while the cluster has no leader, but Serving still
+// excludes instances that are no longer live.
 type Spectator struct {
 	cluster Cluster
 	session *Session
-	follow  *follower
+	watcher *watcher
 	changed chan struct{}
 	ready   chan struct{}
 
@@ -25,23 +26,24 @@ type Spectator struct {
 	configs map[string]Instance // guarded by mu
 }
 
-// NewSpectator gives a Spectator that knows nothing until Run. The session stays the caller's.
+// NewSpectator returns a Spectator, which is empty until Run is called. The caller keeps ownership of the session.
 func NewSpectator(s *Session, cluster Cluster, log hclog.Logger) *Spectator {
 	return &Spectator{
-		cluster: cluster, session: s, follow: newFollower(s, log), changed: make(chan struct{}, 1), ready: make(chan struct{}),
+		cluster: cluster, session: s, watcher: newWatcher(s, log), changed: make(chan struct{}, 1), ready: make(chan struct{}),
 		views: map[string]*Record{}, live: map[string]string{}, configs: map[string]Instance{},
 	}
 }
 
-// Run follows the cluster until its context ends, which is no error, or the session does. It may be called once.
+// Run watches the cluster until ctx is canceled or the session ends. It returns nil on cancellation. It must be called
+// only once.
 func (s *Spectator) Run(ctx context.Context) error {
-	for _, folder := range []string{s.cluster.externalViews(), s.cluster.liveInstances(), s.cluster.configParticipants()} {
-		s.follow.mark(point{folder, true})
+	for _, dir := range []string{s.cluster.externalViews(), s.cluster.liveInstances(), s.cluster.configParticipants()} {
+		s.watcher.mark(znodeRef{dir, true})
 	}
 	for first := true; ; first = false {
-		if err := s.follow.refresh(ctx, s.apply); err != nil {
+		if err := s.watcher.refresh(ctx, s.apply); err != nil {
 			if ctx.Err() != nil {
-				return nil //nolint:nilerr // the end was asked for
+				return nil //nolint:nilerr // cancellation is a normal shutdown
 			}
 			return err
 		}
@@ -49,7 +51,7 @@ func (s *Spectator) Run(ctx context.Context) error {
 			close(s.ready)
 		}
 		select {
-		case <-s.follow.woken:
+		case <-s.watcher.woken:
 		case <-s.session.Done():
 			return s.session.Err()
 		case <-ctx.Done():
@@ -58,13 +60,13 @@ func (s *Spectator) Run(ctx context.Context) error {
 	}
 }
 
-// Ready is closed when everything has been read once.
+// Ready returns a channel that is closed when the initial state has been loaded.
 func (s *Spectator) Ready() <-chan struct{} { return s.ready }
 
-// Changed has a value when anything may have changed since it was last received.
+// Changed returns a channel that is signaled when the state may have changed.
 func (s *Spectator) Changed() <-chan struct{} { return s.changed }
 
-// Serving are the live instances that have the partition ONLINE, by name.
+// Serving returns the live instances on which the partition is ONLINE, sorted by name.
 func (s *Spectator) Serving(resource, partition string) []Instance {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -81,7 +83,7 @@ func (s *Spectator) Serving(resource, partition string) []Instance {
 	return all
 }
 
-// View is a resource's external view as it stands in ZooKeeper, not to be changed; false if there is none.
+// View returns the external view of a resource, or false if it has none. The caller must not modify the record.
 func (s *Spectator) View(resource string) (*Record, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -89,14 +91,14 @@ func (s *Spectator) View(resource string) (*Record, bool) {
 	return view, view != nil
 }
 
-// Resources are those with an external view, by name.
+// Resources returns the sorted names of the resources that have an external view.
 func (s *Spectator) Resources() []string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return slices.Sorted(maps.Keys(s.views))
 }
 
-// Live are the live instances, by name.
+// Live returns the live instances, sorted by name.
 func (s *Spectator) Live() []LiveInstance {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -107,7 +109,7 @@ func (s *Spectator) Live() []LiveInstance {
 	return all
 }
 
-// instanceLocked is an instance's configuration, or what its name says. The caller holds mu.
+// instanceLocked returns the config of an instance, or one derived from its name if it has none. The caller holds mu.
 func (s *Spectator) instanceLocked(name string) Instance {
 	if config, ok := s.configs[name]; ok {
 		return config
@@ -115,22 +117,22 @@ func (s *Spectator) instanceLocked(name string) Instance {
 	return newInstance(name)
 }
 
-func (s *Spectator) apply(readings []reading) []point {
+func (s *Spectator) apply(results []readResult) []znodeRef {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var more []point
-	for _, r := range readings {
-		if r.folder {
-			came, went := s.follow.fresh(r)
-			for _, name := range came {
+	var more []znodeRef
+	for _, r := range results {
+		if r.dir {
+			added, removed := s.watcher.diffChildren(r)
+			for _, name := range added {
 				more = append(more, r.child(name))
 			}
-			for _, name := range went {
-				s.noteLocked(reading{point: r.child(name)})
+			for _, name := range removed {
+				s.applyRecordLocked(readResult{znodeRef: r.child(name)})
 			}
 			continue
 		}
-		s.noteLocked(r)
+		s.applyRecordLocked(r)
 	}
 	select {
 	case s.changed <- struct{}{}:
@@ -139,8 +141,8 @@ func (s *Spectator) apply(readings []reading) []point {
 	return more
 }
 
-// noteLocked notes a record. One that can't be read leaves what was known; the caller holds mu.
-func (s *Spectator) noteLocked(r reading) {
+// applyRecordLocked stores a record. If the record is unreadable, the previous value is kept. The caller holds mu.
+func (s *Spectator) applyRecordLocked(r readResult) {
 	name := path.Base(r.path)
 	if r.exists && r.record == nil {
 		return
@@ -164,8 +166,8 @@ func (s *Spectator) noteLocked(r reading) {
 }
 
 // put sets or removes a key.
-func put[V any](m map[string]V, key string, value V, there bool) {
-	if !there {
+func put[V any](m map[string]V, key string, value V, exists bool) {
+	if !exists {
 		delete(m, key)
 		return
 	}

@@ -12,10 +12,11 @@ import (
 
 func newRegistry() *prometheus.Registry { return prometheus.NewRegistry() }
 
-// TestSpectator is HS1 and more: it knows who serves what, and a view that changes is read once, however many there are.
+// The spectator reports which instances serve a partition. A changed view costs one read, regardless of the number of
+// views.
 func TestSpectator(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	c := r.cfg.Cluster
 	view := func(resource, instance string, state State) []byte {
 		record := NewRecord(resource)
@@ -28,15 +29,15 @@ func TestSpectator(t *testing.T) {
 		return r.session().Create(ctx, c.externalView(name), view(name, "a_1", Online))
 	}))
 	require.NoError(t, r.session().Create(t.Context(), c.externalView("torn"), []byte("}")))
-	r.puppet("a_1")
+	r.fakeInstance("a_1")
 
 	s := NewSpectator(r.open(r.cfg), c, testLog(t))
 	var reads atomic.Int64
-	s.follow.reads = func(n int) { reads.Add(int64(n)) }
+	s.watcher.reads = func(n int) { reads.Add(int64(n)) }
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
-	await(t, "the first reading", s.Ready())
+	await(t, "the initial load", s.Ready())
 	require.Len(t, s.Resources(), n)
 	require.Equal(t, []Instance{{Name: "a_1", Host: "a", Port: "1", Enabled: true, Disabled: map[string][]string{}}}, s.Serving("topic-7", "0"))
 	require.Empty(t, s.Serving("topic-7", "1"))
@@ -47,7 +48,7 @@ func TestSpectator(t *testing.T) {
 		t.Helper()
 		eventually(t, func() error {
 			if have := len(s.Serving(resource, "0")); have != want {
-				return fmt.Errorf("%d serve %s", have, resource)
+				return fmt.Errorf("%d instances serve %s", have, resource)
 			}
 			return nil
 		})
@@ -57,7 +58,7 @@ func TestSpectator(t *testing.T) {
 	serving("topic-7", 0)
 	require.Equal(t, int64(1), reads.Load()-before, "one change, one read")
 
-	require.NoError(t, r.session().Put(t.Context(), c.externalView("topic-7"), []byte("}"))) // what was known stays
+	require.NoError(t, r.session().Put(t.Context(), c.externalView("topic-7"), []byte("}"))) // the last valid view is kept
 	require.NoError(t, r.session().Delete(t.Context(), c.externalView("topic-8"), AnyVersion))
 	serving("topic-8", 0)
 	_, ok := s.View("topic-7")
@@ -65,7 +66,7 @@ func TestSpectator(t *testing.T) {
 	require.NoError(t, r.session().Put(t.Context(), c.externalView("topic-8"), view("topic-8", "b_2", Online)))
 	require.NoError(t, r.session().Put(t.Context(), c.externalView("topic-9"), view("topic-9", "b_2", Online)))
 	serving("topic-9", 0)
-	b := r.puppet("b_2")
+	b := r.fakeInstance("b_2")
 	serving("topic-8", 1)
 	require.Equal(t, "b", s.Serving("topic-8", "0")[0].Host)
 	b.session.Close()
@@ -76,12 +77,12 @@ func TestSpectator(t *testing.T) {
 
 func TestSpectatorEndsWithItsSession(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	session := r.open(r.cfg)
 	s := NewSpectator(session, r.cfg.Cluster, testLog(t))
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(t.Context()) }()
-	await(t, "the first reading", s.Ready())
+	await(t, "the initial load", s.Ready())
 	session.Close()
 	require.ErrorIs(t, <-ended, ErrClosed)
 }

@@ -11,7 +11,7 @@ import (
 
 func TestSubtreeFollowsWhatComesChangesAndGoes(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	root := r.cfg.Cluster.Property("app", "commands")
 	s := NewSubtree(r.open(r.cfg), root, 2, testLog(t))
 	seen := func(want map[string]string) {
@@ -34,34 +34,34 @@ func TestSubtreeFollowsWhatComesChangesAndGoes(t *testing.T) {
 			return nil
 		})
 	}
-	say := func(what string, parts ...string) {
+	write := func(label string, parts ...string) {
 		t.Helper()
-		require.NoError(t, r.admin.UpdateProperty(t.Context(), func(r *Record) error { r.Simple["do"] = what; return nil },
+		require.NoError(t, r.admin.UpdateProperty(t.Context(), func(r *Record) error { r.Simple["do"] = label; return nil },
 			append([]string{"app", "commands"}, parts...)...))
 	}
 	seen(map[string]string{})
-	for range 2 { // the folders go and come again, too
-		say("a", "t", "0")
+	for range 2 { // the second round recreates the deleted directories
+		write("a", "t", "0")
 		seen(map[string]string{"t/0": "a"})
-		say("b", "t", "0")
-		say("c", "t", "1")
-		say("d", "u", "0")
+		write("b", "t", "0")
+		write("c", "t", "1")
+		write("d", "u", "0")
 		seen(map[string]string{"t/0": "b", "t/1": "c", "u/0": "d"})
 		require.NoError(t, r.session().Put(t.Context(), root+"/t/1", []byte("{")))
-		seen(map[string]string{"t/0": "b", "t/1": "c", "u/0": "d"}) // what can't be read changes nothing
+		seen(map[string]string{"t/0": "b", "t/1": "c", "u/0": "d"}) // an unreadable record keeps its last value
 		require.NoError(t, r.admin.RemoveProperty(t.Context(), "app", "commands", "t"))
 		seen(map[string]string{"u/0": "d"})
-		say("e", "t", "0")
+		write("e", "t", "0")
 		seen(map[string]string{"t/0": "e", "u/0": "d"})
 		require.NoError(t, r.admin.RemoveProperty(t.Context(), "app", "commands"))
 		seen(map[string]string{})
-		require.NoError(t, r.admin.RemoveProperty(t.Context(), "app", "commands"), "again")
+		require.NoError(t, r.admin.RemoveProperty(t.Context(), "app", "commands"), "RemoveProperty is idempotent")
 	}
 }
 
 func TestCommandIsRemovedUnlessItWasReplaced(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	ctx, s, at := t.Context(), r.session(), r.cfg.Cluster.Property("app", "commands", "t", "0")
 	require.NoError(t, s.CreateAll(ctx, at, []byte("a")))
 	_, err := s.Set(ctx, at, []byte("b"), 0)
@@ -72,27 +72,27 @@ func TestCommandIsRemovedUnlessItWasReplaced(t *testing.T) {
 	names, err := s.Children(ctx, r.cfg.Cluster.Property("app", "commands", "t"), nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"1"}, names)
-	require.NoError(t, s.DeleteUnchanged(ctx, at, 1), "again")
+	require.NoError(t, s.DeleteUnchanged(ctx, at, 1), "DeleteUnchanged is idempotent")
 	require.NoError(t, s.DeleteUnchanged(ctx, r.cfg.Cluster.Property("app", "commands", "t", "1"), 0))
-	there, _, err := s.Exists(ctx, r.cfg.Cluster.Property("app", "commands", "t"), nil)
+	exists, _, err := s.Exists(ctx, r.cfg.Cluster.Property("app", "commands", "t"), nil)
 	require.NoError(t, err)
-	require.False(t, there, "the empty folder goes too")
+	require.False(t, exists, "the empty parent is deleted too")
 }
 
 func TestPropertiesAreWrittenByTheLeaderAlone(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newFixture(t)
 	guard := r.cfg.Cluster.Property("app", "epoch")
 	require.NoError(t, r.session().CreateAll(t.Context(), guard, nil))
 	leader := r.admin.Guarded(Guard{Path: guard, Version: 0})
 	set := func(r *Record) error { r.Simple["x"] = "1"; return nil }
 	require.NoError(t, leader.UpdateProperty(t.Context(), set, "app", "topics", "t"))
-	_, err := r.session().Set(t.Context(), guard, nil, 0) // another one is elected
+	_, err := r.session().Set(t.Context(), guard, nil, 0) // simulate the next election
 	require.NoError(t, err)
 	require.ErrorIs(t, leader.UpdateProperty(t.Context(), set, "app", "topics", "u"), ErrDeposed)
 	require.ErrorIs(t, leader.RemoveProperty(t.Context(), "app", "topics", "t"), ErrDeposed)
-	refused := errors.New("no")
-	require.ErrorIs(t, r.admin.UpdateProperty(t.Context(), func(*Record) error { return refused }, "app", "topics", "t"), refused)
+	errInjected := errors.New("no")
+	require.ErrorIs(t, r.admin.UpdateProperty(t.Context(), func(*Record) error { return errInjected }, "app", "topics", "t"), errInjected)
 	names, err := r.session().Children(t.Context(), r.cfg.Cluster.Property("app", "topics"), nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"t"}, names)

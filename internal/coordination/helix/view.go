@@ -10,21 +10,21 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// viewsPerTransaction bounds the external views in a transaction; their size does, too.
+// viewsPerTransaction is the maximum number of external views in a transaction. Their total size is limited as well.
 const viewsPerTransaction = 50
 
-// neverDue is the wait when nothing is to be written.
+// neverDue is the timer duration used when no work is scheduled.
 const neverDue = time.Hour
 
-// viewWriter writes external views, each at most once an interval. It belongs to its term's run.
+// viewWriter writes external views, at most once per ViewInterval. Only the goroutine of Term.run uses it.
 type viewWriter struct {
 	t       *Term
-	written map[string]*Record  // what is in ZooKeeper
+	written map[string]*Record  // views as stored in ZooKeeper
 	due     map[string]struct{} // resources whose view may have changed
-	last    time.Time           // of the last write
+	last    time.Time           // time of the last write
 }
 
-// viewChange is a view that is to be written, or removed if record is nil.
+// viewChange is a view to write, or to delete if record is nil.
 type viewChange struct {
 	resource string
 	record   *Record
@@ -37,7 +37,7 @@ func (w *viewWriter) add(resources []string) {
 	}
 }
 
-// wait is how long the next write is away.
+// wait returns the time until the next write is due.
 func (w *viewWriter) wait() time.Duration {
 	if len(w.due) == 0 {
 		return neverDue
@@ -45,7 +45,8 @@ func (w *viewWriter) wait() time.Duration {
 	return max(0, w.t.c.cfg.ViewInterval-time.Since(w.last))
 }
 
-// write writes the views that are due and different from what is there, unless the last write was a moment ago.
+// write writes the views that differ from the stored ones. It does nothing until ViewInterval has passed since the last
+// write.
 func (w *viewWriter) write(ctx context.Context) error {
 	if w.wait() > 0 {
 		return nil
@@ -60,7 +61,7 @@ func (w *viewWriter) write(ctx context.Context) error {
 		if change.record != nil {
 			var err error
 			if change.data, err = change.record.Encode(); err != nil {
-				w.t.log.Error("external view can't be written", "resource", resource, "err", err)
+				w.t.log.Error("failed to encode external view", "resource", resource, "error", err)
 				continue
 			}
 		}
@@ -81,12 +82,12 @@ func (w *viewWriter) write(ctx context.Context) error {
 	return nil
 }
 
-func (w *viewWriter) op(change viewChange, there bool) Op {
+func (w *viewWriter) op(change viewChange, exists bool) Op {
 	path := w.t.cluster().externalView(change.resource)
 	switch {
 	case change.record == nil:
 		return zkconn.DeleteOp(path, AnyVersion)
-	case there:
+	case exists:
 		return zkconn.SetOp(path, change.data, AnyVersion)
 	}
 	return zkconn.CreateOp(path, change.data)
@@ -94,7 +95,7 @@ func (w *viewWriter) op(change viewChange, there bool) Op {
 
 func (w *viewWriter) writeChunk(ctx context.Context, changes []viewChange, ops []Op) error {
 	err := w.t.admin.transact(ctx, ops...)
-	if spoils(err) { // somebody interfered with one of them
+	if isOpError(err) { // another client created, deleted or protected one of the views
 		for _, change := range changes {
 			if err = w.writeOne(ctx, change); err != nil {
 				break
@@ -102,7 +103,7 @@ func (w *viewWriter) writeChunk(ctx context.Context, changes []viewChange, ops [
 		}
 	}
 	switch {
-	case errors.Is(err, ErrLost): // it is looked at again; whatever was written is written over
+	case errors.Is(err, ErrLost): // retry later; overwriting a view that was already written is harmless
 		for _, change := range changes {
 			w.due[change.resource] = struct{}{}
 		}
@@ -121,19 +122,19 @@ func (w *viewWriter) writeChunk(ctx context.Context, changes []viewChange, ops [
 	return nil
 }
 
-// writeOne brings one view about, whatever is there.
+// writeOne writes or deletes one view, whether or not its znode exists.
 func (w *viewWriter) writeOne(ctx context.Context, change viewChange) error {
 	var last error
-	for _, there := range []bool{true, false, true} {
-		err := w.t.admin.transact(ctx, w.op(change, there))
+	for _, exists := range []bool{true, false, true} {
+		err := w.t.admin.transact(ctx, w.op(change, exists))
 		if err == nil || change.record == nil && errors.Is(err, ErrNotFound) {
 			return nil
 		}
-		if !spoils(err) {
+		if !isOpError(err) {
 			return err
 		}
 		last = err
 	}
-	w.t.log.Warn("external view can't be written", "resource", change.resource, "err", last)
+	w.t.log.Warn("failed to write external view", "resource", change.resource, "error", last)
 	return nil
 }

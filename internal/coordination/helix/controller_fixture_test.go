@@ -14,16 +14,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// lead is a controller that runs, and its terms.
-type lead struct {
+// testController is a running controller and a channel of its terms.
+type testController struct {
 	*Controller
 	reg   *prometheus.Registry
 	terms chan *Term
 	stop  func()
 }
 
-// controller starts a controller that ends with the test, or with stop.
-func (r *rig) controller(name string, change ...func(*ControllerConfig)) *lead {
+// controller starts a controller that runs until the test ends or stop is called.
+func (r *fixture) controller(name string, change ...func(*ControllerConfig)) *testController {
 	r.t.Helper()
 	cfg := DefaultControllerConfig()
 	cfg.Config, cfg.Name, cfg.Debounce, cfg.ViewInterval = r.cfg, name, 2*time.Millisecond, 5*time.Millisecond
@@ -31,7 +31,7 @@ func (r *rig) controller(name string, change ...func(*ControllerConfig)) *lead {
 		f(&cfg)
 	}
 	require.NoError(r.t, cfg.Validate())
-	l := &lead{reg: prometheus.NewRegistry(), terms: make(chan *Term, 100)}
+	l := &testController{reg: prometheus.NewRegistry(), terms: make(chan *Term, 100)}
 	l.Controller = NewController(cfg, ControllerDeps{Log: testLog(r.t).Named(name), Registerer: l.reg, Lead: func(ctx context.Context, t *Term) error {
 		l.terms <- t
 		<-ctx.Done()
@@ -45,8 +45,8 @@ func (r *rig) controller(name string, change ...func(*ControllerConfig)) *lead {
 		select {
 		case err := <-ended:
 			require.NoError(r.t, err)
-		case <-time.After(patience):
-			require.Fail(r.t, "controller does not end")
+		case <-time.After(testTimeout):
+			require.Fail(r.t, "controller did not stop")
 		}
 	})
 	r.t.Cleanup(l.stop)
@@ -54,40 +54,40 @@ func (r *rig) controller(name string, change ...func(*ControllerConfig)) *lead {
 }
 
 // term waits for the next term.
-func (l *lead) term(t *testing.T) *Term {
+func (l *testController) term(t *testing.T) *Term {
 	t.Helper()
 	select {
 	case term := <-l.terms:
 		return term
-	case <-time.After(patience):
-		require.Fail(t, "not elected")
+	case <-time.After(testTimeout):
+		require.Fail(t, "controller was not elected")
 		return nil
 	}
 }
 
-// stage is what participants of a test do together.
-type stage struct {
-	mu      sync.Mutex
-	owners  map[Partition]map[string]bool // guarded by mu
-	twice   []string                      // guarded by mu; partitions that had two owners
-	happens []string                      // guarded by mu; transitions in order of their ends
+// ownerTracker records the transitions and partition owners of all participants in a test.
+type ownerTracker struct {
+	mu            sync.Mutex
+	owners        map[Partition]map[string]bool // guarded by mu
+	multiplyOwned []string                      // guarded by mu; partitions that had two owners
+	transitions   []string                      // guarded by mu; transitions in order of completion
 }
 
-func (s *stage) log() []string {
+func (s *ownerTracker) log() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]string(nil), s.happens...)
+	return append([]string(nil), s.transitions...)
 }
 
-// actor is a participant's handler that keeps book.
-type actor struct {
-	*stage
+// trackingHandler is a Handler that records its transitions in an ownerTracker.
+type trackingHandler struct {
+	*ownerTracker
 
 	name string
-	act  func(context.Context, Transition) error // nil: at once
+	act  func(context.Context, Transition) error // optional hook that runs in each transition
 }
 
-func (a *actor) Transition(ctx context.Context, t Transition) error {
+func (a *trackingHandler) Transition(ctx context.Context, t Transition) error {
 	if a.act != nil {
 		if err := a.act(ctx, t); err != nil {
 			return err
@@ -95,12 +95,12 @@ func (a *actor) Transition(ctx context.Context, t Transition) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.happens = append(a.happens, fmt.Sprintf("%s %v %s>%s", a.name, t.Partition, t.From, t.To))
+	a.transitions = append(a.transitions, fmt.Sprintf("%s %v %s>%s", a.name, t.Partition, t.From, t.To))
 	a.ownLocked(t.Partition, t.To == Online)
 	return nil
 }
 
-func (a *actor) ownLocked(p Partition, owns bool) {
+func (a *trackingHandler) ownLocked(p Partition, owns bool) {
 	if a.owners[p] == nil {
 		a.owners[p] = map[string]bool{}
 	}
@@ -109,11 +109,11 @@ func (a *actor) ownLocked(p Partition, owns bool) {
 		return
 	}
 	if a.owners[p][a.name] = true; len(a.owners[p]) > 1 {
-		a.twice = append(a.twice, p.String())
+		a.multiplyOwned = append(a.multiplyOwned, p.String())
 	}
 }
 
-func (a *actor) Reset(_ context.Context, partitions []Partition) {
+func (a *trackingHandler) Reset(_ context.Context, partitions []Partition) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, p := range partitions {
@@ -121,13 +121,13 @@ func (a *actor) Reset(_ context.Context, partitions []Partition) {
 	}
 }
 
-func (*actor) Suspend() {}
-func (*actor) Resume()  {}
+func (*trackingHandler) Suspend() {}
+func (*trackingHandler) Resume()  {}
 
-func newStage() *stage { return &stage{owners: map[Partition]map[string]bool{}} }
+func newOwnerTracker() *ownerTracker { return &ownerTracker{owners: map[Partition]map[string]bool{}} }
 
-// enter starts a participant on the stage that ends with the test, or with the function that is returned.
-func (r *rig) enter(s *stage, name string, act func(context.Context, Transition) error, change ...func(*ParticipantConfig)) (leave func()) {
+// startParticipant starts a participant that runs until the test ends or the returned function is called.
+func (r *fixture) startParticipant(s *ownerTracker, name string, act func(context.Context, Transition) error, change ...func(*ParticipantConfig)) (leave func()) {
 	r.t.Helper()
 	cfg := DefaultParticipantConfig()
 	cfg.Config, cfg.Instance, cfg.RetryLeast = r.cfg, name, 0
@@ -135,7 +135,7 @@ func (r *rig) enter(s *stage, name string, act func(context.Context, Transition)
 		f(&cfg)
 	}
 	p := NewParticipant(cfg, ParticipantDeps{
-		Handler: &actor{stage: s, name: name, act: act}, Log: testLog(r.t), Registerer: prometheus.NewRegistry(),
+		Handler: &trackingHandler{ownerTracker: s, name: name, act: act}, Log: testLog(r.t), Registerer: prometheus.NewRegistry(),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -145,28 +145,28 @@ func (r *rig) enter(s *stage, name string, act func(context.Context, Transition)
 		select {
 		case err := <-ended:
 			require.NoError(r.t, err)
-		case <-time.After(patience):
-			require.Fail(r.t, "participant does not end")
+		case <-time.After(testTimeout):
+			require.Fail(r.t, "participant did not stop")
 		}
 	})
 	r.t.Cleanup(leave)
 	return leave
 }
 
-// puppet is an instance that is alive and does nothing by itself.
-type puppet struct {
-	r       *rig
+// fakeInstance is a live instance without a participant. The test reads its messages and writes its states.
+type fakeInstance struct {
+	r       *fixture
 	name    string
 	session *Session
 }
 
-func (r *rig) puppet(name string) *puppet {
+func (r *fixture) fakeInstance(name string) *fakeInstance {
 	r.t.Helper()
 	ctx := r.t.Context()
 	if err := r.admin.AddInstance(ctx, newInstance(name)); err != nil {
 		require.ErrorIs(r.t, err, ErrExists)
 	}
-	p := &puppet{r: r, name: name, session: r.open(r.cfg)}
+	p := &fakeInstance{r: r, name: name, session: r.open(r.cfg)}
 	live := NewRecord(name)
 	live.Simple[keySessionID], live.Simple[keyHelixVersion] = p.session.ID(), PublishedVersion
 	require.NoError(r.t, p.session.CreateEphemeral(ctx, r.cfg.Cluster.liveInstance(name), encoded(r.t, live)))
@@ -180,8 +180,8 @@ func encoded(t *testing.T, r *Record) []byte {
 	return data
 }
 
-// queue reads the puppet's messages.
-func (p *puppet) queue() []*Message {
+// queue reads the messages of the instance.
+func (p *fakeInstance) queue() []*Message {
 	p.r.t.Helper()
 	ids, err := p.session.Children(p.r.t.Context(), p.r.cfg.Cluster.messages(p.name), nil)
 	require.NoError(p.r.t, err)
@@ -189,7 +189,7 @@ func (p *puppet) queue() []*Message {
 	for _, id := range ids {
 		record, _, err := p.session.GetRecord(p.r.t.Context(), p.r.cfg.Cluster.message(p.name, id), nil)
 		if errors.Is(err, ErrNotFound) {
-			continue // the controller has removed it
+			continue // the controller has deleted the message
 		}
 		require.NoError(p.r.t, err)
 		all = append(all, parseMessage(id, record))
@@ -197,8 +197,8 @@ func (p *puppet) queue() []*Message {
 	return all
 }
 
-// awaitQueue waits until there are n messages.
-func (p *puppet) awaitQueue(n int) []*Message {
+// awaitQueue waits until the queue has exactly n messages.
+func (p *fakeInstance) awaitQueue(n int) []*Message {
 	p.r.t.Helper()
 	var all []*Message
 	eventually(p.r.t, func() error {
@@ -210,8 +210,8 @@ func (p *puppet) awaitQueue(n int) []*Message {
 	return all
 }
 
-// report writes what the puppet has of a resource.
-func (p *puppet) report(resource string, states map[string]State) {
+// report writes the instance's current states for a resource.
+func (p *fakeInstance) report(resource string, states map[string]State) {
 	p.r.t.Helper()
 	record := NewRecord(resource)
 	record.Simple[keySessionID], record.Simple[keyStateModel] = p.session.ID(), OnlineOffline
@@ -221,14 +221,14 @@ func (p *puppet) report(resource string, states map[string]State) {
 	require.NoError(p.r.t, p.session.Put(p.r.t.Context(), p.r.cfg.Cluster.currentState(p.name, p.session.ID(), resource), encoded(p.r.t, record)))
 }
 
-// finish removes a message.
-func (p *puppet) finish(m *Message) {
+// finish deletes a message from the queue.
+func (p *fakeInstance) finish(m *Message) {
 	p.r.t.Helper()
 	require.NoError(p.r.t, p.session.Delete(p.r.t.Context(), p.r.cfg.Cluster.message(p.name, m.ID), AnyVersion))
 }
 
-// add creates a resource whose partitions are assigned as given: instance of partition 0, 1, ….
-func (r *rig) add(resource string, owners ...string) {
+// add creates a resource and assigns partition i to owners[i].
+func (r *fixture) add(resource string, owners ...string) {
 	r.t.Helper()
 	is := NewIdealState(resource, len(owners), 1)
 	for i, owner := range owners {
@@ -237,8 +237,8 @@ func (r *rig) add(resource string, owners ...string) {
 	require.NoError(r.t, r.admin.AddResource(r.t.Context(), is))
 }
 
-// assign changes a resource's assignment.
-func (r *rig) assign(resource string, owners ...string) {
+// assign reassigns partition i of a resource to owners[i]. An empty name unassigns the partition.
+func (r *fixture) assign(resource string, owners ...string) {
 	r.t.Helper()
 	require.NoError(r.t, r.admin.UpdateIdealState(r.t.Context(), resource, func(is *IdealState) error {
 		clear(is.Record.Map)
@@ -251,8 +251,8 @@ func (r *rig) assign(resource string, owners ...string) {
 	}))
 }
 
-// view reads an external view: partition → instance → state; nil if there is none.
-func (r *rig) view(resource string) map[string]map[string]string {
+// view reads an external view as partition → instance → state. It returns nil if the view does not exist.
+func (r *fixture) view(resource string) map[string]map[string]string {
 	r.t.Helper()
 	record, _, err := r.session().GetRecord(r.t.Context(), r.cfg.Cluster.externalView(resource), nil)
 	if errors.Is(err, ErrNotFound) {
@@ -262,8 +262,8 @@ func (r *rig) view(resource string) map[string]map[string]string {
 	return record.Map
 }
 
-// awaitView waits until the view says who has partitions 0, 1, … ONLINE and nothing else.
-func (r *rig) awaitView(resource string, owners ...string) {
+// awaitView waits until the external view shows exactly that partition i is ONLINE on owners[i].
+func (r *fixture) awaitView(resource string, owners ...string) {
 	r.t.Helper()
 	want := map[string]map[string]string{}
 	for i, owner := range owners {
@@ -274,7 +274,7 @@ func (r *rig) awaitView(resource string, owners ...string) {
 	r.awaitStates(resource, want)
 }
 
-func (r *rig) awaitStates(resource string, want map[string]map[string]string) {
+func (r *fixture) awaitStates(resource string, want map[string]map[string]string) {
 	r.t.Helper()
 	eventually(r.t, func() error {
 		got := r.view(resource)
@@ -285,8 +285,8 @@ func (r *rig) awaitStates(resource string, want map[string]map[string]string) {
 	})
 }
 
-// quiet waits until nothing is in the queues of the instances.
-func (r *rig) quiet(instances ...string) {
+// awaitEmptyQueues waits until the message queues of the instances are empty.
+func (r *fixture) awaitEmptyQueues(instances ...string) {
 	r.t.Helper()
 	eventually(r.t, func() error {
 		for _, instance := range instances {
@@ -302,7 +302,7 @@ func (r *rig) quiet(instances ...string) {
 	})
 }
 
-func (l *lead) count(t *testing.T, name string) float64 {
+func (l *testController) count(t *testing.T, name string) float64 {
 	t.Helper()
 	families, err := l.reg.Gather()
 	require.NoError(t, err)
@@ -320,7 +320,7 @@ func TestControllerMetricsAreClean(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	newControllerMetrics(reg)
-	faults, err := testutil.GatherAndLint(reg)
+	problems, err := testutil.GatherAndLint(reg)
 	require.NoError(t, err)
-	require.Empty(t, faults)
+	require.Empty(t, problems)
 }

@@ -15,16 +15,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// model is a handler that keeps what it is told and insists on the rules.
+// model is a Handler that records its calls and checks the Handler contract.
 type model struct {
 	t *testing.T
-	// hook, if set, is asked within each transition.
+	// hook, if set, is called in each transition.
 	hook func(ctx context.Context, tr Transition) error
 
 	mu        sync.Mutex
-	states    map[Partition]State // guarded by mu; what is really so
+	states    map[Partition]State // guarded by mu; actual states
 	busy      map[Partition]bool  // guarded by mu
-	log       []Transition        // guarded by mu; begun, in order
+	log       []Transition        // guarded by mu; started transitions, in order
 	resets    [][]Partition       // guarded by mu
 	suspended int                 // guarded by mu
 	resumed   int                 // guarded by mu
@@ -42,7 +42,7 @@ func (m *model) Transition(ctx context.Context, tr Transition) error {
 		now = Offline
 	}
 	if m.busy[tr.Partition] || now != tr.From {
-		m.t.Errorf("%s told to go from %s to %s while busy %t in %s", tr.Partition, tr.From, tr.To, m.busy[tr.Partition], now)
+		m.t.Errorf("%s: unexpected transition from %s to %s (busy: %t, state: %s)", tr.Partition, tr.From, tr.To, m.busy[tr.Partition], now)
 	}
 	m.busy[tr.Partition] = true
 	m.log = append(m.log, tr)
@@ -70,7 +70,7 @@ func (m *model) Reset(_ context.Context, partitions []Partition) {
 	defer m.mu.Unlock()
 	for _, p := range partitions {
 		if m.busy[p] {
-			m.t.Errorf("%s reset in the middle of a transition", p)
+			m.t.Errorf("%s was reset during a transition", p)
 		}
 		m.states[p] = Offline
 	}
@@ -107,23 +107,23 @@ func (m *model) resetCount() int {
 	return len(m.resets)
 }
 
-// member is a running participant of a test.
+// member is a participant under test.
 type member struct {
-	*rig
+	*fixture
 
 	name  string
 	model *model
 	p     *Participant
-	stop  func() error // ends Run and gives its error; may be called again
+	stop  func() error // stops Run and returns its error; may be called more than once
 	done  chan struct{}
 }
 
-// prepare makes a participant that joins through the rig's proxy, and does not start it.
-func (r *rig) prepare(name string, change ...func(*ParticipantConfig, *ParticipantDeps)) *member {
+// prepare creates a participant that connects through the proxy, but does not start it.
+func (r *fixture) prepare(name string, change ...func(*ParticipantConfig, *ParticipantDeps)) *member {
 	r.t.Helper()
-	m := &member{rig: r, name: name, model: newModel(r.t), done: make(chan struct{})}
+	m := &member{fixture: r, name: name, model: newModel(r.t), done: make(chan struct{})}
 	cfg := DefaultParticipantConfig()
-	cfg.Config, cfg.Instance, cfg.TakeoverGrace = r.through(), name, 500*time.Millisecond
+	cfg.Config, cfg.Instance, cfg.TakeoverGrace = r.proxied(), name, 500*time.Millisecond
 	cfg.SessionTimeout, cfg.RetryLeast = 6*time.Second, 0
 	deps := ParticipantDeps{Handler: m.model, Log: testLog(r.t), Registerer: prometheus.NewRegistry()}
 	for _, c := range change {
@@ -134,7 +134,7 @@ func (r *rig) prepare(name string, change ...func(*ParticipantConfig, *Participa
 	return m
 }
 
-// run starts Run and leaves it running.
+// run starts Run in the background.
 func (m *member) run() {
 	ctx, cancel := context.WithCancel(m.t.Context())
 	var err error
@@ -150,8 +150,8 @@ func (m *member) run() {
 	m.t.Cleanup(func() { _ = m.stop() })
 }
 
-// join starts a participant and waits until it is a member.
-func (r *rig) join(name string, change ...func(*ParticipantConfig, *ParticipantDeps)) *member {
+// join starts a participant and waits until it has joined.
+func (r *fixture) join(name string, change ...func(*ParticipantConfig, *ParticipantDeps)) *member {
 	r.t.Helper()
 	m := r.prepare(name, change...)
 	m.run()
@@ -159,19 +159,19 @@ func (r *rig) join(name string, change ...func(*ParticipantConfig, *ParticipantD
 	return m
 }
 
-// awaitMember waits until the instance is a member in another session than that one.
+// awaitMember waits until the instance has joined with a session other than former.
 func (m *member) awaitMember(former string) {
 	m.t.Helper()
 	eventually(m.t, func() error {
 		s := m.p.Session()
 		if s == nil || s.ID() == former {
-			return fmt.Errorf("%s is no member", m.name)
+			return fmt.Errorf("%s has not joined", m.name)
 		}
 		return nil
 	})
 }
 
-// send puts a transition into the member's queue as a controller would.
+// send adds a transition message to the member's queue, as a controller would.
 func (m *member) send(resource string, from, to State, partitions ...string) *Message {
 	m.t.Helper()
 	msg := newTransition(Message{Source: "test", Target: m.name, TargetSession: m.p.Session().ID(), Resource: resource, From: from, To: to, Created: time.Now()}, partitions...)
@@ -192,7 +192,7 @@ func (m *member) post(messages ...*Message) {
 	}
 }
 
-// messages lists the queue.
+// queue lists the IDs of the member's messages.
 func (m *member) queue() []string {
 	m.t.Helper()
 	names, err := m.session().Children(m.t.Context(), m.cfg.Cluster.messages(m.name), nil)
@@ -205,13 +205,13 @@ func (m *member) idle() {
 	m.t.Helper()
 	eventually(m.t, func() error {
 		if queue := m.queue(); len(queue) > 0 {
-			return fmt.Errorf("%d messages wait", len(queue))
+			return fmt.Errorf("%d messages are pending", len(queue))
 		}
 		return nil
 	})
 }
 
-// reported is what the member's current states say.
+// reported returns the member's current states from ZooKeeper.
 func (m *member) reported(resource string) map[string]State {
 	m.t.Helper()
 	states, err := m.admin.CurrentStates(m.t.Context(), m.name, resource)
@@ -219,8 +219,8 @@ func (m *member) reported(resource string) map[string]State {
 	return states
 }
 
-// bring sends a transition and waits until it is done with.
-func (m *member) bring(resource string, from, to State, partitions ...string) {
+// transition sends one message per partition and waits until all have been processed.
+func (m *member) transition(resource string, from, to State, partitions ...string) {
 	m.t.Helper()
 	for _, p := range partitions {
 		m.send(resource, from, to, p)
@@ -228,7 +228,7 @@ func (m *member) bring(resource string, from, to State, partitions ...string) {
 	m.idle()
 }
 
-// all gives partition → state.
+// all returns a map in which partitions 0 to n-1 have the given state.
 func all(n int, state State) map[string]State {
 	states := map[string]State{}
 	for i := range n {

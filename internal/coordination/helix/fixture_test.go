@@ -13,43 +13,43 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// patience is how long a test waits for what must come.
-const patience = 30 * time.Second
+// testTimeout is how long a test waits for an expected condition.
+const testTimeout = 30 * time.Second
 
-// clusters counts, since each test has a cluster of its own on the shared server.
+// clusters numbers the Helix clusters, because each test creates its own on the shared ZooKeeper.
 var clusters atomic.Int32
 
-// rig is a Helix cluster of a test's own on the shared ZooKeeper, and a proxy to it that may be cut.
-type rig struct {
+// fixture is a test's own Helix cluster on the shared ZooKeeper, with a proxy that can inject network failures.
+type fixture struct {
 	t     *testing.T
-	cfg   Config // directly
+	cfg   Config // connects without the proxy
 	proxy *kafkatest.Proxy
 	admin *Admin
 }
 
-// newRig creates a cluster that lets participants join by themselves.
-func newRig(t *testing.T) *rig {
+// newFixture creates a cluster with auto-join enabled.
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	z := kafkatest.SharedZooKeeper(t)
 	proxy, err := kafkatest.NewProxy(z.Addr())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
-	r := &rig{t: t, proxy: proxy, cfg: DefaultConfig()}
+	r := &fixture{t: t, proxy: proxy, cfg: DefaultConfig()}
 	r.cfg.ZooKeeper, r.cfg.Cluster = z.Addr(), Cluster(fmt.Sprintf("%s-%d", strings.ReplaceAll(t.Name(), "/", "-"), clusters.Add(1)))
 	r.admin = NewAdmin(r.open(r.cfg), r.cfg.Cluster)
 	require.NoError(t, r.admin.CreateCluster(t.Context(), map[string]string{keyAutoJoin: configTrue}))
 	return r
 }
 
-// through is the config by way of the proxy, with a session so short that a test can wait for its end.
-func (r *rig) through() Config {
+// proxied returns a config that connects through the proxy, with a session timeout that a test can wait for.
+func (r *fixture) proxied() Config {
 	cfg := r.cfg
 	cfg.ZooKeeper, cfg.SessionTimeout = r.proxy.Addr(), 2*time.Second
 	return cfg
 }
 
-// open opens a session that ends with the test.
-func (r *rig) open(cfg Config) *Session {
+// open opens a session that is closed when the test ends.
+func (r *fixture) open(cfg Config) *Session {
 	r.t.Helper()
 	s, err := Open(r.t.Context(), cfg, testLog(r.t))
 	require.NoError(r.t, err)
@@ -57,15 +57,15 @@ func (r *rig) open(cfg Config) *Session {
 	return s
 }
 
-func (r *rig) session() *Session { return r.admin.session }
+func (r *fixture) session() *Session { return r.admin.session }
 
-// eventually polls until check says nothing.
+// eventually polls until check returns nil.
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(testTimeout)
 	for err := check(); err != nil; err = check() {
 		if time.Now().After(deadline) {
-			require.NoError(t, err, "after %s", patience)
+			require.NoError(t, err, "after %s", testTimeout)
 		}
 		select {
 		case <-time.After(10 * time.Millisecond):
@@ -75,7 +75,7 @@ func eventually(t *testing.T, check func() error) {
 	}
 }
 
-// testLog shows warnings with the test's output, everything when it is verbose.
+// testLog writes warnings to the test output, and debug messages too in verbose mode.
 func testLog(t *testing.T) hclog.Logger {
 	t.Helper()
 	level := hclog.Warn
@@ -89,17 +89,17 @@ type testWriter struct{ t *testing.T }
 
 func (w testWriter) Write(p []byte) (int, error) {
 	w.t.Helper()
-	if w.t.Context().Err() == nil { // a log after the test's end would panic
+	if w.t.Context().Err() == nil { // logging after the test has ended would panic
 		w.t.Log(strings.TrimSpace(string(p)))
 	}
 	return len(p), nil
 }
 
-func await(t *testing.T, what string, done <-chan struct{}) {
+func await(t *testing.T, label string, done <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-done:
-	case <-time.After(patience):
-		require.Fail(t, what+" did not come")
+	case <-time.After(testTimeout):
+		require.Fail(t, "timed out waiting for "+label)
 	}
 }

@@ -1,0 +1,192 @@
+package helix
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// znodeRef identifies something to read and watch: the record in a znode or, if dir is true, its list of children.
+type znodeRef struct {
+	path string
+	dir  bool
+}
+
+// parent returns the directory that contains the znode.
+func (p znodeRef) parent() znodeRef { return znodeRef{path.Dir(p.path), true} }
+
+// child returns the record with the given name in this directory.
+func (p znodeRef) child(name string) znodeRef { return znodeRef{p.path + "/" + name, false} }
+
+// readResult is the result of reading a znodeRef. For an unreadable record, exists is true and record is nil.
+type readResult struct {
+	znodeRef
+	exists bool
+	names  []string // sorted children of a directory
+	record *Record
+	stat   Stat
+}
+
+// watcher uses ZooKeeper watches to keep a cache up to date, and reads a znode again only after it has changed. The
+// owner calls refresh whenever woken is signaled. Calls to refresh must not be concurrent.
+type watcher struct {
+	session *Session
+	log     hclog.Logger
+	woken   chan struct{}
+	// known holds the last known children of each tracked directory.
+	known map[znodeRef]map[string]bool
+	// unwatched reports whether a znode is read without a watch, that is, only when it is marked explicitly.
+	unwatched func(znodeRef) bool
+	// awaited reports whether a missing record should be watched until it is created. Other records are discovered
+	// through the watch on their directory.
+	awaited   func(znodeRef) bool
+	malformed func()
+	reads     func(n int)
+
+	mu     sync.Mutex
+	marked map[znodeRef]struct{} // guarded by mu; znodes to read at the next refresh
+}
+
+func newWatcher(s *Session, log hclog.Logger) *watcher {
+	return &watcher{
+		session: s, log: log, woken: make(chan struct{}, 1), known: map[znodeRef]map[string]bool{}, marked: map[znodeRef]struct{}{},
+		unwatched: never, awaited: never, malformed: func() {}, reads: func(int) {},
+	}
+}
+
+func never(znodeRef) bool { return false }
+
+// mark schedules znodes to be read at the next refresh.
+func (f *watcher) mark(refs ...znodeRef) {
+	f.mu.Lock()
+	for _, p := range refs {
+		f.marked[p] = struct{}{}
+	}
+	f.mu.Unlock()
+	select {
+	case f.woken <- struct{}{}:
+	default:
+	}
+}
+
+func (f *watcher) take() []znodeRef {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	refs := make([]znodeRef, 0, len(f.marked))
+	for p := range f.marked {
+		refs = append(refs, p)
+	}
+	clear(f.marked)
+	return refs
+}
+
+// refresh reads the marked znodes and passes the results of each round to apply, which returns further znodes to read.
+// It repeats until nothing is left. apply should call diffChildren for directory results. After an error, some znodes
+// remain unread and the watcher must not be used again.
+func (f *watcher) refresh(ctx context.Context, apply func([]readResult) []znodeRef) error {
+	for refs := f.take(); len(refs) > 0; {
+		results := make([]readResult, len(refs))
+		err := f.session.Each(ctx, len(refs), func(ctx context.Context, i int) (err error) {
+			results[i], err = f.read(ctx, refs[i])
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		f.reads(len(refs))
+		for _, r := range results {
+			if !r.exists && !r.dir {
+				delete(f.known[r.parent()], path.Base(r.path)) // treat the znode as new if it is recreated
+			}
+		}
+		refs = append(apply(results), f.take()...)
+	}
+	return nil
+}
+
+// diffChildren returns the children that were added and removed since the last listing, and stores the new listing.
+func (f *watcher) diffChildren(r readResult) (added, removed []string) {
+	known := f.known[r.znodeRef]
+	now := make(map[string]bool, len(r.names))
+	for _, name := range r.names {
+		now[name] = true
+		if !known[name] {
+			added = append(added, name)
+		}
+	}
+	for name := range known {
+		if !now[name] {
+			removed = append(removed, name)
+		}
+	}
+	slices.Sort(removed)
+	f.known[r.znodeRef] = now
+	return added, removed
+}
+
+// forget stops tracking a directory.
+func (f *watcher) forget(dir znodeRef) { delete(f.known, dir) }
+
+// addKnown registers a child that this process created, so that it is not read back.
+func (f *watcher) addKnown(p znodeRef) {
+	dir := p.parent()
+	if f.known[dir] == nil {
+		f.known[dir] = map[string]bool{}
+	}
+	f.known[dir][path.Base(p.path)] = true
+}
+
+// read reads a znode and sets a watch on it if required.
+func (f *watcher) read(ctx context.Context, p znodeRef) (readResult, error) {
+	notify := Notify(func(Event) { f.mark(p) })
+	if f.unwatched(p) {
+		notify = nil
+	}
+	if p.dir {
+		return f.readDir(ctx, p, notify)
+	}
+	if f.awaited(p) {
+		if exists, _, err := f.session.Exists(ctx, p.path, notify); err != nil || !exists {
+			return readResult{znodeRef: p}, err
+		}
+		notify = nil // Exists has set the watch; a second one would duplicate the event
+	}
+	r := readResult{znodeRef: p, exists: true}
+	var err error
+	r.record, r.stat, err = f.session.GetRecord(ctx, p.path, notify)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return readResult{znodeRef: p}, nil
+	case isUnreadable(err):
+		f.malformed()
+		f.log.Warn("skipping znode that cannot be read as a Helix record", "path", p.path, "error", err)
+		return r, nil
+	case err != nil:
+		return readResult{}, err
+	}
+	return r, nil
+}
+
+// readDir lists a directory. If the directory does not exist, readDir watches for its creation.
+func (f *watcher) readDir(ctx context.Context, p znodeRef, notify Notify) (readResult, error) {
+	for {
+		names, err := f.session.Children(ctx, p.path, notify)
+		if err == nil {
+			return readResult{znodeRef: p, exists: true, names: names}, nil
+		}
+		if !errors.Is(err, ErrNotFound) {
+			return readResult{}, err
+		}
+		if notify == nil {
+			return readResult{znodeRef: p}, nil
+		}
+		exists, _, err := f.session.Exists(ctx, p.path, notify)
+		if err != nil || !exists {
+			return readResult{znodeRef: p}, err
+		}
+	}
+}
