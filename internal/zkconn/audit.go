@@ -11,16 +11,17 @@ import (
 )
 
 const (
-	// auditLimit bounds the load that a starting process puts on ZooKeeper. A tree that was created without
-	// authentication is open from its top, so a breadth-first walk finds an open node early.
+	// auditLimit limits the load that a starting process puts on ZooKeeper. In a tree that was created without
+	// authentication, the top nodes are unprotected too, so a breadth-first walk finds one early.
 	auditLimit = 2000
 
 	auditRetryMin = time.Second
 	auditRetryMax = time.Minute
 )
 
-// Audit logs what is still unprotected although authentication is configured. It does nothing if no tree has
-// credentials. It waits for ZooKeeper, and returns when it has inspected every tree once or when ctx ends.
+// Audit logs warnings about nodes and connections that are unprotected although authentication is configured. It does
+// nothing if no tree has credentials. It waits for ZooKeeper, and returns when it has inspected every tree once or when
+// ctx is canceled.
 func Audit(ctx context.Context, log hclog.Logger, trees ...Tree) {
 	if !slices.ContainsFunc(trees, func(t Tree) bool { return t.Security.Digest != nil }) {
 		return
@@ -47,7 +48,7 @@ func (t Tree) audit(ctx context.Context, log hclog.Logger) {
 				"open", len(report.Open), "inspected", report.Nodes, "example", report.Open[0])
 		}
 		if AccessDenied(err) {
-			log.Error("ZooKeeper denies access", "error", err)
+			log.Error("ZooKeeper denied access; check the credentials and ACLs", "error", err)
 			return
 		}
 		if err == nil || len(report.Open) > 0 || retry.Wait(ctx) != nil { // The process's own sessions log connection errors.

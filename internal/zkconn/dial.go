@@ -23,7 +23,7 @@ const (
 	minTLSTimeout = 3 * time.Second
 	// minHandshakeTimeout is the shortest wait for the connect response, unless the session timeout is very short.
 	minHandshakeTimeout = 500 * time.Millisecond
-	// handshakeShare is the fraction of the read timeout that a server gets for the connect response.
+	// handshakeShare is the divisor of the read timeout that gives the timeout for the connect response.
 	handshakeShare = 3
 )
 
@@ -65,7 +65,7 @@ type tlsConn struct{ *tls.Conn }
 // Close closes the TCP connection.
 func (c tlsConn) Close() error { return c.NetConn().Close() }
 
-// TransportAdvice says what to check when a server accepts a connection and then closes it.
+// TransportAdvice returns a hint for the case that a server accepts a connection and then closes it.
 func (s Security) TransportAdvice() string {
 	if s.TLS == nil {
 		return "if this port requires TLS, set " + s.tlsKey()
@@ -74,7 +74,7 @@ func (s Security) TransportAdvice() string {
 		s.tlsKey()
 }
 
-// grant is a server's acceptance of a session.
+// grant holds the session ID and timeout from a server's connect response.
 type grant struct {
 	session   int64
 	timeout   time.Duration

@@ -86,7 +86,8 @@ func translate(err error) error {
 	return err
 }
 
-// IsResponse reports whether err is the response of a server that knew the session. The request was not applied.
+// IsResponse reports whether err is an error response from a server. Such a response proves that the session was alive
+// and that the request was not applied.
 func IsResponse(err error) bool {
 	return isAny(err, ErrNotFound, ErrExists, ErrBadVersion, ErrNotEmpty, ErrDenied)
 }

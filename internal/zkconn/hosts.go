@@ -1,14 +1,15 @@
 package zkconn
 
-// hosts gives the client library the servers by name, round robin. The library's own provider resolves the names once,
-// so it would never find a server whose address has changed. Only the library's connection goroutine uses it.
+// hosts is a zk.HostProvider that returns unresolved server names in round-robin order. The library's own provider
+// resolves the names only once, so it would never find a server whose address has changed. Only the library's
+// connection goroutine uses it.
 type hosts struct {
 	servers []string
 	next    int
 	tried   int // attempts since the last successful connection
 }
 
-// Init takes the servers, which the library has shuffled.
+// Init stores the servers, which the library has shuffled.
 func (h *hosts) Init(servers []string) error {
 	h.servers = servers
 	return nil

@@ -11,11 +11,11 @@ func TestHostsAreTriedInTurn(t *testing.T) {
 	var h hosts
 	require.NoError(t, h.Init([]string{"a", "b"}))
 	require.Equal(t, 2, h.Len())
-	next := func(want string, rest bool) {
+	next := func(want string, wantRetryStart bool) {
 		t.Helper()
 		server, start := h.Next()
 		require.Equal(t, want, server)
-		require.Equal(t, rest, start)
+		require.Equal(t, wantRetryStart, start)
 	}
 	next("a", false)
 	next("b", false)

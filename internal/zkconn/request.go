@@ -196,7 +196,7 @@ func (s *Session) createChroot(ctx context.Context) error {
 		})
 		err = s.existsIfDenied(ctx, part, err)
 		if err == nil {
-			s.log.Warn("zookeeper has no such path, and it is created", "path", part)
+			s.log.Warn("created missing ZooKeeper chroot", "path", part)
 		}
 		if err != nil && !errors.Is(err, ErrExists) && !errors.Is(err, ErrLost) { // After ErrLost the caller tries again.
 			return err

@@ -68,7 +68,8 @@ type Session struct {
 	watches map[watchKey][]*watch // guarded by mu
 }
 
-// Connect starts to connect and returns at once. The caller must call Close. The session outlives ctx.
+// Connect starts connecting in the background and returns immediately. The caller must call Close. Canceling ctx does
+// not close the session.
 func Connect(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error) {
 	if err := ValidateAddress(cfg.Address); err != nil {
 		return nil, err
@@ -88,7 +89,7 @@ func Connect(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error
 		zk.WithEventCallback(s.handleEvent), zk.WithLogger(debugLogger{log}), zk.WithLogInfo(false))
 	if err != nil {
 		s.dialer.stop()
-		return nil, fmt.Errorf("connect to zookeeper %s: %w", cfg.Address, err)
+		return nil, fmt.Errorf("connect to ZooKeeper %s: %w", cfg.Address, err)
 	}
 	s.conn = conn
 	s.goroutines.Go(func() {
@@ -100,15 +101,15 @@ func Connect(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error
 	return s, nil
 }
 
-// Wait returns when the session is established or ctx ends. Meanwhile it periodically calls report, if that is not nil,
-// with the result of Trouble.
+// Wait blocks until the session is established or ctx is canceled. While it waits, it periodically calls report, if
+// that is not nil, with the result of ConnectionError.
 func (s *Session) Wait(ctx context.Context, report func(error)) error {
 	for delay := firstReport; ; delay = reportInterval {
 		select {
 		case <-s.established:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("connect to zookeeper %s: %w", s.cfg.Address, s.explain(ctx.Err()))
+			return fmt.Errorf("connect to ZooKeeper %s: %w", s.cfg.Address, s.explain(ctx.Err()))
 		case <-time.After(delay):
 			if report != nil {
 				report(s.Trouble())
@@ -150,10 +151,11 @@ func (s *Session) Err() error {
 // Connected reports whether the session has a connection that is not known to be broken.
 func (s *Session) Connected() bool { return s.connected.Load() }
 
-// Trouble returns why the last connection attempt failed, or nil if it succeeded.
+// ConnectionError returns the error of the last connection attempt, or nil if it succeeded.
 func (s *Session) Trouble() error { return s.dialer.lastError() }
 
-// Links counts the session's connections. If two calls return the same number, there was no reconnect between them.
+// ConnectionCount returns the number of connections that the session has made. If two calls return the same number,
+// there was no reconnect between them.
 func (s *Session) Links() int64 { return s.connections.Load() }
 
 // Silence returns the time since the start of the last request that got a response. The session cannot have expired
@@ -162,7 +164,8 @@ func (s *Session) Silence() time.Duration {
 	return time.Since(s.started) - time.Duration(s.lastResponse.Load())
 }
 
-// SilenceLimit is the silence after which work that depends on the session must stop, so that it stops before the expiry.
+// SilenceLimit returns two thirds of the session timeout. Work that depends on the session must stop when Silence
+// reaches this limit, so that it stops before the session can expire.
 func (s *Session) SilenceLimit() time.Duration { return s.Timeout() * 2 / 3 }
 
 // Close ends the session and waits for its goroutines. A reachable server deletes the ephemeral nodes at once. Otherwise
@@ -204,10 +207,10 @@ func (s *Session) handleEvent(e zk.Event) {
 		s.handleGrant(s.dialer.lastGrant())
 	case zk.StateDisconnected:
 		if s.connected.Swap(false) {
-			s.log.Info("zookeeper connection lost", "session", s.ID(), "server", e.Server)
+			s.log.Info("ZooKeeper connection lost", "session", s.ID(), "server", e.Server)
 		}
 	case zk.StateExpired:
-		s.log.Warn("zookeeper session expired", "session", s.ID())
+		s.log.Warn("ZooKeeper session expired", "session", s.ID())
 		if !s.cfg.Renew {
 			s.end(ErrExpired)
 		}
@@ -230,7 +233,7 @@ func (s *Session) handleGrant(g grant) {
 	s.connections.Add(1)
 	s.connected.Store(true)
 	if previous != g.session {
-		s.log.Info("zookeeper session established", "session", s.ID(), "timeout", g.timeout.String())
+		s.log.Info("ZooKeeper session established", "session", s.ID(), "timeout", g.timeout.String())
 	}
 	if previous == 0 {
 		close(s.established)
@@ -253,7 +256,7 @@ func (s *Session) heartbeat(ctx context.Context) {
 		case <-time.After(interval - time.Since(start)):
 		}
 		start = time.Now()
-		_ = s.once(ctx, func() error { // Silence reports a failure.
+		_ = s.once(ctx, func() error { // A failure shows up as an increase of Silence.
 			_, _, err := s.conn.Exists(s.full("/"))
 			return err
 		})
@@ -342,6 +345,6 @@ type debugLogger struct{ log hclog.Logger }
 // Printf implements zk.Logger.
 func (l debugLogger) Printf(format string, args ...any) {
 	if l.log.IsDebug() {
-		l.log.Debug("zookeeper client", "message", fmt.Sprintf(format, args...))
+		l.log.Debug("ZooKeeper client library message", "message", fmt.Sprintf(format, args...))
 	}
 }

@@ -28,7 +28,7 @@ func TestSessionReadsAndWritesBelowItsChroot(t *testing.T) {
 	cfg.Address += r.root + "/chroot/deep"
 	s := open(t, cfg)
 	ctx := t.Context()
-	require.NoError(t, s.CreateAll(ctx, "/a/b/c", []byte("x")), "with everything above, the chroot too")
+	require.NoError(t, s.CreateAll(ctx, "/a/b/c", []byte("x")), "CreateAll creates all ancestors, including the chroot")
 	require.ErrorIs(t, s.CreateAll(ctx, "/a/b/c", nil), ErrExists)
 	data, _, err := r.direct.Get(ctx, r.root+"/chroot/deep/a/b/c", nil)
 	require.NoError(t, err)
@@ -83,12 +83,12 @@ func TestSessionOutlivesShortCuts(t *testing.T) {
 	require.NoError(t, err)
 	for range 3 {
 		r.proxy.Cut()
-		_, stat, err := s.Get(ctx, root+"/e", nil) // reads are repeated
+		_, stat, err := s.Get(ctx, root+"/e", nil) // reads are retried
 		require.NoError(t, err)
 		require.Equal(t, s.ID(), stat.Owner)
 	}
 	require.NoError(t, r.direct.Create(ctx, root+"/new", nil))
-	require.Equal(t, Event{ChildrenChanged, root}, <-events, "the watch goes along")
+	require.Equal(t, Event{ChildrenChanged, root}, <-events, "the watch fires after a reconnect")
 	require.NoError(t, s.Err())
 	eventually(t, func() error {
 		if s.Silence() > s.Timeout()/3 {
@@ -98,8 +98,8 @@ func TestSessionOutlivesShortCuts(t *testing.T) {
 	})
 }
 
-// The library has a new connection's server set the watches again for what has changed since the newest answer. Answers to requests that had
-// waited for the connection moved that point on meanwhile, and what had changed before was never told.
+// After a reconnect, the library restores its watches relative to the zxid of the latest response. Responses to queued
+// requests used to advance that zxid first, so earlier changes were never reported.
 func TestNoChangeBetweenTwoConnectionsGoesUntold(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -130,23 +130,23 @@ func TestNoChangeBetweenTwoConnectionsGoesUntold(t *testing.T) {
 		}
 		require.NoError(t, r.proxy.Heal())
 		waiting.Wait()
-		require.Zero(t, early.Load(), "answers before the notices of what had changed by then")
+		require.Zero(t, early.Load(), "a response arrived before the watch events for earlier changes")
 	}
 }
 
-// Who watches and hears of each new connection watches anew. What he watched with before must not stay with the library.
+// A caller sets a new watch after every reconnect. The old watches must not accumulate in the library.
 func TestWatchesDoNotPileUpOverConnections(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	s := open(t, r.proxied())
 	const rounds = 5
 	for round := range rounds {
-		told := make(chan struct{})
-		_, _, err := s.Get(t.Context(), r.root, func(Event) { close(told) })
+		fired := make(chan struct{})
+		_, _, err := s.Get(t.Context(), r.root, func(Event) { close(fired) })
 		require.NoError(t, err)
 		if round < rounds-1 {
 			r.proxy.Cut()
-			await(t, "the notice of a new connection", told)
+			await(t, "the watch event after a reconnect", fired)
 		}
 	}
 	held := 0
@@ -160,7 +160,7 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	cfg := r.proxied()
-	cfg.Address += strings.Repeat(","+cfg.Address, 7) // so that the library never thinks that it has tried all and drops what waits
+	cfg.Address += strings.Repeat(","+cfg.Address, 7) // with many servers, the library does not exhaust its list and drop queued requests
 	s := open(t, cfg)
 	require.Equal(t, 2*time.Second, s.Timeout())
 	ctx, root := t.Context(), r.root
@@ -179,9 +179,9 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	for range cap(late) { // more than the library's queue holds; they wait for a connection
 		go func() { late <- s.Create(ctx, root+"/late", nil) }()
 	}
-	await(t, "the end of the ephemeral node", gone)
-	require.Greater(t, s.Silence(), s.SilenceLimit(), "known before it was forgotten")
-	require.NoError(t, s.Err(), "nobody could tell us")
+	await(t, "the deletion of the ephemeral node", gone)
+	require.Greater(t, s.Silence(), s.SilenceLimit(), "SilenceLimit is exceeded before the session expires")
+	require.NoError(t, s.Err(), "the client cannot learn of the expiry while it is disconnected")
 	require.NoError(t, r.proxy.Heal())
 	await(t, "the end of the session", s.Done())
 	require.ErrorIs(t, s.Err(), ErrExpired)
@@ -192,7 +192,7 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	s.Close()
 	found, _, err := r.direct.Exists(ctx, root+"/late", nil)
 	require.NoError(t, err)
-	require.False(t, found, "written in another session's name")
+	require.False(t, found, "a write was sent in a new session")
 }
 
 func TestSessionSilenceIsNeverTooShort(t *testing.T) {
@@ -203,7 +203,7 @@ func TestSessionSilenceIsNeverTooShort(t *testing.T) {
 	r.proxy.SetDelay(oneWay)
 	_, err := s.Children(t.Context(), "/", nil)
 	require.NoError(t, err)
-	for range 10 { // whatever was answered last was sent a round trip ago
+	for range 10 { // the last successful request started at least one round trip ago
 		require.GreaterOrEqual(t, s.Silence(), 2*oneWay)
 		_, err := s.Children(t.Context(), "/", nil)
 		require.NoError(t, err)
@@ -232,9 +232,9 @@ func TestSessionOpensWhenZooKeeperComes(t *testing.T) {
 	require.NoError(t, err)
 	err = s.Wait(ctx, nil)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.ErrorIs(t, err, syscall.ECONNREFUSED, "and why")
+	require.ErrorIs(t, err, syscall.ECONNREFUSED, "the error includes the cause")
 	_, _, err = s.Get(ctx, "/", nil)
-	require.ErrorIs(t, err, syscall.ECONNREFUSED, "a request that times out also says why")
+	require.ErrorIs(t, err, syscall.ECONNREFUSED, "the error of a timed-out request includes the cause")
 	require.NoError(t, r.proxy.Heal())
 	require.NoError(t, s.Wait(t.Context(), nil))
 	require.NotEmpty(t, s.ID())
@@ -287,7 +287,7 @@ func TestSessionIDIsUnsigned(t *testing.T) {
 	require.Equal(t, "10000187a810005", formatSessionID(0x10000187a810005))
 }
 
-// fixture is a test's own node on the shared ZooKeeper, a direct session, and a proxy that can inject faults.
+// fixture is a test's own node on the shared ZooKeeper, a direct session, and a proxy that can inject failures.
 type fixture struct {
 	cfg    Config
 	root   string

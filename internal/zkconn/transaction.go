@@ -106,7 +106,7 @@ func (s *Session) Multi(ctx context.Context, ops ...Op) error {
 	return err
 }
 
-// Chunks splits ops, in order, into transactions that fit into a request and have at limit limit operations.
+// Chunks splits ops, in order, into transactions that fit in one request and have at most limit operations.
 func Chunks(ops []Op, limit int) [][]Op {
 	var chunks [][]Op
 	for len(ops) > 0 {
