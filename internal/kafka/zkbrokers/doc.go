@@ -1,5 +1,6 @@
-// Package zkbrokers finds a Kafka cluster's brokers in its ZooKeeper, for whoever was only told of that: uReplicator's options name the
-// ZooKeeper of a cluster and not its brokers. Everything else about a cluster is asked of its brokers.
+// Package zkbrokers discovers the brokers of a Kafka cluster from its ZooKeeper. It exists because uReplicator's
+// options identify a cluster by its ZooKeeper address and not by its brokers. All other cluster metadata comes from the
+// brokers.
 //
-// It promises an answer or an error within the caller's context, and leaves no connection behind.
+// A lookup respects the caller's context and closes its connection before it returns.
 package zkbrokers

@@ -16,11 +16,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// ErrNone says that the cluster has no live broker that can be reached without encryption.
+// ErrNone means that no live broker has a plaintext listener.
 var ErrNone = errors.New("no live broker with a plaintext listener")
 
-// Brokers lists the live brokers' plaintext addresses, HOST:PORT, in order. The address is HOST:PORT,…/chroot. Errors: ErrNone, the context's,
-// ZooKeeper's.
+// Brokers returns the sorted plaintext addresses (HOST:PORT) of the live brokers. address is a ZooKeeper connection
+// string: HOST:PORT,…/chroot. It returns ErrNone, a context error or a ZooKeeper error.
 func Brokers(ctx context.Context, address string, security zkconn.Security) ([]string, error) {
 	session, err := zkconn.Connect(ctx, zkconn.Config{Address: address, Security: security}, hclog.NewNullLogger())
 	if err != nil {
@@ -29,12 +29,12 @@ func Brokers(ctx context.Context, address string, security zkconn.Security) ([]s
 	defer session.Close()
 	brokers, err := read(ctx, session)
 	if err != nil {
-		return nil, fmt.Errorf("brokers in zookeeper %s: %w", address, err)
+		return nil, fmt.Errorf("list brokers in ZooKeeper %s: %w", address, err)
 	}
 	return brokers, nil
 }
 
-// read lists the registered brokers. It skips a registration that is deleted meanwhile or cannot be parsed.
+// read lists the registered brokers. It skips registrations that are deleted concurrently or cannot be parsed.
 func read(ctx context.Context, session *zkconn.Session) ([]string, error) {
 	const parent = "/brokers/ids"
 	ids, err := session.Children(ctx, parent, nil)
@@ -61,8 +61,10 @@ func read(ctx context.Context, session *zkconn.Session) ([]string, error) {
 	return out, nil
 }
 
-// parse gives a broker's plaintext address from its registration; empty when it has none. Fields: host and port of the plaintext listener
-// (port -1 if there is none), endpoints as PROTOCOL://host:port, listener_security_protocol_map from listener names to protocols.
+// parse returns the plaintext address in a broker registration, or "" if there is none.
+//
+// In a registration, endpoints lists the listeners as NAME://host:port, and listener_security_protocol_map maps their
+// names to protocols. The host and port fields describe the plaintext listener, and port is -1 if there is none.
 func parse(data []byte) string {
 	var r struct {
 		Host      string            `json:"host"`

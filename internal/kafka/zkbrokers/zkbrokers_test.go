@@ -22,7 +22,7 @@ func TestParse(t *testing.T) {
 		{"named listener", `{"endpoints":["TLS://a:9093","IN://b:9092"],"listener_security_protocol_map":{"TLS":"SSL","IN":"PLAINTEXT"},"host":null,"port":-1}`, "b:9092"},
 		{"ipv6", `{"endpoints":["PLAINTEXT://[::1]:9092"]}`, "[::1]:9092"},
 		{"encrypted only", `{"endpoints":["SSL://a:9093"],"host":null,"port":-1}`, ""},
-		{"cut short", `{"host":"a","po`, ""},
+		{"truncated", `{"host":"a","po`, ""},
 		{"empty", ``, ""},
 	} {
 		t.Run(row.name, func(t *testing.T) { require.Equal(t, row.want, parse([]byte(row.data))) })
@@ -35,7 +35,7 @@ func TestBrokersOfAClusterBelowAChroot(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	for _, path := range []string{"/kafka", "/kafka/brokers", "/kafka/brokers/ids"} {
-		require.Eventually(t, func() bool { // a server that has just been started refuses the first ones
+		require.Eventually(t, func() bool { // a server that has just started rejects the first requests
 			_, err = conn.Create(path, nil, 0, zk.WorldACL(zk.PermAll))
 			return err == nil
 		}, 20*time.Second, 50*time.Millisecond)
