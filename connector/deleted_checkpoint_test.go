@@ -77,7 +77,7 @@ func TestPartitionWhosePositionIsDeletedHaltsAtOnce(t *testing.T) {
 			}
 			load(100)
 			require.Eventually(t, func() bool { return stateOf(c, part).State == "halted" }, 20*time.Second, 5*time.Millisecond)
-			require.Contains(t, stateOf(c, part).Reason, "a checkpoint that was begun is missing")
+			require.Contains(t, stateOf(c, part).Reason, "a previously stored checkpoint is missing")
 			require.Eventually(t, func() bool { return slices.Contains(told(happened, part), events.CheckpointMissing) }, 10*time.Second, 5*time.Millisecond)
 
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -15,54 +15,58 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Version is the newest version of the stored form of a checkpoint. A field that is added, dropped or given
-// another meaning makes a new version: a reader that guesses would duplicate or lose records.
+// Version is the latest version of the stored checkpoint format. Adding, removing or redefining a field requires a new
+// version, because a reader that misinterprets a checkpoint would duplicate or lose records.
 const Version = 2
 
 // versionWithoutMarks is written for a checkpoint that has no SourceMarks, so that older releases can still read it.
 const versionWithoutMarks = 1
 
-// Checkpoint is what is stored of one source partition's position. Everything before SourceOffset is on the target, by an acknowledgement
-// with acks=all.
+// Checkpoint is the stored mirroring progress of one source partition. The target has acknowledged, with acks=all, all
+// records that were forwarded from before SourceOffset.
 type Checkpoint struct {
 	// Partition is the source topic-partition.
 	Partition route.Partition
-	// SourceOffset is the next source offset to forward; -1 while it has not been resolved yet.
+	// SourceOffset is the next source offset to forward, or -1 if the start offset has not been resolved yet.
 	SourceOffset route.Offset
-	// TargetOffset is the target offset that follows the last forwarded record; -1 when unknown.
+	// TargetOffset is the target offset after the last forwarded record, or -1 if unknown.
 	TargetOffset route.Offset
-	// Sequence is the base sequence of the record at SourceOffset, 0 to 2³¹-1.
+	// Sequence is the producer sequence number of the record at SourceOffset, from 0 to 2³¹-1.
 	Sequence int32
-	// ProducerID is the idempotent producer id on the target (KIP-98); -1 when none is used.
+	// ProducerID is the ID of the idempotent producer on the target (KIP-98), or -1 if none is used.
 	ProducerID int64
-	// ProducerEpoch is the epoch of ProducerID; -1 when none is used.
+	// ProducerEpoch is the epoch of ProducerID, or -1 if no producer ID is used.
 	ProducerEpoch int16
-	// SourceTopicID tells a recreated source topic from a truncated one (KIP-516). Zero when unknown.
+	// SourceTopicID distinguishes a recreated source topic from a truncated one (KIP-516). It is zero if unknown.
 	SourceTopicID route.TopicID
-	// SourceMarks identify the source log where SourceTopicID is unknown. Zero when there are none.
+	// SourceMarks identify the source log when SourceTopicID is unknown. They are zero if there are none.
 	SourceMarks route.LogMarks
-	// TargetTopicID tells a recreated target topic. Zero when unknown.
+	// TargetTopicID is used to detect a recreated target topic. It is zero if unknown.
 	TargetTopicID route.TopicID
-	// LeaderEpoch is the source leader epoch of the last forwarded batch (KIP-320); -1 when unknown.
+	// LeaderEpoch is the source leader epoch of the last forwarded batch (KIP-320), or -1 if unknown.
 	LeaderEpoch int32
-	// Fingerprint is the handler's: if it differs from the running handler's, Sequence proves nothing and a new epoch begins.
+	// Fingerprint identifies the record handler that was in use. A different handler may produce different records, so
+	// Sequence is then invalid and the producer epoch must be bumped.
 	Fingerprint string
-	// Writer names the worker that wrote the checkpoint.
+	// Writer is the name of the worker that wrote the checkpoint.
 	Writer string
-	// Opened says that one batch of this id and epoch was acknowledged with acks=all, so that pipelines are safe.
+	// Opened is true once the target has acknowledged a batch with this producer ID and epoch with acks=all. Only then
+	// is it safe to pipeline produce requests.
 	Opened bool
-	// Clean says that the writer stopped with nothing in flight beyond SourceOffset. [Advance] takes nobody else's word for it.
+	// Clean is true if the writer stopped with no records in flight at or after SourceOffset. [Advance] lets only the
+	// last writer change it from false to true.
 	Clean bool
-	// AckedAt is when the target last acknowledged anything of this id with acks=all. Zero when never, and where an epoch began behind records that the
-	// target had without an acknowledgement.
+	// AckedAt is the time of the target's last acks=all acknowledgement for this producer ID. It is zero if there has
+	// been none, or if the epoch started after records that were found on the target but were never acknowledged.
 	AckedAt time.Time
-	// Foreign says that SourceOffset was written by another program than Causeway, as an operator or uReplicator do where the store lets them.
-	// Of what was known before, ProducerID, ProducerEpoch and the topic ids are left (-1 and zero if there was no checkpoint); the next write
-	// begins a newer epoch or another id. It is an answer of Load alone and never stored.
+	// Foreign is true if SourceOffset was written by another program, such as uReplicator or an operator's ZooKeeper
+	// client. Only ProducerID, ProducerEpoch and the topic IDs are kept from the previous checkpoint (-1 and zero if
+	// there was none). The next write must use a newer epoch or a different producer ID. Foreign is set by Load and is
+	// never stored.
 	Foreign bool
 }
 
-// stored is the JSON form; docs/formats.md draws it. Pointers tell a missing field from a zero.
+// stored is the JSON format, which docs/formats.md describes. Pointers distinguish a missing field from a zero value.
 type stored struct {
 	V             *int           `json:"v"`
 	Topic         *string        `json:"topic"`
@@ -93,7 +97,7 @@ type storedAnyVersion struct {
 	storedMarks
 }
 
-// MarshalJSON writes the versioned form.
+// MarshalJSON encodes the checkpoint in the versioned format.
 func (c Checkpoint) MarshalJSON() ([]byte, error) {
 	version, acked := versionWithoutMarks, c.AckedAt.UTC()
 	var marks storedMarks
@@ -109,8 +113,8 @@ func (c Checkpoint) MarshalJSON() ([]byte, error) {
 	}, marks})
 }
 
-// UnmarshalJSON reads the versioned form, strictly: another version, an unknown field, a missing field or an impossible value is an error,
-// because each of them read as zero would mean "copy everything again".
+// UnmarshalJSON decodes the versioned format strictly. An unknown version, an unknown or missing field, or an invalid
+// value is an error, because a field that defaulted to zero could make the partition be mirrored again from the start.
 func (c *Checkpoint) UnmarshalJSON(text []byte) error {
 	var s storedAnyVersion
 	var into any = &s
@@ -137,39 +141,40 @@ func (c *Checkpoint) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// Validate reports all fields that hold an impossible value, each with its name, value and bound.
+// Validate returns an error that lists every invalid field, with its value and its limit.
 func (c Checkpoint) Validate() error {
-	var faults []error
-	least := func(name string, value, bound int64) {
+	var errs []error
+	atLeast := func(name string, value, bound int64) {
 		if value < bound {
-			faults = append(faults, fmt.Errorf("checkpoint %s: %s is %d, must be at least %d", c.Partition, name, value, bound))
+			errs = append(errs, fmt.Errorf("checkpoint %s: %s is %d, must be at least %d", c.Partition, name, value, bound))
 		}
 	}
 	if c.Partition.Topic == "" {
-		faults = append(faults, errors.New("checkpoint: topic is empty"))
+		errs = append(errs, errors.New("checkpoint: topic is empty"))
 	}
 	if c.Foreign {
-		faults = append(faults, fmt.Errorf("checkpoint %s: a foreign one can't be stored", c.Partition))
+		errs = append(errs, fmt.Errorf("checkpoint %s: cannot store a checkpoint that is marked as foreign", c.Partition))
 	}
-	least("partition", int64(c.Partition.Partition), 0)
-	least("source_offset", int64(c.SourceOffset), -1)
-	least("target_offset", int64(c.TargetOffset), -1)
-	least("sequence", int64(c.Sequence), 0)
-	least("producer_id", c.ProducerID, -1)
-	least("leader_epoch", int64(c.LeaderEpoch), -1)
+	atLeast("partition", int64(c.Partition.Partition), 0)
+	atLeast("source_offset", int64(c.SourceOffset), -1)
+	atLeast("target_offset", int64(c.TargetOffset), -1)
+	atLeast("sequence", int64(c.Sequence), 0)
+	atLeast("producer_id", c.ProducerID, -1)
+	atLeast("leader_epoch", int64(c.LeaderEpoch), -1)
 	if c.SourceMarks != (route.LogMarks{}) {
-		least("source_marks.first.next_offset", int64(c.SourceMarks.First.Next), 1)
-		least("source_marks.last.next_offset", int64(c.SourceMarks.Last.Next), 1)
+		atLeast("source_marks.first.next_offset", int64(c.SourceMarks.First.Next), 1)
+		atLeast("source_marks.last.next_offset", int64(c.SourceMarks.Last.Next), 1)
 	}
 	if c.ProducerID >= 0 {
-		least("producer_epoch", int64(c.ProducerEpoch), 0)
+		atLeast("producer_epoch", int64(c.ProducerEpoch), 0)
 	} else {
-		least("producer_epoch", int64(c.ProducerEpoch), -1)
+		atLeast("producer_epoch", int64(c.ProducerEpoch), -1)
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// Equal says that both hold the same. Time is compared as an instant: what was stored has lost its zone and its monotonic reading.
+// Equal reports whether two checkpoints have the same content. It compares AckedAt as an instant, because a stored time
+// loses its location and its monotonic clock reading.
 func (c Checkpoint) Equal(d Checkpoint) bool {
 	if !c.AckedAt.Equal(d.AckedAt) {
 		return false
@@ -178,19 +183,19 @@ func (c Checkpoint) Equal(d Checkpoint) bool {
 	return c == d
 }
 
-// decodeStrict decodes one JSON object whose `v` is one of the known versions and whose keys are exactly the fields of into, a pointer to a
-// struct of pointers.
+// decodeStrict decodes one JSON object. Its "v" field must be a known version, and its keys must be exactly the fields
+// of into, which is a pointer to a struct of pointers.
 func decodeStrict(text []byte, into any, known ...int) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
 	if err == nil {
 		if _, end := d.Token(); !errors.Is(end, io.EOF) {
-			err = errors.New("text after the end")
+			err = errors.New("unexpected data after the JSON object")
 		}
 	}
 	err = cmp.Or(err, missing(into))
-	return cmp.Or(checkVersion(text, known), err) // another version explains every other fault
+	return cmp.Or(checkVersion(text, known), err) // report an unknown version first; it explains any other error
 }
 
 func checkVersion(text []byte, known []int) error {
@@ -201,22 +206,22 @@ func checkVersion(text []byte, known []int) error {
 	case err != nil:
 		return err
 	case version.V == nil:
-		return errors.New("no version field v")
+		return errors.New("missing version field v")
 	case !slices.Contains(known, *version.V):
 		return &VersionError{Got: *version.V, Known: slices.Max(known)}
 	}
 	return nil
 }
 
-// missing names the fields of a struct of pointers that were not in the text, or null there.
+// missing returns an error that lists the nil fields of a struct of pointers. Those were absent or null in the JSON.
 func missing(from any) error {
 	v := reflect.ValueOf(from).Elem()
-	var faults []error
+	var errs []error
 	for _, field := range reflect.VisibleFields(v.Type()) {
 		if !field.Anonymous && v.FieldByIndex(field.Index).IsNil() {
 			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-			faults = append(faults, fmt.Errorf("no field %s", name))
+			errs = append(errs, fmt.Errorf("missing field %s", name))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -21,7 +21,7 @@ func example() Checkpoint {
 	}
 }
 
-// The text is what stands in files and ZooKeeper: if this test has to change, Version has to.
+// This is the stored format in files and in ZooKeeper. Changing it requires a new Version.
 const exampleText = `{"v":1,"topic":"orders","partition":3,"source_offset":1200,"target_offset":1190,"sequence":1180,"producer_id":4001,` +
 	`"producer_epoch":2,"source_topic_id":"AQAAAAAAAAAAAAAAAAAAAA","target_topic_id":"AgAAAAAAAAAAAAAAAAAAAA","leader_epoch":7,` +
 	`"fingerprint":"1:ab","writer":"w1","opened":true,"clean":true,"acked_at":"2026-01-02T03:04:05.000000006Z"}`
@@ -39,13 +39,13 @@ func TestCheckpointText(t *testing.T) {
 func TestCheckpointIsReadStrictly(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, old, replacement, want string }{
-		{"newer version", `"v":1`, `"v":3`, "format version is 3, this program knows 2 only"},
-		{"no version", `"v":1,`, ``, "no version field v"},
-		{"null version", `"v":1`, `"v":null`, "no version field v"},
+		{"newer version", `"v":1`, `"v":3`, "unsupported format version 3 (the latest that this Causeway release supports is 2)"},
+		{"no version", `"v":1,`, ``, "missing version field v"},
+		{"null version", `"v":1`, `"v":null`, "missing version field v"},
 		{"unknown field", `"v":1`, `"v":1,"shard":4`, "unknown field"},
-		{"missing offset", `"source_offset":1200,`, ``, "no field source_offset"},
-		{"null offset", `1200`, `null`, "no field source_offset"},
-		{"missing sequence", `"sequence":1180,`, ``, "no field sequence"},
+		{"missing offset", `"source_offset":1200,`, ``, "missing field source_offset"},
+		{"null offset", `1200`, `null`, "missing field source_offset"},
+		{"missing sequence", `"sequence":1180,`, ``, "missing field sequence"},
 		{"negative sequence", `1180`, `-1`, "sequence is -1, must be at least 0"},
 		{"sequence beyond 31 bits", `1180`, `2147483648`, "cannot unmarshal"},
 		{"offset below unknown", `1200`, `-2`, "source_offset is -2"},
@@ -62,7 +62,7 @@ func TestCheckpointIsReadStrictly(t *testing.T) {
 			require.NotEqual(t, exampleText, text)
 			got := example()
 			require.ErrorContains(t, json.Unmarshal([]byte(text), &got), test.want)
-			require.Equal(t, example(), got, "untouched")
+			require.Equal(t, example(), got, "a failed decode must not modify the checkpoint")
 		})
 	}
 	var version *VersionError
@@ -158,7 +158,7 @@ func TestRouteOfVersion1HasNoNumbers(t *testing.T) {
 	require.False(t, got.Found(route.Partition{Topic: "x"}))
 	var version *VersionError
 	require.ErrorAs(t, json.Unmarshal([]byte(strings.Replace(old, `"v":1`, `"v":4`, 1)), &got), &version)
-	require.ErrorContains(t, version, "format version is 4, this program knows 3 only")
+	require.ErrorContains(t, version, "unsupported format version 4 (the latest that this Causeway release supports is 3)")
 }
 
 func TestFoundIsOfTheFirstDiscovery(t *testing.T) {
@@ -175,7 +175,7 @@ func TestForeignCheckpointIsBegunAnewOnly(t *testing.T) {
 	t.Parallel()
 	foreign := example()
 	foreign.Foreign = true
-	require.ErrorContains(t, foreign.Validate(), "a foreign one can't be stored")
+	require.ErrorContains(t, foreign.Validate(), "marked as foreign")
 	_, err := Advance(&foreign, example())
 	require.ErrorContains(t, err, "source offset 1200 was stored by another program")
 	own := example()

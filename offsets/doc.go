@@ -1,9 +1,10 @@
-// Package offsets holds what is remembered of a position: the checkpoint, the interface of the stores that keep it, the rules by which a
-// stored checkpoint may change.
+// Package offsets defines the stored state of a route: the [Checkpoint] of each partition, the [Route] record, the
+// [Store] interface, and the rules for changing stored state.
 //
-// It promises that the rules are the same in every store: [Advance] and [Replace] decide, a store only applies them atomically
-// (offsets/storetest checks that it does). A position never goes backwards within one producer id and epoch; anything else is a new epoch, by
-// compare-and-set.
+// The rules are the same for every store. [Advance] and [Replace] decide whether a write is allowed, and a store only
+// applies the result atomically. Package storetest verifies this. With the same producer ID and epoch, the source
+// offset never decreases. Any other change requires a compare-and-set through [Store.Begin].
 //
-// It is pure: no IO, no clock, no goroutines, no log. It imports the standard library and route alone; stores live in sub-packages.
+// The package does no I/O, reads no clock, starts no goroutines and does not log. It imports only the standard library
+// and route. The store implementations are in subpackages.
 package offsets

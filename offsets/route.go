@@ -9,40 +9,42 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// RouteVersion is the version of the stored form of a Route that this code writes. It reads version 1 too.
+// RouteVersion is the version of the stored Route format that this code writes. Version 1 can still be read.
 const RouteVersion = 2
 
 // routeVersionLooping is written instead of RouteVersion while Looping is not empty. Older releases reject unknown
 // fields, so they can read the state of every route that has no loop.
 const routeVersionLooping = 3
 
-// Route is what is remembered of a whole route.
+// Route is the stored state of a route that is not specific to one partition.
 type Route struct {
-	// SourceCluster and TargetCluster are the cluster ids as Kafka reports them, so that a changed address that leads to another cluster is
-	// noticed. Empty when not yet known.
+	// SourceCluster and TargetCluster are the Kafka cluster IDs. They are used to detect that a configured address now
+	// points to a different cluster. They are empty until they are known.
 	SourceCluster, TargetCluster string
-	// ProducerID is the route's producer id on the target cluster; -1 while none was taken.
+	// ProducerID is the route's producer ID on the target cluster, or -1 if none has been allocated.
 	ProducerID int64
-	// Discovered says that the first discovery of topics was done; FirstTopics are those that it found, with the number of partitions that
-	// each had then. The setting `start` applies to these partitions alone, those found later are copied from their beginning.
+	// Discovered is true once the first topic discovery has completed. FirstTopics maps the topics that it found to
+	// their partition counts at that time. The route.start setting applies only to these partitions. Partitions that
+	// are discovered later are mirrored from their log start offset.
 	Discovered  bool
 	FirstTopics map[string]int32
 	// Looping lists, in sorted order, the source topics that loop detection rejected at its last check.
 	Looping []string
-	// Version is the store's count of writes: 0 when nothing was stored yet. SaveRoute refuses a Route whose Version is not the stored one,
-	// and stores it with the next.
+	// Version counts the writes, and is 0 if nothing has been stored. SaveRoute rejects a Route whose Version differs
+	// from the stored one, and otherwise increments it.
 	Version int64
 }
 
-// NoRoute is what a store answers before anything was saved.
+// NoRoute returns the value that a store returns before the first SaveRoute.
 func NoRoute() Route { return Route{ProducerID: -1} }
 
-// Found says that the first discovery found a partition, or that there was none yet, which may still find it.
+// InFirstDiscovery reports whether the first discovery found the partition. It also returns true if the first discovery
+// has not happened yet.
 func (r Route) Found(p route.Partition) bool {
 	return !r.Discovered || p.Partition < r.FirstTopics[p.Topic]
 }
 
-// storedRoute is the JSON form, with pointers as in stored.
+// storedRoute is the JSON format. Pointers distinguish a missing field from a zero value.
 type storedRoute struct {
 	V             *int         `json:"v"`
 	SourceCluster *string      `json:"source_cluster"`
@@ -54,11 +56,11 @@ type storedRoute struct {
 	Version       *int64       `json:"version"`
 }
 
-// firstTopics are the partitions of each topic.
+// firstTopics maps topic names to partition counts.
 type firstTopics map[string]int32
 
-// UnmarshalJSON also reads the list of names of version 1. It had no numbers, so none of the partitions counts as found: too much is copied
-// rather than too little.
+// UnmarshalJSON also accepts the version 1 format, which is a list of names without partition counts. None of those
+// partitions counts as part of the first discovery, which may mirror extra records but never skips any.
 func (f *firstTopics) UnmarshalJSON(text []byte) error {
 	var names []string
 	if json.Unmarshal(text, &names) != nil {
@@ -71,7 +73,7 @@ func (f *firstTopics) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// MarshalJSON writes the versioned form.
+// MarshalJSON encodes the route in the versioned format.
 func (r Route) MarshalJSON() ([]byte, error) {
 	version := RouteVersion
 	first := firstTopics(r.FirstTopics)
@@ -88,14 +90,14 @@ func (r Route) MarshalJSON() ([]byte, error) {
 	})
 }
 
-// UnmarshalJSON reads the versioned form as strictly as a checkpoint's.
+// UnmarshalJSON decodes the versioned format as strictly as [Checkpoint.UnmarshalJSON].
 func (r *Route) UnmarshalJSON(text []byte) error {
 	s := storedRoute{Looping: new([]string)} // optional
 	if err := decodeStrict(text, &s, 1, RouteVersion, routeVersionLooping); err != nil {
 		return fmt.Errorf("decode route: %w", err)
 	}
 	if *s.ProducerID < -1 || *s.Version < 0 {
-		return fmt.Errorf("decode route: producer_id is %d, version is %d", *s.ProducerID, *s.Version)
+		return fmt.Errorf("decode route: invalid producer_id %d or version %d", *s.ProducerID, *s.Version)
 	}
 	*r = Route{
 		SourceCluster: *s.SourceCluster, TargetCluster: *s.TargetCluster, ProducerID: *s.ProducerID,
@@ -107,7 +109,7 @@ func (r *Route) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// sameContent says that both hold the same but for the version.
+// sameContent reports whether two routes are equal apart from Version.
 func (r Route) sameContent(o Route) bool {
 	return r.SourceCluster == o.SourceCluster && r.TargetCluster == o.TargetCluster && r.ProducerID == o.ProducerID &&
 		r.Discovered == o.Discovered && maps.Equal(r.FirstTopics, o.FirstTopics) && slices.Equal(r.Looping, o.Looping)

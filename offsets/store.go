@@ -9,71 +9,78 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Store keeps checkpoints. Every method may be called from many goroutines; each returns the context's error if that has ended before the
-// write began. An error that is neither a conflict nor a context's may have been stored or not: the caller loads again.
+// Store persists checkpoints, the route state and events. Its methods are safe for concurrent use.
+//
+// A method returns the context's error if the context is done before the write starts. After any other error except a
+// conflict, the write may or may not have been applied, and the caller must load the state again.
 type Store interface {
-	// Load reads the checkpoints of the given partitions. Those that have none are missing from the map.
+	// Load reads the checkpoints of the given partitions. Partitions without a checkpoint are absent from the map.
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]Checkpoint, error)
-	// Save moves positions forward by [Advance], all that may move in one atomic write. Those that may not are named by a *ConflictError,
-	// and the others are stored all the same. A partition that was never begun is a conflict.
+	// Save advances checkpoints according to [Advance]. It returns a *ConflictError that lists the rejected
+	// checkpoints, and still stores the others. A partition whose first checkpoint was not stored with Begin is
+	// rejected.
 	Save(ctx context.Context, checkpoints []Checkpoint) error
-	// Begin stores a partition's first checkpoint (old is nil), a new epoch or a reset, if what is stored is still old ([Replace]);
-	// ErrConflict otherwise.
+	// Begin stores the first checkpoint of a partition (old is nil), an epoch bump or a reset. It is a compare-and-set:
+	// it returns ErrConflict if the stored checkpoint is no longer old. See [Replace].
 	Begin(ctx context.Context, old *Checkpoint, next Checkpoint) error
-	// BeginAll is Begin for many, in few round trips. Those whose Old is not what is stored are named by a *ConflictError, and the others are
-	// stored all the same.
+	// BeginAll is Begin for many partitions, with few round trips. It returns a *ConflictError that lists the requests
+	// whose Old differs from the stored checkpoint, and still stores the others.
 	BeginAll(ctx context.Context, all []Beginning) error
-	// Route reads what is known of the whole route; NoRoute before the first SaveRoute.
+	// Route reads the route state. It returns NoRoute before the first SaveRoute.
 	Route(ctx context.Context) (Route, error)
-	// SaveRoute stores it with the next version if Version is still the stored one ([ReplaceRoute]); ErrConflict otherwise.
+	// SaveRoute stores the route state and increments its version. It returns ErrConflict if r.Version is no longer the
+	// stored version. See [ReplaceRoute].
 	SaveRoute(ctx context.Context, r Route) error
-	// SaveEvent appends an event, one JSON object. It is durable on return. The oldest go when there are more than MaxEvents.
+	// SaveEvent appends an event, which must be one JSON object. The event is durable when the call returns. Only the
+	// latest MaxEvents events are kept.
 	SaveEvent(ctx context.Context, event []byte) error
-	// Close may be called again. What was saved before stays.
+	// Close releases the store's resources and keeps its data. It may be called more than once.
 	Close() error
 }
 
-// Beginning is what one [Store.Begin] is told.
+// BeginRequest holds the arguments of one [Store.Begin] call.
 type Beginning struct {
-	Old  *Checkpoint // nil: nothing is stored yet
+	Old  *Checkpoint // nil if no checkpoint is stored yet
 	Next Checkpoint
 	// ReplacesMissing stores Next even if the store reports the partition's checkpoint as lost (ErrMissing). Old must be nil.
 	ReplacesMissing bool
 }
 
-// EventReader is a store that gives its events back, oldest first.
+// EventReader is implemented by stores that can return their events. Events returns them oldest first.
 type EventReader interface {
 	Events(ctx context.Context) ([][]byte, error)
 }
 
-// MaxEvents is how many events a store keeps.
+// MaxEvents is the number of events that a store keeps.
 const MaxEvents = 1000
 
-// ErrConflict says that what is stored is not what the caller took it for: somebody else wrote. The caller loads again and decides.
+// ErrConflict means that another writer has changed the stored state. The caller must load it again before retrying.
 var ErrConflict = errors.New("stored state was changed by another writer")
 
-// ErrCorrupt says that what is stored can't be read and is not merely absent. It is never taken for "nothing stored".
+// ErrCorrupt means that the stored state cannot be read. Callers must never treat it as "nothing stored".
 var ErrCorrupt = errors.New("stored state is corrupt")
 
-// ErrMissing says that a checkpoint which was stored once is gone. The partition must not begin anew as if it had never been copied.
-var ErrMissing = fmt.Errorf("%w: a checkpoint that was begun is missing", ErrCorrupt)
+// ErrMissing means that a previously stored checkpoint no longer exists. The partition must not restart as if it had
+// never been mirrored. ErrMissing matches ErrCorrupt.
+var ErrMissing = fmt.Errorf("%w: a previously stored checkpoint is missing", ErrCorrupt)
 
-// ErrUnavailable says that the store can't be reached at the moment. Nothing is wrong with what it holds; a write may have been stored or
-// not. The caller tries again later.
-var ErrUnavailable = errors.New("the store can't be reached")
+// ErrUnavailable means that the store is temporarily unreachable. The stored state is intact, but a write may or may
+// not have been applied. The caller should retry later.
+var ErrUnavailable = errors.New("checkpoint store is unavailable")
 
-// Refused is one checkpoint that Save or BeginAll did not store.
+// Rejection is a checkpoint that Save or BeginAll did not store, and the reason.
 type Refused struct {
 	Checkpoint Checkpoint
 	Reason     string
 }
 
-// ConflictError names the checkpoints that Save or BeginAll refused. All others of the same call were stored. It matches ErrConflict.
+// ConflictError lists the checkpoints that Save or BeginAll rejected. All other checkpoints of the call were stored. It
+// matches ErrConflict.
 type ConflictError struct {
 	Refused []Refused
 }
 
-// Error names every refused partition with its reason.
+// Error lists every rejected partition with its reason.
 func (e *ConflictError) Error() string {
 	parts := make([]string, len(e.Refused))
 	for i, r := range e.Refused {
@@ -85,53 +92,60 @@ func (e *ConflictError) Error() string {
 // Is makes errors.Is(err, ErrConflict) true.
 func (*ConflictError) Is(target error) bool { return target == ErrConflict }
 
-// StorageError says that the place where state is kept failed: full, read-only, locked by another process, corrupt. The process can't go on
-// without it and stops cleanly.
+// StorageError means that the underlying storage has failed, for example because it is full, read-only, corrupt or
+// locked by another process. The process cannot continue and shuts down cleanly.
 type StorageError struct {
-	Op   string // verb and noun, such as "save checkpoints"
-	Path string // the file or folder
+	Op   string // the failed operation, such as "save checkpoints"
+	Path string // file, directory or ZooKeeper address
 	Err  error
 }
 
-// Error names operation, path and cause.
+// Error returns the operation, the path and the cause.
 func (e *StorageError) Error() string { return fmt.Sprintf("%s in %s: %v", e.Op, e.Path, e.Err) }
 
-// Unwrap gives the cause, so that errors.Is finds syscall.ENOSPC and its kin.
+// Unwrap returns the cause, so that errors.Is matches errors such as syscall.ENOSPC.
 func (e *StorageError) Unwrap() error { return e.Err }
 
-// VersionError says that something was stored by a version of Causeway whose format this one does not know.
+// VersionError means that stored state has a format version that this release of Causeway does not support.
 type VersionError struct{ Got, Known int }
 
-// Error names both versions.
+// Error returns the stored version and the latest supported version.
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("format version is %d, this program knows %d only", e.Got, e.Known)
+	return fmt.Sprintf("unsupported format version %d (the latest that this Causeway release supports is %d)", e.Got, e.Known)
 }
 
-// Advance says what to store when next is saved over old (nil: nothing stored), or why it is refused. Within one producer id and epoch the
-// source offset never goes backwards, an opened epoch stays opened, the time of the last acknowledgement stays the latest, and a checkpoint in
-// use becomes clean by the word of its writer alone: two owners of a partition may both save, and each writes only what is true.
+// Advance returns the checkpoint to store when next is saved over old (nil if nothing is stored), or the reason why
+// next is rejected.
+//
+// During a handover, two owners of a partition may both save checkpoints. These rules keep the result correct:
+//   - The producer ID and epoch must not change, and the source offset must not decrease.
+//   - Opened stays true once it is set.
+//   - AckedAt keeps the later of the two times.
+//   - Clean changes from false to true only if both checkpoints have the same writer.
 func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 	switch {
 	case old == nil:
-		return Checkpoint{}, errors.New("no checkpoint was begun")
+		return Checkpoint{}, errors.New("the partition has no stored checkpoint")
 	case old.Foreign:
 		return Checkpoint{}, fmt.Errorf("source offset %d was stored by another program", old.SourceOffset)
 	case old.ProducerID != next.ProducerID || old.ProducerEpoch != next.ProducerEpoch:
-		return Checkpoint{}, fmt.Errorf("stored producer id %d epoch %d (writer %q), saved id %d epoch %d",
+		return Checkpoint{}, fmt.Errorf("stored checkpoint has producer ID %d and epoch %d (writer %q), but the new one has producer ID %d and epoch %d",
 			old.ProducerID, old.ProducerEpoch, old.Writer, next.ProducerID, next.ProducerEpoch)
 	case next.SourceOffset < old.SourceOffset:
-		return Checkpoint{}, fmt.Errorf("stored source offset %d (writer %q), saved %d", old.SourceOffset, old.Writer, next.SourceOffset)
+		return Checkpoint{}, fmt.Errorf("stored source offset %d (writer %q) is greater than the new offset %d", old.SourceOffset, old.Writer, next.SourceOffset)
 	}
 	next.Opened = next.Opened || old.Opened
-	next.Clean = next.Clean && (old.Clean || old.Writer == next.Writer) // another one does not know what the writer has in flight
+	// Only the last writer knows whether it has records in flight.
+	next.Clean = next.Clean && (old.Clean || old.Writer == next.Writer)
 	if next.AckedAt.Before(old.AckedAt) {
 		next.AckedAt = old.AckedAt
 	}
 	return next, nil
 }
 
-// Replace says whether next may be stored by Begin: if what is stored equals what the caller took it for, or is next already, which is
-// the caller's own write whose answer was lost.
+// Replace returns nil if Begin may store next, and ErrConflict otherwise. now is the stored checkpoint and old is the
+// one that the caller expects. The write is allowed if they are equal. It is also allowed if now already equals next,
+// which happens when the caller retries a write whose response was lost.
 func Replace(now, old *Checkpoint, next Checkpoint) error {
 	switch {
 	case now != nil && now.Equal(next):
@@ -144,8 +158,9 @@ func Replace(now, old *Checkpoint, next Checkpoint) error {
 	return nil
 }
 
-// ReplaceRoute says what to store when next is saved over now. Content that is there already under the next version is the caller's own
-// write whose answer was lost.
+// ReplaceRoute returns the route to store when next is saved over now, or ErrConflict. If now already has the content
+// of next and the following version, the caller is retrying a write whose response was lost, and ReplaceRoute returns
+// now.
 func ReplaceRoute(now, next Route) (Route, error) {
 	if now.Version == next.Version+1 && now.sameContent(next) {
 		return now, nil

@@ -46,7 +46,7 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	}
 	code, _, stderr = verify()
 	require.Equal(t, exitIncomparable, code, "a folder in use cannot be read")
-	require.Contains(t, stderr, "another process uses this folder")
+	require.Contains(t, stderr, "another process is using this directory")
 	require.NoError(t, store.Close())
 	code, stdout, stderr := verify()
 	require.Equal(t, 0, code, stdout+stderr)

@@ -20,11 +20,11 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/storetest"
 )
 
-// together is how many partitions the child saves at once: after a kill all must stand at the same offset.
-const together = 40
+// partitionsPerSave is the number of partitions in each save of the child. After a kill, all must have the same offset.
+const partitionsPerSave = 40
 
-func child(part, dir string) error {
-	switch part {
+func child(mode, dir string) error {
+	switch mode {
 	case "save":
 		return childSave(dir)
 	case "full":
@@ -35,10 +35,10 @@ func child(part, dir string) error {
 		_, err := saveUntilFull(context.Background(), dir)
 		return err
 	}
-	return fmt.Errorf("unknown part %q", part)
+	return fmt.Errorf("unknown child mode %q", mode)
 }
 
-// childSave saves for ever and says on stdout what it knows to be stored.
+// childSave saves in a loop and prints the offset of each completed save.
 func childSave(dir string) error {
 	ctx := context.Background()
 	s, err := Open(dir)
@@ -46,7 +46,7 @@ func childSave(dir string) error {
 		return err
 	}
 	for offset := route.Offset(0); ; offset++ {
-		checkpoints := make([]offsets.Checkpoint, together)
+		checkpoints := make([]offsets.Checkpoint, partitionsPerSave)
 		for i := range checkpoints {
 			checkpoints[i] = storetest.Checkpoint("topic", int32(i), offset)
 		}
@@ -72,10 +72,10 @@ func childSave(dir string) error {
 	}
 }
 
-func startChild(t *testing.T, part, dir string) (*exec.Cmd, *bufio.Scanner) {
+func startChild(t *testing.T, mode, dir string) (*exec.Cmd, *bufio.Scanner) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
-	cmd.Env = append(os.Environ(), childVariable+"="+part, "CAUSEWAY_BOLT_TEST_DIR="+dir)
+	cmd.Env = append(os.Environ(), childVariable+"="+mode, "CAUSEWAY_BOLT_TEST_DIR="+dir)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
@@ -83,12 +83,12 @@ func startChild(t *testing.T, part, dir string) (*exec.Cmd, *bufio.Scanner) {
 	return cmd, bufio.NewScanner(out)
 }
 
-// readSome reads at least one line of the child's and a random number more, and gives the last.
+// readSome reads a random number of lines from the child, at least one, and returns the last offset.
 func readSome(t *testing.T, lines *bufio.Scanner) route.Offset {
 	t.Helper()
 	last := route.NoOffset
 	for range 1 + rand.IntN(30) {
-		require.True(t, lines.Scan(), "the child has ended")
+		require.True(t, lines.Scan(), "the child process exited")
 		n, err := strconv.Atoi(lines.Text())
 		require.NoError(t, err)
 		last = route.Offset(n)
@@ -96,19 +96,19 @@ func readSome(t *testing.T, lines *bufio.Scanner) route.Offset {
 	return last
 }
 
-// stoodAt gives the one offset at which all partitions stand.
-func stoodAt(t *testing.T, dir string) route.Offset {
+// storedOffset returns the offset that all partitions must have in common.
+func storedOffset(t *testing.T, dir string) route.Offset {
 	t.Helper()
 	s, err := Open(dir)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	parts := stored(t, s)
-	require.Len(t, parts, together)
+	require.Len(t, parts, partitionsPerSave)
 	found, err := s.Load(t.Context(), parts)
 	require.NoError(t, err)
 	first := found[parts[0]].SourceOffset
 	for _, c := range found {
-		require.Equal(t, first, c.SourceOffset, "a save was stored in part")
+		require.Equal(t, first, c.SourceOffset, "a save was only partly stored")
 	}
 	return first
 }
@@ -121,7 +121,7 @@ func TestKilledInTheMiddleOfSaves(t *testing.T) {
 		acknowledged := readSome(t, lines)
 		require.NoError(t, cmd.Process.Kill())
 		_ = cmd.Wait()
-		require.GreaterOrEqual(t, stoodAt(t, dir), acknowledged, "an acknowledged save is lost")
+		require.GreaterOrEqual(t, storedOffset(t, dir), acknowledged, "an acknowledged save was lost")
 	}
 }
 
@@ -135,14 +135,14 @@ func TestCopyOfPausedProcess(t *testing.T) {
 		waitStopped(t, cmd.Process.Pid)
 		copied := t.TempDir()
 		copyFile(t, filepath.Join(dir, FileName), filepath.Join(copied, FileName))
-		require.GreaterOrEqual(t, stoodAt(t, copied), acknowledged)
+		require.GreaterOrEqual(t, storedOffset(t, copied), acknowledged)
 		require.NoError(t, cmd.Process.Signal(syscall.SIGCONT))
 	}
 	require.NoError(t, cmd.Process.Kill())
 	_ = cmd.Wait()
 }
 
-// waitStopped waits until every thread of the child stands still: the signal is only a request.
+// waitStopped waits until all threads of the child have stopped, because signal delivery is asynchronous.
 func waitStopped(t *testing.T, pid int) {
 	t.Helper()
 	var status syscall.WaitStatus
@@ -157,7 +157,7 @@ func waitStopped(t *testing.T, pid int) {
 	require.True(t, status.Stopped())
 }
 
-// saveUntilFull adds partitions until the disk refuses, and gives how many were acknowledged.
+// saveUntilFull adds partitions until the disk is full, and returns the number of successful writes.
 func saveUntilFull(ctx context.Context, dir string) (int, error) {
 	s, err := Open(dir)
 	if err != nil {
@@ -179,10 +179,10 @@ func TestFileSizeLimit(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	require.ErrorAs(t, err, &exit, "%s", out)
-	require.Equal(t, 1, exit.ExitCode(), "it must end by an error, not by a signal or a panic: %s", out)
-	require.Equal(t, "begin checkpoint in "+filepath.Join(dir, FileName)+": "+
+	require.Equal(t, 1, exit.ExitCode(), "the child must exit with an error, not a signal or a panic: %s", out)
+	require.Equal(t, "write checkpoint in "+filepath.Join(dir, FileName)+": "+
 		"file resize error: truncate "+filepath.Join(dir, FileName)+": file too large\n", string(out))
-	require.Positive(t, count(t, dir), "what was acknowledged before is there")
+	require.Positive(t, count(t, dir), "acknowledged checkpoints must be preserved")
 }
 
 func TestFullDisk(t *testing.T) {
@@ -191,12 +191,12 @@ func TestFullDisk(t *testing.T) {
 	acknowledged, err := saveUntilFull(t.Context(), dir)
 	requireStorage(t, err, filepath.Join(dir, FileName), syscall.ENOSPC)
 	require.GreaterOrEqual(t, acknowledged, 10)
-	require.Equal(t, acknowledged, count(t, dir), "what was acknowledged before is there")
+	require.Equal(t, acknowledged, count(t, dir), "acknowledged checkpoints must be preserved")
 
 	require.NoError(t, syscall.Mount("", dir, "", syscall.MS_REMOUNT, "size=8m"))
 	s, err := Open(dir)
 	require.NoError(t, err)
-	require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("topic", int32(acknowledged), 100)), "there is room again")
+	require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("topic", int32(acknowledged), 100)), "writes succeed once there is free space")
 	require.NoError(t, s.Close())
 	require.Equal(t, acknowledged+1, count(t, dir))
 }
@@ -219,12 +219,12 @@ func requireStorage(t *testing.T, err error, path string, cause syscall.Errno) {
 	require.ErrorContains(t, err, path)
 }
 
-// mountSmall mounts a memory file system of 256 KiB, or skips where that is not allowed; TestFileSizeLimit runs everywhere.
+// mountSmall mounts a 256 KiB tmpfs, or skips the test if that is not allowed. TestFileSizeLimit runs everywhere.
 func mountSmall(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
-		t.Skipf("no file system can be mounted here: %v", err)
+		t.Skipf("cannot mount a tmpfs: %v", err)
 	}
 	t.Cleanup(func() { require.NoError(t, syscall.Unmount(dir, 0)) })
 	return dir

@@ -1,10 +1,14 @@
-// Package bolt keeps checkpoints, the route's state and error events in one bbolt file in a folder: the store of a process that has no
-// ZooKeeper.
+// Package bolt stores checkpoints, the route state and error events in a single bbolt file. It is the store for a
+// process that runs without ZooKeeper.
 //
-// It promises that a save is one transaction, durable on return; that a kill at any moment leaves the last completed save; that a second
-// process on the same folder is refused with a clear error; that a copy of the folder of a stopped or paused process is a valid store; and
-// that whatever the disk does comes back as an *offsets.StorageError, never as a panic. It starts no goroutines. It must not import
-// anything of this module but offsets and route.
+// # Guarantees
 //
-// docs/formats.md draws the file.
+//   - Each save is one transaction and is durable when it returns.
+//   - If the process is killed, the file contains the last completed save.
+//   - A second process that opens the same directory gets [ErrLocked].
+//   - A copy of the directory of a stopped or paused process is a valid store.
+//   - Disk failures and corruption are returned as *offsets.StorageError and never cause a panic.
+//
+// The package starts no goroutines. Within this module, it may import only offsets and route. docs/formats.md describes
+// the file format.
 package bolt

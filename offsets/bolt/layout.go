@@ -15,11 +15,13 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// layoutVersion is stored under meta/layout. It changes when buckets, keys or the seal change; the JSON inside has versions of its own.
+// layoutVersion is stored under meta/layout. It changes when the buckets, keys or checksum format change. The JSON
+// values have their own versions.
 const layoutVersion = 1
 
-// sealSize is the checksum before each value. bbolt checks its meta pages only; without it a flipped digit in an offset would be believed.
-const sealSize = crc32.Size
+// checksumSize is the size of the checksum that precedes each value. bbolt verifies only its meta pages, so a corrupted
+// digit in an offset would otherwise go undetected.
+const checksumSize = crc32.Size
 
 func metaBucket() []byte        { return []byte("meta") }
 func routeBucket() []byte       { return []byte("route") }
@@ -29,7 +31,8 @@ func layoutKey() []byte         { return []byte("layout") }
 func stateKey() []byte          { return []byte("state") }
 func countKey() []byte          { return []byte("count") }
 
-// partitionKey is the topic, a zero byte (which no topic name has) and the big-endian number, so that keys sort as partitions do.
+// partitionKey returns the topic, a zero byte (which cannot occur in a topic name) and the big-endian partition number,
+// so that keys sort by topic and partition.
 func partitionKey(p route.Partition) []byte {
 	key := append([]byte(p.Topic), 0)
 	return binary.BigEndian.AppendUint32(key, uint32(p.Partition))
@@ -38,7 +41,7 @@ func partitionKey(p route.Partition) []byte {
 func parsePartitionKey(key []byte) (route.Partition, error) {
 	topic, number, ok := bytes.Cut(key, []byte{0})
 	if !ok || len(number) != 4 {
-		return route.Partition{}, fmt.Errorf("%w: checkpoint key %q", offsets.ErrCorrupt, key)
+		return route.Partition{}, fmt.Errorf("%w: invalid checkpoint key %q", offsets.ErrCorrupt, key)
 	}
 	return route.Partition{Topic: string(topic), Partition: int32(binary.BigEndian.Uint32(number))}, nil
 }
@@ -48,28 +51,29 @@ func checksum(key, text []byte) uint32 {
 	return crc32.Update(crc32.Checksum(key, table), table, text)
 }
 
-// seal puts the CRC-32C of key and text before text.
-func seal(key, text []byte) []byte {
-	value := binary.BigEndian.AppendUint32(make([]byte, 0, sealSize+len(text)), checksum(key, text))
+// addChecksum returns text prefixed with the CRC-32C of key and text.
+func addChecksum(key, text []byte) []byte {
+	value := binary.BigEndian.AppendUint32(make([]byte, 0, checksumSize+len(text)), checksum(key, text))
 	return append(value, text...)
 }
 
-// unseal checks the seal and returns the text. It is the database's memory: valid within the transaction.
-func unseal(key, value []byte) ([]byte, error) {
-	if len(value) < sealSize {
-		return nil, fmt.Errorf("%w: value of %d bytes", offsets.ErrCorrupt, len(value))
+// verifyChecksum checks a value's checksum and returns the text after it. The result points into the database's memory
+// and is valid only during the transaction.
+func verifyChecksum(key, value []byte) ([]byte, error) {
+	if len(value) < checksumSize {
+		return nil, fmt.Errorf("%w: value of %d bytes is too short for a checksum", offsets.ErrCorrupt, len(value))
 	}
-	text := value[sealSize:]
+	text := value[checksumSize:]
 	if want, got := binary.BigEndian.Uint32(value), checksum(key, text); want != got {
 		return nil, fmt.Errorf("%w: stored checksum %08x, computed %08x", offsets.ErrCorrupt, want, got)
 	}
 	return text, nil
 }
 
-func put(b *bbolt.Bucket, key, text []byte) error { return b.Put(key, seal(key, text)) }
+func put(b *bbolt.Bucket, key, text []byte) error { return b.Put(key, addChecksum(key, text)) }
 
-func writeJSON(tx *bbolt.Tx, bucket, key []byte, what any) error {
-	text, err := json.Marshal(what)
+func writeJSON(tx *bbolt.Tx, bucket, key []byte, value any) error {
+	text, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
@@ -81,7 +85,7 @@ func readJSON(tx *bbolt.Tx, bucket, key []byte, into any) (bool, error) {
 	if value == nil {
 		return false, nil
 	}
-	text, err := unseal(key, value)
+	text, err := verifyChecksum(key, value)
 	if err != nil {
 		return false, err
 	}
@@ -91,7 +95,7 @@ func readJSON(tx *bbolt.Tx, bucket, key []byte, into any) (bool, error) {
 	return true, nil
 }
 
-// createLayout makes the buckets of a new file, and refuses one of another layout.
+// createLayout creates the buckets of a new file, and rejects a file with a different layout version.
 func createLayout(tx *bbolt.Tx) error {
 	meta, err := tx.CreateBucketIfNotExists(metaBucket())
 	if err != nil {
@@ -116,9 +120,9 @@ func createLayout(tx *bbolt.Tx) error {
 	return nil
 }
 
-// number reads a decimal number of the meta bucket.
+// number reads a decimal number from the meta bucket.
 func number(meta *bbolt.Bucket, key []byte) (int, error) {
-	text, err := unseal(key, meta.Get(key))
+	text, err := verifyChecksum(key, meta.Get(key))
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", key, err)
 	}
@@ -133,9 +137,10 @@ func putNumber(meta *bbolt.Bucket, key []byte, n int) error {
 	return put(meta, key, []byte(strconv.Itoa(n)))
 }
 
-// countOne counts a partition's first checkpoint. Checkpoints are never removed, so that fewer than were counted are a damage: without the
-// count, a page that lost some would make partitions look as if they had never been copied.
-func countOne(tx *bbolt.Tx) error {
+// incrementCount counts the first checkpoint of a partition. Checkpoints are never deleted, so a mismatch with the
+// count indicates corruption. Without the count, partitions whose checkpoints were lost with a damaged page would
+// appear to have never been mirrored.
+func incrementCount(tx *bbolt.Tx) error {
 	meta := tx.Bucket(metaBucket())
 	n, err := number(meta, countKey())
 	if err != nil {
@@ -144,7 +149,7 @@ func countOne(tx *bbolt.Tx) error {
 	return putNumber(meta, countKey(), n+1)
 }
 
-// checkAll reads everything once, so that a damaged file is refused at the start and not in the middle of a night.
+// checkAll reads and verifies all stored data, so that corruption is detected at startup and not during operation.
 func checkAll(tx *bbolt.Tx) error {
 	found := 0
 	err := tx.Bucket(checkpointsBucket()).ForEach(func(key, _ []byte) error {
@@ -154,8 +159,8 @@ func checkAll(tx *bbolt.Tx) error {
 			return err
 		}
 		c, err := readCheckpoint(tx, p)
-		if err == nil && c == nil { // a branch page that leads elsewhere
-			err = fmt.Errorf("checkpoint of %s: %w: it is there but is not found by its key", p, offsets.ErrCorrupt)
+		if err == nil && c == nil { // a corrupt branch page misdirects the lookup
+			err = fmt.Errorf("checkpoint of %s: %w: the entry exists but a lookup by its key fails", p, offsets.ErrCorrupt)
 		}
 		return err
 	})
@@ -167,13 +172,13 @@ func checkAll(tx *bbolt.Tx) error {
 		return err
 	}
 	if count != found {
-		return fmt.Errorf("%w: %d checkpoints of %d", offsets.ErrCorrupt, found, count)
+		return fmt.Errorf("%w: found %d checkpoints, expected %d", offsets.ErrCorrupt, found, count)
 	}
 	if _, err := readRoute(tx); err != nil {
 		return err
 	}
 	return tx.Bucket(eventsBucket()).ForEach(func(key, value []byte) error {
-		_, err := unseal(key, value)
+		_, err := verifyChecksum(key, value)
 		return err
 	})
 }

@@ -16,17 +16,19 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// LockTimeout is how long Open waits for another process to leave the folder: long enough for a predecessor that is closing.
+// LockTimeout is how long Open waits for another process to release the directory. It is long enough for a previous
+// process that is shutting down.
 const LockTimeout = 2 * time.Second
 
-// ErrLocked says that another process has the folder.
-var ErrLocked = errors.New("another process uses this folder")
+// ErrLocked means that another process holds the lock on the directory.
+var ErrLocked = errors.New("another process is using this directory")
 
-// Open opens the store of a folder and creates both if need be, the folder with mode 0700, the file with 0600. It waits at most LockTimeout
-// for another process and reads all that is stored once. Every error is an *offsets.StorageError.
+// Open opens the store in a directory. If necessary, it creates the directory (mode 0700) and the file (mode 0600). It
+// waits up to LockTimeout for another process to release the file, and then verifies all stored data. Every error is an
+// *offsets.StorageError.
 func Open(dir string) (*Store, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil { //nolint:gosec // the operator names the folder
-		return nil, &offsets.StorageError{Op: "create folder", Path: dir, Err: err}
+	if err := os.MkdirAll(dir, 0o700); err != nil { //nolint:gosec // the operator configures the directory
+		return nil, &offsets.StorageError{Op: "create directory", Path: dir, Err: err}
 	}
 	s := &Store{path: filepath.Join(dir, FileName)}
 	var file *os.File
@@ -53,15 +55,16 @@ func Open(dir string) (*Store, error) {
 		return nil, &offsets.StorageError{Op: "open state", Path: dir, Err: ErrLocked}
 	case s.db != nil:
 		_ = s.db.Close()
-	case file != nil: // after a panic inside bbolt; the memory map would hold the lock even when the file is closed
+	case file != nil: // bbolt panicked; unlock explicitly, because its memory map would keep the lock after Close
 		_ = syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
 		_ = file.Close()
 	}
-	return nil, &offsets.StorageError{Op: "open state", Path: s.path, Err: blame(err)}
+	return nil, &offsets.StorageError{Op: "open state", Path: s.path, Err: classifyOpenError(err)}
 }
 
-// blame tells a damaged file from a disk that refuses: what is neither the system's word nor our own is bbolt's complaint about content.
-func blame(err error) error {
+// classifyOpenError wraps an error in ErrCorrupt unless it comes from the operating system or from this package. All
+// other errors are bbolt's reports of invalid file content.
+func classifyOpenError(err error) error {
 	var errno syscall.Errno
 	var version *offsets.VersionError
 	if errors.As(err, &errno) || errors.As(err, &version) || errors.Is(err, offsets.ErrCorrupt) {
@@ -70,7 +73,7 @@ func blame(err error) error {
 	return fmt.Errorf("%w: %w", offsets.ErrCorrupt, err)
 }
 
-// prepare makes a new file durable and reads an old one through.
+// prepare initializes a new file durably, or verifies an existing one.
 func (s *Store) prepare(dir string, file *os.File) error {
 	info, err := file.Stat()
 	if err != nil {
@@ -78,7 +81,7 @@ func (s *Store) prepare(dir string, file *os.File) error {
 	}
 	if err := s.db.View(func(tx *bbolt.Tx) error {
 		if tx.Size() > info.Size() {
-			return fmt.Errorf("%w: the file has %d bytes of %d, it was cut short", offsets.ErrCorrupt, info.Size(), tx.Size())
+			return fmt.Errorf("%w: the file is truncated: it has %d of %d bytes", offsets.ErrCorrupt, info.Size(), tx.Size())
 		}
 		return nil
 	}); err != nil {
@@ -87,22 +90,22 @@ func (s *Store) prepare(dir string, file *os.File) error {
 	if err := s.db.Update(createLayout); err != nil {
 		return err
 	}
-	if err := syncFolder(dir); err != nil {
+	if err := syncDir(dir); err != nil {
 		return err
 	}
 	return s.db.View(checkAll)
 }
 
-// syncFolder makes the file's name durable; bbolt syncs its content only.
-func syncFolder(dir string) error {
-	folder, err := os.Open(dir) //nolint:gosec // the operator names the folder
+// syncDir makes the file's directory entry durable. bbolt syncs only the file's content.
+func syncDir(dir string) error {
+	f, err := os.Open(dir) //nolint:gosec // the operator configures the directory
 	if err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(f.Sync(), f.Close())
 }
 
-// Close closes the file and gives the folder free.
+// Close closes the file and releases its lock.
 func (s *Store) Close() error {
 	if err := s.db.Close(); err != nil {
 		return &offsets.StorageError{Op: "close state", Path: s.path, Err: err}
@@ -118,7 +121,7 @@ func (s *Store) update(ctx context.Context, op string, write func(*bbolt.Tx) err
 	return s.run(ctx, op, func() error { return s.db.Update(write) })
 }
 
-// run gives every failure but a conflict and the context's own its operation and path.
+// run runs a transaction and wraps every error in a StorageError, except for conflicts and context errors.
 func (s *Store) run(ctx context.Context, op string, transact func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -130,7 +133,7 @@ func (s *Store) run(ctx context.Context, op string, transact func() error) error
 	return &offsets.StorageError{Op: op, Path: s.path, Err: err}
 }
 
-// guard turns what bbolt and the memory map do on a damaged file, panics and page faults, into ErrCorrupt.
+// guard converts the panics and memory faults that a corrupt file causes in bbolt into ErrCorrupt.
 func guard(transact func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -14,10 +14,10 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// FileName is the one file in the folder.
+// FileName is the name of the database file in the state directory.
 const FileName = "causeway.db"
 
-// Store is the store of one folder. It is safe for concurrent use; writes are serialised.
+// Store is an offsets.Store in a local directory. It is safe for concurrent use, and writes are serialized.
 type Store struct {
 	db   *bbolt.DB
 	path string
@@ -28,7 +28,7 @@ var (
 	_ offsets.EventReader = (*Store)(nil)
 )
 
-// Load reads checkpoints in one consistent view.
+// Load reads checkpoints in one transaction.
 func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	found := make(map[route.Partition]offsets.Checkpoint, len(parts))
 	err := s.view(ctx, "load checkpoints", func(tx *bbolt.Tx) error {
@@ -49,16 +49,16 @@ func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Pa
 	return found, nil
 }
 
-// Save stores all that may move forward in one transaction.
+// Save stores all checkpoints that offsets.Advance accepts, in one transaction.
 func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
-	var faults []error
+	var errs []error
 	for _, c := range checkpoints {
-		faults = append(faults, c.Validate())
+		errs = append(errs, c.Validate())
 	}
-	if err := errors.Join(faults...); err != nil || len(checkpoints) == 0 {
+	if err := errors.Join(errs...); err != nil || len(checkpoints) == 0 {
 		return err
 	}
-	var refused []offsets.Refused
+	var rejected []offsets.Refused
 	err := s.update(ctx, "save checkpoints", func(tx *bbolt.Tx) error {
 		for _, c := range checkpoints {
 			old, err := readCheckpoint(tx, c.Partition)
@@ -67,7 +67,7 @@ func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) erro
 			}
 			next, err := offsets.Advance(old, c)
 			if err != nil {
-				refused = append(refused, offsets.Refused{Checkpoint: c, Reason: err.Error()})
+				rejected = append(rejected, offsets.Refused{Checkpoint: c, Reason: err.Error()})
 				continue
 			}
 			if err := writeJSON(tx, checkpointsBucket(), partitionKey(c.Partition), next); err != nil {
@@ -76,48 +76,48 @@ func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) erro
 		}
 		return nil
 	})
-	if err == nil && len(refused) > 0 {
-		return &offsets.ConflictError{Refused: refused}
+	if err == nil && len(rejected) > 0 {
+		return &offsets.ConflictError{Refused: rejected}
 	}
 	return err
 }
 
-// Begin replaces old by next, or returns offsets.ErrConflict.
+// Begin replaces old with next, or returns offsets.ErrConflict.
 func (s *Store) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets.Checkpoint) error {
 	if err := next.Validate(); err != nil {
 		return err
 	}
-	return s.update(ctx, "begin checkpoint", func(tx *bbolt.Tx) error {
+	return s.update(ctx, "write checkpoint", func(tx *bbolt.Tx) error {
 		if err := begin(tx, old, next); err != nil {
-			return fmt.Errorf("begin %s: %w", next.Partition, err)
+			return fmt.Errorf("write checkpoint of %s: %w", next.Partition, err)
 		}
 		return nil
 	})
 }
 
-// BeginAll does what Begin does for all that may begin, in one transaction.
+// BeginAll applies all requests that do not conflict, in one transaction.
 func (s *Store) BeginAll(ctx context.Context, all []offsets.Beginning) error {
-	var faults []error
+	var errs []error
 	for _, b := range all {
-		faults = append(faults, b.Next.Validate())
+		errs = append(errs, b.Next.Validate())
 	}
-	if err := errors.Join(faults...); err != nil || len(all) == 0 {
+	if err := errors.Join(errs...); err != nil || len(all) == 0 {
 		return err
 	}
-	var refused []offsets.Refused
-	err := s.update(ctx, "begin checkpoints", func(tx *bbolt.Tx) error {
+	var rejected []offsets.Refused
+	err := s.update(ctx, "write checkpoints", func(tx *bbolt.Tx) error {
 		for _, b := range all {
 			switch err := begin(tx, b.Old, b.Next); {
 			case errors.Is(err, offsets.ErrConflict):
-				refused = append(refused, offsets.Refused{Checkpoint: b.Next, Reason: err.Error()})
+				rejected = append(rejected, offsets.Refused{Checkpoint: b.Next, Reason: err.Error()})
 			case err != nil:
 				return err
 			}
 		}
 		return nil
 	})
-	if err == nil && len(refused) > 0 {
-		return &offsets.ConflictError{Refused: refused}
+	if err == nil && len(rejected) > 0 {
+		return &offsets.ConflictError{Refused: rejected}
 	}
 	return err
 }
@@ -131,7 +131,7 @@ func begin(tx *bbolt.Tx, old *offsets.Checkpoint, next offsets.Checkpoint) error
 		return err
 	}
 	if now == nil {
-		if err := countOne(tx); err != nil {
+		if err := incrementCount(tx); err != nil {
 			return err
 		}
 	}
@@ -163,10 +163,10 @@ func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
 	})
 }
 
-// SaveEvent appends one event and drops the oldest beyond offsets.MaxEvents.
+// SaveEvent appends an event and deletes the oldest events beyond offsets.MaxEvents.
 func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 	if !json.Valid(event) {
-		return errors.New("save event: not JSON")
+		return errors.New("save event: invalid JSON")
 	}
 	return s.update(ctx, "save event", func(tx *bbolt.Tx) error {
 		b := tx.Bucket(eventsBucket())
@@ -191,12 +191,12 @@ func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 	})
 }
 
-// Events reads all kept events, oldest first.
+// Events returns all stored events, oldest first.
 func (s *Store) Events(ctx context.Context) ([][]byte, error) {
 	var events [][]byte
 	err := s.view(ctx, "load events", func(tx *bbolt.Tx) error {
 		return tx.Bucket(eventsBucket()).ForEach(func(key, value []byte) error {
-			event, err := unseal(key, value)
+			event, err := verifyChecksum(key, value)
 			events = append(events, bytes.Clone(event))
 			return err
 		})
@@ -214,9 +214,9 @@ func readCheckpoint(tx *bbolt.Tx, p route.Partition) (*offsets.Checkpoint, error
 	case err != nil:
 		return nil, fmt.Errorf("checkpoint of %s: %w", p, err)
 	case !ok:
-		return nil, nil //nolint:nilnil // absent is the answer, and the shape that offsets.Advance and Replace take
+		return nil, nil //nolint:nilnil // offsets.Advance and Replace use nil for "no checkpoint"
 	case c.Partition != p:
-		return nil, fmt.Errorf("checkpoint of %s: %w: it is %s's", p, offsets.ErrCorrupt, c.Partition)
+		return nil, fmt.Errorf("checkpoint of %s: %w: the entry contains the checkpoint of %s", p, offsets.ErrCorrupt, c.Partition)
 	}
 	return &c, nil
 }

@@ -39,7 +39,7 @@ func TestFileModes(t *testing.T) {
 	}
 	entries, err := os.ReadDir(dir)
 	require.NoError(t, err)
-	require.Len(t, entries, 1, "one file is the whole state")
+	require.Len(t, entries, 1, "the state is a single file")
 }
 
 func TestSecondProcessIsRefused(t *testing.T) {
@@ -47,17 +47,17 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s, err := Open(dir)
 	require.NoError(t, err)
-	began := time.Now()
+	start := time.Now()
 	_, err = Open(dir)
 	var storage *offsets.StorageError
 	require.ErrorAs(t, err, &storage)
 	require.ErrorIs(t, err, ErrLocked)
-	require.Equal(t, "open state in "+dir+": another process uses this folder", err.Error())
-	require.Less(t, time.Since(began), 3*LockTimeout)
+	require.Equal(t, "open state in "+dir+": another process is using this directory", err.Error())
+	require.Less(t, time.Since(start), 3*LockTimeout)
 
 	require.NoError(t, s.Close())
 	s, err = Open(dir)
-	require.NoError(t, err, "the folder is free again")
+	require.NoError(t, err, "Close releases the lock")
 	require.NoError(t, s.Close())
 }
 
@@ -80,8 +80,8 @@ func TestCopiedFolder(t *testing.T) {
 	require.Equal(t, 200, count(t, copied))
 }
 
-// TestDamagedFile damages a store in many ways. Each must be refused with an error that names the file, or, where the damage hit what is
-// not in use, leave everything readable: never a panic, never a wrong answer.
+// The test corrupts a store in many ways. Open must return an error that names the file or, if only unused data was
+// corrupted, read everything correctly. It must never panic or return wrong data.
 func TestDamagedFile(t *testing.T) {
 	t.Parallel()
 	const n = 300
@@ -95,17 +95,17 @@ func TestDamagedFile(t *testing.T) {
 		name   string
 		damage func([]byte) []byte
 		fatal  bool
-		lost   int // transactions that the damage may undo
+		lost   int // transactions that the corruption may roll back
 	}
 	rows := []row{
 		{"text", func([]byte) []byte { return []byte("this is not a database, but it is long enough to be read as one") }, true, 0},
 		{"zeros", func(b []byte) []byte { clear(b); return b }, true, 0},
 		{"both meta pages", func(b []byte) []byte { clear(b[:2*page]); return b }, true, 0},
 		{"one meta page", func(b []byte) []byte { clear(b[:page]); return b }, false, 1},
-		{"cut to two pages", func(b []byte) []byte { return b[:2*page] }, true, 0},
-		{"cut to one page", func(b []byte) []byte { return b[:page] }, true, 0},
-		{"cut to four pages", func(b []byte) []byte { return b[:4*page] }, true, 0},
-		{"noise behind the meta pages", func(b []byte) []byte {
+		{"truncated to two pages", func(b []byte) []byte { return b[:2*page] }, true, 0},
+		{"truncated to one page", func(b []byte) []byte { return b[:page] }, true, 0},
+		{"truncated to four pages", func(b []byte) []byte { return b[:4*page] }, true, 0},
+		{"garbage after the meta pages", func(b []byte) []byte {
 			for i := 2 * page; i < len(b); i++ {
 				b[i] = byte(i * 7)
 			}
@@ -123,7 +123,7 @@ func TestDamagedFile(t *testing.T) {
 			require.NoError(t, os.WriteFile(path, r.damage(append([]byte(nil), whole...)), 0o600))
 			s, err := Open(damaged)
 			if err == nil {
-				require.False(t, r.fatal, "must be refused")
+				require.False(t, r.fatal, "Open must fail")
 				require.NoError(t, s.Close())
 				require.GreaterOrEqual(t, count(t, damaged), n-r.lost)
 				return
@@ -132,10 +132,10 @@ func TestDamagedFile(t *testing.T) {
 			require.ErrorAs(t, err, &storage)
 			require.Equal(t, path, storage.Path)
 			require.ErrorIs(t, err, offsets.ErrCorrupt)
-			began := time.Now()
+			start := time.Now()
 			_, err = Open(damaged)
-			require.ErrorIs(t, err, offsets.ErrCorrupt, "the lock is free after a refusal")
-			require.Less(t, time.Since(began), LockTimeout)
+			require.ErrorIs(t, err, offsets.ErrCorrupt, "a failed Open releases the lock")
+			require.Less(t, time.Since(start), LockTimeout)
 		})
 	}
 }

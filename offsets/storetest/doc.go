@@ -1,2 +1,2 @@
-// Package storetest checks that a store keeps the promises of offsets.Store. It is imported by the tests of stores only.
+// Package storetest is the conformance test suite for implementations of offsets.Store. Only tests import it.
 package storetest

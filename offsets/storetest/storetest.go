@@ -11,28 +11,28 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Open opens a store on a place that it remembers. The first call finds it empty, later ones find what the earlier stored. The store is
-// closed by the suite.
+// Open opens a store, always at the same location. The store is empty on the first call, and later calls see the data
+// of earlier ones. The suite closes the store.
 type Open func() offsets.Store
 
-// Run runs the suite. Fresh gives an Open on a fresh, empty place.
+// Run runs the suite. fresh must return an Open for a new, empty location.
 func Run(t *testing.T, fresh func(t *testing.T) Open) {
 	t.Helper()
 	tests := map[string]func(*testing.T, Open){
-		"what is absent":                       testAbsent,
-		"begin is compare and set":             testBegin,
-		"many begin at once":                   testBeginAll,
-		"save moves forward only":              testSave,
-		"only the writer ends clean":           testClean,
-		"save stores what is not refused":      testSaveSome,
-		"save refuses what is invalid":         testInvalid,
-		"all fields survive closing":           testDurable,
-		"route is compare and set":             testRoute,
-		"events are kept in order and bounded": testEvents,
-		"an ended context writes nothing":      testContext,
-		"racing beginners":                     testRacingBegin,
-		"racing savers":                        testRacingSave,
-		"any history is as the model has it":   testModel,
+		"empty store":                        testAbsent,
+		"begin is compare and set":           testBegin,
+		"begin all":                          testBeginAll,
+		"save moves forward only":            testSave,
+		"only the last writer can set clean": testClean,
+		"save stores the checkpoints that are not rejected": testSaveSome,
+		"save rejects invalid checkpoints":                  testInvalid,
+		"all fields survive reopening":                      testDurable,
+		"route is compare and set":                          testRoute,
+		"events are kept in order and bounded":              testEvents,
+		"a canceled context writes nothing":                 testContext,
+		"concurrent begin":                                  testConcurrentBegin,
+		"concurrent save":                                   testConcurrentSave,
+		"random writes match the model":                     testModel,
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -42,7 +42,7 @@ func Run(t *testing.T, fresh func(t *testing.T) Open) {
 	}
 }
 
-// Checkpoint gives a valid checkpoint with every field set.
+// Checkpoint returns a valid example checkpoint.
 func Checkpoint(topic string, partition int32, offset route.Offset) offsets.Checkpoint {
 	return offsets.Checkpoint{
 		Partition:    route.Partition{Topic: topic, Partition: partition},
@@ -57,13 +57,13 @@ func withEpoch(c offsets.Checkpoint, epoch int16) offsets.Checkpoint {
 	return c
 }
 
-// contextual is what *testing.T and *rapid.T have in common here.
+// contextual is the common subset of *testing.T and *rapid.T that the helpers need.
 type contextual interface {
 	require.TestingT
 	Context() context.Context
 }
 
-// load reads one checkpoint, nil if there is none.
+// load reads one checkpoint. It returns nil if there is none.
 func load(t contextual, s offsets.Store, p route.Partition) *offsets.Checkpoint {
 	found, err := s.Load(t.Context(), []route.Partition{p})
 	require.NoError(t, err)
@@ -77,7 +77,7 @@ func load(t contextual, s offsets.Store, p route.Partition) *offsets.Checkpoint 
 
 func requireStored(t contextual, s offsets.Store, want offsets.Checkpoint) {
 	got := load(t, s, want.Partition)
-	require.NotNil(t, got, "nothing is stored of %s", want.Partition)
+	require.NotNil(t, got, "no checkpoint is stored for %s", want.Partition)
 	require.True(t, got.Equal(want), "got %+v\nwant %+v", *got, want)
 }
 
@@ -101,7 +101,7 @@ func testAbsent(t *testing.T, open Open) {
 
 	c := Checkpoint("a", 0, 10)
 	err = s.Save(t.Context(), []offsets.Checkpoint{c})
-	require.ErrorIs(t, err, offsets.ErrConflict, "a partition that was never begun")
+	require.ErrorIs(t, err, offsets.ErrConflict, "Save requires a checkpoint that was stored by Begin")
 	require.Nil(t, load(t, s, c.Partition))
 }
 
@@ -112,20 +112,20 @@ func testBegin(t *testing.T, open Open) {
 	require.NoError(t, s.Begin(t.Context(), nil, first))
 	requireStored(t, s, first)
 
-	rival := first
-	rival.Writer = "w2"
-	require.ErrorIs(t, s.Begin(t.Context(), nil, rival), offsets.ErrConflict)
-	require.NoError(t, s.Begin(t.Context(), nil, first), "one's own write whose answer was lost")
+	conflicting := first
+	conflicting.Writer = "w2"
+	require.ErrorIs(t, s.Begin(t.Context(), nil, conflicting), offsets.ErrConflict)
+	require.NoError(t, s.Begin(t.Context(), nil, first), "a retry after a lost response succeeds")
 	requireStored(t, s, first)
 
 	reset := first
 	reset.ProducerEpoch, reset.SourceOffset, reset.Sequence, reset.Opened = 4, 2, 0, false
-	require.ErrorIs(t, s.Begin(t.Context(), &rival, reset), offsets.ErrConflict)
-	require.NoError(t, s.Begin(t.Context(), load(t, s, first.Partition), reset), "a new epoch may go backwards")
+	require.ErrorIs(t, s.Begin(t.Context(), &conflicting, reset), offsets.ErrConflict)
+	require.NoError(t, s.Begin(t.Context(), load(t, s, first.Partition), reset), "a new epoch may have a lower offset")
 	requireStored(t, s, reset)
 
 	other := Checkpoint("a", 1, 5)
-	require.ErrorIs(t, s.Begin(t.Context(), &other, withEpoch(other, 9)), offsets.ErrConflict, "old was expected, nothing is there")
+	require.ErrorIs(t, s.Begin(t.Context(), &other, withEpoch(other, 9)), offsets.ErrConflict, "old is set, but nothing is stored")
 }
 
 func testSave(t *testing.T, open Open) {
@@ -150,18 +150,19 @@ func testSave(t *testing.T, open Open) {
 
 	stale := forward
 	stale.Opened, stale.AckedAt, stale.Clean = false, c.AckedAt, true
-	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{stale}), "the same offset")
+	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{stale}), "saving the same offset is allowed")
 	stale.Opened, stale.AckedAt = true, forward.AckedAt
 	requireStored(t, s, stale)
 
 	for _, other := range []offsets.Checkpoint{withEpoch(forward, 2), withEpoch(forward, 4)} {
 		other.SourceOffset = 1000
-		require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{other}), offsets.ErrConflict, "another epoch is begun, not saved")
+		require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{other}), offsets.ErrConflict, "changing the epoch requires Begin")
 	}
 	requireStored(t, s, stale)
 }
 
-// testClean: who does not know what the last writer has sent since can't say that nothing is in flight.
+// testClean checks that only the last writer can mark a checkpoint as clean. Other writers cannot know whether it has
+// records in flight.
 func testClean(t *testing.T, open Open) {
 	t.Helper()
 	s := opened(t, open)
@@ -174,10 +175,10 @@ func testClean(t *testing.T, open Open) {
 		return load(t, s, c.Partition)
 	}
 	c := saved("w2", true)
-	require.False(t, c.Clean, "w1 uses it")
+	require.False(t, c.Clean, "w1 may have records in flight")
 	require.Equal(t, "w2", c.Writer)
 	require.True(t, saved("w2", true).Clean)
-	require.True(t, saved("w3", true).Clean, "it is clean already")
+	require.True(t, saved("w3", true).Clean, "the checkpoint is already clean")
 	require.False(t, saved("w4", false).Clean)
-	require.False(t, saved("w3", true).Clean, "w4 uses it")
+	require.False(t, saved("w3", true).Clean, "w4 may have records in flight")
 }

@@ -9,43 +9,45 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// leastSession is the shortest session timeout that makes sense: the library waits a second before it connects again.
-const leastSession = 2 * time.Second
+// minSessionTimeout is the shortest usable session timeout, because the client library waits one second before it
+// reconnects.
+const minSessionTimeout = 2 * time.Second
 
-// Config says where the positions of a route are.
+// Config specifies where the checkpoints of a route are stored.
 type Config struct {
-	// Address is ZooKeeper's servers and the node below which everything lies, which must be there: "host:port,host:port/chroot". A missing port is
-	// 2181.
+	// Address is the ZooKeeper connection string: "host:port,host:port/chroot". The chroot must already exist. The
+	// default port is 2181.
 	Address string
 	// Security holds the credentials and TLS settings, and decides the ACL of new nodes.
 	Security zkconn.Security
-	// Group is the consumer group under whose name uReplicator keeps the route's offsets.
+	// Group is the consumer group under which uReplicator stores the route's offsets.
 	Group string
-	// SessionTimeout is asked of ZooKeeper; half of it without a response is a lost connection.
+	// SessionTimeout is the requested session timeout. A connection is considered lost after half of it passes without
+	// a response.
 	SessionTimeout time.Duration
-	// Timeout is how long an operation waits for ZooKeeper, be it for an answer or until it is back, before it is offsets.ErrUnavailable.
+	// Timeout is how long an operation waits for a response or a reconnect before it fails with offsets.ErrUnavailable.
 	Timeout time.Duration
 }
 
-// DefaultConfig lacks the address and the group.
+// DefaultConfig returns the default settings. The caller must set Address and Group.
 func DefaultConfig() Config {
 	return Config{SessionTimeout: zkconn.DefaultSessionTimeout, Timeout: 10 * time.Second}
 }
 
-// Validate reports all faults at once.
+// Validate returns an error that lists every invalid setting.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	if err := zkconn.ValidateAddress(c.Address); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
 	if c.Group == "" || strings.Contains(c.Group, "/") || c.Group == "." || c.Group == ".." {
-		faults = append(faults, fmt.Errorf("group: %q, must be a name without a slash", c.Group))
+		errs = append(errs, fmt.Errorf("group: %q, must be a name without a slash", c.Group))
 	}
-	if c.SessionTimeout < leastSession {
-		faults = append(faults, fmt.Errorf("session_timeout: %v, must be at least %v", c.SessionTimeout, leastSession))
+	if c.SessionTimeout < minSessionTimeout {
+		errs = append(errs, fmt.Errorf("session_timeout: %v, must be at least %v", c.SessionTimeout, minSessionTimeout))
 	}
 	if c.Timeout <= 0 {
-		faults = append(faults, fmt.Errorf("timeout: %v, must be more than 0", c.Timeout))
+		errs = append(errs, fmt.Errorf("timeout: %v, must be greater than 0", c.Timeout))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -12,8 +12,8 @@ func TestValidateNamesAllFaults(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Address: ",", Group: "a/b", SessionTimeout: time.Second}
 	_, err := Open(t.Context(), cfg, hclog.NewNullLogger())
-	for _, fault := range []string{`zookeeper: ","`, `group: "a/b"`, "session_timeout: 1s, must be at least 2s", "timeout: 0s"} {
-		require.ErrorContains(t, err, fault)
+	for _, want := range []string{`zookeeper: ","`, `group: "a/b"`, "session_timeout: 1s, must be at least 2s", "timeout: 0s"} {
+		require.ErrorContains(t, err, want)
 	}
 	cfg = DefaultConfig()
 	cfg.Address, cfg.Group = "zk", "g"

@@ -1,17 +1,19 @@
-// Package zk keeps checkpoints in ZooKeeper, where uReplicator keeps its offsets: the plain next offset of a partition at uReplicator's own
-// path, readable and writable by its workers and by operators, and the rest of the checkpoint beside it.
+// Package zk stores checkpoints in ZooKeeper, compatibly with uReplicator. Each partition has two znodes. The offset
+// znode is at uReplicator's path and holds the next source offset as a decimal number, which uReplicator's workers and
+// operators can read and write. The checkpoint znode holds the full checkpoint.
 //
-// It promises that both nodes change in one transaction and only if they are what they were taken for; that a plain offset which somebody
-// else wrote wins, as a checkpoint that is marked foreign; that an offset of uReplicator without a checkpoint is found in the same way; that
-// a checkpoint which was begun and is gone is an error and never a new beginning; and that ZooKeeper's absence is offsets.ErrUnavailable,
-// after a bounded time, and never an answer; so is the absence of the path that the address ends with, which nobody makes here. What the nodes hold that can't be read is a *NodeError with path, value and reason, for the
-// partitions concerned alone.
+// # Guarantees
 //
-// A write whose answer was lost is read back before it counts as a rival's. Reads are preceded by a sync, so that a server that lags behind
-// its leader does not answer with the past.
+//   - Both znodes are written in one transaction, and only if their versions have not changed.
+//   - If another program writes the offset znode, that offset takes precedence and Load marks the checkpoint as
+//     foreign. The same applies to a uReplicator offset that has no checkpoint.
+//   - A deleted checkpoint is an error. The partition is never treated as new.
+//   - If ZooKeeper is unreachable or the chroot does not exist, operations fail with offsets.ErrUnavailable within a
+//     bounded time. The store never appears empty for those reasons, and it never creates the chroot.
+//   - An unreadable znode causes a *NodeError with its path, value and reason, for the affected partitions only.
+//   - After a lost response, the znodes are read back, so the store's own write is not mistaken for a conflict.
+//   - Every read is preceded by a sync, so a server that lags behind the ZooKeeper leader cannot return old data.
 //
-// Package zkconn provides the connection; Close ends its goroutines and waits for them. This package
-// must not import anything of this module but offsets, route and internal.
-//
-// docs/formats.md draws the nodes.
+// Package zkconn provides the connection, and Close waits for its goroutines. Within this module, the package may
+// import only offsets, route and internal packages. docs/formats.md describes the znodes.
 package zk

@@ -13,21 +13,22 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// eventPrefix is what the names of events begin with; ZooKeeper adds ten digits.
+// eventPrefix is the name prefix of event znodes. ZooKeeper appends a ten-digit sequence number.
 const eventPrefix = "event-"
 
-// SaveEvent appends one event and drops the one that this makes too many. An event whose answer was lost may be stored twice.
+// SaveEvent appends an event and deletes the oldest event beyond offsets.MaxEvents. If a response is lost, the event
+// may be stored twice.
 func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 	if !json.Valid(event) {
-		return errors.New("save event: not JSON")
+		return errors.New("save event: invalid JSON")
 	}
 	return s.retry(ctx, "save event", func(ctx context.Context) error {
-		if err := s.makeParents(ctx, s.at.events()); err != nil {
+		if err := s.makeParents(ctx, s.paths.events()); err != nil {
 			return err
 		}
-		path, err := s.session.CreateSequential(ctx, s.at.events()+"/"+eventPrefix, event)
-		if rivalry(err) {
-			s.parents.forget() // one of them was removed
+		path, err := s.session.CreateSequential(ctx, s.paths.events()+"/"+eventPrefix, event)
+		if isConflict(err) {
+			s.parents.forget() // a parent znode was deleted
 		}
 		if err != nil {
 			return err
@@ -37,7 +38,8 @@ func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 	})
 }
 
-// trim drops events. What it fails to drop is not read, and is dropped by the first event of another process.
+// trim deletes events beyond offsets.MaxEvents, on a best-effort basis. Readers ignore any that remain, and the first
+// trim of the next process deletes them.
 func (s *Store) trim(ctx context.Context, newest string) {
 	n, err := strconv.Atoi(newest[strings.LastIndexByte(newest, '-')+1:])
 	if err != nil || n < offsets.MaxEvents {
@@ -50,31 +52,31 @@ func (s *Store) trim(ctx context.Context, newest string) {
 		}
 	})
 	for _, name := range drop {
-		if err := s.session.DeleteIfExists(ctx, s.at.events()+"/"+name); err != nil {
-			s.log.Debug("an old event stays", "name", name, "err", err)
+		if err := s.session.DeleteIfExists(ctx, s.paths.events()+"/"+name); err != nil {
+			s.log.Debug("failed to delete old event", "name", name, "error", err)
 			return
 		}
 	}
 }
 
-// eventNames are in order, the oldest first.
+// eventNames returns the names of the event znodes, oldest first.
 func (s *Store) eventNames(ctx context.Context) ([]string, error) {
-	names, err := s.children(ctx, s.at.events())
+	names, err := s.children(ctx, s.paths.events())
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, eventPrefix) })
 	return names, err
 }
 
-// Events reads all kept events, oldest first.
+// Events returns all stored events, oldest first.
 func (s *Store) Events(ctx context.Context) ([][]byte, error) {
 	found, _, err := s.EventsAfter(ctx, "")
 	return found, err
 }
 
-// EventsAfter reads the kept events that were appended after a mark ("" means all), oldest first, and gives the mark of the newest. Asking again
-// for what is new costs one read.
-func (s *Store) EventsAfter(ctx context.Context, mark string) (found [][]byte, next string, err error) {
+// EventsAfter returns the events that were appended after a cursor, oldest first, and the cursor for the next call. An
+// empty cursor returns all events. Polling does not read earlier events again.
+func (s *Store) EventsAfter(ctx context.Context, cursor string) (found [][]byte, next string, err error) {
 	err = s.read(ctx, "load events", func(ctx context.Context) error {
-		found, next = nil, mark
+		found, next = nil, cursor
 		if err := s.sync(ctx); err != nil {
 			return err
 		}
@@ -83,17 +85,17 @@ func (s *Store) EventsAfter(ctx context.Context, mark string) (found [][]byte, n
 			return err
 		}
 		names = names[max(0, len(names)-offsets.MaxEvents):]
-		first, known := slices.BinarySearch(names, mark)
+		first, known := slices.BinarySearch(names, cursor)
 		switch {
 		case known:
 			first++
 		case first == len(names):
-			first = 0 // the folder was made anew, and counts from 0 again
+			first = 0 // the parent znode was recreated, so the sequence numbers restarted at 0
 		}
 		names = names[first:]
 		nodes := make([]node, len(names))
 		err = s.session.Each(ctx, len(names), func(ctx context.Context, i int) (err error) {
-			nodes[i], err = s.get(ctx, s.at.events()+"/"+names[i])
+			nodes[i], err = s.get(ctx, s.paths.events()+"/"+names[i])
 			return err
 		})
 		if err != nil {
@@ -110,7 +112,7 @@ func (s *Store) EventsAfter(ctx context.Context, mark string) (found [][]byte, n
 	return found, next, err
 }
 
-// children names the children of a node, none if it is not there.
+// children returns the names of a znode's children, or nil if the znode does not exist.
 func (s *Store) children(ctx context.Context, path string) ([]string, error) {
 	names, err := s.session.Children(ctx, path, nil)
 	if errors.Is(err, zkconn.ErrNotFound) {

@@ -12,45 +12,45 @@ import (
 
 func TestEventsAfterAMarkAreThoseThatAreNew(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s := open(t, config(t, place))
+	chroot := newChroot()
+	s := open(t, config(t, chroot))
 	save := func(n int) {
 		require.NoError(t, s.SaveEvent(t.Context(), fmt.Appendf(nil, `{"id":%d}`, n)))
 	}
-	after := func(mark string) (found []string, next string) {
-		texts, next, err := s.EventsAfter(t.Context(), mark)
+	after := func(cursor string) (found []string, next string) {
+		texts, next, err := s.EventsAfter(t.Context(), cursor)
 		require.NoError(t, err)
 		for _, text := range texts {
 			found = append(found, string(text))
 		}
 		return found, next
 	}
-	found, mark := after("")
+	found, cursor := after("")
 	require.Empty(t, found)
-	require.Empty(t, mark)
+	require.Empty(t, cursor)
 	save(1)
 	save(2)
-	found, mark = after(mark)
+	found, cursor = after(cursor)
 	require.Equal(t, []string{`{"id":1}`, `{"id":2}`}, found)
-	found, mark = after(mark)
+	found, cursor = after(cursor)
 	require.Empty(t, found)
 	save(3)
-	found, mark = after(mark)
+	found, cursor = after(cursor)
 	require.Equal(t, []string{`{"id":3}`}, found)
 
-	o := other(t, place)
-	folder := s.at.events()
-	names, _, err := o.conn.Children(folder)
+	o := newExternalClient(t, chroot)
+	dir := s.paths.events()
+	names, _, err := o.conn.Children(dir)
 	require.NoError(t, err)
 	require.Len(t, names, 3)
 	require.Less(t, len(names), offsets.MaxEvents)
 	for _, name := range names {
-		require.NoError(t, o.conn.Delete(folder+"/"+name, -1))
+		require.NoError(t, o.conn.Delete(dir+"/"+name, -1))
 	}
-	require.NoError(t, o.conn.Delete(folder, -1)) // as an operator does who clears up: names begin at 0 again
-	_, err = o.conn.Create(folder, nil, 0, zookeeper.WorldACL(zookeeper.PermAll))
+	require.NoError(t, o.conn.Delete(dir, -1)) // simulate a manual cleanup; sequence numbers restart at 0
+	_, err = o.conn.Create(dir, nil, 0, zookeeper.WorldACL(zookeeper.PermAll))
 	require.NoError(t, err)
 	save(4)
-	found, _ = after(mark)
+	found, _ = after(cursor)
 	require.Equal(t, []string{`{"id":4}`}, found)
 }

@@ -19,26 +19,26 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/storetest"
 )
 
-// The nodes are read by uReplicator's workers and by operators: what this test says of them is a promise.
+// uReplicator's workers and operators read these znodes, so the format that this test checks must not change.
 func TestNodes(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, o := open(t, config(t, place)), other(t, place)
+	chroot := newChroot()
+	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	c := storetest.Checkpoint("orders", 3, 1200)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("orders", 0, 5)))
 	require.NoError(t, s.SaveRoute(t.Context(), offsets.Route{SourceCluster: "x", ProducerID: 4001}))
 
-	require.Equal(t, "1200", o.get(o.plain("orders", 3)))
+	require.Equal(t, "1200", o.get(o.offsetPath("orders", 3)))
 	text, err := json.Marshal(c)
 	require.NoError(t, err)
-	require.JSONEq(t, string(text), o.get(o.rest("orders", 3)))
+	require.JSONEq(t, string(text), o.get(o.checkpointPath("orders", 3)))
 	require.JSONEq(t, `{"v":1,"source_topic_id":"AQIDAAAAAAAAAAAAAAAAAA","partitions":[0,3]}`, o.get(o.root+"/causeway/orders"))
 	require.Contains(t, o.get(o.root+"/causeway"), `"producer_id":4001`)
 
 	c = advanced(c, 1)
 	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{c}))
-	require.Equal(t, "1201", o.get(o.plain("orders", 3)))
+	require.Equal(t, "1201", o.get(o.offsetPath("orders", 3)))
 
 	c.SourceTopicID, c.ProducerEpoch = route.TopicID{4}, c.ProducerEpoch+1
 	before, _ := loadOne(t, s, "orders", 3)
@@ -48,15 +48,15 @@ func TestNodes(t *testing.T) {
 
 func TestOnlyWhatChangedIsWritten(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, o := open(t, config(t, place)), other(t, place)
+	chroot := newChroot()
+	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	a, b := storetest.Checkpoint("t", 0, 10), storetest.Checkpoint("t", 1, 10)
 	require.NoError(t, s.BeginAll(t.Context(), []offsets.Beginning{{Next: a}, {Next: b}}))
 	a = advanced(a, 1)
 	b.Clean = true
 	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{a, b}))
 	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{a, b}))
-	for path, version := range map[string]int32{o.plain("t", 0): 1, o.rest("t", 0): 1, o.plain("t", 1): 0, o.rest("t", 1): 1} {
+	for path, version := range map[string]int32{o.offsetPath("t", 0): 1, o.checkpointPath("t", 0): 1, o.offsetPath("t", 1): 0, o.checkpointPath("t", 1): 1} {
 		require.Equal(t, version, o.version(path), path)
 	}
 	requireStored(t, s, a)
@@ -65,7 +65,7 @@ func TestOnlyWhatChangedIsWritten(t *testing.T) {
 
 func TestOneSaveMayHoldAPartitionTwice(t *testing.T) {
 	t.Parallel()
-	s := open(t, config(t, newPlace()))
+	s := open(t, config(t, newChroot()))
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	var conflict *offsets.ConflictError
@@ -77,9 +77,9 @@ func TestOneSaveMayHoldAPartitionTwice(t *testing.T) {
 
 func TestOffsetOfUReplicatorIsFoundWithoutACheckpoint(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, o := open(t, config(t, place)), other(t, place)
-	o.set(o.plain("orders", 3), "1200")
+	chroot := newChroot()
+	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
+	o.set(o.offsetPath("orders", 3), "1200")
 
 	got, ok := loadOne(t, s, "orders", 3)
 	require.True(t, ok)
@@ -90,32 +90,32 @@ func TestOffsetOfUReplicatorIsFoundWithoutACheckpoint(t *testing.T) {
 
 	own := storetest.Checkpoint("orders", 3, 1200)
 	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{own}), offsets.ErrConflict)
-	require.ErrorIs(t, s.Begin(t.Context(), nil, own), offsets.ErrConflict, "the caller does not know of it")
-	o.set(o.plain("orders", 3), "1300")
-	require.ErrorIs(t, s.Begin(t.Context(), &got, own), offsets.ErrConflict, "uReplicator went on")
+	require.ErrorIs(t, s.Begin(t.Context(), nil, own), offsets.ErrConflict, "the caller has not loaded the foreign offset")
+	o.set(o.offsetPath("orders", 3), "1300")
+	require.ErrorIs(t, s.Begin(t.Context(), &got, own), offsets.ErrConflict, "uReplicator has advanced the offset")
 	got, _ = loadOne(t, s, "orders", 3)
 	require.Equal(t, route.Offset(1300), got.SourceOffset)
 	own.SourceOffset = 1300
 	require.NoError(t, s.Begin(t.Context(), &got, own))
 	requireStored(t, s, own)
-	require.Equal(t, "1300", o.get(o.plain("orders", 3)))
+	require.Equal(t, "1300", o.get(o.offsetPath("orders", 3)))
 }
 
 func TestForeignOffsetWins(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, o := open(t, config(t, place)), other(t, place)
+	chroot := newChroot()
+	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	c := storetest.Checkpoint("orders", 3, 1200)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
-	o.set(o.plain("orders", 3), "1200") // again what is there: nothing was overridden
+	o.set(o.offsetPath("orders", 3), "1200") // writing the same value does not make the offset foreign
 	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 1)}))
 
 	for _, offset := range []int{700, 2500} {
-		o.set(o.plain("orders", 3), strconv.Itoa(offset))
+		o.set(o.offsetPath("orders", 3), strconv.Itoa(offset))
 		var conflict *offsets.ConflictError
 		require.ErrorAs(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 2)}), &conflict)
 		require.ErrorContains(t, conflict, fmt.Sprintf("source offset %d was stored by another program", offset))
-		requireNotSavedOver(t, config(t, place), advanced(c, 1))
+		requireNotSavedOver(t, config(t, chroot), advanced(c, 1))
 
 		got, ok := loadOne(t, s, "orders", 3)
 		require.True(t, ok)
@@ -133,14 +133,15 @@ func TestForeignOffsetWins(t *testing.T) {
 	}
 }
 
-// requireNotSavedOver saves what leaves the offset as it was, from a store that remembers how it was before it was overridden.
+// requireNotSavedOver checks that a store with a stale cache cannot overwrite a foreign offset, even with a save that
+// leaves the offset unchanged.
 func requireNotSavedOver(t *testing.T, cfg Config, before offsets.Checkpoint) {
 	t.Helper()
 	s := open(t, cfg)
 	found, err := s.fetch(t.Context(), []route.Partition{before.Partition})
 	require.NoError(t, err)
 	e := found[before.Partition]
-	e.checkpoint, e.offset, e.plain = &before, before.SourceOffset, e.plain-1
+	e.checkpoint, e.offset, e.offsetVersion = &before, before.SourceOffset, e.offsetVersion-1
 	s.cache.put(map[route.Partition]entry{before.Partition: e})
 	clean := before
 	clean.Clean = true
@@ -149,30 +150,33 @@ func requireNotSavedOver(t *testing.T, cfg Config, before offsets.Checkpoint) {
 
 func TestWhatCannotBeReadIsNamed(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, o := open(t, config(t, place)), other(t, place)
+	chroot := newChroot()
+	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	good := storetest.Checkpoint("t", 1, 10)
 	begin := func() {
 		require.NoError(t, s.BeginAll(t.Context(), []offsets.Beginning{{Next: good}, {Next: storetest.Checkpoint("t", 0, 10)}}))
 	}
 	begin()
-	plain, rest, topic := o.plain("t", 0), o.rest("t", 0), o.root+"/causeway/t"
-	right := map[string]string{plain: o.get(plain), rest: o.get(rest)}
+	offsetPath, checkpointPath, topic := o.offsetPath("t", 0), o.checkpointPath("t", 0), o.root+"/causeway/t"
+	right := map[string]string{offsetPath: o.get(offsetPath), checkpointPath: o.get(checkpointPath)}
 	tests := []struct {
 		name, path, value, reason string
 		cause                     error
 	}{
-		{"no number", plain, "12x", `holds "12x": stored state is corrupt: no decimal offset: invalid syntax`, offsets.ErrCorrupt},
-		{"line end", plain, "12\n", `holds "12\n": stored state is corrupt: no decimal offset`, offsets.ErrCorrupt},
-		{"too large", plain, "9223372036854775808", "value out of range", offsets.ErrCorrupt},
-		{"negative", plain, "-2", "an offset is at least 0", offsets.ErrCorrupt},
-		{"unresolved", plain, "-1", "an offset is at least 0", offsets.ErrCorrupt},
-		{"empty offset", plain, "", "it is empty", offsets.ErrCorrupt},
-		{"removed offset", plain, "remove", "write here the offset to resume from", offsets.ErrMissing},
-		{"cut checkpoint", rest, right[rest][:50], "unexpected end of JSON input", offsets.ErrCorrupt},
-		{"empty checkpoint", rest, "", "it is empty", offsets.ErrCorrupt},
-		{"checkpoint of another", rest, strings.Replace(right[rest], `"partition":0`, `"partition":1`, 1), "it is the checkpoint of t-1", offsets.ErrCorrupt},
-		{"newer version", rest, strings.Replace(right[rest], `"v":1`, `"v":9`, 1), "format version is 9", offsets.ErrCorrupt},
+		{"no number", offsetPath, "12x", `contains "12x": stored state is corrupt: not a decimal offset: invalid syntax`, offsets.ErrCorrupt},
+		{"line end", offsetPath, "12\n", `contains "12\n": stored state is corrupt: not a decimal offset`, offsets.ErrCorrupt},
+		{"too large", offsetPath, "9223372036854775808", "value out of range", offsets.ErrCorrupt},
+		{"negative", offsetPath, "-2", "offset must not be negative", offsets.ErrCorrupt},
+		{"unresolved", offsetPath, "-1", "offset must not be negative", offsets.ErrCorrupt},
+		{"empty offset", offsetPath, "", "the znode is empty", offsets.ErrCorrupt},
+		{"removed offset", offsetPath, "remove", "the source offset to resume from", offsets.ErrMissing},
+		{"truncated checkpoint", checkpointPath, right[checkpointPath][:50], "unexpected end of JSON input", offsets.ErrCorrupt},
+		{"empty checkpoint", checkpointPath, "", "the znode is empty", offsets.ErrCorrupt},
+		{
+			"checkpoint of another partition", checkpointPath, strings.Replace(right[checkpointPath], `"partition":0`, `"partition":1`, 1),
+			"the checkpoint belongs to t-1", offsets.ErrCorrupt,
+		},
+		{"newer version", checkpointPath, strings.Replace(right[checkpointPath], `"v":1`, `"v":9`, 1), "unsupported format version 9", offsets.ErrCorrupt},
 	}
 	for _, test := range tests {
 		if test.value == "remove" {
@@ -181,16 +185,16 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 			o.set(test.path, test.value)
 		}
 		found, err := s.Load(t.Context(), []route.Partition{{Topic: "t"}, {Topic: "t", Partition: 1}})
-		var fault *NodeError
-		require.ErrorAs(t, err, &fault, test.name)
-		require.Equal(t, test.path, fault.Path, test.name)
+		var nodeErr *NodeError
+		require.ErrorAs(t, err, &nodeErr, test.name)
+		require.Equal(t, test.path, nodeErr.Path, test.name)
 		require.ErrorIs(t, err, test.cause, test.name)
 		require.ErrorContains(t, err, test.path, test.name)
 		require.ErrorContains(t, err, test.reason, test.name)
 		var storage *offsets.StorageError
-		require.NotErrorAs(t, err, &storage, "it would stop the process")
+		require.NotErrorAs(t, err, &storage, "a StorageError would stop the process")
 		require.Len(t, found, 1, test.name)
-		require.True(t, found[good.Partition].Equal(good), "the other partition is not concerned")
+		require.True(t, found[good.Partition].Equal(good), "the other partition is not affected")
 
 		next := advanced(good, 1)
 		var conflict *offsets.ConflictError
@@ -207,30 +211,31 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 	o.set(topic, `{"v":2}`)
 	err := s.Begin(t.Context(), nil, storetest.Checkpoint("t", 7, 1))
 	require.ErrorContains(t, err, topic)
-	require.ErrorContains(t, err, "format version is 2, this program knows 1 only")
+	require.ErrorContains(t, err, "unsupported format version 2 (the latest that this Causeway release supports is 1)")
 	o.set(o.root+"/causeway", `{"v":`)
 	_, err = s.Route(t.Context())
-	require.ErrorContains(t, err, "node "+o.root+`/causeway holds "{\"v\":"`)
+	require.ErrorContains(t, err, "node "+o.root+`/causeway contains "{\"v\":"`)
 	require.ErrorIs(t, s.SaveRoute(t.Context(), offsets.NoRoute()), offsets.ErrCorrupt)
 }
 
-// An error of the whole store ended the process, and each worker after it that the partition was given to.
+// Regression test: an ACL error on one partition was a StorageError. It stopped the worker, and then every other worker
+// that the partition was assigned to.
 func TestNodeWithAForeignACLHaltsItsPartitionAlone(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, o := open(t, config(t, place)), other(t, place)
+	chroot := newChroot()
+	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	closed, good := storetest.Checkpoint("t", 0, 10), storetest.Checkpoint("t", 1, 10)
 	require.NoError(t, s.BeginAll(t.Context(), []offsets.Beginning{{Next: closed}, {Next: good}}))
-	for _, path := range []string{o.plain("t", 0), o.rest("t", 0), o.root + "/causeway/t"} {
+	for _, path := range []string{o.offsetPath("t", 0), o.checkpointPath("t", 0), o.root + "/causeway/t"} {
 		allow := func(acl []zookeeper.ACL) {
 			_, err := o.conn.SetACL(path, acl, -1)
 			require.NoError(t, err)
 		}
-		for _, all := range []int32{zookeeper.PermAdmin, zookeeper.PermAdmin | zookeeper.PermRead} { // nothing; reading alone
+		for _, all := range []int32{zookeeper.PermAdmin, zookeeper.PermAdmin | zookeeper.PermRead} { // no access, then read-only access
 			allow(zookeeper.WorldACL(all))
 			closed, good = advanced(closed, 1), advanced(good, 1)
 			err := s.Save(t.Context(), []offsets.Checkpoint{closed, good})
-			if path != o.root+"/causeway/t" { // which a save does not touch
+			if path != o.root+"/causeway/t" { // Save does not access the topic's znode
 				var conflict *offsets.ConflictError
 				require.ErrorAs(t, err, &conflict, path)
 				require.Len(t, conflict.Refused, 1, path)
@@ -241,7 +246,7 @@ func TestNodeWithAForeignACLHaltsItsPartitionAlone(t *testing.T) {
 			found, err := s.Load(t.Context(), []route.Partition{closed.Partition, good.Partition})
 			require.True(t, found[good.Partition].Equal(good), path)
 			var storage *offsets.StorageError
-			require.NotErrorAs(t, err, &storage, "it would stop the process")
+			require.NotErrorAs(t, err, &storage, "a StorageError would stop the process")
 			require.NotErrorAs(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 2, 1)), &storage)
 		}
 		allow(zookeeper.WorldACL(zookeeper.PermAll))
@@ -251,20 +256,20 @@ func TestNodeWithAForeignACLHaltsItsPartitionAlone(t *testing.T) {
 
 func TestCheckpointThatIsGoneIsNoBeginning(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, o := open(t, config(t, place)), other(t, place)
+	chroot := newChroot()
+	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 0, 10)))
-	o.remove(o.plain("t", 0))
-	o.remove(o.rest("t", 0))
+	o.remove(o.offsetPath("t", 0))
+	o.remove(o.checkpointPath("t", 0))
 
 	_, err := s.Load(t.Context(), []route.Partition{{Topic: "t"}})
 	require.ErrorIs(t, err, offsets.ErrMissing)
-	require.ErrorContains(t, err, o.plain("t", 0))
+	require.ErrorContains(t, err, o.offsetPath("t", 0))
 	require.ErrorIs(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 0, 0)), offsets.ErrMissing)
 	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{storetest.Checkpoint("t", 0, 11)}), offsets.ErrConflict)
-	require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 1, 0)), "another partition may begin")
+	require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 1, 0)), "another partition can still store its first checkpoint")
 
-	o.set(o.plain("t", 0), "10")
+	o.set(o.offsetPath("t", 0), "10")
 	got, ok := loadOne(t, s, "t", 0)
 	require.True(t, ok)
 	require.True(t, got.Foreign)
@@ -273,10 +278,10 @@ func TestCheckpointThatIsGoneIsNoBeginning(t *testing.T) {
 
 func TestWhatZooKeeperRefusesStopsTheProcess(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, o := open(t, config(t, place)), other(t, place)
+	chroot := newChroot()
+	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	require.NoError(t, s.SaveRoute(t.Context(), offsets.Route{SourceCluster: "x", ProducerID: 1}))
-	_, err := o.conn.SetACL(o.root+"/causeway", zookeeper.WorldACL(zookeeper.PermAdmin), -1) // the route's: it concerns all partitions
+	_, err := o.conn.SetACL(o.root+"/causeway", zookeeper.WorldACL(zookeeper.PermAdmin), -1) // the route's znode affects all partitions
 	require.NoError(t, err)
 	_, err = s.Route(t.Context())
 	require.ErrorIs(t, err, fs.ErrPermission)
@@ -285,13 +290,13 @@ func TestWhatZooKeeperRefusesStopsTheProcess(t *testing.T) {
 	require.NotErrorIs(t, err, offsets.ErrUnavailable)
 }
 
-// Each store remembers what it wrote and finds out that the other was there since.
+// Each store caches its own writes and must detect that the other store has written since.
 func TestTwoStoresTakeTurns(t *testing.T) {
 	t.Parallel()
-	cfg := config(t, newPlace())
+	cfg := config(t, newChroot())
 	stores := []*Store{open(t, cfg), open(t, cfg)}
 	var all []offsets.Checkpoint
-	for i := range 2 * mostPartitions {
+	for i := range 2 * maxPartitions {
 		all = append(all, storetest.Checkpoint("t", int32(i), 0))
 	}
 	var first []offsets.Beginning
@@ -300,7 +305,7 @@ func TestTwoStoresTakeTurns(t *testing.T) {
 	}
 	require.NoError(t, stores[0].BeginAll(t.Context(), first))
 	for turn := range 4 {
-		mine := slices.Clone(all[turn*10:]) // some of what the other wrote, too
+		mine := slices.Clone(all[turn*10:]) // overlaps with the other store's last write
 		for i := range mine {
 			mine[i] = advanced(mine[i], route.Offset(1+turn))
 		}
@@ -311,10 +316,11 @@ func TestTwoStoresTakeTurns(t *testing.T) {
 	}
 }
 
-// Readers and writers of many checkpoints at once: no reader may ever take a half-read checkpoint for a foreign one, and none goes back.
+// With concurrent writers, a reader must never mistake a partly read checkpoint for a foreign one, and offsets must
+// never decrease.
 func TestTwoStoresNeverSeeHalfAWrite(t *testing.T) {
 	t.Parallel()
-	cfg := config(t, newPlace())
+	cfg := config(t, newChroot())
 	writers := []*Store{open(t, cfg), open(t, cfg)}
 	reader := open(t, cfg)
 	const partitions, saves = 10, 60
@@ -331,18 +337,18 @@ func TestTwoStoresNeverSeeHalfAWrite(t *testing.T) {
 	for i, s := range writers {
 		wg.Go(func() {
 			for n := range saves {
-				var some []offsets.Checkpoint
+				var batch []offsets.Checkpoint
 				for _, c := range all {
-					some = append(some, advanced(c, route.Offset(2*n+i)))
+					batch = append(batch, advanced(c, route.Offset(2*n+i)))
 				}
-				if err := s.Save(t.Context(), some); err != nil && !errors.Is(err, offsets.ErrConflict) { // where the other is further
+				if err := s.Save(t.Context(), batch); err != nil && !errors.Is(err, offsets.ErrConflict) { // a conflict means that the other writer is ahead
 					failed[i] = err
 					return
 				}
 			}
 		})
 	}
-	go func() { // owned by the test, which waits for done
+	go func() { // the test waits for done
 		wg.Wait()
 		close(done)
 	}()
@@ -369,30 +375,30 @@ func TestTwoStoresNeverSeeHalfAWrite(t *testing.T) {
 	}
 }
 
-// A worker that read the checkpoints of its partitions while another one began theirs of the same topic was told that these were missing: it read
-// their nodes before, and the topic's node after they were made.
+// Regression test: a reader got ErrMissing while another worker stored the first checkpoints of the same topic. It had
+// read the partition znodes before they were created, and the topic's znode afterwards.
 func TestACheckpointThatIsBegunMeanwhileIsNotMissing(t *testing.T) {
 	t.Parallel()
-	cfg := config(t, newPlace())
+	cfg := config(t, newChroot())
 	writer, reader := open(t, cfg), open(t, cfg)
 	const topics, partitions = 60, 8
 	var parts []route.Partition
 	for n := range topics * partitions {
 		parts = append(parts, route.Partition{Topic: "t" + strconv.Itoa(n/partitions), Partition: int32(n % partitions)})
 	}
-	began := make(chan error, 1)
-	go func() { // owned by the test, which waits for its answer
+	result := make(chan error, 1)
+	go func() { // the test waits for the result
 		for _, p := range parts {
 			if err := writer.Begin(t.Context(), nil, storetest.Checkpoint(p.Topic, p.Partition, 0)); err != nil {
-				began <- err
+				result <- err
 				return
 			}
 		}
-		began <- nil
+		result <- nil
 	}()
 	for ended := false; !ended; {
 		select {
-		case err := <-began:
+		case err := <-result:
 			require.NoError(t, err)
 			ended = true
 		default:

@@ -13,81 +13,82 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// topicVersion is the version of the record of a topic. That of a checkpoint and a route are theirs.
+// topicVersion is the format version of the topic record. Checkpoints and routes have their own versions.
 const topicVersion = 1
 
-// shownValue is how much of a value that can't be read an error shows.
-const shownValue = 100
+// maxErrorValueBytes is how much of an invalid value is included in an error.
+const maxErrorValueBytes = 100
 
-// NodeError says that a node holds what can't be understood, or is not there although it must be. It matches offsets.ErrCorrupt.
+// NodeError means that a znode has invalid content or is unexpectedly missing. It matches offsets.ErrCorrupt.
 type NodeError struct {
 	Path  string
-	Value string // what it holds, or the beginning of it; empty if it is not there
+	Value string // the content, possibly truncated; empty if the znode does not exist
 	Err   error
 }
 
-// Error names path, value and reason.
+// Error returns the path, the value and the reason.
 func (e *NodeError) Error() string {
 	if e.Value == "" {
 		return fmt.Sprintf("node %s: %v", e.Path, e.Err)
 	}
-	return fmt.Sprintf("node %s holds %q: %v", e.Path, e.Value, e.Err)
+	return fmt.Sprintf("node %s contains %q: %v", e.Path, e.Value, e.Err)
 }
 
-// Unwrap gives the reason.
+// Unwrap returns the reason.
 func (e *NodeError) Unwrap() error { return e.Err }
 
 func corrupt(path string, value []byte, reason error) error {
 	if len(value) == 0 {
-		reason = errors.Join(reason, errors.New("it is empty"))
+		reason = errors.Join(reason, errors.New("the znode is empty"))
 	}
-	return &NodeError{Path: path, Value: string(value[:min(len(value), shownValue)]), Err: fmt.Errorf("%w: %w", offsets.ErrCorrupt, reason)}
+	return &NodeError{Path: path, Value: string(value[:min(len(value), maxErrorValueBytes)]), Err: fmt.Errorf("%w: %w", offsets.ErrCorrupt, reason)}
 }
 
-// layout is the node of the group, below which everything lies.
+// layout builds the paths under the consumer group's znode.
 type layout struct{ group string }
 
 func (l layout) offsets() string           { return l.group + "/offsets" }
 func (l layout) offsetsOf(t string) string { return l.offsets() + "/" + t }
-func (l layout) causeway() string          { return l.group + "/causeway" } // holds the route
+func (l layout) causeway() string          { return l.group + "/causeway" } // contains the route state
 func (l layout) topic(t string) string     { return l.causeway() + "/" + t }
 func (l layout) events() string            { return l.group + "/causeway-events" }
-func (l layout) plain(p route.Partition) string {
+func (l layout) offsetPath(p route.Partition) string {
 	return l.offsetsOf(p.Topic) + "/" + strconv.Itoa(int(p.Partition))
 }
 
-func (l layout) rest(p route.Partition) string {
+func (l layout) checkpointPath(p route.Partition) string {
 	return l.topic(p.Topic) + "/" + strconv.Itoa(int(p.Partition))
 }
 
-// parsePlain reads a plain offset as uReplicator does, but refuses what that takes for "no offset": a partition that was copied before must
-// not begin anew because of a slip of the pen. -1 is a checkpoint's own "not resolved yet".
-func parsePlain(path string, text []byte) (route.Offset, error) {
+// parseOffset parses the content of an offset znode. uReplicator treats invalid content as "no offset", but here it is
+// an error, so that a typo cannot restart a partition that has already been mirrored. -1 is valid, because a checkpoint
+// uses it for an unresolved start offset.
+func parseOffset(path string, text []byte) (route.Offset, error) {
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	if err == nil && n < -1 {
-		err = errors.New("an offset is at least 0")
+		err = errors.New("offset must not be negative")
 	}
 	if err != nil {
 		var number *strconv.NumError
 		if errors.As(err, &number) {
-			err = fmt.Errorf("no decimal offset: %w", number.Err)
+			err = fmt.Errorf("not a decimal offset: %w", number.Err)
 		}
 		return 0, corrupt(path, text, err)
 	}
 	return route.Offset(n), nil
 }
 
-func formatPlain(o route.Offset) []byte { return strconv.AppendInt(nil, int64(o), 10) }
+func formatOffset(o route.Offset) []byte { return strconv.AppendInt(nil, int64(o), 10) }
 
-// topicRecord is what a topic's node holds: which partitions ever had a checkpoint, so that one that is gone is not taken for one that
-// never was.
+// topicRecord is the content of a topic's znode. It lists the partitions that have ever had a checkpoint, so that a
+// deleted checkpoint can be distinguished from a new partition.
 type topicRecord struct {
 	V             int           `json:"v"`
-	SourceTopicID route.TopicID `json:"source_topic_id"` // of the checkpoint begun last
-	Partitions    []int32       `json:"partitions"`      // in order
+	SourceTopicID route.TopicID `json:"source_topic_id"` // from the checkpoint that last updated this record
+	Partitions    []int32       `json:"partitions"`      // sorted
 }
 
-// parseTopic reads a topic's node. One without data was made by somebody who needed a parent, and says nothing.
+// parseTopic parses a topic's znode. An empty znode, which was created only as a parent, is an empty record.
 func parseTopic(path string, text []byte) (topicRecord, error) {
 	var r topicRecord
 	if len(text) == 0 {
@@ -100,7 +101,7 @@ func parseTopic(path string, text []byte) (topicRecord, error) {
 		return r, corrupt(path, text, err)
 	}
 	if version.V == nil {
-		return r, corrupt(path, text, errors.New("no version field v"))
+		return r, corrupt(path, text, errors.New("missing version field v"))
 	}
 	if *version.V != topicVersion {
 		return r, corrupt(path, text, &offsets.VersionError{Got: *version.V, Known: topicVersion})
@@ -111,16 +112,16 @@ func parseTopic(path string, text []byte) (topicRecord, error) {
 		return r, corrupt(path, text, err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return r, corrupt(path, text, errors.New("text after the end"))
+		return r, corrupt(path, text, errors.New("unexpected data after the JSON object"))
 	}
 	if r.Partitions == nil {
-		return r, corrupt(path, text, errors.New("no field partitions"))
+		return r, corrupt(path, text, errors.New("missing field partitions"))
 	}
 	slices.Sort(r.Partitions)
 	return r, nil
 }
 
-// with adds partitions and the id of their topic.
+// with returns a copy of the record with the given topic ID and the partitions added.
 func (r topicRecord) with(id route.TopicID, partitions []int32) topicRecord {
 	all := slices.Concat(r.Partitions, partitions)
 	slices.Sort(all)

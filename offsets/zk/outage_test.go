@@ -21,14 +21,14 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// proxied gives a store that reaches the shared server through a proxy of its own.
-func proxied(t *testing.T, place string, timeout time.Duration) (*Store, *kafkatest.Proxy) {
+// proxied returns a store that connects to the shared server through its own proxy.
+func proxied(t *testing.T, chroot string, timeout time.Duration) (*Store, *kafkatest.Proxy) {
 	t.Helper()
 	p, err := kafkatest.NewProxy(kafkatest.SharedZooKeeper(t).Addr())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, p.Close()) })
-	cfg := config(t, place)
-	cfg.Address, cfg.SessionTimeout, cfg.Timeout = p.Addr()+place, leastSession, timeout
+	cfg := config(t, chroot)
+	cfg.Address, cfg.SessionTimeout, cfg.Timeout = p.Addr()+chroot, minSessionTimeout, timeout
 	return open(t, cfg), p
 }
 
@@ -36,12 +36,11 @@ func requireUnavailable(t *testing.T, err error) {
 	t.Helper()
 	require.ErrorIs(t, err, offsets.ErrUnavailable)
 	require.NotErrorIs(t, err, offsets.ErrConflict)
-	require.NotErrorIs(t, err, context.DeadlineExceeded, "only the caller's own deadline is one to it")
+	require.NotErrorIs(t, err, context.DeadlineExceeded, "only the caller's own deadline is reported as DeadlineExceeded")
 	var storage *offsets.StorageError
-	require.NotErrorAs(t, err, &storage, "it would stop the process")
+	require.NotErrorAs(t, err, &storage, "a StorageError would stop the process")
 }
 
-// eventually waits until the servers's side shows it.
 func eventually(t *testing.T, condition func() bool) {
 	t.Helper()
 	require.Eventually(t, condition, 20*time.Second, 5*time.Millisecond)
@@ -49,7 +48,7 @@ func eventually(t *testing.T, condition func() bool) {
 
 func TestLinkIsCutAndComesBack(t *testing.T) {
 	t.Parallel()
-	s, p := proxied(t, newPlace(), 20*time.Second)
+	s, p := proxied(t, newChroot(), 20*time.Second)
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	id := s.session.ID()
@@ -59,12 +58,12 @@ func TestLinkIsCutAndComesBack(t *testing.T) {
 		require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{c}))
 		requireStored(t, s, c)
 	}
-	require.Equal(t, id, s.session.ID(), "the session outlives its link")
+	require.Equal(t, id, s.session.ID(), "the session survives a reconnect")
 }
 
 func TestTroubleIsToldWhileItLasts(t *testing.T) {
 	t.Parallel()
-	s, p := proxied(t, newPlace(), 200*time.Millisecond)
+	s, p := proxied(t, newChroot(), 200*time.Millisecond)
 	parts := []route.Partition{{Topic: "t"}}
 	require.NoError(t, s.Trouble())
 	p.Refuse()
@@ -75,41 +74,42 @@ func TestTroubleIsToldWhileItLasts(t *testing.T) {
 	require.NoError(t, s.Trouble())
 	p.Refuse()
 	eventually(t, func() bool { _, err := s.Load(t.Context(), parts); return err != nil })
-	eventually(t, func() bool { return s.Trouble() == nil }) // nobody asks any more
+	eventually(t, func() bool { return s.Trouble() == nil }) // the error expires when there are no more operations
 }
 
-// The answer to a write is held back until the write can be seen, then the link is cut: the write must be found to be our own.
+// The proxy holds the response until the write is visible, and then closes the connection. The store must recognize the
+// write as its own.
 func TestOwnWriteWhoseAnswerWasLostIsNoRival(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, p := proxied(t, place, 20*time.Second)
-	o := other(t, place)
+	chroot := newChroot()
+	s, p := proxied(t, chroot, 20*time.Second)
+	o := newExternalClient(t, chroot)
 	c := storetest.Checkpoint("t", 0, 10)
 	lost := func(write func() error, seen func() bool) {
 		t.Helper()
 		p.HoldAnswers()
-		answer := make(chan error, 1)
-		go func() { answer <- write() }() // owned by the test, which waits for the answer
+		result := make(chan error, 1)
+		go func() { result <- write() }() // the test waits for the result
 		eventually(t, seen)
 		p.Cut()
 		require.NoError(t, p.Heal())
-		require.NoError(t, <-answer)
+		require.NoError(t, <-result)
 	}
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	for range 3 {
 		c = advanced(c, 1)
 		lost(func() error { return s.Save(t.Context(), []offsets.Checkpoint{c}) },
-			func() bool { return o.get(o.plain("t", 0)) == string(formatPlain(c.SourceOffset)) })
+			func() bool { return o.get(o.offsetPath("t", 0)) == string(formatOffset(c.SourceOffset)) })
 		requireStored(t, s, c)
-		require.Equal(t, o.version(o.plain("t", 0)), o.version(o.rest("t", 0)), "it was written once")
+		require.Equal(t, o.version(o.offsetPath("t", 0)), o.version(o.checkpointPath("t", 0)), "the write was applied exactly once")
 	}
-	require.Equal(t, int32(3), o.version(o.plain("t", 0)))
+	require.Equal(t, int32(3), o.version(o.offsetPath("t", 0)))
 }
 
-// One writer alone, its link cut all the time: whatever was lost on the way, nobody else wrote, so nothing may look like a rival's work.
+// A single writer loses its connection repeatedly. No other client writes, so it must never get a conflict.
 func TestLoneWriterMeetsNoRival(t *testing.T) {
 	t.Parallel()
-	s, p := proxied(t, newPlace(), time.Minute)
+	s, p := proxied(t, newChroot(), time.Minute)
 	ctx, stop := context.WithCancel(t.Context())
 	var cutter sync.WaitGroup
 	defer cutter.Wait()
@@ -148,16 +148,16 @@ func TestLoneWriterMeetsNoRival(t *testing.T) {
 func TestNoAnswerIsUnavailableAndNothingElse(t *testing.T) {
 	t.Parallel()
 	const timeout = 300 * time.Millisecond
-	s, p := proxied(t, newPlace(), timeout)
+	s, p := proxied(t, newChroot(), timeout)
 	c := storetest.Checkpoint("t", 0, 10)
 	eventually(t, func() bool { return s.Begin(t.Context(), nil, c) == nil })
 	parts := []route.Partition{c.Partition, {Topic: "never"}}
 
-	for name, fault := range map[string]func(){"silent": p.Blackhole, "refused": p.Refuse} {
-		fault()
-		began := time.Now()
+	for name, inject := range map[string]func(){"silent": p.Blackhole, "refused": p.Refuse} {
+		inject()
+		start := time.Now()
 		requireUnavailable(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 1)}))
-		require.Less(t, time.Since(began), timeout+5*time.Second, "%s: the wait is bounded", name)
+		require.Less(t, time.Since(start), timeout+5*time.Second, "%s: the wait is bounded", name)
 		requireUnavailable(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 1, 0)))
 		requireUnavailable(t, s.SaveRoute(t.Context(), offsets.NoRoute()))
 		requireUnavailable(t, s.SaveEvent(t.Context(), []byte("{}")))
@@ -186,7 +186,7 @@ func TestNoAnswerIsUnavailableAndNothingElse(t *testing.T) {
 
 func TestCallerGoesWhileNobodyAnswers(t *testing.T) {
 	t.Parallel()
-	s, p := proxied(t, newPlace(), time.Minute)
+	s, p := proxied(t, newChroot(), time.Minute)
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	p.Blackhole()
@@ -197,19 +197,19 @@ func TestCallerGoesWhileNobodyAnswers(t *testing.T) {
 
 	ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	requireUnavailable(t, s.Save(ctx, []offsets.Checkpoint{advanced(c, 1)})) // it may have been stored
+	requireUnavailable(t, s.Save(ctx, []offsets.Checkpoint{advanced(c, 1)})) // the write may have been applied
 }
 
 func TestSessionExpires(t *testing.T) {
 	t.Parallel()
-	s, p := proxied(t, newPlace(), 20*time.Second)
+	s, p := proxied(t, newChroot(), 20*time.Second)
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	id := s.session.ID()
 	p.Refuse()
 	c = advanced(c, 1)
 	saved := make(chan error, 1)
-	go func() { saved <- s.Save(t.Context(), []offsets.Checkpoint{c}) }() // owned by the test, which waits for it
+	go func() { saved <- s.Save(t.Context(), []offsets.Checkpoint{c}) }() // the test waits for the result
 	z := kafkatest.SharedZooKeeper(t)
 	number, err := strconv.ParseUint(id, 16, 64)
 	require.NoError(t, err)
@@ -231,7 +231,7 @@ func TestZooKeeperIsKilledAndComesBack(t *testing.T) {
 	require.NoError(t, z.Kill())
 	c = advanced(c, 1)
 	saved := make(chan error, 1)
-	go func() { saved <- s.Save(t.Context(), []offsets.Checkpoint{c}) }() // owned by the test, which waits for it
+	go func() { saved <- s.Save(t.Context(), []offsets.Checkpoint{c}) }() // the test waits for the result
 	require.NoError(t, z.Start(t.Context()))
 	require.NoError(t, <-saved)
 	requireStored(t, s, c)
@@ -243,9 +243,9 @@ func TestZooKeeperIsNotThereAtTheStart(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, p.Close()) })
 	p.Refuse()
-	place := newPlace()
-	cfg := config(t, place)
-	cfg.Address, cfg.Timeout = p.Addr()+place, 300*time.Millisecond
+	chroot := newChroot()
+	cfg := config(t, chroot)
+	cfg.Address, cfg.Timeout = p.Addr()+chroot, 300*time.Millisecond
 	s := open(t, cfg)
 	_, err = s.Route(t.Context())
 	requireUnavailable(t, err)
@@ -258,26 +258,26 @@ func TestCloseIsPromptWhateverTheServerDoes(t *testing.T) {
 	p, err := kafkatest.NewProxy(kafkatest.SharedZooKeeper(t).Addr())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, p.Close()) })
-	place := newPlace()
-	cfg := config(t, place)
-	cfg.Address, cfg.SessionTimeout, cfg.Timeout = p.Addr()+place, time.Minute, time.Minute
+	chroot := newChroot()
+	cfg := config(t, chroot)
+	cfg.Address, cfg.SessionTimeout, cfg.Timeout = p.Addr()+chroot, time.Minute, time.Minute
 	s := open(t, cfg)
 	require.NoError(t, s.SaveRoute(t.Context(), offsets.NoRoute()))
 	p.Blackhole()
-	p.Cut() // the new link is accepted and silent
-	answer := make(chan error, 1)
-	go func() { answer <- s.SaveRoute(t.Context(), offsets.NoRoute()) }() // owned by the test, which waits for the answer
-	began := time.Now()
+	p.Cut() // the proxy accepts the new connection but never responds
+	result := make(chan error, 1)
+	go func() { result <- s.SaveRoute(t.Context(), offsets.NoRoute()) }() // the test waits for the result
+	start := time.Now()
 	require.NoError(t, s.Close())
-	require.Less(t, time.Since(began), 10*time.Second)
-	require.ErrorIs(t, <-answer, zkconn.ErrClosed)
+	require.Less(t, time.Since(start), 10*time.Second)
+	require.ErrorIs(t, <-result, zkconn.ErrClosed)
 	require.NoError(t, s.Close())
 	_, err = s.Route(t.Context())
 	require.ErrorIs(t, err, zkconn.ErrClosed)
 }
 
-// A server that accepts and is silent is left for another after the session timeout. The library tries them in random order, so several
-// stores try.
+// The client switches to another server if one accepts a connection but never responds. The library tries servers in
+// random order, so the test uses several stores.
 func TestSilentServerIsLeftForAnother(t *testing.T) {
 	t.Parallel()
 	good := kafkatest.SharedZooKeeper(t).Addr()
@@ -289,9 +289,9 @@ func TestSilentServerIsLeftForAnother(t *testing.T) {
 		p.Blackhole()
 		silent = append(silent, p.Addr())
 	}
-	place := newPlace()
-	cfg := config(t, place)
-	cfg.Address, cfg.SessionTimeout, cfg.Timeout = strings.Join(append(silent, good), ",")+place, leastSession, 5*leastSession
+	chroot := newChroot()
+	cfg := config(t, chroot)
+	cfg.Address, cfg.SessionTimeout, cfg.Timeout = strings.Join(append(silent, good), ",")+chroot, minSessionTimeout, 5*minSessionTimeout
 	var stores sync.WaitGroup
 	var errs [4]error
 	for i := range errs {
@@ -313,16 +313,16 @@ func TestOpenNeedsNoServer(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// Events were read one after the other: over a distance never within the time that an operation has.
+// Regression test: events were read sequentially, which exceeded the operation timeout on a high-latency connection.
 func TestWhatIsStoredIsListedOverADistance(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	s, p := proxied(t, place, DefaultConfig().Timeout)
+	chroot := newChroot()
+	s, p := proxied(t, chroot, DefaultConfig().Timeout)
 	const many = 200 // round trips of 100 ms each: twice the timeout
 	require.NoError(t, s.SaveEvent(t.Context(), []byte(`{"id":0}`)))
-	o := other(t, place)
+	o := newExternalClient(t, chroot)
 	for i := 1; i < many; i++ {
-		_, err := o.conn.Create(s.at.events()+"/"+eventPrefix, fmt.Appendf(nil, `{"id":%d}`, i), zookeeper.FlagSequence, zookeeper.WorldACL(zookeeper.PermAll))
+		_, err := o.conn.Create(s.paths.events()+"/"+eventPrefix, fmt.Appendf(nil, `{"id":%d}`, i), zookeeper.FlagSequence, zookeeper.WorldACL(zookeeper.PermAll))
 		require.NoError(t, err)
 	}
 	p.SetDelay(50 * time.Millisecond) // one way
@@ -333,7 +333,7 @@ func TestWhatIsStoredIsListedOverADistance(t *testing.T) {
 	require.JSONEq(t, `{"id":199}`, string(found[many-1]))
 }
 
-// firstOf are first checkpoints of so many topics of one partition.
+// firstOf returns the first checkpoints for the given number of single-partition topics.
 func firstOf(topics int) []offsets.Beginning {
 	all := make([]offsets.Beginning, topics)
 	for i := range all {

@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// parents are nodes that are known to be there.
+// parents caches the parent znodes that are known to exist.
 type parents struct {
 	mu    sync.Mutex
 	known map[string]bool // guarded by mu
@@ -36,7 +36,7 @@ func (p *parents) forget() {
 	p.known = nil
 }
 
-// makeParents makes nodes without data and everything above them up to the store's place, unless they are there. The place itself is not made.
+// makeParents creates empty znodes and their ancestors if they do not exist. It never creates the chroot.
 func (s *Store) makeParents(ctx context.Context, paths ...string) error {
 	for _, path := range paths {
 		if err := s.makeParent(ctx, path); err != nil {

@@ -13,22 +13,22 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// absent is the version of a node that is not there.
+// absent is the version of a znode that does not exist.
 const absent = -1
 
-// node is what was read of a node.
+// node is the result of reading a znode.
 type node struct {
 	data    []byte
-	version int32 // absent if there is none
+	version int32 // absent if the znode does not exist
 }
 
-// entry is what is stored of one partition.
+// entry is the stored state of one partition.
 type entry struct {
-	checkpoint  *offsets.Checkpoint // nil if nothing is
-	offset      route.Offset        // what the plain node holds
-	plain, rest int32               // versions of the two nodes
-	cached      bool                // remembered, so that somebody may have changed it since
-	err         error               // a *NodeError: what is stored can't be read
+	checkpoint                       *offsets.Checkpoint // nil if nothing is stored
+	offset                           route.Offset        // value of the offset znode
+	offsetVersion, checkpointVersion int32
+	cached                           bool  // came from the cache, so it may be stale
+	err                              error // a *NodeError if the stored state cannot be read
 }
 
 func (s *Store) get(ctx context.Context, path string) (node, error) {
@@ -39,15 +39,15 @@ func (s *Store) get(ctx context.Context, path string) (node, error) {
 	return node{data, stat.Version}, err
 }
 
-// sync has the server that we are connected to catch up with the leader, and looks whether the place of the store is there: what a slip of the
-// pen names holds nothing, and must not be taken for a store that holds nothing yet.
+// sync waits until the connected server has caught up with the ZooKeeper leader, and then checks that the chroot
+// exists. Without that check, a mistyped chroot would look like an empty store.
 func (s *Store) sync(ctx context.Context) error {
-	if err := s.session.Sync(ctx, s.at.group); err != nil || s.root == "" {
+	if err := s.session.Sync(ctx, s.paths.group); err != nil || s.root == "" {
 		return err
 	}
 	switch found, _, err := s.session.Exists(ctx, s.root, nil); {
 	case found, errors.Is(err, zkconn.ErrDenied): // A server denies the request only if the node exists.
-		s.rootless.Store(false)
+		s.rootMissing.Store(false)
 		return nil
 	case err != nil:
 		return err
@@ -55,16 +55,18 @@ func (s *Store) sync(ctx context.Context) error {
 	return s.noRoot()
 }
 
-// noRoot is the error of a place that is not there. It is logged once: who waits for the store does not say why.
+// noRoot returns the error for a missing chroot. It also logs the error once, because callers that wait for the store
+// do not report the cause.
 func (s *Store) noRoot() error {
 	err := fmt.Errorf("node %s: %w", s.root, errNoRoot)
-	if !s.rootless.Swap(true) {
-		s.log.Error("positions can be neither read nor stored", "zookeeper", s.cfg.Address, "err", err)
+	if !s.rootMissing.Swap(true) {
+		s.log.Error("cannot read or write checkpoints", "zookeeper", s.cfg.Address, "error", err)
 	}
 	return err
 }
 
-// fetch reads what is stored of partitions, now, and remembers it. Only a lost connection is an error of the whole.
+// fetch reads the stored state of partitions from ZooKeeper and caches it. An error that affects only one partition is
+// returned in that partition's entry.
 func (s *Store) fetch(ctx context.Context, parts []route.Partition) (map[route.Partition]entry, error) {
 	if err := s.sync(ctx); err != nil {
 		return nil, err
@@ -81,28 +83,29 @@ func (s *Store) fetch(ctx context.Context, parts []route.Partition) (map[route.P
 	for i, p := range parts {
 		entries[p] = read[i]
 	}
-	if err := s.missing(ctx, entries); err != nil {
+	if err := s.markMissing(ctx, entries); err != nil {
 		return nil, err
 	}
 	s.cache.put(entries)
 	return entries, nil
 }
 
-// readPartition reads the two nodes of a partition. They change together but are read one after the other, so a difference counts only if
-// both were still the same when they were read again.
+// readPartition reads the two znodes of a partition. They are written together but read one after the other, so a
+// concurrent write can make them appear inconsistent. A mismatch is therefore accepted only if a second read returns
+// the same versions.
 func (s *Store) readPartition(ctx context.Context, p route.Partition) (entry, error) {
 	var before [2]int32
 	for again := false; ; again = true {
-		plain, err := s.get(ctx, s.at.plain(p))
+		offsetNode, err := s.get(ctx, s.paths.offsetPath(p))
 		if err != nil {
-			return denied(s.at.plain(p), err)
+			return denied(s.paths.offsetPath(p), err)
 		}
-		rest, err := s.get(ctx, s.at.rest(p))
+		checkpointNode, err := s.get(ctx, s.paths.checkpointPath(p))
 		if err != nil {
-			return denied(s.at.rest(p), err)
+			return denied(s.paths.checkpointPath(p), err)
 		}
-		versions := [2]int32{plain.version, rest.version}
-		e := s.understand(p, plain, rest)
+		versions := [2]int32{offsetNode.version, checkpointNode.version}
+		e := s.parseEntry(p, offsetNode, checkpointNode)
 		agree := e.err == nil && (e.checkpoint == nil || !e.checkpoint.Foreign)
 		if agree || again && versions == before {
 			return e, nil
@@ -111,7 +114,8 @@ func (s *Store) readPartition(ctx context.Context, p route.Partition) (entry, er
 	}
 }
 
-// denied is the entry of a partition one of whose nodes we may not touch, which is no concern of others; any other error stays one.
+// denied converts an ACL error into an error entry, so that it affects only one partition. It returns any other error
+// unchanged.
 func denied(path string, err error) (entry, error) {
 	if !errors.Is(err, zkconn.ErrDenied) {
 		return entry{}, err
@@ -119,28 +123,29 @@ func denied(path string, err error) (entry, error) {
 	return entry{err: &NodeError{Path: path, Err: fmt.Errorf("%w: %w", offsets.ErrCorrupt, err)}}, nil
 }
 
-// understand makes a checkpoint of what the two nodes hold.
-func (s *Store) understand(p route.Partition, plain, rest node) entry {
-	e := entry{plain: plain.version, rest: rest.version}
-	if plain.version == absent && rest.version == absent {
+// parseEntry builds an entry from the offset znode and the checkpoint znode. If their offsets differ, the offset znode
+// takes precedence and the checkpoint is marked as foreign.
+func (s *Store) parseEntry(p route.Partition, offsetNode, checkpointNode node) entry {
+	e := entry{offsetVersion: offsetNode.version, checkpointVersion: checkpointNode.version}
+	if offsetNode.version == absent && checkpointNode.version == absent {
 		return e
 	}
-	if plain.version == absent {
-		e.err = &NodeError{Path: s.at.plain(p), Err: fmt.Errorf(
-			"%w: there is a checkpoint at %s but no offset; write here the offset to resume from", offsets.ErrMissing, s.at.rest(p))}
+	if offsetNode.version == absent {
+		e.err = &NodeError{Path: s.paths.offsetPath(p), Err: fmt.Errorf(
+			"%w: %s exists, but the offset znode does not; create it with the source offset to resume from", offsets.ErrMissing, s.paths.checkpointPath(p))}
 		return e
 	}
-	if e.offset, e.err = parsePlain(s.at.plain(p), plain.data); e.err != nil {
+	if e.offset, e.err = parseOffset(s.paths.offsetPath(p), offsetNode.data); e.err != nil {
 		return e
 	}
 	stored := offsets.Checkpoint{Partition: p, SourceOffset: route.NoOffset, ProducerID: -1, ProducerEpoch: -1}
-	if rest.version != absent {
-		switch err := json.Unmarshal(rest.data, &stored); {
+	if checkpointNode.version != absent {
+		switch err := json.Unmarshal(checkpointNode.data, &stored); {
 		case err != nil:
-			e.err = corrupt(s.at.rest(p), rest.data, err)
+			e.err = corrupt(s.paths.checkpointPath(p), checkpointNode.data, err)
 			return e
 		case stored.Partition != p:
-			e.err = corrupt(s.at.rest(p), rest.data, fmt.Errorf("it is the checkpoint of %s", stored.Partition))
+			e.err = corrupt(s.paths.checkpointPath(p), checkpointNode.data, fmt.Errorf("the checkpoint belongs to %s", stored.Partition))
 			return e
 		case stored.SourceOffset == e.offset:
 			e.checkpoint = &stored
@@ -148,7 +153,7 @@ func (s *Store) understand(p route.Partition, plain, rest node) entry {
 		}
 	}
 	if e.offset < 0 {
-		e.err = corrupt(s.at.plain(p), plain.data, errors.New("an offset is at least 0"))
+		e.err = corrupt(s.paths.offsetPath(p), offsetNode.data, errors.New("offset must not be negative"))
 		return e
 	}
 	e.checkpoint = &offsets.Checkpoint{
@@ -159,12 +164,12 @@ func (s *Store) understand(p route.Partition, plain, rest node) entry {
 	return e
 }
 
-// missing marks partitions of which nothing is there although their topic's node says that they were begun. They are read again after that node: one
-// that another worker has begun in between was there before it was written there.
-func (s *Store) missing(ctx context.Context, entries map[route.Partition]entry) error {
+// markMissing sets ErrMissing for partitions that have no znodes although their topic's znode lists them. It first
+// reads such a partition again, because another worker may have stored its first checkpoint between the two reads.
+func (s *Store) markMissing(ctx context.Context, entries map[route.Partition]entry) error {
 	topics := map[string]*topicNode{}
 	for p, e := range entries {
-		if e.plain == absent && e.rest == absent {
+		if e.offsetVersion == absent && e.checkpointVersion == absent {
 			topics[p.Topic] = &topicNode{}
 		}
 	}
@@ -177,7 +182,7 @@ func (s *Store) missing(ctx context.Context, entries map[route.Partition]entry) 
 		return err
 	}
 	for p, e := range entries {
-		if e.plain != absent || e.rest != absent {
+		if e.offsetVersion != absent || e.checkpointVersion != absent {
 			continue
 		}
 		t := topics[p.Topic]
@@ -187,19 +192,19 @@ func (s *Store) missing(ctx context.Context, entries map[route.Partition]entry) 
 			}
 		}
 		switch {
-		case e.err != nil, e.plain != absent, e.rest != absent:
+		case e.err != nil, e.offsetVersion != absent, e.checkpointVersion != absent:
 		case t.err != nil:
 			e.err = t.err
 		case t.record.has(p.Partition):
-			e.err = &NodeError{Path: s.at.plain(p), Err: fmt.Errorf(
-				"%w: %s says that it was; write here the offset to resume from", offsets.ErrMissing, s.at.topic(p.Topic))}
+			e.err = &NodeError{Path: s.paths.offsetPath(p), Err: fmt.Errorf(
+				"%w: the partition is listed in %s; create the offset znode with the source offset to resume from", offsets.ErrMissing, s.paths.topic(p.Topic))}
 		}
 		entries[p] = e
 	}
 	return nil
 }
 
-// topicNode is what was read of a topic's node.
+// topicNode is the result of reading a topic's znode.
 type topicNode struct {
 	record  topicRecord
 	version int32
@@ -207,12 +212,12 @@ type topicNode struct {
 }
 
 func (s *Store) readTopic(ctx context.Context, topic string) (topicNode, error) {
-	n, err := s.get(ctx, s.at.topic(topic))
+	n, err := s.get(ctx, s.paths.topic(topic))
 	if err != nil {
-		e, err := denied(s.at.topic(topic), err)
+		e, err := denied(s.paths.topic(topic), err)
 		return topicNode{err: e.err}, err
 	}
 	t := topicNode{version: n.version}
-	t.record, t.err = parseTopic(s.at.topic(topic), n.data)
+	t.record, t.err = parseTopic(s.paths.topic(topic), n.data)
 	return t, nil
 }

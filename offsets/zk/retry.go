@@ -13,18 +13,18 @@ import (
 )
 
 // errNoRoot means that the chroot does not exist.
-var errNoRoot = errors.New("zookeeper has no such path; correct the address, or create the path by hand " +
+var errNoRoot = errors.New("the ZooKeeper chroot does not exist; correct the address or create the path manually " +
 	"(it is not created automatically, because an empty store would mirror all records again)")
 
-// errContended means that every attempt to write lost against another writer.
+// errContended means that every write attempt conflicted with another writer.
 var errContended = errors.New("other clients keep changing the same nodes")
 
 const (
 	// The backoff between two attempts of an operation.
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = time.Second
-	// errorLifetime is how long Trouble reports an error, in multiples of Config.Timeout. A caller that still needs the
-	// store retries much sooner.
+	// errorLifetime is how long LastError reports an error, in multiples of Config.Timeout. A caller that still needs
+	// the store retries much sooner.
 	errorLifetime = 6
 )
 
@@ -50,7 +50,7 @@ func (r *recentError) get() error {
 	return r.err
 }
 
-// retry calls attempt and records the result for Trouble, unless the caller canceled the operation.
+// retry calls attempt and records the result for LastError, unless the caller canceled the operation.
 func (s *Store) retry(ctx context.Context, op string, try func(context.Context) error) error {
 	err := s.attempt(ctx, op, try)
 	switch {
@@ -81,7 +81,7 @@ func (s *Store) attempt(ctx context.Context, op string, try func(context.Context
 		case errors.Is(err, zkconn.ErrDenied), errors.Is(err, zkconn.ErrInvalid):
 			return &offsets.StorageError{Op: op, Path: s.cfg.Address, Err: err}
 		case errors.Is(err, errNoRoot), wait.Wait(ctx) != nil:
-			return fmt.Errorf("%s in zookeeper %s: %w: %v", op, s.cfg.Address, offsets.ErrUnavailable, err) //nolint:errorlint // See above.
+			return fmt.Errorf("%s in ZooKeeper %s: %w: %v", op, s.cfg.Address, offsets.ErrUnavailable, err) //nolint:errorlint // See above.
 		}
 	}
 }

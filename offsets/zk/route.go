@@ -21,7 +21,7 @@ func (s *Store) Route(ctx context.Context) (offsets.Route, error) {
 // SaveRoute stores the route's state with the next version, or returns offsets.ErrConflict.
 func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
 	return s.retry(ctx, "save route", func(ctx context.Context) error {
-		for range rounds {
+		for range maxRounds {
 			stored, err := s.saveRoute(ctx, r)
 			if err != nil || stored {
 				return err
@@ -31,7 +31,7 @@ func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
 	})
 }
 
-// saveRoute tries once; false says that somebody else was there first.
+// saveRoute makes one attempt. It returns false if another writer changed the znode first.
 func (s *Store) saveRoute(ctx context.Context, r offsets.Route) (bool, error) {
 	now, version, err := s.readRoute(ctx)
 	if err != nil {
@@ -41,36 +41,37 @@ func (s *Store) saveRoute(ctx context.Context, r offsets.Route) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if next.Version == now.Version { // our own write, whose answer was lost
+	if next.Version == now.Version { // an earlier attempt succeeded, but its response was lost
 		return true, nil
 	}
 	text, err := json.Marshal(next)
 	if err != nil {
 		return false, err
 	}
-	if err := s.makeParents(ctx, s.at.group); err != nil {
+	if err := s.makeParents(ctx, s.paths.group); err != nil {
 		return false, err
 	}
-	err = s.session.Multi(ctx, replace(version, s.at.causeway(), text))
-	if rivalry(err) {
+	err = s.session.Multi(ctx, replace(version, s.paths.causeway(), text))
+	if isConflict(err) {
 		s.parents.forget()
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// readRoute gives the route and the version of its node. A node without data was made as the parent of topics.
+// readRoute returns the route and the version of its znode. The znode is empty if it was created only as the parent of
+// the topic znodes.
 func (s *Store) readRoute(ctx context.Context) (offsets.Route, int32, error) {
 	r := offsets.NoRoute()
 	if err := s.sync(ctx); err != nil {
 		return r, absent, err
 	}
-	n, err := s.get(ctx, s.at.causeway())
+	n, err := s.get(ctx, s.paths.causeway())
 	if err != nil || len(n.data) == 0 {
 		return r, n.version, err
 	}
 	if err := json.Unmarshal(n.data, &r); err != nil {
-		return offsets.NoRoute(), n.version, fmt.Errorf("route: %w", corrupt(s.at.causeway(), n.data, err))
+		return offsets.NoRoute(), n.version, fmt.Errorf("route: %w", corrupt(s.paths.causeway(), n.data, err))
 	}
 	return r, n.version, nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/storetest"
 )
 
-// many are first checkpoints of 10 partitions a topic.
+// many returns n first checkpoints, with 10 partitions per topic.
 func many(n int) []offsets.Beginning {
 	all := make([]offsets.Beginning, n)
 	for i := range all {
@@ -29,22 +29,22 @@ func forward(all []offsets.Beginning) (checkpoints []offsets.Checkpoint, parts [
 	return checkpoints, parts
 }
 
-// Thousands of partitions go into few transactions: a test that looked at the clock would fail on a busy machine.
+// The test counts transactions instead of measuring time, which would be unreliable on a busy machine.
 func TestThousandsOfPartitionsTakeFewTransactions(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	cfg := config(t, place)
+	chroot := newChroot()
+	cfg := config(t, chroot)
 	cfg.Timeout = time.Minute
-	s, o := open(t, cfg), other(t, place)
+	s, o := open(t, cfg), newExternalClient(t, chroot)
 	all := many(2_000)
-	took := func(what string, do func()) {
+	took := func(label string, do func()) {
 		t.Helper()
-		began := time.Now()
+		start := time.Now()
 		do()
-		t.Logf("%s: %v", what, time.Since(began).Round(time.Millisecond))
+		t.Logf("%s: %v", label, time.Since(start).Round(time.Millisecond))
 	}
 	took("begin", func() { require.NoError(t, s.BeginAll(t.Context(), all)) })
-	require.Len(t, o.transactions(all[:300]), 30, "one a topic")
+	require.Len(t, o.transactions(all[:300]), 30, "one transaction per topic")
 	checkpoints, parts := forward(all)
 	took("save", func() { require.NoError(t, s.Save(t.Context(), checkpoints)) })
 	written := o.transactions(all[:300])
@@ -61,12 +61,12 @@ func TestThousandsOfPartitionsTakeFewTransactions(t *testing.T) {
 	})
 }
 
-// transactions are those that wrote the offsets last.
-func (o others) transactions(all []offsets.Beginning) map[int64]bool {
+// transactions returns the zxids of the transactions that last wrote the offset znodes.
+func (o externalClient) transactions(all []offsets.Beginning) map[int64]bool {
 	o.t.Helper()
 	seen := map[int64]bool{}
 	for _, b := range all {
-		_, stat, err := o.conn.Exists(o.plain(b.Next.Partition.Topic, int(b.Next.Partition.Partition)))
+		_, stat, err := o.conn.Exists(o.offsetPath(b.Next.Partition.Topic, int(b.Next.Partition.Partition)))
 		require.NoError(o.t, err)
 		seen[stat.Mzxid] = true
 	}
@@ -74,7 +74,7 @@ func (o others) transactions(all []offsets.Beginning) map[int64]bool {
 }
 
 func BenchmarkSave10000(b *testing.B) {
-	cfg := config(b, newPlace())
+	cfg := config(b, newChroot())
 	cfg.Timeout = time.Minute
 	s, all := open(b, cfg), many(10_000)
 	require.NoError(b, s.BeginAll(b.Context(), all))

@@ -24,7 +24,7 @@ func openAs(t *testing.T, cfg Config, password string, worldReadable bool) *Stor
 
 func TestNoAuthIsNotAMissingCheckpoint(t *testing.T) {
 	t.Parallel()
-	cfg, stored := config(t, newPlace()), storetest.Checkpoint("t", 0, 10)
+	cfg, stored := config(t, newChroot()), storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, openAs(t, cfg, "right", false).Begin(t.Context(), nil, stored))
 	for _, password := range []string{"wrong", ""} {
 		s := openAs(t, cfg, password, false)
@@ -44,7 +44,7 @@ func TestNoAuthIsNotAMissingCheckpoint(t *testing.T) {
 // A denied save is reported as a conflict, which callers also get when another owner is ahead, and which they ignore.
 func TestDeniedSaveIsReportedAsTrouble(t *testing.T) {
 	t.Parallel()
-	cfg, stored := config(t, newPlace()), storetest.Checkpoint("t", 0, 10)
+	cfg, stored := config(t, newChroot()), storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, openAs(t, cfg, "right", true).Begin(t.Context(), nil, stored))
 	s := openAs(t, cfg, "wrong", true)
 	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(stored, 1)}), offsets.ErrConflict)
@@ -54,8 +54,8 @@ func TestDeniedSaveIsReportedAsTrouble(t *testing.T) {
 
 func TestNodesAreClosedUnderAReadOnlyParent(t *testing.T) {
 	t.Parallel()
-	s := openAs(t, config(t, newPlace()), "right", false)
-	conn, acl, consumers := other(t, s.root).conn, zookeeper.DigestACL(zookeeper.PermAll, "mirror", "right"), s.root+"/consumers"
+	s := openAs(t, config(t, newChroot()), "right", false)
+	conn, acl, consumers := newExternalClient(t, s.root).conn, zookeeper.DigestACL(zookeeper.PermAll, "mirror", "right"), s.root+"/consumers"
 	require.NoError(t, conn.AddAuth("digest", []byte("mirror:right")))
 	require.NoError(t, s.retry(t.Context(), "prepare", func(ctx context.Context) error { return s.makeParents(ctx, consumers) }))
 	s.parents.forget()
@@ -76,5 +76,5 @@ func TestNodesAreClosedUnderAReadOnlyParent(t *testing.T) {
 			nodes = append(nodes, nodes[i]+"/"+child)
 		}
 	}
-	require.Contains(t, nodes, s.at.events()+"/"+eventPrefix+"0000000000")
+	require.Contains(t, nodes, s.paths.events()+"/"+eventPrefix+"0000000000")
 }

@@ -16,18 +16,19 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Store is the store of one group. It is safe for concurrent use, also by several processes.
+// Store is an offsets.Store for one consumer group. It is safe for concurrent use, and several processes may use the
+// same group.
 type Store struct {
 	cfg     Config
 	log     hclog.Logger
 	session *zkconn.Session
 	root    string // the address's chroot; empty if it has none
-	at      layout
+	paths   layout
 	cache   cache
 	parents parents
-	trimmed sync.Once // old events
+	trimmed sync.Once // first deletion of old events
 
-	rootless atomic.Bool // it was told that root is not there
+	rootMissing atomic.Bool // the missing chroot has been logged
 
 	unavailable recentError // the error of the last operation, if that was ErrUnavailable
 	// denied is the last checkpoint write that an ACL rejected. Save reports it as a conflict, and callers ignore conflicts
@@ -40,7 +41,7 @@ var (
 	_ offsets.EventReader = (*Store)(nil)
 )
 
-// Open begins to connect and returns at once: whether ZooKeeper is there, the first operation tells.
+// Open starts connecting and returns immediately. Connection errors are reported by the first operation.
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -53,24 +54,25 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Store, error) {
 		return nil, err
 	}
 	_, chroot := zkconn.SplitAddress(cfg.Address)
-	return &Store{cfg: cfg, log: log, session: session, root: chroot, at: layout{chroot + "/consumers/" + cfg.Group}}, nil
+	return &Store{cfg: cfg, log: log, session: session, root: chroot, paths: layout{chroot + "/consumers/" + cfg.Group}}, nil
 }
 
-// Close ends the connection. A request that is under way may still be carried out.
+// Close closes the session. A request that is in flight may still be applied.
 func (s *Store) Close() error {
 	s.session.Close()
 	return nil
 }
 
-// Trouble is why positions could neither be read nor stored at the last try; nil if they could, or if the last try is long ago.
-// It also reports a recent checkpoint write that an ACL rejected.
+// LastError returns the error of the last operation if the store was unavailable, or a recent checkpoint write that an
+// ACL rejected. It returns nil if there is no such error or the error has expired.
 func (s *Store) Trouble() error { return cmp.Or(s.unavailable.get(), s.denied.get()) }
 
-// Load reads checkpoints. Those of partitions whose nodes can't be read are missing from the map and named by the error, which is joined of
-// *NodeErrors; the others are good all the same. One whose plain offset was written by another program is marked foreign.
+// Load reads checkpoints. If the znodes of some partitions are unreadable, it returns the other checkpoints together
+// with a joined error that has a *NodeError for each of those partitions. A checkpoint is marked as foreign if another
+// program wrote its offset znode.
 func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	found := make(map[route.Partition]offsets.Checkpoint, len(parts))
-	var faults []error
+	var errs []error
 	err := s.read(ctx, "load checkpoints", func(ctx context.Context) error {
 		entries, err := s.fetch(ctx, parts)
 		if err != nil {
@@ -79,7 +81,7 @@ func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Pa
 		for p, e := range entries {
 			switch {
 			case e.err != nil:
-				faults = append(faults, fmt.Errorf("load checkpoint of %s: %w", p, e.err))
+				errs = append(errs, fmt.Errorf("load checkpoint of %s: %w", p, e.err))
 			case e.checkpoint != nil:
 				found[p] = *e.checkpoint
 			}
@@ -89,68 +91,69 @@ func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Pa
 	if err != nil {
 		return nil, err
 	}
-	return found, errors.Join(faults...)
+	return found, errors.Join(errs...)
 }
 
-// Save moves positions forward, hundreds in one request and many requests at once. What is refused because its nodes can't be read is
-// named by the *offsets.ConflictError, too.
+// Save advances checkpoints in concurrent, batched transactions. The *offsets.ConflictError also lists partitions whose
+// znodes are unreadable.
 func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
-	var faults []error
+	var errs []error
 	changes := make([]*change, len(checkpoints))
 	for i, c := range checkpoints {
-		faults = append(faults, c.Validate())
+		errs = append(errs, c.Validate())
 		changes[i] = &change{next: c, decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) { return offsets.Advance(now, c) }}
 	}
-	if err := errors.Join(faults...); err != nil || len(changes) == 0 {
+	if err := errors.Join(errs...); err != nil || len(changes) == 0 {
 		return err
 	}
 	if err := s.apply(ctx, "save checkpoints", changes); err != nil {
 		return err
 	}
-	return refused(changes)
+	return conflictError(changes)
 }
 
-// Begin replaces old by next, or returns offsets.ErrConflict.
+// Begin replaces old with next, or returns offsets.ErrConflict.
 func (s *Store) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets.Checkpoint) error {
 	if err := next.Validate(); err != nil {
 		return err
 	}
-	c := s.beginning(offsets.Beginning{Old: old, Next: next})
-	if err := s.apply(ctx, "begin checkpoint", []*change{c}); err != nil {
+	c := s.beginChange(offsets.Beginning{Old: old, Next: next})
+	if err := s.apply(ctx, "write checkpoint", []*change{c}); err != nil {
 		return err
 	}
 	if c.err != nil {
-		return fmt.Errorf("begin %s: %w", next.Partition, c.err)
+		return fmt.Errorf("write checkpoint of %s: %w", next.Partition, c.err)
 	}
 	return nil
 }
 
-// BeginAll does what Begin does for all that may begin. Partitions of one topic begin by hundreds in one request.
+// BeginAll applies all requests that do not conflict. It batches the partitions of a topic into few transactions.
 func (s *Store) BeginAll(ctx context.Context, all []offsets.Beginning) error {
-	var faults []error
+	var errs []error
 	changes := make([]*change, len(all))
 	for i, b := range all {
-		faults = append(faults, b.Next.Validate())
-		changes[i] = s.beginning(b)
+		errs = append(errs, b.Next.Validate())
+		changes[i] = s.beginChange(b)
 	}
-	if err := errors.Join(faults...); err != nil || len(changes) == 0 {
+	if err := errors.Join(errs...); err != nil || len(changes) == 0 {
 		return err
 	}
-	if err := s.apply(ctx, "begin checkpoints", changes); err != nil {
+	if err := s.apply(ctx, "write checkpoints", changes); err != nil {
 		return err
 	}
-	return refused(changes)
+	return conflictError(changes)
 }
 
-// beginning forgets what is remembered of the partition: only what is stored now says whether a beginning is a conflict or was done before.
-func (s *Store) beginning(b offsets.Beginning) *change {
+// beginChange returns the change for a Begin request. It evicts the partition from the cache, because only the
+// currently stored state shows whether the request conflicts or has already been applied.
+func (s *Store) beginChange(b offsets.Beginning) *change {
 	s.cache.forget(b.Next.Partition)
 	return &change{next: b.Next, replacesMissing: b.ReplacesMissing, decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) {
 		return b.Next, offsets.Replace(now, b.Old, b.Next)
 	}}
 }
 
-func refused(changes []*change) error {
+func conflictError(changes []*change) error {
 	var conflict offsets.ConflictError
 	for _, c := range changes {
 		if c.err != nil {
@@ -163,8 +166,8 @@ func refused(changes []*change) error {
 	return &conflict
 }
 
-// cache remembers what was last read or written, so that a save needs no read. It may be out of date: every write names the versions that it
-// replaces.
+// cache holds the last state that was read or written, so that a save needs no read. A stale entry is harmless, because
+// every write checks the znode versions.
 type cache struct {
 	mu      sync.Mutex
 	entries map[route.Partition]entry // guarded by mu

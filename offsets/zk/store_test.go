@@ -18,19 +18,19 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// places numbers the chroots, so that tests share a server and nothing else.
-var places atomic.Int32
+// chroots numbers the chroots, which isolate the tests from each other on the shared server.
+var chroots atomic.Int32
 
-func newPlace() string { return "/place-" + strconv.Itoa(int(places.Add(1))) }
+func newChroot() string { return "/chroot-" + strconv.Itoa(int(chroots.Add(1))) }
 
 const group = "causeway-a-b"
 
-// config is of a place on the shared server, and makes it.
-func config(t testing.TB, place string) Config {
+// config creates a chroot on the shared server and returns a Config for it.
+func config(t testing.TB, chroot string) Config {
 	t.Helper()
-	other(t, place).set(place, "")
+	newExternalClient(t, chroot).set(chroot, "")
 	cfg := DefaultConfig()
-	cfg.Address, cfg.Group, cfg.SessionTimeout = kafkatest.SharedZooKeeper(t).Addr()+place, group, 5*time.Second
+	cfg.Address, cfg.Group, cfg.SessionTimeout = kafkatest.SharedZooKeeper(t).Addr()+chroot, group, 5*time.Second
 	return cfg
 }
 
@@ -42,36 +42,36 @@ func open(t testing.TB, cfg Config) *Store {
 	return s
 }
 
-// others is a client that writes as operators and uReplicator do.
-type others struct {
+// externalClient is a plain ZooKeeper client that acts as an operator or as uReplicator.
+type externalClient struct {
 	t    testing.TB
 	conn *zookeeper.Conn
-	root string // of the group
+	root string // path of the consumer group
 }
 
-func other(t testing.TB, place string) others {
+func newExternalClient(t testing.TB, chroot string) externalClient {
 	t.Helper()
 	conn, states, err := zookeeper.Connect([]string{kafkatest.SharedZooKeeper(t).Addr()}, time.Minute, zookeeper.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
-	for e := range states { // it tries for as long as the test may run
+	for e := range states { // retries until the test times out
 		if e.State == zookeeper.StateHasSession {
 			break
 		}
 	}
-	return others{t, conn, place + "/consumers/" + group}
+	return externalClient{t, conn, chroot + "/consumers/" + group}
 }
 
-func (o others) plain(topic string, partition int) string {
+func (o externalClient) offsetPath(topic string, partition int) string {
 	return o.root + "/offsets/" + topic + "/" + strconv.Itoa(partition)
 }
 
-func (o others) rest(topic string, partition int) string {
+func (o externalClient) checkpointPath(topic string, partition int) string {
 	return o.root + "/causeway/" + topic + "/" + strconv.Itoa(partition)
 }
 
-// set writes without condition, as they do, and makes what is missing.
-func (o others) set(path, value string) {
+// set writes a znode unconditionally, and creates it and its ancestors if necessary.
+func (o externalClient) set(path, value string) {
 	o.t.Helper()
 	for i, c := range path {
 		if c == '/' && i > 0 {
@@ -89,21 +89,21 @@ func (o others) set(path, value string) {
 	require.NoError(o.t, err)
 }
 
-func (o others) get(path string) string {
+func (o externalClient) get(path string) string {
 	o.t.Helper()
 	data, _, err := o.conn.Get(path)
 	require.NoError(o.t, err)
 	return string(data)
 }
 
-func (o others) version(path string) int32 {
+func (o externalClient) version(path string) int32 {
 	o.t.Helper()
 	_, stat, err := o.conn.Exists(path)
 	require.NoError(o.t, err)
 	return stat.Version
 }
 
-func (o others) remove(path string) {
+func (o externalClient) remove(path string) {
 	o.t.Helper()
 	require.NoError(o.t, o.conn.Delete(path, -1))
 }
@@ -134,7 +134,7 @@ func TestStore(t *testing.T) {
 	kafkatest.Require(t)
 	storetest.Run(t, func(t *testing.T) storetest.Open {
 		t.Helper()
-		cfg := config(t, newPlace())
+		cfg := config(t, newChroot())
 		return func() offsets.Store {
 			s, err := Open(t.Context(), cfg, hclog.NewNullLogger())
 			require.NoError(t, err)
@@ -143,22 +143,23 @@ func TestStore(t *testing.T) {
 	})
 }
 
-// A path with a slip of the pen used to be made, and looked like a store that holds nothing: everything was copied from the start.
+// Regression test: a mistyped chroot was created automatically and looked like an empty store, so all records were
+// mirrored again.
 func TestPathThatIsNotThereIsNoEmptyStore(t *testing.T) {
 	t.Parallel()
-	place := newPlace()
-	cfg := config(t, place)
-	cfg.Address += "/of-a-slip"
+	chroot := newChroot()
+	cfg := config(t, chroot)
+	cfg.Address += "/mistyped"
 	var log bytes.Buffer
 	s, err := Open(t.Context(), cfg, hclog.New(&hclog.LoggerOptions{Output: &log}))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	c := storetest.Checkpoint("t", 0, 10)
-	refused := func() {
+	requireAllUnavailable := func() {
 		t.Helper()
 		_, err := s.Load(t.Context(), []route.Partition{c.Partition})
 		requireUnavailable(t, err)
-		require.ErrorContains(t, err, place+"/of-a-slip: zookeeper has no such path")
+		require.ErrorContains(t, err, chroot+"/mistyped: the ZooKeeper chroot does not exist")
 		_, err = s.Route(t.Context())
 		requireUnavailable(t, err)
 		_, err = s.Events(t.Context())
@@ -167,21 +168,21 @@ func TestPathThatIsNotThereIsNoEmptyStore(t *testing.T) {
 		requireUnavailable(t, s.SaveRoute(t.Context(), offsets.NoRoute()))
 		requireUnavailable(t, s.SaveEvent(t.Context(), []byte("{}")))
 	}
-	refused()
-	o := other(t, place)
-	found, _, err := o.conn.Exists(place + "/of-a-slip")
+	requireAllUnavailable()
+	o := newExternalClient(t, chroot)
+	found, _, err := o.conn.Exists(chroot + "/mistyped")
 	require.NoError(t, err)
-	require.False(t, found, "made by a reader")
-	require.Equal(t, 1, strings.Count(log.String(), "positions can be neither read nor stored"))
+	require.False(t, found, "the store must not create the chroot")
+	require.Equal(t, 1, strings.Count(log.String(), "cannot read or write checkpoints"))
 
-	o.set(place+"/of-a-slip", "")
-	require.NoError(t, s.Begin(t.Context(), nil, c), "it is waited for")
+	o.set(chroot+"/mistyped", "")
+	require.NoError(t, s.Begin(t.Context(), nil, c), "the store works once the chroot exists")
 	requireStored(t, s, c)
 	for _, node := range []string{"/causeway/t/0", "/causeway/t", "/causeway", "/offsets/t/0", "/offsets/t", "/offsets", ""} {
-		o.remove(place + "/of-a-slip/consumers/" + group + node)
+		o.remove(chroot + "/mistyped/consumers/" + group + node)
 	}
-	o.remove(place + "/of-a-slip/consumers")
-	o.remove(place + "/of-a-slip")
-	refused()
-	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 1)}), offsets.ErrUnavailable, "removed while it is used")
+	o.remove(chroot + "/mistyped/consumers")
+	o.remove(chroot + "/mistyped")
+	requireAllUnavailable()
+	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 1)}), offsets.ErrUnavailable, "the chroot was deleted while in use")
 }

@@ -16,38 +16,39 @@ import (
 )
 
 const (
-	// A transaction holds so many partitions or bytes at most. ZooKeeper refuses requests of a megabyte.
-	mostPartitions = 100
-	mostBytes      = 256 << 10
-	// rounds is how often in a row a change is decided again because somebody else was first, before there is a pause.
-	rounds = 4
-	// writeAhead is how many transactions are under way at once.
-	writeAhead = 32
+	// The size limits of one transaction. ZooKeeper rejects requests of about 1 MiB or more.
+	maxPartitions = 100
+	maxBytes      = 256 << 10
+	// maxRounds is the number of immediate attempts after version conflicts, before the store backs off.
+	maxRounds = 4
+	// maxInFlight is the maximum number of concurrent transactions.
+	maxInFlight = 32
 )
 
-// change is one checkpoint that somebody wants stored.
+// change is a request to store one checkpoint.
 type change struct {
 	next   offsets.Checkpoint
-	decide func(now *offsets.Checkpoint) (offsets.Checkpoint, error) // what to store instead of what is, or why not
-	done   bool                                                      // stored, or refused with err
+	decide func(now *offsets.Checkpoint) (offsets.Checkpoint, error) // returns the checkpoint to store, or an error
+	done   bool                                                      // stored, or rejected with err
 	err    error
 
-	replacesMissing bool // see offsets.Beginning
+	replacesMissing bool // see offsets.BeginRequest
 }
 
-// write is a change that was decided: what replaces what.
+// write is an accepted change: the stored entry and the checkpoint that replaces it.
 type write struct {
 	change *change
 	now    entry
 	next   offsets.Checkpoint
-	text   []byte // next's JSON
+	text   []byte // next as JSON
 }
 
-// apply carries out changes. Every change ends with done; the error is of the whole, and then those that are not done may be stored or not.
+// apply executes changes. If it returns nil, every change is done: either stored, or rejected with its own error. If it
+// returns an error, the changes that are not done may or may not have been stored.
 func (s *Store) apply(ctx context.Context, op string, changes []*change) error {
 	return s.retry(ctx, op, func(ctx context.Context) error {
-		for range rounds {
-			todo := undone(changes)
+		for range maxRounds {
+			todo := pending(changes)
 			if len(todo) == 0 {
 				return nil
 			}
@@ -63,8 +64,9 @@ func (s *Store) apply(ctx context.Context, op string, changes []*change) error {
 	})
 }
 
-// undone are the changes that are left, one of each partition: of two of the same the second builds on the first.
-func undone(changes []*change) []*change {
+// pending returns the first unfinished change of each partition. A second change for the same partition waits for the
+// next round, because it depends on the result of the first.
+func pending(changes []*change) []*change {
 	var todo []*change
 	seen := map[route.Partition]bool{}
 	for _, c := range changes {
@@ -76,8 +78,8 @@ func undone(changes []*change) []*change {
 	return todo
 }
 
-// decide compares what is wanted with what is stored. What is remembered of that is good enough to write, since the write is conditional,
-// but not to refuse.
+// decide checks each change against the stored state and returns the required writes. A cached entry is sufficient for
+// a write, because the write is conditional. A change is rejected only on the basis of a fresh read.
 func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 	entries, err := s.current(ctx, todo)
 	if err != nil {
@@ -92,7 +94,7 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 		}
 		switch {
 		case err != nil && now.cached:
-			s.cache.forget(c.next.Partition) // it is read in the next round
+			s.cache.forget(c.next.Partition) // read it again in the next round
 		case err != nil:
 			c.done, c.err = true, err
 		case now.checkpoint != nil && now.checkpoint.Equal(next):
@@ -108,7 +110,7 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 	return writes, nil
 }
 
-// current gives what is stored of each partition as far as it is remembered, and reads the rest.
+// current returns the stored state of each partition, from the cache if possible and otherwise from ZooKeeper.
 func (s *Store) current(ctx context.Context, todo []*change) (map[route.Partition]entry, error) {
 	entries := make(map[route.Partition]entry, len(todo))
 	var unknown []route.Partition
@@ -130,8 +132,8 @@ func (s *Store) current(ctx context.Context, todo []*change) (map[route.Partitio
 	return entries, nil
 }
 
-// write sends transactions side by side, but one after the other those of a topic whose own node changes. Changes whose transaction was
-// stored are done; the others are to be decided again.
+// write sends transactions concurrently. Transactions that update the same topic znode are sent sequentially. The
+// changes of a successful transaction are marked as done, and the others are decided again in the next round.
 func (s *Store) write(ctx context.Context, writes []write) error {
 	var plain []write
 	topics := map[string][]write{}
@@ -143,9 +145,9 @@ func (s *Store) write(ctx context.Context, writes []write) error {
 		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(writeAhead)
-	for _, some := range chunks(plain) {
-		g.Go(func() error { return s.transact(ctx, nil, some) })
+	g.SetLimit(maxInFlight)
+	for _, batch := range chunks(plain) {
+		g.Go(func() error { return s.transact(ctx, nil, batch) })
 	}
 	for topic, all := range topics {
 		g.Go(func() error { return s.writeTopic(ctx, topic, all) })
@@ -153,9 +155,10 @@ func (s *Store) write(ctx context.Context, writes []write) error {
 	return g.Wait()
 }
 
-// changesTopic says whether the node of the topic is to be written as well: it lists what was begun, and the topic's id.
+// changesTopic reports whether the write must also update the topic's znode, which holds the topic ID and the list of
+// partitions with a checkpoint.
 func (w *write) changesTopic() bool {
-	return w.now.rest == absent || w.now.checkpoint == nil || w.now.checkpoint.SourceTopicID != w.next.SourceTopicID
+	return w.now.checkpointVersion == absent || w.now.checkpoint == nil || w.now.checkpoint.SourceTopicID != w.next.SourceTopicID
 }
 
 func chunks(writes []write) [][]write {
@@ -163,7 +166,7 @@ func chunks(writes []write) [][]write {
 	bytes := 0
 	for _, w := range writes {
 		bytes += len(w.text)
-		if last := len(all) - 1; last >= 0 && len(all[last]) < mostPartitions && bytes <= mostBytes {
+		if last := len(all) - 1; last >= 0 && len(all[last]) < maxPartitions && bytes <= maxBytes {
 			all[last] = append(all[last], w)
 		} else {
 			all, bytes = append(all, []write{w}), len(w.text)
@@ -173,93 +176,95 @@ func chunks(writes []write) [][]write {
 }
 
 func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) error {
-	if err := s.makeParents(ctx, s.at.offsetsOf(topic), s.at.causeway()); err != nil {
+	if err := s.makeParents(ctx, s.paths.offsetsOf(topic), s.paths.causeway()); err != nil {
 		return err
 	}
-	for _, some := range chunks(writes) {
+	for _, batch := range chunks(writes) {
 		t, err := s.readTopic(ctx, topic)
 		if err != nil {
 			return err
 		}
 		if t.err != nil {
-			for _, w := range some {
+			for _, w := range batch {
 				w.change.done, w.change.err = true, t.err
 			}
 			continue
 		}
-		numbers := make([]int32, len(some))
-		for i, w := range some {
+		numbers := make([]int32, len(batch))
+		for i, w := range batch {
 			numbers[i] = w.next.Partition.Partition
 		}
-		text, err := json.Marshal(t.record.with(some[0].next.SourceTopicID, numbers))
+		text, err := json.Marshal(t.record.with(batch[0].next.SourceTopicID, numbers))
 		if err != nil {
 			return err
 		}
-		if err := s.transact(ctx, []zkconn.Op{replace(t.version, s.at.topic(topic), text)}, some); err != nil {
+		if err := s.transact(ctx, []zkconn.Op{replace(t.version, s.paths.topic(topic), text)}, batch); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// transact stores all of some, together with the change of another node, or nothing. That somebody else was there first is no error: all
-// of them are read again, since where one is out of date the others mostly are, too.
-func (s *Store) transact(ctx context.Context, also []zkconn.Op, some []write) error {
-	ops := slices.Clone(also) // first: it is the parent of what follows
-	for _, w := range some {
+// transact stores a batch of writes and the extra operations in one transaction. A version conflict is not an error. It
+// evicts the whole batch from the cache, because when one entry is stale the others usually are too.
+func (s *Store) transact(ctx context.Context, extra []zkconn.Op, batch []write) error {
+	ops := slices.Clone(extra) // these come first, because they may create the parent znode
+	for _, w := range batch {
 		ops = append(ops, s.operations(w)...)
 	}
 	err := s.session.Multi(ctx, ops...)
 	if err == nil {
-		s.stored(some)
+		s.markStored(batch)
 		return nil
 	}
-	for _, w := range some {
+	for _, w := range batch {
 		s.cache.forget(w.next.Partition)
 	}
 	if errors.Is(err, zkconn.ErrDenied) {
-		return s.transactDenied(ctx, also, some, err)
+		return s.transactDenied(ctx, extra, batch, err)
 	}
-	if !rivalry(err) {
-		return fmt.Errorf("write nodes of %s and %d other partitions: %w", some[0].next.Partition, len(some)-1, err)
+	if !isConflict(err) {
+		return fmt.Errorf("write checkpoints of %s and %d other partitions: %w", batch[0].next.Partition, len(batch)-1, err)
 	}
-	s.parents.forget() // a node that is not there may be one of them
+	s.parents.forget() // a parent znode may have been deleted
 	return nil
 }
 
-// transactDenied goes on after a transaction of which we may not touch something: what it is, it does not say. Others go their own ways; a single
-// partition, and those that change their topic's node, are refused.
-func (s *Store) transactDenied(ctx context.Context, also []zkconn.Op, some []write, why error) error {
-	if also == nil && len(some) > 1 {
-		for i := range some {
-			if err := s.transact(ctx, nil, some[i:i+1]); err != nil {
+// transactDenied handles a transaction that an ACL rejected. It retries the writes of a batch individually, so that
+// only the affected partitions fail. If the batch has a single write or also updates the topic's znode, it rejects the
+// writes.
+func (s *Store) transactDenied(ctx context.Context, extra []zkconn.Op, batch []write, cause error) error {
+	if extra == nil && len(batch) > 1 {
+		for i := range batch {
+			if err := s.transact(ctx, nil, batch[i:i+1]); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	for _, w := range some {
-		e, err := denied(s.at.plain(w.next.Partition), why)
+	for _, w := range batch {
+		e, err := denied(s.paths.offsetPath(w.next.Partition), cause)
 		if err != nil {
 			return err
 		}
 		w.change.done, w.change.err = true, e.err
-		s.denied.set(why, errorLifetime*s.cfg.Timeout)
+		s.denied.set(cause, errorLifetime*s.cfg.Timeout)
 	}
 	return nil
 }
 
-// operations are the two of one partition. A node that stays as it is is checked, so that what is stored is known of both.
+// operations returns the operations for the two znodes of a partition. An unchanged offset znode gets a version check,
+// so that a concurrent write by another program is still detected.
 func (s *Store) operations(w write) []zkconn.Op {
-	plain := s.at.plain(w.next.Partition)
-	value := replace(w.now.plain, plain, formatPlain(w.next.SourceOffset))
-	if w.now.plain != absent && w.now.offset == w.next.SourceOffset {
-		value = zkconn.CheckOp(plain, w.now.plain)
+	plain := s.paths.offsetPath(w.next.Partition)
+	value := replace(w.now.offsetVersion, plain, formatOffset(w.next.SourceOffset))
+	if w.now.offsetVersion != absent && w.now.offset == w.next.SourceOffset {
+		value = zkconn.CheckOp(plain, w.now.offsetVersion)
 	}
-	return []zkconn.Op{value, replace(w.now.rest, s.at.rest(w.next.Partition), w.text)}
+	return []zkconn.Op{value, replace(w.now.checkpointVersion, s.paths.checkpointPath(w.next.Partition), w.text)}
 }
 
-// replace makes a node or changes it if it still has that version.
+// replace returns an operation that creates a znode, or updates it if it still has the given version.
 func replace(version int32, path string, data []byte) zkconn.Op {
 	if version == absent {
 		return zkconn.CreateOp(path, data)
@@ -267,21 +272,21 @@ func replace(version int32, path string, data []byte) zkconn.Op {
 	return zkconn.SetOp(path, data, version)
 }
 
-// stored remembers what a transaction has made of its partitions.
-func (s *Store) stored(some []write) {
-	entries := make(map[route.Partition]entry, len(some))
-	for _, w := range some {
+// markStored marks the changes of a successful transaction as done and caches their new state.
+func (s *Store) markStored(batch []write) {
+	entries := make(map[route.Partition]entry, len(batch))
+	for _, w := range batch {
 		w.change.done = true
-		e := entry{checkpoint: &w.next, offset: w.next.SourceOffset, plain: w.now.plain, rest: w.now.rest + 1}
-		if w.now.plain == absent || w.now.offset != w.next.SourceOffset {
-			e.plain++
+		e := entry{checkpoint: &w.next, offset: w.next.SourceOffset, offsetVersion: w.now.offsetVersion, checkpointVersion: w.now.checkpointVersion + 1}
+		if w.now.offsetVersion == absent || w.now.offset != w.next.SourceOffset {
+			e.offsetVersion++
 		}
 		entries[w.next.Partition] = e
 	}
 	s.cache.put(entries)
 }
 
-// rivalry says whether an error means that a node is not what it was taken for.
-func rivalry(err error) bool {
+// isConflict reports whether a write failed because a znode was changed, deleted or created by another client.
+func isConflict(err error) bool {
 	return errors.Is(err, zkconn.ErrBadVersion) || errors.Is(err, zkconn.ErrNotFound) || errors.Is(err, zkconn.ErrExists)
 }

@@ -19,23 +19,23 @@ func testBeginAll(t *testing.T, open Open) {
 	t.Helper()
 	s := opened(t, open)
 	require.NoError(t, s.BeginAll(t.Context(), nil))
-	there, late := Checkpoint("a", 0, 10), Checkpoint("a", 1, 10)
-	require.NoError(t, s.Begin(t.Context(), nil, there))
+	existing, late := Checkpoint("a", 0, 10), Checkpoint("a", 1, 10)
+	require.NoError(t, s.Begin(t.Context(), nil, existing))
 	require.NoError(t, s.Begin(t.Context(), nil, late))
 
-	rival := withEpoch(late, 9)
-	all := []offsets.Beginning{{Next: Checkpoint("a", 7, 1)}, {Next: rival}, {Old: &there, Next: withEpoch(there, 4)}, {Next: Checkpoint("b", 0, 1)}}
+	conflicting := withEpoch(late, 9)
+	all := []offsets.Beginning{{Next: Checkpoint("a", 7, 1)}, {Next: conflicting}, {Old: &existing, Next: withEpoch(existing, 4)}, {Next: Checkpoint("b", 0, 1)}}
 	for i := range 300 {
 		all = append(all, offsets.Beginning{Next: Checkpoint("c", int32(i), 5)})
 	}
-	for range 2 { // the second time they are one's own writes whose answers were lost
+	for range 2 { // the second call simulates a retry after a lost response
 		var conflict *offsets.ConflictError
 		require.ErrorAs(t, s.BeginAll(t.Context(), all), &conflict)
 		require.Len(t, conflict.Refused, 1)
-		require.Equal(t, rival, conflict.Refused[0].Checkpoint)
+		require.Equal(t, conflicting, conflict.Refused[0].Checkpoint)
 		requireStored(t, s, late)
 		for _, b := range all {
-			if b.Next != rival {
+			if b.Next != conflicting {
 				requireStored(t, s, b.Next)
 			}
 		}
@@ -95,7 +95,7 @@ func testDurable(t *testing.T, open Open) {
 	}
 	require.NoError(t, s.SaveRoute(t.Context(), offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true, FirstTopics: map[string]int32{"a": 13, "b": 2}, Looping: []string{"a"}}))
 	require.NoError(t, s.Close())
-	require.NoError(t, s.Close(), "closing again is allowed")
+	require.NoError(t, s.Close(), "Close may be called twice")
 
 	s = opened(t, open)
 	parts := make([]route.Partition, 0, len(want))
@@ -120,7 +120,7 @@ func testRoute(t *testing.T, open Open) {
 	theirs.ProducerID = 78
 	require.NoError(t, s.SaveRoute(t.Context(), mine))
 	require.ErrorIs(t, s.SaveRoute(t.Context(), theirs), offsets.ErrConflict)
-	require.NoError(t, s.SaveRoute(t.Context(), mine), "one's own write whose answer was lost")
+	require.NoError(t, s.SaveRoute(t.Context(), mine), "a retry after a lost response succeeds")
 
 	now, err := s.Route(t.Context())
 	require.NoError(t, err)
@@ -129,7 +129,7 @@ func testRoute(t *testing.T, open Open) {
 	now.Discovered, now.FirstTopics = true, map[string]int32{"a": 1}
 	require.NoError(t, s.SaveRoute(t.Context(), now))
 	now.TargetCluster = "y"
-	require.ErrorIs(t, s.SaveRoute(t.Context(), now), offsets.ErrConflict, "the version has moved on")
+	require.ErrorIs(t, s.SaveRoute(t.Context(), now), offsets.ErrConflict, "the version is stale")
 }
 
 func testEvents(t *testing.T, open Open) {
@@ -137,7 +137,7 @@ func testEvents(t *testing.T, open Open) {
 	s := opened(t, open)
 	reader, ok := s.(offsets.EventReader)
 	if !ok {
-		t.Skip("the store gives no events back")
+		t.Skip("the store does not implement EventReader")
 	}
 	require.Error(t, s.SaveEvent(t.Context(), []byte("{")))
 	const more = 5
@@ -165,7 +165,7 @@ func testContext(t *testing.T, open Open) {
 	require.Nil(t, load(t, s, c.Partition))
 }
 
-func testRacingBegin(t *testing.T, open Open) {
+func testConcurrentBegin(t *testing.T, open Open) {
 	t.Helper()
 	s := opened(t, open)
 	var won atomic.Int32
@@ -183,7 +183,7 @@ func testRacingBegin(t *testing.T, open Open) {
 	require.Equal(t, int32(1), won.Load())
 }
 
-func testRacingSave(t *testing.T, open Open) {
+func testConcurrentSave(t *testing.T, open Open) {
 	t.Helper()
 	s := opened(t, open)
 	require.NoError(t, s.Begin(t.Context(), nil, Checkpoint("a", 0, 0)))
@@ -200,7 +200,7 @@ func testRacingSave(t *testing.T, open Open) {
 	requireStored(t, s, Checkpoint("a", 0, savers*saves-1))
 }
 
-// testModel runs random histories on one partition each against the plainest possible second implementation.
+// testModel runs random sequences of writes on one partition and compares the store with a minimal reference model.
 func testModel(t *testing.T, open Open) {
 	t.Helper()
 	s := opened(t, open)
