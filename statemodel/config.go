@@ -2,11 +2,12 @@ package statemodel
 
 import "time"
 
-// Config bounds what would hold others up.
+// Config holds the timeouts of a Model.
 type Config struct {
-	// ResetPatience is how long Reset goes on after the last partition that was drained. While it does, nobody mirrors those that were.
+	// ResetTimeout is how long Reset keeps waiting after the most recent partition finished draining. The partitions
+	// that have already drained are not mirrored by any worker during that wait.
 	ResetPatience time.Duration
 }
 
-// DefaultConfig is what is right without a reason to change it.
+// DefaultConfig returns the default settings.
 func DefaultConfig() Config { return Config{ResetPatience: 2 * time.Second} }

@@ -1,15 +1,21 @@
-// Package statemodel owns the states of partitions on a worker: OFFLINE↔ONLINE→DROPPED, one after the other for one partition, side by side for
-// many. It drives what runs partitions through [Partitions] and is driven by whoever takes part in the cluster.
+// Package statemodel tracks the states of the partitions on a worker: OFFLINE, ONLINE, DROPPED and ERROR. The cluster
+// participant calls a [Model], which starts and stops partitions through [Partitions]. The transitions of one partition
+// run one at a time. Those of different partitions run concurrently.
 //
-// It promises:
-//   - a step may be given again, also when its first end was not heard: a partition that is there already stays there;
-//   - ONLINE waits for a checkpoint's store, never for a cluster of Kafka, so no outage turns an assignment into ERROR;
-//   - OFFLINE returns when the partition was drained and committed, or was given up after its bound;
-//   - DROPPED forgets a partition here; its checkpoint stays, so that it can go on one day;
-//   - ERROR, which only a broken invariant leads to, is left by the step to OFFLINE, whatever the partition was in: who drives the model gives it
-//     after a growing pause, without a human;
-//   - one partition that can't be drained holds no other up for long when all go, see [Model.Reset];
-//   - a worker whose coordinator is silent is suspended, and goes on only when somebody who has checked says so.
+// # Guarantees
 //
-// Goroutines: those of Reset end before it returns. It must not import helix, connector or anything of Kafka: cmd joins them.
+//   - Transitions are idempotent, so a caller can repeat one whose result was lost.
+//   - The transition to ONLINE waits for the checkpoint store but never for Kafka, so a Kafka outage does not put a
+//     partition in ERROR.
+//   - The transition to OFFLINE returns when the partition has been drained and committed, or when the drain has timed
+//     out.
+//   - DROPPED removes a partition from this worker. Its checkpoint is kept, so mirroring can resume later.
+//   - ERROR results only from a violated invariant. The transition to OFFLINE clears it and stops the partition. The
+//     caller issues that transition automatically, with backoff.
+//   - When all partitions stop, one that cannot be drained delays the others only briefly. See [Model.Reset].
+//   - A worker is suspended while its coordinator is not responding. It resumes only after the caller has confirmed
+//     that the worker still owns its partitions.
+//
+// The goroutines of Reset exit before it returns. The package must not import helix, connector or any Kafka package;
+// the command wires them together.
 package statemodel

@@ -13,10 +13,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// State is where a partition stands on this worker.
+// State is the state of a partition on this worker.
 type State string
 
-// The states. A partition that nobody has heard of is OFFLINE.
+// The partition states. An unknown partition is OFFLINE.
 const (
 	Offline State = "OFFLINE"
 	Online  State = "ONLINE"
@@ -24,52 +24,55 @@ const (
 	Error   State = "ERROR"
 )
 
-// Partitions runs partitions; connector.Connector satisfies it. Calls for one partition never overlap, those for many do.
+// Partitions starts and stops partitions. connector.Connector implements it. Calls for different partitions are
+// concurrent, but calls for the same partition never overlap.
 type Partitions interface {
-	// Online claims a partition and lets it run. It waits for the store of checkpoints at most. It may be repeated.
+	// Online claims a partition and starts it. It blocks only on the checkpoint store. It is idempotent.
 	Online(ctx context.Context, p route.Partition) error
-	// Offline stops a partition, drains it within a bound of its own, commits, and returns when it runs here no longer. It may be repeated.
+	// Offline stops a partition, drains it within its own timeout and commits its checkpoint. It returns when the
+	// partition is no longer running on this worker. It is idempotent.
 	Offline(ctx context.Context, p route.Partition) error
-	// Suspend keeps all partitions, also those that begin, from moving anything until Resume. Neither waits for anything.
+	// Suspend stops all partitions from mirroring until Resume is called, including partitions that start in between.
+	// Neither method blocks.
 	Suspend()
 	Resume()
 }
 
-// Deps are what a Model needs of others.
+// Deps holds the dependencies of a Model.
 type Deps struct {
 	Partitions Partitions
 	Events     *events.Log
 	Log        hclog.Logger
-	Now        func() time.Time // nil: time.Now
+	Now        func() time.Time // defaults to time.Now
 }
 
-// Model is the states of all partitions of a worker.
+// Model holds the states of all partitions of a worker. It is safe for concurrent use.
 type Model struct {
 	cfg  Config
 	deps Deps
 
-	mu        sync.Mutex // guards what follows; a leaf
+	mu        sync.Mutex // guards the fields below; no other lock is taken while it is held
 	entries   map[route.Partition]*entry
-	suspended time.Time // since when; zero: not
+	suspended time.Time // start of the suspension; zero if not suspended
 	failures  Failures
 }
 
-// Failures counts the steps that have led to ERROR, since the beginning.
+// Failures counts the transitions that have ended in ERROR, by target state.
 type Failures struct {
 	Online  int64
-	Offline int64 // and DROPPED
+	Offline int64 // includes transitions to DROPPED
 }
 
-// entry is one partition.
+// entry holds the state of one partition.
 type entry struct {
-	turn chan struct{} // held by the one who changes it
+	lock chan struct{} // held for the duration of a transition
 
 	// Guarded by Model.mu.
 	state State
-	users int // who hold or want the turn
+	users int // goroutines that hold or wait for lock
 }
 
-// New makes a Model without partitions.
+// New returns a Model with no partitions.
 func New(cfg Config, deps Deps) *Model {
 	if deps.Now == nil {
 		deps.Now = time.Now
@@ -77,47 +80,48 @@ func New(cfg Config, deps Deps) *Model {
 	return &Model{cfg: cfg, deps: deps, entries: map[route.Partition]*entry{}}
 }
 
-// StepError is a step that the model does not have. Whoever asks for it has another idea of the protocol.
-type StepError struct {
+// TransitionError means that the requested transition is not in the state model.
+type TransitionError struct {
 	Partition route.Partition
 	From, To  State
 }
 
-func (e *StepError) Error() string {
-	return fmt.Sprintf("%s: there is no step from %s to %s", e.Partition, e.From, e.To)
+func (e *TransitionError) Error() string {
+	return fmt.Sprintf("%s: invalid state transition from %s to %s", e.Partition, e.From, e.To)
 }
 
-// Transition brings a partition to a state, and returns when it is there. An error means that it is in ERROR now, unless it is the context's.
-// Errors: *StepError, and those of Partitions.
+// Transition moves a partition to a state and returns when it has reached that state. It returns a *TransitionError or
+// an error from Partitions, and the partition is then in ERROR. If ctx is canceled, it returns the context's error and
+// leaves the state unchanged.
 func (m *Model) Transition(ctx context.Context, p route.Partition, from, to State) error {
-	e, err := m.take(ctx, p)
+	e, err := m.acquire(ctx, p)
 	if err != nil {
 		return err
 	}
-	defer m.give(p, e)
+	defer m.release(p, e)
 	switch {
-	case !isStep(from, to):
-		err = &StepError{p, from, to}
+	case !isValidTransition(from, to):
+		err = &TransitionError{p, from, to}
 	case to == Online && m.state(e) == Online:
 		return nil
 	case to == Online:
 		err = m.deps.Partitions.Online(ctx, p)
-	default: // whatever it was: an ERROR may have left it running
+	default: // always stop the partition, because it may still be running in ERROR
 		err = m.deps.Partitions.Offline(ctx, p)
 	}
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("%s to %s: %w", p, to, ctx.Err()) // the state is as it was
+		return fmt.Errorf("%s to %s: %w", p, to, ctx.Err()) // the state is unchanged
 	}
-	m.reached(e, to, err)
+	m.recordResult(e, to, err)
 	if err != nil {
-		m.deps.Log.Error("partition comes into error", "partition", p.String(), "from", string(from), "to", string(to), "err", err)
+		m.deps.Log.Error("state transition failed; partition is now in ERROR", "partition", p.String(), "from", string(from), "to", string(to), "error", err)
 		return fmt.Errorf("%s from %s to %s: %w", p, from, to, err)
 	}
 	return nil
 }
 
-// isStep says which steps the model has.
-func isStep(from, to State) bool {
+// isValidTransition reports whether the state model allows a transition.
+func isValidTransition(from, to State) bool {
 	switch from {
 	case Offline:
 		return to == Online || to == Dropped
@@ -130,77 +134,80 @@ func isStep(from, to State) bool {
 	return false
 }
 
-// Reset brings partitions to OFFLINE, all at once, because the worker is no member of its cluster any more. When none has been drained for
-// ResetPatience, the rest is left to itself, since a broker is down for example, and leaves when it can. Others may have it meanwhile, as they
-// may after a crash: they find out what arrived.
+// Reset moves partitions to OFFLINE concurrently. It is called when the worker stops being a member of its cluster.
+//
+// Reset stops waiting when no partition has finished draining for ResetTimeout, for example because a broker is down.
+// The remaining partitions keep draining in the background. Another worker may take them over in the meantime. That is
+// safe, because a takeover checks which records the target already has, as it does after a crash.
 func (m *Model) Reset(ctx context.Context, parts []route.Partition) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	patience := time.AfterFunc(m.cfg.ResetPatience, cancel)
-	defer patience.Stop()
-	var left atomic.Int64
+	timer := time.AfterFunc(m.cfg.ResetPatience, cancel)
+	defer timer.Stop()
+	var undrained atomic.Int64
 	var wg sync.WaitGroup
 	for _, p := range parts {
 		wg.Go(func() {
 			if m.reset(ctx, p) {
-				patience.Reset(m.cfg.ResetPatience)
+				timer.Reset(m.cfg.ResetPatience)
 			} else {
-				left.Add(1)
+				undrained.Add(1)
 			}
 		})
 	}
 	wg.Wait()
-	if n := left.Load(); n > 0 {
+	if n := undrained.Load(); n > 0 {
 		m.deps.Events.Emit(events.Event{
 			Type: events.DrainIncomplete, Severity: events.Warning,
-			Message: fmt.Sprintf("%d of %d partitions are still being drained and may be given to other workers: these find out what arrived", n, len(parts)),
-			Reason:  "none was drained for " + m.cfg.ResetPatience.String(),
+			Message: fmt.Sprintf("%d of %d partitions are still draining and may be reassigned; "+
+				"their new owners will check which records the target already has", n, len(parts)),
+			Reason: "no partition finished draining for " + m.cfg.ResetPatience.String(),
 		})
 	}
 }
 
-// reset gives false for a partition that was not drained in time.
+// reset stops one partition. It returns false if ctx was canceled before the partition was drained.
 func (m *Model) reset(ctx context.Context, p route.Partition) bool {
-	e, err := m.take(ctx, p)
+	e, err := m.acquire(ctx, p)
 	if err != nil {
 		return false
 	}
-	defer m.give(p, e)
+	defer m.release(p, e)
 	err = m.deps.Partitions.Offline(ctx, p)
-	m.reached(e, Offline, nil)
+	m.recordResult(e, Offline, nil)
 	if err != nil && ctx.Err() == nil {
-		m.deps.Log.Warn("partition could not be brought offline", "partition", p.String(), "err", err)
+		m.deps.Log.Warn("failed to take partition offline", "partition", p.String(), "error", err)
 	}
 	return err == nil || ctx.Err() == nil
 }
 
-// take waits for a partition's turn.
-func (m *Model) take(ctx context.Context, p route.Partition) (*entry, error) {
+// acquire waits for the lock of a partition, and creates its entry if necessary.
+func (m *Model) acquire(ctx context.Context, p route.Partition) (*entry, error) {
 	m.mu.Lock()
 	e := m.entries[p]
 	if e == nil {
-		e = &entry{turn: make(chan struct{}, 1), state: Offline}
+		e = &entry{lock: make(chan struct{}, 1), state: Offline}
 		m.entries[p] = e
 	}
 	e.users++
 	m.mu.Unlock()
 	select {
-	case e.turn <- struct{}{}:
+	case e.lock <- struct{}{}:
 		return e, nil
 	case <-ctx.Done():
-		m.leave(p, e)
+		m.unref(p, e)
 		return nil, ctx.Err()
 	}
 }
 
-// give ends a turn.
-func (m *Model) give(p route.Partition, e *entry) {
-	<-e.turn
-	m.leave(p, e)
+// release releases the lock of a partition.
+func (m *Model) release(p route.Partition, e *entry) {
+	<-e.lock
+	m.unref(p, e)
 }
 
-// leave forgets a partition of which there is nothing to know.
-func (m *Model) leave(p route.Partition, e *entry) {
+// unref drops a reference to an entry. The entry is deleted when it is unused and the partition is DROPPED.
+func (m *Model) unref(p route.Partition, e *entry) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e.users--; e.users == 0 && e.state == Dropped {
@@ -214,8 +221,8 @@ func (m *Model) state(e *entry) State {
 	return e.state
 }
 
-// reached notes where a partition stands after a step.
-func (m *Model) reached(e *entry, to State, err error) {
+// recordResult stores the state of a partition after a transition, and counts a failure.
+func (m *Model) recordResult(e *entry, to State, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err == nil {
@@ -230,14 +237,14 @@ func (m *Model) reached(e *entry, to State, err error) {
 	e.state = Error
 }
 
-// Failures are those up to now.
+// Failures returns the failure counts since the Model was created.
 func (m *Model) Failures() Failures {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.failures
 }
 
-// States is a copy of where every known partition stands.
+// States returns a copy of the states of all known partitions.
 func (m *Model) States() map[route.Partition]State {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// recorder is Partitions that writes down what it is told.
+// recorder implements Partitions and records its calls.
 type recorder struct {
 	mu      sync.Mutex
 	calls   []string
@@ -26,7 +26,7 @@ type recorder struct {
 	busy    map[route.Partition]bool
 	overlap bool
 	fail    error
-	hold    func(ctx context.Context) error // called in the middle of a step
+	hold    func(ctx context.Context) error // called during each transition
 }
 
 func (r *recorder) step(ctx context.Context, p route.Partition, name string, on bool) error {
@@ -57,16 +57,16 @@ func (r *recorder) Offline(ctx context.Context, p route.Partition) error {
 	return r.step(ctx, p, "offline", false)
 }
 
-func (r *recorder) Suspend() { r.note("suspend") }
-func (r *recorder) Resume()  { r.note("resume") }
+func (r *recorder) Suspend() { r.record("suspend") }
+func (r *recorder) Resume()  { r.record("resume") }
 
-func (r *recorder) note(call string) {
+func (r *recorder) record(call string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.calls = append(r.calls, call)
 }
 
-func (r *recorder) told() []string {
+func (r *recorder) takeCalls() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	calls := r.calls
@@ -98,7 +98,7 @@ func TestStepsDriveThePartition(t *testing.T) {
 		calls    []string
 	}{
 		{Offline, Online, []string{"online orders-3"}},
-		{Offline, Online, nil}, // its end was not heard
+		{Offline, Online, nil}, // repeated, as if the first result was lost
 		{Online, Offline, []string{"offline orders-3"}},
 		{Online, Offline, []string{"offline orders-3"}},
 		{Offline, Online, []string{"online orders-3"}},
@@ -106,17 +106,17 @@ func TestStepsDriveThePartition(t *testing.T) {
 		{Offline, Dropped, []string{"offline orders-3"}},
 	} {
 		require.NoError(t, m.Transition(t.Context(), orders, step.from, step.to))
-		require.Equal(t, step.calls, r.told(), "%s to %s", step.from, step.to)
+		require.Equal(t, step.calls, r.takeCalls(), "%s to %s", step.from, step.to)
 	}
-	require.Empty(t, m.States(), "a dropped partition is forgotten")
+	require.Empty(t, m.States(), "a dropped partition is removed")
 }
 
 func TestUnknownStepIsRefused(t *testing.T) {
 	t.Parallel()
 	m, r, _ := newModel()
-	var wrong *StepError
+	var wrong *TransitionError
 	require.ErrorAs(t, m.Transition(t.Context(), orders, Online, Dropped), &wrong)
-	require.Empty(t, r.told())
+	require.Empty(t, r.takeCalls())
 	require.Equal(t, Error, m.States()[orders])
 }
 
@@ -127,7 +127,7 @@ func TestInterruptedStepLeavesTheState(t *testing.T) {
 	r.hold = func(ctx context.Context) error { cancel(); <-ctx.Done(); return ctx.Err() }
 	require.ErrorIs(t, m.Transition(ctx, orders, Offline, Online), context.Canceled)
 	require.Equal(t, Offline, m.States()[orders])
-	require.ErrorIs(t, m.Transition(ctx, orders, Offline, Online), context.Canceled, "it was over before it began")
+	require.ErrorIs(t, m.Transition(ctx, orders, Offline, Online), context.Canceled, "the context is already canceled")
 }
 
 func TestErrorIsLeftByTheStepToOffline(t *testing.T) {
@@ -148,7 +148,7 @@ func TestSuspendedOnceAndResumedOnce(t *testing.T) {
 	t.Parallel()
 	m, r, log := newModel()
 	m.Resume()
-	require.Empty(t, r.told())
+	require.Empty(t, r.takeCalls())
 	m.Suspend()
 	m.Suspend()
 	_, suspended := m.Suspended()
@@ -157,10 +157,10 @@ func TestSuspendedOnceAndResumedOnce(t *testing.T) {
 	m.Resume()
 	_, suspended = m.Suspended()
 	require.False(t, suspended)
-	require.Equal(t, []string{"suspend", "resume"}, r.told())
-	told := log.Since(0)
-	require.Len(t, told, 1)
-	require.Equal(t, events.LeaseLost, told[0].Type)
+	require.Equal(t, []string{"suspend", "resume"}, r.takeCalls())
+	emitted := log.Since(0)
+	require.Len(t, emitted, 1)
+	require.Equal(t, events.LeaseLost, emitted[0].Type)
 }
 
 func TestResetBringsAllOfflineAtOnce(t *testing.T) {
@@ -172,19 +172,19 @@ func TestResetBringsAllOfflineAtOnce(t *testing.T) {
 		parts = append(parts, p)
 		require.NoError(t, m.Transition(t.Context(), p, Offline, Online))
 	}
-	r.told()
+	r.takeCalls()
 	var together sync.WaitGroup
-	together.Add(len(parts)) // hangs unless all are in the middle of their step at once
+	together.Add(len(parts)) // blocks unless all transitions run concurrently
 	r.hold = func(context.Context) error { together.Done(); together.Wait(); return errBroken }
 	m.Reset(t.Context(), parts)
-	require.Len(t, r.told(), len(parts))
+	require.Len(t, r.takeCalls(), len(parts))
 	for p, state := range m.States() {
 		require.Equal(t, Offline, state, p.String())
 	}
 }
 
-// A worker that was told to end waited for the partitions of a broker that was down, 26 seconds with the default bounds, before it gave its
-// place in the cluster up: until then nobody mirrored those that were drained.
+// Regression test: a stopping worker waited for the partitions of a broker that was down (26 seconds with the default
+// timeouts) before it left the cluster. No worker mirrored its other partitions during that time.
 func TestPartitionThatCanNotBeDrainedHoldsNoOtherUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -193,7 +193,7 @@ func TestPartitionThatCanNotBeDrainedHoldsNoOtherUp(t *testing.T) {
 		for _, p := range parts {
 			require.NoError(t, m.Transition(t.Context(), p, Offline, Online))
 		}
-		r.told()
+		r.takeCalls()
 		var first atomic.Bool
 		r.hold = func(ctx context.Context) error {
 			if first.Swap(true) {
@@ -202,22 +202,23 @@ func TestPartitionThatCanNotBeDrainedHoldsNoOtherUp(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		}
-		began := time.Now()
+		start := time.Now()
 		m.Reset(t.Context(), parts)
-		require.Equal(t, DefaultConfig().ResetPatience, time.Since(began))
-		require.Len(t, r.told(), len(parts), "each was told to go")
-		told := log.Since(0)
-		require.Len(t, told, 1)
-		require.Equal(t, events.DrainIncomplete, told[0].Type)
-		require.Contains(t, told[0].Message, "1 of 3 partitions")
+		require.Equal(t, DefaultConfig().ResetPatience, time.Since(start))
+		require.Len(t, r.takeCalls(), len(parts), "Offline is called for every partition")
+		emitted := log.Since(0)
+		require.Len(t, emitted, 1)
+		require.Equal(t, events.DrainIncomplete, emitted[0].Type)
+		require.Contains(t, emitted[0].Message, "1 of 3 partitions")
 		for _, p := range parts {
 			require.Equal(t, Offline, m.States()[p])
-			require.NoError(t, m.Transition(t.Context(), p, Offline, Online), "it may come back")
+			require.NoError(t, m.Transition(t.Context(), p, Offline, Online), "the partition can go ONLINE again")
 		}
 	})
 }
 
-// Whatever steps come from wherever, those of one partition never overlap, and what runs is what the model says.
+// With arbitrary concurrent transitions, those of one partition never overlap, and the model's state matches the
+// partitions that are running.
 func TestStepsOfOnePartitionNeverOverlap(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -238,7 +239,7 @@ func TestStepsOfOnePartitionNeverOverlap(t *testing.T) {
 					m.Reset(context.Background(), []route.Partition{p})
 					return
 				}
-				_ = m.Transition(context.Background(), p, states[step[1]], states[step[2]]) // whatever comes of it
+				_ = m.Transition(context.Background(), p, states[step[1]], states[step[2]]) // errors are expected
 			})
 		}
 		wg.Wait()

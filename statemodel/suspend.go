@@ -6,26 +6,26 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
-// Suspend keeps partitions from moving anything: the coordinator is silent, and another worker may soon be told that they are its own. Their
-// states stay as they are. It waits for nothing.
+// Suspend stops all partitions from mirroring. It is called when the coordinator is not responding, because the
+// partitions may soon be assigned to another worker. It does not change their states and does not block.
 func (m *Model) Suspend() {
 	m.mu.Lock()
-	fresh := m.suspended.IsZero()
-	if fresh {
+	first := m.suspended.IsZero()
+	if first {
 		m.suspended = m.deps.Now()
 	}
 	m.mu.Unlock()
-	if !fresh {
+	if !first {
 		return
 	}
-	m.deps.Partitions.Suspend() // first: the event is for people
+	m.deps.Partitions.Suspend() // suspend first; the event is less urgent
 	m.deps.Events.Emit(events.Event{
 		Type: events.LeaseLost, Severity: events.Warning,
-		Message: "the coordinator is silent: partitions are suspended until it is known whose they are",
+		Message: "the coordinator is not responding; partitions are suspended until their ownership is confirmed",
 	})
 }
 
-// Resume takes Suspend back. Whoever calls has made sure that the worker is still, or again, the one that its partitions were given to.
+// Resume undoes Suspend. The caller must have confirmed that this worker owns its partitions.
 func (m *Model) Resume() {
 	m.mu.Lock()
 	since := m.suspended
@@ -34,11 +34,11 @@ func (m *Model) Resume() {
 	if since.IsZero() {
 		return
 	}
-	m.deps.Log.Info("partitions go on", "suspended", m.deps.Now().Sub(since).String())
+	m.deps.Log.Info("resuming suspended partitions", "suspended", m.deps.Now().Sub(since).String())
 	m.deps.Partitions.Resume()
 }
 
-// Suspended says since when partitions are suspended; ok is false when they are not.
+// Suspended returns the time at which the partitions were suspended. ok is false if they are not suspended.
 func (m *Model) Suspended() (since time.Time, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
