@@ -88,8 +88,8 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 func (s *Server) leaderURL(r *http.Request) (*url.URL, bool) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 	defer cancel()
-	id, address := s.deps.Leadership.Leader(ctx)
-	if r.Header.Get(forwardedHeader) != "" || id == s.deps.Identity.Worker {
+	_, address := s.deps.Leadership.Leader(ctx) // the ID is no use: controllers on one host have the same default ID
+	if r.Header.Get(forwardedHeader) != "" || address == s.deps.Address {
 		return nil, false
 	}
 	return parseOrigin(address)

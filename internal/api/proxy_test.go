@@ -73,7 +73,7 @@ func TestTwoStandbysDoNotPlayACallBackAndForth(t *testing.T) {
 // A controller that was elected and did not know its cluster yet, or no longer, sent writes to itself, in circles.
 func TestNobodyIsSentToWhereHeIs(t *testing.T) {
 	s := serverOf(t, "controller", leads{"w1", "http://me:8080"}, unchanged)
-	require.Equal(t, "w1", s.deps.Identity.Worker)
+	s.deps.Address = "http://me:8080"
 	for _, row := range [][2]string{{"DELETE", "/api/v1/topics/x"}, {"POST", "/api/v1/topics/x/pause"}, {"GET", "/api/v1/topics"}} {
 		w := ask(t, s, row[0], row[1])
 		require.Equal(t, http.StatusServiceUnavailable, w.Code, row)
@@ -189,4 +189,14 @@ func TestATopicIsNotGivenMorePartitionsThanItsSourceHas(t *testing.T) {
 		require.Contains(t, w.Body.String(), row.message)
 	}
 	require.Equal(t, []string{"add absent 9", "add orders 3", "expand orders 3"}, did)
+}
+
+// Two controllers on one host have the same default ID.
+func TestStandbyForwardsToALeaderWithTheSameID(t *testing.T) {
+	s := serverOf(t, "controller", leads{"w1", "http://me:8081"}, unchanged)
+	require.Equal(t, "w1", s.deps.Identity.Worker)
+	s.deps.Address = "http://me:8080"
+	leader, ok := s.leaderURL(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/status", http.NoBody))
+	require.True(t, ok)
+	require.Equal(t, "me:8081", leader.Host)
 }
