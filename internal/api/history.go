@@ -93,7 +93,7 @@ func (h *history) add(at time.Time, topics []Topic) {
 	full := len(h.topics) >= historyTopics
 	maps.DeleteFunc(h.topics, func(_ string, r *ring) bool { return r.last <= h.tick-historySamples || full && r.last < h.tick-1 })
 	var whole moment
-	known, tainted := len(topics) == 0, false // as in lagSum; an empty route has no lag
+	lag := lagSum{known: len(topics) == 0} // an empty route has no lag
 	for i := range topics {
 		t := &topics[i]
 		m := moment{t.RecordsPerSecond, t.BytesPerSecond, float64(max(t.LagRecords, 0)), t.LagSeconds}
@@ -101,8 +101,8 @@ func (h *history) add(at time.Time, topics []Topic) {
 			whole[k] += m[k]
 		}
 		whole[lagSeconds] = max(whole[lagSeconds], m[lagSeconds]) // as late as its latest topic
-		known = m.know(t.LagRecords >= 0) || known
-		tainted = tainted || t.LagRecords < 0 && t.States[StateDegraded] > 0
+		m.know(t.LagRecords >= 0)
+		lag.add(t.LagRecords, t.States[StateDegraded] > 0)
 		r := h.topics[t.Topic]
 		if r == nil && len(h.topics) < historyTopics {
 			r = newRing()
@@ -112,20 +112,19 @@ func (h *history) add(at time.Time, topics []Topic) {
 			r.put(h.tick, m)
 		}
 	}
-	whole.know(known && !tainted)
+	whole.know(lag.total() >= 0)
 	h.whole.put(h.tick, whole)
 }
 
-// know takes the lag back if it is not known, and returns whether it is. A topic none of whose lag is known may be late all the same.
-func (m *moment) know(lag bool) bool {
+// know turns an unknown lag into a gap. The lag in seconds stays if it is not 0: it may be known without the records.
+func (m *moment) know(lag bool) {
 	if lag {
-		return true
+		return
 	}
 	m[lagRecords] = math.NaN()
 	if m[lagSeconds] == 0 {
 		m[lagSeconds] = math.NaN()
 	}
-	return false
 }
 
 // read gives what is known of a topic ("" means all together) from a time on, oldest first; false if it has no samples.

@@ -112,7 +112,7 @@ func TestALagThatIsNotKnownIsAGapInItsHistory(t *testing.T) {
 	s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
 	require.NoError(t, err)
 	m.set()
-	for _, lags := range [][2]int64{{3, 4}, {-1, 4}, {-1, -1}} {
+	for _, lags := range [][2]int64{{3, 4}, {-1, 4}, {-1, 0}} {
 		s.history.add(time.Now(), []Topic{{Topic: "a", LagRecords: lags[0], RecordsPerSecond: 1}, {Topic: "b", LagRecords: lags[1], LagSeconds: 2}})
 	}
 	s.history.add(time.Now(), nil)

@@ -659,7 +659,7 @@ components:
         reason: {type: string}
         unreachable: {type: string, enum: [source, target], description: The cluster that a worker cannot reach. Absent otherwise.}
         partitions: {type: object, description: How many are in each state., additionalProperties: {type: integer}}
-        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. -1 (unknown) if no lag is known, or if that of a degraded partition is not.'}
+        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: What waits for the target on disk.}
@@ -684,7 +684,7 @@ components:
           description: Whether a pattern or an operator added the topic; unknown if an older release or uReplicator added it. Workers omit it.
         partition_count: {type: integer}
         states: {type: object, description: How many partitions are in each state., additionalProperties: {type: integer}}
-        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. -1 (unknown) if no lag is known, or if that of a degraded partition is not.'}
+        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
         lag_seconds: {type: number, description: Of the partition that is furthest behind.}
         records_per_second: {type: number}
         bytes_per_second: {type: number}

@@ -226,6 +226,7 @@ func TestRouteOfUnknownLagIsNotSaidToHaveNone(t *testing.T) {
 		{"nothing to mirror", Snapshot{State: StateMirroring}, 0},
 		{"none is known", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: -1}, {LagRecords: -1}}}, -1},
 		{"one is known", Snapshot{State: StateDegraded, Partitions: []Partition{{LagRecords: -1}, {LagRecords: 3}}}, 3},
+		{"only the caught-up one is known", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: -1}, {LagRecords: 0}}}, -1},
 		{"none", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: 0}}}, 0},
 	} {
 		require.Equal(t, row.want, totalsOfRoute("r", row.in).LagRecords, row.name)

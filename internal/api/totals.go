@@ -17,7 +17,7 @@ func totalsOfRoute(name string, s Snapshot) Route {
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		r.Partitions[p.State]++
-		lag.add(p)
+		lag.add(p.LagRecords, p.State == StateDegraded)
 		r.RecordsPerSecond += p.RecordsPerSecond
 		r.BytesPerSecond += p.BytesPerSecond
 		r.HeldBackRecords += p.HeldBackRecords
@@ -46,22 +46,24 @@ func totalsOfRoute(name string, s Snapshot) Route {
 	return r
 }
 
-// lagSum adds up the lags of partitions. It skips an unknown lag, such as that of a partition that is starting. But if
-// the lag of a degraded partition is unknown, the sum is unknown too: the rest would hide an outage.
+// lagSum adds up lags. It skips an unknown lag, such as that of a partition that is starting, with two exceptions. A sum
+// of 0 must mean that the target has everything. And if the lag of a degraded partition is unknown, the rest would hide
+// an outage.
 type lagSum struct {
-	records        int64
-	known, tainted bool
+	records                 int64
+	known, skipped, tainted bool
 }
 
-func (s *lagSum) add(p *Partition) {
-	s.records += max(p.LagRecords, 0)
-	s.known = s.known || p.LagRecords >= 0
-	s.tainted = s.tainted || p.LagRecords < 0 && p.State == StateDegraded
+func (s *lagSum) add(records int64, degraded bool) {
+	s.records += max(records, 0)
+	s.known = s.known || records >= 0
+	s.skipped = s.skipped || records < 0
+	s.tainted = s.tainted || records < 0 && degraded
 }
 
 // total returns -1 if the sum is unknown.
 func (s *lagSum) total() int64 {
-	if !s.known || s.tainted {
+	if !s.known || s.tainted || s.skipped && s.records == 0 {
 		return -1
 	}
 	return s.records
@@ -130,7 +132,7 @@ func totalsOfTopics(parts []Partition) []Topic {
 		}
 		t.PartitionCount++
 		t.States[p.State]++
-		lags[p.Topic].add(p)
+		lags[p.Topic].add(p.LagRecords, p.State == StateDegraded)
 		t.LagSeconds = max(t.LagSeconds, p.LagSeconds)
 		t.RecordsPerSecond += p.RecordsPerSecond
 		t.BytesPerSecond += p.BytesPerSecond

@@ -78,7 +78,9 @@ func (v *view) snapshot() api.Snapshot {
 			}
 			// A paused partition may have no lane. During an outage the controller's measurement may be stale too.
 			if (!reported || one.LagRecords < 0 || one.State == api.StatePaused) && out.Unreachable == "" {
-				addMeasuredLag(t, p, &one)
+				if lag, ok := t.Lag(p); ok {
+					addMeasuredLag(lag, &one)
+				}
 			}
 			one.TopicOrigin = cmp.Or(topic.Origin, "unknown")
 			out.Partitions = append(out.Partitions, one)
@@ -114,14 +116,15 @@ func (v *view) standingBy(leader coordination.Leader, err error) api.Snapshot {
 }
 
 // addMeasuredLag fills in the lag that the controller has measured from the source and the checkpoints.
-func addMeasuredLag(t *controller.Term, p route.Partition, one *api.Partition) {
-	if lag, ok := t.Lag(p); ok {
-		one.SourceLastStable, one.Committed = lag.End, lag.Committed
-		one.SourceEnd, one.HeldBackRecords = lag.End+route.Offset(lag.HeldBack), lag.HeldBack
-		one.LagRecords, one.LagSeconds = lag.Records, lag.Time.Seconds()
-		if one.LagBytes = 0; lag.Records != 0 {
-			one.LagBytes = -1 // only a worker knows the size of the records
-		}
+func addMeasuredLag(lag controller.Sample, one *api.Partition) {
+	one.SourceLastStable, one.Committed = lag.End, lag.Committed
+	one.SourceEnd, one.HeldBackRecords = lag.End+route.Offset(lag.HeldBack), lag.HeldBack
+	if one.State == api.StateHalted && lag.Records == 0 {
+		return // the checkpoint may be for another target cluster, or for a deleted source topic
+	}
+	one.LagRecords, one.LagSeconds = lag.Records, lag.Time.Seconds()
+	if one.LagBytes = 0; lag.Records != 0 {
+		one.LagBytes = -1 // only a worker knows the size of the records
 	}
 }
 

@@ -319,3 +319,16 @@ func TestTheMeasuringServiceIsAskedAsEver(t *testing.T) {
 		{Topic: "orders", Partition: 0}: {Bytes: 1, Messages: 0.5}, {Topic: "orders", Partition: 1}: {Bytes: 1, Messages: 0.5},
 	}, rates)
 }
+
+// The checkpoint of a halted partition may be for another target cluster, or for a deleted source topic.
+func TestMeasuredLagDoesNotShowAHaltedPartitionAsCaughtUp(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		state          string
+		measured, want int64
+	}{{api.StateHalted, 0, -1}, {api.StateHalted, 5, 5}, {api.StatePaused, 0, 0}} {
+		one := api.Partition{State: row.state, LagRecords: -1}
+		addMeasuredLag(controller.Sample{Records: row.measured}, &one)
+		require.Equal(t, row.want, one.LagRecords, "%+v", row)
+	}
+}
