@@ -170,7 +170,7 @@ func encode(d *data) (map[string][]byte, error) {
 		Commands: map[string]map[int32]map[string]string{},
 	}
 	for name, topic := range d.Topics {
-		if topic.Origin != coordination.OriginDiscovered {
+		if topic.Origin != coordination.OriginDiscovered || d.Excluded[name] { // discovery finds the others again
 			state.Topics[name] = storedTopic{Partitions: topic.Partitions, Origin: topic.Origin}
 		}
 	}

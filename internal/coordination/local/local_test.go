@@ -100,6 +100,16 @@ func TestDiscoveryAndAnUnusedRouteLeaveNoFiles(t *testing.T) {
 	require.Empty(t, files)
 }
 
+// A restore brings back a removed topic without lifting its exclusion, so discovery does not find the topic again.
+func TestMirroredTopicThatIsExcludedFromDiscoverySurvivesARestart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := lead(t, open(t, dir))
+	require.NoError(t, c.Exclude(t.Context(), "orders", true))
+	require.NoError(t, c.Create(t.Context(), discovered("orders", 1), discovered("clicks", 1)))
+	require.Equal(t, []string{"orders"}, lead(t, open(t, dir)).State().TopicNames())
+}
+
 func TestUnreadableFileStopsTheStart(t *testing.T) {
 	t.Parallel()
 	for _, file := range []struct{ name, text string }{
