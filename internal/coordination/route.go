@@ -25,6 +25,10 @@ type Route struct {
 	TargetID string `json:"target_cluster_id,omitempty"`
 	Group    string `json:"offsets_group,omitempty"` // names the checkpoints in a store that routes share
 	Rename   string `json:"rename,omitempty"`        // the pattern, with the cluster names filled in
+	// SourceBootstrap and TargetBootstrap are the comma-separated addresses at which a controller last read the ID. They
+	// are never a difference. They let a controller recognize its route while it cannot read the ID.
+	SourceBootstrap string `json:"source_bootstrap,omitempty"`
+	TargetBootstrap string `json:"target_bootstrap,omitempty"`
 	// Topics maps each source topic that a worker has started to its target topic. Cluster.Drop removes the entry.
 	Topics map[string]string `json:"topics,omitempty"`
 }

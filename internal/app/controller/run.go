@@ -57,7 +57,9 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 // routeChecker checks what the controller knows of the route. uReplicator's options name at most the two clusters.
 func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) routecheck.Checker {
 	if s.file != nil {
-		return routecheck.New(store, s.file, s.handler, log)
+		c := routecheck.New(store, s.file, s.handler, log)
+		c.SourceBootstrap, c.TargetBootstrap = s.file.Route.Source.Bootstrap, s.file.Route.Target.Bootstrap
+		return c
 	}
 	probe := func(at endpoint) routecheck.Probe {
 		if !at.known() {

@@ -2,7 +2,7 @@
 // the configuration with the coordination.Route record at three points:
 //
 //   - before the process joins, with the Kafka cluster IDs that can be read within ProbeTimeout, so that the start does
-//     not depend on Kafka;
+//     not depend on Kafka. Only a controller with new bootstrap addresses waits for the IDs;
 //   - when a cluster ID becomes readable later, and the process then leaves;
 //   - before a worker creates a target topic or writes to it. Both IDs are known then, so this check is the guarantee.
 //

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,7 +51,9 @@ type Checker struct {
 	TargetTopic func(topic string) string
 	// Source and Target are nil if the process does not know the cluster.
 	Source, Target Probe
-	Log            hclog.Logger
+	// SourceBootstrap and TargetBootstrap are set only for the controller of a cluster; see confirm.
+	SourceBootstrap, TargetBootstrap []string
+	Log                              hclog.Logger
 }
 
 // New returns the checker of a process with a validated file. h is nil if the process does not have the mapping file.
@@ -121,7 +125,7 @@ func (c *Checker) probe(ctx context.Context, timeout time.Duration) bool {
 
 // check merges the process's route into the record. It retries until it has a result or ctx ends, and returns only a
 // *coordination.RouteMismatchError.
-func (c Checker) check(ctx context.Context) error {
+func (c *Checker) check(ctx context.Context) error {
 	for {
 		err := c.Store.UpdateRoute(ctx, func(recorded *coordination.Route) error {
 			own := c.Route
@@ -131,7 +135,13 @@ func (c Checker) check(ctx context.Context) error {
 					own.Topics[topic] = c.TargetTopic(topic)
 				}
 			}
-			return c.mismatch(recorded.Merge(own))
+			if err := c.mismatch(recorded.Merge(own)); err != nil {
+				return err
+			}
+			return errors.Join(
+				confirm("route.source.bootstrap", c.SourceBootstrap, c.Source == nil, &recorded.SourceBootstrap),
+				confirm("route.target.bootstrap", c.TargetBootstrap, c.Target == nil, &recorded.TargetBootstrap),
+			)
 		})
 		if _, mismatch := errors.AsType[*coordination.RouteMismatchError](err); mismatch {
 			return err
@@ -141,7 +151,24 @@ func (c Checker) check(ctx context.Context) error {
 		}
 		c.Log.Warn("failed to check the route record; retrying", "record", c.Store.RouteLocation(), "error", err, "backoff", retryInterval)
 		backoff.Sleep(ctx, retryInterval)
+		c.probe(ctx, requestTimeout)
 	}
+}
+
+// confirm records the addresses at which a cluster ID was read. Without the ID, it requires one of the recorded addresses.
+// Admit does not guard against a controller of another route, which as the leader would stop this route's topics and
+// have the workers copy its own.
+func confirm(key string, own []string, hasID bool, recorded *string) error {
+	isOwn := func(address string) bool { return slices.Contains(own, address) }
+	switch {
+	case len(own) == 0:
+	case hasID:
+		*recorded = strings.Join(own, ",")
+	case *recorded != "" && !slices.ContainsFunc(strings.Split(*recorded, ","), isOwn):
+		return fmt.Errorf("%s: cannot read the cluster ID from %s, and the recorded route uses other addresses (%s); "+
+			"the controller joins when the ID is readable and matches", key, strings.Join(own, ","), *recorded)
+	}
+	return nil
 }
 
 // Admit is a connector.AdmitFunc. It records the target of each topic that has none yet. A topic with another

@@ -148,3 +148,36 @@ func TestMappingOfATopicMayBeRemovedTogetherWithItsSelection(t *testing.T) {
 		require.Equal(t, row.compared, routecheck.New(nil, &f, h, nil).TargetTopic("orders") != "", "%+v", row)
 	}
 }
+
+// As the leader, such a controller replaced the route's topics with its own.
+func TestControllerThatCannotReadAClusterIDJoinsOnlyWithAKnownAddress(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		bootstrap, id string
+		waits, joins  bool
+	}{
+		"known address":                {bootstrap: "b:1", id: "t", joins: true},
+		"new address of the target":    {bootstrap: "x:1", id: "t", waits: true, joins: true},
+		"address of a foreign cluster": {bootstrap: "x:1", id: "other", waits: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c, up, joined := recorded(t), time.Now().Add(time.Hour), false
+				c.TargetBootstrap = []string{"a:1", "b:1"}
+				require.NoError(t, c.Run(t.Context(), func(context.Context) error { return nil }))
+				c.TargetBootstrap = []string{row.bootstrap}
+				c.Target = func(context.Context) (string, error) {
+					if time.Now().Before(up) {
+						return "", errors.New("connection refused")
+					}
+					return row.id, nil
+				}
+				err := c.Run(t.Context(), func(context.Context) error { joined = true; return nil })
+				require.Equal(t, row.waits, !time.Now().Before(up))
+				require.Equal(t, row.joins, joined)
+				require.Equal(t, row.joins, differences(t, err) == nil)
+			})
+		})
+	}
+}

@@ -285,7 +285,10 @@ func getRoute(t *testing.T, store coordination.RouteStore) (got coordination.Rou
 }
 
 func someRoute() coordination.Route {
-	return coordination.Route{SourceID: "s", TargetID: "t", Group: "g", Rename: "a.{topic}", Topics: map[string]string{"orders": "x"}}
+	return coordination.Route{
+		SourceID: "s", TargetID: "t", Group: "g", Rename: "a.{topic}", SourceBootstrap: "a:1,b:1", TargetBootstrap: "c:1",
+		Topics: map[string]string{"orders": "x"},
+	}
 }
 
 // routeRecord uses a controller and a worker that have not joined.

@@ -77,6 +77,7 @@ func updateRoute(ctx context.Context, s *helix.Session, cfg helix.Config, change
 		r := coordination.Route{Topics: record.Map[fieldTopics]}
 		fields := map[string]*string{
 			"source_cluster_id": &r.SourceID, "target_cluster_id": &r.TargetID, "offsets_group": &r.Group, "rename": &r.Rename,
+			"source_bootstrap": &r.SourceBootstrap, "target_bootstrap": &r.TargetBootstrap,
 		}
 		for name, value := range fields {
 			*value = record.Simple[name]
