@@ -5,13 +5,14 @@ import (
 	"sync"
 )
 
-// Budget is the bound on the bytes that buffers may hold. Whoever wants memory reserves it first and waits for it.
+// Budget limits the total size of buffers. A caller reserves memory before it uses it, and waits if none is free. It is
+// safe for concurrent use.
 type Budget struct {
 	whole   *Budget // set for a Part
 	mu      sync.Mutex
 	max     int64
 	used    int64
-	waiters []waiter // in order of arrival, so that a large reservation is not overtaken for ever by small ones
+	waiters []waiter // in order of arrival, so that small reservations cannot starve a large one
 }
 
 type waiter struct {
@@ -25,18 +26,21 @@ func NewBudget(maxBytes int64) *Budget { return &Budget{max: maxBytes} }
 // Part returns a budget that counts one use of b. Force and Return on the part also apply to b. Reserve must not be called on a part.
 func (b *Budget) Part(maxBytes int64) *Budget { return &Budget{whole: b, max: maxBytes} }
 
-// Max is the size of the budget in bytes.
+// Max returns the size of the budget in bytes.
 func (b *Budget) Max() int64 { return b.max }
 
-// Used is what is reserved now, in bytes. It may exceed Max by what Force took.
+// Used returns the number of reserved bytes. It can exceed Max after Force or an oversized reservation.
 func (b *Budget) Used() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.used
 }
 
-// Reserve takes n bytes, in order of arrival, and waits until they are free or ctx ends. A reservation larger than the whole budget is
-// granted when nothing else is reserved: otherwise one huge batch would stop its partition for ever.
+// Reserve waits until n bytes are free and reserves them. Callers are served in order of arrival. If ctx is done first,
+// it reserves nothing and returns the error of ctx.
+//
+// A reservation larger than the whole budget is granted when nothing else is reserved. Otherwise one huge batch would
+// block its partition forever.
 func (b *Budget) Reserve(ctx context.Context, n int64) error {
 	b.mu.Lock()
 	if len(b.waiters) == 0 && b.fitsLocked(n) {
@@ -61,12 +65,13 @@ func (b *Budget) Reserve(ctx context.Context, n int64) error {
 			return ctx.Err()
 		}
 	}
-	b.used -= n // granted in the same moment
+	b.used -= n // the reservation was granted just as ctx ended
 	b.wakeLocked()
 	return ctx.Err()
 }
 
-// Force takes n bytes whether they are free or not: for a batch that is larger than what was asked for, which a broker sends whole.
+// Force reserves n bytes even if they are not free. For example, a broker sends a batch whole even if it is larger than
+// the fetch size.
 func (b *Budget) Force(n int64) {
 	if b.whole != nil {
 		b.whole.Force(n)
@@ -76,7 +81,7 @@ func (b *Budget) Force(n int64) {
 	b.used += n
 }
 
-// Return gives n bytes back.
+// Return frees n reserved bytes. It panics if fewer are reserved.
 func (b *Budget) Return(n int64) {
 	if b.whole != nil {
 		b.whole.Return(n)

@@ -1,5 +1,8 @@
-// Package slab owns the memory that batches travel in: pooled buffers with reference counts, counted against one budget.
+// Package slab manages the memory that holds record batches: pooled, reference-counted buffers that are charged to a
+// shared budget.
 //
-// It promises that a buffer is not handed out again before its last reference is released, and that what is reserved never exceeds the
-// budget by more than one oversized answer. It starts no goroutines. It knows nothing about Kafka.
+// A buffer is not reused before its last reference is released. Budget.Reserve exceeds the budget only for a single
+// reservation that is larger than the whole budget. Budget.Force, Pool.Get and Copy never wait, and can exceed it.
+//
+// All types are safe for concurrent use. The package starts no goroutines and knows nothing about Kafka.
 package slab

@@ -8,11 +8,12 @@ import (
 
 const (
 	minClassBits = 12 // 4 KiB
-	stepsPerBit  = 4  // classes per doubling: at most a fifth of a buffer is waste
+	stepsPerBit  = 4  // size classes per doubling, so at most a fifth of a buffer is unused
 	maxClass     = (31 - minClassBits) * stepsPerBit
 )
 
-// Slab is one buffer from a Pool. Whoever holds a reference may read it; the last Release gives it back.
+// Slab is a reference-counted buffer from a Pool. Any holder of a reference may read it. The last Release returns it to
+// the pool.
 type Slab struct {
 	pool     *Pool
 	class    int
@@ -22,7 +23,7 @@ type Slab struct {
 	n        int
 }
 
-// Bytes is the buffer, of the length that was asked for. It must not be used after the caller's Release.
+// Bytes returns the buffer, with the length that was requested. It must not be used after the caller's Release.
 func (s *Slab) Bytes() []byte { return s.full[:s.n] }
 
 // Retain adds n references.
@@ -32,8 +33,9 @@ func (s *Slab) Retain(n int) {
 	}
 }
 
-// Copy replaces each of parts, which lie in s, by a copy. It returns the slab of the copies, with one reference. That slab
-// is charged to the budget even if the budget is full, because the caller is about to release a larger one.
+// Copy copies parts, which point into s, to a new slab and updates parts to point to the copies. It returns the new
+// slab with one reference. That slab is charged to the budget even if the budget is full, because the caller is about
+// to release a larger one.
 func Copy[B ~[]byte](s *Slab, parts []B) *Slab {
 	n := 0
 	for _, p := range parts {
@@ -66,7 +68,8 @@ func (s *Slab) Release() {
 	}
 }
 
-// Pool hands out slabs. Idle buffers are kept up to a bound; what is beyond goes to the garbage collector.
+// Pool allocates slabs. It keeps a limited amount of idle buffers for reuse, and leaves the rest to the garbage
+// collector.
 type Pool struct {
 	budget  *Budget
 	maxIdle int64
@@ -77,20 +80,22 @@ type Pool struct {
 	idle      [maxClass + 1][]*Slab
 }
 
-// NewPool returns a pool whose slabs are counted against budget; at most maxIdle bytes are kept unused for the next caller.
+// NewPool returns a pool whose slabs are charged to budget. It keeps at most maxIdle bytes of idle buffers.
 func NewPool(budget *Budget, maxIdle int64) *Pool { return &Pool{budget: budget, maxIdle: maxIdle} }
 
-// Poison makes released buffers unreadable by overwriting them, so that a test finds whoever still uses one.
+// Poison makes the pool overwrite released buffers, so that tests detect a use after release. Call it before the pool
+// is used.
 func (p *Pool) Poison() *Pool {
 	p.poison = true
 	return p
 }
 
-// Budget is what the pool's slabs are counted against.
+// Budget returns the budget to which the pool's slabs are charged.
 func (p *Pool) Budget() *Budget { return p.budget }
 
-// Get returns a slab of n bytes with one reference. It takes over reserved bytes that the caller holds of the budget: the difference to
-// n is returned or, if the answer was larger than asked for, forced.
+// Get returns a slab of n bytes with one reference. The slab takes over reserved bytes that the caller has already
+// reserved from the budget. If n is smaller, the surplus is returned. If n is larger, the difference is charged with
+// Force.
 func (p *Pool) Get(n int, reserved int64) *Slab {
 	switch diff := int64(n) - reserved; {
 	case diff > 0:
@@ -132,7 +137,7 @@ func (p *Pool) put(s *Slab) {
 	p.budget.Return(reserved)
 }
 
-// class is the smallest class whose size holds n bytes.
+// class returns the smallest size class that holds n bytes.
 func class(n int) int {
 	if n <= 1<<minClassBits {
 		return 0
@@ -142,7 +147,7 @@ func class(n int) int {
 	return min((top-minClassBits)*stepsPerBit+step+1, maxClass)
 }
 
-// size is the number of bytes of a class's buffers.
+// size returns the buffer size of a class in bytes.
 func size(c int) int {
 	bit, step := c/stepsPerBit+minClassBits, c%stepsPerBit
 	return 1<<bit + step<<(bit-2)

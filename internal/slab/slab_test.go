@@ -18,7 +18,7 @@ func TestClassHoldsWhatItIsAskedFor(t *testing.T) {
 			t.Fatalf("class %d of %d bytes has only %d", c, n, size(c))
 		}
 		if c > 0 && size(c-1) >= n {
-			t.Fatalf("class %d of %d bytes is too large: %d would do", c, n, size(c-1))
+			t.Fatalf("class %d for %d bytes is too large: %d bytes would be enough", c, n, size(c-1))
 		}
 	})
 }
