@@ -1,20 +1,24 @@
-// Package spill stands between a fetcher and a lane, and leads what is fetched over the disk while the lane's target takes nothing.
+// Package spill sits between a fetcher and a lane. While the lane's target is unavailable, it keeps fetching and writes
+// the batches to disk, so that they survive the source's retention.
 //
-//	fetcher ──► Line ───────────── direct ─────────────► lane
-//	              └──► spill.Queue ── drained, in order ──┘
+//	fetcher ──► Partition ────────── direct ───────────► lane
+//	               └──► queue.Queue ── drained in order ──┘
 //
-// It promises:
-//   - order and content: a lane is served by the disk up to the disk's end and by the source behind it, never by both at once;
-//   - from the moment that a line spills, everything from the lane's acknowledged position on goes to disk, and a partition goes back to the
-//     direct way only when its lane has been given all of it. What is on disk stays there until a checkpoint behind it is stored;
-//   - a lane that is read again from its checkpoint, or a process that is started again, gets from the disk what the disk has;
-//   - what is damaged on disk is fetched again for the lane; what the source has no more is a gap with the exact range, which the lane's policy
-//     decides about;
-//   - a full disk is back-pressure: nothing is fetched until there is room.
+// The package guarantees the following:
+//   - A lane receives batches from disk up to the end of the spill, and from the source after that, never from both at
+//     once.
+//   - Once a partition spills, everything from the lane's acknowledged offset on is written to disk. The partition
+//     returns to direct mode only when the lane has received all of it. Files are deleted only after a checkpoint past
+//     them is committed.
+//   - A lane that rewinds to its checkpoint, or a restarted process, reads the spilled batches from disk.
+//   - Batches that are corrupt on disk are fetched again. If the source has deleted them, the lane sees a gap with the
+//     exact offsets and applies its policy.
+//   - A full disk causes backpressure: nothing is fetched until there is free space.
 //
-// By default the lane is the only memory, and the queue writes everything to disk. With MemoryFirst the queue fills its own memory before it
-// writes, and "on disk" above includes that memory until the line is closed. The Spool owns its goroutines, all in Run: what syncs, a clock, and
-// some workers that do the IO of all lines.
+// By default only the lane buffers batches in memory, and the queue writes everything to disk. With MemoryFirst, the
+// queue fills its own memory before it writes. "On disk" above then includes that memory until the Partition is closed.
 //
-// It must not import wire, cluster, fetcher or producer: it sees batches and offsets.
+// Manager.Run starts all goroutines: one that syncs files, a timer, and a few I/O workers that all partitions share.
+//
+// The package works with batches and offsets. It must not import wire, cluster, fetcher or producer.
 package spill

@@ -19,31 +19,31 @@ func newMemoryRig(t *testing.T, capacity int) *rig {
 func TestMemoryFirstWritesNothingUntilTheMemoryIsFull(t *testing.T) {
 	t.Parallel()
 	r := newMemoryRig(t, 20)
-	r.spilled(20)
+	r.spill(20)
 	require.Zero(t, r.stats().DiskBytes)
-	require.Empty(t, r.told(events.SpillStarted))
-	r.line.stepping.Lock()
-	epoch := r.line.lastEpoch()
-	r.line.stepping.Unlock()
-	require.Equal(t, made(r.end-perBatch).LeaderEpoch(), epoch)
+	require.Empty(t, r.eventsOf(events.SpillStarted))
+	r.part.stepMu.Lock()
+	epoch := r.part.lastEpoch()
+	r.part.stepMu.Unlock()
+	require.Equal(t, batchAt(r.end-perBatch).LeaderEpoch(), epoch)
 
 	// The lane patches the batches, and then needs them again.
-	r.lane.back()
-	r.until("not all arrived", func() bool { return r.lane.where() == r.end })
-	r.spilled(0)
-	r.spilled(30)
+	r.lane.targetUp()
+	r.until("not all arrived", func() bool { return r.lane.position() == r.end })
+	r.spill(0)
+	r.spill(30)
 	require.Zero(t, r.stats().Fresh, "the oldest batches would be lost in a crash")
 
 	r.restart(false)
-	r.drained()
-	r.whole(0)
-	require.Empty(t, r.lane.faults)
+	r.drain()
+	r.requireComplete(0)
+	require.Empty(t, r.lane.errs)
 }
 
 func TestMemoryFirstChargesWholeBuffers(t *testing.T) {
 	t.Parallel()
 	r := newMemoryRig(t, 20)
-	r.spilled(1)
+	r.spill(1)
 	require.EqualValues(t, 4<<10, r.pool.Budget().Used())
 }
 
@@ -54,10 +54,10 @@ func TestMemoryFirstLeavesMostOfTheBudgetToOthers(t *testing.T) {
 	others := budget.Max()/memoryShare - 20*batchBytes
 	budget.Force(others)
 	defer budget.Return(others)
-	r.spilled(100)
+	r.spill(100)
 	require.LessOrEqual(t, r.stats().LargestMemory, 20)
 	require.Equal(t, 100, r.stats().Overflow)
-	r.drained()
-	r.whole(0)
+	r.drain()
+	r.requireComplete(0)
 	r.until("the queue was not removed", func() bool { return r.onDisk() == route.NoOffset })
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// expire has the source delete what is acknowledged or on disk.
+// expire makes the source delete the records that are acknowledged or on disk.
 func (r *rig) expire() {
 	r.lane.mu.Lock()
 	acked := r.lane.acked.Offset
@@ -22,28 +22,29 @@ func (r *rig) expire() {
 	}
 }
 
-// restart ends the process and starts it again, perhaps with a while before its lane runs.
-func (r *rig) restart(alone bool) {
+// restart simulates a process restart. If withoutLane is true, the partition spills for a while before its lane starts.
+func (r *rig) restart(withoutLane bool) {
 	r.t.Helper()
 	r.stop()
 	r.open("log")
-	if alone {
-		require.NoError(r.t, r.line.Begin(r.lane.Flow().Acked))
+	if withoutLane {
+		require.NoError(r.t, r.part.Begin(r.lane.Flow().Acked))
 		r.until("not on disk", func() bool { return r.onDisk() == r.end })
 	}
 	r.join()
 }
 
-// settled waits until all that the source has is on disk or with the lane.
-func (r *rig) settled() {
+// waitIdle waits until all source records are on disk or in the lane.
+func (r *rig) waitIdle() {
 	r.t.Helper()
-	r.until("does not come to the end", func() bool {
-		_, _, room := r.lane.Want()
-		return room == 0 && r.onDisk() == r.end || room > 0 && r.lane.where() == r.end
+	r.until("the end of the source was not reached", func() bool {
+		_, _, capacity := r.lane.Want()
+		return capacity == 0 && r.onDisk() == r.end || capacity > 0 && r.lane.position() == r.end
 	})
 }
 
-// TestAnyOrderOfOutages: whatever comes after whatever, the lane is given everything, in order, though the source keeps no more than it must.
+// The lane receives every record in order under any sequence of outages, even if the source deletes records as early as
+// it safely can.
 func TestAnyOrderOfOutages(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(12) {
@@ -56,21 +57,21 @@ func TestAnyOrderOfOutages(t *testing.T) {
 				}
 			})
 			r.join()
-			r.lane.back()
+			r.lane.targetUp()
 			for range 80 {
 				switch rng.IntN(9) {
 				case 0, 1:
 					r.grow(1 + rng.IntN(15))
 				case 2:
-					r.lane.away()
+					r.lane.targetDown()
 				case 3:
-					r.lane.back()
+					r.lane.targetUp()
 				case 4:
 					r.lane.ack()
 				case 5:
 					r.expire()
 				case 6:
-					r.settled()
+					r.waitIdle()
 				case 7:
 					for range rng.IntN(5) {
 						r.fetch()
@@ -81,12 +82,12 @@ func TestAnyOrderOfOutages(t *testing.T) {
 					}
 				}
 			}
-			r.drained()
-			r.whole(0)
-			require.Empty(t, r.lane.faults)
-			require.Empty(t, r.told(events.SpillSetAside))
-			require.Empty(t, r.told(events.SpillCorrupt))
-			r.until("kept what is stored as copied", func() bool { return r.onDisk() == route.NoOffset })
+			r.drain()
+			r.requireComplete(0)
+			require.Empty(t, r.lane.errs)
+			require.Empty(t, r.eventsOf(events.SpillSetAside))
+			require.Empty(t, r.eventsOf(events.SpillCorrupt))
+			r.until("the spill was not deleted after the commit", func() bool { return r.onDisk() == route.NoOffset })
 		})
 	}
 }

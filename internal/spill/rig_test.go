@@ -24,8 +24,8 @@ const (
 	batchBytes = 1000
 )
 
-// made is the source's batch at an offset, which begins one.
-func made(at route.Offset) batch.Batch {
+// batchAt returns the source's batch with the given base offset.
+func batchAt(at route.Offset) batch.Batch {
 	b := make([]byte, batchBytes)
 	binary.BigEndian.PutUint64(b, uint64(at))
 	binary.BigEndian.PutUint32(b[8:], batchBytes-12)
@@ -39,34 +39,34 @@ func made(at route.Offset) batch.Batch {
 	return b
 }
 
-// fakeLane takes batches for a target that the test plays.
+// fakeLane is a lane whose target the test controls.
 type fakeLane struct {
 	t    *testing.T
 	wake func()
 
-	mu         sync.Mutex
-	at         route.Position
-	generation uint32
-	room       int32 // 0: the target takes nothing
-	meek       bool  // it takes nothing more until what it has is acknowledged
-	acked      route.Position
-	found      route.Offset // on the target, though not acknowledged
-	stored     route.Offset
-	stalled    time.Time
-	faulted    bool
-	charged    int64
-	undue      bool                  // a limit lets nothing more be read
-	got        map[route.Offset]bool // what was given, by the offset that it begins at
-	faults     []*route.Fault
+	mu          sync.Mutex
+	at          route.Position
+	generation  uint32
+	capacity    int32 // 0 while the target is unavailable
+	stopAndWait bool  // accept no more batches until the earlier ones are acknowledged
+	acked       route.Position
+	found       route.Offset // on the target, though not acknowledged
+	stored      route.Offset
+	stalled     time.Time
+	faulted     bool
+	charged     int64
+	throttled   bool                  // a rate limit blocks fetching
+	got         map[route.Offset]bool // base offsets of the received batches
+	errs        []*route.Fault
 }
 
 func (l *fakeLane) Want() (at route.Position, generation uint32, maxBytes int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.meek && l.at.Offset > l.acked.Offset {
+	if l.stopAndWait && l.at.Offset > l.acked.Offset {
 		return l.at, l.generation, 0
 	}
-	return l.at, l.generation, l.room
+	return l.at, l.generation, l.capacity
 }
 
 func (l *fakeLane) Append(generation uint32, _ *slab.Slab, batches []batch.Batch, next route.Position, _ route.Extent) {
@@ -79,8 +79,8 @@ func (l *fakeLane) Append(generation uint32, _ *slab.Slab, batches []batch.Batch
 		if b.NextOffset() <= l.at.Offset {
 			continue
 		}
-		if b.BaseOffset() > l.at.Offset || string(b) != string(made(b.BaseOffset())) {
-			l.t.Errorf("at %d was given %d to %d, or something else in it", l.at.Offset, b.BaseOffset(), b.LastOffset())
+		if b.BaseOffset() > l.at.Offset || string(b) != string(batchAt(b.BaseOffset())) {
+			l.t.Errorf("at offset %d, received batch %d to %d, which has the wrong offsets or contents", l.at.Offset, b.BaseOffset(), b.LastOffset())
 		}
 		l.got[b.BaseOffset()] = true
 		l.charged += int64(len(b))
@@ -100,8 +100,8 @@ func (l *fakeLane) Fail(generation uint32, f *route.Fault) {
 	if generation != l.generation {
 		return
 	}
-	l.faults = append(l.faults, f)
-	l.at = route.Position{Offset: f.Extent.Start, LeaderEpoch: -1} // as a lane does that goes on behind a gap
+	l.errs = append(l.errs, f)
+	l.at = route.Position{Offset: f.Extent.Start, LeaderEpoch: -1} // like a real lane that skips a gap
 	l.acked, l.stored = l.at, l.at.Offset
 	l.generation++
 }
@@ -112,7 +112,7 @@ func (l *fakeLane) Flow() mirror.Flow {
 	return mirror.Flow{Acked: l.acked, Found: max(l.found, l.acked.Offset), Stored: l.stored, Faulted: l.faulted, Stalled: l.stalled, Free: 100}
 }
 
-func (l *fakeLane) Settle(_ context.Context, at route.Offset) error {
+func (l *fakeLane) CommitThrough(_ context.Context, at route.Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stored = max(l.stored, at)
@@ -128,40 +128,40 @@ func (l *fakeLane) Charge(_, bytes int64) {
 func (l *fakeLane) Due() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.undue
+	return !l.throttled
 }
 
-// limit has a limit let nothing more be read, or something again.
-func (l *fakeLane) limit(undue bool) {
+// throttle turns the rate limit on or off.
+func (l *fakeLane) throttle(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.undue = undue
+	l.throttled = on
 }
 
-// fault has the lane stand for a fault of its source, or try again.
-func (l *fakeLane) fault(on bool) {
+// setSourceError halts the lane with a source error, or lets it retry.
+func (l *fakeLane) setSourceError(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.faulted = on
 }
 
-// away has the target take nothing; what the lane had and was not acknowledged is gone.
-func (l *fakeLane) away() {
+// targetDown makes the target unavailable. The lane discards its unacknowledged batches.
+func (l *fakeLane) targetDown() {
 	l.mu.Lock()
-	l.room, l.at, l.stalled = 0, l.acked, time.Now().Add(-time.Hour)
+	l.capacity, l.at, l.stalled = 0, l.acked, time.Now().Add(-time.Hour)
 	l.generation++
 	l.mu.Unlock()
 	l.wake()
 }
 
-func (l *fakeLane) back() {
+func (l *fakeLane) targetUp() {
 	l.mu.Lock()
-	l.room, l.stalled = 10*batchBytes, time.Time{}
+	l.capacity, l.stalled = 10*batchBytes, time.Time{}
 	l.mu.Unlock()
 	l.wake()
 }
 
-// ack acknowledges all that was given, and stores that.
+// ack acknowledges and commits all received batches.
 func (l *fakeLane) ack() {
 	l.mu.Lock()
 	l.acked, l.stored = l.at, l.at.Offset
@@ -169,26 +169,26 @@ func (l *fakeLane) ack() {
 	l.wake()
 }
 
-func (l *fakeLane) where() route.Offset {
+func (l *fakeLane) position() route.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.at.Offset
 }
 
-// rig is a spool with one line between a source and a lane that the test plays.
+// rig is a manager with one partition, between a source and a lane that the test controls.
 type rig struct {
-	t      *testing.T
-	dir    string
-	change func(*Config)
-	events *events.Log
-	pool   *slab.Pool
-	spool  *Spool
-	line   *Line
-	lane   *fakeLane
-	start  route.Offset // of the source's log
-	end    route.Offset
-	read   map[route.Offset]int // how often the source gave each batch
-	stop   func()
+	t       *testing.T
+	dir     string
+	change  func(*Config)
+	events  *events.Log
+	pool    *slab.Pool
+	manager *Spool
+	part    *Line
+	lane    *fakeLane
+	start   route.Offset // the source's log start offset
+	end     route.Offset
+	read    map[route.Offset]int // how often each batch was fetched
+	stop    func()
 }
 
 func newRig(t *testing.T, change func(*Config)) *rig {
@@ -203,7 +203,7 @@ func newRig(t *testing.T, change func(*Config)) *rig {
 
 var partition = route.Partition{Topic: "orders", Partition: 3}
 
-// open begins anew on what is in the folder, as a process does that was started again.
+// open opens the existing directory, as a restarted process does.
 func (r *rig) open(origin string) {
 	r.t.Helper()
 	cfg := Config{Spill: queue.DefaultConfig(), Retry: 10 * time.Millisecond}
@@ -215,15 +215,15 @@ func (r *rig) open(origin string) {
 	r.pool = slab.NewPool(slab.NewBudget(1<<24), 0).Poison()
 	reg := prometheus.NewPedanticRegistry()
 	var err error
-	r.spool, err = Open(cfg, Deps{Events: r.events, Pool: r.pool, Log: hclog.NewNullLogger(), Registerer: reg, Route: "r"})
+	r.manager, err = Open(cfg, Deps{Events: r.events, Pool: r.pool, Log: hclog.NewNullLogger(), Registerer: reg, Route: "r"})
 	require.NoError(r.t, err)
-	r.spool.every = 2 * time.Millisecond
+	r.manager.pollEvery = 2 * time.Millisecond
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.t.Context()))
 	done := make(chan error, 1)
-	go func() { done <- r.spool.Run(ctx) }() // ended and waited for by stop
-	r.line, err = r.spool.Line(partition, origin, r.lane, func() {})
+	go func() { done <- r.manager.Run(ctx) }() // stop cancels it and waits for it
+	r.part, err = r.manager.Line(partition, origin, r.lane, func() {})
 	require.NoError(r.t, err)
-	r.lane.wake = r.line.Wake
+	r.lane.wake = r.part.Wake
 	r.lane.mu.Lock()
 	r.lane.at = r.lane.acked
 	r.lane.generation++
@@ -233,29 +233,29 @@ func (r *rig) open(origin string) {
 		r.stop = func() {}
 		cancel()
 		require.NoError(r.t, <-done)
-		require.NoError(r.t, r.spool.Close())
-		require.Zero(r.t, pool.Budget().Used(), "memory was not given back")
+		require.NoError(r.t, r.manager.Close())
+		require.Zero(r.t, pool.Budget().Used(), "memory was leaked")
 	}
 }
 
-// join starts the lane where it stands.
+// join attaches the lane at its checkpoint.
 func (r *rig) join() {
-	r.line.Open(r.lane.Flow().Acked)
-	r.line.Join(r.lane)
+	r.part.Open(r.lane.Flow().Acked)
+	r.part.Join(r.lane)
 }
 
-// fetch answers the line once, as a fetcher does. It says whether the line wanted something.
+// fetch performs one fetch, as a fetcher does. It reports whether the partition requested data.
 func (r *rig) fetch() bool {
-	at, generation, room := r.line.Want()
+	at, generation, capacity := r.part.Want()
 	x := route.Extent{Start: r.start, LastStable: r.end, End: r.end}
 	switch {
-	case room == 0:
+	case capacity == 0:
 		return false
 	case at.Offset < r.start:
-		r.line.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: mirror.CodeOutOfRange, Extent: x})
+		r.part.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: mirror.CodeOutOfRange, Extent: x})
 		return true
 	case at.Offset >= r.end:
-		r.line.Extent(x)
+		r.part.Extent(x)
 		return true
 	}
 	first := at.Offset / perBatch * perBatch
@@ -266,16 +266,16 @@ func (r *rig) fetch() bool {
 		offset := first + route.Offset(i*perBatch)
 		r.read[offset]++
 		b := s.Bytes()[i*batchBytes : (i+1)*batchBytes]
-		copy(b, made(offset))
+		copy(b, batchAt(offset))
 		batches = append(batches, b)
 	}
 	next := batches[n-1].NextOffset()
-	r.line.Append(generation, s, batches, route.Position{Offset: next, LeaderEpoch: batches[n-1].LeaderEpoch()}, x)
+	r.part.Append(generation, s, batches, route.Position{Offset: next, LeaderEpoch: batches[n-1].LeaderEpoch()}, x)
 	s.Release()
 	return true
 }
 
-// until lets the source answer until something holds.
+// until keeps fetching until the condition holds.
 func (r *rig) until(what string, holds func() bool) {
 	r.t.Helper()
 	require.Eventually(r.t, func() bool {
@@ -288,46 +288,46 @@ func (r *rig) until(what string, holds func() bool) {
 func (r *rig) onDisk() route.Offset { return r.stats().Next }
 
 func (r *rig) stats() queue.Stats {
-	r.line.stepping.Lock()
-	defer r.line.stepping.Unlock()
-	if r.line.queue == nil {
+	r.part.stepMu.Lock()
+	defer r.part.stepMu.Unlock()
+	if r.part.queue == nil {
 		return queue.Stats{Next: route.NoOffset}
 	}
-	return r.line.queue.Stats()
+	return r.part.queue.Stats()
 }
 
 // grow appends batches to the source's log.
 func (r *rig) grow(batches int) { r.end += route.Offset(batches * perBatch) }
 
-// spilled has the target away until the source's log is on disk and gone from the source.
-func (r *rig) spilled(batches int) {
+// spill keeps the target down until all source records are on disk, and then deletes them from the source.
+func (r *rig) spill(batches int) {
 	r.t.Helper()
 	r.grow(batches)
-	r.lane.away()
+	r.lane.targetDown()
 	r.until("not on disk", func() bool { return r.onDisk() == r.end })
 	r.start = r.end
 }
 
-// drained lets the target accept batches again, until it has acknowledged the whole source log. The lane's position is
+// drain lets the target accept batches again, until it has acknowledged the whole source log. The lane's position is
 // not enough: a worker can append the last batches right after ack, and the spill must keep them until the next ack.
-func (r *rig) drained() {
+func (r *rig) drain() {
 	r.t.Helper()
-	r.lane.back()
+	r.lane.targetUp()
 	r.until("not all arrived", func() bool {
 		r.lane.ack()
 		return r.lane.Flow().Acked.Offset == r.end
 	})
 }
 
-// whole fails unless the lane was given everything from an offset on.
-func (r *rig) whole(from route.Offset) {
+// requireComplete fails unless the lane has received every batch from an offset on.
+func (r *rig) requireComplete(from route.Offset) {
 	r.t.Helper()
 	for at := from; at < r.end; at += perBatch {
 		require.True(r.t, r.lane.got[at], "%d is missing", at)
 	}
 }
 
-func (r *rig) told(kind events.Type) (all []events.Event) {
+func (r *rig) eventsOf(kind events.Type) (all []events.Event) {
 	for _, e := range r.events.Since(0) {
 		if e.Type == kind {
 			all = append(all, e)

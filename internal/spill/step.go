@@ -13,10 +13,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 )
 
-// step does what there is to do for a line: begin or end to spill, write what was fetched, serve the lane.
+// step does the pending work of a partition: it starts or stops spilling, writes fetched batches, serves the lane, and
+// deletes files that are no longer needed.
 func (l *Line) step(ctx context.Context) {
-	l.stepping.Lock()
-	defer l.stepping.Unlock()
+	l.stepMu.Lock()
+	defer l.stepMu.Unlock()
 	l.mu.Lock()
 	lane, spilling, closed := l.lane, l.spilling, l.closed
 	l.mu.Unlock()
@@ -37,7 +38,7 @@ func (l *Line) step(ctx context.Context) {
 	}
 	switch {
 	case err == nil:
-		l.mended()
+		l.clearOldError()
 	case ctx.Err() == nil:
 		l.failed(err)
 	}
@@ -48,58 +49,59 @@ func (l *Line) step(ctx context.Context) {
 	}
 	l.mu.Lock()
 	l.disk = disk
-	wake := l.withheld && l.bytes <= ahead/2 && !time.Now().Before(l.barred)
+	wake := l.withheld && l.bytes <= maxUnwritten/2 && !time.Now().Before(l.retryAt)
 	l.mu.Unlock()
 	if wake {
 		l.wake()
 	}
 }
 
-// trouble is what keeps a line from spilling: a disk that fails, or a position that can't be stored.
-type trouble struct {
-	reason string // of the last failure; "" = there is none
+// spillError is the latest error that keeps a partition from spilling: a disk error or a failed checkpoint commit.
+type spillError struct {
+	reason string // "" if there is no error
 	at     time.Time
 }
 
-// mendedAfter is how many retries it takes without another failure until the disk counts as mended: one may well be opened and then fail at each write.
-const mendedAfter = 10
+// recoveredAfter is the number of retry intervals without an error after which the disk counts as healthy. One success
+// is not enough, because a disk can open files and then fail every write.
+const recoveredAfter = 10
 
-// failed opens the queue again later: what a disk that failed holds is not known. Nothing is lost by that, since what is not safe there is fetched
-// again. It is told once, until the disk is mended.
+// failed closes the queue so that it is reopened later, because the contents of its files are unknown after an error.
+// Batches that were not written are fetched again. The event is emitted once, until the disk has recovered.
 func (l *Line) failed(err error) {
-	_ = l.leave()
+	_ = l.closeQueue()
 	now := time.Now()
 	l.mu.Lock()
-	news := l.bad.reason == ""
-	l.bad = trouble{reason: err.Error(), at: now}
-	l.barred = now.Add(l.spool.cfg.Retry)
+	firstError := l.lastErr.reason == ""
+	l.lastErr = spillError{reason: err.Error(), at: now}
+	l.retryAt = now.Add(l.manager.cfg.Retry)
 	l.mu.Unlock()
-	if news {
-		e := events.Of(l.partition, events.SpillFailed, events.Warning, "the partition can't spill, and it is tried again")
-		l.spool.deps.Events.Emit(e.Because(err.Error()))
+	if firstError {
+		e := events.Of(l.partition, events.SpillFailed, events.Warning, "cannot spill the partition to disk; retrying")
+		l.manager.deps.Events.Emit(e.Because(err.Error()))
 	}
 }
 
-// mended forgets trouble that has been over for a while.
-func (l *Line) mended() {
+// clearOldError forgets an error that has not recurred for a while.
+func (l *Line) clearOldError() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.bad.reason != "" && time.Since(l.bad.at) > mendedAfter*l.spool.cfg.Retry {
-		l.bad = trouble{}
+	if l.lastErr.reason != "" && time.Since(l.lastErr.at) > recoveredAfter*l.manager.cfg.Retry {
+		l.lastErr = spillError{}
 	}
 }
 
-// Trouble says why the line can't spill; "" if it can.
+// LastError returns why the partition cannot spill, or "" if it can.
 func (l *Line) Trouble() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.bad.reason
+	return l.lastErr.reason
 }
 
-// leave closes the queue, whose files stay.
-func (l *Line) leave() error {
+// closeQueue closes the queue and keeps its files.
+func (l *Line) closeQueue() error {
 	l.drop()
-	l.leaveTake()
+	l.closeTake()
 	if l.queue == nil {
 		return nil
 	}
@@ -108,47 +110,48 @@ func (l *Line) leave() error {
 	return err
 }
 
-func (l *Line) leaveTake() {
+func (l *Line) closeTake() {
 	if l.take != nil {
 		l.take.Rollback()
 		l.take, l.handed = nil, nil
 	}
 }
 
-// direct looks after a line that does not spill: whether it must, and whether what it spilled is needed no more.
+// direct is the step of a partition in direct mode. It deletes a spill that is no longer needed, and starts spilling if
+// the lane has stalled.
 func (l *Line) direct(lane Lane) error {
 	f := lane.Flow()
 	if l.take != nil {
-		if err := l.committed(f.Acked.Offset); err != nil {
+		if err := l.commitAcked(f.Acked.Offset); err != nil {
 			return err
 		}
 	}
 	q := l.queue
 	gone := q != nil && f.Stored >= q.Stats().Next
 	if gone {
-		l.leaveTake()
+		l.closeTake()
 		l.queue = nil
 		if err := q.Discard(); err != nil {
 			return err
 		}
 		l.mu.Lock()
-		l.next = route.Position{} // no disk any more that would have something
+		l.next = route.Position{} // nothing is on disk any more
 		l.mu.Unlock()
 	}
-	limits := l.spool.cfg.Spill.Limits
+	limits := l.manager.cfg.Spill.Limits
 	if f.Stalled.IsZero() || time.Since(f.Stalled) < limits.OverflowTimeout {
 		return nil
 	}
 	if l.queue != nil && f.Acked.Offset >= l.queue.Stats().Next {
-		return nil // first its checkpoint is stored, as it is from time to time; then it can begin anew
+		return nil // wait until the periodic commit has released the old spill, then start a new one
 	}
 	return l.spill(f.Acked)
 }
 
-// atOnce is how many bytes go into one transaction. A lane may be given so much more than it has room for.
-const atOnce = 256 << 10
+// maxPutBytes is the target size of one write transaction. A lane may receive this much more than it requested.
+const maxPutBytes = 256 << 10
 
-// write brings to disk what was fetched.
+// write writes the fetched batches to disk.
 func (l *Line) write(ctx context.Context) error {
 	if l.queue == nil {
 		return l.reopen()
@@ -175,26 +178,26 @@ func (l *Line) write(ctx context.Context) error {
 	l.mu.Unlock()
 	if err == nil {
 		if len(puts) > 0 {
-			l.spool.room(false, "")
+			l.manager.setFull(false, "")
 		}
 		return nil
 	}
-	l.again()
+	l.refetch()
 	if errors.Is(err, queue.ErrFull) {
-		l.spool.room(true, err.Error())
+		l.manager.setFull(true, err.Error())
 		return nil
 	}
 	return err
 }
 
-// again has what could not be written fetched again after a while.
-func (l *Line) again() {
+// refetch schedules another fetch, after Config.Retry, of the batches that could not be written.
+func (l *Line) refetch() {
 	at := route.Position{Offset: l.queue.Stats().Next, LeaderEpoch: l.lastEpoch()}
 	l.mu.Lock()
-	l.dropLocked() // it begins behind what could not be written
+	l.dropLocked() // these batches come after the ones that could not be written
 	l.next = at
 	l.generation++
-	l.barred = time.Now().Add(l.spool.cfg.Retry)
+	l.retryAt = time.Now().Add(l.manager.cfg.Retry)
 	l.withheld = true
 	l.mu.Unlock()
 }
@@ -202,9 +205,9 @@ func (l *Line) again() {
 // reopen opens the queue after a failure.
 func (l *Line) reopen() error {
 	l.mu.Lock()
-	lane, barred := l.lane, time.Now().Before(l.barred)
+	lane, waiting := l.lane, time.Now().Before(l.retryAt)
 	l.mu.Unlock()
-	if barred {
+	if waiting {
 		return nil
 	}
 	at := route.Position{Offset: l.from, LeaderEpoch: -1}
@@ -214,9 +217,9 @@ func (l *Line) reopen() error {
 	return l.spill(at)
 }
 
-// put writes one answer, in transactions of a bounded size.
+// put writes one fetch response, in transactions of about maxPutBytes.
 func (l *Line) put(ctx context.Context, p *put) error {
-	if l.spool.cfg.Spill.MemoryFirst && p.slab != nil {
+	if l.manager.cfg.Spill.MemoryFirst && p.slab != nil {
 		own := slab.Copy(p.slab, p.batches) // or the queue would keep the whole fetch response in memory
 		own.ChargeCapacity()
 		p.slab.Release()
@@ -233,7 +236,7 @@ func (l *Line) put(ctx context.Context, p *put) error {
 		return nil
 	}
 	for _, b := range p.batches {
-		if size > 0 && size+len(b) > atOnce {
+		if size > 0 && size+len(b) > maxPutBytes {
 			if err := flush(); err != nil {
 				return err
 			}
@@ -250,20 +253,20 @@ func (l *Line) put(ctx context.Context, p *put) error {
 	return flush()
 }
 
-// mostFeed is how many bytes a lane is given at once.
-const mostFeed = 1 << 20
+// maxFeedBytes limits how many bytes are read from disk for a lane at once.
+const maxFeedBytes = 1 << 20
 
-// serve gives the lane from disk what it has room for.
+// serve passes batches from disk to the lane until the lane is full or the disk has no more.
 func (l *Line) serve(ctx context.Context, lane Lane) error {
 	for l.queue != nil {
-		at, generation, room := lane.Want()
+		at, generation, capacity := lane.Want()
 		if l.take == nil || l.served != generation {
 			if err := l.retake(generation); err != nil {
 				return err
 			}
 		}
 		flow := lane.Flow()
-		if err := l.committed(flow.Acked.Offset); err != nil {
+		if err := l.commitAcked(flow.Acked.Offset); err != nil {
 			return err
 		}
 		l.mu.Lock()
@@ -272,11 +275,11 @@ func (l *Line) serve(ctx context.Context, lane Lane) error {
 		}
 		hole := l.hole > 0
 		l.mu.Unlock()
-		room = min(room, mostFeed)
-		if hole || room == 0 || !l.spool.admit(ctx, int64(room)) {
+		capacity = min(capacity, maxFeedBytes)
+		if hole || capacity == 0 || !l.manager.admit(ctx, int64(capacity)) {
 			return nil
 		}
-		more, err := l.feed(lane, at.Offset, generation, int(room))
+		more, err := l.feed(lane, at.Offset, generation, int(capacity))
 		if err != nil || !more {
 			return err
 		}
@@ -284,9 +287,9 @@ func (l *Line) serve(ctx context.Context, lane Lane) error {
 	return nil
 }
 
-// retake begins to take anew at what is not acknowledged.
+// retake restarts reading at the first unacknowledged item.
 func (l *Line) retake(generation uint32) error {
-	l.leaveTake()
+	l.closeTake()
 	l.mu.Lock()
 	l.hole = 0
 	l.mu.Unlock()
@@ -298,8 +301,8 @@ func (l *Line) retake(generation uint32) error {
 	return nil
 }
 
-// committed ends the take of what is acknowledged.
-func (l *Line) committed(acked route.Offset) error {
+// commitAcked removes the items that the target has acknowledged from the queue.
+func (l *Line) commitAcked(acked route.Offset) error {
 	n := 0
 	for n < len(l.handed) && l.handed[n] <= acked {
 		n++
@@ -311,70 +314,72 @@ func (l *Line) committed(acked route.Offset) error {
 	return l.take.Commit(n)
 }
 
-// feed gives the lane, which stands at an offset, room bytes and the rest of what was read with them: memory that lines kept between their
-// turns would be what all of them wait for. It says whether there may be more.
-func (l *Line) feed(lane Lane, at route.Offset, generation uint32, room int) (more bool, err error) {
+// feed passes about capacity bytes to the lane, whose position is at. It reports whether the disk may have more.
+//
+// It always finishes the frame that it has read. If partitions kept partial frames between steps, those frames could
+// use up the memory that all partitions need to continue.
+func (l *Line) feed(lane Lane, at route.Offset, generation uint32, capacity int) (more bool, err error) {
 	var (
-		g    = gift{line: l, lane: lane, generation: generation}
+		g    = drainedBatches{part: l, lane: lane, generation: generation}
 		size int
 	)
-	defer l.take.Drop() // the lane has what it keeps
-	for size < room || l.take.Ahead() {
+	defer l.take.Drop() // the lane has its own references to the batches
+	for size < capacity || l.take.HasBuffered() {
 		item, err := l.take.Next(0)
-		var damage *queue.Corruption
+		var corruption *queue.Corruption
 		switch {
 		case errors.Is(err, queue.ErrEmpty) && g.next.Offset == 0:
-			l.missing(l.queue.Stats().Next, at) // damage at the end is told to one take alone
+			l.markHole(l.queue.Stats().Next, at) // corruption at the end of the spill is reported only to the first take
 			l.caughtUp(lane)
 			return false, nil
 		case errors.Is(err, queue.ErrEmpty):
-			g.give()
+			g.deliver()
 			return true, nil
-		case errors.As(err, &damage):
-			g.give()
-			l.missing(damage.Next, max(at, g.next.Offset))
+		case errors.As(err, &corruption):
+			g.deliver()
+			l.markHole(corruption.Next, max(at, g.next.Offset))
 			return true, nil
 		case err != nil:
 			return false, err
 		}
 		l.handed = append(l.handed, item.Next)
 		switch {
-		case item.Next <= at: // the lane has had it from the source
+		case item.Next <= at: // the lane has already fetched this item from the source
 			l.take.Drop()
 		case len(item.Data) == gapBytes:
-			g.give()
-			l.missing(item.Next, max(at, g.next.Offset))
+			g.deliver()
+			l.markHole(item.Next, max(at, g.next.Offset))
 			return true, nil
 		case len(item.Data) == emptyBytes:
 			g.next = route.Position{Offset: item.Next, LeaderEpoch: epochOf(item.Data)}
-			g.give()
+			g.deliver()
 			return true, nil
 		default:
 			g.add(item)
 			size += len(item.Data)
 		}
 	}
-	g.give()
+	g.deliver()
 	return true, nil
 }
 
-// gift is what a lane is given at once: batches that lie in one piece of memory.
-type gift struct {
-	line       *Line
+// drainedBatches are batches from one slab that are passed to the lane in one call.
+type drainedBatches struct {
+	part       *Line
 	lane       Lane
 	generation uint32
 
 	in      *slab.Slab
 	batches []batch.Batch
-	next    route.Position // behind all that was given; zero: nothing was
+	next    route.Position // position after the latest item; zero if there was none
 	records int64
 	bytes   int64
 }
 
-func (g *gift) add(item queue.Item) {
-	held, _ := item.Hold.(*slab.Slab) // as Alloc made it
+func (g *drainedBatches) add(item queue.Item) {
+	held, _ := item.Hold.(*slab.Slab) // Alloc always returns a slab
 	if g.in != nil && held != g.in {
-		g.give()
+		g.deliver()
 	}
 	b := batch.Batch(item.Data)
 	g.in, g.batches = held, append(g.batches, b)
@@ -382,46 +387,47 @@ func (g *gift) add(item queue.Item) {
 	g.next = route.Position{Offset: item.Next, LeaderEpoch: b.LeaderEpoch()}
 }
 
-func (g *gift) give() {
+func (g *drainedBatches) deliver() {
 	if g.next.Offset == 0 {
 		return
 	}
-	g.line.pace.Charge(-g.records, -g.bytes) // they were counted when they were fetched
-	if g.line.spool.cfg.Spill.MemoryFirst && g.in != nil {
+	g.part.limiter.Charge(-g.records, -g.bytes) // already counted when they were fetched
+	if g.part.manager.cfg.Spill.MemoryFirst && g.in != nil {
 		// The lane patches batch headers in place, and the queue may still serve these batches again or write them to disk.
 		g.in = slab.Copy(g.in, g.batches)
 		defer g.in.Release()
 	}
-	g.lane.Append(g.generation, g.in, g.batches, g.next, g.line.known())
+	g.lane.Append(g.generation, g.in, g.batches, g.next, g.part.sourceOffsets())
 	g.in, g.batches, g.records, g.bytes = nil, g.batches[:0], 0, 0
 }
 
-// known is what is known of the ends of the source's log.
-func (l *Line) known() route.Extent {
+// sourceOffsets returns the latest known log offsets of the source.
+func (l *Line) sourceOffsets() route.Extent {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.extent
 }
 
-// missing has the source serve the lane up to where the disk goes on: what lies before is damaged there, or was gone before it was read.
-func (l *Line) missing(next, at route.Offset) {
+// markHole makes the lane fetch the offsets from at to next from the source. They are corrupt on disk, or were deleted
+// by the source before they were spilled.
+func (l *Line) markHole(next, at route.Offset) {
 	if next <= at {
 		return
 	}
 	l.mu.Lock()
-	l.hole, l.holed = next, l.served
+	l.hole, l.holeGeneration = next, l.served
 	l.mu.Unlock()
 	l.wake()
 }
 
-// caughtUp goes back to the direct way if the lane has been given all that is on disk and its target takes it.
+// caughtUp returns to direct mode if the lane has received all spilled batches and its target is accepting records.
 func (l *Line) caughtUp(lane Lane) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := lane.Flow()
-	at, generation, room := lane.Want()
-	enough := f.Free >= l.spool.cfg.Spill.Limits.OverflowDeactivationThreshold
-	if l.always() || len(l.waiting) > 0 || !f.Stalled.IsZero() || !enough || room == 0 || generation != l.served || at.Offset < l.next.Offset {
+	at, generation, capacity := lane.Want()
+	enough := f.Free >= l.manager.cfg.Spill.Limits.OverflowDeactivationThreshold
+	if l.diskOnly() || len(l.waiting) > 0 || !f.Stalled.IsZero() || !enough || capacity == 0 || generation != l.served || at.Offset < l.next.Offset {
 		return
 	}
 	l.spilling = false

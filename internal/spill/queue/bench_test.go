@@ -16,12 +16,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// benchBytes is what a round writes: -benchtime 2048x makes 2 GiB of it.
+// benchBytes is the size of one iteration. -benchtime 2048x writes 2 GiB.
 const benchBytes = 1 << 20
 
-// BenchmarkSpill writes items of 64 KiB, 16 in a transaction, all of it to disk, synced meanwhile as ever and at the end, and then takes them: warm, when the operating system still
-// has them in memory, or cold. MB/s are of the writes with the syncs, of the reads, and of a plain file of the same size in the same folder, written by
-// 1 MiB and synced at its end, and, cold, read again.
+// BenchmarkSpill writes transactions of 16 items of 64 KiB to disk, with the usual periodic syncs and a final one, and
+// then takes them. In the warm case the files are still in the page cache, and in the cold case they are not. For
+// comparison, it also writes a plain file of the same size in blocks of 1 MiB, syncs it, and reads it back cold.
 func BenchmarkSpill(b *testing.B) {
 	for _, name := range []string{"warm", "cold"} {
 		b.Run(name, func(b *testing.B) { benchmark(b, name == "cold") })
@@ -70,7 +70,7 @@ func benchmark(b *testing.B, cold bool) {
 	require.NoError(b, q.log.sync())
 	written := time.Since(begun)
 	if cold {
-		forget(b, filepath.Join(cfg.Dir, orders.String()))
+		dropPageCache(b, filepath.Join(cfg.Dir, orders.String()))
 	}
 	begun = time.Now()
 	take, err := q.Take()
@@ -95,9 +95,9 @@ func benchmark(b *testing.B, cold bool) {
 	b.ReportMetric(speed(again), "plain-read-MB/s")
 }
 
-// forget has the operating system drop what it has of a folder's files in memory: in a long outage they are larger than that. Where it can't, the
-// files are read from memory.
-func forget(b *testing.B, dir string) {
+// dropPageCache evicts a directory's files from the page cache, because in a long outage they do not fit into it. If
+// that is not supported, the files are read from the cache.
+func dropPageCache(b *testing.B, dir string) {
 	b.Helper()
 	files, err := os.ReadDir(dir)
 	require.NoError(b, err)
@@ -106,7 +106,7 @@ func forget(b *testing.B, dir string) {
 	}
 }
 
-// plainFile writes a block b.N times and syncs, and reads the file again from the disk, and returns how long both took.
+// plainFile writes a block b.N times, syncs the file, and reads it back from disk. It returns both durations.
 func plainFile(b *testing.B, path string, block []byte) (written, read time.Duration) {
 	b.Helper()
 	begun := time.Now()
@@ -118,7 +118,7 @@ func plainFile(b *testing.B, path string, block []byte) (written, read time.Dura
 	}
 	require.NoError(b, f.Sync())
 	written = time.Since(begun)
-	forget(b, filepath.Dir(path))
+	dropPageCache(b, filepath.Dir(path))
 	begun = time.Now()
 	_, err = f.Seek(0, io.SeekStart)
 	require.NoError(b, err)
@@ -132,7 +132,7 @@ func plainFile(b *testing.B, path string, block []byte) (written, read time.Dura
 	return written, read
 }
 
-// BenchmarkMemory puts and takes an item that never sees the disk.
+// BenchmarkMemory puts and takes items that stay in memory.
 func BenchmarkMemory(b *testing.B) {
 	cfg := DefaultConfig()
 	cfg.Dir, cfg.MaxBytes = b.TempDir(), 1<<30

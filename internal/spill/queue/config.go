@@ -6,24 +6,24 @@ import (
 	"time"
 )
 
-// Config is what a worker's spill may use.
+// Config holds the settings of a Store.
 type Config struct {
-	Dir          string        // of this process alone
-	MaxBytes     int64         // of all files together, with those that are set aside; at least 1
-	SegmentBytes int64         // of a file, after which the next one begins
-	SyncInterval time.Duration // at most this long after a write it is on disk
-	Limits       Limits        // of each queue
+	Dir          string        // must not be shared with another process
+	MaxBytes     int64         // maximum size of all files, including those that were set aside; at least 1
+	SegmentBytes int64         // size at which a new segment file is started
+	SyncInterval time.Duration // time between two syncs of the written files
+	Limits       Limits        // initial limits of each queue
 	MemoryFirst  bool          // whether package spill uses the queues' memory; without it, the lanes are the only memory
 }
 
-// Limits is how much of a queue stays in memory and when it goes to disk. They may be changed while the queue is in use.
+// Limits defines how much a queue keeps in memory and when it overflows to disk. Queue.Reconfigure changes them.
 type Limits struct {
-	MemoryCapacity                int           // most items in memory; 0 = everything goes to disk
-	ByteCapacity                  int64         // most bytes in memory, counted in slots of AvgItemSize; 0 = bounded by MemoryCapacity alone
-	ByteCapacityBufferPercentage  int           // share of ByteCapacity that is kept free for what an item costs beside its bytes
-	AvgItemSize                   int64         // bytes of a slot: an item of n bytes takes ceil(n / AvgItemSize) of them, at least one
-	OverflowCapacity              int64         // most items on disk; 0 = nothing goes to disk
-	OverflowTimeout               time.Duration // how long a put waits for room in memory; not at all while the queue overflows
+	MemoryCapacity                int           // maximum items in memory; 0 = everything goes to disk
+	ByteCapacity                  int64         // maximum bytes in memory, counted in slots of AvgItemSize; 0 = no byte limit
+	ByteCapacityBufferPercentage  int           // percentage of ByteCapacity that is reserved for per-item overhead
+	AvgItemSize                   int64         // slot size in bytes: an item of n bytes uses ceil(n / AvgItemSize) slots, at least one
+	OverflowCapacity              int64         // maximum items on disk; 0 = nothing goes to disk
+	OverflowTimeout               time.Duration // how long a put waits for free memory; it does not wait during an overflow
 	OverflowDeactivationThreshold int           // percent of memory that must be free before an overflow ends
 }
 
@@ -38,27 +38,27 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate tells all faults at once.
+// Validate returns an error that lists every invalid setting.
 func (c Config) Validate() error {
-	faults := []error{c.Limits.Validate()}
+	errs := []error{c.Limits.Validate()}
 	if c.Dir == "" {
-		faults = append(faults, errors.New(`dir "": must name a folder`))
+		errs = append(errs, errors.New(`dir "": must name a directory`))
 	}
 	if c.MaxBytes < 1 {
-		faults = append(faults, fmt.Errorf(`max_bytes "%d": must be at least 1`, c.MaxBytes))
+		errs = append(errs, fmt.Errorf(`max_bytes "%d": must be at least 1`, c.MaxBytes))
 	}
 	if c.SegmentBytes < 1 {
-		faults = append(faults, fmt.Errorf(`segment_bytes "%d": must be at least 1`, c.SegmentBytes))
+		errs = append(errs, fmt.Errorf(`segment_bytes "%d": must be at least 1`, c.SegmentBytes))
 	}
 	if c.SyncInterval <= 0 {
-		faults = append(faults, fmt.Errorf(`sync_interval "%s": must be positive`, c.SyncInterval))
+		errs = append(errs, fmt.Errorf(`sync_interval "%s": must be positive`, c.SyncInterval))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// Validate tells all faults at once.
+// Validate returns an error that lists every invalid limit.
 func (l Limits) Validate() error {
-	var faults []error
+	var errs []error
 	for _, n := range []struct {
 		key  string
 		got  int64
@@ -72,27 +72,27 @@ func (l Limits) Validate() error {
 	} {
 		switch {
 		case n.got < 0:
-			faults = append(faults, fmt.Errorf(`%s "%d": must not be negative`, n.key, n.got))
+			errs = append(errs, fmt.Errorf(`%s "%d": must not be negative`, n.key, n.got))
 		case n.most > 0 && n.got > n.most:
-			faults = append(faults, fmt.Errorf(`%s "%d": must be at most %d`, n.key, n.got, n.most))
+			errs = append(errs, fmt.Errorf(`%s "%d": must be at most %d`, n.key, n.got, n.most))
 		}
 	}
 	if l.AvgItemSize < 1 {
-		faults = append(faults, fmt.Errorf(`avg_item_size "%d": must be at least 1`, l.AvgItemSize))
+		errs = append(errs, fmt.Errorf(`avg_item_size "%d": must be at least 1`, l.AvgItemSize))
 	}
 	if l.OverflowTimeout < 0 {
-		faults = append(faults, fmt.Errorf(`overflow_timeout "%s": must not be negative`, l.OverflowTimeout))
+		errs = append(errs, fmt.Errorf(`overflow_timeout "%s": must not be negative`, l.OverflowTimeout))
 	}
 	if l.MemoryCapacity == 0 && l.OverflowCapacity == 0 {
-		faults = append(faults, errors.New(`memory_capacity "0": must be at least 1 where overflow_capacity is 0, or there is room for nothing`))
+		errs = append(errs, errors.New(`memory_capacity "0": must be at least 1 if overflow_capacity is 0, or the queue cannot hold anything`))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// slots is how many an item of n bytes takes.
+// slots returns the number of slots that an item of n bytes uses.
 func (l Limits) slots(n int) int64 { return max(1, (int64(n)+l.AvgItemSize-1)/l.AvgItemSize) }
 
-// allSlots is how many there are, 0 if bytes are not counted.
+// allSlots returns the number of slots in memory, or 0 if there is no byte limit.
 func (l Limits) allSlots() int64 {
 	if l.ByteCapacity == 0 {
 		return 0
@@ -100,14 +100,14 @@ func (l Limits) allSlots() int64 {
 	return max(1, l.ByteCapacity*int64(100-l.ByteCapacityBufferPercentage)/100/l.AvgItemSize)
 }
 
-// holds reports whether items and slots fit into memory beside nothing else.
-func (l Limits) holds(items int, slots int64) bool {
+// fits reports whether this many items and slots are within the memory limits.
+func (l Limits) fits(items int, slots int64) bool {
 	all := l.allSlots()
 	return items <= l.MemoryCapacity && (all == 0 || slots <= all)
 }
 
-// relaxed reports whether enough is free beside items and slots for an overflow to end.
-func (l Limits) relaxed(items int, slots int64) bool {
+// enoughFree reports whether an overflow may end while this many items and slots are in use.
+func (l Limits) enoughFree(items int, slots int64) bool {
 	free := func(used, all int64) bool {
 		return used == 0 || (all-used)*100 >= all*int64(l.OverflowDeactivationThreshold) && used < all
 	}

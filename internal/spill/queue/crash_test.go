@@ -23,7 +23,7 @@ import (
 
 const childVariable = "CAUSEWAY_SPILL_CHILD"
 
-// checkpoint is a folder's stored position, 0 if there is none.
+// checkpoint returns the offset that is committed in a directory, or 0 if there is none.
 func checkpoint(t *testing.T, dir string) route.Offset {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "checkpoint"))
@@ -40,8 +40,9 @@ func store(dir string, at route.Offset) error {
 	return replace.File(filepath.Join(dir, "checkpoint"), []byte(strconv.FormatInt(int64(at), 10)))
 }
 
-// TestKilledProcessLosesNothingThatItSpilled kills a process that puts, takes and trims as fast as it can, again and again in one folder. What it
-// said is on disk must be there, what comes must be the source's, without a gap from the stored checkpoint on.
+// A child process puts, takes and trims as fast as it can, and is killed repeatedly in the same directory. Every item
+// that it reported as spilled must be on disk, must equal the source's, and must follow the committed checkpoint
+// without a gap.
 func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(childVariable) != "" {
@@ -65,7 +66,7 @@ func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
 		require.GreaterOrEqual(t, end, spilled)
 		require.NotContains(t, r.kinds(), SetAside)
 		require.NotContains(t, r.kinds(), Corrupt)
-		if round%3 == 0 { // else the next process finds all of it again
+		if round%3 == 0 { // otherwise the next process reads the same items again
 			require.NoError(t, store(dir, end))
 		}
 		r.crash()
@@ -73,7 +74,8 @@ func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
 	require.Greater(t, killed, 50*rounds/2)
 }
 
-// killAfter starts the process, kills it after a number of lines, and returns the last position that it said is on disk.
+// killAfter starts the child process and kills it after a number of output lines. It returns the last offset that the
+// child reported as spilled.
 func killAfter(t *testing.T, dir string, enough int) (spilled route.Offset, lines int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -87,7 +89,7 @@ func killAfter(t *testing.T, dir string, enough int) (spilled route.Offset, line
 	scanner := bufio.NewScanner(out)
 	for scanner.Scan() {
 		position, ok := strings.CutPrefix(scanner.Text(), "spilled ")
-		require.True(t, ok, "the process said: %s", scanner.Text())
+		require.True(t, ok, "unexpected output of the child process: %s", scanner.Text())
 		n, err := strconv.ParseInt(position, 10, 64)
 		require.NoError(t, err)
 		spilled = max(spilled, route.Offset(n))
@@ -100,13 +102,14 @@ func killAfter(t *testing.T, dir string, enough int) (spilled route.Offset, line
 	return spilled, lines
 }
 
-// spillUntilKilled is the process; it works in its own folder. Its target is sometimes fast, sometimes down.
+// spillUntilKilled is the child process. It uses its working directory, and its target is sometimes fast and sometimes
+// down.
 func spillUntilKilled(t *testing.T) {
 	t.Helper()
 	const dir = "."
 	cfg := small("spill")
 	cfg.SyncInterval = 5 * time.Millisecond
-	s, err := Open(cfg, Deps{Settle: func(_ context.Context, _ route.Partition, at route.Offset) error { return store(dir, at) }})
+	s, err := Open(cfg, Deps{CommitCheckpoint: func(_ context.Context, _ route.Partition, at route.Offset) error { return store(dir, at) }})
 	require.NoError(t, err)
 	q, err := s.Queue(orders, origin, checkpoint(t, dir))
 	require.NoError(t, err)
@@ -159,20 +162,21 @@ func spillUntilKilled(t *testing.T) {
 	}
 }
 
-// panics ends the process, whatever goroutine finds a difference.
+// panics is a require.TestingT that terminates the process, so that any goroutine can use it.
 type panics struct{}
 
 func (panics) Errorf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 func (panics) FailNow()                          { panic("FailNow") }
 
-// TestFolderIsFreeAtOnceAfterClose starts processes meanwhile: until each runs its program it has copies of all open files, and so of the lock.
+// The test starts child processes concurrently. Between fork and exec, each has copies of all open files, including the
+// lock.
 func TestFolderIsFreeAtOnceAfterClose(t *testing.T) {
 	t.Parallel()
 	var starting sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
 	starting.Go(func() {
 		for ctx.Err() == nil {
-			_ = exec.CommandContext(ctx, os.Args[0], "-test.run", "^$").Run() // what becomes of it doesn't matter
+			_ = exec.CommandContext(ctx, os.Args[0], "-test.run", "^$").Run() // the result is irrelevant
 		}
 	})
 	cfg := small(t.TempDir())

@@ -14,10 +14,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// isRefusal says that a put found no room, which is no fault.
-func isRefusal(err error) bool { return errors.Is(err, ErrFull) || errors.Is(err, ErrTooLarge) }
+// isOutOfSpace reports whether a put failed only for lack of space.
+func isOutOfSpace(err error) bool { return errors.Is(err, ErrFull) || errors.Is(err, ErrTooLarge) }
 
-// written makes a folder with items from position 0 on, in transactions of up to three, and returns its files and the position after them.
+// written spills items from offset 0 in transactions of up to three. It returns the files and the offset after the
+// items.
 func written(t *testing.T, items int) (files map[string][]byte, next route.Offset) {
 	t.Helper()
 	cfg := small(t.TempDir())
@@ -41,8 +42,8 @@ func written(t *testing.T, items int) (files map[string][]byte, next route.Offse
 	return files, next
 }
 
-// lay writes the files into a new folder.
-func lay(t *testing.T, files map[string][]byte) Config {
+// writeFiles writes the files to a new directory.
+func writeFiles(t *testing.T, files map[string][]byte) Config {
 	t.Helper()
 	cfg := small(t.TempDir())
 	dir := filepath.Join(cfg.Dir, "orders-3")
@@ -62,7 +63,8 @@ func names(files map[string][]byte) []string {
 	return all
 }
 
-// TestAnyFlippedBitIsFound flips one bit of a byte of a file, of many in turn (of all, at full length): everything comes but the damage, which is told with its range.
+// The test flips one bit at a time, in a sample of the bytes (all bytes in the long tier). Every intact item must be
+// returned, and the corruption must be reported with its offsets.
 func TestAnyFlippedBitIsFound(t *testing.T) {
 	t.Parallel()
 	files, next := written(t, 14)
@@ -70,7 +72,7 @@ func TestAnyFlippedBitIsFound(t *testing.T) {
 	for i, name := range all {
 		last := i == len(all)-1
 		for at := range files[name] {
-			if heads := headFixed + len(origin) + 4 + frameFixed; at > heads && at%37 != i && !testkit.Long() {
+			if heads := headerFixed + len(origin) + 4 + frameFixed; at > heads && at%37 != i && !testkit.Long() {
 				continue
 			}
 			broken := map[string][]byte{}
@@ -78,17 +80,17 @@ func TestAnyFlippedBitIsFound(t *testing.T) {
 				broken[n] = bytes.Clone(b)
 			}
 			broken[name][at] ^= 1 << (at % 8)
-			r := &rig{t: t, cfg: lay(t, broken), lazy: true}
+			r := &rig{t: t, cfg: writeFiles(t, broken), noSync: true}
 			r.open(0)
 			lost, end := r.take()
 			switch {
-			case end < next: // the end is damaged: from there on the source is asked
+			case end < next: // the end is corrupt, so the rest must be fetched from the source
 				require.True(t, last || i == len(all)-2, "%s at %d", name, at)
 				require.Contains(t, r.kinds(), Corrupt, "%s at %d", name, at)
 				require.Equal(t, end, r.notices[0].First)
 				require.Equal(t, route.NoOffset, r.notices[0].Next)
-			case at < headFixed+len(origin)+4 && !last:
-				// The head of a segment: all of it is taken for lost when the folder is opened.
+			case at < headerFixed+len(origin)+4 && !last:
+				// The segment header is corrupt, so the whole segment counts as lost when the directory is opened.
 				require.NotEmpty(t, lost, "%s at %d", name, at)
 			default:
 				require.Len(t, lost, 1, "%s at %d", name, at)
@@ -99,7 +101,7 @@ func TestAnyFlippedBitIsFound(t *testing.T) {
 			require.Zero(t, r.queue.Stats().Items)
 			require.NoError(t, r.queue.Trim(end))
 			require.NotContains(t, r.kinds(), SetAside)
-			aside, err := os.ReadDir(filepath.Join(r.cfg.Dir, asideFolder))
+			aside, err := os.ReadDir(filepath.Join(r.cfg.Dir, asideDir))
 			require.NoError(t, err)
 			require.Len(t, aside, 1, "the damaged file is kept")
 			require.Equal(t, "orders-3.1."+name, aside[0].Name())
@@ -110,7 +112,7 @@ func TestAnyFlippedBitIsFound(t *testing.T) {
 	}
 }
 
-// TestFileThatEndsAnywhereIsGoneOnWith cuts the last file at each length: a kill in a write leaves just that.
+// The test truncates the last file at every length, as a kill during a write would.
 func TestFileThatEndsAnywhereIsGoneOnWith(t *testing.T) {
 	t.Parallel()
 	files, next := written(t, 14)
@@ -122,9 +124,9 @@ func TestFileThatEndsAnywhereIsGoneOnWith(t *testing.T) {
 			continue
 		}
 		files[name] = whole[:n]
-		r := &rig{t: t, cfg: lay(t, files), lazy: true}
+		r := &rig{t: t, cfg: writeFiles(t, files), noSync: true}
 		r.open(0)
-		require.Empty(t, r.notices, "no damage: the write was never finished")
+		require.Empty(t, r.notices, "an incomplete write is not corruption")
 		lost, end := r.take()
 		require.Empty(t, lost)
 		require.Less(t, end, next)
@@ -143,8 +145,8 @@ func TestZerosAtTheEndAreDamage(t *testing.T) {
 	files, next := written(t, 14)
 	all := names(files)
 	name := all[len(all)-1]
-	files[name] = append(files[name], make([]byte, 100)...) // a lost machine may leave the length of a file without its content
-	r := newRig(t, lay(t, files), 0)
+	files[name] = append(files[name], make([]byte, 100)...) // a power failure can leave the size without the data
+	r := newRig(t, writeFiles(t, files), 0)
 	require.Equal(t, []Kind{Corrupt}, r.kinds())
 	require.Equal(t, next, r.notices[0].First)
 	_, end := r.take()
@@ -156,7 +158,7 @@ func TestMissingFileIsToldWithItsRange(t *testing.T) {
 	files, next := written(t, 14)
 	all := names(files)
 	delete(files, all[1])
-	r := newRig(t, lay(t, files), 0)
+	r := newRig(t, writeFiles(t, files), 0)
 	lost, end := r.take()
 	require.Equal(t, next, end)
 	require.Len(t, lost, 1)
@@ -166,7 +168,7 @@ func TestMissingFileIsToldWithItsRange(t *testing.T) {
 	require.NoError(t, r.queue.Trim(end))
 }
 
-// TestDamageWhileInUse breaks files under the queue: the damage is told once and counted once, however often it is come upon.
+// The test corrupts the files of an open queue. The corruption is reported and counted once, however often it is read.
 func TestDamageWhileInUse(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -175,8 +177,8 @@ func TestDamageWhileInUse(t *testing.T) {
 	}{
 		{"removed", os.Remove},
 		{"cut", func(path string) error { return os.Truncate(path, 150) }},
-		{"body", func(path string) error { return flip(path, headFixed+int64(len(origin))+4+frameFixed+20) }},
-		{"head of a frame", func(path string) error { return flip(path, headFixed+int64(len(origin))+4+3) }},
+		{"body", func(path string) error { return flip(path, headerFixed+int64(len(origin))+4+frameFixed+20) }},
+		{"frame header", func(path string) error { return flip(path, headerFixed+int64(len(origin))+4+3) }},
 	} {
 		for _, last := range []bool{false, true} {
 			t.Run(tc.name, func(t *testing.T) {
@@ -227,14 +229,14 @@ func TestDamageWhileInUse(t *testing.T) {
 	}
 }
 
-// flip changes one bit of the byte at a place of a file.
+// flip changes one bit at a byte position of a file.
 func flip(path string, at int64) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	b[at] ^= 0x10
-	return os.WriteFile(path, b, 0o600) // in place: whoever has it open sees it
+	return os.WriteFile(path, b, 0o600) // in place, so that open file descriptors see the change
 }
 
 func TestWhatDoesNotFitIsSetAside(t *testing.T) {
@@ -263,14 +265,14 @@ func TestWhatDoesNotFitIsSetAside(t *testing.T) {
 		{"from the middle of an item", files, origin, firstOf(t, 2) + 1, 12, ""},
 		{"from its end", files, origin, next, 0, ""},
 		{"committed long ago", files, origin, next + 100, 0, ""},
-		{"a gap before it", tail, origin, second - 1, -1, "it begins at"},
+		{"a gap before it", tail, origin, second - 1, -1, "the spill starts at offset"},
 		{"no gap", tail, origin, second, -2, ""},
-		{"another source", files, "cluster-1/AgAAAAAAAAAAAAAAAAAAAA", 0, -1, "written for another source"},
-		{"another version", newer, origin, 0, -1, "format 2, this program knows 1 only"},
+		{"another source", files, "cluster-1/AgAAAAAAAAAAAAAAAAAAAA", 0, -1, "written for a different source"},
+		{"another version", newer, origin, 0, -1, "the file has version 2, and only version 1 is supported"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{t: t, cfg: lay(t, tc.files)}
+			r := &rig{t: t, cfg: writeFiles(t, tc.files)}
 			var err error
 			r.store, err = Open(r.cfg, Deps{Notify: r.notify})
 			require.NoError(t, err)
@@ -282,8 +284,8 @@ func TestWhatDoesNotFitIsSetAside(t *testing.T) {
 				require.Equal(t, []Kind{SetAside}, r.kinds())
 				require.Contains(t, r.notices[0].Reason, tc.reason)
 				require.Zero(t, s.Items)
-				require.Equal(t, before, r.store.Bytes(), "it is still there")
-				kept, err := segments(filepath.Join(r.cfg.Dir, asideFolder, "orders-3.1"))
+				require.Equal(t, before, r.store.Bytes(), "files that were set aside still count")
+				kept, err := segments(filepath.Join(r.cfg.Dir, asideDir, "orders-3.1"))
 				require.NoError(t, err)
 				require.Len(t, kept, len(tc.files))
 			case -2:
@@ -299,7 +301,7 @@ func TestWhatDoesNotFitIsSetAside(t *testing.T) {
 	}
 }
 
-// firstOf is where the source's nth item begins, counted from 0; it stands for more than one position.
+// firstOf returns the first offset of the source's item n, counted from 0. That item must cover several offsets.
 func firstOf(t *testing.T, n int) route.Offset {
 	t.Helper()
 	items := (source{}).items(0, n+8)
@@ -307,7 +309,7 @@ func firstOf(t *testing.T, n int) route.Offset {
 	for items[i].Next == items[i].First+1 {
 		i++
 	}
-	require.Equal(t, n, i, "choose another one")
+	require.Equal(t, n, i, "this item covers only one offset; choose another")
 	return items[i].First
 }
 
@@ -315,15 +317,15 @@ func TestOwnerSetsAside(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, small(t.TempDir()), 0)
 	next := r.fill(0, 6)
-	require.NoError(t, r.queue.SetAside("the source's topic was made anew"))
+	require.NoError(t, r.queue.SetAside("the source topic was recreated"))
 	require.Equal(t, []Kind{Started, SetAside}, r.kinds())
 	require.Equal(t, Notice{
-		Kind: SetAside, Partition: orders, First: 0, Next: next, Path: filepath.Join(r.cfg.Dir, "orders-3"), Reason: "the source's topic was made anew",
+		Kind: SetAside, Partition: orders, First: 0, Next: next, Path: filepath.Join(r.cfg.Dir, "orders-3"), Reason: "the source topic was recreated",
 	}, r.notices[1])
 	var err error
 	r.queue, err = r.store.Queue(orders, origin, 0)
 	require.NoError(t, err)
 	require.Zero(t, r.queue.Stats().Items)
-	require.NoError(t, r.queue.SetAside("nothing is there"))
+	require.NoError(t, r.queue.SetAside("the queue is empty"))
 	require.Len(t, r.kinds(), 2)
 }

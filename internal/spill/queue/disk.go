@@ -10,25 +10,26 @@ import (
 	"sync/atomic"
 )
 
-// disk is what the logs of a store share: the bound on their bytes, buffers, the folder for what was set aside, and the two calls that tests let fail.
+// disk is the state that all logs of a store share: the size limit, write buffers, the set-aside directory, and two
+// system calls that tests replace to inject errors.
 type disk struct {
 	max     int64
 	used    atomic.Int64
 	aside   string
-	scratch sync.Pool // of *[]byte, in which frames are put together
+	scratch sync.Pool // *[]byte buffers in which frames are assembled
 	writeAt func(f *os.File, b []byte, at int64) (int, error)
 	sync    func(f *os.File) error
 }
 
 func newDisk(dir string, maxBytes int64) *disk {
 	return &disk{
-		max: maxBytes, aside: filepath.Join(dir, asideFolder), scratch: sync.Pool{New: func() any { return new([]byte) }},
+		max: maxBytes, aside: filepath.Join(dir, asideDir), scratch: sync.Pool{New: func() any { return new([]byte) }},
 		writeAt: (*os.File).WriteAt, sync: (*os.File).Sync,
 	}
 }
 
-// asideFolder can't be a partition's: its name doesn't end with a number.
-const asideFolder = "set-aside"
+// asideDir cannot collide with a partition's directory, because its name does not end with a number.
+const asideDir = "set-aside"
 
 func (d *disk) reserve(n int64) bool {
 	if d.used.Add(n) > d.max {
@@ -40,9 +41,9 @@ func (d *disk) reserve(n int64) bool {
 
 func (d *disk) free(n int64) { d.used.Add(-n) }
 
-// moveAside moves a segment or a partition's folder out of the way. It goes on being counted: it is still there.
+// moveAside moves a segment or a partition's directory to the set-aside directory. It still counts towards MaxBytes.
 func (d *disk) moveAside(path string) error {
-	to, err := d.place(path)
+	to, err := d.asidePath(path)
 	if err != nil {
 		return err
 	}
@@ -52,14 +53,14 @@ func (d *disk) moveAside(path string) error {
 	return errors.Join(d.syncPath(filepath.Dir(path)), d.syncPath(d.aside))
 }
 
-// copyAside keeps a segment as it is before it is cut.
+// copyAside saves a copy of a segment before it is truncated.
 func (d *disk) copyAside(path string) error {
 	from, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	name, err := d.place(path)
+	name, err := d.asidePath(path)
 	if err != nil {
 		return err
 	}
@@ -72,8 +73,9 @@ func (d *disk) copyAside(path string) error {
 	return errors.Join(err, d.sync(to), to.Close(), d.syncPath(d.aside))
 }
 
-// place finds a name below the folder for what was set aside that is not taken: <partition>.<n>, or <partition>.<n>.<segment> for a segment.
-func (d *disk) place(path string) (string, error) {
+// asidePath returns an unused path in the set-aside directory: <partition>.<n>, or <partition>.<n>.<segment> for a
+// segment.
+func (d *disk) asidePath(path string) (string, error) {
 	if err := os.MkdirAll(d.aside, 0o700); err != nil {
 		return "", err
 	}
@@ -91,7 +93,7 @@ func (d *disk) place(path string) (string, error) {
 	}
 }
 
-// syncPath brings a file, or the entries of a folder, to disk.
+// syncPath calls fsync on a file or a directory.
 func (d *disk) syncPath(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -15,7 +15,7 @@ func TestFullDiskIsNoMoreRoomAndNoLoss(t *testing.T) {
 	cfg := small(t.TempDir())
 	r := newRig(t, cfg, 0)
 	next := r.fill(0, 10)
-	for n := range 3 { // in the middle of the head, of the frame, in front of everything
+	for n := range 3 { // fail before the first byte, inside the frame header, and inside the body
 		r.store.disk.writeAt = func(f *os.File, b []byte, at int64) (int, error) {
 			written, err := f.WriteAt(b[:n*20], at)
 			return written, errors.Join(err, syscall.ENOSPC)
@@ -66,14 +66,14 @@ func TestDiskThatFailsIsNotWrittenToAgain(t *testing.T) {
 				r.store.disk.sync = (*os.File).Sync
 			} else {
 				r.store.disk.writeAt = func(f *os.File, _ []byte, _ int64) (int, error) {
-					return 0, errors.Join(broken, f.Close()) // so that it can't be cut either
+					return 0, errors.Join(broken, f.Close()) // so that the truncation fails too
 				}
 				require.ErrorIs(t, r.put(source{}.item(next)), broken)
 				r.store.disk.writeAt = (*os.File).WriteAt
 			}
 			require.Error(t, r.put(source{}.item(next)))
 			_, end := r.take()
-			require.Equal(t, next, end, "what is there can be taken")
+			require.Equal(t, next, end, "existing items can still be taken")
 			require.NoError(t, r.queue.Trim(end))
 			r.crash()
 			r.open(end)
@@ -85,7 +85,7 @@ func TestDiskThatFailsIsNotWrittenToAgain(t *testing.T) {
 func TestErrorOfTheDiskIsNotTakenForDamage(t *testing.T) {
 	t.Parallel()
 	files, _ := written(t, 14)
-	cfg := lay(t, files)
+	cfg := writeFiles(t, files)
 	path := filepath.Join(cfg.Dir, "orders-3", names(files)[1])
 	require.NoError(t, os.Remove(path))
 	require.NoError(t, os.Symlink(path, path))

@@ -1,17 +1,21 @@
-// Package queue keeps what can't be sent yet: a queue for each partition, first in memory and then on disk, so that an outage of the target may
-// last longer than the source keeps its records.
+// Package queue buffers data that cannot be sent yet. Each partition has a queue that fills memory first and then
+// overflows to disk, so that an outage of the target can last longer than the source's retention.
 //
-// It promises:
-//   - takes come in the order of the puts, whichever of memory and disk holds an item; a transaction is there as a whole or not at all;
-//   - from the moment that a queue writes to disk, everything from its committed position on is there, and until all of that has been taken and
-//     committed everything new is written too: memory is a read cache of the head. So a process that is killed has lost nothing that it held;
-//   - what was written is synced at most Config.SyncInterval later (Queue.Stats, Safe);
-//   - what is damaged on disk is never handed out: it is a Corruption with its exact range of positions, and what lies behind it is still read;
-//   - nothing is dropped: a full disk is ErrFull, and what doesn't fit a checkpoint or can't be read is set aside;
-//   - the files of all queues together stay within Config.MaxBytes.
+// The package guarantees the following:
+//   - Items are taken in the order in which they were put, whether they are in memory or on disk. A transaction is
+//     stored completely or not at all.
+//   - Once a queue overflows, every item from its committed offset on is on disk. New items are written too, until all
+//     of that has been taken and committed. Memory is then only a read cache of the oldest items, so a killed process
+//     loses none of them.
+//   - Written data is synced every Config.SyncInterval (see Stats.Safe).
+//   - Corrupt data is never returned. It is reported as a Corruption with its exact offsets, and later items can still
+//     be read.
+//   - Nothing is dropped. A full disk returns ErrFull, and files that are unreadable or do not match the checkpoint are
+//     set aside.
+//   - Writes never take the files of all queues above Config.MaxBytes.
 //
-// The store has one goroutine, Store.Run, which syncs by group; queues have none. Commit, Next and Queue.Trim do IO in their callers, and none
-// of it with Queue.mu held.
+// The only goroutine is Store.Run, which syncs all queues. Put.Commit, Take.Next and Queue.Trim do I/O on the caller's
+// goroutine, never with Queue.mu held.
 //
-// It knows nothing of Kafka and nothing of what lies in the bytes. It imports the standard library, the nouns of route and the metrics library.
+// The package knows nothing about Kafka or the contents of the items.
 package queue

@@ -12,15 +12,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// FuzzSegment opens a folder with anything for its second of three files. What comes is the source's or is told to be damaged, without a gap.
+// FuzzSegment opens a directory in which the second of three files has arbitrary contents. Every offset must be
+// returned or reported as corrupt, without a gap.
 func FuzzSegment(f *testing.F) {
-	first, _ := appendFrame(headOf(origin, 0), source{}.items(0, 2))
+	first, _ := appendFrame(encodeHeader(origin, 0), source{}.items(0, 2))
 	from := source{}.items(0, 2)[1].Next
-	second, _ := appendFrame(headOf(origin, from), source{}.items(from, 3))
+	second, _ := appendFrame(encodeHeader(origin, from), source{}.items(from, 3))
 	then := source{}.items(from, 3)[2].Next
 	second, _ = appendFrame(second, source{}.items(then, 1))
 	to := source{}.item(then).Next
-	third, _ := appendFrame(headOf(origin, to), source{}.items(to, 2))
+	third, _ := appendFrame(encodeHeader(origin, to), source{}.items(to, 2))
 	end := source{}.items(to, 2)[1].Next
 	f.Add(second, false)
 	f.Add(second, true)
@@ -28,14 +29,14 @@ func FuzzSegment(f *testing.F) {
 	f.Add([]byte{}, false)
 	f.Fuzz(func(t *testing.T, b []byte, last bool) {
 		dir := t.TempDir()
-		folder := filepath.Join(dir, "orders-3")
-		require.NoError(t, os.Mkdir(folder, 0o700))
-		require.NoError(t, os.WriteFile(filepath.Join(folder, segmentName(0)), first, 0o600))
-		require.NoError(t, os.WriteFile(filepath.Join(folder, segmentName(from)), b, 0o600))
+		partitionDir := filepath.Join(dir, "orders-3")
+		require.NoError(t, os.Mkdir(partitionDir, 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(partitionDir, segmentName(0)), first, 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(partitionDir, segmentName(from)), b, 0o600))
 		if !last {
-			require.NoError(t, os.WriteFile(filepath.Join(folder, segmentName(to)), third, 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(partitionDir, segmentName(to)), third, 0o600))
 		}
-		r := &rig{t: t, cfg: small(dir), lazy: true}
+		r := &rig{t: t, cfg: small(dir), noSync: true}
 		r.open(0)
 		defer func() { require.NoError(t, r.store.Close()) }()
 		take, err := r.queue.Take()

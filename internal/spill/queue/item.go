@@ -7,16 +7,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Item is bytes that stand for a range of positions. The ranges of a queue's items adjoin: who knows of positions that hold nothing gives them to
-// the item behind.
+// Item is the data for a range of offsets. The ranges in a queue must be contiguous, so the caller includes unused
+// offsets in the range of the next item.
 type Item struct {
 	First route.Offset
-	Next  route.Offset // position after it; greater than First
+	Next  route.Offset // offset after the item; greater than First
 	Data  []byte
-	Hold  Holder // what Data lies in; nil if that needs no care
+	Hold  Holder // the buffer that contains Data; nil if it is not reference counted
 }
 
-// Holder counts references to memory, as internal/slab does.
+// Holder is a reference-counted buffer, such as a slab.Slab.
 type Holder interface {
 	Retain(n int)
 	Release()
@@ -35,53 +35,53 @@ func (i Item) release() {
 }
 
 var (
-	// ErrFull says that there is no room now, in memory or on disk. Nothing was stored; the same may be tried again.
-	ErrFull = errors.New("no room")
-	// ErrTooLarge says that a transaction fits neither memory, were that empty, nor disk.
-	ErrTooLarge = errors.New("larger than the queue")
-	// ErrEmpty says that there is nothing to take.
-	ErrEmpty = errors.New("nothing to take")
-	// ErrBusy says that a take is open already.
-	ErrBusy = errors.New("another take is open")
-	// ErrEnded says that a transaction was committed or rolled back before.
+	// ErrFull means that memory or disk has no free space now. Nothing was stored, and the commit can be retried.
+	ErrFull = errors.New("no space left")
+	// ErrTooLarge means that a transaction can never fit, even into an empty queue.
+	ErrTooLarge = errors.New("transaction too large for the queue")
+	// ErrEmpty means that there is no item to take.
+	ErrEmpty = errors.New("the queue is empty")
+	// ErrBusy means that the queue is already open, or already has an open take.
+	ErrBusy = errors.New("the queue is already in use")
+	// ErrEnded means that the transaction was already committed or rolled back.
 	ErrEnded = errors.New("the transaction has ended")
-	// ErrClosed says that the queue was closed.
+	// ErrClosed means that the queue was closed.
 	ErrClosed = errors.New("the queue is closed")
-	// ErrNotAdjoining says that an item doesn't begin where the one before it ends.
-	ErrNotAdjoining = errors.New("positions do not adjoin")
+	// ErrNotContiguous means that an item does not start where the previous one ends.
+	ErrNotContiguous = errors.New("offsets are not contiguous")
 )
 
-// Corruption is a range of positions whose items are damaged on disk. What lies behind it can be taken.
-type Corruption struct { //nolint:errname // what it is, as everywhere here
-	Path        string // of the segment
-	Bytes       int64  // where in it the damage begins
+// Corruption is a range of offsets whose items are corrupt on disk. Later items can still be taken.
+type Corruption struct { //nolint:errname // also used as a plain value
+	Path        string // the segment file
+	Bytes       int64  // byte position in the file at which the corruption starts
 	First, Next route.Offset
 	Reason      string
 
-	items int64 // how many of those that are counted are lost
+	items int64 // number of counted items that are lost
 }
 
-// Error names file, range and reason.
+// Error returns the file, the offsets and the reason.
 func (c *Corruption) Error() string {
-	return fmt.Sprintf("%s: positions %d to %d are damaged at byte %d: %s", c.Path, c.First, c.Next-1, c.Bytes, c.Reason)
+	return fmt.Sprintf("%s: offsets %d to %d are corrupt at byte %d: %s", c.Path, c.First, c.Next-1, c.Bytes, c.Reason)
 }
 
-// Kind is what a notice is about.
+// Kind is the type of a Notice.
 type Kind string
 
 // The kinds.
 const (
-	Started  Kind = "started"   // the queue writes to disk
-	Drained  Kind = "drained"   // everything that it wrote was taken and committed
-	SetAside Kind = "set_aside" // what lay there does not fit the position, or can't be read
-	Corrupt  Kind = "corrupt"   // positions are damaged
+	Started  Kind = "started"   // the queue has started to write to disk
+	Drained  Kind = "drained"   // all items on disk were taken and committed
+	SetAside Kind = "set_aside" // the files do not match the checkpoint or cannot be read
+	Corrupt  Kind = "corrupt"   // some items are corrupt
 )
 
-// Notice is something that an operator must know.
+// Notice reports something that an operator should know.
 type Notice struct {
 	Kind        Kind
 	Partition   route.Partition
-	First, Next route.Offset // the positions concerned, Next excluded; route.NoOffset where not known
-	Path        string       // of what is damaged or was set aside
+	First, Next route.Offset // the affected offsets, excluding Next; route.NoOffset if unknown
+	Path        string       // the corrupt file, or the original path of the files that were set aside
 	Reason      string
 }

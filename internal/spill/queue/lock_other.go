@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// lockFolder makes the file alone: here two processes in one folder are not kept apart.
-func lockFolder(dir string) (*os.File, error) {
+// lockDir only creates the lock file. On these platforms it does not exclude other processes.
+func lockDir(dir string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 }
 
-func unlockFolder(f *os.File) error { return f.Close() }
+func unlockDir(f *os.File) error { return f.Close() }

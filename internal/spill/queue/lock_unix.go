@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// lockFolder keeps other processes out of a folder until the file is closed, at the latest when this process ends.
-func lockFolder(dir string) (*os.File, error) {
+// lockDir locks a directory against other processes, until the file is closed or this process exits.
+func lockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
@@ -24,7 +24,8 @@ func lockFolder(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// unlockFolder ends the lock, also for copies of the file that a process has which is being started meanwhile.
-func unlockFolder(f *os.File) error {
+// unlockDir releases the lock explicitly. Closing is not enough, because a child process that is just starting has a
+// copy of the file descriptor.
+func unlockDir(f *os.File) error {
 	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.Close())
 }

@@ -12,39 +12,41 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// log is one partition's segments. One goroutine at a time appends; others may read, sync and trim meanwhile.
+// log is the segment files of one partition. Only one goroutine may append at a time. Others may read, sync and trim
+// concurrently.
 type log struct {
 	dir, origin string
 	disk        *disk
 
-	mu       sync.Mutex
-	segments []segment         // oldest first; the last one is written to if file is open
-	file     *os.File          // the last segment's; nil = the next append begins one
-	unsynced []*os.File        // written to since the last sync; all but file are closed by it
-	newNames bool              // the folder's entries have changed since the last sync
-	written  route.Offset      // position after the last append
-	safe     route.Offset      // the same, of the last sync
-	syncing  sync.Mutex        // one sync at a time; taken before mu
-	damages  map[place]segment // what damage can't be read, with the segment as it was then
-	broken   error             // a write or a sync has failed so that what the files hold is not known
+	mu          sync.Mutex
+	segments    []segment            // oldest first; appends go to the last one if file is open
+	file        *os.File             // the last segment's file; if nil, the next append starts a new segment
+	unsynced    []*os.File           // written since the last sync; the sync closes all except file
+	newNames    bool                 // the directory has new entries since the last sync
+	written     route.Offset         // offset after the last append
+	safe        route.Offset         // value of written at the last sync
+	syncing     sync.Mutex           // serializes syncs; locked before mu
+	corruptions map[location]segment // each corrupt location, with its segment at the time of detection
+	broken      error                // a write or sync failed and left the file contents unknown
 }
 
-// place is where in which segment.
-type place struct {
+// location is a byte position in a segment.
+type location struct {
 	base route.Offset
 	off  int64
 }
 
-// opened is what openLog found beside the log.
-type opened struct {
-	corrupt []Corruption // at the end, where it is not known up to where; Next is route.NoOffset
-	foreign error        // the whole log can't be gone on with, and why
+// openResult holds the problems that openLog found.
+type openResult struct {
+	corrupt []Corruption // corruption at the end of the log; its end is unknown, so Next is route.NoOffset
+	foreign error        // why the whole log is unusable; nil if it is usable
 }
 
-// openLog reads a folder's segments. What a crash has left unfinished at the end is cut off; what is damaged there is copied aside first.
-func openLog(dir, origin string, d *disk) (*log, opened, error) {
-	l := &log{dir: dir, origin: origin, disk: d, written: route.NoOffset, safe: route.NoOffset, damages: map[place]segment{}}
-	var found opened
+// openLog opens the segments in a directory. It truncates an incomplete write that a crash left at the end. If the end
+// is corrupt, it copies the segment to the set-aside directory first.
+func openLog(dir, origin string, d *disk) (*log, openResult, error) {
+	l := &log{dir: dir, origin: origin, disk: d, written: route.NoOffset, safe: route.NoOffset, corruptions: map[location]segment{}}
+	var found openResult
 	bases, err := segments(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, found, err
@@ -52,21 +54,21 @@ func openLog(dir, origin string, d *disk) (*log, opened, error) {
 	foreign := 0
 	for i, base := range bases {
 		last := i == len(bases)-1
-		s, reason := walk(l.path(base), origin, base, last)
+		s, reason := scanSegment(l.path(base), origin, base, last)
 		switch {
 		case reason == nil:
-		case !isDamage(reason):
+		case !isCorrupt(reason):
 			return nil, found, fmt.Errorf("read %s: %w", l.path(base), reason)
-		case foreign == i && (errors.Is(reason, errOrigin) || errors.Is(reason, errVersion)): // behind one that is ours it is damage
+		case foreign == i && (errors.Is(reason, errOrigin) || errors.Is(reason, errVersion)): // after a valid segment, these errors mean corruption
 			foreign++
 			found.foreign = fmt.Errorf("%s: %w", segmentName(base), reason)
-			s.damaged = true
+			s.corrupt = true
 		case last:
-			if err := l.cutTail(s, reason, &found); err != nil {
+			if err := l.truncateTail(s, reason, &found); err != nil {
 				return nil, found, err
 			}
 		default:
-			s.damaged = true
+			s.corrupt = true
 		}
 		l.segments = append(l.segments, s)
 	}
@@ -88,19 +90,19 @@ func openLog(dir, origin string, d *disk) (*log, opened, error) {
 	return l, found, nil
 }
 
-// isDamage tells what the bytes say from what the disk says.
-func isDamage(err error) bool {
-	return slices.ContainsFunc([]error{errCut, errHead, errOrigin, errVersion, errFrameHead, errBody, errIndex}, func(e error) bool { return errors.Is(err, e) })
+// isCorrupt reports whether err is caused by the file's contents rather than by an I/O error.
+func isCorrupt(err error) bool {
+	return slices.ContainsFunc([]error{errTruncated, errHeader, errOrigin, errVersion, errFrameHeader, errBody, errIndex}, func(e error) bool { return errors.Is(err, e) })
 }
 
-// cutTail ends the last segment where it can be read.
-func (l *log) cutTail(s segment, reason error, found *opened) error {
+// truncateTail truncates the last segment after its last readable frame.
+func (l *log) truncateTail(s segment, reason error, found *openResult) error {
 	path := l.path(s.base)
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	if !errors.Is(reason, errCut) {
+	if !errors.Is(reason, errTruncated) {
 		found.corrupt = append(found.corrupt, Corruption{Path: path, Bytes: s.end, First: s.next, Next: route.NoOffset, Reason: reason.Error()})
 		if err := l.disk.copyAside(path); err != nil {
 			return err
@@ -113,27 +115,29 @@ func (l *log) cutTail(s segment, reason error, found *opened) error {
 	return l.disk.syncPath(path)
 }
 
-// dropEmptyTail removes a last segment without items: its file may lack a head, and the next append makes it anew.
-func (l *log) dropEmptyTail(found *opened) error {
+// dropEmptyTail removes the last segment if it has no items. Its header may be incomplete, and the next append creates
+// it again.
+func (l *log) dropEmptyTail(found *openResult) error {
 	n := len(l.segments)
-	if n == 0 || l.segments[n-1].items > 0 || l.segments[n-1].damaged {
+	if n == 0 || l.segments[n-1].items > 0 || l.segments[n-1].corrupt {
 		return nil
 	}
 	err := os.Remove(l.path(l.segments[n-1].base))
 	l.disk.free(l.segments[n-1].end)
 	l.segments = l.segments[:n-1]
-	if n > 1 && l.segments[n-2].damaged { // nothing behind its damage is left that a reader could come to
+	if n > 1 && l.segments[n-2].corrupt { // the corruption is now at the end of the log, where no reader would report it
 		s := l.segments[n-2]
-		found.corrupt = append(found.corrupt, Corruption{Path: l.path(s.base), Bytes: s.end, First: s.next, Next: route.NoOffset, Reason: errFrameHead.Error()})
+		found.corrupt = append(found.corrupt, Corruption{Path: l.path(s.base), Bytes: s.end, First: s.next, Next: route.NoOffset, Reason: errFrameHeader.Error()})
 	}
 	return err
 }
 
 func (l *log) path(base route.Offset) string { return filepath.Join(l.dir, segmentName(base)) }
 
-// append writes one transaction. ErrFull: there is no room, nothing was written. Other errors are the disk's.
+// append writes one transaction. It returns ErrFull, and writes nothing, if there is no space. It may also return
+// ErrTooLarge or an I/O error.
 func (l *log) append(items []Item, segmentBytes int64) error {
-	scratch, _ := l.disk.scratch.Get().(*[]byte) // nothing else is ever put there
+	scratch, _ := l.disk.scratch.Get().(*[]byte) // the pool holds no other type
 	defer l.disk.scratch.Put(scratch)
 	b, err := appendFrame((*scratch)[:0], items)
 	if err != nil {
@@ -153,7 +157,7 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 		return broken
 	}
 	if !fits {
-		return l.begin(b, items)
+		return l.startSegment(b, items)
 	}
 	if err := l.write(file, b, at); err != nil {
 		return err
@@ -167,32 +171,33 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 	return nil
 }
 
-// begin writes a frame as the first of a new segment.
-func (l *log) begin(b []byte, items []Item) error {
+// startSegment writes a frame to a new segment.
+func (l *log) startSegment(b []byte, items []Item) error {
 	base, next := items[0].First, items[len(items)-1].Next
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
-		return full(err)
+		return wrapFull(err)
 	}
-	head := headOf(l.origin, base)
+	head := encodeHeader(l.origin, base)
 	path := l.path(base)
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
-		return full(err)
+		return wrapFull(err)
 	}
 	if err := l.write(file, append(head, b...), 0); err != nil {
 		return errors.Join(err, file.Close(), os.Remove(path))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.leaveLocked()
+	l.retireFileLocked()
 	l.file, l.newNames, l.written = file, true, next
 	l.segments = append(l.segments, segment{base: base, next: next, items: int64(len(items)), end: int64(len(head) + len(b))})
 	l.dirtyLocked(file)
 	return nil
 }
 
-// leaveLocked ends the appends to the present file. The next sync closes it, also if it has nothing to sync: one may be under way.
-func (l *log) leaveLocked() {
+// retireFileLocked stops appending to the current file. The next sync closes it. It cannot be closed here, because a
+// sync may be in progress.
+func (l *log) retireFileLocked() {
 	if l.file != nil {
 		l.dirtyLocked(l.file)
 		l.file = nil
@@ -205,10 +210,10 @@ func (l *log) dirtyLocked(f *os.File) {
 	}
 }
 
-// write puts b at a place of a file, or leaves the file as it was.
+// write writes b at a byte position of a file. After an error it truncates the file to its previous size.
 func (l *log) write(f *os.File, b []byte, at int64) error {
 	if !l.disk.reserve(int64(len(b))) {
-		return fmt.Errorf("%w: max_bytes is reached", ErrFull)
+		return fmt.Errorf("%w: the max_bytes limit was reached", ErrFull)
 	}
 	_, err := l.disk.writeAt(f, b, at)
 	if err == nil {
@@ -217,21 +222,22 @@ func (l *log) write(f *os.File, b []byte, at int64) error {
 	l.disk.free(int64(len(b)))
 	if cut := f.Truncate(at); cut != nil {
 		l.mu.Lock()
-		l.broken = fmt.Errorf("cut off a write that failed: %w", cut)
+		l.broken = fmt.Errorf("truncate the file after a failed write: %w", cut)
 		l.mu.Unlock()
 	}
-	return full(err)
+	return wrapFull(err)
 }
 
-// full gives an error of the disk that only says that it is full its name.
-func full(err error) error {
+// wrapFull wraps an out-of-space or quota error in ErrFull.
+func wrapFull(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	}
 	return err
 }
 
-// sync brings to disk what was written before the call. After a failure the system may have dropped what it had, so the log takes nothing more.
+// sync makes all earlier writes durable. After a failed fsync the kernel may have dropped the data, so the log rejects
+// further appends.
 func (l *log) sync() error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
@@ -239,21 +245,21 @@ func (l *log) sync() error {
 	files, names, written := l.unsynced, l.newNames, l.written
 	l.unsynced, l.newNames = nil, false
 	l.mu.Unlock()
-	var faults []error
+	var errs []error
 	for _, f := range files {
-		faults = append(faults, l.disk.sync(f))
+		errs = append(errs, l.disk.sync(f))
 	}
 	if names {
-		faults = append(faults, l.disk.syncPath(l.dir), l.disk.syncPath(filepath.Dir(l.dir)))
+		errs = append(errs, l.disk.syncPath(l.dir), l.disk.syncPath(filepath.Dir(l.dir)))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range files {
-		if f != l.file && !slices.Contains(l.unsynced, f) { // nothing is appended to it any more
-			faults = append(faults, f.Close())
+		if f != l.file && !slices.Contains(l.unsynced, f) { // no longer written to
+			errs = append(errs, f.Close())
 		}
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		l.broken = fmt.Errorf("sync %s: %w", l.dir, err)
 		return l.broken
 	}
@@ -261,7 +267,7 @@ func (l *log) sync() error {
 	return nil
 }
 
-// trim removes the segments of which everything lies before a position.
+// trim removes the segments that end at or before an offset.
 func (l *log) trim(at route.Offset) error {
 	l.mu.Lock()
 	n := 0
@@ -271,25 +277,26 @@ func (l *log) trim(at route.Offset) error {
 	gone := slices.Clone(l.segments[:n])
 	l.segments = slices.Delete(l.segments, 0, n)
 	if n > 0 && len(l.segments) == 0 {
-		l.leaveLocked()
+		l.retireFileLocked()
 	}
 	l.mu.Unlock()
-	var faults []error
+	var errs []error
 	for _, s := range gone {
 		var err error
-		if s.damaged {
+		if s.corrupt {
 			err = l.disk.moveAside(l.path(s.base))
 		} else if err = os.Remove(l.path(s.base)); err == nil {
 			l.disk.free(s.end)
 		}
-		if !errors.Is(err, os.ErrNotExist) { // else someone else has removed it, as the reader has told
-			faults = append(faults, err)
+		if !errors.Is(err, os.ErrNotExist) { // the reader reports a file that was deleted externally
+			errs = append(errs, err)
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// at returns the segment that a position lies in or behind, else the first one, and whether there is any.
+// at returns the last segment that starts at or before an offset, or else the first segment. It returns false if the
+// log is empty.
 func (l *log) at(p route.Offset) (segment, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -304,8 +311,8 @@ func (l *log) at(p route.Offset) (segment, bool) {
 	return l.segments[0], true
 }
 
-// from returns the segment that begins at base and how the log goes on behind it, as of one moment: a segment that another follows grows no more.
-// Neither is there: nil.
+// from returns the segment that starts at base and the one after it; either can be nil. They are read under one lock,
+// so if following is not nil, s has its final size.
 func (l *log) from(base route.Offset) (s, following *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -319,7 +326,7 @@ func (l *log) from(base route.Offset) (s, following *segment) {
 	return s, nil
 }
 
-// itemsFrom is how many items can be read from the segment on that begins at base.
+// itemsFrom returns the number of readable items in the segments from base on.
 func (l *log) itemsFrom(base route.Offset) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -332,27 +339,28 @@ func (l *log) itemsFrom(base route.Offset) int64 {
 	return n
 }
 
-// damage notes that nothing can be read at a place of a segment, so that it is kept when it is trimmed. It returns the segment as it was when that
-// was noted first: what was appended since lies behind the damage. No more is written to it.
-func (l *log) damage(s segment, off int64) segment {
+// markCorrupt records corruption at a byte position of a segment. The segment gets no more appends, and trim sets it
+// aside instead of deleting it. It returns the segment as it was at the first detection, because frames appended since
+// then are not affected.
+func (l *log) markCorrupt(s segment, off int64) segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range l.segments {
 		if l.segments[i].base == s.base {
-			l.segments[i].damaged = true
+			l.segments[i].corrupt = true
 			if i == len(l.segments)-1 {
-				l.leaveLocked()
+				l.retireFileLocked()
 			}
 		}
 	}
-	key := place{s.base, off}
-	if _, known := l.damages[key]; !known {
-		l.damages[key] = s
+	key := location{s.base, off}
+	if _, known := l.corruptions[key]; !known {
+		l.corruptions[key] = s
 	}
-	return l.damages[key]
+	return l.corruptions[key]
 }
 
-// extent is the positions that the log covers, holes included; route.NoOffset twice if there are none.
+// extent returns the range of offsets that the log covers, including holes. Both are route.NoOffset if it is empty.
 func (l *log) extent() (first, next route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -362,8 +370,8 @@ func (l *log) extent() (first, next route.Offset) {
 	return l.segments[0].base, l.segments[len(l.segments)-1].next
 }
 
-// figures are how many items can be read, of how many bytes, and up to which position everything is synced.
-func (l *log) figures() (items, bytes int64, safe route.Offset) {
+// stats returns the number of readable items, their size in bytes, and the offset up to which the log is synced.
+func (l *log) stats() (items, bytes int64, safe route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
@@ -372,17 +380,17 @@ func (l *log) figures() (items, bytes int64, safe route.Offset) {
 	return items, bytes, l.safe
 }
 
-// close closes the files. What was written and not synced is left to the system.
+// close closes the files without syncing them.
 func (l *log) close() error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.leaveLocked()
-	var faults []error
+	l.retireFileLocked()
+	var errs []error
 	for _, f := range l.unsynced {
-		faults = append(faults, f.Close())
+		errs = append(errs, f.Close())
 	}
 	l.unsynced, l.broken = nil, ErrClosed
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

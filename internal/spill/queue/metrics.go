@@ -15,33 +15,33 @@ func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics 
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels})
 	}
-	items := func(place string, figure func(Stats) int) prometheus.Collector {
+	items := func(location string, value func(Stats) int) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "causeway_spill_items", Help: "Items that wait, by place; those that are in memory and on disk count in both.",
-			ConstLabels: prometheus.Labels{"route": routeName, "place": place},
+			Name: "causeway_spill_items", Help: "Items in the spill queues, by location. An item that is both in memory and on disk counts in both.",
+			ConstLabels: prometheus.Labels{"route": routeName, "place": location},
 		}, func() float64 {
 			n := 0
 			for _, q := range s.all() {
-				n += figure(q.Stats())
+				n += value(q.Stats())
 			}
 			return float64(n)
 		})
 	}
 	rollbacks := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "causeway_spill_rollbacks_total", Help: "Transactions that were rolled back, by what they were.", ConstLabels: labels,
+		Name: "causeway_spill_rollbacks_total", Help: "Spill queue transactions that were rolled back, by type.", ConstLabels: labels,
 	}, []string{"transaction"})
 	m := &metrics{
 		reg:           reg,
-		putItems:      counter("causeway_spill_put_items_total", "Items that were put, to memory or disk."),
-		takenItems:    counter("causeway_spill_taken_items_total", "Items whose take was committed."),
-		lost:          counter("causeway_spill_lost_items_total", "Items that were damaged on disk."),
+		putItems:      counter("causeway_spill_put_items_total", "Items added to the spill queues, in memory or on disk."),
+		takenItems:    counter("causeway_spill_taken_items_total", "Items removed from the spill queues after delivery."),
+		lost:          counter("causeway_spill_lost_items_total", "Spilled items that were corrupt on disk."),
 		putRollbacks:  rollbacks.WithLabelValues("put"),
 		takeRollbacks: rollbacks.WithLabelValues("take"),
 	}
 	m.collectors = []prometheus.Collector{
 		m.putItems, m.takenItems, m.lost, rollbacks,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "causeway_spill_bytes", Help: "Bytes of the files that wait for their target, with those that were set aside.", ConstLabels: labels,
+			Name: "causeway_spill_bytes", Help: "Total size of the spill files, including those that were set aside.", ConstLabels: labels,
 		}, func() float64 { return float64(s.Bytes()) }),
 		items("memory", func(s Stats) int { return s.Memory }), items("disk", func(s Stats) int { return s.Overflow }),
 	}
@@ -53,7 +53,7 @@ func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics 
 	return m
 }
 
-// unregister takes the figures away.
+// unregister removes the metrics from the registry.
 func (m *metrics) unregister() {
 	if m.reg == nil {
 		return

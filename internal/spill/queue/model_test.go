@@ -12,14 +12,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// plain is what a queue does, without disk, memory or limits: the positions that it covers.
-type plain struct {
+// reference is a model of a queue without storage or limits. It tracks only offsets.
+type reference struct {
 	committed, next route.Offset
 	taken           []Item
 	stored          route.Offset // the checkpoint
 }
 
-// TestQueueEqualsAPlainOne does anything in any order, crashes included, and compares what is taken with the source.
+// The test runs random operations, including crashes, and compares the taken items with the source.
 func TestQueueEqualsAPlainOne(t *testing.T) {
 	t.Parallel()
 	above, runs := t.TempDir(), 0
@@ -29,7 +29,7 @@ func TestQueueEqualsAPlainOne(t *testing.T) {
 		defer func() { require.NoError(t, os.RemoveAll(cfg.Dir)) }()
 		cfg.MaxBytes = int64(rapid.SampledFrom([]int{1 << 30, 4000}).Draw(t, "max_bytes"))
 		m := &machine{t: t, src: source{}}
-		m.rig = &rig{t: noCleanup{t: t}, cfg: cfg, lazy: true}
+		m.rig = &rig{t: noCleanup{t: t}, cfg: cfg, noSync: true}
 		m.rig.open(0)
 		defer func() { require.NoError(t, m.rig.store.Close()) }()
 		t.Repeat(map[string]func(*rapid.T){
@@ -51,7 +51,7 @@ func TestQueueEqualsAPlainOne(t *testing.T) {
 	})
 }
 
-// noCleanup lets a rig be used in a check of rapid.
+// noCleanup adapts a rapid.T for use in a rig.
 type noCleanup struct {
 	testing.TB
 	t *rapid.T
@@ -65,7 +65,7 @@ type machine struct {
 	t    *rapid.T
 	rig  *rig
 	src  source
-	want plain
+	want reference
 	open *Take
 }
 
@@ -76,7 +76,7 @@ func (m *machine) put(n int) {
 		p.Add(i)
 	}
 	if err := p.Commit(m.t.Context()); err != nil {
-		if ok := isRefusal(err); !ok {
+		if ok := isOutOfSpace(err); !ok {
 			require.NoError(m.t, err)
 		}
 		p.Rollback()
@@ -145,7 +145,7 @@ func (m *machine) rollBack() {
 	m.open, m.want.taken = nil, nil
 }
 
-// checkpoint stores the committed position, as an owner does from time to time.
+// checkpoint stores the committed offset, as the owner does periodically.
 func (m *machine) checkpoint() {
 	m.want.stored = m.want.committed
 	require.NoError(m.t, m.rig.queue.Trim(m.want.stored))
@@ -164,10 +164,10 @@ func (m *machine) reconfigure(t *rapid.T) {
 	require.NoError(t, m.rig.queue.Reconfigure(l))
 }
 
-// restart ends the store somehow and opens it at the stored checkpoint. All that was on disk alone or cached must be there; what was in memory
-// alone is the source's, which goes on from where the queue ends.
+// restart stops the store with end and reopens it at the stored checkpoint. Every item that was on disk must still
+// exist. Items that were only in memory are put again, starting at the end of the queue.
 func (m *machine) restart(end func()) {
-	settled := m.rig.settled
+	settled := m.rig.checkpoints
 	if len(settled) > 0 {
 		m.want.stored = max(m.want.stored, settled[len(settled)-1])
 	}
@@ -195,7 +195,7 @@ func (m *machine) check() {
 	require.Equal(m.t, s.Items, s.Fresh+s.Overflow)
 	require.GreaterOrEqual(m.t, s.Memory, s.Fresh)
 	require.LessOrEqual(m.t, m.rig.store.Bytes(), m.rig.cfg.MaxBytes)
-	used, err := folderBytes(m.rig.cfg.Dir)
+	used, err := dirBytes(m.rig.cfg.Dir)
 	require.NoError(m.t, err)
 	require.Equal(m.t, used, m.rig.store.Bytes())
 	items := 0

@@ -10,22 +10,24 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Put is a transaction that adds items. It is one goroutine's.
+// Put is a transaction that adds items. It is not safe for concurrent use.
 type Put struct {
 	q     *Queue
 	items []Item
 	ended bool
 }
 
-// Put begins a transaction. Any number may be open; they are stored in the order of their commits.
+// Put starts a transaction. Any number may be open, and they are stored in the order of their commits.
 func (q *Queue) Put() *Put { return &Put{q: q} }
 
-// Add adds an item, with one reference that the transaction takes over.
+// Add adds an item. The transaction takes over one reference to i.Hold from the caller.
 func (p *Put) Add(i Item) { p.items = append(p.items, i) }
 
-// Commit stores the items, all or none: in memory if there is room within OverflowTimeout and the queue doesn't overflow, else on disk. After an
-// error the transaction is as before and may be tried again or rolled back: ErrFull, ErrTooLarge, ErrNotAdjoining, ErrClosed, ErrEnded, ctx's, or
-// the disk's.
+// Commit stores all items or none. They go to memory if the queue is not overflowing and memory becomes free within
+// OverflowTimeout, and otherwise to disk.
+//
+// It returns ErrFull, ErrTooLarge, ErrNotContiguous, ErrClosed, ErrEnded, the error of ctx, or an I/O error. After an
+// error the transaction is unchanged, and can be retried or rolled back.
 func (p *Put) Commit(ctx context.Context) error {
 	if p.ended {
 		return ErrEnded
@@ -37,7 +39,7 @@ func (p *Put) Commit(ctx context.Context) error {
 	return nil
 }
 
-// Rollback gives the items back. It does nothing to a transaction that has ended.
+// Rollback releases the items. It does nothing if the transaction has ended.
 func (p *Put) Rollback() {
 	if p.ended {
 		return
@@ -60,7 +62,7 @@ func (q *Queue) commitPut(ctx context.Context, items []Item) error {
 	q.mu.Unlock()
 	for _, i := range items {
 		if i.First != next || i.Next <= i.First {
-			return fmt.Errorf("%w: %d to %d where %d is next", ErrNotAdjoining, i.First, i.Next-1, next)
+			return fmt.Errorf("%w: got offsets %d to %d, expected a start at %d", ErrNotContiguous, i.First, i.Next-1, next)
 		}
 		next = i.Next
 	}
@@ -84,7 +86,7 @@ func (q *Queue) commitPut(ctx context.Context, items []Item) error {
 	return nil
 }
 
-// toMemory waits for room in memory; false means that the items are to go to disk.
+// toMemory waits for free memory and stores the items there. If it returns false and no error, they must go to disk.
 func (q *Queue) toMemory(ctx context.Context, items []Item) (stored bool, err error) {
 	var expires *time.Timer
 	defer func() { stop(expires) }()
@@ -103,13 +105,13 @@ func (q *Queue) toMemory(ctx context.Context, items []Item) (stored bool, err er
 		case q.closed:
 			q.mu.Unlock()
 			return false, ErrClosed
-		case disk && (q.overflowing || !l.holds(len(items), slots)):
+		case disk && (q.overflowing || !l.fits(len(items), slots)):
 			q.mu.Unlock()
 			return false, nil
-		case !l.holds(len(items), slots):
+		case !l.fits(len(items), slots):
 			q.mu.Unlock()
-			return false, fmt.Errorf("%w: %d items of %d slots, and nothing may go to disk", ErrTooLarge, len(items), slots)
-		case l.holds(len(q.memory)+len(items), q.slots+slots):
+			return false, fmt.Errorf("%w: %d items need %d slots, and overflow_capacity is 0", ErrTooLarge, len(items), slots)
+		case l.fits(len(q.memory)+len(items), q.slots+slots):
 			q.pushLocked(items)
 			q.mu.Unlock()
 			return true, nil
@@ -118,19 +120,19 @@ func (q *Queue) toMemory(ctx context.Context, items []Item) (stored bool, err er
 		if expires == nil {
 			expires = time.NewTimer(l.OverflowTimeout)
 		}
-		expired, err := await(ctx, q.room, expires)
+		expired, err := await(ctx, q.freed, expires)
 		switch {
 		case err != nil:
 			return false, err
 		case expired && disk:
 			return false, nil
 		case expired:
-			return false, fmt.Errorf("%w in memory, and nothing may go to disk", ErrFull)
+			return false, fmt.Errorf("%w in memory, and overflow_capacity is 0", ErrFull)
 		}
 	}
 }
 
-// toDisk writes the items, and tries it a second time after OverflowTimeout if there was no room.
+// toDisk writes the items. If there is no space, it waits up to OverflowTimeout and tries once more.
 func (q *Queue) toDisk(ctx context.Context, items []Item) error {
 	err := q.write(ctx, items)
 	if !errors.Is(err, ErrFull) {
@@ -140,13 +142,13 @@ func (q *Queue) toDisk(ctx context.Context, items []Item) error {
 	timer := time.NewTimer(q.limits.OverflowTimeout)
 	q.mu.Unlock()
 	defer timer.Stop()
-	if _, err := await(ctx, q.room, timer); err != nil {
+	if _, err := await(ctx, q.freed, timer); err != nil {
 		return err
 	}
 	return q.write(ctx, items)
 }
 
-// write puts items on disk, behind everything that is in memory alone.
+// write writes the items to disk, after first writing all items that are only in memory.
 func (q *Queue) write(ctx context.Context, items []Item) error {
 	if err := q.writeFresh(ctx); err != nil {
 		return err
@@ -163,10 +165,11 @@ func (q *Queue) write(ctx context.Context, items []Item) error {
 	return nil
 }
 
-// atOnce is how many bytes of what is in memory go into one frame.
-const atOnce = 1 << 20
+// maxChunkBytes is the target size of a frame when items from memory are written to disk.
+const maxChunkBytes = 1 << 20
 
-// writeFresh writes what is in memory alone. It stays there, as a cache, if nothing before it is on disk alone.
+// writeFresh writes the items that are only in memory. They stay in memory as a cache, unless an older item is only on
+// disk.
 func (q *Queue) writeFresh(ctx context.Context) error {
 	for {
 		q.mu.Lock()
@@ -193,21 +196,21 @@ func (q *Queue) writeFresh(ctx context.Context) error {
 	}
 }
 
-// chunkOf copies the first items, up to about atOnce bytes.
+// chunkOf returns a copy of the first items, up to about maxChunkBytes.
 func chunkOf(items []Item) []Item {
 	n, bytes := 0, 0
-	for n < len(items) && (n == 0 || bytes+len(items[n].Data) <= atOnce) {
+	for n < len(items) && (n == 0 || bytes+len(items[n].Data) <= maxChunkBytes) {
 		bytes += len(items[n].Data)
 		n++
 	}
 	return slices.Clone(items[:n])
 }
 
-// writtenLocked moves the first fresh items that are still there to those on disk.
+// writtenLocked updates the order after the fresh items in chunk were written to disk.
 func (q *Queue) writtenLocked(chunk []Item) {
 	n := 0
 	for _, i := range chunk {
-		if i.Next > q.committed { // taken and committed meanwhile
+		if i.Next > q.committed { // skip items that were taken and committed during the write
 			n++
 		}
 	}
@@ -221,7 +224,7 @@ func (q *Queue) writtenLocked(chunk []Item) {
 	q.dropLocked(at, n)
 }
 
-// append writes one frame, and begins the overflow with it if there is none.
+// append writes one frame, and starts an overflow if none is in progress.
 func (q *Queue) append(ctx context.Context, items []Item) error {
 	first := items[0].First
 	q.mu.Lock()
@@ -232,12 +235,12 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 	case closed:
 		return ErrClosed
 	case full:
-		return fmt.Errorf("%w: overflow_capacity is reached", ErrFull)
+		return fmt.Errorf("%w: the overflow_capacity limit was reached", ErrFull)
 	}
 	if _, next := q.log.extent(); next != first {
-		// What comes between was in memory alone and is committed. A log with a hole could not be told from a damaged one, so it begins anew, behind
-		// a checkpoint.
-		if err := q.settle(ctx, committed); err != nil {
+		// The items between the end of the log and first were only in memory, and have been committed. A hole in the
+		// log would look like corruption, so commit a checkpoint and start a new log after it.
+		if err := q.commitCheckpoint(ctx, committed); err != nil {
 			return err
 		}
 		if err := q.log.trim(first); err != nil {
@@ -248,22 +251,22 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 		return fmt.Errorf("spill %s: %w", q.partition, err)
 	}
 	q.mu.Lock()
-	begun := !q.told
-	q.overflowing, q.told = true, true
+	begun := !q.started
+	q.overflowing, q.started = true, true
 	q.mu.Unlock()
 	if begun {
-		q.tell(Started, first, route.NoOffset, "", "")
+		q.notify(Started, first, route.NoOffset, "", "")
 	}
 	return nil
 }
 
-// settle has the owner store its checkpoint at or behind a position.
-func (q *Queue) settle(ctx context.Context, at route.Offset) error {
-	if q.store.deps.Settle == nil {
+// commitCheckpoint asks the queue's owner to commit a checkpoint at or after an offset.
+func (q *Queue) commitCheckpoint(ctx context.Context, at route.Offset) error {
+	if q.store.deps.CommitCheckpoint == nil {
 		return nil
 	}
-	if err := q.store.deps.Settle(ctx, q.partition, at); err != nil {
-		return fmt.Errorf("store the position of %s before it spills: %w", q.partition, err)
+	if err := q.store.deps.CommitCheckpoint(ctx, q.partition, at); err != nil {
+		return fmt.Errorf("commit the checkpoint of %s before spilling: %w", q.partition, err)
 	}
 	return nil
 }

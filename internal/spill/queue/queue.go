@@ -11,42 +11,43 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Queue is one partition's items that were put and whose take was not committed. Its methods may be called by many goroutines.
+// Queue holds the items of one partition from their put until their take is committed. It is safe for concurrent use.
 type Queue struct {
 	store     *Store
 	partition route.Partition
 	log       *log
 
-	putting sync.Mutex    // one put is committed at a time; taken before mu
-	room    chan struct{} // memory became free, or the queue was closed; the put that waits takes it
-	filled  chan struct{} // there is more to take, or the queue was closed
+	putting sync.Mutex    // serializes the commits of puts; locked before mu
+	freed   chan struct{} // wakes a waiting put: memory was freed, or the queue was closed
+	filled  chan struct{} // wakes a waiting take: items were added, or the queue was closed
 
 	mu     sync.Mutex
 	limits Limits
 	order  order
-	memory []Item // of the order's cached and fresh items, in order
-	slots  int64  // that they take
+	memory []Item // the cached and fresh items, oldest first
+	slots  int64  // slots used by memory
 
-	overflowing bool // puts go to disk at once
-	told        bool // Started was told, Drained not yet
+	overflowing bool // puts go directly to disk
+	started     bool // Started was reported, and Drained was not yet
 	closed      bool
-	committed   route.Offset          // position after the last item whose take was committed
-	next        route.Offset          // position after the last item
-	take        *Take                 // the one that is open
-	lost        map[route.Offset]bool // damage that is counted already, by its first position
+	committed   route.Offset          // offset after the last item whose take was committed
+	next        route.Offset          // offset after the last item
+	take        *Take                 // the open take, or nil
+	lost        map[route.Offset]bool // corrupt ranges that were already counted, by first offset
 	count       counters
 }
 
-// order says where the items are, from the oldest on: cached ones in memory and on disk, then some on disk alone, then fresh ones in memory
-// alone. There are never more than these three runs, since an overflow begins with writing what is fresh.
+// order describes where the items are, as the lengths of three consecutive runs, oldest first. Cached items are in
+// memory and on disk, disk items are only on disk, and fresh items are only in memory. Three runs are enough, because
+// an overflow starts by writing the fresh items.
 type order struct {
 	cached, disk, fresh int
 }
 
 func (o order) all() int { return o.cached + o.disk + o.fresh }
 
-// place says where the item with number i is: in memory, with its index there, or on disk.
-func (o order) place(i int) (index int, inMemory bool) {
+// locate returns whether item i is in memory, and if so its index in Queue.memory.
+func (o order) locate(i int) (index int, inMemory bool) {
 	switch {
 	case i < o.cached:
 		return i, true
@@ -57,7 +58,7 @@ func (o order) place(i int) (index int, inMemory bool) {
 	}
 }
 
-// pop forgets the oldest item and says whether it was in memory.
+// pop removes the oldest item and reports whether it was in memory.
 func (o *order) pop() (inMemory bool) {
 	switch {
 	case o.cached > 0:
@@ -77,27 +78,27 @@ type counters struct {
 	largestMemory                                                        int
 }
 
-// Stats is a queue's figures as of one moment.
+// Stats is a snapshot of a queue.
 type Stats struct {
-	Items       int          // put, and their take not committed
-	Memory      int          // of these in memory
-	Overflow    int          // of these on disk; some may be in memory as well
-	Fresh       int          // of these in memory alone
-	DiskBytes   int64        // of the queue's files
+	Items       int          // items in the queue, including those taken but not committed
+	Memory      int          // items in memory
+	Overflow    int          // items on disk; some may also be in memory
+	Fresh       int          // items only in memory
+	DiskBytes   int64        // size of the queue's files
 	Overflowing bool         // puts go to disk
-	Committed   route.Offset // position after the last item whose take was committed
-	Next        route.Offset // position after the last item
-	Safe        route.Offset // position up to which what was written to disk is synced; route.NoOffset if nothing is
+	Committed   route.Offset // offset after the last item whose take was committed
+	Next        route.Offset // offset after the last item
+	Safe        route.Offset // offset up to which the files are synced; route.NoOffset if nothing is
 
-	Puts, PutItems, PutRollbacks     uint64 // transactions that were committed, items in them, transactions that were not
+	Puts, PutItems, PutRollbacks     uint64 // committed transactions, their items, and rolled-back transactions
 	Takes, TakenItems, TakeRollbacks uint64
-	Lost                             uint64 // items that were damaged on disk
-	LargestMemory                    int    // most items in memory that there were
+	Lost                             uint64 // items that were corrupt on disk
+	LargestMemory                    int    // peak number of items in memory
 }
 
-// Stats returns the figures.
+// Stats returns a snapshot of the queue.
 func (q *Queue) Stats() Stats {
-	_, bytes, safe := q.log.figures()
+	_, bytes, safe := q.log.stats()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c := q.count
@@ -110,7 +111,7 @@ func (q *Queue) Stats() Stats {
 }
 
 // Last returns the newest item, with a reference that the caller must release. It returns ErrEmpty if that item is
-// damaged, or is neither in memory nor on disk.
+// corrupt, or is neither in memory nor on disk.
 func (q *Queue) Last() (Item, error) {
 	q.mu.Lock()
 	if q.order.fresh > 0 {
@@ -138,7 +139,7 @@ func (q *Queue) Last() (Item, error) {
 	return item, err
 }
 
-// Reconfigure changes the limits. What is held stays, also where it is more than the new limits allow; it goes down as it is taken.
+// Reconfigure changes the limits. Items that are already in the queue stay, even if they exceed the new limits.
 func (q *Queue) Reconfigure(l Limits) error {
 	if err := l.Validate(); err != nil {
 		return err
@@ -148,14 +149,14 @@ func (q *Queue) Reconfigure(l Limits) error {
 	for _, i := range q.memory {
 		q.slots += l.slots(len(i.Data))
 	}
-	q.calmLocked()
+	q.maybeEndOverflowLocked()
 	q.mu.Unlock()
-	signal(q.room)
+	signal(q.freed)
 	return nil
 }
 
-// Trim removes the files of which every position lies before at, which is one from where the owner would go on after a crash: a stored
-// checkpoint.
+// Trim deletes the files that contain only offsets before at. at must be a committed checkpoint, from which the owner
+// would resume after a crash.
 func (q *Queue) Trim(at route.Offset) error {
 	q.mu.Lock()
 	at = min(at, q.committed)
@@ -166,7 +167,7 @@ func (q *Queue) Trim(at route.Offset) error {
 	return nil
 }
 
-// Close ends the queue and gives back its memory; what is on disk stays there, synced. Transactions that are open end.
+// Close rolls back the open take, frees the queue's memory, and syncs and closes its files. The files stay on disk.
 func (q *Queue) Close() error {
 	q.mu.Lock()
 	if q.closed {
@@ -176,7 +177,7 @@ func (q *Queue) Close() error {
 	q.closed = true
 	t := q.take
 	q.mu.Unlock()
-	signal(q.room)
+	signal(q.freed)
 	signal(q.filled)
 	if t != nil {
 		t.Rollback()
@@ -191,28 +192,29 @@ func (q *Queue) Close() error {
 	q.order = order{disk: q.order.cached + q.order.disk}
 	q.mu.Unlock()
 	err := errors.Join(q.log.sync(), q.log.close())
-	q.store.leave(q)
+	q.store.remove(q)
 	return err
 }
 
-// calmLocked ends the overflow if everything that is on disk is in memory as well and enough of that is free: what is put into memory before
-// would be lost with a kill, and the source might not have it any more when its turn comes.
-func (q *Queue) calmLocked() {
-	if q.overflowing && q.order.disk == 0 && q.limits.relaxed(len(q.memory), q.slots) {
+// maybeEndOverflowLocked ends the overflow if no item is only on disk and enough memory is free. If it ended earlier, a
+// crash would lose the new items in memory, and the source might have deleted them by the time the older items are
+// drained.
+func (q *Queue) maybeEndOverflowLocked() {
+	if q.overflowing && q.order.disk == 0 && q.limits.enoughFree(len(q.memory), q.slots) {
 		q.overflowing = false
 	}
 }
 
-// drainedLocked reports, once an overflow, that nothing of it is left.
+// drainedLocked returns true once per overflow, when none of its items is left.
 func (q *Queue) drainedLocked() bool {
-	if !q.told || q.overflowing || q.order.cached+q.order.disk > 0 {
+	if !q.started || q.overflowing || q.order.cached+q.order.disk > 0 {
 		return false
 	}
-	q.told = false
+	q.started = false
 	return true
 }
 
-// pushLocked puts items into memory.
+// pushLocked appends items to memory.
 func (q *Queue) pushLocked(items []Item) {
 	for _, i := range items {
 		q.slots += q.limits.slots(len(i.Data))
@@ -222,7 +224,7 @@ func (q *Queue) pushLocked(items []Item) {
 	q.count.largestMemory = max(q.count.largestMemory, len(q.memory))
 }
 
-// dropLocked gives back n items of the memory from index i on.
+// dropLocked releases and removes n items of memory, starting at index i.
 func (q *Queue) dropLocked(i, n int) {
 	for _, item := range q.memory[i : i+n] {
 		q.slots -= q.limits.slots(len(item.Data))
@@ -237,11 +239,11 @@ func (q *Queue) dropLocked(i, n int) {
 	clear(q.memory[len(q.memory) : len(q.memory)+n])
 }
 
-func (q *Queue) tell(kind Kind, first, next route.Offset, path, reason string) {
-	q.store.tell(Notice{Kind: kind, Partition: q.partition, First: first, Next: next, Path: path, Reason: reason})
+func (q *Queue) notify(kind Kind, first, next route.Offset, path, reason string) {
+	q.store.notify(Notice{Kind: kind, Partition: q.partition, First: first, Next: next, Path: path, Reason: reason})
 }
 
-// signal lets whoever waits look again.
+// signal wakes the goroutine that waits on c, without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -249,7 +251,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// await waits for a signal, the end of a timer, or the caller's end, which is its error.
+// await waits for a signal or for the timer. If ctx is done first, it returns the error of ctx.
 func await(ctx context.Context, c <-chan struct{}, t *time.Timer) (expired bool, err error) {
 	select {
 	case <-c:

@@ -28,14 +28,14 @@ func TestPutWaitsForMemoryAndThenGoesToDisk(t *testing.T) {
 		}, r.queue.Stats())
 		begun := time.Now()
 		next = r.fill(next, 1)
-		require.Equal(t, 3*time.Second, time.Since(begun), "it waits for room first")
+		require.Equal(t, 3*time.Second, time.Since(begun), "the put first waits for free memory")
 		s := r.queue.Stats()
 		require.True(t, s.Overflowing)
-		require.Equal(t, []int{5, 4, 5, 0}, []int{s.Items, s.Memory, s.Overflow, s.Fresh}, "memory is a cache now: all of it is on disk too")
+		require.Equal(t, []int{5, 4, 5, 0}, []int{s.Items, s.Memory, s.Overflow, s.Fresh}, "the items in memory are now also on disk")
 		begun = time.Now()
 		next = r.fill(next, 20)
-		require.Zero(t, time.Since(begun), "while it overflows nothing waits")
-		require.Equal(t, []route.Offset{10}, r.settled, "the checkpoint was stored before the first write")
+		require.Zero(t, time.Since(begun), "puts do not wait during an overflow")
+		require.Equal(t, []route.Offset{10}, r.checkpoints, "the checkpoint was stored before the first write")
 		require.Equal(t, []Kind{Started}, r.kinds())
 		lost, at := r.take()
 		require.Empty(t, lost)
@@ -59,7 +59,7 @@ func TestPutGoesOnWhenMemoryIsFreed(t *testing.T) {
 		require.NoError(t, err)
 		_, err = take.Next(0)
 		require.NoError(t, err)
-		require.Equal(t, 4, r.queue.Stats().Memory, "taken is not committed")
+		require.Equal(t, 4, r.queue.Stats().Memory, "a taken item stays in memory until it is committed")
 		require.NoError(t, take.Commit(1))
 		require.NoError(t, <-done)
 		require.NoError(t, take.End())
@@ -82,14 +82,14 @@ func TestNothingGoesToMemoryBehindWhatIsOnDiskAlone(t *testing.T) {
 	require.NoError(t, take.End())
 	s := r.queue.Stats()
 	require.Equal(t, []int{4, 0, 4}, []int{s.Items, s.Memory, s.Overflow})
-	require.True(t, s.Overflowing, "memory is free, but a kill would lose what is put there and the source may not have it when its turn comes")
+	require.True(t, s.Overflowing, "the overflow must continue while items are only on disk, or a crash would lose new items")
 	next = r.fill(next, 1)
 	require.Equal(t, 5, r.queue.Stats().Overflow)
 	_, at := r.take()
 	require.Equal(t, next, at)
 	require.False(t, r.queue.Stats().Overflowing)
 	next = r.fill(next, 1)
-	require.Equal(t, 1, r.queue.Stats().Fresh, "drained: memory comes first again")
+	require.Equal(t, 1, r.queue.Stats().Fresh, "after the drain, new items go to memory again")
 	_, at = r.take()
 	require.Equal(t, next, at)
 }
@@ -104,7 +104,7 @@ func TestOverflowEndsWhenEnoughMemoryIsFree(t *testing.T) {
 		cfg.Limits.OverflowDeactivationThreshold, cfg.Limits.OverflowCapacity = tc.threshold, 4
 		r := newRig(t, cfg, 0)
 		next := r.fill(0, 4)
-		require.ErrorIs(t, r.put(source{}.item(next)), ErrFull, "there is room on disk for what is in memory and no more")
+		require.ErrorIs(t, r.put(source{}.item(next)), ErrFull, "the disk can hold only the items that are already in memory")
 		s := r.queue.Stats()
 		require.Equal(t, []int{4, 4, 4, 0}, []int{s.Items, s.Memory, s.Overflow, s.Fresh})
 		require.True(t, s.Overflowing)
@@ -133,8 +133,8 @@ func TestCapacities(t *testing.T) {
 	for _, tc := range []struct {
 		name                   string
 		change                 func(*Config)
-		sizes                  []int // of items, each put by itself
-		memory, overflow, full int   // afterwards; how many were refused
+		sizes                  []int // item sizes; each item is a separate put
+		memory, overflow, full int   // expected counts; full is the number of rejected puts
 	}{
 		{"disk only", func(c *Config) { c.Limits.MemoryCapacity = 0 }, []int{1, 1, 1}, 0, 3, 0},
 		{"memory only", func(c *Config) { c.Limits.OverflowCapacity = 0 }, []int{1, 1, 1, 1, 1, 1}, 4, 0, 2},
@@ -173,7 +173,7 @@ func TestCapacities(t *testing.T) {
 			}
 			require.NoError(t, take.End())
 			require.NoError(t, r.queue.Trim(next))
-			require.NoError(t, r.put(data(next, 100)), "there is room again")
+			require.NoError(t, r.put(data(next, 100)), "space was freed")
 		})
 	}
 }
@@ -195,7 +195,7 @@ func TestReconfigureLosesNothing(t *testing.T) {
 	l := cfg.Limits
 	l.MemoryCapacity, l.ByteCapacity, l.AvgItemSize = 2, 1000, 10
 	require.NoError(t, r.queue.Reconfigure(l))
-	require.Equal(t, 4, r.queue.Stats().Memory, "what is held stays")
+	require.Equal(t, 4, r.queue.Stats().Memory, "existing items stay in memory")
 	next = r.fill(next, 2)
 	l.MemoryCapacity, l.ByteCapacity, l.OverflowCapacity = 10, 0, 0
 	require.NoError(t, r.queue.Reconfigure(l))
@@ -207,7 +207,7 @@ func TestReconfigureLosesNothing(t *testing.T) {
 	require.NoError(t, r.queue.Reconfigure(l))
 	next = r.fill(next, 3)
 	s = r.queue.Stats()
-	require.Equal(t, []int{15, 4, 15, 0}, []int{s.Items, s.Memory, s.Overflow, s.Fresh}, "what lay in memory behind the disk's is written and not cached")
+	require.Equal(t, []int{15, 4, 15, 0}, []int{s.Items, s.Memory, s.Overflow, s.Fresh}, "fresh items after the disk-only items are written and not cached")
 	l.MemoryCapacity = -1
 	require.ErrorContains(t, r.queue.Reconfigure(l), `memory_capacity "-1": must not be negative`)
 	lost, at := r.take()
@@ -224,7 +224,7 @@ func TestValidateTellsAllFaults(t *testing.T) {
 	for _, want := range []string{
 		`dir ""`, `max_bytes "0"`, `segment_bytes "0"`, `sync_interval "0s"`, `byte_capacity "-1": must not be negative`,
 		`byte_capacity_buffer_percentage "100": must be at most 99`, `overflow_deactivation_threshold "101": must be at most 100`, `avg_item_size "0"`,
-		`overflow_timeout "-1ns"`, `memory_capacity "0": must be at least 1 where overflow_capacity is 0`,
+		`overflow_timeout "-1ns"`, `memory_capacity "0": must be at least 1 if overflow_capacity is 0`,
 	} {
 		require.ErrorContains(t, err, want)
 	}
@@ -332,7 +332,7 @@ func TestPositionsMustAdjoin(t *testing.T) {
 		{{First: 5, Next: 5}},
 		{{First: 5, Next: 6}, {First: 7, Next: 8}},
 	} {
-		require.ErrorIs(t, r.put(items...), ErrNotAdjoining)
+		require.ErrorIs(t, r.put(items...), ErrNotContiguous)
 	}
 	require.NoError(t, r.put())
 	require.Equal(t, uint64(4), r.queue.Stats().PutRollbacks)
@@ -343,19 +343,19 @@ func TestOverflowWaitsForTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, small(t.TempDir()), 0)
 	next := r.fill(0, 4)
-	r.refuse = errors.New("the store is out of reach")
-	require.ErrorIs(t, r.put(source{}.item(next)), r.refuse)
+	r.commitErr = errors.New("the store is unreachable")
+	require.ErrorIs(t, r.put(source{}.item(next)), r.commitErr)
 	require.Zero(t, r.queue.Stats().Overflow)
-	r.refuse = nil
+	r.commitErr = nil
 	next = r.fill(next, 1)
 	_, at := r.take()
 	require.Equal(t, next, at)
-	require.Equal(t, []route.Offset{0}, r.settled)
-	next = r.fill(next, 4) // in memory: the log now has a hole before what comes next
+	require.Equal(t, []route.Offset{0}, r.checkpoints)
+	next = r.fill(next, 4) // these stay in memory, so the log has a hole before the next items
 	begins := next
 	r.take()
 	next = r.fill(next, 5)
-	require.Equal(t, []route.Offset{0, begins}, r.settled, "the log begins anew behind the hole")
+	require.Equal(t, []route.Offset{0, begins}, r.checkpoints, "a new log starts after the hole")
 	first, _ := r.queue.log.extent()
 	require.Equal(t, begins, first)
 	_, at = r.take()
@@ -373,7 +373,7 @@ func TestTrimRemovesWhatLiesBefore(t *testing.T) {
 	require.NoError(t, r.queue.Trim(next))
 	left, err := segments(dir)
 	require.NoError(t, err)
-	require.Equal(t, bases, left, "nothing of it was taken")
+	require.Equal(t, bases, left, "nothing was taken, so nothing may be deleted")
 	take, err := r.queue.Take()
 	require.NoError(t, err)
 	for range 20 {
@@ -386,7 +386,7 @@ func TestTrimRemovesWhatLiesBefore(t *testing.T) {
 	require.NoError(t, err)
 	require.Less(t, len(left), len(bases))
 	require.LessOrEqual(t, left[0], r.queue.Stats().Committed)
-	used, err := folderBytes(r.cfg.Dir)
+	used, err := dirBytes(r.cfg.Dir)
 	require.NoError(t, err)
 	require.Equal(t, used, r.store.Bytes())
 	require.NoError(t, take.End())
@@ -414,7 +414,7 @@ func TestRunSyncsByGroup(t *testing.T) {
 		before := synced
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		require.Equal(t, before, synced, "nothing new, nothing to sync")
+		require.Equal(t, before, synced, "no sync is needed without new writes")
 		next = r.fill(next, 30)
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -432,7 +432,7 @@ func TestFolderIsOfOneProcess(t *testing.T) {
 	_, err = r.store.Queue(orders, origin, 0)
 	require.ErrorIs(t, err, ErrBusy)
 	_, err = r.store.Queue(route.Partition{Topic: "../x", Partition: 1}, origin, 0)
-	require.ErrorContains(t, err, "no folder can have this name")
+	require.ErrorContains(t, err, "not a valid directory name")
 	_, err = r.store.Queue(route.Partition{Topic: "x"}, origin, -1)
 	require.ErrorContains(t, err, "must not be negative")
 	r.fill(0, 6)
@@ -458,9 +458,9 @@ func TestFiguresLeaveWithTheStore(t *testing.T) {
 		p.Add(i)
 	}
 	require.NoError(t, p.Commit(t.Context()))
-	faults, err := testutil.GatherAndLint(reg)
+	errs, err := testutil.GatherAndLint(reg)
 	require.NoError(t, err)
-	require.Empty(t, faults)
+	require.Empty(t, errs)
 	families, err := reg.Gather()
 	require.NoError(t, err)
 	require.Len(t, families, 6)

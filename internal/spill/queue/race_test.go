@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// TestEverythingAtOnce has one goroutine put, one take, one commit, one sync, one trim and one reconfigure, with memory that is made unreadable
-// when it is given back. Everything comes, in order, and all memory is given back.
+// Several goroutines put, take, commit, sync, trim and reconfigure concurrently, and released buffers are overwritten.
+// All items must arrive in order, and all memory must be freed.
 func TestEverythingAtOnce(t *testing.T) {
 	t.Parallel()
 	const items = 3000
@@ -81,7 +81,7 @@ func putAll(t *testing.T, q *Queue, alloc func(int) ([]byte, Holder), items int)
 	}
 }
 
-// takeAll takes in one goroutine and commits in another, as a pipeline does, and rolls back now and then.
+// takeAll takes in one goroutine and commits in another, as a pipeline does, and sometimes rolls back.
 func takeAll(t *testing.T, q *Queue, items int) {
 	t.Helper()
 	for q.Stats().TakenItems < uint64(items) {
@@ -108,7 +108,7 @@ func takeAll(t *testing.T, q *Queue, items int) {
 				t.Error(err)
 				break
 			}
-			source{}.same(t, item) // read before it may be given back
+			source{}.same(t, item) // read it before a commit can free it
 			if rand.IntN(3) > 0 && len(acks) < cap(acks) {
 				acks <- 1
 			}

@@ -9,24 +9,26 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// reader goes through a log. It is one goroutine's; the log may grow and be trimmed behind it meanwhile.
+// reader reads a log sequentially. It is not safe for concurrent use, but the log may grow and be trimmed while it
+// reads.
 type reader struct {
 	log   *log
 	alloc func(n int) ([]byte, Holder)
 
-	in   bool     // a segment was entered: the one that begins at base
-	file *os.File // its file; nil if it is gone
+	in   bool     // the reader is in the segment that starts at base
+	file *os.File // the segment's file; nil if the file is missing
 	base route.Offset
-	off  int64        // where the next frame begins
-	next route.Offset // position that the next frame begins at
-	seen int64        // items of this segment before the next frame
-	skip route.Offset // items that end at or before it are left out
+	off  int64        // byte position of the next frame
+	next route.Offset // first offset of the next frame
+	seen int64        // number of items in this segment before the next frame
+	skip route.Offset // items that end at or before this offset are skipped
 
-	items []Item // of the frame that was read last, not handed out yet
-	hold  Holder // what they lie in
+	items []Item // items of the last frame that were not returned yet
+	hold  Holder // the buffer that contains items
 }
 
-// seek makes the next item the one that holds a position or, if none does, what read says of that.
+// seek positions the reader at the item that contains offset p. If that item is corrupt, seek or the next read reports
+// it.
 func (r *reader) seek(p route.Offset) error {
 	r.close()
 	s, ok := r.log.at(p)
@@ -40,8 +42,8 @@ func (r *reader) seek(p route.Offset) error {
 	for r.next < p && r.off < s.end {
 		fr, err := readFrame(r.file, r.off, s.end, r.next)
 		switch {
-		case isDamage(err):
-			return nil // read tells of it
+		case isCorrupt(err):
+			return nil // the next read reports the corruption
 		case err != nil:
 			return err
 		case fr.next > p:
@@ -52,8 +54,8 @@ func (r *reader) seek(p route.Offset) error {
 	return nil
 }
 
-// enter opens a segment. A head that was damaged since the log was opened doesn't matter: the frames have their own sums. A file that is gone is
-// damage as large as the segment.
+// enter opens a segment. It does not check the header again, because each frame has its own checksums. A missing file
+// is reported as corruption of the whole segment.
 func (r *reader) enter(s segment) error {
 	r.close()
 	f, err := os.Open(r.log.path(s.base))
@@ -61,18 +63,18 @@ func (r *reader) enter(s segment) error {
 		return err
 	}
 	r.in, r.base = true, s.base
-	r.off, r.next, r.seen = int64(headFixed+len(r.log.origin)+4), s.base, 0
+	r.off, r.next, r.seen = int64(headerFixed+len(r.log.origin)+4), s.base, 0
 	if err != nil {
-		return r.rest(s, err)
+		return r.skipRest(s, err)
 	}
 	r.file = f
 	return nil
 }
 
-// rest goes to the end of a segment of which nothing further can be read, and returns what is lost with that. It is the same each time that the
-// reader comes there, though the segment may have grown.
-func (r *reader) rest(s segment, reason error) *Corruption {
-	s = r.log.damage(s, r.off)
+// skipRest skips the unreadable remainder of a segment and returns the lost range. The range is the same for every
+// reader that gets there, even if the segment has grown since.
+func (r *reader) skipRest(s segment, reason error) *Corruption {
+	s = r.log.markCorrupt(s, r.off)
 	c := r.corruption(s.next, s.items-r.seen, reason)
 	r.off, r.next, r.seen = s.end, s.next, s.items
 	return c
@@ -82,8 +84,8 @@ func (r *reader) pass(fr frame) {
 	r.off, r.next, r.seen = r.off+fr.length(), fr.next, r.seen+int64(fr.items)
 }
 
-// read returns the next item with a reference that is the caller's. io.EOF: there is none yet. A *Corruption is returned once, and the reader is
-// behind it. Other errors are the disk's; the reader is where it was.
+// read returns the next item, with a reference that the caller must release. It returns io.EOF if there is no item yet.
+// After a *Corruption, the reader continues after the corrupt range. After an I/O error, its position is unchanged.
 func (r *reader) read() (Item, error) {
 	for {
 		for len(r.items) > 0 {
@@ -95,7 +97,7 @@ func (r *reader) read() (Item, error) {
 			item.Hold = r.hold
 			item.retain()
 			if len(r.items) == 0 {
-				r.drop() // the next read may have to wait for this very memory
+				r.drop() // the next read may need this memory
 			}
 			return item, nil
 		}
@@ -113,21 +115,21 @@ func (r *reader) load() error {
 	}
 	s, following := r.log.from(r.base)
 	switch {
-	case s != nil && r.off < s.end: // a segment that is not there any more was trimmed, so all of it was taken
+	case s != nil && r.off < s.end: // a missing segment was trimmed, so all of its items were taken
 	case following != nil:
 		return r.advance(*following)
 	default:
 		return io.EOF
 	}
 	if r.file == nil {
-		return r.rest(*s, os.ErrNotExist)
+		return r.skipRest(*s, os.ErrNotExist)
 	}
 	fr, err := readFrame(r.file, r.off, s.end, r.next)
 	if err != nil {
-		if !isDamage(err) {
+		if !isCorrupt(err) {
 			return err
 		}
-		return r.rest(*s, err) // where the next frame begins is not known
+		return r.skipRest(*s, err) // the start of the next frame is unknown
 	}
 	body, hold := r.alloc(int(fr.size))
 	items, err := readBody(r.file, r.off, fr, body)
@@ -135,10 +137,10 @@ func (r *reader) load() error {
 		Item{Hold: hold}.release()
 	}
 	switch {
-	case errors.Is(err, errCut):
-		return r.rest(*s, err)
-	case isDamage(err):
-		r.log.damage(*s, r.off)
+	case errors.Is(err, errTruncated):
+		return r.skipRest(*s, err)
+	case isCorrupt(err):
+		r.log.markCorrupt(*s, r.off)
 		c := r.corruption(fr.next, int64(fr.items), err)
 		r.pass(fr)
 		return c
@@ -150,11 +152,11 @@ func (r *reader) load() error {
 	return nil
 }
 
-// advance goes to the segment that follows the one at whose end the reader is.
+// advance moves from the end of a segment to the following one, and reports any hole between them.
 func (r *reader) advance(following segment) error {
 	var hole *Corruption
 	if r.next < following.base {
-		hole = r.corruption(following.base, 0, errFrameHead)
+		hole = r.corruption(following.base, 0, errFrameHeader)
 	}
 	err := r.enter(following)
 	var gone *Corruption
@@ -171,8 +173,8 @@ func (r *reader) advance(following segment) error {
 	}
 }
 
-// place is the position of the next item.
-func (r *reader) place() route.Offset {
+// offset returns the first offset of the next item.
+func (r *reader) offset() route.Offset {
 	switch {
 	case !r.in:
 		return route.NoOffset
@@ -183,8 +185,8 @@ func (r *reader) place() route.Offset {
 	}
 }
 
-// left is how many items can be read from here on. The reader is of no use afterwards.
-func (r *reader) left() int64 {
+// remaining returns the number of readable items from the reader's position on, and closes the reader.
+func (r *reader) remaining() int64 {
 	n := r.log.itemsFrom(r.base) - r.seen
 	if r.next < r.skip && r.load() == nil {
 		for _, item := range r.items {
@@ -197,22 +199,22 @@ func (r *reader) left() int64 {
 	return n
 }
 
-// corruption describes damage from here up to next.
+// corruption describes a corrupt range from the reader's position up to next.
 func (r *reader) corruption(next route.Offset, items int64, reason error) *Corruption {
 	return &Corruption{Path: r.log.path(r.base), Bytes: r.off, First: max(r.next, r.skip), Next: next, Reason: reason.Error(), items: items}
 }
 
-// drop gives back the frame that was read last.
+// drop releases the last frame.
 func (r *reader) drop() {
 	Item{Hold: r.hold}.release()
 	r.items, r.hold = nil, nil
 }
 
-// close leaves the segment.
+// close closes the current segment.
 func (r *reader) close() {
 	r.drop()
 	if r.file != nil {
-		_ = r.file.Close() // was only read
+		_ = r.file.Close() // the file was only read
 	}
 	r.in, r.file = false, nil
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// source is the log that the tests' items come from: what is at a position follows from the position alone, so that any reader can be judged.
+// source generates the test items. An item depends only on its offset, so any reader can verify it.
 type source struct{}
 
-// item is the one at a position. It stands for one to three positions and has up to 200 bytes.
+// item returns the item at an offset. It covers one to three offsets and has up to 200 bytes.
 func (source) item(first route.Offset) Item {
 	r := rand.New(rand.NewPCG(uint64(first), 7))
 	data := make([]byte, 8+r.IntN(193))
@@ -30,7 +30,7 @@ func (source) item(first route.Offset) Item {
 	return Item{First: first, Next: first + 1 + route.Offset(r.IntN(3)), Data: data}
 }
 
-// items are n from a position on.
+// items returns n items from an offset on.
 func (s source) items(first route.Offset, n int) []Item {
 	items := make([]Item, n)
 	for i := range items {
@@ -40,7 +40,7 @@ func (s source) items(first route.Offset, n int) []Item {
 	return items
 }
 
-// same fails unless an item is the source's.
+// same fails unless an item equals the source's.
 func (s source) same(t require.TestingT, got Item) {
 	want := s.item(got.First)
 	require.Equal(t, want.Next, got.Next)
@@ -54,18 +54,18 @@ type rig struct {
 	store *Store
 	queue *Queue
 
-	mu      sync.Mutex
-	notices []Notice
-	settled []route.Offset
-	refuse  error // what Settle answers
-	lazy    bool  // nothing is synced: the test kills no machine
+	mu          sync.Mutex
+	notices     []Notice
+	checkpoints []route.Offset
+	commitErr   error // returned by CommitCheckpoint
+	noSync      bool  // skip fsync, because the test simulates no power failure
 }
 
 var orders = route.Partition{Topic: "orders", Partition: 3}
 
 const origin = "cluster-1/AQAAAAAAAAAAAAAAAAAAAA"
 
-// small are limits that tests reach: 4 items in memory, anything on disk, no waiting.
+// small returns limits that tests can reach: 4 items in memory, plenty of disk, and no waiting.
 func small(dir string) Config {
 	cfg := DefaultConfig()
 	cfg.Dir, cfg.MaxBytes, cfg.SegmentBytes = dir, 1<<30, 600
@@ -84,9 +84,9 @@ func newRig(t testing.TB, cfg Config, from route.Offset) *rig {
 func (r *rig) open(from route.Offset) {
 	r.t.Helper()
 	var err error
-	r.store, err = Open(r.cfg, Deps{Route: "r", Notify: r.notify, Settle: r.settle})
+	r.store, err = Open(r.cfg, Deps{Route: "r", Notify: r.notify, CommitCheckpoint: r.commitCheckpoint})
 	require.NoError(r.t, err)
-	if r.lazy {
+	if r.noSync {
 		r.store.disk.sync = func(*os.File) error { return nil }
 	}
 	r.queue, err = r.store.Queue(orders, origin, from)
@@ -99,16 +99,16 @@ func (r *rig) notify(n Notice) {
 	r.notices = append(r.notices, n)
 }
 
-func (r *rig) settle(_ context.Context, _ route.Partition, at route.Offset) error {
+func (r *rig) commitCheckpoint(_ context.Context, _ route.Partition, at route.Offset) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.refuse == nil {
-		r.settled = append(r.settled, at)
+	if r.commitErr == nil {
+		r.checkpoints = append(r.checkpoints, at)
 	}
-	return r.refuse
+	return r.commitErr
 }
 
-// kinds are those of the notices so far.
+// kinds returns the kinds of the notices so far.
 func (r *rig) kinds() []Kind {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -119,7 +119,7 @@ func (r *rig) kinds() []Kind {
 	return kinds
 }
 
-// crash leaves everything as a kill -9 would: what was written stays, nothing more is.
+// crash simulates kill -9: written data stays, and nothing more is written.
 func (r *rig) crash() {
 	r.t.Helper()
 	for _, q := range r.store.all() {
@@ -129,10 +129,10 @@ func (r *rig) crash() {
 		if q.take != nil {
 			q.take.Rollback()
 		}
-		if err := q.log.close(); !errors.Is(err, os.ErrClosed) { // a test may have closed it under the log
+		if err := q.log.close(); !errors.Is(err, os.ErrClosed) { // a test may have closed the file already
 			require.NoError(r.t, err)
 		}
-		r.store.leave(q)
+		r.store.remove(q)
 	}
 	require.NoError(r.t, r.store.Close())
 }
@@ -150,7 +150,7 @@ func (r *rig) put(items ...Item) error {
 	return err
 }
 
-// fill puts n items, each in a transaction of its own, and returns the position after them.
+// fill puts n items, one per transaction, and returns the offset after them.
 func (r *rig) fill(first route.Offset, n int) route.Offset {
 	r.t.Helper()
 	for _, i := range (source{}).items(first, n) {
@@ -160,7 +160,7 @@ func (r *rig) fill(first route.Offset, n int) route.Offset {
 	return first
 }
 
-// take takes and commits what there is, checks it, and returns the damage between and the position after it.
+// take takes, verifies and commits all items. It returns the corrupt ranges and the offset after the last item.
 func (r *rig) take() (lost []Corruption, next route.Offset) {
 	r.t.Helper()
 	take, err := r.queue.Take()

@@ -16,15 +16,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A segment is a header and frames; a frame is one transaction. Both are drawn in docs/formats.md. Numbers are big endian, sums are CRC-32C.
+// A segment consists of a header and frames, one frame per transaction. docs/formats.md shows both layouts. Numbers are
+// big-endian, and checksums are CRC-32C.
 const (
-	magic      = "CWSPILL\n"
-	version    = 1
-	headFixed  = 20 // magic, version, length of origin, base; origin and the sum follow
-	frameFixed = 32 // items, bytes of the body, first, next, sum of the body, sum of what is before
-	indexEntry = 12 // position after the item, its size
-	maxFrame   = 1 << 30
-	suffix     = ".spill"
+	magic       = "CWSPILL\n"
+	version     = 1
+	headerFixed = 20 // magic, version, origin length, base offset; followed by the origin and a checksum
+	frameFixed  = 32 // item count, body size, first offset, next offset, body checksum, header checksum
+	indexEntry  = 12 // offset after the item, item size
+	maxFrame    = 1 << 30
+	suffix      = ".spill"
 )
 
 //nolint:gochecknoglobals // a table that is never written
@@ -34,25 +35,25 @@ func sum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
 // segment is one file of a log.
 type segment struct {
-	base    route.Offset // position of its first item; its name
-	next    route.Offset // position after its last item that can be read
-	items   int64        // that can be read
-	end     int64        // bytes up to the end of the last frame that can be read
-	damaged bool         // it is set aside instead of removed
+	base    route.Offset // offset of the first item; also the file name
+	next    route.Offset // offset after the last readable item
+	items   int64        // number of readable items
+	end     int64        // byte position after the last readable frame
+	corrupt bool         // trim sets the file aside instead of deleting it
 }
 
-// segmentName is what the file of a segment is called: positions sort as names do.
+// segmentName returns the file name of a segment. The names sort in offset order.
 func segmentName(base route.Offset) string { return fmt.Sprintf("%020d%s", int64(base), suffix) }
 
-// segmentBase is the opposite; false for other files.
+// segmentBase parses a segment's file name. It returns false for other files.
 func segmentBase(name string) (route.Offset, bool) {
 	digits, ok := strings.CutSuffix(name, suffix)
 	n, err := strconv.ParseInt(digits, 10, 64)
 	return route.Offset(n), ok && err == nil && n >= 0 && segmentName(route.Offset(n)) == name
 }
 
-// headOf encodes the head of a segment.
-func headOf(origin string, base route.Offset) []byte {
+// encodeHeader returns the header of a segment.
+func encodeHeader(origin string, base route.Offset) []byte {
 	b := []byte(magic)
 	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(origin)))
@@ -62,41 +63,42 @@ func headOf(origin string, base route.Offset) []byte {
 }
 
 var (
-	errCut       = errors.New("the file ends in the middle")
-	errHead      = errors.New("not the head of a segment")
-	errOrigin    = errors.New("written for another source")
-	errVersion   = errors.New("written by another version")
-	errFrameHead = errors.New("not the head of a frame")
-	errBody      = errors.New("the checksum is wrong")
-	errIndex     = errors.New("sizes and positions do not add up")
+	errTruncated   = errors.New("the file is truncated")
+	errHeader      = errors.New("invalid segment header")
+	errOrigin      = errors.New("written for a different source cluster or topic")
+	errVersion     = errors.New("unsupported format version")
+	errFrameHeader = errors.New("invalid frame header")
+	errBody        = errors.New("checksum mismatch")
+	errIndex       = errors.New("inconsistent sizes or offsets")
 )
 
-// readHead checks the head of a file of size bytes and returns its length. Errors: errCut, errHead, errVersion, errOrigin, or the disk's.
-func readHead(f io.ReaderAt, size int64, origin string, base route.Offset) (int64, error) {
-	want := headOf(origin, base)
+// readHeader validates the header of a file of the given size and returns the header's length. It returns errTruncated,
+// errHeader, errVersion, errOrigin or an I/O error.
+func readHeader(f io.ReaderAt, size int64, origin string, base route.Offset) (int64, error) {
+	want := encodeHeader(origin, base)
 	if size < int64(len(want)) {
 		begun := make([]byte, size)
 		if _, err := f.ReadAt(begun, 0); err != nil {
 			return 0, err
 		}
 		if bytes.HasPrefix(want, begun) {
-			return 0, errCut
+			return 0, errTruncated
 		}
-		return 0, errHead
+		return 0, errHeader
 	}
-	fixed := make([]byte, headFixed)
+	fixed := make([]byte, headerFixed)
 	if _, err := f.ReadAt(fixed, 0); err != nil {
 		return 0, err
 	}
 	if string(fixed[:len(magic)]) != magic {
-		return 0, errHead
+		return 0, errHeader
 	}
 	if v := binary.BigEndian.Uint16(fixed[len(magic):]); v != version {
-		return 0, fmt.Errorf("%w: format %d, this program knows %d only", errVersion, v, version)
+		return 0, fmt.Errorf("%w: the file has version %d, and only version %d is supported", errVersion, v, version)
 	}
-	length := headFixed + int64(binary.BigEndian.Uint16(fixed[10:])) + 4
+	length := headerFixed + int64(binary.BigEndian.Uint16(fixed[10:])) + 4
 	if length > size {
-		return 0, errHead
+		return 0, errHeader
 	}
 	head := make([]byte, length)
 	if _, err := f.ReadAt(head, 0); err != nil {
@@ -105,31 +107,31 @@ func readHead(f io.ReaderAt, size int64, origin string, base route.Offset) (int6
 	body := head[:length-4]
 	switch {
 	case sum(body) != binary.BigEndian.Uint32(head[length-4:]), route.Offset(binary.BigEndian.Uint64(head[12:])) != base:
-		return 0, errHead
+		return 0, errHeader
 	case !bytes.Equal(head, want):
 		return 0, errOrigin
 	}
 	return length, nil
 }
 
-// frame is the head of a transaction on disk.
+// frame is the header of a transaction on disk.
 type frame struct {
 	items       int
-	size        int64 // of the body
+	size        int64 // size of the body in bytes
 	first, next route.Offset
-	sum         uint32 // of the body
+	sum         uint32 // checksum of the body
 }
 
 func (f frame) length() int64 { return frameFixed + f.size }
 
-// appendFrame encodes items, which adjoin and are at least one. It fails if they are too many bytes for a frame.
+// appendFrame encodes one or more contiguous items as a frame. It returns ErrTooLarge if they exceed maxFrame.
 func appendFrame(b []byte, items []Item) ([]byte, error) {
 	size := int64(len(items)) * indexEntry
 	for _, i := range items {
 		size += int64(len(i.Data))
 	}
 	if size > maxFrame {
-		return nil, fmt.Errorf("%w: a transaction of %d bytes, at most %d go into one", ErrTooLarge, size, maxFrame)
+		return nil, fmt.Errorf("%w: %d bytes, and the limit is %d", ErrTooLarge, size, maxFrame)
 	}
 	start := len(b)
 	b = slices.Grow(b, int(frameFixed+size))[:start+frameFixed]
@@ -150,15 +152,15 @@ func appendFrame(b []byte, items []Item) ([]byte, error) {
 	return b, nil
 }
 
-// readFrame reads the head of the frame at a place of a file that ends at end, and that should begin at position first. Errors: errCut,
-// errFrameHead, or the disk's.
+// readFrame reads the frame header at byte position at. end is the size of the file, and first is the offset at which
+// the frame must start. It returns errTruncated, errFrameHeader or an I/O error.
 func readFrame(f io.ReaderAt, at, end int64, first route.Offset) (frame, error) {
 	if end-at < frameFixed {
-		return frame{}, errCut
+		return frame{}, errTruncated
 	}
 	var head [frameFixed]byte
 	if _, err := f.ReadAt(head[:], at); errors.Is(err, io.EOF) {
-		return frame{}, errCut // shorter than it was
+		return frame{}, errTruncated // the file has shrunk
 	} else if err != nil {
 		return frame{}, err
 	}
@@ -169,26 +171,27 @@ func readFrame(f io.ReaderAt, at, end int64, first route.Offset) (frame, error) 
 	}
 	switch {
 	case sum(head[:frameFixed-4]) != binary.BigEndian.Uint32(head[frameFixed-4:]):
-		return frame{}, errFrameHead
+		return frame{}, errFrameHeader
 	case fr.first != first, fr.next <= fr.first, fr.items < 1, fr.size < int64(fr.items)*indexEntry, fr.size > maxFrame:
-		return frame{}, errFrameHead
+		return frame{}, errFrameHeader
 	case fr.length() > end-at:
-		return frame{}, errCut
+		return frame{}, errTruncated
 	}
 	return fr, nil
 }
 
-// readBody reads the items of the frame at a place into body, which is as long as the frame's. Errors: errCut, errBody, errIndex, or the disk's.
+// readBody reads the items of the frame at byte position at. They point into body, whose length must be fr.size. It
+// returns errTruncated, errBody, errIndex or an I/O error.
 func readBody(f io.ReaderAt, at int64, fr frame, body []byte) ([]Item, error) {
 	if _, err := f.ReadAt(body, at+frameFixed); errors.Is(err, io.EOF) {
-		return nil, errCut
+		return nil, errTruncated
 	} else if err != nil {
 		return nil, err
 	}
 	return parseBody(fr, body)
 }
 
-// parseBody checks a frame's body and returns its items, which lie in it. Errors: errBody, errIndex.
+// parseBody validates a frame's body and returns its items, which point into body. It returns errBody or errIndex.
 func parseBody(fr frame, body []byte) ([]Item, error) {
 	if sum(body) != fr.sum {
 		return nil, errBody
@@ -211,9 +214,10 @@ func parseBody(fr frame, body []byte) ([]Item, error) {
 	return items, nil
 }
 
-// walk reads the heads of a file's frames and says how far they go. The error says why no further: nil at the end of the file, errCut,
-// errFrameHead, what readHead says, or the disk's. With bodies it checks these as well and the end is before the last run of broken ones.
-func walk(path, origin string, base route.Offset, bodies bool) (segment, error) {
+// scanSegment reads the frame headers of a file and returns its readable part. The error is the reason why the scan
+// stopped, and is nil at the end of the file. If bodies is true, it also validates the bodies, and excludes corrupt
+// frames at the end of the file.
+func scanSegment(path, origin string, base route.Offset, bodies bool) (segment, error) {
 	s := segment{base: base, next: base}
 	f, err := os.Open(path)
 	if err != nil {
@@ -224,35 +228,35 @@ func walk(path, origin string, base route.Offset, bodies bool) (segment, error) 
 	if err != nil {
 		return s, err
 	}
-	if s.end, err = readHead(f, info.Size(), origin, base); err != nil {
+	if s.end, err = readHeader(f, info.Size(), origin, base); err != nil {
 		return s, err
 	}
-	sound := s
+	valid := s
 	for s.end < info.Size() {
 		fr, err := readFrame(f, s.end, info.Size(), s.next)
 		if err != nil {
-			return sound, err
+			return valid, err
 		}
 		ok := true
 		if bodies {
 			_, err := readBody(f, s.end, fr, make([]byte, fr.size))
-			if err != nil && !isDamage(err) {
-				return sound, err
+			if err != nil && !isCorrupt(err) {
+				return valid, err
 			}
 			ok = err == nil
 		}
 		s.end, s.next, s.items = s.end+fr.length(), fr.next, s.items+int64(fr.items)
 		if ok {
-			sound = s
+			valid = s
 		}
 	}
-	if sound.end < s.end {
-		return sound, errBody
+	if valid.end < s.end {
+		return valid, errBody
 	}
-	return sound, nil
+	return valid, nil
 }
 
-// segments lists the positions at which a folder's segments begin, in order.
+// segments returns the base offsets of the segments in a directory, in ascending order.
 func segments(dir string) ([]route.Offset, error) {
 	entries, err := os.ReadDir(dir) // sorted by name
 	if err != nil {
@@ -267,8 +271,8 @@ func segments(dir string) ([]route.Offset, error) {
 	return bases, nil
 }
 
-// folderBytes is how much the files below a folder take; 0 if there is none.
-func folderBytes(dir string) (int64, error) {
+// dirBytes returns the total size of the files under a directory, or 0 if it does not exist.
+func dirBytes(dir string) (int64, error) {
 	total := int64(0)
 	err := filepath.WalkDir(dir, func(_ string, e os.DirEntry, err error) error {
 		if err != nil || e.IsDir() {

@@ -18,26 +18,28 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Deps is what a store needs of others. All but Registerer may be missing.
+// Deps holds the dependencies of a Store. All fields are optional.
 type Deps struct {
 	Registerer prometheus.Registerer
-	Route      string // label of the figures
+	Route      string // label of the metrics
 
-	// Notify hears what an operator must know; it is called without locks, by whoever comes upon it.
+	// Notify receives the notices. It is called on the goroutine that detects the condition, without Queue.mu or
+	// Store.mu held.
 	Notify func(Notice)
 
-	// Settle stores a partition's checkpoint at or behind a position, right before the queue begins to write there. So what is on disk always
-	// continues what is stored. An error lets the put fail.
-	Settle func(ctx context.Context, p route.Partition, at route.Offset) error
+	// CommitCheckpoint commits a partition's checkpoint at or after an offset. It is called before the queue starts a
+	// log at that offset, so that the files always continue from the committed checkpoint. An error fails the put.
+	CommitCheckpoint func(ctx context.Context, p route.Partition, at route.Offset) error
 
-	// Alloc gives the memory that items are read into, with one reference that is the caller's.
+	// Alloc returns a buffer of n bytes for reading items, with one reference that belongs to the caller.
 	Alloc func(n int) ([]byte, Holder)
 
 	// MemoryFull reports whether the memory that all queues share is used up. Items then go to disk, whatever Limits allow.
 	MemoryFull func() bool
 }
 
-// Store is one process's folder of queues. Run must run for what is written to be synced in time.
+// Store is the directory that holds all queues of one process. Run must be running for writes to be synced
+// periodically.
 type Store struct {
 	cfg     Config
 	deps    Deps
@@ -47,10 +49,10 @@ type Store struct {
 
 	mu     sync.Mutex
 	queues map[route.Partition]*Queue
-	closed map[route.Partition]int64 // bytes of the files of partitions whose queues are not open
+	closed map[route.Partition]int64 // size of the files of each partition whose queue is not open
 }
 
-// Open opens, or makes, the folder. It fails if another process uses it.
+// Open opens the directory, and creates it if necessary. It fails if another process is using it.
 func Open(cfg Config, d Deps) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -58,13 +60,13 @@ func Open(cfg Config, d Deps) (*Store, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	lock, err := lockFolder(cfg.Dir)
+	lock, err := lockDir(cfg.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", cfg.Dir, err)
 	}
-	used, err := folderBytes(cfg.Dir)
+	used, err := dirBytes(cfg.Dir)
 	if err != nil {
-		return nil, errors.Join(err, unlockFolder(lock))
+		return nil, errors.Join(err, unlockDir(lock))
 	}
 	if d.Notify == nil {
 		d.Notify = func(Notice) {}
@@ -76,7 +78,7 @@ func Open(cfg Config, d Deps) (*Store, error) {
 	s.disk.used.Store(used)
 	held, err := s.Partitions()
 	if err != nil {
-		return nil, errors.Join(err, unlockFolder(lock))
+		return nil, errors.Join(err, unlockDir(lock))
 	}
 	for _, p := range held {
 		s.measure(p)
@@ -85,18 +87,18 @@ func Open(cfg Config, d Deps) (*Store, error) {
 	return s, nil
 }
 
-// Run syncs what the queues have written, by group. It returns nil when ctx ends. A queue whose sync has failed refuses what is put to disk; that
-// is where its owner hears of it.
+// Run syncs the files of all queues every SyncInterval. It returns nil when ctx is done. If a sync fails, the queue's
+// next write to disk returns that error.
 func (s *Store) Run(ctx context.Context) error {
 	backoff.Every(ctx, s.cfg.SyncInterval, func() {
 		for _, q := range s.all() {
-			_ = q.log.sync() // kept in the log
+			_ = q.log.sync() // the log stores the error
 		}
 	})
 	return nil
 }
 
-// Partitions lists those of which something is in the folder, in order.
+// Partitions returns the partitions that have files in the directory, in sorted order.
 func (s *Store) Partitions() ([]route.Partition, error) {
 	entries, err := os.ReadDir(s.cfg.Dir)
 	if err != nil {
@@ -108,7 +110,7 @@ func (s *Store) Partitions() ([]route.Partition, error) {
 		if !ok || !e.IsDir() {
 			continue
 		}
-		bases, err := segments(s.folder(p))
+		bases, err := segments(s.dir(p))
 		if err != nil {
 			return nil, err
 		}
@@ -120,25 +122,25 @@ func (s *Store) Partitions() ([]route.Partition, error) {
 	return found, nil
 }
 
-// Holds reports whether something of a partition is in the folder.
+// Holds reports whether a partition has files in the directory.
 func (s *Store) Holds(p route.Partition) (bool, error) {
-	bases, err := segments(s.folder(p))
+	bases, err := segments(s.dir(p))
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
 	return len(bases) > 0, err
 }
 
-// ClosedBytes is what a partition's files take while its queue is not open, else 0. It waits for no disk.
+// ClosedBytes returns the size of a partition's files while its queue is not open, and otherwise 0. It does no I/O.
 func (s *Store) ClosedBytes(p route.Partition) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.closed[p]
 }
 
-// measure notes what a queue that is not open has left behind.
+// measure records the size of the files of a queue that is not open.
 func (s *Store) measure(p route.Partition) {
-	bytes, _ := folderBytes(s.folder(p)) // mostly there is no folder; a disk that fails is told by who opens the queue
+	bytes, _ := dirBytes(s.dir(p)) // an I/O error is reported when the queue is opened
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if delete(s.closed, p); bytes > 0 && s.queues[p] == nil {
@@ -156,22 +158,24 @@ func partitionOf(name string) (route.Partition, bool) {
 	return p, err == nil && p.String() == name
 }
 
-func (s *Store) folder(p route.Partition) string { return filepath.Join(s.cfg.Dir, p.String()) }
+func (s *Store) dir(p route.Partition) string { return filepath.Join(s.cfg.Dir, p.String()) }
 
-// Queue opens a partition's queue at a position: the stored checkpoint. What the folder has from there on is the first to be taken; what lies
-// before is removed. What doesn't continue the position, or was written for another origin (which names the source's log: cluster and topic id),
-// is set aside, by notice. Only one queue of a partition may be open.
+// Queue opens the queue of a partition at from, the committed checkpoint. Items on disk from that offset on are taken
+// first, and older files are deleted.
+//
+// origin identifies the source log by cluster and topic ID. Files with a different origin, or that start after from,
+// are set aside with a notice. It returns ErrBusy if the partition's queue is already open.
 func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Queue, error) {
 	switch {
 	case p.Topic == "" || strings.ContainsAny(p.Topic, `/\`+"\x00") || p.Partition < 0:
-		return nil, fmt.Errorf("partition %q: no folder can have this name", p.String())
+		return nil, fmt.Errorf("partition %q: not a valid directory name", p.String())
 	case len(origin) > math.MaxUint16:
-		return nil, fmt.Errorf("origin of %d bytes: at most %d", len(origin), math.MaxUint16)
+		return nil, fmt.Errorf("origin has %d bytes, and the limit is %d", len(origin), math.MaxUint16)
 	case from < 0:
-		return nil, fmt.Errorf("position %d: must not be negative", from)
+		return nil, fmt.Errorf("offset %d: must not be negative", from)
 	}
 	q := &Queue{
-		store: s, partition: p, limits: s.cfg.Limits, room: make(chan struct{}, 1), filled: make(chan struct{}, 1),
+		store: s, partition: p, limits: s.cfg.Limits, freed: make(chan struct{}, 1), filled: make(chan struct{}, 1),
 		committed: from, next: from, lost: map[route.Offset]bool{},
 	}
 	s.mu.Lock()
@@ -182,7 +186,7 @@ func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Que
 	s.queues[p] = q
 	s.mu.Unlock()
 	if err := q.open(origin, from); err != nil {
-		s.leave(q)
+		s.remove(q)
 		return nil, fmt.Errorf("open the spill of %s: %w", p, err)
 	}
 	s.mu.Lock()
@@ -191,9 +195,9 @@ func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Que
 	return q, nil
 }
 
-// open takes over what the folder has.
+// open loads the existing files of the queue.
 func (q *Queue) open(origin string, from route.Offset) error {
-	dir := q.store.folder(q.partition)
+	dir := q.store.dir(q.partition)
 	l, found, err := openLog(dir, origin, q.store.disk)
 	if err != nil {
 		return err
@@ -204,20 +208,20 @@ func (q *Queue) open(origin string, from route.Offset) error {
 	case found.foreign != nil:
 		reason = found.foreign.Error()
 	case first > from:
-		reason = fmt.Sprintf("it begins at %d, the stored position is %d", first, from)
+		reason = fmt.Sprintf("the spill starts at offset %d, after the committed offset %d", first, from)
 	}
 	if reason != "" {
 		if err := q.store.disk.moveAside(dir); err != nil {
 			return err
 		}
-		q.tell(SetAside, first, next, dir, reason)
+		q.notify(SetAside, first, next, dir, reason)
 		if l, _, err = openLog(dir, origin, q.store.disk); err != nil {
 			return err
 		}
 		first, next = l.extent()
 	} else {
 		for _, c := range found.corrupt {
-			q.tell(Corrupt, max(c.First, from), c.Next, c.Path, c.Reason)
+			q.notify(Corrupt, max(c.First, from), c.Next, c.Path, c.Reason)
 		}
 	}
 	if first != route.NoOffset && next > from {
@@ -226,24 +230,24 @@ func (q *Queue) open(origin string, from route.Offset) error {
 		if c := (*Corruption)(nil); err != nil && !errors.As(err, &c) {
 			return err
 		}
-		q.order.disk = int(r.left())
-		q.next, q.overflowing, q.told = next, true, true
+		q.order.disk = int(r.remaining())
+		q.next, q.overflowing, q.started = next, true, true
 	}
-	q.mu.Lock() // from here on Run may sync it
+	q.mu.Lock() // from now on, Run may sync the log
 	q.log = l
 	q.mu.Unlock()
 	return q.Trim(from)
 }
 
-// Discard closes a partition's queue and removes what it has on disk: its owner goes on from another position.
+// Discard closes the queue and deletes its files.
 func (q *Queue) Discard() error {
 	defer q.store.measure(q.partition)
 	err := q.Close()
 	_, next := q.log.extent()
-	return errors.Join(err, q.log.trim(next), removeEmpty(q.store.folder(q.partition)))
+	return errors.Join(err, q.log.trim(next), removeEmpty(q.store.dir(q.partition)))
 }
 
-// SetAside closes a partition's queue and moves what it has on disk out of the way.
+// SetAside closes the queue and moves its files to the set-aside directory.
 func (q *Queue) SetAside(reason string) error {
 	defer q.store.measure(q.partition)
 	if err := q.Close(); err != nil {
@@ -253,15 +257,16 @@ func (q *Queue) SetAside(reason string) error {
 	if first == route.NoOffset {
 		return nil
 	}
-	dir := q.store.folder(q.partition)
+	dir := q.store.dir(q.partition)
 	if err := q.store.disk.moveAside(dir); err != nil {
 		return err
 	}
-	q.tell(SetAside, first, next, dir, reason)
+	q.notify(SetAside, first, next, dir, reason)
 	return nil
 }
 
-// SetAside moves the files of a partition out of the way. It returns ErrBusy if the partition's queue is open.
+// SetAside moves the files of a partition to the set-aside directory. It returns ErrBusy if the partition's queue is
+// open.
 func (s *Store) SetAside(p route.Partition, reason string) error {
 	s.mu.Lock()
 	open := s.queues[p] != nil
@@ -273,10 +278,10 @@ func (s *Store) SetAside(p route.Partition, reason string) error {
 		return err
 	}
 	defer s.measure(p)
-	if err := s.disk.moveAside(s.folder(p)); err != nil {
+	if err := s.disk.moveAside(s.dir(p)); err != nil {
 		return err
 	}
-	s.tell(Notice{Kind: SetAside, Partition: p, First: route.NoOffset, Next: route.NoOffset, Path: s.folder(p), Reason: reason})
+	s.notify(Notice{Kind: SetAside, Partition: p, First: route.NoOffset, Next: route.NoOffset, Path: s.dir(p), Reason: reason})
 	return nil
 }
 
@@ -288,8 +293,8 @@ func removeEmpty(dir string) error {
 	return err
 }
 
-// leave forgets a queue that was closed.
-func (s *Store) leave(q *Queue) {
+// remove unregisters a closed queue.
+func (s *Store) remove(q *Queue) {
 	defer s.measure(q.partition)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -313,20 +318,19 @@ func (s *Store) all() []*Queue {
 	return open
 }
 
-func (s *Store) tell(n Notice) { s.deps.Notify(n) }
+func (s *Store) notify(n Notice) { s.deps.Notify(n) }
 
-// Bytes is what all files take, with those that were set aside.
+// Bytes returns the total size of all files, including those that were set aside.
 func (s *Store) Bytes() int64 { return s.disk.used.Load() }
 
-// Close closes the queues and the folder.
+// Close closes all queues and unlocks the directory.
 func (s *Store) Close() error {
-	var faults []error
+	var errs []error
 	for _, q := range s.all() {
-		faults = append(faults, q.Close())
+		errs = append(errs, q.Close())
 	}
 	s.metrics.unregister()
-	return errors.Join(append(faults, unlockFolder(s.lock))...)
+	return errors.Join(append(errs, unlockDir(s.lock))...)
 }
 
-// errInUse says that another process has the folder.
-var errInUse = errors.New("another process uses this folder")
+var errInUse = errors.New("another process is using this directory")

@@ -9,19 +9,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Take is a transaction that takes items out. Commit may be called while Next waits; otherwise it is one goroutine's.
+// Take is a transaction that removes items. It is not safe for concurrent use, except that Commit may be called while
+// Next is waiting.
 type Take struct {
 	q      *Queue
-	moving sync.Mutex // what moves the cursor; taken before q.mu
-	reader reader     // of moving
+	moving sync.Mutex // held while the read position changes; locked before q.mu
+	reader reader     // guarded by moving
 
-	// of q.mu
+	// Guarded by q.mu.
 	held  []Item       // taken and not committed, each with a reference
-	at    route.Offset // position of the next item
+	at    route.Offset // first offset of the next item
 	ended bool
 }
 
-// Take begins a transaction at the oldest item. Only one may be open: ErrBusy. Also ErrClosed.
+// Take starts a transaction at the oldest item. It returns ErrBusy if another take is open, or ErrClosed.
 func (q *Queue) Take() (*Take, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -35,8 +36,11 @@ func (q *Queue) Take() (*Take, error) {
 	return q.take, nil
 }
 
-// Next takes the next item, and waits that long for one if there is none. The item is the caller's to read until it is committed or rolled back.
-// Errors: ErrEmpty; *Corruption, behind which the next call goes on; ErrClosed, ErrEnded, or the disk's.
+// Next returns the next item, and waits up to wait for one to arrive. The caller may read the item's data until the
+// item is committed, rolled back or dropped.
+//
+// It returns ErrEmpty, ErrClosed, ErrEnded, a *Corruption or an I/O error. After a *Corruption, the next call continues
+// after the corrupt range.
 func (t *Take) Next(wait time.Duration) (Item, error) {
 	var expires *time.Timer
 	defer func() { stop(expires) }()
@@ -73,7 +77,7 @@ func (t *Take) next() (Item, error) {
 		q.mu.Unlock()
 		return Item{}, ErrEmpty
 	}
-	if i, inMemory := q.order.place(number); inMemory {
+	if i, inMemory := q.order.locate(number); inMemory {
 		item := q.memory[i]
 		item.retain()
 		t.takenLocked(item)
@@ -90,11 +94,12 @@ func (t *Take) takenLocked(item Item) {
 	t.at = item.Next
 }
 
-// nextOnDisk reads the item at a position. Nothing but a commit can happen meanwhile, which changes neither that nor which item it is.
+// nextOnDisk reads the item at an offset, without q.mu. Only a Commit can run concurrently, and that does not change
+// which item is next.
 func (t *Take) nextOnDisk(at route.Offset) (Item, error) {
 	var item Item
 	var err error
-	if t.reader.place() != at {
+	if t.reader.offset() != at {
 		err = t.reader.seek(at)
 	}
 	if err == nil {
@@ -102,10 +107,10 @@ func (t *Take) nextOnDisk(at route.Offset) (Item, error) {
 	}
 	var c *Corruption
 	if errors.As(err, &c) {
-		t.lost(c)
+		t.skipCorrupt(c)
 		return Item{}, c
 	}
-	if errors.Is(err, io.EOF) { // what was left of the queue was the damage
+	if errors.Is(err, io.EOF) { // only a corrupt range was left
 		return Item{}, ErrEmpty
 	}
 	if err != nil {
@@ -117,8 +122,8 @@ func (t *Take) nextOnDisk(at route.Offset) (Item, error) {
 	return item, nil
 }
 
-// lost goes behind damage, and tells of it the first time.
-func (t *Take) lost(c *Corruption) {
+// skipCorrupt moves past a corrupt range, and reports it the first time.
+func (t *Take) skipCorrupt(c *Corruption) {
 	q := t.q
 	q.mu.Lock()
 	t.at = c.Next
@@ -131,40 +136,43 @@ func (t *Take) lost(c *Corruption) {
 	q.mu.Unlock()
 	if !known {
 		q.store.metrics.lost.Add(float64(c.items))
-		q.tell(Corrupt, c.First, c.Next, c.Path, c.Reason)
+		q.notify(Corrupt, c.First, c.Next, c.Path, c.Reason)
 	}
 }
 
-// Drop gives back the memory of what was taken from disk and is not committed. It stays taken: who needs it again rolls back.
+// Drop frees the memory of the uncommitted items that were read from disk. They still count as taken. To read them
+// again, roll back.
 func (t *Take) Drop() {
 	t.q.mu.Lock()
 	defer t.q.mu.Unlock()
 	for i := len(t.held) - 1; i >= t.q.order.cached; i-- {
 		if t.held[i].Hold == nil && t.held[i].Data == nil {
-			break // dropped before, with all before it
+			break // this item and all earlier ones were already dropped
 		}
-		if _, inMemory := t.q.order.place(i); !inMemory {
+		if _, inMemory := t.q.order.locate(i); !inMemory {
 			t.held[i].release()
 			t.held[i].Data, t.held[i].Hold = nil, nil
 		}
 	}
 }
 
-// Ahead says that items were read from disk with the last one and are not taken yet. Until they are, Drop can't give back the memory that they lie in.
-func (t *Take) Ahead() bool {
+// HasBuffered reports whether the last frame read from disk has items that are not taken yet. Drop cannot free the
+// frame's buffer until they are.
+func (t *Take) HasBuffered() bool {
 	t.moving.Lock()
 	defer t.moving.Unlock()
 	return len(t.reader.items) > 0
 }
 
-// Taken is how many items were taken and neither committed nor rolled back.
+// Taken returns the number of items that were taken and are neither committed nor rolled back.
 func (t *Take) Taken() int {
 	t.q.mu.Lock()
 	defer t.q.mu.Unlock()
 	return len(t.held)
 }
 
-// Commit ends the take of the first n items: they leave the queue, and their memory is free. The transaction stays open for the others.
+// Commit removes the first n taken items from the queue and frees their memory. The transaction stays open. It returns
+// ErrEnded if the transaction has ended, and panics if fewer than n items are taken.
 func (t *Take) Commit(n int) error {
 	q := t.q
 	q.mu.Lock()
@@ -186,18 +194,18 @@ func (t *Take) Commit(n int) error {
 	clear(t.held[:n])
 	t.held = t.held[n:]
 	q.count.takenItems += uint64(n)
-	q.calmLocked()
+	q.maybeEndOverflowLocked()
 	committed, drained := q.committed, q.drainedLocked()
 	q.mu.Unlock()
 	q.store.metrics.takenItems.Add(float64(n))
-	signal(q.room)
+	signal(q.freed)
 	if drained {
-		q.tell(Drained, route.NoOffset, committed, "", "")
+		q.notify(Drained, route.NoOffset, committed, "", "")
 	}
 	return nil
 }
 
-// End ends the transaction with the commit of everything that was taken.
+// End commits all taken items and ends the transaction.
 func (t *Take) End() error {
 	t.moving.Lock()
 	defer t.moving.Unlock()
@@ -211,7 +219,8 @@ func (t *Take) End() error {
 	return nil
 }
 
-// Rollback ends the transaction; what was taken and not committed is the next one's, in the same order. It does nothing to one that has ended.
+// Rollback ends the transaction. The next take returns the uncommitted items again, in the same order. It does nothing
+// if the transaction has ended.
 func (t *Take) Rollback() {
 	t.moving.Lock()
 	defer t.moving.Unlock()
@@ -225,7 +234,7 @@ func (t *Take) Rollback() {
 	signal(t.q.filled)
 }
 
-// close gives everything back; false if the transaction had ended before. The caller holds moving.
+// close releases all taken items. It returns false if the transaction had already ended. The caller holds t.moving.
 func (t *Take) close() bool {
 	t.q.mu.Lock()
 	defer t.q.mu.Unlock()

@@ -1,0 +1,259 @@
+package spill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/internal/spill/queue"
+)
+
+// Config defines where and when partitions spill.
+type Config struct {
+	Spill queue.Config
+	Retry time.Duration // delay before a failed fetch or disk operation is retried
+}
+
+// Deps holds the dependencies of a Manager.
+type Deps struct {
+	Events     *events.Log
+	Pool       *slab.Pool // batches read from disk are charged to its budget
+	Log        hclog.Logger
+	Registerer prometheus.Registerer
+	Route      string // label of all metrics
+}
+
+// Manager runs the spilling of all partitions of one route on one worker.
+type Spool struct {
+	cfg       Config
+	deps      Deps
+	store     *queue.Store
+	wake      chan struct{}
+	pollEvery time.Duration // time between two polls of all partitions
+
+	mu         sync.Mutex // guards the fields below and Partition.sched; nothing is called while it is held
+	partitions map[route.Partition]*Line
+	pending    []*Line
+	full       bool // disk_full was emitted, and no write has succeeded since
+}
+
+// workers is the number of I/O goroutines. There are several, so that one slow file does not delay other partitions.
+const workers = 4
+
+// pollInterval is how often partitions are checked for changes that have no notification: a stalled target, or a
+// committed checkpoint.
+const pollInterval = 250 * time.Millisecond
+
+// Open opens the spill directory. It fails if another process is using it. Call Run once, and Close after Run has
+// returned.
+func Open(cfg Config, d Deps) (*Spool, error) {
+	s := &Spool{cfg: cfg, deps: d, wake: make(chan struct{}, workers), pollEvery: pollInterval, partitions: map[route.Partition]*Line{}}
+	disk := cfg.Spill
+	if !disk.MemoryFirst {
+		disk.Limits.MemoryCapacity = 0
+	}
+	disk.Limits.OverflowTimeout = 0 // the Partition has already waited for this timeout
+	if most := disk.MaxBytes / minSegments; disk.SegmentBytes > most {
+		disk.SegmentBytes = max(most, 1) // space is freed only by deleting whole segments
+	}
+	var err error
+	s.store, err = queue.Open(disk, queue.Deps{
+		Registerer: d.Registerer, Route: d.Route, Notify: s.notify, CommitCheckpoint: s.commitCheckpoint,
+		MemoryFull: func() bool { return d.Pool.Budget().Used() > d.Pool.Budget().Max()/memoryShare },
+		Alloc: func(n int) ([]byte, queue.Holder) {
+			held := d.Pool.Get(n, 0)
+			b := held.Bytes()
+			return b, held
+		},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("open spill directory: %w", err)
+	}
+	return s, nil
+}
+
+// memoryShare limits the queues' memory: they take more only while at most 1/memoryShare of the worker's budget is in use.
+// They free nothing during an outage, and healthy partitions need the rest, as does the drain afterwards.
+const memoryShare = 4
+
+// minSegments is the minimum number of segments that must fit into MaxBytes.
+const minSegments = 16
+
+// Run runs the I/O workers, the timer and the file syncs until ctx is done.
+func (s *Spool) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.store.Run(ctx) })
+	for range workers {
+		g.Go(func() error { s.work(ctx); return nil })
+	}
+	g.Go(func() error { s.poll(ctx); return nil })
+	return g.Wait()
+}
+
+// Close closes the remaining partitions and the directory. Spilled data stays on disk.
+func (s *Spool) Close() error {
+	var errs []error
+	for _, l := range s.list() {
+		errs = append(errs, l.Close())
+	}
+	return errors.Join(append(errs, s.store.Close())...)
+}
+
+// ClosedBytes returns the size of a partition's files while its queue is not open, such as before the partition starts
+// or after a disk error. It does no I/O.
+func (s *Spool) ClosedBytes(p route.Partition) int64 { return s.store.ClosedBytes(p) }
+
+// SetAside moves the files of a partition to the set-aside directory. The Partition must be closed.
+func (s *Spool) SetAside(p route.Partition, reason string) error { return s.store.SetAside(p, reason) }
+
+// poll periodically schedules a step for every partition.
+func (s *Spool) poll(ctx context.Context) {
+	backoff.Every(ctx, s.pollEvery, func() {
+		for _, l := range s.list() {
+			s.enqueue(l)
+		}
+	})
+}
+
+// work runs the steps of pending partitions. Two workers never run the same partition at once.
+func (s *Spool) work(ctx context.Context) {
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		if len(s.pending) == 0 {
+			s.mu.Unlock()
+			select {
+			case <-s.wake:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		l := s.pending[0]
+		s.pending = s.pending[1:]
+		l.sched = running
+		s.mu.Unlock()
+		l.step(ctx)
+		s.mu.Lock()
+		again := l.sched == runningAgain
+		l.sched = idle
+		s.mu.Unlock()
+		if again {
+			s.enqueue(l)
+		}
+	}
+}
+
+// schedState is the scheduling state of a partition.
+type schedState int8
+
+const (
+	idle schedState = iota
+	queued
+	running
+	runningAgain
+)
+
+// enqueue schedules a step for a partition. It does not block or make callbacks.
+func (s *Spool) enqueue(l *Line) {
+	s.mu.Lock()
+	switch l.sched {
+	case idle:
+		l.sched = queued
+		s.pending = append(s.pending, l)
+	case running:
+		l.sched = runningAgain
+	case queued, runningAgain:
+	}
+	s.mu.Unlock()
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Spool) list() []*Line {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]*Line, 0, len(s.partitions))
+	for _, l := range s.partitions {
+		all = append(all, l)
+	}
+	return all
+}
+
+// commitCheckpoint commits the checkpoint of a partition that is about to spill.
+func (s *Spool) commitCheckpoint(ctx context.Context, p route.Partition, at route.Offset) error {
+	s.mu.Lock()
+	l := s.partitions[p]
+	s.mu.Unlock()
+	if l == nil {
+		return nil
+	}
+	return l.commitCheckpoint(ctx, at)
+}
+
+// setFull records whether the disk is full. It emits disk_full once, until a write succeeds again.
+func (s *Spool) setFull(full bool, why string) {
+	s.mu.Lock()
+	changed := s.full != full
+	s.full = full
+	s.mu.Unlock()
+	if changed && full {
+		s.deps.Events.Emit(events.Event{
+			Type: events.DiskFull, Severity: events.Warning, Reason: why,
+			Message: "no space left for spilling; partitions with a stalled target have stopped fetching; free disk space or raise the worker.spill limit that was reached",
+		})
+	}
+}
+
+// admitWait is how long an I/O worker waits for memory. It must be short, because the memory may be held by batches
+// that are waiting for this worker to write them.
+const admitWait = 20 * time.Millisecond
+
+// admit reports whether there is enough memory to read this many bytes from disk. If not, a later step tries again.
+func (s *Spool) admit(ctx context.Context, bytes int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, admitWait)
+	defer cancel()
+	budget := s.deps.Pool.Budget()
+	if budget.Reserve(ctx, bytes) != nil {
+		return false
+	}
+	budget.Return(bytes) // the read charges the budget itself
+	return true
+}
+
+// notify converts a notice from a queue into an event.
+func (s *Spool) notify(n queue.Notice) {
+	var e events.Event
+	switch n.Kind {
+	case queue.Started:
+		e = events.Of(n.Partition, events.SpillStarted, events.Warning, "the target is not accepting records; spilling fetched batches to disk")
+	case queue.Drained:
+		e = events.Of(n.Partition, events.SpillDrained, events.Info, "all spilled batches have been copied to the target")
+	case queue.SetAside:
+		e = events.Of(n.Partition, events.SpillSetAside, events.Error, "the spilled batches cannot be used and were moved to the set-aside directory; original path: "+n.Path)
+	case queue.Corrupt:
+		e = events.Of(n.Partition, events.SpillCorrupt, events.Error, "spilled batches are corrupt and will be fetched again; file: "+n.Path)
+	}
+	first, next := n.First, n.Next
+	if first < 0 {
+		first = next
+	}
+	last := first
+	if next > first {
+		last = next - 1
+	}
+	if n.Reason != "" {
+		e = e.Because(n.Reason)
+	}
+	s.deps.Events.Emit(e.Range(first, last))
+}

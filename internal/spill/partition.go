@@ -1,0 +1,514 @@
+package spill
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/internal/spill/queue"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+// Lane receives the fetched batches. *mirror.Lane implements it.
+type Lane interface {
+	Want() (at route.Position, generation uint32, maxBytes int32)
+	Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.Extent)
+	Extent(x route.Extent)
+	Fail(generation uint32, f *route.Fault)
+	Flow() mirror.Flow
+	CommitThrough(ctx context.Context, at route.Offset) error
+}
+
+// RateLimiter applies the rate limits of a partition, with or without a lane. mirror.RateLimiter implements it.
+type Pace interface {
+	Due() bool
+	Charge(records, bytes int64)
+}
+
+// Partition passes the batches of one source partition from the fetcher to the lane, directly or through the disk. It
+// implements fetcher.Lane, and is safe for concurrent use.
+type Line struct {
+	outflow // guarded by stepping
+	inflow  // guarded by mu
+
+	manager   *Spool
+	partition route.Partition
+	origin    string
+	limiter   Pace
+	wake      func()     // notifies the fetcher that the result of Want has changed
+	sched     schedState // guarded by manager.mu
+
+	stepMu sync.Mutex // held during a step and while the queue is opened or closed; locked before mu
+
+	mu      sync.Mutex // guards the fields below; locked before the lane's mutex
+	lane    Lane       // nil until Attach
+	held    bool       // while there is no lane: do not fetch for the disk
+	lastErr spillError
+	// spilling is true while fetched batches go to disk and the lane is served from there.
+	spilling       bool
+	hole           route.Offset // the disk lacks the records before this offset, so the lane fetches them; 0 = no hole
+	holeGeneration uint32       // the lane generation to which hole applies; after a rewind, the lane reads from disk first
+	extent         route.Extent
+	disk           Spilled // as of the last step
+	closed         bool
+}
+
+// Spilled describes the files of a partition.
+type Spilled struct {
+	Bytes int64        // total size of the files
+	Next  route.Offset // offset after the last spilled record; 0 if there are no files
+}
+
+// Spilled returns a recent snapshot of the partition's files. It does no I/O.
+func (l *Line) Spilled() Spilled {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.disk
+}
+
+// outflow is the state of reading from disk.
+type outflow struct {
+	queue  *queue.Queue // nil if the queue is not open
+	take   *queue.Take
+	served uint32         // the lane generation for which take was started
+	handed []route.Offset // end offset of each item that was taken and is not committed
+	from   route.Offset   // offset at which to reopen the queue while there is no lane
+}
+
+// inflow is the state of writing to disk.
+type inflow struct {
+	generation uint32         // generation of the fetches for the disk
+	next       route.Position // end of the spill, including the batches that are not written yet
+	waiting    []put          // fetched but not written yet
+	bytes      int64          // size of the batches in waiting
+	withheld   bool           // Want returned 0 bytes
+	retryAt    time.Time      // no fetch starts before this time
+	changedAt  route.Offset   // end of the spill when the lane was notified that the source log changed; 0 = never
+}
+
+// put holds the data of one fetch response.
+type put struct {
+	slab    *slab.Slab // the put holds one reference; nil if there are no batches
+	batches []batch.Batch
+	first   route.Offset
+	next    route.Position
+	gap     bool // the source has deleted these offsets
+}
+
+// The lowest bits of the generation that the fetcher receives encode the purpose of the fetch.
+const (
+	forLane = 0 // direct mode
+	forDisk = 1
+	forHole = 2 // directly to the lane, for a range that the disk lacks
+	kinds   = 2 // number of bits
+)
+
+// maxUnwritten is the maximum number of bytes that are fetched for the disk but not yet written.
+const maxUnwritten = 4 << 20
+
+// NewPartition creates the spill state of a source partition. origin identifies the source log; files of a different
+// log are set aside. wake is called when the result of Want has changed, and must not block. It returns queue.ErrBusy
+// if the source partition already has a Partition that is not closed.
+func (s *Spool) Line(p route.Partition, origin string, pace Pace, wake func()) (*Line, error) {
+	l := &Line{manager: s, partition: p, origin: origin, limiter: pace, wake: wake}
+	l.extent = route.Extent{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.partitions[p] != nil {
+		return nil, fmt.Errorf("spill of %s: %w", p, queue.ErrBusy)
+	}
+	s.partitions[p] = l
+	return l, nil
+}
+
+// Origin returns the origin that was passed to NewPartition.
+func (l *Line) Origin() string { return l.origin }
+
+// StartSpilling starts fetching to disk from a committed offset, before the partition has a lane.
+func (l *Line) Begin(at route.Position) error {
+	l.stepMu.Lock()
+	defer l.stepMu.Unlock()
+	l.from = at.Offset
+	return l.spill(at)
+}
+
+// Hold stops or resumes fetching to disk while the partition has no lane. Use it when the partition is paused, or is
+// halted for a reason other than an unavailable target. Once a lane is attached, the lane's Flow decides instead.
+func (l *Line) Hold(on bool) {
+	l.mu.Lock()
+	changed := l.held != on
+	l.held = on
+	l.mu.Unlock()
+	if changed {
+		l.Wake()
+	}
+}
+
+// Open prepares the partition for a lane that starts at the checkpoint at. The lane will first receive any spilled
+// batches from that offset on. Nothing is delivered before Attach.
+func (l *Line) Open(at route.Position) {
+	l.stepMu.Lock()
+	defer l.stepMu.Unlock()
+	l.from = at.Offset
+	if l.queue != nil && l.queue.Stats().Committed != at.Offset {
+		_ = l.closeQueue() // reopened below, at the lane's offset
+	}
+	if l.queue != nil {
+		return
+	}
+	held, err := l.manager.store.Holds(l.partition)
+	if err == nil && (held || l.diskOnly()) {
+		err = l.spill(at)
+	}
+	if err != nil { // keep retrying the disk, because it may have the only copy of some records
+		l.mu.Lock()
+		l.spilling, l.next = true, at
+		l.mu.Unlock()
+		l.failed(err)
+	} else if !held && !l.diskOnly() {
+		l.mu.Lock()
+		l.spilling, l.next = false, route.Position{}
+		l.mu.Unlock()
+	}
+}
+
+// Attach connects a lane, after Open was called with the lane's checkpoint. The lane may receive batches immediately,
+// so it must already be registered with the producer. Attach does no I/O.
+func (l *Line) Join(lane Lane) {
+	l.mu.Lock()
+	if !l.closed {
+		l.lane = lane
+		if l.extent.End >= 0 {
+			lane.Extent(l.extent) // an incremental fetch session does not repeat unchanged offsets (KIP-227)
+		}
+	}
+	l.mu.Unlock()
+	l.Wake()
+}
+
+// diskOnly reports whether all batches go through the disk, even while the target is healthy.
+func (l *Line) diskOnly() bool { return l.manager.cfg.Spill.Limits.MemoryCapacity == 0 }
+
+// spill opens the queue at a position and sends all further fetches to it. The caller holds stepMu.
+func (l *Line) spill(at route.Position) error {
+	l.mu.Lock()
+	closed := l.closed
+	l.mu.Unlock()
+	if closed {
+		return queue.ErrClosed
+	}
+	if l.queue == nil {
+		q, err := l.manager.store.Queue(l.partition, l.origin, at.Offset)
+		if err != nil {
+			return err
+		}
+		l.queue = q
+	}
+	if next := l.queue.Stats().Next; next != at.Offset {
+		at = route.Position{Offset: next, LeaderEpoch: l.lastEpoch()}
+	}
+	l.mu.Lock()
+	l.dropLocked() // the unwritten batches may not start at this position
+	l.spilling, l.next, l.hole = true, at, 0
+	l.generation++
+	l.mu.Unlock()
+	l.wake()
+	l.manager.enqueue(l)
+	return nil
+}
+
+// lastEpoch returns the source's leader epoch of the last spilled item, or -1 if it is unknown.
+func (l *Line) lastEpoch() int32 {
+	last, err := l.queue.Last()
+	if err != nil {
+		return -1
+	}
+	epoch := epochOf(last.Data)
+	if last.Hold != nil {
+		last.Hold.Release()
+	}
+	return epoch
+}
+
+// gapBytes is the size of an item that represents offsets that the source has deleted.
+const gapBytes = 1
+
+// emptyBytes is the size of an item that represents offsets with nothing to forward. Its data is the leader epoch of
+// the last offset. A batch is always larger.
+const emptyBytes = 4
+
+func epochOf(data []byte) int32 {
+	switch len(data) {
+	case gapBytes:
+		return -1
+	case emptyBytes:
+		return int32(binary.BigEndian.Uint32(data))
+	}
+	return batch.Batch(data).LeaderEpoch()
+}
+
+// Wake schedules a step because the result of the lane's Want has changed. It does not block or call the lane.
+func (l *Line) Wake() {
+	l.wake()
+	l.manager.enqueue(l)
+}
+
+// commitTimeout limits a checkpoint commit, because the I/O worker serves no other partition in the meantime.
+const commitTimeout = 5 * time.Second
+
+// commitCheckpoint commits the lane's checkpoint. Without a lane, the spill already starts at a committed offset.
+func (l *Line) commitCheckpoint(ctx context.Context, at route.Offset) error {
+	l.mu.Lock()
+	lane := l.lane
+	l.mu.Unlock()
+	if lane == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	return lane.CommitThrough(ctx, at)
+}
+
+// Want implements fetcher.Lane. The generation encodes whether the fetch is for the lane or for the disk.
+func (l *Line) Want() (at route.Position, generation uint32, maxBytes int32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.withheld = false
+	if l.lane != nil && (!l.spilling || l.hole > 0) {
+		at, generation, maxBytes := l.lane.Want()
+		switch {
+		case l.spilling && at.Offset < l.hole && generation == l.holeGeneration && maxBytes > 0:
+			return at, generation<<kinds | forHole, maxBytes
+		case l.spilling:
+		case at.Offset >= l.next.Offset:
+			return at, generation<<kinds | forLane, maxBytes
+		default: // the lane has rewound to an offset that is on disk
+			l.spillAgainLocked()
+		}
+	}
+	capacity := max(0, maxUnwritten-l.bytes)
+	if !l.spilling || l.closed || time.Now().Before(l.retryAt) {
+		capacity = 0
+	}
+	if l.heldLocked() || capacity > 0 && !l.limiter.Due() {
+		capacity = 0
+	}
+	if capacity < maxUnwritten/4 { // wait for more capacity, because small fetches are expensive
+		capacity = 0
+	}
+	l.withheld = capacity == 0
+	return l.next, l.generation<<kinds | forDisk, int32(capacity)
+}
+
+// heldLocked reports whether fetching for the disk must pause.
+//
+// That includes a lane that is halted by a source error at the end of the spill. Such a lane must retry the source
+// itself. A response that arrived before the retry would not end the halt, and a fetch session sends no second response
+// for an idle partition (KIP-227).
+func (l *Line) heldLocked() bool {
+	if l.lane == nil {
+		return l.held
+	}
+	f := l.lane.Flow()
+	if f.Held || !f.Faulted {
+		return f.Held
+	}
+	at, _, _ := l.lane.Want()
+	return at.Offset == l.next.Offset
+}
+
+// spillAgainLocked returns to spilling, because the disk still has the offsets that the lane requests.
+func (l *Line) spillAgainLocked() {
+	l.spilling = true
+	l.generation++
+	l.manager.enqueue(l)
+}
+
+// Append implements fetcher.Lane. It drops batches that were fetched for an earlier mode or generation.
+func (l *Line) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.Extent) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.extent = x
+	kind, generation := generation&(1<<kinds-1), generation>>kinds
+	switch {
+	case kind == forDisk:
+		if l.spilling && generation == l.generation&(1<<(32-kinds)-1) && !l.closed {
+			l.bufferLocked(s, batches, next)
+		}
+		if l.lane != nil {
+			l.lane.Extent(x)
+		}
+	case l.lane == nil:
+	case kind == forLane && !l.spilling:
+		l.lane.Append(generation, s, batches, next, x)
+	case kind == forHole && l.inHoleLocked(generation):
+		batches, next = before(l.hole, batches, next)
+		l.lane.Append(generation, s, batches, next, x)
+		l.manager.enqueue(l)
+	}
+}
+
+// inHoleLocked reports whether a fetch with this lane generation is for the current hole.
+func (l *Line) inHoleLocked(generation uint32) bool {
+	return l.hole > 0 && generation == l.holeGeneration&(1<<(32-kinds)-1)
+}
+
+// before removes the batches that start at or after end, and adjusts next to match.
+func before(end route.Offset, batches []batch.Batch, next route.Position) ([]batch.Batch, route.Position) {
+	for i, b := range batches {
+		if b.BaseOffset() < end {
+			continue
+		}
+		batches, next = batches[:i], route.Position{Offset: end, LeaderEpoch: -1}
+		break
+	}
+	if n := len(batches); next.Offset > end {
+		next = route.Position{Offset: end, LeaderEpoch: -1}
+		if n > 0 && batches[n-1].NextOffset() > end {
+			next.Offset = batches[n-1].NextOffset()
+		}
+	}
+	return batches, next
+}
+
+// bufferLocked queues batches to be written to disk.
+func (l *Line) bufferLocked(s *slab.Slab, batches []batch.Batch, next route.Position) {
+	p := put{first: l.next.Offset, next: next}
+	records, bytes := int64(0), l.bytes
+	for _, b := range batches {
+		if b.NextOffset() <= l.next.Offset {
+			continue // a fetch response can start before the position
+		}
+		p.batches = append(p.batches, b)
+		records, l.bytes = records+int64(b.Records()), l.bytes+int64(len(b))
+		l.next = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
+	}
+	if len(p.batches) > 0 {
+		p.slab = s
+		s.Retain(1)
+	}
+	l.limiter.Charge(records, l.bytes-bytes)
+	if next.Offset > l.next.Offset {
+		l.next = next
+	}
+	if l.next.Offset > p.first {
+		l.waiting = append(l.waiting, p)
+		l.manager.enqueue(l)
+	}
+}
+
+// Extent implements fetcher.Lane.
+func (l *Line) Extent(x route.Extent) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.extent = x
+	if l.lane != nil {
+		l.lane.Extent(x)
+	}
+}
+
+// Fail implements fetcher.Lane. If the lane has not yet reached the offset of the error, the fetch is retried until it
+// has, and the lane then applies its policy. A gap is recorded on disk, and fetching continues after it.
+func (l *Line) Fail(generation uint32, f *route.Fault) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	kind, generation := generation&(1<<kinds-1), generation>>kinds
+	gap := f.Code == mirror.CodeOutOfRange && f.Extent.Start > l.next.Offset
+	changed := f.Class == route.SourceChanged && !gap
+	switch {
+	case kind == forDisk && gap:
+		end := route.Position{Offset: f.Extent.Start, LeaderEpoch: -1}
+		l.waiting = append(l.waiting, put{first: l.next.Offset, next: end, gap: true})
+		l.next, l.withheld = end, true
+		l.generation++
+		l.manager.enqueue(l)
+	case kind == forDisk:
+		if l.diskOnly() && l.lane != nil && !l.unsentLocked() { // in this mode the lane never fetches directly
+			if at, current, _ := l.lane.Want(); at.Offset == l.next.Offset {
+				l.failLaneLocked(current, f, changed)
+				return // the lane schedules the retry
+			}
+		}
+		l.postponeLocked(f)
+	case l.lane == nil:
+	case kind == forLane && changed && l.unsentLocked():
+		l.postponeLocked(f)
+	case kind == forHole && !l.inHoleLocked(generation): // a stale fetch for offsets that are on disk
+		l.wake()
+	case kind == forHole && f.Extent.Start > l.hole:
+		g := *f
+		g.Extent.Start = l.hole // the disk has the later offsets
+		l.lane.Fail(generation, &g)
+	default:
+		l.failLaneLocked(generation, f, kind == forLane && changed)
+	}
+}
+
+// failLaneLocked passes an error to the lane. changed is true if the source log no longer matches the spilled batches.
+func (l *Line) failLaneLocked(generation uint32, f *route.Fault, changed bool) {
+	if changed {
+		l.changedAt = l.next.Offset
+	}
+	l.lane.Fail(generation, f)
+}
+
+// unsentLocked reports whether the disk has records that the target does not. The lane must not learn of a changed
+// source log before it has sent them, because it would restart on the new log and lose them.
+func (l *Line) unsentLocked() bool { return l.lane.Flow().Found < l.next.Offset }
+
+// postponeLocked retries a failed fetch after Config.Retry.
+func (l *Line) postponeLocked(f *route.Fault) {
+	l.retryAt, l.withheld = time.Now().Add(l.manager.cfg.Retry), true
+	l.manager.deps.Log.Warn("failed to fetch the records after the spilled ones; retrying", "topic", l.partition.Topic,
+		"partition", l.partition.Partition, "offset", int64(l.next.Offset), "error", f)
+}
+
+// Close closes the partition. The fetcher must have stopped using it. The files are deleted if a committed checkpoint
+// covers them, are set aside if the source log has changed, and are kept otherwise.
+func (l *Line) Close() error {
+	l.stepMu.Lock()
+	defer l.stepMu.Unlock()
+	l.mu.Lock()
+	lane, changedAt := l.lane, l.changedAt
+	l.closed, l.lane = true, nil
+	l.mu.Unlock()
+	var err error
+	l.drop()
+	l.closeTake()
+	switch q := l.queue; {
+	case q != nil && lane != nil && lane.Flow().Stored >= q.Stats().Next:
+		l.queue, err = nil, q.Discard()
+	case q != nil && changedAt > 0 && changedAt == q.Stats().Next: // the next lane must read the new log, not these files
+		l.queue, err = nil, q.SetAside("the source log has changed, and the target already has the spilled records")
+	default:
+		err = l.closeQueue()
+	}
+	s := l.manager
+	s.mu.Lock()
+	if s.partitions[l.partition] == l {
+		delete(s.partitions, l.partition)
+	}
+	s.mu.Unlock()
+	return err
+}
+
+// drop frees the batches that are not written yet. They are fetched again.
+func (l *Line) drop() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dropLocked()
+}
+
+func (l *Line) dropLocked() {
+	for _, p := range l.waiting {
+		if p.slab != nil {
+			p.slab.Release()
+		}
+	}
+	l.waiting, l.bytes = nil, 0
+}

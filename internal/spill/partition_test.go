@@ -1,0 +1,416 @@
+package spill
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+func TestWhatTheSourceHasDeletedComesFromDisk(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.grow(20)
+	r.drain()
+	for round := range 3 {
+		r.spill(100)
+		r.drain()
+		r.until("not drained", func() bool { return len(r.eventsOf(events.SpillDrained)) == round+1 })
+	}
+	r.grow(20)
+	r.drain()
+	r.until("the spill was not deleted after the commit", func() bool { return r.onDisk() == route.NoOffset })
+	r.requireComplete(0)
+	require.Len(t, r.eventsOf(events.SpillStarted), 3)
+	require.Len(t, r.eventsOf(events.SpillDrained), 3)
+	require.Equal(t, r.end/perBatch*batchBytes, route.Offset(r.lane.charged), "each spilled batch must count against the rate limits exactly once")
+}
+
+// A lane frees its batches during a target outage. Afterwards it must get them from disk, not from the source.
+func TestLaneThatIsReadAgainGetsFromDiskWhatIsThere(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.spill(60)
+	r.lane.targetUp()
+	r.until("nothing arrived", func() bool { return r.lane.position() > 30*perBatch })
+	r.lane.targetDown() // nothing was acknowledged
+	require.Zero(t, r.lane.position())
+	r.drain()
+	r.requireComplete(0)
+	require.Empty(t, r.lane.errs)
+}
+
+func TestStartedAgainGoesOnFromDisk(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.spill(60)
+	r.stop()
+	r.open("log")
+	r.join()
+	r.drain()
+	r.requireComplete(0)
+	require.Empty(t, r.eventsOf(events.SpillSetAside))
+}
+
+// If the target is unavailable at startup, the partition spills before it has a lane.
+func TestLineWithoutLaneReadsOn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	require.NoError(t, r.part.Begin(route.Position{LeaderEpoch: -1}))
+	r.grow(60)
+	r.until("not on disk", func() bool { return r.onDisk() == r.end })
+	r.start = r.end
+	r.stop()
+	r.open("log")
+	require.NoError(t, r.part.Begin(route.Position{LeaderEpoch: -1}))
+	r.grow(30)
+	r.until("not on disk", func() bool { return r.onDisk() == r.end })
+	r.start = r.end
+	r.join()
+	r.drain()
+	r.requireComplete(0)
+}
+
+// Regression test: without a lane, a partition fetched to disk and ignored its rate limits.
+func TestLineWithoutLaneHeedsTheLimits(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	require.NoError(t, r.part.Begin(route.Position{LeaderEpoch: -1}))
+	r.grow(60)
+	r.lane.throttle(true)
+	require.False(t, r.fetch())
+	r.lane.throttle(false)
+	r.until("not on disk", func() bool { return r.onDisk() == r.end })
+	require.Equal(t, r.end/perBatch*batchBytes, route.Offset(r.lane.charged))
+	r.start = r.end
+	r.join()
+	r.drain()
+	r.requireComplete(0)
+	require.Equal(t, r.end/perBatch*batchBytes, route.Offset(r.lane.charged), "spilled batches were counted twice against the rate limits")
+}
+
+// Regression test: a paused partition without a lane kept fetching to disk.
+func TestLineWithoutLaneIsHeld(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	require.NoError(t, r.part.Begin(route.Position{LeaderEpoch: -1}))
+	r.grow(60)
+	r.until("nothing on disk", func() bool { return r.onDisk() > 0 })
+	r.part.Hold(true)
+	require.False(t, r.fetch())
+	r.part.Hold(false)
+	r.until("not on disk", func() bool { return r.onDisk() == r.end })
+}
+
+// Regression test: a permanent disk failure was logged but emitted no event.
+func TestDiskThatFailsIsToldOnceUntilItIsMended(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	blocker := filepath.Join(r.dir, partition.String())
+	for round := range 2 {
+		require.NoError(t, os.WriteFile(blocker, nil, 0o600)) // a file at this path blocks the partition's directory
+		if round == 0 {
+			r.join()
+		}
+		r.grow(20)
+		r.lane.targetDown()
+		r.until("no event", func() bool { return len(r.eventsOf(events.SpillFailed)) == round+1 })
+		first := r.part.lastFailure()
+		r.until("the disk was not retried", func() bool { return r.part.lastFailure().After(first) })
+		require.Len(t, r.eventsOf(events.SpillFailed), round+1)
+		require.Contains(t, r.part.Trouble(), "orders-3")
+		require.NoError(t, os.Remove(blocker))
+		r.drain()
+		r.until("the spill was not deleted after the commit", func() bool { return r.onDisk() == route.NoOffset })
+		r.until("the error was not cleared", func() bool { return r.part.Trouble() == "" })
+	}
+	r.requireComplete(0)
+	require.Empty(t, r.lane.errs)
+}
+
+// lastFailure returns the time of the latest disk error.
+func (l *Line) lastFailure() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastErr.at
+}
+
+func TestSpillOfAnotherLogIsSetAside(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.spill(60)
+	r.stop()
+	r.open("recreated")
+	r.start = 0
+	r.join()
+	r.drain()
+	r.requireComplete(0)
+	require.Len(t, r.eventsOf(events.SpillSetAside), 1)
+}
+
+func TestFullDiskHoldsTheSourceBack(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(cfg *Config) { cfg.Spill.MaxBytes = 40 * batchBytes })
+	r.join()
+	r.grow(200)
+	r.lane.targetDown()
+	r.until("no event", func() bool { return len(r.eventsOf(events.DiskFull)) == 1 })
+	require.Less(t, r.onDisk(), r.end)
+	r.drain()
+	r.requireComplete(0)
+	require.Empty(t, r.lane.errs)
+	require.Empty(t, r.eventsOf(events.SpillFailed))
+}
+
+// Regression test: batches that arrived while a write to a full disk was rolled back stayed queued. They were not
+// contiguous with the spill, and that was reported as a disk failure.
+func TestFullDiskIsNoneThatFails(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(cfg *Config) { cfg.Spill.MaxBytes, cfg.Retry = 40*batchBytes, time.Millisecond })
+	r.join()
+	r.grow(100_000)
+	r.lane.targetDown()
+	for until := time.Now().Add(300 * time.Millisecond); time.Now().Before(until); {
+		r.fetch()
+	}
+	require.Len(t, r.eventsOf(events.DiskFull), 1)
+	require.Empty(t, r.eventsOf(events.SpillFailed))
+}
+
+// corrupt changes a byte in the middle of the second file.
+func (r *rig) corrupt() {
+	r.t.Helper()
+	files, err := filepath.Glob(filepath.Join(r.dir, partition.String(), "*.spill"))
+	require.NoError(r.t, err)
+	slices.Sort(files)
+	require.Greater(r.t, len(files), 3)
+	text, err := os.ReadFile(files[1])
+	require.NoError(r.t, err)
+	text[len(text)/2] ^= 1
+	require.NoError(r.t, os.WriteFile(files[1], text, 0o600))
+}
+
+func TestDamageIsFetchedAgain(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.spill(100)
+	r.corrupt()
+	r.start = 0 // the source still has the records
+	read := len(r.read)
+	r.drain()
+	r.requireComplete(0)
+	require.Len(t, r.read, read)
+	require.Len(t, r.eventsOf(events.SpillCorrupt), 1)
+	require.Empty(t, r.lane.errs)
+}
+
+func TestDamageThatTheSourceHasNoMoreIsAGapOfItsRangeAlone(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.spill(100)
+	r.corrupt()
+	r.drain()
+	damaged := r.eventsOf(events.SpillCorrupt)
+	require.Len(t, damaged, 1)
+	first, last := *damaged[0].FirstOffset, *damaged[0].LastOffset
+	require.Len(t, r.lane.errs, 1)
+	require.Equal(t, last+1, r.lane.errs[0].Extent.Start)
+	for at := route.Offset(0); at < r.end; at += perBatch {
+		require.Equal(t, at < first || at > last, r.lane.got[at], "%d", at)
+	}
+}
+
+// The source deletes records before they are spilled. The lane sees a gap when it reaches them, and then continues from
+// disk.
+func TestGapOnTheWayToDisk(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.spill(50)
+	gap := r.end
+	r.grow(10)
+	r.start = r.end
+	r.spill(50)
+	r.drain()
+	require.Len(t, r.lane.errs, 1)
+	require.Equal(t, gap+10*perBatch, r.lane.errs[0].Extent.Start)
+	for at := route.Offset(0); at < r.end; at += perBatch {
+		require.Equal(t, at < gap || at >= gap+10*perBatch, r.lane.got[at], "%d", at)
+	}
+}
+
+// Regression test: a lane rewound while it was fetching a hole from the source. Before an I/O worker had noticed the
+// rewind, the lane received OFFSET_OUT_OF_RANGE for the earlier offsets, and skipped records that were on disk.
+func TestLaneThatIsReadAgainBeforeAHoleGetsFromDiskWhatIsThere(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.spill(50)
+	gap := r.end
+	r.grow(10)
+	r.start = r.end
+	r.spill(50)
+	r.lane.targetUp()
+	require.Eventually(t, func() bool { return r.part.holeEnd() == gap+10*perBatch }, 20*time.Second, time.Millisecond, "the lane did not reach the gap")
+	_, stale, _ := r.part.Want()
+	r.part.stepMu.Lock() // all workers are busy
+	r.lane.targetDown()  // nothing was acknowledged
+	r.lane.targetUp()
+	r.fetch()
+	r.part.Fail(stale, &route.Fault{Class: route.SourceChanged, Code: mirror.CodeOutOfRange, Extent: route.Extent{Start: r.start}})
+	r.part.stepMu.Unlock()
+	require.Empty(t, r.lane.errs)
+	r.drain()
+	require.Len(t, r.lane.errs, 1)
+	for at := route.Offset(0); at < r.end; at += perBatch {
+		require.Equal(t, at < gap || at >= gap+10*perBatch, r.lane.got[at], "%d", at)
+	}
+}
+
+// holeEnd returns the offset up to which the lane fetches from the source.
+func (l *Line) holeEnd() route.Offset {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.hole
+}
+
+// With a memory capacity of 0, all batches go through the disk.
+func TestNothingInMemoryIsDiskAlone(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
+	r.join()
+	r.grow(50)
+	r.drain()
+	r.requireComplete(0)
+	require.Len(t, r.read, 50)
+	require.Equal(t, r.end, r.onDisk())
+}
+
+// Regression test: each partition kept its last frame in memory while it waited for memory to read the next one. With
+// enough partitions, they all waited forever.
+func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
+	t.Parallel()
+	first := newRig(t, nil)
+	var all []*rig
+	for i := range int32(24) {
+		r := *first
+		r.lane = &fakeLane{t: t, got: map[route.Offset]bool{}, stopAndWait: true}
+		var err error
+		r.part, err = r.manager.Line(route.Partition{Topic: "many", Partition: i}, "log", r.lane, func() {})
+		require.NoError(t, err)
+		r.lane.wake = r.part.Wake
+		r.join()
+		r.spill(3) // so that the lane's capacity ends inside a frame
+		r.spill(40)
+		all = append(all, &r)
+	}
+	budget := first.pool.Budget()
+	taken := budget.Max() - 40*batchBytes
+	budget.Force(taken)
+	defer budget.Return(taken)
+	for _, r := range all {
+		r.lane.targetUp()
+	}
+	first.until("some lanes received nothing", func() bool { return !slices.ContainsFunc(all, func(r *rig) bool { return r.lane.position() == 0 }) })
+	for _, r := range all {
+		r.drain()
+		r.requireComplete(0)
+	}
+}
+
+// Regression test: corrupt items are subtracted from the queue's count when they are first found. If they were at the
+// end of the spill, a second read never reached them, and they were not fetched from the source.
+func TestDamageAtTheEndIsFetchedAlsoForALaneThatIsReadAgain(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.spill(100)
+	r.start = 0 // the source still has the records
+	files, err := filepath.Glob(filepath.Join(r.dir, partition.String(), "*.spill"))
+	require.NoError(t, err)
+	text, err := os.ReadFile(slices.Max(files))
+	require.NoError(t, err)
+	text[len(text)-batchBytes] ^= 1
+	require.NoError(t, os.WriteFile(slices.Max(files), text, 0o600))
+	r.lane.targetUp()
+	require.Eventually(t, func() bool { return r.part.holeEnd() == r.end }, 20*time.Second, time.Millisecond, "the lane did not reach the corrupt range")
+	r.lane.targetDown()
+	r.drain()
+	r.requireComplete(0)
+	require.Empty(t, r.lane.errs)
+}
+
+// Regression test: a lane restarts when it learns that the source log has changed. Spilled batches that it had not sent
+// yet were then either set aside, although no other copy existed, or delivered again instead of the new log.
+func TestChangedSourceIsToldOnceWhatIsOnDiskIsAcknowledged(t *testing.T) {
+	t.Parallel()
+	for name, capacity := range map[string]int{"direct again": 100, "disk alone": 0} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = capacity })
+			r.join()
+			r.spill(20)
+			r.lane.targetUp()
+			r.until("the lane did not receive all batches", func() bool {
+				_, generation, _ := r.part.Want()
+				return r.lane.position() == r.end && (capacity == 0 || generation&(1<<kinds-1) == forLane)
+			})
+			fail := func() {
+				_, generation, _ := r.part.Want()
+				r.part.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: "INCONSISTENT_TOPIC_ID"})
+			}
+			fail()
+			require.Empty(t, r.lane.errs)
+			r.lane.ack()
+			fail()
+			require.Len(t, r.lane.errs, 1)
+		})
+	}
+}
+
+// Regression test: the next lane resumed before the end of the spill, and received the old log again instead of the new
+// one.
+func TestDiskIsNotGivenAgainOnceTheSourceHasPartedFromIt(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
+	r.join()
+	r.spill(20)
+	r.lane.targetUp()
+	r.until("the lane did not receive all batches", func() bool { return r.lane.position() == r.end })
+	r.lane.mu.Lock()
+	r.lane.found = r.end
+	r.lane.mu.Unlock()
+	_, generation, _ := r.part.Want()
+	r.part.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: "DIVERGING_EPOCH"})
+	require.Len(t, r.lane.errs, 1)
+	require.NoError(t, r.part.Close())
+	require.Zero(t, r.manager.ClosedBytes(partition))
+	require.Len(t, r.eventsOf(events.SpillSetAside), 1)
+}
+
+// Regression test: the response to a fetch for the disk arrived before the lane's retry, so it did not end the halt.
+func TestDiskDoesNotFetchPastALaneThatIsHaltedAtItsEnd(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
+	r.join()
+	r.lane.setSourceError(true)
+	require.False(t, r.fetch())
+	r.lane.setSourceError(false)
+	r.spill(10)
+	r.lane.setSourceError(true)
+	r.grow(10)
+	r.until("spilling stopped although the lane is halted before the end of the spill", func() bool { return r.onDisk() == r.end })
+}
