@@ -10,8 +10,8 @@ import (
 // BenchmarkSendAndAcknowledge measures what the lane costs the producer for each batch. It must not allocate.
 func BenchmarkSendAndAcknowledge(b *testing.B) {
 	r := newRig(b, firstAt(0), 1, Plan{IDExpiration: 24 * time.Hour, RecheckAfter: time.Minute})
-	r.openAt()
-	l, data := r.lane, made{numbers: []int{0}}.bytes()
+	r.confirmFirst()
+	l, data := r.lane, batchSpec{numbers: []int{0}}.bytes()
 	b.ReportAllocs()
 	for next := route.Offset(2); b.Loop(); next++ {
 		l.out.queue.push(entry{batch: data, first: next, next: next + 1, seq: int32(next), records: 1, fetched: r.clock})

@@ -9,15 +9,16 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// This is the model of one target partition with three replicas: the rules by which stock brokers take or refuse an idempotent producer's
-// batches, replicate them, elect leaders, lose what was not replicated, and forget.
+// This file models one target partition with three replicas. It has the rules by which Kafka brokers accept or reject
+// the batches of an idempotent producer, replicate them, elect leaders, truncate unreplicated batches, and expire
+// producer IDs.
 
 const (
-	remembered = 5 // batches of an id by which a leader knows a repeat (KIP-98)
-	expiration = 24 * time.Hour
+	cachedBatches = 5 // batches per producer ID that a leader recognizes as duplicates (KIP-98)
+	expiration    = 24 * time.Hour
 )
 
-// stored is one batch in a log. Replicas share it by pointer, so that equal prefixes are found by identity.
+// stored is one batch in a log. Replicas share the pointer, so a common prefix can be found by pointer equality.
 type stored struct {
 	id      int64
 	epoch   int16
@@ -25,7 +26,7 @@ type stored struct {
 	numbers []int
 	base    route.Offset
 	at      time.Time
-	later   int64 // its records have the timestamp 1000 plus this, in ms
+	later   int64 // the records have timestamp 1000 plus this value, in ms
 }
 
 func (s *stored) last() int32       { return offsets.Plus(s.seq, int32(len(s.numbers))-1) }
@@ -34,44 +35,45 @@ func (s *stored) end() route.Offset { return s.base + route.Offset(len(s.numbers
 // replica is one broker's copy of the partition.
 type replica struct {
 	log      []*stored
-	leads    bool // thinks that it is the leader
-	aligned  int  // leader epoch up to which its log was compared with the leader's
-	hw       int  // batches that it knows to be replicated
-	memory   int  // index of the first batch that duplicates are told by: a restart keeps one (KIP-98's snapshots)
-	expired  int  // batches whose ids were forgotten because their records are old
+	leads    bool // the replica believes that it is the leader
+	aligned  int  // leader epoch in which the log was last truncated to match the leader's
+	hw       int  // high watermark, in batches
+	memory   int  // index of the first batch in the duplicate cache; after a restart the cache has only the last batch
+	expired  int  // the producer IDs of this many leading batches have expired because their records are old
 	inISR    bool
 	awaiting []*request
 }
 
-// request is a Produce request on its way, or waiting for replication.
+// request is a Produce request that is in transit or waiting for replication.
 type request struct {
 	stored
 	all     bool
 	conn    *conn
-	needs   int // batches that must be replicated before it is answered
+	needs   int // batches that must be replicated before the response is sent
 	against *replica
 	result  route.Offset
 }
 
-// cluster is the three replicas and the truth about who leads.
+// cluster is the three replicas and the actual leader.
 type cluster struct {
 	rng      *rand.Rand
 	now      func() time.Time
 	replicas [3]*replica
 	leader   *replica
 	epoch    int
-	// aged: the records are older than ids get. Brokers forget them in silences only; a restart forgets them too, and then a second owner that is awake
-	// and has nothing on its way may be taken for the first, which docs/adr/010 tells.
+	// aged is true if the records are older than producer.id.expiration.ms. The model expires their IDs only while no
+	// batch is being sent. A real broker also expires them at a restart, and may then accept a duplicate from a second,
+	// idle owner (ADR 10).
 	aged bool
 	// appendTime: the topic has message.timestamp.type=LogAppendTime.
 	appendTime bool
 	// start is the log start offset. Retention has deleted the batches before it, but not the producer state.
 	start route.Offset
-	// committed counts the batches that are on every member of the ISR. Invariant: no election takes any of them away.
+	// committed counts the batches that every member of the ISR has. No election may lose any of them.
 	committed int
-	answer    func(r *request, base route.Offset, f *route.Fault)
+	respond   func(r *request, base route.Offset, f *route.Fault)
 	broken    func(format string, args ...any)
-	refuses   func(number int) bool // records that no broker takes; nil: there are none
+	rejects   func(number int) bool // selects the records that every broker rejects; may be nil
 }
 
 func newCluster(rng *rand.Rand, now func() time.Time) *cluster {
@@ -88,10 +90,10 @@ func fault(class route.FaultClass, code string) *route.Fault {
 	return &route.Fault{Class: class, Code: code}
 }
 
-// known gives the batches of an id that a replica remembers, newest first.
+// known returns the batches of a producer ID in a replica's duplicate cache, newest first.
 func (r *replica) known(id int64, now time.Time) (batches []*stored) {
 	until := now
-	for i := len(r.log) - 1; i >= 0 && len(batches) < remembered; i-- {
+	for i := len(r.log) - 1; i >= 0 && len(batches) < cachedBatches; i-- {
 		s := r.log[i]
 		if s.id != id {
 			continue
@@ -107,14 +109,14 @@ func (r *replica) known(id int64, now time.Time) (batches []*stored) {
 	return batches
 }
 
-// produce is what a broker does with a request.
+// produce handles a Produce request as a broker does.
 func (c *cluster) produce(r *replica, q *request) {
 	if !r.leads {
-		c.answer(q, route.NoOffset, fault(route.Moved, "NOT_LEADER_OR_FOLLOWER"))
+		c.respond(q, route.NoOffset, fault(route.Moved, "NOT_LEADER_OR_FOLLOWER"))
 		return
 	}
-	if c.refuses != nil && slices.ContainsFunc(q.numbers, c.refuses) { // looked at before the sequence is
-		c.answer(q, route.NoOffset, fault(route.Refused, "INVALID_TIMESTAMP"))
+	if c.rejects != nil && slices.ContainsFunc(q.numbers, c.rejects) { // records are validated before the sequence is checked
+		c.respond(q, route.NoOffset, fault(route.Refused, "INVALID_TIMESTAMP"))
 		return
 	}
 	known := r.known(q.id, c.now())
@@ -122,7 +124,7 @@ func (c *cluster) produce(r *replica, q *request) {
 		newest := known[0]
 		switch {
 		case q.epoch < newest.epoch:
-			c.answer(q, route.NoOffset, fault(route.Order, "INVALID_PRODUCER_EPOCH"))
+			c.respond(q, route.NoOffset, fault(route.Order, "INVALID_PRODUCER_EPOCH"))
 			return
 		case q.epoch > newest.epoch && q.seq != 0, q.epoch == newest.epoch && q.seq != offsets.Plus(newest.last(), 1):
 			for _, s := range known {
@@ -131,7 +133,7 @@ func (c *cluster) produce(r *replica, q *request) {
 					return
 				}
 			}
-			c.answer(q, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
+			c.respond(q, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
 			return
 		}
 	}
@@ -152,8 +154,9 @@ func (r *replica) end() route.Offset {
 	return r.log[len(r.log)-1].end()
 }
 
-// behind is a follower that has left the ISR and lacks up to n of r's last batches. None stays behind for as long as an id lives.
-func (r *replica) behind(n int, now time.Time) *replica {
+// lagging returns a follower that has left the ISR and lacks up to n of r's last batches. It never lags for as long as
+// a producer ID takes to expire.
+func (r *replica) lagging(n int, now time.Time) *replica {
 	has := len(r.log)
 	for has > max(0, len(r.log)-n) && now.Sub(r.log[has-1].at) < expiration {
 		has--
@@ -168,11 +171,11 @@ func (r *replica) endAt(batches int) route.Offset {
 	return r.log[batches-1].end()
 }
 
-// wait answers acks=1 at once, and acks=all when s is replicated.
+// wait responds to acks=1 immediately, and to acks=all when s is replicated.
 func (c *cluster) wait(r *replica, q *request, s *stored) {
 	q.result = s.base
 	if !q.all {
-		c.answer(q, s.base, nil)
+		c.respond(q, s.base, nil)
 		return
 	}
 	for i := range r.log {
@@ -185,7 +188,7 @@ func (c *cluster) wait(r *replica, q *request, s *stored) {
 	c.advance()
 }
 
-// advance moves the high watermark of the true leader and answers who waited for it.
+// advance moves the high watermark of the actual leader and responds to the requests that were waiting for it.
 func (c *cluster) advance() {
 	least := len(c.leader.log)
 	for _, r := range c.replicas {
@@ -203,7 +206,7 @@ func (c *cluster) advance() {
 	c.leader.awaiting = nil
 	for _, q := range waiting {
 		if q.needs <= c.committed {
-			c.answer(q, q.result, nil)
+			c.respond(q, q.result, nil)
 		} else {
 			c.leader.awaiting = append(c.leader.awaiting, q)
 		}
@@ -216,7 +219,7 @@ func (c *cluster) replicate(r *replica, n int) {
 		return
 	}
 	if r.leads {
-		c.learn(r)
+		c.demote(r)
 	}
 	if r.aligned < c.epoch {
 		same := 0
@@ -226,7 +229,7 @@ func (c *cluster) replicate(r *replica, n int) {
 		if same < len(r.log) {
 			r.log = r.log[:same:same]
 			r.expired = min(r.expired, same)
-			r.memory = max(0, same-1-c.rng.IntN(2)*4) // its producer state is read from a snapshot
+			r.memory = max(0, same-1-c.rng.IntN(2)*4) // the producer state is reloaded from a snapshot
 		}
 		r.hw = min(r.hw, same)
 		r.aligned = c.epoch
@@ -241,8 +244,8 @@ func (c *cluster) replicate(r *replica, n int) {
 	r.hw = min(len(r.log), c.committed)
 }
 
-// learn tells a deposed leader that it is one.
-func (c *cluster) learn(r *replica) {
+// demote informs a former leader that it is no longer the leader.
+func (c *cluster) demote(r *replica) {
 	if r == c.leader {
 		return
 	}
@@ -250,11 +253,11 @@ func (c *cluster) learn(r *replica) {
 	waiting := r.awaiting
 	r.awaiting = nil
 	for _, q := range waiting {
-		c.answer(q, route.NoOffset, fault(route.Moved, "NOT_LEADER_OR_FOLLOWER"))
+		c.respond(q, route.NoOffset, fault(route.Moved, "NOT_LEADER_OR_FOLLOWER"))
 	}
 }
 
-// elect makes another member of the ISR the leader. The old one may go on believing that it leads.
+// elect makes another member of the ISR the leader. The former leader may still believe that it leads.
 func (c *cluster) elect() {
 	var candidates []*replica
 	for _, r := range c.replicas {
@@ -274,29 +277,29 @@ func (c *cluster) elect() {
 	c.advance()
 }
 
-// restart takes a broker down and up: its connections are gone, and it remembers the last batch of an id only.
+// restart restarts a broker. Afterwards its duplicate cache has only the last batch of each producer ID.
 func (c *cluster) restart(r *replica) {
 	if r == c.leader {
 		c.elect()
 		if r == c.leader {
-			return // nobody else may lead
+			return // no other replica is electable
 		}
 	}
-	c.learn(r)
+	c.demote(r)
 	r.memory = len(r.log)
 }
 
-// timeout answers requests that wait too long; what they brought may be stored.
+// timeout fails the requests that are waiting for replication. Their batches may still be stored.
 func (c *cluster) timeout(r *replica) {
 	waiting := r.awaiting
 	r.awaiting = nil
 	for _, q := range waiting {
-		c.answer(q, route.NoOffset, fault(route.Ambiguous, "REQUEST_TIMED_OUT"))
+		c.respond(q, route.NoOffset, fault(route.Ambiguous, "REQUEST_TIMED_OUT"))
 	}
 }
 
-// ask answers an inquiry from one replica's log, which need not be the leader's.
-func (c *cluster) ask(r *replica, q offsets.Query) (offsets.QueryResult, *route.Fault) {
+// query responds to a query from the log of one replica, which need not be the leader.
+func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *route.Fault) {
 	h := offsets.QueryResult{Start: route.NoOffset, End: r.endAt(r.hw), Timestamp: -1, First: -1}
 	if known := r.known(q.ProducerID, c.now()); len(known) > 0 {
 		h.Known, h.Epoch, h.Last, h.Timestamp = true, known[0].epoch, known[0].last(), 1000+known[0].later
@@ -337,9 +340,9 @@ func (c *cluster) ask(r *replica, q offsets.Query) (offsets.QueryResult, *route.
 	return h, nil
 }
 
-// settle ends everything that does not outlast a day: deposed leaders, lagging followers, connections.
-func (c *cluster) settle() {
-	for range 2 { // the second time followers hear of the high watermark
+// stabilize ends all temporary conditions: former leaders are demoted and followers catch up.
+func (c *cluster) stabilize() {
+	for range 2 { // followers learn the high watermark in the second round
 		for _, r := range c.replicas {
 			c.replicate(r, len(c.leader.log))
 		}
@@ -347,7 +350,7 @@ func (c *cluster) settle() {
 	}
 }
 
-// forwarded is what a reader of committed records finds of ours.
+// forwarded returns the committed records that the owners have written, without those of the foreign writer.
 func (c *cluster) forwarded(foreign int64) (numbers []int) {
 	for _, s := range c.leader.log[:c.committed] {
 		if s.id != foreign {

@@ -15,21 +15,21 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// made is how a batch of numbered records is to look.
-type made struct {
+// batchSpec describes a test batch of numbered records.
+type batchSpec struct {
 	base       route.Offset
-	numbers    []int  // one record each; its value is the number
-	deltas     []int  // offsets from base; nil: dense
+	numbers    []int  // one record per number, with the number as its value
+	deltas     []int  // offset deltas from base; nil = consecutive
 	appendTime bool   // attribute bit 3
 	pad        int    // bytes added to each value
-	epoch      int32  // of the leader that appended it
+	epoch      int32  // leader epoch
 	codec      string // "" or "zstd"
-	producer   int64  // its id; 0: none
+	producer   int64  // producer ID; 0 = none
 	later      int64  // milliseconds added to its timestamps
 }
 
 // bytes encodes the batch as a v2 batch (KIP-98).
-func (m made) bytes() batch.Batch {
+func (m batchSpec) bytes() batch.Batch {
 	var records []byte
 	last := len(m.numbers) - 1
 	for i, n := range m.numbers {
@@ -74,7 +74,7 @@ func (m made) bytes() batch.Batch {
 	return b
 }
 
-// recode compresses a batch; its offsets begin at base again.
+// recode compresses a batch and restores its base offset.
 func recode(b batch.Batch, codec batch.Codec, base route.Offset) batch.Batch {
 	var w batch.Rewriter
 	pieces, err := w.Rewrite([]batch.Batch{b}, batch.Options{Codec: &codec})
@@ -85,13 +85,13 @@ func recode(b batch.Batch, codec batch.Codec, base route.Offset) batch.Batch {
 	return pieces[0].Batch
 }
 
-// markOf is what the log shows of the record with a number, if it was made without pad.
+// markOf returns the digest and timestamp of the record with this number, if it has no padding.
 func markOf(number int) offsets.Mark {
 	r := batch.Record{Value: []byte(strconv.Itoa(number) + " ")}
 	return offsets.Mark{Digest: r.Digest(), Timestamp: 1000}
 }
 
-// numbersOf decodes what a batch holds.
+// numbersOf returns the numbers of the records in a batch.
 func numbersOf(t testing.TB, b batch.Batch) (numbers []int) {
 	t.Helper()
 	require.NoError(t, b.Check())

@@ -6,33 +6,33 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// Config is how lanes and streams behave.
+// Config holds the settings that all lanes and streams of a route share.
 type Config struct {
-	// MaxBatchBytes is the size above which batches are split, whatever their target topic accepts; 0 = unlimited.
+	// MaxBatchBytes is the size above which batches are split even if the target topic accepts them; 0 = unlimited.
 	MaxBatchBytes int
-	// Streams is the number of mirror loops; partitions hash onto them.
+	// Streams is the number of streams. Partitions are assigned to them by a hash.
 	Streams int
-	// LaneBytes is the most that one lane may hold, however long its round trips are.
+	// LaneBytes is the maximum number of bytes that one lane buffers, however long its round trips are.
 	LaneBytes int64
-	// LaneBatches is the most batches that one lane may hold; 0 = as many as fit LaneBytes.
+	// LaneBatches is the maximum number of batches that one lane buffers; 0 = only LaneBytes applies.
 	LaneBatches int
-	// AckWindow is the number of batches of which only the last is sent with acks=all; 1 = each.
+	// AckWindow is N if only every Nth batch is sent with acks=all and the others with acks=1; 1 = always acks=all.
 	AckWindow int
 	// CommitInterval is the time between two commits of changed checkpoints.
 	CommitInterval time.Duration
-	// HoldFor is how long a lane keeps its data while its target can't be asked, before its memory goes to other lanes.
+	// HoldFor is how long a lane keeps its batches while its target is unavailable. It then frees them for other lanes.
 	HoldFor time.Duration
-	// RetryInterval is the time after which a halted partition is tried again.
+	// RetryInterval is the time between two automatic retries of a halted partition.
 	RetryInterval time.Duration
 	// DataLossGracePeriod is how long the target must appear to have lost records before the target_lost policy applies.
 	DataLossGracePeriod time.Duration
 	// LateWriteWindow is how long the target may still append a batch that was sent on a connection that is now closed.
 	LateWriteWindow time.Duration
-	// ReadUncommitted says that records of open transactions are copied too, and lack while they are not.
+	// ReadUncommitted is true if records of open transactions are copied too. They then also count as lag.
 	ReadUncommitted bool
 }
 
-// DefaultConfig is what is right without a reason to change it.
+// DefaultConfig returns the default settings.
 func DefaultConfig() Config {
 	return Config{
 		Streams: 4, LaneBytes: 32 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, HoldFor: 2 * time.Second,
@@ -40,11 +40,12 @@ func DefaultConfig() Config {
 	}
 }
 
-// longestPause is how long positions may stay unstored for the store's sake, where the commit interval is not longer.
-const longestPause = 10 * time.Second
+// maxCommitDelay limits how far a slow checkpoint store can extend the commit interval.
+const maxCommitDelay = 10 * time.Second
 
-// commitPause is the time until the next commit after one that took so long. A store that needs long gets longer intervals, so that committing never
-// becomes the load; but a commit may also have waited for a store that was away, which is no reason to come late for the next one.
-func (c Config) commitPause(took time.Duration) time.Duration {
-	return min(max(c.CommitInterval, 10*took), max(c.CommitInterval, longestPause))
+// commitDelay returns the time until the next commit, given the duration of the last one. A slow store gets longer
+// intervals, so that commits do not overload it. The delay is limited, because the last commit may only have waited for
+// an outage to end.
+func (c Config) commitDelay(took time.Duration) time.Duration {
+	return min(max(c.CommitInterval, 10*took), max(c.CommitInterval, maxCommitDelay))
 }

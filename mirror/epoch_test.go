@@ -9,26 +9,27 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// at is the position that the lane wants, in short.
+// at returns the lane's fetch position.
 func (r *rig) at() route.Position {
 	at, _, _ := r.lane.Want()
 	return at
 }
 
-// An epoch that does not belong to the position would be taken for another log by the source's leader; none at all would let it pass.
+// The source's leader would report a divergence for a wrong leader epoch. Without an epoch, it could not detect a real
+// one.
 func TestPositionCarriesItsLeaderEpoch(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)
 	from.LeaderEpoch = 3
 	r := newRig(t, from, 1, Plan{Merge: 1 << 10})
-	require.Equal(t, route.Position{Offset: 10, LeaderEpoch: 3}, r.at(), "the checkpoint's, at the checkpoint")
-	r.hint(fresh)
+	require.Equal(t, route.Position{Offset: 10, LeaderEpoch: 3}, r.at(), "the checkpoint's epoch at the start")
+	r.respond(fresh)
 	r.epoch = 5
-	r.feed(14, made{base: 10, numbers: []int{10}, epoch: 4}, made{base: 11, numbers: []int{11, 12, 13}, epoch: 5})
-	require.Equal(t, route.Position{Offset: 14, LeaderEpoch: 5}, r.at(), "the last batch's, behind it")
+	r.feed(14, batchSpec{base: 10, numbers: []int{10}, epoch: 4}, batchSpec{base: 11, numbers: []int{11, 12, 13}, epoch: 5})
+	require.Equal(t, route.Position{Offset: 14, LeaderEpoch: 5}, r.at(), "the epoch of the last batch")
 	r.epoch = 6
 	r.feed(16)
-	require.Equal(t, route.Position{Offset: 16, LeaderEpoch: 6}, r.at(), "that of what is left out, behind that")
+	require.Equal(t, route.Position{Offset: 16, LeaderEpoch: 6}, r.at(), "the epoch of the filtered range")
 	r.take(true, 0, 10)
 	r.ok(true, 0)
 	c := r.commit()
@@ -37,7 +38,7 @@ func TestPositionCarriesItsLeaderEpoch(t *testing.T) {
 	r.fail(route.Refused)
 	require.Equal(t, Halted, r.lane.Status().State)
 	r.lane.Retry()
-	require.Equal(t, route.Position{Offset: 11, LeaderEpoch: 4}, r.at(), "the checkpoint's again, after a reset")
+	require.Equal(t, route.Position{Offset: 11, LeaderEpoch: 4}, r.at(), "the checkpoint's epoch again after a reset")
 }
 
 func TestNothingIsKnownOfTheEpochBehindAGap(t *testing.T) {
@@ -45,25 +46,25 @@ func TestNothingIsKnownOfTheEpochBehindAGap(t *testing.T) {
 	from := firstAt(10)
 	from.LeaderEpoch = 3
 	r := newRig(t, from, 1, Plan{})
-	r.hint(fresh)
+	r.respond(fresh)
 	gone := fault(route.SourceChanged, CodeOutOfRange)
 	gone.Extent = route.Extent{Start: 50, LastStable: 60, End: 60}
 	r.lane.Fail(0, gone)
-	r.renew(10, 50)
+	r.restartAfterGap(10, 50)
 	require.Equal(t, route.Position{Offset: 50, LeaderEpoch: -1}, r.at())
 }
 
-// A lane that begins at its checkpoint tells of a source whose log was replaced, as one does that was reading it.
+// A lane reports a diverged source log at its first fetch too, not only while it is running.
 func TestSourceReplacedBeforeTheStartIsTold(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)
 	from.LeaderEpoch = 3
 	r := newRig(t, from, 1, Plan{})
 	r.lane.Fail(0, fault(route.SourceChanged, codeDiverged))
-	require.Equal(t, 1, r.told(events.SourceDiverged))
+	require.Equal(t, 1, r.countEvents(events.SourceDiverged))
 	require.Equal(t, Halted, r.lane.Status().State)
 	r.lane.Retry()
-	require.Equal(t, route.Position{Offset: 10, LeaderEpoch: 3}, r.at(), "without the epoch it would go on in the other log")
+	require.Equal(t, route.Position{Offset: 10, LeaderEpoch: 3}, r.at(), "without the epoch, the lane would continue in the diverged log")
 	r.lane.Fail(0, fault(route.SourceChanged, codeDiverged))
 	require.Equal(t, Halted, r.lane.Status().State)
 }

@@ -17,64 +17,66 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// space bounds a world so that each order of what can happen in it is tried, where the seeds of model_test.go sample a large one.
+// space limits the model so that every order of events can be tried. model_test.go instead samples a large model with
+// random seeds.
 type space struct {
 	owners, batches int
-	window          int // batches of an acknowledgement window
-	faults          int // lost connections, kills, elections and stale answers, all together
+	window          int // batches per acknowledgement window
+	faults          int // total number of lost connections, kills, elections and stale query results
 	variant         variant
 }
 
-// noChance is a source of random numbers that leaves each choice to the search.
-type noChance struct{}
+// noRandom is a constant random source, so that the search makes all choices.
+type noRandom struct{}
 
-func (noChance) Uint64() uint64 { return math.MaxUint64 }
+func (noRandom) Uint64() uint64 { return math.MaxUint64 }
 
-// happening is one thing that can happen next.
-type happening struct {
-	what  string
-	who   int
+// transition is an event that can happen next.
+type transition struct {
+	name  string
+	index int
 	fault bool
 	do    func()
 }
 
-// small is a world of a space, after some moves.
-type small struct {
+// smallWorld is the state of a space after some transitions.
+type smallWorld struct {
 	*world
 
-	space  space
-	faults int
-	said   map[*owner]offsets.QueryResult // answers to inquiries on their way, which grow stale meanwhile
-	story  []happening
+	space   space
+	faults  int
+	results map[*owner]offsets.QueryResult // query results in transit, which can become stale
+	history []transition
 }
 
-func newSmall(t testing.TB, in space) *small {
+func newSmallWorld(t testing.TB, in space) *smallWorld {
 	t.Helper()
-	w := &world{t: t, rng: rand.New(noChance{}), clock: time.Unix(1_700_000_000, 0), variant: in.variant}
+	w := &world{t: t, rng: rand.New(noRandom{}), clock: time.Unix(1_700_000_000, 0), variant: in.variant}
 	w.target = newCluster(w.rng, func() time.Time { return w.clock })
-	w.target.broken, w.target.answer = broken, answered
+	w.target.broken, w.target.respond = broken, respond
 	for n := range in.batches {
 		at := route.Offset(n)
-		w.source = append(w.source, segment{first: at, next: at + 1, made: made{base: at, numbers: []int{n}}})
+		w.source = append(w.source, segment{first: at, next: at + 1, batchSpec: batchSpec{base: at, numbers: []int{n}}})
 		w.want = append(w.want, n)
 	}
 	w.store = &store{now: firstAt(0)}
-	s := &small{world: w, space: in, said: map[*owner]offsets.QueryResult{}}
+	s := &smallWorld{world: w, space: in, results: map[*owner]offsets.QueryResult{}}
 	for range in.owners {
-		w.owners = append(w.owners, s.begin(w.store.now))
+		w.owners = append(w.owners, s.start(w.store.now))
 	}
 	s.read()
 	return s
 }
 
-func (s *small) begin(at offsets.Checkpoint) *owner {
+func (s *smallWorld) start(at offsets.Checkpoint) *owner {
 	cfg := DefaultConfig()
 	cfg.Streams, cfg.AckWindow = 1, s.space.window
 	return newOwner(s.world, cfg, Plan{Source: at.Partition, Target: route.Partition{Topic: "u"}, IDExpiration: expiration}, at)
 }
 
-// read gives each owner all that it wants of the source: nobody else can tell when that happens.
-func (s *small) read() {
+// read lets each owner fetch all that it requests. Fetches are not separate transitions, because no other party can
+// observe their timing.
+func (s *smallWorld) read() {
 	s.clock = s.clock.Add(windowQuiet)
 	for _, o := range s.owners {
 		if o.fetch(s.source); o.fetched != nil {
@@ -84,61 +86,61 @@ func (s *small) read() {
 	}
 }
 
-func (s *small) moves() (all []happening) {
+func (s *smallWorld) moves() (all []transition) {
 	for i := range s.owners {
 		all = append(all, s.movesOf(i)...)
 	}
 	for i, c := range s.conns {
 		if !c.busy && len(c.pending) > 0 {
-			all = append(all, happening{"broker reads connection", i, false, func() { s.serveOne(c) }})
+			all = append(all, transition{"broker reads connection", i, false, func() { s.serveOne(c) }})
 		}
 	}
 	c := s.target
 	if c.committed < len(c.leader.log) || slices.ContainsFunc(c.replicas[:], func(r *replica) bool { return r.aligned < c.epoch }) {
-		all = append(all, happening{"followers catch up in epoch", c.epoch, false, c.settle})
+		all = append(all, transition{"followers catch up in epoch", c.epoch, false, c.stabilize})
 	}
-	all = append(all, happening{"election ends epoch", c.epoch, true, c.elect})
-	return slices.DeleteFunc(all, func(m happening) bool { return m.fault && s.faults == s.space.faults })
+	all = append(all, transition{"election ends epoch", c.epoch, true, c.elect})
+	return slices.DeleteFunc(all, func(m transition) bool { return m.fault && s.faults == s.space.faults })
 }
 
-func (s *small) movesOf(i int) (all []happening) {
+func (s *smallWorld) movesOf(i int) (all []transition) {
 	o := s.owners[i]
-	add := func(what string, fault bool, do func()) { all = append(all, happening{what, i, fault, do}) }
-	switch h, asked := s.said[o]; {
+	add := func(what string, fault bool, do func()) { all = append(all, transition{what, i, fault, do}) }
+	switch h, asked := s.results[o]; {
 	case asked:
-		add("hint reaches", false, func() { delete(s.said, o); o.hint(h, nil, s.target.leader) })
+		add("query result reaches owner", false, func() { delete(s.results, o); o.respondToQuery(h, nil, s.target.leader) })
 	case o.lane.Next() < 0:
-		add("inquiry of", false, func() { s.inquire(o, s.target.leader) })
+		add("query from owner", false, func() { s.query(o, s.target.leader) })
 		if !o.lane.takeover.NeedsLog() {
-			add("stale answer to an inquiry of", true, func() { s.inquire(o, s.target.leader.behind(1, s.clock)) })
+			add("stale result for a query from owner", true, func() { s.query(o, s.target.leader.lagging(1, s.clock)) })
 		}
 	case o.lane.Next() > 0:
-		add("batch of", false, func() { s.send(o) })
+		add("batch from owner", false, func() { s.send(o) })
 	}
-	if o.conn != nil && len(o.conn.answers) > 0 {
-		add("answer reaches", false, o.deliver)
+	if o.conn != nil && len(o.conn.responses) > 0 {
+		add("response reaches owner", false, o.deliver)
 	}
-	if len(o.flying) > 0 {
-		add("connection is lost of", true, o.cut)
+	if len(o.inFlight) > 0 {
+		add("connection lost by owner", true, o.disconnect)
 	}
-	add("kill before any commit of", true, func() { o.kill(); s.owners[i] = s.begin(s.store.now) })
+	add("kill before any commit by owner", true, func() { o.kill(); s.owners[i] = s.start(s.store.now) })
 	if at := o.lane.pos.checkpoint; at.Opened {
-		add("kill after a commit of", true, func() { o.kill(); s.owners[i] = s.begin(at) })
+		add("kill after a commit by owner", true, func() { o.kill(); s.owners[i] = s.start(at) })
 	}
 	return all
 }
 
-func (s *small) inquire(o *owner, at *replica) {
+func (s *smallWorld) query(o *owner, at *replica) {
 	q, due := o.lane.NextQuery()
 	if q.Kind == offsets.NoQuery {
 		s.clock = due
 		q, _ = o.lane.NextQuery()
 	}
-	s.said[o], _ = s.target.ask(at, q)
+	s.results[o], _ = s.target.query(at, q)
 }
 
-func (s *small) play(m happening) {
-	s.story = append(s.story, m)
+func (s *smallWorld) play(m transition) {
+	s.history = append(s.history, m)
 	if m.fault {
 		s.faults++
 	}
@@ -146,13 +148,14 @@ func (s *small) play(m happening) {
 	s.read()
 }
 
-// judge holds a state against the promises. With nothing but faults left to happen, everything must be copied.
-func (s *small) judge(next []happening) {
+// verify checks the guarantees in the current state. If only faults can still happen, every record must have been
+// copied.
+func (s *smallWorld) verify(next []transition) {
 	got := s.target.forwarded(foreignID)
 	if len(got) > len(s.want) || !slices.Equal(got, s.want[:len(got)]) {
-		broken("the target has %v of %v", got, s.want)
+		broken("the target has %v, and the source has %v", got, s.want)
 	}
-	over := !slices.ContainsFunc(next, func(m happening) bool { return !m.fault })
+	over := !slices.ContainsFunc(next, func(m transition) bool { return !m.fault })
 	for _, o := range s.owners {
 		at := o.lane.pos.checkpoint
 		if s.check(at); over && int(at.SourceOffset) < s.space.batches {
@@ -161,14 +164,15 @@ func (s *small) judge(next []happening) {
 	}
 }
 
-// state is what tells two worlds apart. Times and counts of failures are no part of it, or asking in vain would never end; nor is the owners' order.
-func (s *small) state() string {
+// state returns a key that identifies the state. It ignores the order of the owners. It also ignores times and failure
+// counts, because repeated failed queries would otherwise create infinitely many states.
+func (s *smallWorld) state() string {
 	var parts []string
 	for _, o := range s.owners {
 		out, m, at := &o.lane.out, &o.lane.takeover, &o.lane.pos.checkpoint
 		head := out.queue.head
 		text := fmt.Sprintln(at.SourceOffset, at.Sequence, at.TargetOffset, at.ProducerID, at.Opened, m.State(), out.queue.len(), out.sent-head,
-			max(out.confirm, head)-head, out.inFlight.len(), out.window.batches, out.incomplete, m.CanResend(), m.NeedsLog(), m.WantsQuery(), s.said[o],
+			max(out.confirm, head)-head, out.inFlight.len(), out.window.batches, out.incomplete, m.CanResend(), m.NeedsLog(), m.WantsQuery(), s.results[o],
 			slices.Index(s.target.replicas[:], o.broker), s.stateOf(o.conn))
 		if m.State() != takeover.Replicating {
 			text += fmt.Sprintln(m.StoredFrom(0), m.LastBatchStart())
@@ -190,8 +194,8 @@ func (s *small) state() string {
 	return fmt.Sprintln(s.faults, s.target.committed, parts)
 }
 
-func (s *small) stateOf(c *conn) string {
-	if c == nil || !c.busy && len(c.pending)+len(c.answers) == 0 {
+func (s *smallWorld) stateOf(c *conn) string {
+	if c == nil || !c.busy && len(c.pending)+len(c.responses) == 0 {
 		return ""
 	}
 	var text strings.Builder
@@ -204,26 +208,27 @@ func (s *small) stateOf(c *conn) string {
 	for _, q := range c.pending {
 		fmt.Fprintln(&text, "unread", q.id, q.seq, q.all)
 	}
-	for _, a := range c.answers {
-		fmt.Fprintln(&text, "answered", a.all, a.base, a.f)
+	for _, a := range c.responses {
+		fmt.Fprintln(&text, "response", a.all, a.base, a.f)
 	}
 	return text.String()
 }
 
-// explore visits each state of a space, depth first, and returns their number, or the promise that was broken and how it came to that. A lane can't be
-// copied, so a branch is reached by playing its moves again.
+// explore visits every state of a space, depth first, and returns their number. If a guarantee is violated, the error
+// lists the transitions that led there. A lane cannot be copied, so each branch is reached by replaying its
+// transitions.
 func explore(t testing.TB, in space) (states int, err error) {
 	t.Helper()
 	seen := map[string]bool{}
-	var s *small
-	err = kept(func() {
+	var s *smallWorld
+	err = catchViolation(func() {
 		for paths := [][]int{nil}; len(paths) > 0; {
 			path := paths[len(paths)-1]
 			paths = paths[:len(paths)-1]
-			if s == nil || len(s.story) != len(path)-1 {
-				s = newSmall(t, in)
+			if s == nil || len(s.history) != len(path)-1 {
+				s = newSmallWorld(t, in)
 			}
-			for _, i := range path[len(s.story):] {
+			for _, i := range path[len(s.history):] {
 				s.play(s.moves()[i])
 			}
 			next, state := s.moves(), s.state()
@@ -231,15 +236,15 @@ func explore(t testing.TB, in space) (states int, err error) {
 				continue
 			}
 			seen[state] = true
-			s.judge(next)
+			s.verify(next)
 			for i := range next {
 				paths = append(paths, append(slices.Clip(path), i))
 			}
 		}
 	})
 	if err != nil {
-		for _, m := range s.story {
-			err = fmt.Errorf("%w\n  %s %d", err, m.what, m.who)
+		for _, m := range s.history {
+			err = fmt.Errorf("%w\n  %s %d", err, m.name, m.index)
 		}
 	}
 	return len(seen), err
@@ -268,15 +273,15 @@ func TestEveryInterleavingOfASmallWorld(t *testing.T) {
 func TestSmallWorldNoticesWrongWays(t *testing.T) {
 	t.Parallel()
 	for name, in := range map[string]space{
-		"acks=1 taken for acks=all":                 {owners: 1, batches: 3, window: 2, variant: variant{countAcksOne: true}},
-		"unopened id pipelined, leader A to B to A": {owners: 1, batches: 2, window: 1, faults: 3, variant: variant{openAtOnce: true}},
-		"one stale hint believed":                   {owners: 1, batches: 2, window: 1, faults: 2, variant: variant{credulous: true}},
-		"a fresh id at every start":                 {owners: 1, batches: 1, window: 1, faults: 1, variant: variant{freshID: true}},
+		"acks=1 treated as acks=all":                            {owners: 1, batches: 3, window: 2, variant: variant{countAcksOne: true}},
+		"unconfirmed producer ID pipelined, leader A to B to A": {owners: 1, batches: 2, window: 1, faults: 3, variant: variant{openAtOnce: true}},
+		"one stale query result trusted":                        {owners: 1, batches: 2, window: 1, faults: 2, variant: variant{trustStaleResult: true}},
+		"new producer ID at every start":                        {owners: 1, batches: 1, window: 1, faults: 1, variant: variant{freshID: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, err := explore(t, in)
-			require.Error(t, err, "not noticed")
+			require.Error(t, err, "the bug was not detected")
 			require.NotErrorIs(t, err, errStuck)
 			t.Log(err)
 		})

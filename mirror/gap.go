@@ -9,51 +9,57 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// A gap is a range of offsets that the source deleted before the lane read it. Nobody can bring its records back, but it also takes away what
-// sequences are counted by: an owner that has read its records counts them, and one that comes later can't. Within one epoch each would take the
-// other's records for its own. So a gap is a barrier: what lies before it is acknowledged first, then the partition is started anew behind it, in a
-// new epoch, by whoever stores its checkpoints (docs/adr/013).
+// A gap is a range of offsets that the source deleted before the lane read it. Its records are lost, and the sequence
+// numbers after it become ambiguous: an owner that read the records counts them, but a later owner cannot. Within one
+// producer epoch, the two owners would use the same sequence for different records. A gap is therefore a barrier. The
+// lane first waits until all earlier records are acknowledged. The connector then restarts the partition after the gap,
+// in a new epoch (ADR 13).
 
-// CodeOutOfRange is the protocol's name for a position outside the log.
+// CodeOutOfRange is Kafka's error code for a fetch offset outside the log.
 const CodeOutOfRange = "OFFSET_OUT_OF_RANGE"
 
-// codeDiverged is the fetcher's name for a source whose log is not the one that was read (KIP-320).
+// codeDiverged is the fetcher's error code for a source log that has diverged from the records already read (KIP-320).
 const codeDiverged = "DIVERGING_EPOCH"
 
-// truncatedLocked stops at a gap, and tells which records the source no longer has.
+// truncatedLocked stops fetching at a gap, reports the deleted offsets, and applies the truncated policy.
 func (l *Lane) truncatedLocked(x route.Extent) {
 	first, last := l.in.position, x.Start-1
 	l.in.extent = x
 	src := l.plan.Source
 	if l.plan.On.Truncated == Halt {
-		l.deletedLocked(x)
+		l.haltAtGapLocked(x)
 		return
 	}
 	l.in.gap = x.Start
-	if in := &l.in; x.Start > in.missed.to || first < in.missed.from { // it may be found more than once, and with less before it than was read
-		in.missed.from, in.missed.to = first, x.Start
-		l.emit(events.Of(src, events.SourceTruncated, events.Error, "records were deleted at the source before they were copied").Range(first, last))
+	// A refetch can find the same gap again. Report it again only if it now covers more offsets.
+	if in := &l.in; x.Start > in.reportedGap.to || first < in.reportedGap.from {
+		in.reportedGap.from, in.reportedGap.to = first, x.Start
+		l.emit(events.Of(src, events.SourceTruncated, events.Error, "the source deleted records before they were copied").Range(first, last))
 	}
-	l.passLocked()
+	l.skipGapLocked()
 }
 
-// deletedLocked halts before a gap: an operator shall say what becomes of it. What was read before it goes on.
-func (l *Lane) deletedLocked(x route.Extent) {
+// haltAtGapLocked halts the partition at a gap until an operator resets the offset. Records that were fetched before
+// the gap are still sent.
+func (l *Lane) haltAtGapLocked(x route.Extent) {
 	first, last := l.in.position, x.Start-1
-	f := &route.Fault{Class: route.SourceChanged, Code: CodeOutOfRange, Extent: x, Err: fmt.Errorf( //nolint:err113 // only ever shown
-		"the source deleted the offsets %d to %d before they were copied, and truncated is %s: reset the position to go on", first, last, Halt)}
+	f := &route.Fault{Class: route.SourceChanged, Code: CodeOutOfRange, Extent: x, Err: fmt.Errorf( //nolint:err113 // only displayed
+		"the source deleted offsets %d to %d before they were copied, and route.on.truncated is %s; "+
+			"to skip them, run `causeway partitions reset --to earliest` for this partition", first, last, Halt)}
 	if !l.pos.halted {
-		l.emit(events.Of(l.plan.Source, events.SourceTruncated, events.Error, "records were deleted at the source before they were copied").Range(first, last))
+		l.emit(events.Of(l.plan.Source, events.SourceTruncated, events.Error, "the source deleted records before they were copied").Range(first, last))
 	}
-	l.in.fault = f
-	l.haltedLocked(f)
+	l.in.err = f
+	l.reportHaltLocked(f)
 }
 
-// passLocked goes on behind a gap if it is known what the target has of what lies before it. Where that is more than was acknowledged, the
-// target's log must show that it is replicated: no batch will be sent that could prove it, and what the lane still holds the source has no more.
-func (l *Lane) passLocked() {
+// skipGapLocked continues after a gap, once it is known which of the earlier records the target has.
+//
+// If the target has records after the checkpoint, its log must show that they are replicated. No confirming batch can
+// prove that, because the source no longer has the records to send.
+func (l *Lane) skipGapLocked() {
 	o, c := &l.out, &l.pos.checkpoint
-	if l.in.gap == 0 || l.pos.anew.Cause != 0 || l.in.handled != l.in.position || o.inFlight.len() > 0 {
+	if l.in.gap == 0 || l.pos.bump.Cause != 0 || l.in.handled != l.in.position || o.inFlight.len() > 0 {
 		return
 	}
 	stored, lost := l.takeover.StoredFrom(o.ready), int64(l.in.gap-l.in.position)
@@ -62,70 +68,80 @@ func (l *Lane) passLocked() {
 	case l.takeover.State() == takeover.Reconciling && stored >= 0 && !l.requireLogLocked():
 		return
 	case l.takeover.State() == takeover.Reconciling && stored > lost:
-		l.countOverLocked(lost)
+		l.countOverGapLocked(lost)
 		return
-	case l.takeover.State() == takeover.Reconciling && stored >= 0: // the target has all that was read
-		l.skippedLocked(stored)
+	case l.takeover.State() == takeover.Reconciling && stored >= 0: // the target has every record that the lane has read
+		l.reportGapLocked(stored)
 		gap = Anew{To: l.in.gap, Lost: lost - stored, End: l.takeover.LastBatchEnd()}
 		l.counts.stored(l.takeover.StoredFrom(c.Sequence))
 		c.SourceOffset, c.LeaderEpoch, c.Sequence, l.pos.shifted = l.in.position, l.in.epoch, o.ready, true
-		l.movedLocked()
+		l.checkpointMovedLocked()
 		l.resetLocked()
-		l.in.gap = gap.To // nothing is read from here on
+		l.in.gap = gap.To // fetch nothing until the partition is restarted
 	case l.takeover.Producing() && !o.incomplete && o.queue.len() == 0 && c.SourceOffset == l.in.position:
-		l.skippedLocked(0)
+		l.reportGapLocked(0)
 		gap = Anew{To: l.in.gap, Lost: lost}
 	default:
 		return
 	}
-	gap.Cause, gap.At, gap.Why = Gone, c.SourceOffset, skipped(c.SourceOffset, gap.To)
-	l.anewLocked(gap)
+	gap.Cause, gap.At, gap.Why = Gone, c.SourceOffset, gapNote(c.SourceOffset, gap.To)
+	l.bumpEpochLocked(gap)
 }
 
-// skipped is what an operator should know of a partition that has passed a gap.
-func skipped(from, to route.Offset) string {
+// gapNote returns the status reason of a partition that has skipped a gap.
+func gapNote(from, to route.Offset) string {
 	return fmt.Sprintf("offsets %d to %d were skipped: %s", from, to-1, events.SourceTruncated)
 }
 
-// skippedLocked tells of a gap that is passed, and of records that the target has of it, or of what lies behind it. All before the gap must be on the
-// target: of events with one end the last holds, and what an owner has only read is lost too if another one passes first.
-func (l *Lane) skippedLocked(stored int64) {
-	l.emit(events.Of(l.plan.Source, events.RangeSkipped, events.Error, "went on at the source's first record").
+// reportGapLocked emits the events for a skipped gap. stored is the number of records that the target has from the
+// start of the gap on.
+//
+// Call it only when all records before the gap are on the target. Of several events that end at the same offset, the
+// last one counts. Records that this owner has fetched but not stored are lost too if another owner skips the gap
+// first.
+func (l *Lane) reportGapLocked(stored int64) {
+	l.emit(events.Of(l.plan.Source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
 		Range(l.in.position, l.in.gap-1).Because(string(events.SourceTruncated)))
 	if stored > 0 {
 		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
-			"the source deleted records that were on their way: if not each offset was a record, some behind them are stored twice").
+			"the source deleted records that were in flight; if that range had unused offsets, some later records are stored twice").
 			Range(l.in.position, l.in.gap-1))
 	}
 }
 
-// countOverLocked goes on behind a gap of which the target has all records, and more: those the source still has, and they must not be sent again. So
-// it is walked on, in the same epoch. Each of the gap's records had an offset of its own, so it is right to count offsets, and whoever has read
-// them counts the same; where some had none (transactions, compaction, a filter) less is taken for stored than is.
-func (l *Lane) countOverLocked(lost int64) {
+// countOverGapLocked continues after a gap when the target has all records of the gap and some later ones. The source
+// still has the later ones, and a new epoch would copy them again. So the takeover continues in the same epoch, and
+// counts one sequence for each offset of the gap, as the owner that read the records did.
+//
+// If some offsets had no forwarded record (transaction markers, compaction, a filter), the lane underestimates how many
+// records the target has. That can cause duplicates, but no loss.
+func (l *Lane) countOverGapLocked(lost int64) {
 	o, c := &l.out, &l.pos.checkpoint
-	l.skippedLocked(lost)
+	l.reportGapLocked(lost)
 	next := offsets.Plus(o.ready, int32(lost))
 	l.counts.stored(offsets.Ahead(c.Sequence, next))
 	c.Sequence, l.pos.shifted = next, true
-	l.pos.note = skipped(l.in.position, l.in.gap)
-	c.SourceOffset, c.LeaderEpoch, l.in.unstored = l.in.gap, -1, l.in.gap
-	l.movedLocked()
+	l.pos.note = gapNote(l.in.position, l.in.gap)
+	c.SourceOffset, c.LeaderEpoch, l.in.awaitCommit = l.in.gap, -1, l.in.gap
+	l.checkpointMovedLocked()
 	l.resetLocked()
 	l.stream.urgent.Store(true)
 }
 
-// intrudedLocked tells that something was stored at the target while a new epoch began, before its first batch: by another writer, or by an owner
-// of the old epoch who had read what is gone now, and what follows it. Where it began behind a gap shows in the checkpoint, whoever has begun it: its
-// leader epoch is not known. Where it began behind what an earlier epoch left unacknowledged, it has no acknowledgement.
-func (l *Lane) intrudedLocked(e *entry, base route.Offset) {
+// checkEpochStartLocked emits an event if other records were stored on the target between an epoch bump and the first
+// batch of the new epoch. They come from another producer, or from an owner in the old epoch that had already fetched
+// the deleted records and the records after them.
+//
+// The check applies to two kinds of epoch, which every owner can recognize from the checkpoint. After a gap, the leader
+// epoch is unknown. After an earlier epoch that left unacknowledged records, AckedAt is zero.
+func (l *Lane) checkEpochStartLocked(e *entry, base route.Offset) {
 	c := &l.pos.checkpoint
 	if l.plan.Shared || l.plan.Sieve != nil || c.Opened || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {
 		return
 	}
-	if base > l.expectedLocked(e) {
+	if base > l.expectedOffsetLocked(e) {
 		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
-			"something was stored at the target while a new epoch began: if that was another owner of the partition, some records are there twice").
+			"other records were stored on the target before the first batch of a new producer epoch; if another owner of the partition wrote them, some records are stored twice").
 			Range(c.SourceOffset, c.SourceOffset))
 	}
 }

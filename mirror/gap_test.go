@@ -12,22 +12,22 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The mirror died with records stored beyond its checkpoint, and the source has deleted some of them: those that are left are not sent again,
-// and new ones are not taken for them.
+// The worker crashed after storing records past its checkpoint, and the source has since deleted some of them. The
+// remaining ones are not sent again, and new records are not mistaken for them.
 func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	opened := firstAt(0)
 	opened.Opened, opened.AckedAt = true, time.Unix(1_700_000_000, 0)
 	for _, row := range []struct {
-		name   string
-		stored int32        // sequences 0 to it are on the target
-		start  route.Offset // of the source's log
-		renews bool         // a new epoch begins behind the gap
-		seq    int32        // of the next batch
-		number int          // of its record
-		told   int
-		lost   float64 // offsets of which the target has nothing
-		saved  float64 // records that were not sent again
+		name     string
+		stored   int32        // the target has the sequences from 0 to this one
+		start    route.Offset // the source's log start offset
+		newEpoch bool         // a new epoch starts after the gap
+		seq      int32        // sequence of the next batch
+		number   int          // number of the next batch's record
+		reported int
+		lost     float64 // offsets that are not on the target
+		saved    float64 // records that were not sent again
 	}{
 		{"some of them", 9, 6, false, 10, 10, 1, 0, 10},
 		{"all of them", 9, 10, true, 0, 10, 1, 0, 10},
@@ -40,7 +40,7 @@ func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
 				r := newRig(t, opened, 1, Plan{IDExpiration: 24 * time.Hour})
 				h := fresh
 				if row.stored >= 0 {
-					h = stands(row.stored)
+					h = lastSequence(row.stored)
 				}
 				if row.stored < 0 {
 					h = offsets.QueryResult{Known: true, Last: 1<<31 - 1, First: -1, Timestamp: -1}
@@ -49,38 +49,38 @@ func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
 				gone.Extent = route.Extent{Start: row.start, LastStable: 30, End: 30}
 				if early {
 					r.lane.Fail(0, gone)
-					require.Zero(t, r.commit().SourceOffset+1, "passed the gap before it is known what the target has")
-					r.hint(h)
+					require.Zero(t, r.commit().SourceOffset+1, "the lane skipped the gap before querying the target")
+					r.respond(h)
 				} else {
-					r.hint(h)
+					r.respond(h)
 					r.lane.Fail(0, gone)
 				}
-				if row.stored >= 0 { // only the log shows that it is replicated
-					require.Zero(t, r.commit().SourceOffset+1, "went by a hint")
-					h = shows(h.Last, int(h.Last))
-					r.hint(h)
+				if row.stored >= 0 { // only the log proves that the records are replicated
+					require.Zero(t, r.commit().SourceOffset+1, "the lane trusted an unconfirmed query result")
+					h = logShows(h.Last, int(h.Last))
+					r.respond(h)
 				}
-				_, _, room := r.lane.Want()
-				require.Zero(t, room)
+				_, _, capacity := r.lane.Want()
+				require.Zero(t, capacity)
 				base := route.Offset(5000)
-				if row.renews {
+				if row.newEpoch {
 					base = 0
-					r.renew(0, row.start)
+					r.restartAfterGap(0, row.start)
 				} else {
 					require.Equal(t, row.start, r.commit().SourceOffset)
 				}
-				var left []made
+				var left []batchSpec
 				for n := int(row.start); n <= row.number; n++ {
-					left = append(left, made{base: route.Offset(n), numbers: []int{n}})
+					left = append(left, batchSpec{base: route.Offset(n), numbers: []int{n}})
 				}
 				r.feed(route.Offset(row.number)+1, left...)
-				if !row.renews { // the records that the source still has are compared with the target's
-					r.hint(holding(h, int32(row.start), numbers(int(row.start), row.number-int(row.start))...))
+				if !row.newEpoch { // the records that the source still has are compared with the target's
+					r.respond(withStored(h, int32(row.start), numbers(int(row.start), row.number-int(row.start))...))
 				}
 				r.take(true, row.seq, row.number)
 				r.ok(true, base)
 				require.Equal(t, route.Offset(row.number)+1, r.commit().SourceOffset)
-				require.Equal(t, row.told, r.told(events.DuplicatesPossible))
+				require.Equal(t, row.reported, r.countEvents(events.DuplicatesPossible))
 				require.Equal(t, row.lost, testutil.ToFloat64(r.lane.counts.truncated))
 				require.Equal(t, row.saved, testutil.ToFloat64(r.lane.counts.avoided))
 			})
@@ -88,101 +88,103 @@ func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
 	}
 }
 
-// A leader that was deposed without knowing it says that it has records which nobody else has. What the lane still holds, and the source no
-// longer has, must not be given up for that.
+// A former leader that does not know about the election reports records that no other replica has. The lane must not
+// discard its batches because of that, since the source no longer has them.
 func TestGapIsNotPassedByWhatADeposedLeaderSays(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.AckedAt, at.TargetOffset = 50, true, time.Unix(1_700_000_000, 0), 100
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
-	r.feed(104, made{base: 100, numbers: []int{100, 101, 102, 103}})
+	r.feed(104, batchSpec{base: 100, numbers: []int{100, 101, 102, 103}})
 	gone := fault(route.SourceChanged, CodeOutOfRange)
 	gone.Extent = route.Extent{Start: 120, LastStable: 130, End: 130}
 	r.lane.Fail(0, gone)
-	r.hint(stands(57)) // eight records
-	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "committed what nobody has acknowledged")
-	unseen := stands(57)
+	r.respond(lastSequence(57)) // eight records
+	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "unacknowledged records were committed")
+	unseen := lastSequence(57)
 	unseen.Read = true
-	r.hint(unseen) // its log does not show them as replicated
-	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "committed what nobody has acknowledged")
-	r.hint(stands(49)) // the leader that took over
+	r.respond(unseen) // its log does not show them as replicated
+	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "unacknowledged records were committed")
+	r.respond(lastSequence(49)) // the new leader
 	r.take(true, 50, 100, 101, 102, 103)
 	r.ok(true, 100)
 	require.Equal(t, route.Offset(104), r.commit().SourceOffset)
-	r.renew(104, 120)
+	r.restartAfterGap(104, 120)
 }
 
-// Somebody has written to the target between the last answer of the old epoch and the first of the new one. If it was an owner that had read what is
-// gone, and what follows, then that is there twice.
+// Records were written to the target between the last response of the old epoch and the first response of the new one.
+// If the writer was an owner that had fetched the deleted records and later ones, those later records are stored twice.
 func TestWhatIsStoredWhileAGapIsPassedIsTold(t *testing.T) {
 	t.Parallel()
-	for base, told := range map[route.Offset]int{2: 0, 5: 1} {
+	for base, reported := range map[route.Offset]int{2: 0, 5: 1} {
 		r := newRig(t, firstAt(0), 1, Plan{})
-		r.openAt()
+		r.confirmFirst()
 		r.lane.Fail(0, truncatedTo(20))
-		r.renew(2, 20)
+		r.restartAfterGap(2, 20)
 		for n := range 2 {
-			r.feed(route.Offset(21+n), made{base: route.Offset(20 + n), numbers: []int{20 + n}})
+			r.feed(route.Offset(21+n), batchSpec{base: route.Offset(20 + n), numbers: []int{20 + n}})
 			r.take(true, int32(n), 20+n)
 			r.ok(true, base+route.Offset(3*n))
 		}
-		require.Equal(t, told, r.told(events.DuplicatesPossible))
+		require.Equal(t, reported, r.countEvents(events.DuplicatesPossible))
 	}
 }
 
-// An epoch that began behind what the one before it had left unacknowledged has no acknowledgement. What of that one came later is there twice.
+// An epoch that starts after unacknowledged records of the previous epoch has no AckedAt. Records of the old epoch that
+// arrive late are stored twice.
 func TestWhatIsStoredInTheOldEpochAfterTheNewOneIsToldWhereTheyMeet(t *testing.T) {
 	t.Parallel()
 	acked := time.Unix(1_700_000_000, 0)
 	for name, row := range map[string]struct {
-		acked time.Time
-		base  route.Offset
-		told  int
-	}{"nothing came": {time.Time{}, 5, 0}, "something came": {time.Time{}, 8, 1}, "all was acknowledged": {acked, 8, 0}} {
+		acked    time.Time
+		base     route.Offset
+		reported int
+	}{"no late records": {time.Time{}, 5, 0}, "late records": {time.Time{}, 8, 1}, "all was acknowledged": {acked, 8, 0}} {
 		at := firstAt(10)
 		at.ProducerEpoch, at.TargetOffset, at.AckedAt = 1, 5, row.acked
 		r := newRig(t, at, 1, Plan{})
 		h := fresh
 		h.End = 5
-		r.hint(h)
-		r.feed(11, made{base: 10, numbers: []int{10}})
+		r.respond(h)
+		r.feed(11, batchSpec{base: 10, numbers: []int{10}})
 		r.take(true, 0, 10)
 		r.ok(true, row.base)
-		require.Equal(t, row.told, r.told(events.DuplicatesPossible), name)
+		require.Equal(t, row.reported, r.countEvents(events.DuplicatesPossible), name)
 	}
 }
 
-// The gap is found again each time that the lane reads from its checkpoint.
+// The lane finds the gap again each time it refetches from its checkpoint.
 func TestGapIsToldOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	for _, row := range []struct {
-		start route.Offset
-		told  int
+		start    route.Offset
+		reported int
 	}{{20, 1}, {20, 1}, {30, 2}, {30, 2}} {
 		r.lane.Fail(r.lane.in.generation, truncatedTo(row.start))
-		require.Equal(t, row.told, r.told(events.SourceTruncated))
+		require.Equal(t, row.reported, r.countEvents(events.SourceTruncated))
 		r.lane.mu.Lock()
 		r.lane.resetLocked()
 		r.lane.mu.Unlock()
 	}
 }
 
-// What the lane had read before the gap was lost with the target, and the source has deleted that as well by now: it was missing without a word.
+// Regression test: the lane freed its batches before the gap during a target outage, and the source then deleted those
+// records too. They were lost without an event.
 func TestGapThatHasGrownAtItsBeginningIsToldAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.hint(fresh)
+	r.respond(fresh)
 	r.feed(4, four)
 	r.lane.Fail(r.lane.in.generation, truncatedTo(20))
 	r.take(true, 0, 0, 1, 2, 3)
 	r.fail(route.Ambiguous)
 	r.lane.mu.Lock()
-	r.lane.resetLocked() // as it does when the target takes nothing for a while
+	r.lane.resetLocked() // as after a long target outage
 	r.lane.mu.Unlock()
 	r.lane.Fail(r.lane.in.generation, truncatedTo(20))
 	r.after(time.Minute)
-	r.hint(fresh)
+	r.respond(fresh)
 	var skipped [][2]route.Offset
 	for _, e := range r.events.Since(0) {
 		if e.Type == events.RangeSkipped {
@@ -190,19 +192,20 @@ func TestGapThatHasGrownAtItsBeginningIsToldAgain(t *testing.T) {
 		}
 	}
 	require.Equal(t, [][2]route.Offset{{0, 19}}, skipped)
-	require.Equal(t, 2, r.told(events.SourceTruncated))
+	require.Equal(t, 2, r.countEvents(events.SourceTruncated))
 }
 
-// An owner with more on its disk than another told of a smaller gap, and was overtaken before it had sent that: the last event hid a loss.
+// Regression test: an owner with more spilled records than another reported a smaller gap, and was overtaken before it
+// had sent them. Its event was the last one, and hid the loss.
 func TestSkippedRangeDoesNotCountOnWhatIsStillToBeSent(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.hint(fresh)
+	r.respond(fresh)
 	r.feed(4, four)
 	r.lane.Fail(r.lane.in.generation, truncatedTo(20))
 	r.take(true, 0, 0, 1, 2, 3)
-	require.Equal(t, 1, r.told(events.SourceTruncated))
-	require.Zero(t, r.told(events.RangeSkipped))
+	require.Equal(t, 1, r.countEvents(events.SourceTruncated))
+	require.Zero(t, r.countEvents(events.RangeSkipped))
 	r.ok(true, 0)
-	require.Equal(t, 1, r.told(events.RangeSkipped))
+	require.Equal(t, 1, r.countEvents(events.RangeSkipped))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// hand is what a stream's loop works with while it makes one lane's batches ready. It is reused from lane to lane.
-type hand struct {
+// preparer is the working state with which a stream prepares the batches of one lane. It is reused for every lane.
+type preparer struct {
 	in, out  []entry
 	batches  []batch.Batch
 	rewriter batch.Rewriter
@@ -21,23 +21,25 @@ type hand struct {
 
 	plan     *Plan
 	maxBytes int // larger batches are split; 0 = unlimited
-	aside    aside
-	habit    *habit
+	rejected rejectedRange
+	stats    *rewriteStats
 	from     route.Offset // position before the first entry of in
 	producer batch.Producer
 	queued   int64 // memory of the lane's ready batches in bytes, including those in out
 }
 
-// handle makes what came in ready: the lane's order is kept because one loop takes all that is there and puts it behind what is ready.
-func (l *Lane) handle(h *hand) {
+// handle prepares the lane's fetched batches and appends them to its send queue. It does the expensive work without the
+// lane's lock. The order is preserved because only one goroutine handles a lane, and it takes all fetched batches at
+// once.
+func (l *Lane) handle(h *preparer) {
 	l.lock()
 	l.queued = false
 	h.in = append(h.in[:0], l.in.entries...)
 	clear(l.in.entries)
 	l.in.entries = l.in.entries[:0]
-	generation, merge := l.in.generation, l.behindLocked()
+	generation, merge := l.in.generation, l.mergeSizeLocked()
 	c := &l.pos.checkpoint
-	h.plan, h.habit, h.from, h.aside = &l.plan, &l.habit, l.in.handled, l.in.aside
+	h.plan, h.stats, h.from, h.rejected = &l.plan, &l.rewrites, l.in.handled, l.in.rejected
 	h.maxBytes = smallerLimit(smallerLimit(l.plan.MaxBatchBytes, l.stream.cfg.MaxBatchBytes), l.in.splitBytes)
 	h.producer = batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch, Sequence: l.out.ready}
 	held := l.in.held + int64(l.out.queue.len())*batch.PieceOverhead
@@ -45,8 +47,8 @@ func (l *Lane) handle(h *hand) {
 
 	before := total(h.in)
 	h.queued = held - before
-	defer h.letGo()
-	rest, fault := h.run(merge)
+	defer h.clearBatches()
+	rest, decodeErr := h.run(merge)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,23 +63,23 @@ func (l *Lane) handle(h *hand) {
 		return
 	}
 	if l.waitsLocked() {
-		settle(h.out)
+		detach(h.out)
 	}
 	for i := range h.out {
 		l.out.queue.push(h.out[i])
-		l.in.handled, l.in.passed = h.out[i].next, h.out[i].epoch
+		l.in.handled, l.in.handledEpoch = h.out[i].next, h.out[i].epoch
 	}
 	l.out.ready = h.producer.Sequence
 	l.postponeLocked(rest)
-	if fault != nil {
-		l.corruptLocked(fault)
+	if decodeErr != nil {
+		l.corruptLocked(decodeErr)
 	}
 	l.readyLocked()
 }
 
-// letGo forgets the batches that it had in hand, which others hold now: each would keep the whole answer that it came in, of many megabytes, from the
-// collector until the stream has something else to do.
-func (h *hand) letGo() {
+// clearBatches drops the references to the batches that were handed to the lane. Each reference would keep a whole
+// fetch response, often many megabytes, from being garbage collected until the stream handles another lane.
+func (h *preparer) clearBatches() {
 	clear(h.in)
 	clear(h.out)
 	clear(h.batches)
@@ -90,40 +92,40 @@ func total(es []entry) (bytes int64) {
 	return bytes
 }
 
-// readyLocked is called when there is more in the queue.
+// readyLocked runs after entries were added to the send queue.
 func (l *Lane) readyLocked() {
 	if l.takeover.State() == takeover.Reconciling {
 		l.reconcileLocked()
 	}
 	l.trimLocked()
-	l.passLocked()
-	l.leaveOutLocked()
+	l.skipGapLocked()
+	l.skipRejectedLocked()
 	if l.takeover.Producing() || l.takeover.State() == takeover.Querying {
 		l.wake.Sink()
 	}
-	l.roomLeftLocked(l.stream.now())
+	l.wakeFetcherLocked(l.stream.now())
 }
 
-// corruptLocked stops reading at a batch that can't be decoded; it is read again when the lane is retried.
+// corruptLocked stops fetching at a batch that cannot be decoded. The next retry fetches the batch again.
 func (l *Lane) corruptLocked(f *route.Fault) {
 	l.rereadLocked()
-	l.in.fault = f
-	l.haltedLocked(f)
+	l.in.err = f
+	l.reportHaltLocked(f)
 }
 
-// rereadLocked forgets what was read and is not handled.
+// rereadLocked discards the fetched batches that the stream has not handled yet, so that they are fetched again.
 func (l *Lane) rereadLocked() {
 	for i := range l.in.entries {
 		l.releaseLocked(&l.in.entries[i])
 	}
 	l.in.entries = l.in.entries[:0]
-	l.in.position, l.in.epoch, l.in.gap = l.in.handled, l.in.passed, 0
+	l.in.position, l.in.epoch, l.in.gap = l.in.handled, l.in.handledEpoch, 0
 	l.in.generation++
 }
 
-// run turns in into out: ready entries, patched and numbered. It stops at the first batch that can't be decoded. It returns the entries that it has
-// postponed.
-func (h *hand) run(merge int) ([]entry, *route.Fault) {
+// run converts the entries of h.in to entries of h.out, which have their producer ID, epoch and sequence. It stops at
+// the first batch that cannot be decoded. It returns the entries that it has postponed.
+func (h *preparer) run(merge int) ([]entry, *route.Fault) {
 	h.out = h.out[:0]
 	for i := 0; i < len(h.in); {
 		n := h.group(i, merge)
@@ -139,7 +141,7 @@ func (h *hand) run(merge int) ([]entry, *route.Fault) {
 			for ; i < len(h.in); i++ {
 				release(&h.in[i], h.output.rewritten)
 			}
-			return nil, decodeFault(fmt.Errorf("handle batch at offset %d: %w", at, err))
+			return nil, decodeError(fmt.Errorf("cannot process the batch at source offset %d: %w", at, err))
 		}
 		h.from = h.in[i+n-1].next
 		i += n
@@ -147,13 +149,13 @@ func (h *hand) run(merge int) ([]entry, *route.Fault) {
 	return nil, nil
 }
 
-// group is how many entries from i on are made ready together: more than one only when small batches are merged.
-func (h *hand) group(i, merge int) int {
+// group returns how many entries from index i on are prepared together. It is 1 unless small batches are merged.
+func (h *preparer) group(i, merge int) int {
 	size := len(h.in[i].batch)
 	n := 1
-	for ; i+n < len(h.in) && size > 0 && !h.aside.touches(&h.in[i]); n++ {
+	for ; i+n < len(h.in) && size > 0 && !h.rejected.affects(&h.in[i]); n++ {
 		next := h.in[i+n].batch
-		if len(next) == 0 || h.aside.touches(&h.in[i+n]) || size+len(next) > merge || next.AppendTime() != h.in[i].batch.AppendTime() {
+		if len(next) == 0 || h.rejected.affects(&h.in[i+n]) || size+len(next) > merge || next.AppendTime() != h.in[i].batch.AppendTime() {
 			break
 		}
 		size += len(next)
@@ -161,9 +163,12 @@ func (h *hand) group(i, merge int) int {
 	return n
 }
 
-// step decides, for one entry or for some to be merged, between raw and rewritten. The first rule that fits wins; forwarding a thinned batch
-// raw would corrupt offsets on some brokers, so these checks are a safety rule and no optimisation.
-func (h *hand) step(es []entry) error {
+// step forwards one entry raw or rewrites it; several entries are always rewritten into a merged batch. The first
+// matching case applies, and an empty case means rewrite.
+//
+// These checks are needed for correctness. For example, some brokers assign wrong offsets to a batch from which
+// compaction has removed records, so such a batch must not be forwarded raw.
+func (h *preparer) step(es []entry) error {
 	e := &es[0]
 	b := e.batch
 	o := batch.Options{From: h.from, MaxBytes: cmp.Or(h.maxBytes, math.MaxInt32), Map: h.plan.Records}
@@ -171,19 +176,19 @@ func (h *hand) step(es []entry) error {
 	case len(b) == 0:
 		h.skip(e.first, e)
 		return nil
-	case h.aside.touches(e):
-		h.aside.cut(e, &o)
+	case h.rejected.affects(e):
+		h.rejected.configureRewrite(e, &o)
 	case len(es) > 1, b.Magic() < 2, b.BaseOffset() < h.from, !b.Dense():
 	case b.AppendTime() && h.plan.KeepAppendTime:
 	case b.Codec() == batch.Zstd && h.plan.NoZstd:
 	case h.maxBytes > 0 && len(b) > h.maxBytes:
-	case h.plan.Records != nil && h.habit.changes():
+	case h.plan.Records != nil && h.stats.skipScan():
 	case h.plan.Records != nil:
 		changed, _, err := h.rewriter.Scan(b, h.plan.Records)
 		if err != nil {
 			return err
 		}
-		if h.habit.note(changed); !changed {
+		if h.stats.record(changed); !changed {
 			h.raw(e)
 			return nil
 		}
@@ -199,24 +204,25 @@ func (h *hand) step(es []entry) error {
 	return h.rewrite(es, o)
 }
 
-// habit remembers whether a lane's handler changes about every batch. To look first whether it changes one would then only decode all twice.
-type habit struct{ changed, passed int }
+// rewriteStats tracks whether a lane's handler changes nearly every batch. If it does, scanning a batch for changes
+// before the rewrite would only decode it twice.
+type rewriteStats struct{ changed, passed int }
 
 const (
-	habitAfter = 8  // batches in a row that were changed
-	habitLook  = 64 // of which one is looked at again
+	skipScanAfter = 8  // the scan is skipped after this many consecutive changed batches
+	rescanEvery   = 64 // every 64th batch is still scanned
 )
 
-// changes says that the next batch is rewritten without a look.
-func (h *habit) changes() bool {
-	if h.changed < habitAfter {
+// skipScan reports whether the next batch should be rewritten without a scan.
+func (h *rewriteStats) skipScan() bool {
+	if h.changed < skipScanAfter {
 		return false
 	}
 	h.passed++
-	return h.passed%habitLook != 0
+	return h.passed%rescanEvery != 0
 }
 
-func (h *habit) note(changed bool) {
+func (h *rewriteStats) record(changed bool) {
 	if !changed {
 		h.changed = 0
 		return
@@ -224,23 +230,23 @@ func (h *habit) note(changed bool) {
 	h.changed++
 }
 
-// raw passes a batch on as it is but for its header.
-func (h *hand) raw(e *entry) {
+// raw forwards a batch without decoding it. Only its header changes.
+func (h *preparer) raw(e *entry) {
 	e.raw = true
 	h.ready(*e)
 }
 
-func (h *hand) ready(e entry) {
+func (h *preparer) ready(e entry) {
 	e.records = e.batch.Records()
-	e.alone = e.records == 1
+	e.single = e.records == 1
 	e.seq = h.producer.Sequence
 	e.batch.Patch(h.producer)
 	h.producer.Sequence = offsets.Plus(e.seq, e.records)
 	h.out = append(h.out, e)
 }
 
-// skip forwards nothing from first to the end of last.
-func (h *hand) skip(first route.Offset, last *entry) {
+// skip adds an entry without records for the offsets from first to the end of last.
+func (h *preparer) skip(first route.Offset, last *entry) {
 	if n := len(h.out); n > 0 && h.out[n-1].records == 0 {
 		h.out[n-1].next, h.out[n-1].epoch = last.next, last.epoch
 		return
@@ -248,7 +254,7 @@ func (h *hand) skip(first route.Offset, last *entry) {
 	h.out = append(h.out, entry{first: first, next: last.next, epoch: last.epoch, seq: h.producer.Sequence})
 }
 
-func (h *hand) rewrite(es []entry, o batch.Options) error {
+func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	if o.MaxOutput = h.output.allowance(h.queued); o.MaxOutput == 0 {
 		return errPostponed
 	}
@@ -270,7 +276,7 @@ func (h *hand) rewrite(es []entry, o batch.Options) error {
 	}
 	for i, p := range pieces {
 		for es[from].next < p.Next && from < len(es)-1 {
-			from++ // its last record is of a later batch
+			from++ // the piece's last record comes from a later source batch
 		}
 		e := entry{batch: p.Batch, first: p.First, next: p.Next, epoch: es[from].epoch, fetched: fetched, charged: int64(p.Size())}
 		if i == len(pieces)-1 && done == last.next {

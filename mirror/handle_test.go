@@ -21,33 +21,33 @@ func TestRawOrRewritten(t *testing.T) {
 		}
 		return batch.Keep, nil
 	}
-	four := made{base: 10, numbers: []int{10, 11, 12, 13}}
+	four := batchSpec{base: 10, numbers: []int{10, 11, 12, 13}}
 	for _, row := range []struct {
 		name string
 		plan Plan
 		at   route.Offset
-		in   made
+		in   batchSpec
 		want [][]int // by output batch
 		raw  bool
 	}{
-		{"as it came", Plan{}, 10, four, [][]int{{10, 11, 12, 13}}, true},
+		{"unchanged", Plan{}, 10, four, [][]int{{10, 11, 12, 13}}, true},
 		{"a hole before it", Plan{}, 3, four, [][]int{{10, 11, 12, 13}}, true},
-		{"thinned by compaction", Plan{}, 10, made{base: 10, numbers: []int{10, 13}, deltas: []int{0, 3}}, [][]int{{10, 13}}, false},
-		{"position in its middle", Plan{}, 12, four, [][]int{{12, 13}}, false},
+		{"compacted", Plan{}, 10, batchSpec{base: 10, numbers: []int{10, 13}, deltas: []int{0, 3}}, [][]int{{10, 13}}, false},
+		{"position inside the batch", Plan{}, 12, four, [][]int{{12, 13}}, false},
 		{"too large for the target", Plan{MaxBatchBytes: batch.HeaderSize + 24}, 10, four, [][]int{{10, 11}, {12, 13}}, false},
 		{"just fits", Plan{MaxBatchBytes: len(four.bytes())}, 10, four, [][]int{{10, 11, 12, 13}}, true},
-		{"append time kept", Plan{KeepAppendTime: true}, 10, made{base: 10, numbers: []int{10}, appendTime: true}, [][]int{{10}}, false},
-		{"append time not kept", Plan{}, 10, made{base: 10, numbers: []int{10}, appendTime: true}, [][]int{{10}}, true},
-		{"zstd refused", Plan{NoZstd: true}, 10, made{base: 10, numbers: []int{10, 11}, codec: "zstd"}, [][]int{{10, 11}}, false},
-		{"zstd taken", Plan{}, 10, made{base: 10, numbers: []int{10, 11}, codec: "zstd"}, [][]int{{10, 11}}, true},
-		{"looked at, all kept", Plan{Records: keep}, 10, four, [][]int{{10, 11, 12, 13}}, true},
+		{"append time kept", Plan{KeepAppendTime: true}, 10, batchSpec{base: 10, numbers: []int{10}, appendTime: true}, [][]int{{10}}, false},
+		{"append time not kept", Plan{}, 10, batchSpec{base: 10, numbers: []int{10}, appendTime: true}, [][]int{{10}}, true},
+		{"zstd not supported", Plan{NoZstd: true}, 10, batchSpec{base: 10, numbers: []int{10, 11}, codec: "zstd"}, [][]int{{10, 11}}, false},
+		{"zstd supported", Plan{}, 10, batchSpec{base: 10, numbers: []int{10, 11}, codec: "zstd"}, [][]int{{10, 11}}, true},
+		{"scanned, all kept", Plan{Records: keep}, 10, four, [][]int{{10, 11, 12, 13}}, true},
 		{"some dropped", Plan{Records: odd}, 10, four, [][]int{{11, 13}}, false},
 		{"all dropped", Plan{Records: none}, 10, four, nil, false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, firstAt(row.at), 1, row.plan)
-			r.hint(fresh)
+			r.respond(fresh)
 			r.feed(14, row.in)
 			seq := int32(0)
 			for _, want := range row.want {
@@ -56,7 +56,7 @@ func TestRawOrRewritten(t *testing.T) {
 				require.False(t, b.AppendTime())
 				require.False(t, row.plan.NoZstd && b.Codec() == batch.Zstd)
 				if row.raw {
-					require.Equal(t, []byte(row.in.bytes()[batch.HeaderSize:]), []byte(b[batch.HeaderSize:]), "payload touched")
+					require.Equal(t, []byte(row.in.bytes()[batch.HeaderSize:]), []byte(b[batch.HeaderSize:]), "the payload was modified")
 				}
 				if row.plan.KeepAppendTime {
 					require.Equal(t, row.in.bytes().MaxTimestamp(), b.MaxTimestamp())
@@ -77,7 +77,7 @@ func TestRawOrRewritten(t *testing.T) {
 func TestLegacyBatchIsConverted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.hint(fresh)
+	r.respond(fresh)
 	// one message of format 1 (KIP-32): offset 0, null key, value "0 "
 	m := []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 24, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 3, 232, 255, 255, 255, 255, 0, 0, 0, 2, '0', ' '}
 	s := r.pool.Get(len(m), 0)
@@ -103,20 +103,20 @@ func TestUnreadableBatchHaltsBehindWhatIsReadable(t *testing.T) {
 	}}
 	r := newRig(t, firstAt(0), 1, plan)
 	damaged = true
-	r.hint(fresh)
-	ms := []made{{base: 0, numbers: []int{0, 1}}, {base: 2, numbers: []int{2}}, {base: 3, numbers: []int{3}}}
+	r.respond(fresh)
+	ms := []batchSpec{{base: 0, numbers: []int{0, 1}}, {base: 2, numbers: []int{2}}, {base: 3, numbers: []int{3}}}
 	r.feed(4, ms...)
 	r.take(true, 0, 0, 1)
 	r.ok(true, 0)
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Zero(t, r.pool.Budget().Used())
-	require.Equal(t, 1, r.told(events.PartitionHalted))
+	require.Equal(t, 1, r.countEvents(events.PartitionHalted))
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 	damaged = false
 	r.lane.Retry()
-	at, _, room := r.lane.Want()
+	at, _, capacity := r.lane.Want()
 	require.Equal(t, route.Offset(2), at.Offset)
-	require.Positive(t, room)
+	require.Positive(t, capacity)
 	r.feed(4, ms[1:]...)
 	r.take(true, 2, 2)
 	r.take(true, 3, 3)
@@ -133,14 +133,14 @@ func TestAnswersWhileBatchesAreHandled(t *testing.T) {
 		during()
 		return batch.Keep, nil
 	}})
-	r.openAt()
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.confirmFirst()
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
-	during = func() { // the lane halts and is emptied while its next batch is with the stream
+	during = func() { // the lane halts and is reset while the stream handles its next batch
 		during = func() {}
 		r.fail(route.Refused)
 	}
-	r.feed(4, made{base: 3, numbers: []int{3}})
+	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Zero(t, r.pool.Budget().Used())
 	at, _, _ := r.lane.Want()

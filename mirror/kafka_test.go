@@ -24,28 +24,29 @@ const (
 	outOfOrder = "OUT_OF_ORDER_SEQUENCE_NUMBER"
 )
 
-// twins are a real partition and the model of broker_test.go. Each batch goes to both, and they must answer alike.
+// twins is a real partition and the model from broker_test.go. Each batch is sent to both, and their responses must
+// match.
 type twins struct {
 	t       *testing.T
 	kafka   *kafkatest.Cluster
-	clients [2]*kgo.Client // taken in turn: whose connection it is must not matter
+	clients [2]*kgo.Client // used alternately, because the connection must not matter
 	model   *cluster
 	sent    int
 }
 
-// send gives the answer's code, empty for none.
+// send returns the response's error code, or "" on success.
 func (w *twins) send(id int64, epoch int16, seq int32, records int) string {
 	w.t.Helper()
 	want, wantBase := "", route.NoOffset
-	w.model.answer = func(_ *request, base route.Offset, f *route.Fault) {
+	w.model.respond = func(_ *request, base route.Offset, f *route.Fault) {
 		if wantBase = base; f != nil {
 			want = f.Code
 		}
 	}
 	w.model.produce(w.model.leader, &request{all: true, stored: stored{id: id, epoch: epoch, seq: seq, numbers: numbers(0, records)}})
-	w.model.settle()
+	w.model.stabilize()
 
-	b := made{numbers: numbers(0, records)}.bytes()
+	b := batchSpec{numbers: numbers(0, records)}.bytes()
 	b.Patch(batch.Producer{ID: id, Epoch: epoch, Sequence: seq})
 	w.sent++
 	topics, err := w.admin().ListTopics(w.t.Context(), twinTopic)
@@ -61,7 +62,7 @@ func (w *twins) send(id int64, epoch int16, seq int32, records int) string {
 	}
 	require.Equal(w.t, want, got, "id %d, epoch %d, sequence %d, %d records", id, epoch, seq, records)
 	require.EqualValues(w.t, wantBase, p.BaseOffset)
-	h := w.hint(id)
+	h := w.state(id)
 	described := w.producers()[id]
 	require.Equal(w.t, []any{h.Epoch, h.Last}, []any{described.ProducerEpoch, described.LastSequence})
 	return got
@@ -69,8 +70,8 @@ func (w *twins) send(id int64, epoch int16, seq int32, records int) string {
 
 func (w *twins) admin() *kadm.Client { return kadm.NewClient(w.clients[0]) }
 
-func (w *twins) hint(id int64) offsets.QueryResult {
-	h, _ := w.model.ask(w.model.leader, offsets.Query{Kind: offsets.QueryState, ProducerID: id})
+func (w *twins) state(id int64) offsets.QueryResult {
+	h, _ := w.model.query(w.model.leader, offsets.Query{Kind: offsets.QueryState, ProducerID: id})
 	return h
 }
 
@@ -91,14 +92,14 @@ func (w *twins) connect() {
 	}, time.Minute, 50*time.Millisecond)
 }
 
-// TestModelAnswersAsBrokersDo: what the model tests prove is worth as much as the model is like Kafka.
+// The model tests are valid only if the model behaves like Kafka.
 func TestModelAnswersAsBrokersDo(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			k := kafkatest.Start(t, kafkatest.Options{Version: version, Config: map[string]string{"producer.id.expiration.check.interval.ms": "100"}})
-			k.CreateTopic(t, twinTopic, 1, map[string]string{"message.timestamp.type": "LogAppendTime"}) // the records are of 1970
+			k.CreateTopic(t, twinTopic, 1, map[string]string{"message.timestamp.type": "LogAppendTime"}) // the records' timestamps are in 1970
 			w := &twins{t: t, kafka: k, model: newCluster(rand.New(rand.NewPCG(1, 1)), time.Now)}
 			w.connect()
 			w.rules()
@@ -132,11 +133,11 @@ func (w *twins) rules() {
 		{"the old epoch, before the next has stored anything", 1, 0, 70, 10, ""},
 		{"the next epoch from 0", 1, 1, 0, 10, ""},
 		{"the old epoch after that", 1, 0, 80, 10, takeover.CodeFenced},
-		{"an unknown id, from anywhere", 2, 3, math.MaxInt32 - 14, 10, ""},
-		{"what lies before that", 2, 3, math.MaxInt32 - 24, 10, outOfOrder},
-		{"over the last sequence", 2, 3, math.MaxInt32 - 4, 10, ""},
-		{"behind that", 2, 3, 5, 10, ""},
-		{"over the last sequence again", 2, 3, math.MaxInt32 - 4, 10, ""},
+		{"an unknown producer ID with any sequence", 2, 3, math.MaxInt32 - 14, 10, ""},
+		{"an earlier sequence", 2, 3, math.MaxInt32 - 24, 10, outOfOrder},
+		{"sequence wraparound", 2, 3, math.MaxInt32 - 4, 10, ""},
+		{"after the wraparound", 2, 3, 5, 10, ""},
+		{"the wraparound batch again", 2, 3, math.MaxInt32 - 4, 10, ""},
 	} {
 		require.Equal(w.t, row.want, w.send(row.id, row.epoch, row.seq, row.records), row.name)
 	}
@@ -146,7 +147,7 @@ func (w *twins) atRandom() {
 	rng := w.model.rng
 	for range 300 {
 		id := 3 + rng.Int64N(2)
-		h := w.hint(id)
+		h := w.state(id)
 		epoch, seq := h.Epoch, h.Last+1
 		switch n := rng.IntN(20); {
 		case n == 0:
@@ -167,9 +168,9 @@ func (w *twins) restarted() {
 	w.connect()
 	for _, r := range w.model.replicas {
 		w.model.restart(r)
-		w.model.settle()
+		w.model.stabilize()
 	}
-	require.Equal(w.t, outOfOrder, w.send(1, 1, 0, 10), "a snapshot has one batch of an id")
+	require.Equal(w.t, outOfOrder, w.send(1, 1, 0, 10), "a snapshot has only the last batch of a producer ID")
 	require.Empty(w.t, w.send(1, 1, 10, 10))
 }
 
@@ -179,7 +180,7 @@ func (w *twins) deleted() {
 	gone, err := w.admin().DeleteRecords(w.t.Context(), ends.Offsets())
 	require.NoError(w.t, err)
 	require.NoError(w.t, gone.Error())
-	require.Equal(w.t, outOfOrder, w.send(1, 1, 30, 10), "what is known of an id outlasts its records")
+	require.Equal(w.t, outOfOrder, w.send(1, 1, 30, 10), "the producer state outlives the deleted records")
 	require.Empty(w.t, w.send(1, 1, 20, 10))
 }
 
@@ -190,5 +191,5 @@ func (w *twins) expired() {
 	w.model.now = func() time.Time { return time.Now().Add(2 * expiration) }
 	before := w.model.leader.end()
 	require.Empty(w.t, w.send(1, 1, 20, 10))
-	require.Equal(w.t, before+10, w.model.leader.end(), "a repeat is stored again")
+	require.Equal(w.t, before+10, w.model.leader.end(), "a duplicate is stored again")
 }

@@ -11,157 +11,163 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Plan is what a lane must know of its partition's two ends. It does not change while the lane lives.
+// Plan describes the source and target of a lane. It does not change during the lane's lifetime.
 type Plan struct {
 	Source, Target route.Partition
-	// Records looks at each record; nil lets batches pass raw.
+	// Records is called for each record to filter or transform it. If it is nil, batches can be forwarded raw.
 	Records func(*batch.Record) (batch.Verdict, error)
 	// MaxBatchBytes is the target's max.message.bytes; larger batches are split. 0 = unknown.
 	MaxBatchBytes int
-	// KeepAppendTime makes the append time of a LogAppendTime source the records' own time, because the target would show the
-	// producers' create times instead.
+	// KeepAppendTime is true if the target uses CreateTime. The broker timestamp of a LogAppendTime source batch is
+	// then written into its records. Otherwise the target would show the original producer's timestamps.
 	KeepAppendTime bool
-	// NoZstd: the target's Produce version does not take zstd; such batches are re-encoded in lz4.
+	// NoZstd is true if the target's Produce version does not support zstd. Such batches are recompressed with lz4.
 	NoZstd bool
-	// IDExpiration is the target's producer.id.expiration.ms; an id that was silent for half of it is asked about again. 0 = unknown.
+	// IDExpiration is the target's producer.id.expiration.ms. After half of that time without a write, the lane queries
+	// the target before it sends. 0 = unknown.
 	IDExpiration time.Duration
 	// RecheckAfter is the idle time after which the lane checks the target before it sends the next batch. 0 = never.
 	RecheckAfter time.Duration
 	// SourceMarks returns the marks of the source log for the checkpoint. It must not block. nil keeps the stored marks.
 	SourceMarks func() route.LogMarks
-	// Shared: other partitions of the source go to the same target partition, or may.
+	// Shared is true if other source partitions may be copied to the same target partition.
 	Shared bool
-	// Sieve tells the batches that another mirror brought from where the lane writes to, which are left out; nil: there are none. Then somebody else
-	// writes to the target, too.
+	// LoopFilter identifies the batches that another route copied from this lane's target, which the lane skips. It is
+	// nil if there is no such route. If it is set, other producers are expected on the target.
 	Sieve Sieve
-	// On is what becomes of the partition in trouble.
+	// On holds the error policies.
 	On Policies
-	// Left is what right before the checkpoint is not copied, if something is not, as the lane before this one said: LeftOut or Gone.
+	// Skipped is the previous lane's epoch bump, if it skipped records immediately before the checkpoint (RecordSkipped
+	// or RecordsDeleted). It is used for the status reason and the metrics.
 	Left Anew
-	// Merge is the size in bytes up to which small batches are merged while the lane stays behind; 0 = never.
+	// Merge is the size in bytes up to which small batches are merged while the lane is lagging; 0 = never.
 	Merge int
 	// Ownership says whether another worker may own the partition at the same time on purpose.
 	Ownership takeover.Ownership
-	// Replicated says that the target keeps more than one replica, so that a broker's round through replication limits the batches per second.
+	// Replicated is true if the target has more than one replica. Replication latency then limits the batches per
+	// second.
 	Replicated bool
 }
 
-// Sieve tells batches of other mirrors by their producer ids. Its methods don't block, and Ask does not call told itself.
+// LoopFilter identifies batches that another route has copied, by their producer IDs. Its methods must not block.
 type Sieve interface {
-	// Copies says whether an id is such a mirror's, if that is known.
+	// Copies reports whether the producer ID belongs to such a route. known is false if the ID must be looked up first.
 	Copies(id int64) (copies, known bool)
-	// Ask has it found out of ids; told is called once that is known.
-	Ask(ids []int64, told func())
+	// Ask starts a lookup of the producer IDs. done is called when the lookup has finished, but never from within Ask.
+	Ask(ids []int64, done func())
 }
 
-// Wakers are how a lane tells others that it wants to be asked again. They must neither block nor call back into the lane.
+// Wakers are the callbacks with which a lane notifies its fetcher and its producer. They must not block or call the
+// lane.
 type Wakers struct {
-	Source func() // what Want answers has changed
+	Source func() // the result of Want has changed
 	Sink   func() // the result of Next or NextQuery has changed
 }
 
-// Lane is one partition's ring of batches between its source and its target, with four cursors: appended ≥ ready ≥ sent ≥ acked.
-// Appended batches wait in the intake; those from acked to ready stand in the outlet's queue; sent lies between.
+// Lane holds the batches of one partition between the source and the target. It has four cursors: appended ≥ ready ≥
+// sent ≥ acked. The batches from ready to appended are in the fetch queue. The batches from acked to ready are in the
+// send queue.
 //
-// It is driven from several goroutines and guards itself with one mutex, which it never holds while calling out, except to the wakers.
+// Lane is safe for concurrent use. The callbacks that it makes while it holds its mutex, such as the wakers, must not
+// block or call the lane.
 type Lane struct {
-	plan   Plan
-	stream *Stream
-	wake   Wakers
-	habit  habit // used by the stream's loop alone
+	plan     Plan
+	stream   *Stream
+	wake     Wakers
+	rewrites rewriteStats // used only by the stream's goroutine
 
 	mu  sync.Mutex // guards everything below
-	in  intake
-	out outlet
+	in  fetchQueue
+	out sendQueue
 	pos progress
 	// takeover decides when the lane may send.
 	takeover takeover.Machine
 	meter    meter
 	counts   *counts
-	paces    []*paces // that hold for it
-	queued   bool     // in the stream's list
-	// restless: among the stream's restless ones.
-	restless bool
-	// backlog: counted among the lanes that have more to send than they get away.
+	limiters []*limiter // the rate limits that apply to the lane
+	queued   bool       // the lane is in the stream's pending list
+	// active is true while the lane is in the stream's active set.
+	active bool
+	// backlog is true while the lane is counted in Stream.backlogs.
 	backlog bool
 	paused  bool
-	// suspended: whether the partition is still this worker's is not known at the moment.
+	// suspended is true while it is unknown whether this worker still owns the partition.
 	suspended bool
-	// closing is set when nothing more may be sent; drained closes when nothing is unanswered any more.
+	// closing is set when the lane must stop sending. drained is closed when no batch is in flight any more.
 	closing bool
 	drained chan struct{}
-	gone    bool // to be discarded with the last answer
+	removed bool // the lane was removed; its memory is freed after the last response
 }
 
-// progress is what is known of the position: the checkpoint at the acked cursor, and what of it is stored.
+// progress holds the checkpoint at the acked cursor, its commit state, and which events have been emitted.
 type progress struct {
-	checkpoint  offsets.Checkpoint
-	dirty       bool
-	committed   route.Offset
-	unstored    time.Time    // since when the checkpoint is not what is stored; zero when it is
-	behindSince time.Time    // since when the source's end lies beyond the acked position
-	listed      route.Offset // where the source ended when it was asked while the lane did not fetch; NoOffset when not known
-	halted      bool         // an event told of it, so its end must be told too
-	shifted     bool         // the checkpoint's target offset is not that of this lane's last acknowledgement
-	stopped     bool         // the source topic was deleted, an event told of it, and the source has not answered since
-	foreign     bool         // an event told of another writer
-	changed     bool         // an event told that the target does not hold what it acknowledged; until it acknowledges something
-	// doubted: the target or the store knows of an owner of another epoch, so what is stored must be read again.
-	doubted   bool
+	checkpoint       offsets.Checkpoint
+	dirty            bool
+	committed        route.Offset
+	uncommittedSince time.Time    // since when the checkpoint differs from the committed one; zero if it does not
+	behindSince      time.Time    // since when the source's end offset is past the checkpoint
+	listed           route.Offset // the source's end offset from SetListedEnd; NoOffset if unknown
+	halted           bool         // a halt was reported, so the recovery must be reported too
+	shifted          bool         // the checkpoint's target offset does not come from this lane's last acknowledgement
+	stopped          bool         // topic_deleted was emitted, and no fetch has succeeded since
+	foreign          bool         // foreign_writer was emitted
+	changed          bool         // target_changed was emitted, and nothing has been acknowledged since
+	// reload is set if the target or the store suggests that another owner has a newer checkpoint.
+	reload    bool
 	warned    bool // duplicates_possible was emitted because the target deleted records after the checkpoint
 	lastError string
-	anew      Anew   // why the lane can't go on from its checkpoint
-	note      string // what an operator should know of a partition that is well
+	bump      Anew   // why the lane cannot continue from its checkpoint
+	note      string // status reason of a healthy partition, such as a skipped range
 }
 
-// newLane starts at a checkpoint, which is in the store already: its id and epoch must be there before the first produce (KIP-98 state
-// that nobody remembers can't be taken over).
+// newLane creates a lane at a checkpoint that must already be stored. If the producer ID and epoch were stored only
+// after the first batch, a crash could leave records on the target that no later owner can find.
 func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
-	l := &Lane{plan: plan, stream: s, wake: wake, restless: true}
+	l := &Lane{plan: plan, stream: s, wake: wake, active: true}
 	l.pos.checkpoint, l.pos.committed = at, at.SourceOffset
 	l.in.epochs = leaderEpochs{{at.LeaderEpoch, route.NoOffset}}
-	l.pos.shifted = true // what the target partition got meanwhile may be of one that shared it
-	l.beginLocked()
+	l.pos.shifted = true // another source partition may have written to the target partition since the checkpoint
+	l.seekToCheckpointLocked()
 	l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset
 	l.out.ready = at.Sequence
 	l.takeover = newTakeover(s, &plan, &at)
 	return l
 }
 
-// Source is the partition that the lane reads.
+// Source returns the partition that the lane reads from.
 func (l *Lane) Source() route.Partition { return l.plan.Source }
 
 func (l *Lane) emit(e events.Event) { l.stream.deps.Events.Emit(e) }
 
-// releaseLocked gives back what an entry holds.
+// releaseLocked frees the memory of an entry.
 func (l *Lane) releaseLocked(e *entry) {
 	l.in.held -= int64(len(e.batch))
 	release(e, l.stream.budget())
 }
 
-// beginLocked sets the position to the checkpoint's.
-func (l *Lane) beginLocked() {
+// seekToCheckpointLocked sets the fetch position to the checkpoint.
+func (l *Lane) seekToCheckpointLocked() {
 	c := &l.pos.checkpoint
 	l.in.position, l.in.epoch = c.SourceOffset, c.LeaderEpoch
-	l.in.handled, l.in.passed = c.SourceOffset, c.LeaderEpoch
-	if l.in.aside.behind(c.SourceOffset) { // the source has deleted it meanwhile
-		l.in.aside = aside{}
+	l.in.handled, l.in.handledEpoch = c.SourceOffset, c.LeaderEpoch
+	if l.in.rejected.endsBefore(c.SourceOffset) { // the source has deleted the rejected record in the meantime
+		l.in.rejected = rejectedRange{}
 	}
 }
 
-// movedLocked notes that the acked position has moved, and tells of it.
-func (l *Lane) movedLocked() {
+// checkpointMovedLocked marks the checkpoint for the next commit and calls Deps.Moved.
+func (l *Lane) checkpointMovedLocked() {
 	l.pos.dirty = true
-	if l.pos.unstored.IsZero() {
-		l.pos.unstored = l.stream.now()
+	if l.pos.uncommittedSince.IsZero() {
+		l.pos.uncommittedSince = l.stream.now()
 	}
 	l.stream.deps.Moved(l.plan.Source)
 }
 
-// resetLocked drops all that the lane holds and reads again from the checkpoint. Nothing may be unanswered.
+// resetLocked discards all queued batches and fetches again from the checkpoint. No batch may be in flight.
 func (l *Lane) resetLocked() {
 	if l.out.inFlight.len() > 0 {
-		panic("BUG: lane reset with unanswered batches")
+		panic("BUG: lane reset with batches in flight")
 	}
 	for i := range l.in.entries {
 		l.releaseLocked(&l.in.entries[i])
@@ -173,27 +179,27 @@ func (l *Lane) resetLocked() {
 	}
 	l.in.generation++
 	l.in.gap = 0
-	l.beginLocked()
+	l.seekToCheckpointLocked()
 	l.out.ready, l.out.sent, l.out.confirm = l.pos.checkpoint.Sequence, q.head, q.head
 	l.out.incomplete, l.out.rebuilt = false, false
 	l.wake.Source()
 }
 
-// close stops the lane: nothing more is fetched or sent. The channel closes when nothing is unanswered.
+// close stops the lane's fetches and sends. The returned channel is closed when no batch is in flight any more.
 func (l *Lane) close() <-chan struct{} {
 	l.lock()
 	defer l.mu.Unlock()
 	if !l.closing {
 		l.closing, l.drained = true, make(chan struct{})
-		l.pos.dirty = true // that it was left clean is worth knowing
-		l.drainedLocked()
-		l.wake.Sink() // a window may be left to close
+		l.pos.dirty = true // the final commit stores the Clean flag
+		l.checkDrainedLocked()
+		l.wake.Sink() // an acknowledgement window may still have to be closed
 	}
 	return l.drained
 }
 
-// drainedLocked tells that the lane is through: everything is answered, and no window is left to close.
-func (l *Lane) drainedLocked() {
+// checkDrainedLocked closes l.drained once a closing lane has no batch in flight and no open acknowledgement window.
+func (l *Lane) checkDrainedLocked() {
 	o := &l.out
 	if l.closing && o.inFlight.len() == 0 && (l.takeover.State() != takeover.Replicating || o.window.batches == 0 || o.sent == o.queue.head) {
 		select {
@@ -204,24 +210,26 @@ func (l *Lane) drainedLocked() {
 	}
 }
 
-// discard releases what a closed lane still holds. What is unanswered is released with its last answer: a connection may be reading it.
+// discard frees the memory of a closed lane. If batches are in flight, a connection may still be reading them, so the
+// memory is freed after the last response.
 func (l *Lane) discard() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.backlogLocked(false)
+	l.setBacklogLocked(false)
 	if l.out.inFlight.len() > 0 {
-		l.gone = true
+		l.removed = true
 		return
 	}
 	l.resetLocked()
 }
 
-// takeCheckpoint returns the checkpoint if it changed since the last call; if not, the lane may come to rest.
+// takeCheckpoint returns the checkpoint if it has changed since the last call. Otherwise the lane may leave the active
+// set.
 func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.pos.dirty {
-		l.restLocked()
+		l.deactivateLocked()
 		return offsets.Checkpoint{}, false
 	}
 	l.pos.dirty = false
@@ -230,45 +238,46 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	if l.plan.SourceMarks != nil {
 		c.SourceMarks = l.plan.SourceMarks()
 	}
-	c.Clean = l.closing && l.plan.Ownership == takeover.Exclusive && l.cleanLocked() // another owner may have sent what we know nothing of
+	c.Clean = l.closing && l.plan.Ownership == takeover.Exclusive && l.cleanLocked() // a second owner may have batches in flight
 	return c, true
 }
 
-// cleanLocked says that the target has nothing of ours beyond the checkpoint.
+// cleanLocked reports whether the target has none of this route's records after the checkpoint.
 func (l *Lane) cleanLocked() bool {
-	return l.evenLocked() && l.out.inFlight.len() == 0 && l.out.sent == l.out.queue.head
+	return l.inSyncLocked() && l.out.inFlight.len() == 0 && l.out.sent == l.out.queue.head
 }
 
-// Even says that the target has nothing of ours beyond the checkpoint but what this lane itself has sent since it knew.
+// InSyncWithTarget reports whether a takeover has found where the target ends, so that the only records after the
+// checkpoint are those that this lane has sent since.
 func (l *Lane) Even() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.evenLocked()
+	return l.inSyncLocked()
 }
 
-func (l *Lane) evenLocked() bool {
+func (l *Lane) inSyncLocked() bool {
 	m := &l.takeover
 	return m.State() == takeover.Replicating || m.State() == takeover.Confirming && m.StoredFrom(l.pos.checkpoint.Sequence) == 0
 }
 
-// stored tells how the commit of a checkpoint went.
-func (l *Lane) stored(c offsets.Checkpoint, overtaken bool, err error) {
+// handleCommitResult processes the result of committing c. overtaken is true if the store rejected c as a conflict.
+func (l *Lane) handleCommitResult(c offsets.Checkpoint, overtaken bool, err error) {
 	l.lock()
 	defer l.mu.Unlock()
 	if err != nil {
 		l.pos.dirty = true
 		return
 	}
-	if overtaken { // what is stored is another owner's, perhaps of another epoch, or nothing at all: it says nothing of ours
-		l.pos.doubted = true
+	if overtaken { // the store has another owner's checkpoint, possibly of another epoch, or none at all
+		l.pos.reload = true
 	} else {
-		l.pos.committed, l.pos.unstored = max(l.pos.committed, c.SourceOffset), time.Time{}
-		if l.pos.dirty { // it moved meanwhile
-			l.pos.unstored = l.stream.now()
+		l.pos.committed, l.pos.uncommittedSince = max(l.pos.committed, c.SourceOffset), time.Time{}
+		if l.pos.dirty { // the checkpoint moved during the commit
+			l.pos.uncommittedSince = l.stream.now()
 		}
 	}
-	if l.in.unstored > 0 && c.SourceOffset >= l.in.unstored {
-		l.in.unstored = 0
+	if l.in.awaitCommit > 0 && c.SourceOffset >= l.in.awaitCommit {
+		l.in.awaitCommit = 0
 		l.wake.Source()
 	}
 }

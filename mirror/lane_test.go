@@ -18,14 +18,14 @@ import (
 func TestOldGenerationsAndKnownBatchesAreDropped(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(4), 1, Plan{})
-	at, generation, room := r.lane.Want()
+	at, generation, capacity := r.lane.Want()
 	require.Equal(t, route.Offset(4), at.Offset)
-	require.Positive(t, room)
-	r.feedTo(generation+1, 10, made{base: 4, numbers: []int{4}})
+	require.Positive(t, capacity)
+	r.feedTo(generation+1, 10, batchSpec{base: 4, numbers: []int{4}})
 	require.Zero(t, r.pool.Budget().Used())
-	r.hint(fresh)
-	r.feed(6, made{base: 0, numbers: []int{0, 1, 2, 3}}, made{base: 3, numbers: []int{3, 4, 5}})
-	r.take(true, 0, 4, 5) // the first batch lies before the position, the second is cropped
+	r.respond(fresh)
+	r.feed(6, batchSpec{base: 0, numbers: []int{0, 1, 2, 3}}, batchSpec{base: 3, numbers: []int{3, 4, 5}})
+	r.take(true, 0, 4, 5) // the first batch is before the position, and the second is cut
 	r.ok(true, 0)
 	require.Equal(t, route.Offset(6), r.commit().SourceOffset)
 }
@@ -33,46 +33,46 @@ func TestOldGenerationsAndKnownBatchesAreDropped(t *testing.T) {
 func TestRoomFollowsTheTarget(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	_, _, room := r.lane.Want()
-	require.EqualValues(t, leastLimit, room)
-	big := made{base: 0, numbers: []int{0}, pad: leastLimit - 1000}
+	_, _, capacity := r.lane.Want()
+	require.EqualValues(t, minLaneBytes, capacity)
+	big := batchSpec{base: 0, numbers: []int{0}, pad: minLaneBytes - 1000}
 	r.feed(1, big)
-	_, _, room = r.lane.Want()
-	require.Zero(t, room, "a full lane wants more")
-	r.hint(fresh)
+	_, _, capacity = r.lane.Want()
+	require.Zero(t, capacity, "a full lane wants more")
+	r.respond(fresh)
 	require.Positive(t, r.lane.Next())
 	_, _ = r.lane.Take()
 	woken := r.sources
 	r.ok(true, 0)
-	require.Greater(t, r.sources, woken, "the source is not told of the room")
-	_, _, room = r.lane.Want()
-	require.Positive(t, room)
+	require.Greater(t, r.sources, woken, "the fetcher was not woken")
+	_, _, capacity = r.lane.Want()
+	require.Positive(t, capacity)
 
-	r.feed(2, made{base: 1, numbers: []int{1}})
+	r.feed(2, batchSpec{base: 1, numbers: []int{1}})
 	r.take(true, 1, 1)
 	r.fail(route.Ambiguous)
-	_, _, room = r.lane.Want()
-	require.Zero(t, room, "a lane whose target can't be asked takes more")
-	r.hint(stands(0))
-	_, _, room = r.lane.Want()
-	require.Positive(t, room)
+	_, _, capacity = r.lane.Want()
+	require.Zero(t, capacity, "a lane with a failing target accepts more data")
+	r.respond(lastSequence(0))
+	_, _, capacity = r.lane.Want()
+	require.Positive(t, capacity)
 }
 
 func TestEachFailureGoesBackToAsking(t *testing.T) {
 	t.Parallel()
 	for _, class := range []route.FaultClass{route.Moved, route.Ambiguous, route.Order, route.Busy, route.Unreachable} {
 		r := newRig(t, firstAt(0), 1, Plan{})
-		r.openAt()
-		r.feed(5, made{base: 2, numbers: []int{2}}, made{base: 3, numbers: []int{3}}, made{base: 4, numbers: []int{4}})
+		r.confirmFirst()
+		r.feed(5, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 4, numbers: []int{4}})
 		r.take(true, 2, 2)
 		r.take(true, 3, 3)
 		r.take(true, 4, 4)
 		r.ok(true, 2)
 		r.fail(class)
-		require.Zero(t, r.lane.Next(), "goes on before everything is answered")
-		r.ok(true, 4) // after a failure nothing counts
+		require.Zero(t, r.lane.Next(), "the lane continues while batches are in flight")
+		r.ok(true, 4) // responses after a failure are ignored
 		require.Equal(t, route.Offset(3), r.commit().SourceOffset)
-		r.hint(stands(3)) // 3 was stored after all
+		r.respond(lastSequence(3)) // 3 was stored after all
 		r.take(true, 4, 4)
 		r.ok(true, 4)
 		require.Equal(t, route.Offset(5), r.commit().SourceOffset)
@@ -83,62 +83,62 @@ func TestEachFailureGoesBackToAsking(t *testing.T) {
 func TestRefusalHaltsUntilRetried(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.confirmFirst()
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
 	r.fail(route.Refused)
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Contains(t, r.lane.Status().Reason, "CODE")
 	require.Zero(t, r.lane.Next())
 	require.Zero(t, r.pool.Budget().Used(), "a halted lane holds memory")
-	_, _, room := r.lane.Want()
-	require.Zero(t, room)
+	_, _, capacity := r.lane.Want()
+	require.Zero(t, capacity)
 	r.lane.Retry()
-	r.hint(stands(1))
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.respond(lastSequence(1))
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
 	r.ok(true, 2)
 	require.Equal(t, Mirroring, r.lane.Status().State)
-	require.Equal(t, 1, r.told(events.PartitionHalted))
-	require.Equal(t, 1, r.told(events.PartitionRecovered))
+	require.Equal(t, 1, r.countEvents(events.PartitionHalted))
+	require.Equal(t, 1, r.countEvents(events.PartitionRecovered))
 }
 
 func TestSourceFaultHaltsReadingOnly(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.confirmFirst()
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	_, generation, _ := r.lane.Want()
 	r.lane.Fail(generation, fault(route.Refused, "TOPIC_AUTHORIZATION_FAILED"))
-	_, _, room := r.lane.Want()
-	require.Zero(t, room)
+	_, _, capacity := r.lane.Want()
+	require.Zero(t, capacity)
 	require.Equal(t, Halted, r.lane.Status().State)
 	r.take(true, 2, 2)
 	r.lane.Retry()
 	r.lane.Extent(route.Extent{Start: 0, LastStable: 3, End: 3})
-	require.Equal(t, 1, r.told(events.PartitionRecovered), "an idle partition does not tell that it goes on")
+	require.Equal(t, 1, r.countEvents(events.PartitionRecovered), "an idle partition did not report its recovery")
 	r.ok(true, 2)
 }
 
 func TestTruncationGoesOnAtTheFirstRecordLeft(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
+	r.confirmFirst()
 	_, generation, _ := r.lane.Want()
 	f := fault(route.SourceChanged, CodeOutOfRange)
 	f.Extent = route.Extent{Start: 50, LastStable: 60, End: 60}
 	r.lane.Fail(generation, f)
 	r.handle()
-	require.Equal(t, 1, r.told(events.RangeSkipped))
-	require.Equal(t, 1, r.told(events.SourceTruncated))
-	_, _, room := r.lane.Want()
-	require.Zero(t, room, "the checkpoint behind the gap is not stored yet")
+	require.Equal(t, 1, r.countEvents(events.RangeSkipped))
+	require.Equal(t, 1, r.countEvents(events.SourceTruncated))
+	_, _, capacity := r.lane.Want()
+	require.Zero(t, capacity, "the checkpoint after the gap is not stored yet")
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
-	r.renew(2, 50)
-	at, _, room := r.lane.Want()
+	r.restartAfterGap(2, 50)
+	at, _, capacity := r.lane.Want()
 	require.Equal(t, route.Offset(50), at.Offset)
-	require.Positive(t, room)
-	r.feed(51, made{base: 50, numbers: []int{50}})
+	require.Positive(t, capacity)
+	r.feed(51, batchSpec{base: 50, numbers: []int{50}})
 	r.take(true, 0, 50)
 	r.ok(true, 2)
 }
@@ -146,12 +146,12 @@ func TestTruncationGoesOnAtTheFirstRecordLeft(t *testing.T) {
 func TestEmptyRangesMoveThePositionInOrder(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
+	r.confirmFirst()
 	r.feed(10)
 	require.Equal(t, route.Offset(10), r.commit().SourceOffset)
-	r.feed(20, made{base: 10, numbers: []int{10}})
+	r.feed(20, batchSpec{base: 10, numbers: []int{10}})
 	r.feed(30)
-	require.Equal(t, route.Offset(10), r.commit().SourceOffset, "moved over what is not acknowledged")
+	require.Equal(t, route.Offset(10), r.commit().SourceOffset, "the checkpoint moved past unacknowledged records")
 	r.take(true, 2, 10)
 	r.ok(true, 2)
 	require.Equal(t, route.Offset(30), r.commit().SourceOffset)
@@ -161,19 +161,19 @@ func TestEmptyRangesMoveThePositionInOrder(t *testing.T) {
 func TestAcknowledgementWindow(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 3, Plan{})
-	r.openAt()
-	r.feed(6, made{base: 2, numbers: []int{2}}, made{base: 3, numbers: []int{3}}, made{base: 4, numbers: []int{4}}, made{base: 5, numbers: []int{5}})
+	r.confirmFirst()
+	r.feed(6, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 4, numbers: []int{4}}, batchSpec{base: 5, numbers: []int{5}})
 	r.take(false, 2, 2)
 	r.take(false, 3, 3)
 	r.take(true, 4, 4)
 	r.take(false, 5, 5)
 	r.ok(false, 2)
 	r.ok(false, 3)
-	require.Equal(t, route.Offset(2), r.commit().SourceOffset, "acks=1 moved the position")
+	require.Equal(t, route.Offset(2), r.commit().SourceOffset, "acks=1 moved the checkpoint")
 	r.ok(true, 4)
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 	r.ok(false, 5)
-	require.Zero(t, r.lane.Next(), "closes a window that may go on")
+	require.Zero(t, r.lane.Next(), "the window was closed too early")
 	r.after(windowQuiet)
 	woken := r.sinks
 	r.lane.closeWindow()
@@ -187,13 +187,13 @@ func TestAcknowledgementWindow(t *testing.T) {
 func TestWindowEndsBeforeTheLaneIsFull(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 100, Plan{})
-	r.openAt()
+	r.confirmFirst()
 	for i := range 3 {
-		r.feed(route.Offset(3+i), made{base: route.Offset(2 + i), numbers: []int{2 + i}, pad: leastLimit / 10})
+		r.feed(route.Offset(3+i), batchSpec{base: route.Offset(2 + i), numbers: []int{2 + i}, pad: minLaneBytes / 10})
 	}
 	r.take(false, 2, 2)
 	r.take(false, 3, 3)
-	r.take(true, 4, 4) // a quarter of what the lane may hold
+	r.take(true, 4, 4) // a quarter of the lane's memory limit
 	for i := range 3 {
 		r.ok(i == 2, route.Offset(2+i))
 	}
@@ -203,8 +203,8 @@ func TestWindowEndsBeforeTheLaneIsFull(t *testing.T) {
 func TestSentAllEndsTheWindow(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 2, Plan{})
-	r.openAt()
-	r.feed(5, made{base: 2, numbers: []int{2}}, made{base: 3, numbers: []int{3}}, made{base: 4, numbers: []int{4}})
+	r.confirmFirst()
+	r.feed(5, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 4, numbers: []int{4}})
 	r.take(false, 2, 2)
 	r.lane.SentAll()
 	r.take(false, 3, 3)
@@ -218,8 +218,8 @@ func TestSentAllEndsTheWindow(t *testing.T) {
 func TestDrainClosesTheWindowAndIsClean(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 10, Plan{})
-	r.openAt()
-	r.feed(4, made{base: 2, numbers: []int{2}}, made{base: 3, numbers: []int{3}})
+	r.confirmFirst()
+	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
 	r.take(false, 2, 2)
 	drained := r.lane.close()
 	require.NotPanics(t, func() { r.lane.close() })
@@ -228,7 +228,7 @@ func TestDrainClosesTheWindowAndIsClean(t *testing.T) {
 	r.take(true, 2, 2)
 	r.ok(true, 2)
 	requireClosed(t, drained)
-	require.Zero(t, r.lane.Next(), "sends more while it closes")
+	require.Zero(t, r.lane.Next(), "the lane sends new batches while closing")
 	require.NoError(t, r.mirror.Drain(t.Context(), t.Context(), r.lane))
 	c := r.commit()
 	require.Equal(t, route.Offset(3), c.SourceOffset)
@@ -239,8 +239,8 @@ func TestDrainClosesTheWindowAndIsClean(t *testing.T) {
 func TestDrainEndsInTimeAndIsNotClean(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
-	r.feed(4, made{base: 2, numbers: []int{2}}, made{base: 3, numbers: []int{3}})
+	r.confirmFirst()
+	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
 	b := r.take(true, 2, 2)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -248,17 +248,18 @@ func TestDrainEndsInTimeAndIsNotClean(t *testing.T) {
 	require.False(t, r.commit().Clean)
 	r.mirror.Remove(r.lane)
 	require.Positive(t, r.pool.Budget().Used())
-	require.Equal(t, []int{2}, numbersOf(t, b), "memory given back while a connection may read it")
+	require.Equal(t, []int{2}, numbersOf(t, b), "memory was freed while a connection may still read it")
 	r.ok(true, 2)
 	require.Zero(t, r.pool.Budget().Used())
 }
 
-// Many lanes leave together, one after the other: those that are through must not pass for unanswered because one before them was late.
+// Many lanes are drained one after another. A drained lane must not be reported as timed out because an earlier lane
+// was slow.
 func TestDrainedLaneIsCommittedAlsoAfterTheDeadline(t *testing.T) {
 	t.Parallel()
 	for range 20 {
 		r := newRig(t, firstAt(0), 1, Plan{})
-		r.openAt()
+		r.confirmFirst()
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		require.NoError(t, r.mirror.Drain(ctx, t.Context(), r.lane))
@@ -288,8 +289,8 @@ func requireClosed(t *testing.T, ch <-chan struct{}) {
 func TestCommit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.hint(fresh)
-	r.feed(2, made{base: 0, numbers: []int{0, 1}})
+	r.respond(fresh)
+	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
 	r.take(true, 0, 0, 1)
 	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "committed before an acknowledgement")
 	r.ok(true, 0)
@@ -306,13 +307,13 @@ func TestCommit(t *testing.T) {
 	require.Equal(t, route.Offset(2), r.lane.Status().Committed)
 	require.Zero(t, r.lane.Status().Uncommitted)
 	r.commit()
-	require.Len(t, r.saved, 1, "committed what had not changed")
+	require.Len(t, r.saved, 1, "an unchanged checkpoint was committed")
 }
 
 func TestOvertakenCheckpointIsNotCalledCommitted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
+	r.confirmFirst()
 	r.saveErr = &offsets.ConflictError{Refused: []offsets.Refused{{Checkpoint: firstAt(2), Reason: "newer epoch"}}}
 	require.NoError(t, r.mirror.Commit(t.Context()))
 	require.Equal(t, route.Offset(0), r.lane.Status().Committed)
@@ -323,41 +324,41 @@ func TestTakeOverFromWhatTheTargetHas(t *testing.T) {
 	opened := firstAt(2)
 	opened.Sequence, opened.Opened, opened.AckedAt, opened.TargetOffset = 2, true, time.Unix(1_700_000_000, 0), 2
 	feed := func(r *rig) {
-		r.feed(8, made{base: 2, numbers: []int{2, 3, 4}}, made{base: 5, numbers: []int{5, 6}}, made{base: 7, numbers: []int{7}})
+		r.feed(8, batchSpec{base: 2, numbers: []int{2, 3, 4}}, batchSpec{base: 5, numbers: []int{5, 6}}, batchSpec{base: 7, numbers: []int{7}})
 	}
 	replicated := func(first, last int32) offsets.QueryResult {
-		h := stands(last)
+		h := lastSequence(last)
 		h.Read, h.First = true, first
 		return h
 	}
 	for _, row := range []struct {
-		name  string
-		at    offsets.Checkpoint
-		hints []offsets.QueryResult
-		check func(r *rig)
+		name    string
+		at      offsets.Checkpoint
+		results []offsets.QueryResult
+		check   func(r *rig)
 	}{
-		{"nothing beyond the checkpoint", opened, []offsets.QueryResult{stands(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
-		{"a batch beyond it", opened, []offsets.QueryResult{stands(4)}, func(r *rig) { r.take(true, 5, 5, 6) }},
-		{"everything: the last again", opened, []offsets.QueryResult{stands(7)}, func(r *rig) { r.take(true, 7, 7) }},
-		{"in the middle of a batch", opened, []offsets.QueryResult{stands(5)}, func(r *rig) { r.take(true, 6, 6) }},
-		{"unopened and one batch stored: the log must show it", firstAt(2), []offsets.QueryResult{stands(2), holding(shows(2, 4), 0, 2, 3, 4)}, func(r *rig) { r.take(true, 3, 5, 6) }},
-		{"unopened, stored and not replicated: waits", firstAt(2), []offsets.QueryResult{stands(2), replicated(-1, 2)}, func(r *rig) {
+		{"nothing after the checkpoint", opened, []offsets.QueryResult{lastSequence(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
+		{"one batch after the checkpoint", opened, []offsets.QueryResult{lastSequence(4)}, func(r *rig) { r.take(true, 5, 5, 6) }},
+		{"everything stored: resend the last batch", opened, []offsets.QueryResult{lastSequence(7)}, func(r *rig) { r.take(true, 7, 7) }},
+		{"in the middle of a batch", opened, []offsets.QueryResult{lastSequence(5)}, func(r *rig) { r.take(true, 6, 6) }},
+		{"unconfirmed epoch, one batch stored: the log must show it", firstAt(2), []offsets.QueryResult{lastSequence(2), withStored(logShows(2, 4), 0, 2, 3, 4)}, func(r *rig) { r.take(true, 3, 5, 6) }},
+		{"unconfirmed epoch, stored but not replicated: wait", firstAt(2), []offsets.QueryResult{lastSequence(2), replicated(-1, 2)}, func(r *rig) {
 			require.Equal(t, -1, r.lane.Next())
 		}},
-		{"only the log remembers: never again", opened, []offsets.QueryResult{{Known: true, Last: 7, First: 7, Read: true, Forgotten: true}}, func(r *rig) {
+		{"producer ID expired: never resend", opened, []offsets.QueryResult{{Known: true, Last: 7, First: 7, Read: true, Forgotten: true}}, func(r *rig) {
 			require.Zero(t, r.lane.Next())
 			require.Contains(t, r.lane.Status().Reason, "unconfirmed")
-			r.feed(9, made{base: 8, numbers: []int{8}})
+			r.feed(9, batchSpec{base: 8, numbers: []int{8}})
 			r.take(true, 8, 8)
 		}},
-		{"less than acknowledged: asks again", opened, []offsets.QueryResult{stands(0), stands(0), stands(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
+		{"less than acknowledged: query again", opened, []offsets.QueryResult{lastSequence(0), lastSequence(0), lastSequence(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, row.at, 1, Plan{IDExpiration: 24 * time.Hour})
 			feed(r)
-			for _, h := range row.hints {
-				r.hint(h)
+			for _, h := range row.results {
+				r.respond(h)
 			}
 			row.check(r)
 			if r.lane.out.inFlight.len() > 0 {
@@ -372,13 +373,13 @@ func TestRefusedRepeatGoesAgainWithTheTargetsBoundaries(t *testing.T) {
 	at := firstAt(0)
 	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
 	r := newRig(t, at, 1, Plan{})
-	r.feed(5, made{base: 0, numbers: []int{0, 1}}, made{base: 2, numbers: []int{2, 3, 4}})
-	r.hint(stands(4))
+	r.feed(5, batchSpec{base: 0, numbers: []int{0, 1}}, batchSpec{base: 2, numbers: []int{2, 3, 4}})
+	r.respond(lastSequence(4))
 	r.take(true, 2, 2, 3, 4)
 	r.fail(route.Order)
 	r.lane.Next()
-	require.Equal(t, offsets.QueryLog, askOf(r))
-	h := stands(4)
+	require.Equal(t, offsets.QueryLog, queryKind(r))
+	h := lastSequence(4)
 	h.Read, h.First = true, 1
 	r.lane.HandleQueryResult(h, nil)
 	r.take(true, 1, 1, 2, 3, 4)
@@ -387,7 +388,7 @@ func TestRefusedRepeatGoesAgainWithTheTargetsBoundaries(t *testing.T) {
 	require.EqualValues(t, 5, r.lane.Status().Records)
 }
 
-func askOf(r *rig) offsets.QueryKind {
+func queryKind(r *rig) offsets.QueryKind {
 	q, _ := r.lane.NextQuery()
 	return q.Kind
 }
@@ -399,52 +400,53 @@ func TestLostTargetIsBelievedAfterAMinuteOnly(t *testing.T) {
 	r := newRig(t, at, 1, Plan{})
 	begun := r.clock
 	for r.lane.Status().State != Halted {
-		r.hint(stands(4))
+		r.respond(lastSequence(4))
 		require.Less(t, r.clock.Sub(begun), 2*time.Minute)
 	}
 	require.GreaterOrEqual(t, r.clock.Sub(begun), takeover.StaleViewTimeout)
-	require.Equal(t, 1, r.told(events.TargetChanged))
+	require.Equal(t, 1, r.countEvents(events.TargetChanged))
 
 	r.lane.Retry()
 	require.NotEqual(t, Halted, r.lane.Status().State)
 	for r.lane.Status().State != Halted {
-		r.hint(stands(4))
+		r.respond(lastSequence(4))
 	}
-	require.Equal(t, 1, r.told(events.TargetChanged), "told at each retry: a store keeps a thousand errors, and loses others to these")
+	require.Equal(t, 1, r.countEvents(events.TargetChanged), "an event at each retry would push other errors out of the event store")
 
 	r.lane.Retry()
-	r.hint(stands(4))
+	r.respond(lastSequence(4))
 	r.after(time.Hour) // the process slept
-	r.hint(stands(4))
-	require.NotEqual(t, Halted, r.lane.Status().State, "two answers with an hour between them are believed")
-	r.hint(stands(9))
+	r.respond(lastSequence(4))
+	require.NotEqual(t, Halted, r.lane.Status().State, "two results an hour apart were treated as a persistent loss")
+	r.respond(lastSequence(9))
 	require.Equal(t, takeover.Confirming, r.lane.takeover.State())
 }
 
 func TestSilentIDIsAskedAboutAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{IDExpiration: time.Hour})
-	r.openAt()
+	r.confirmFirst()
 	r.after(31 * time.Minute)
-	r.feed(3, made{base: 2, numbers: []int{2}})
-	h := stands(1)
-	r.hint(h)
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
+	h := lastSequence(1)
+	r.respond(h)
 	r.take(true, 2, 2)
 	r.ok(true, 2)
 	require.Equal(t, takeover.Replicating, r.lane.takeover.State())
 }
 
-// The clock was set back by two days: by it the target cannot have forgotten the id, and that it has was taken for a loss of the target.
+// Regression test: the clock was set back by two days, so the producer ID seemed too recent to have expired. Its expiry
+// was then mistaken for data loss on the target.
 func TestAcknowledgementInTheFutureProvesNothing(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(48*time.Hour)
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
 	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
-	r.hint(forgotten)
+	r.respond(forgotten)
 	forgotten.Read, forgotten.Forgotten = true, true
-	r.hint(forgotten)
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.respond(forgotten)
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
 	r.ok(true, 2)
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
@@ -453,9 +455,9 @@ func TestAcknowledgementInTheFutureProvesNothing(t *testing.T) {
 func TestUnreachableTargetGivesMemoryToOthers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.feed(1, made{base: 0, numbers: []int{0}, pad: 2 * minFetch})
+	r.feed(1, batchSpec{base: 0, numbers: []int{0}, pad: 2 * minFetch})
 	for range 3 {
-		require.Equal(t, offsets.QueryState, askOf(r))
+		require.Equal(t, offsets.QueryState, queryKind(r))
 		r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"))
 		r.after(3 * time.Second)
 	}
@@ -474,7 +476,7 @@ func TestStatusTellsLag(t *testing.T) {
 	r.after(5 * time.Second)
 	require.InDelta(t, 5, r.lane.Status().LagSeconds, 0.1)
 	require.Equal(t, Starting, r.lane.Status().State)
-	r.openAt()
+	r.confirmFirst()
 	require.Zero(t, r.lane.Status().LagRecords)
 	require.Equal(t, Mirroring, r.lane.Status().State)
 	problems, err := testutil.GatherAndLint(r.reg)
@@ -485,7 +487,7 @@ func TestStatusTellsLag(t *testing.T) {
 	r.mirror.Remove(r.lane)
 	n, err := testutil.GatherAndCount(r.reg, "causeway_lag_records", "causeway_records_total", "causeway_batches_total")
 	require.NoError(t, err)
-	require.Zero(t, n, "a partition that left leaves series behind")
+	require.Zero(t, n, "a removed partition still has series")
 }
 
 func TestRunServesLanesUntilItEnds(t *testing.T) {
@@ -495,7 +497,7 @@ func TestRunServesLanesUntilItEnds(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- r.mirror.Run(ctx) }() // owned by the test, which waits for it
 	s := r.pool.Get(1000, 0)
-	n := copy(s.Bytes(), made{base: 0, numbers: []int{0, 1}}.bytes())
+	n := copy(s.Bytes(), batchSpec{base: 0, numbers: []int{0, 1}}.bytes())
 	r.lane.Append(0, s, []batch.Batch{s.Bytes()[:n:n]}, route.Position{Offset: 2, LeaderEpoch: -1}, route.Extent{LastStable: 2, End: 2})
 	s.Release()
 	r.lane.HandleQueryResult(fresh, nil)
@@ -504,12 +506,12 @@ func TestRunServesLanesUntilItEnds(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-// A commit that had waited six seconds for a store that was away was followed by none for a minute.
+// Regression test: after a commit had waited six seconds for an unavailable store, the next commit came a minute later.
 func TestCommitThatWaitedForTheStoreDelaysTheNextByLittle(t *testing.T) {
 	t.Parallel()
 	c := Config{CommitInterval: 5 * time.Second}
-	require.Equal(t, 5*time.Second, c.commitPause(time.Millisecond))
-	require.Equal(t, 8*time.Second, c.commitPause(800*time.Millisecond), "a store that is slow has other things to do, too")
-	require.Equal(t, 10*time.Second, c.commitPause(6*time.Second))
-	require.Equal(t, time.Minute, Config{CommitInterval: time.Minute}.commitPause(6*time.Second))
+	require.Equal(t, 5*time.Second, c.commitDelay(time.Millisecond))
+	require.Equal(t, 8*time.Second, c.commitDelay(800*time.Millisecond), "a slow store gets a longer interval")
+	require.Equal(t, 10*time.Second, c.commitDelay(6*time.Second))
+	require.Equal(t, time.Minute, Config{CommitInterval: time.Minute}.commitDelay(6*time.Second))
 }

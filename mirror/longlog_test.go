@@ -12,48 +12,49 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// However many turns a long log takes, what it does not show at its end is waited for as if it had been short: it may be replicated any moment.
+// Reading a long log takes many queries. They must not count towards the limit on waiting for the last batch, which may
+// still be replicated at any moment.
 func TestLongLogCostsNoPatience(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.Sequence = 2
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
-	r.feed(7, made{base: 2, numbers: []int{2, 3, 4}}, made{base: 5, numbers: []int{5, 6}})
-	r.hint(stands(4))
+	r.feed(7, batchSpec{base: 2, numbers: []int{2, 3, 4}}, batchSpec{base: 5, numbers: []int{5, 6}})
+	r.respond(lastSequence(4))
 	for range 2 * takeover.MaxReadsIfTrimmed {
 		r.after(time.Second)
-		require.Equal(t, offsets.QueryLog, askOf(r))
+		require.Equal(t, offsets.QueryLog, queryKind(r))
 		r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Busy, takeover.CodeLogLong))
 	}
 	require.Contains(t, r.lane.Status().LastError, takeover.CodeLogLong)
-	unseen := stands(4)
+	unseen := lastSequence(4)
 	unseen.Read, unseen.First = true, -1
 	r.after(time.Second)
-	require.Equal(t, offsets.QueryLog, askOf(r))
+	require.Equal(t, offsets.QueryLog, queryKind(r))
 	r.lane.HandleQueryResult(unseen, nil)
-	require.NotEqual(t, takeover.Reconciling, r.lane.takeover.State(), "what is not replicated was believed")
+	require.NotEqual(t, takeover.Reconciling, r.lane.takeover.State(), "the lane trusted a batch that is not replicated")
 	require.Zero(t, max(r.lane.Next(), 0))
 	r.after(time.Second)
-	require.Equal(t, offsets.QueryLog, askOf(r))
+	require.Equal(t, offsets.QueryLog, queryKind(r))
 }
 
-// What the target's retention has taken never shows again: waiting for it would be for ever, and without a pause between two looks.
+// A batch that the target's retention has deleted never appears in the log, so the lane must stop waiting for it.
 func TestLogThatHasLostOurLastBatchIsNotReadForEver(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.Sequence = 2
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
-	r.feed(7, made{base: 2, numbers: []int{2, 3, 4}}, made{base: 5, numbers: []int{5, 6}})
-	gone := stands(4)
+	r.feed(7, batchSpec{base: 2, numbers: []int{2, 3, 4}}, batchSpec{base: 5, numbers: []int{5, 6}})
+	gone := lastSequence(4)
 	gone.Read, gone.First, gone.Start = true, -1, 5
-	r.hint(stands(4))
-	looks := 0
-	for ; r.lane.Next() < 0 && looks < 3*takeover.MaxReadsIfTrimmed; looks++ {
+	r.respond(lastSequence(4))
+	reads := 0
+	for ; r.lane.Next() < 0 && reads < 3*takeover.MaxReadsIfTrimmed; reads++ {
 		r.after(time.Minute)
-		require.Equal(t, offsets.QueryLog, askOf(r))
+		require.Equal(t, offsets.QueryLog, queryKind(r))
 		r.lane.HandleQueryResult(gone, nil)
 	}
-	require.InDelta(t, takeover.MaxReadsIfTrimmed, looks, 2)
+	require.InDelta(t, takeover.MaxReadsIfTrimmed, reads, 2)
 	require.Equal(t, Uncounted, r.lane.Stale().Cause, "the records cannot be compared, so a new epoch must begin")
 }
 
@@ -64,29 +65,29 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	at := firstAt(2)
 	at.TargetOffset = 1000
 	r := newRig(t, at, 1, Plan{})
-	r.feed(7, made{base: 2, numbers: []int{2, 3, 4}}, made{base: 5, numbers: []int{5, 6}})
-	before := stands(2)
+	r.feed(7, batchSpec{base: 2, numbers: []int{2, 3, 4}}, batchSpec{base: 5, numbers: []int{5, 6}})
+	before := lastSequence(2)
 	before.Read, before.First = true, -1
-	r.hint(stands(2))
+	r.respond(lastSequence(2))
 	for range takeover.MaxReads {
-		r.hint(before)
+		r.respond(before)
 	}
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Equal(t, route.Offset(2), r.lane.Status().Acked)
 	require.Zero(t, r.lane.Next())
 }
 
-// While another owner writes, the log never ends at the batch that the broker has named. A standby that started from
-// an unacknowledged checkpoint read the log again and again and then halted.
+// While another owner writes, the log never ends at the batch that the broker has reported. Regression test: a standby
+// that started from an unacknowledged checkpoint kept reading the log and then halted.
 func TestStandbyTrailsATargetThatMovesWhileItsLogIsRead(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{Ownership: takeover.HotStandby})
-	r.hint(stands(0))
+	r.respond(lastSequence(0))
 	for last := range int32(2 * takeover.MaxReads) {
-		moving := stands(last + 1)
+		moving := lastSequence(last + 1)
 		moving.Read = true
-		r.hint(moving)
+		r.respond(moving)
 	}
 	require.True(t, r.lane.takeover.IsStandby())
-	require.Zero(t, r.told(events.PartitionHalted))
+	require.Zero(t, r.countEvents(events.PartitionHalted))
 }

@@ -7,24 +7,27 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// A broker works one connection's requests through replication one after the other, so a connection with replicas behind it takes some
-// hundred to two thousand requests a second, however small they are. Without replicas it takes a few thousand, and what each costs outweighs
-// the bytes of the smallest batches. Many lanes fill a request together; one or two lanes of small batches can't, and stay behind. Such a lane
-// merges batches by rewriting, and is raw again as soon as it has caught up.
+// A broker processes the requests of one connection one at a time, including the wait for replication. A connection to
+// a replicated topic therefore completes a few hundred to two thousand requests per second, however small they are.
+// Without replication it completes a few thousand, and the cost per request still dominates for very small batches.
+//
+// Many lanes can fill a request together, but one or two lanes with small batches cannot, and they fall behind. Such a
+// lane merges its batches by rewriting them. It forwards raw batches again as soon as it has caught up.
 const (
-	mergeLanes     = 4    // more lanes than these with a backlog fill their requests raw
-	mergeBacklog   = 64   // batches that wait to be sent or to be answered: fewer are no backlog but a pipeline
-	mergeAhead     = 4    // merged batches that a merging lane may hold
-	mergeBatchRate = 2500 // batches/s below which it is the broker's round that limits, not the bytes
+	mergeLanes     = 4    // if more lanes have a backlog, they fill the requests without merging
+	mergeBacklog   = 64   // queued or in-flight batches that count as a backlog; fewer are normal pipelining
+	mergeAhead     = 4    // number of merged batches that a merging lane may buffer
+	mergeBatchRate = 2500 // batches per second below which replication latency is the bottleneck, not bandwidth
 	mergeBatchSize = 128 << 10
-	mergeTinyRate  = 10000 // the same without replicas, for batches below
+	mergeTinyRate  = 10000 // the same threshold without replication, for batches smaller than mergeTinySize
 	mergeTinySize  = 16 << 10
-	// mergeFar is the shortest time to an acknowledgement from which on batches are merged without replicas, too. Nearer by they stay raw, at a
-	// third of the CPU time.
-	mergeFar = 20 * time.Millisecond
+	// mergeMinLatency is the acknowledgement latency from which batches are merged even without replication. With lower
+	// latency they stay raw, which needs a third of the CPU time.
+	mergeMinLatency = 20 * time.Millisecond
 )
 
-// requestBound says whether it is the number of batches that limits a lane with a backlog, not their bytes. first is one of those that wait.
+// requestBound reports whether a lane with a backlog is limited by its number of batches rather than by their bytes.
+// first is one of the waiting batches.
 func (m *meter) requestBound(replicated bool, first batch.Batch) bool {
 	if m.batchRate == 0 {
 		return false
@@ -33,17 +36,17 @@ func (m *meter) requestBound(replicated bool, first batch.Batch) bool {
 	if replicated && m.batchRate < mergeBatchRate && size < mergeBatchSize {
 		return true
 	}
-	slow := len(first) > 0 && first.Codec() == batch.Gzip // to compress it anew takes longer than to send it
-	return m.minAck >= mergeFar && m.batchRate < mergeTinyRate && size < mergeTinySize && !slow
+	slow := len(first) > 0 && first.Codec() == batch.Gzip // recompressing gzip takes longer than sending the batch
+	return m.minAck >= mergeMinLatency && m.batchRate < mergeTinyRate && size < mergeTinySize && !slow
 }
 
-// behindLocked is the size up to which batches are merged now; 0 = not at all.
-func (l *Lane) behindLocked() int {
+// mergeSizeLocked returns the size in bytes up to which batches are merged now; 0 = no merging.
+func (l *Lane) mergeSizeLocked() int {
 	if l.plan.Merge == 0 {
 		return 0
 	}
 	waiting := l.out.queue.len() + len(l.in.entries)
-	l.backlogLocked(l.takeover.State() == takeover.Replicating && (waiting >= mergeBacklog || l.meter.merging && l.in.held >= int64(l.plan.Merge)))
+	l.setBacklogLocked(l.takeover.State() == takeover.Replicating && (waiting >= mergeBacklog || l.meter.merging && l.in.held >= int64(l.plan.Merge)))
 	var first batch.Batch
 	if len(l.in.entries) > 0 {
 		first = l.in.entries[0].batch
@@ -56,8 +59,8 @@ func (l *Lane) behindLocked() int {
 	return l.plan.Merge
 }
 
-// backlogLocked counts the lane among those with a backlog, or not.
-func (l *Lane) backlogLocked(now bool) {
+// setBacklogLocked adds the lane to, or removes it from, the count of lanes with a backlog.
+func (l *Lane) setBacklogLocked(now bool) {
 	if now == l.backlog {
 		return
 	}

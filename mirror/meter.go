@@ -6,25 +6,27 @@ import (
 )
 
 const (
-	leastLimit  = 2 << 20
-	worthAsking = 1 << 20 // room from which a fetch is worth its cost, however little the lane may hold
-	meterWindow = 100 * time.Millisecond
-	// minAckAge is how long the shortest acknowledgement time counts: long enough to survive a busy phase, short enough to notice that
-	// the way has become longer.
+	minLaneBytes  = 2 << 20
+	worthFetching = 1 << 20 // free bytes that always justify a fetch, however large the lane's limit is
+	meterWindow   = 100 * time.Millisecond
+	// minAckAge is how long the minimum acknowledgement latency stays valid. It is long enough to outlast a busy
+	// period, and short enough to notice that the network latency has grown.
 	minAckAge = 10 * time.Second
-	// meanOver is the time constant of the rate that is shown.
+	// meanOver is the time constant of the reported throughput.
 	meanOver = 2 * time.Second
 )
 
-// meter measures one lane, so that it holds about what its round trips need: twice rate × (time of a fetch + shortest time to an
-// acknowledgement), and the last answer, which it still holds when the next is asked for: without room for that, fetches would never grow.
-// It is not safe for concurrent use; the lane guards it.
+// meter measures a lane's throughput and latency to size its buffer. The buffer is twice the bandwidth-delay product,
+// rate × (fetch latency + minimum acknowledgement latency), plus one fetch response. The lane still holds that response
+// when it sends the next fetch, so without the extra space the fetch size could never grow.
+//
+// It is not safe for concurrent use. The lane's mutex guards it.
 type meter struct {
-	records, bytes int64 // acknowledged, ever
+	records, bytes int64 // total acknowledged
 	windowStart    time.Time
 	windowBytes    int64
 	windowBatches  int64
-	rate           float64 // bytes/s: a recent peak, since a lane must have room for its bursts
+	rate           float64 // bytes/s: a recent peak, because the buffer must hold bursts
 	mean           float64 // bytes/s at lastAck, weighted exponentially
 	batchRate      float64 // batches/s
 	fetch          time.Duration
@@ -66,14 +68,14 @@ func (m *meter) meanAt(now time.Time) float64 {
 	return mean
 }
 
-// limit is how many bytes the lane may hold, between leastLimit and most.
+// limit returns how many bytes the lane may buffer, between minLaneBytes and most.
 func (m *meter) limit(now time.Time, most int64) int64 {
 	m.roll(now)
 	need := int64(m.rate * (3*m.fetch + 2*m.minAck).Seconds())
-	return min(max(need, leastLimit), max(most, leastLimit))
+	return min(max(need, minLaneBytes), max(most, minLaneBytes))
 }
 
-// roll ends a window that is over.
+// roll updates the rates if the measurement window has ended.
 func (m *meter) roll(now time.Time) {
 	if m.windowStart.IsZero() {
 		m.windowStart = now

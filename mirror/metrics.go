@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
-// metrics are what all lanes of a route count.
+// metrics holds the Prometheus metrics that all lanes of a route share.
 type metrics struct {
 	records, bytes *prometheus.CounterVec
 	batches        *prometheus.CounterVec
@@ -20,16 +20,16 @@ type metrics struct {
 	avoided        prometheus.Counter
 	latency        prometheus.Histogram
 
-	mu     sync.Mutex // before a stream's
+	mu     sync.Mutex // locked before Stream.mu
 	topics map[string]*counts
 }
 
-// counts are one topic's counters, looked up once: a look-up by label for each batch would cost more than handling it.
+// counts caches the counters of one topic. A lookup by label for each batch would cost more than forwarding the batch.
 type counts struct {
 	records, bytes, raw, rewritten prometheus.Counter
 	truncated                      prometheus.Counter // skipped because the source deleted them
 	returned                       prometheus.Counter
-	avoided                        prometheus.Counter // of all topics
+	avoided                        prometheus.Counter // shared by all topics
 	latency                        prometheus.Histogram
 }
 
@@ -43,31 +43,32 @@ func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane, w
 		lanes:      lanes,
 		waiting:    waiting,
 		lag:        prometheus.NewDesc("causeway_lag_records", "Source records not yet acknowledged by the target.", []string{"topic", "partition"}, labels),
-		lagBytes:   prometheus.NewDesc("causeway_lag_bytes", "About what these records take, by the mean of those before.", []string{"topic", "partition"}, labels),
-		lagSeconds: prometheus.NewDesc("causeway_lag_seconds", "How long the partition has been behind its source's end, by own observation.", []string{"topic", "partition"}, labels),
+		lagBytes:   prometheus.NewDesc("causeway_lag_bytes", "Estimated bytes not yet acknowledged by the target, from the mean size of the records copied so far.", []string{"topic", "partition"}, labels),
+		lagSeconds: prometheus.NewDesc("causeway_lag_seconds", "Time since this worker last saw the partition caught up with the source's end offset.", []string{"topic", "partition"}, labels),
 		partitions: prometheus.NewDesc("causeway_partitions", "Partitions by state.", []string{"state"}, labels),
-		commitAge:  prometheus.NewDesc("causeway_commit_age_seconds", "Age of the oldest acknowledged position that is not committed.", nil, labels),
+		commitAge:  prometheus.NewDesc("causeway_commit_age_seconds", "Age of the oldest acknowledged offset that is not committed yet.", nil, labels),
 	})
 	return &metrics{
 		records:  counter("causeway_records_total", "Records acknowledged by the target.", "topic"),
-		bytes:    counter("causeway_bytes_total", "Bytes of record batches acknowledged by the target, as on the wire.", "topic"),
-		batches:  counter("causeway_batches_total", "Batches acknowledged by the target, by the way they went.", "topic", "path"),
-		skipped:  counter("causeway_skipped_records_total", "Source offsets of ranges that were skipped without a copy, by reason.", "topic", "reason"),
-		returned: counter("causeway_returned_records_total", "Records left out since another mirror brought them from the target, counted as often as they were read.", "topic"),
+		bytes:    counter("causeway_bytes_total", "Bytes of record batches acknowledged by the target, after compression.", "topic"),
+		batches:  counter("causeway_batches_total", "Batches acknowledged by the target, by path (raw or rewrite).", "topic", "path"),
+		skipped:  counter("causeway_skipped_records_total", "Source offsets that were skipped and not copied, by reason.", "topic", "reason"),
+		returned: counter("causeway_returned_records_total", "Records skipped to prevent a replication loop, because another route copied them from the target. Refetched records are counted again.", "topic"),
 		avoided: f.NewCounter(prometheus.CounterOpts{
 			Name: "causeway_duplicates_avoided_total", ConstLabels: labels,
-			Help: "Records beyond the known position that a take-over found on the target, and that were not stored again.",
+			Help: "Records after the checkpoint that a takeover found on the target and that were not stored again.",
 		}),
 		latency: f.NewHistogram(prometheus.HistogramOpts{
-			Name: "causeway_replication_latency_seconds", Help: "Time from the fetch answer to the acknowledgement of a batch.", ConstLabels: labels,
+			Name: "causeway_replication_latency_seconds", Help: "Time from the fetch response to the target's acknowledgement of a batch.", ConstLabels: labels,
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}),
 		topics: map[string]*counts{},
 	}
 }
 
-// begin gives a lane its topic's counters; add puts it among the others, before anybody can find that none is left.
-func (m *metrics) begin(topic string, add func(*counts)) {
+// register calls add with the counters of a topic. add must add the lane to its stream. It runs under the lock, so that
+// a concurrent forget cannot delete the counters in between.
+func (m *metrics) register(topic string, add func(*counts)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	add(m.countsLocked(topic))
@@ -87,7 +88,7 @@ func (m *metrics) countsLocked(topic string) *counts {
 	return c
 }
 
-// forget removes a topic's series when its last lane has left.
+// forget removes the series of a topic if the topic has no lane left.
 func (m *metrics) forget(topic string, lanes func() []*Lane) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -114,19 +115,19 @@ func (c *counts) acked(now time.Time, e *entry) {
 	c.latency.Observe(now.Sub(e.fetched).Seconds())
 }
 
-// stored counts records that were found on the target when it was thought to end before them.
+// stored counts records that a takeover found on the target after the checkpoint.
 func (c *counts) stored(records int64) {
 	c.avoided.Add(float64(max(0, records)))
 }
 
-// gauges are computed when they are scraped, so that a partition that has left leaves no series behind.
+// gauges are computed at scrape time, so that a removed partition leaves no stale series.
 type gauges struct {
 	lanes                                            func() []*Lane
 	waiting                                          func() map[State]int // partitions without a lane; may be nil
 	lag, lagBytes, lagSeconds, partitions, commitAge *prometheus.Desc
 }
 
-// Describe lists the gauges.
+// Describe implements prometheus.Collector.
 func (g *gauges) Describe(ch chan<- *prometheus.Desc) {
 	ch <- g.lag
 	ch <- g.lagSeconds
@@ -135,7 +136,7 @@ func (g *gauges) Describe(ch chan<- *prometheus.Desc) {
 	ch <- g.commitAge
 }
 
-// Collect computes them.
+// Collect implements prometheus.Collector.
 func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 	states := map[State]int{Starting: 0, Mirroring: 0, Paused: 0, Suspended: 0, Draining: 0, Halted: 0, Degraded: 0, Stopped: 0}
 	oldest := time.Duration(0)

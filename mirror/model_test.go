@@ -24,31 +24,32 @@ const (
 	foreignID = 99
 )
 
-// world is a source, a target, a store and some processes that all copy the same partition.
+// world is a source, a target, a checkpoint store, and several processes that all copy the same partition.
 type world struct {
-	t       testing.TB
-	rng     *rand.Rand
-	clock   time.Time
-	target  *cluster
-	source  []segment
-	visible int // segments that the source has by now
-	gone    int // of which it has deleted the first ones
-	filter  func(*batch.Record) (batch.Verdict, error)
-	want    []int // what must be on the target in the end
-	store   *store
-	owners  []*owner
-	conns   []*conn
-	variant variant
-	calm    bool                                  // no faults any more
-	visits  int                                   // of the foreign writer
-	starts  int64                                 // of owners
-	told    map[events.Type]map[route.Offset]bool // what owners have told of offsets
+	t             testing.TB
+	rng           *rand.Rand
+	clock         time.Time
+	target        *cluster
+	source        []segment
+	visible       int // number of segments that the source has so far
+	gone          int // number of leading segments that the source has deleted
+	filter        func(*batch.Record) (batch.Verdict, error)
+	want          []int // the records that the target must have at the end
+	store         *store
+	owners        []*owner
+	conns         []*conn
+	variant       variant
+	faultFree     bool                                  // no more faults are injected
+	foreignWrites int                                   // number of writes by the foreign writer
+	starts        int64                                 // number of owners started
+	reported      map[events.Type]map[route.Offset]bool // the offsets that the owners' events have covered
 }
 
-// violation is how the model says that a promise was broken; errStuck marks those by which nothing is lost, doubled or out of order.
+// violation is the panic value for a violated guarantee. errStuck marks a lack of progress, in which no record is lost,
+// duplicated or reordered.
 type violation struct{ error }
 
-var errStuck = errors.New("does not come to the end")
+var errStuck = errors.New("the copy does not finish")
 
 func broken(format string, args ...any) { panic(violation{fmt.Errorf(format, args...)}) }
 
@@ -58,11 +59,11 @@ func newWorld(t testing.TB, seed uint64, v variant) *world {
 	w := &world{t: t, rng: rng, clock: time.Unix(1_700_000_000, 0), variant: v}
 	w.target = newCluster(rng, func() time.Time { return w.clock })
 	w.target.broken, w.target.aged = broken, seed%3 == 1
-	w.target.answer = answered
-	if v.refusals {
-		w.target.refuses = func(n int) bool { return n%23 == 4 || n%31 > 28 }
+	w.target.respond = respond
+	if v.rejections {
+		w.target.rejects = func(n int) bool { return n%23 == 4 || n%31 > 28 }
 	}
-	if rng.IntN(2) == 0 && !v.truncates { // else nobody could tell how many records of a gap are on the target
+	if rng.IntN(2) == 0 && !v.truncates { // with a filter, the number of a gap's records on the target would be unknown
 		w.filter = func(r *batch.Record) (batch.Verdict, error) {
 			if numberOf(t, r)%5 == 3 {
 				return batch.Drop, nil
@@ -74,20 +75,20 @@ func newWorld(t testing.TB, seed uint64, v variant) *world {
 	w.visible = rng.IntN(len(w.source))
 	first := offsets.Checkpoint{Partition: route.Partition{Topic: "t"}, ProducerID: oursID, LeaderEpoch: w.source[0].epoch}
 	if seed%5 == 2 {
-		first.Sequence = math.MaxInt32 - int32(seed%97) // sequences begin again at 0 on the way
+		first.Sequence = math.MaxInt32 - int32(seed%97) // the sequence wraps around during the run
 	}
 	if seed%4 == 0 {
-		first.LeaderEpoch = -1 // all that is stored behind it is looked at
+		first.LeaderEpoch = -1 // forces a comparison of all records after the checkpoint
 	}
 	if rng.IntN(3) == 0 {
 		w.foreign()
-		w.target.settle()
+		w.target.stabilize()
 		first.TargetOffset = w.target.leader.end()
 	}
-	w.store = &store{now: first, history: []offsets.Checkpoint{first}, check: w.check, fails: func() bool { return !w.calm && rng.IntN(20) == 0 }}
+	w.store = &store{now: first, history: []offsets.Checkpoint{first}, check: w.check, fails: func() bool { return !w.faultFree && rng.IntN(20) == 0 }}
 	owners := 2 + rng.IntN(2)
 	if w.target.aged && seed%2 == 0 {
-		owners = 1 // at a time; then ids may be forgotten at any moment
+		owners = 1 // with one owner at a time, producer IDs may expire at any moment
 	}
 	for range owners {
 		w.start(first)
@@ -101,7 +102,7 @@ func (w *world) grow(n int) {
 	if len(w.source) > 0 {
 		next = w.source[len(w.source)-1].next
 		for _, s := range w.source {
-			number += len(s.made.numbers)
+			number += len(s.batchSpec.numbers)
 		}
 	}
 	for range n {
@@ -109,9 +110,9 @@ func (w *world) grow(n int) {
 		if w.rng.IntN(6) == 0 && !w.variant.truncates {
 			s.next = next + 1 + route.Offset(w.rng.IntN(3))
 		} else {
-			m := made{base: next, epoch: s.epoch}
+			m := batchSpec{base: next, epoch: s.epoch}
 			if w.rng.IntN(6) == 0 && !w.variant.truncates {
-				m.base += 2 // a hole that compaction left
+				m.base += 2 // offsets removed by compaction
 			}
 			for range 1 + w.rng.IntN(6) {
 				m.numbers = append(m.numbers, number)
@@ -120,23 +121,23 @@ func (w *world) grow(n int) {
 				}
 				number++
 			}
-			s.made, s.next = m, m.base+route.Offset(len(m.numbers))
+			s.batchSpec, s.next = m, m.base+route.Offset(len(m.numbers))
 		}
 		w.source, next = append(w.source, s), s.next
 	}
 }
 
-// forwards says that a record is to be on the target in the end.
+// forwards reports whether a record must be on the target at the end.
 func (w *world) forwards(number int) bool {
-	return (w.filter == nil || number%5 != 3) && (w.target.refuses == nil || !w.target.refuses(number))
+	return (w.filter == nil || number%5 != 3) && (w.target.rejects == nil || !w.target.rejects(number))
 }
 
-// start begins a process at a copy of a checkpoint.
+// start starts an owner from a checkpoint.
 func (w *world) start(at offsets.Checkpoint) {
 	cfg := DefaultConfig()
 	cfg.Streams, cfg.AckWindow = 1, []int{1, 3, 8}[w.rng.IntN(3)]
 	plan := Plan{Source: at.Partition, Target: route.Partition{Topic: "u"}, Records: w.filter, On: Policies{Refused: Skip}, IDExpiration: expiration, KeepAppendTime: w.target.aged}
-	if w.variant.trails {
+	if w.variant.standbys {
 		plan.Ownership = []takeover.Ownership{takeover.Handover, takeover.HotStandby}[w.rng.IntN(2)]
 	}
 	if w.rng.IntN(3) == 0 {
@@ -145,11 +146,11 @@ func (w *world) start(at offsets.Checkpoint) {
 		plan.Merge, plan.Replicated = 4<<10, true
 	}
 	o := newOwner(w, cfg, plan, at)
-	o.broker = w.believed()
+	o.broker = w.claimedLeader()
 	w.owners = append(w.owners, o)
 }
 
-// check holds a commit against what is replicated.
+// check verifies that a commit covers only replicated records.
 func (w *world) check(c offsets.Checkpoint) {
 	if w.variant.truncates {
 		w.checkGaps(c, false)
@@ -157,13 +158,13 @@ func (w *world) check(c offsets.Checkpoint) {
 	}
 	before := 0
 	for _, s := range w.source {
-		for i, n := range s.made.numbers {
-			if s.made.base+route.Offset(i) < c.SourceOffset && w.forwards(n) {
+		for i, n := range s.batchSpec.numbers {
+			if s.batchSpec.base+route.Offset(i) < c.SourceOffset && w.forwards(n) {
 				before++
 			}
 		}
 	}
-	if want := epochAt(w.source, c.SourceOffset); c.LeaderEpoch != want && c.SourceOffset > 0 && (!w.variant.renews() || c.LeaderEpoch >= 0) {
+	if want := epochAt(w.source, c.SourceOffset); c.LeaderEpoch != want && c.SourceOffset > 0 && (!w.variant.bumpsEpoch() || c.LeaderEpoch >= 0) {
 		broken("committed %d with leader epoch %d, the source has %d there", c.SourceOffset, c.LeaderEpoch, want)
 	}
 	if got := len(w.target.forwarded(foreignID)); got < before {
@@ -171,34 +172,34 @@ func (w *world) check(c offsets.Checkpoint) {
 	}
 }
 
-// believed is a broker that says that it leads: mostly the one that does.
-func (w *world) believed() *replica {
+// claimedLeader returns a broker that believes it is the leader, usually the actual one.
+func (w *world) claimedLeader() *replica {
 	for _, r := range w.target.replicas {
-		if r.leads && !w.calm && w.rng.IntN(4) == 0 {
+		if r.leads && !w.faultFree && w.rng.IntN(4) == 0 {
 			return r
 		}
 	}
 	return w.target.leader
 }
 
-// answered takes a broker's answer to the connection that it belongs to.
-func answered(q *request, base route.Offset, f *route.Fault) {
+// respond queues a broker's response on the request's connection.
+func respond(q *request, base route.Offset, f *route.Fault) {
 	if q.conn == nil {
-		return // the foreign writer's
+		return // a request of the foreign writer
 	}
 	q.conn.busy = false
 	if q.conn.alive {
-		q.conn.answers = append(q.conn.answers, answer{q.all, base, f})
+		q.conn.responses = append(q.conn.responses, response{q.all, base, f})
 	}
 }
 
-// foreign lets someone else write to the partition.
+// foreign writes a record from another producer to the partition.
 func (w *world) foreign() {
-	w.visits++
+	w.foreignWrites++
 	w.target.produce(w.target.leader, &request{stored: stored{id: foreignID, seq: int32(w.rng.IntN(1 << 30)), numbers: []int{-1}}})
 }
 
-// serve lets a broker work off one request.
+// serve lets a broker process one request.
 func (w *world) serve() {
 	w.conns = slices.DeleteFunc(w.conns, func(c *conn) bool { return !c.alive && len(c.pending) == 0 })
 	if len(w.conns) == 0 {
@@ -216,15 +217,15 @@ func (w *world) serveOne(c *conn) {
 	w.target.produce(c.to, q)
 }
 
-// work lets an owner do one thing.
+// work lets an owner take one random step.
 func (w *world) work(o *owner) {
 	if o.paused {
-		o.paused = !w.calm && w.rng.IntN(4) > 0
+		o.paused = !w.faultFree && w.rng.IntN(4) > 0
 		return
 	}
 	switch w.rng.IntN(6) {
 	case 0:
-		if !w.passed(o) {
+		if !w.failIfDeleted(o) {
 			o.fetch(w.source[:w.visible])
 		}
 	case 1:
@@ -234,8 +235,8 @@ func (w *world) work(o *owner) {
 	case 2:
 		o.handle()
 	case 3:
-		if o.asked != nil {
-			w.hint(o)
+		if o.query != nil {
+			w.respondToQuery(o)
 			return
 		}
 		w.send(o)
@@ -247,7 +248,7 @@ func (w *world) work(o *owner) {
 		if w.rng.IntN(4) == 0 {
 			_ = o.stream.commit(w.t.Context())
 		}
-		w.ends(o)
+		w.listSourceEnd(o)
 	}
 }
 
@@ -257,25 +258,26 @@ func (w *world) send(o *owner) {
 	}
 }
 
-// ends tells an owner where the source ends that has not found there what the target holds. It is always there.
-func (w *world) ends(o *owner) {
+// listSourceEnd passes the source's end offset to an owner that has exhausted the source. In this model, the source
+// always has the target's records.
+func (w *world) listSourceEnd(o *owner) {
 	if w.visible > 0 && o.lane.Short() {
 		o.lane.Ends(w.source[w.visible-1].next)
 	}
-	if a := o.lane.Stale(); !w.variant.restores && (a.Cause != 0 && !w.renewed(a) || w.lostSource(o)) {
-		broken("the source is said to have less than was stored")
+	if a := o.lane.Stale(); !w.variant.restores && (a.Cause != 0 && !w.bumpExpected(a) || w.lostSource(o)) {
+		broken("the lane wrongly concluded that the source has lost stored records")
 	}
 }
 
-// rest says that nothing is left to be done for a lane that is not looked after any more.
-func (*world) rest(o *owner) {
-	if _, restless := o.stream.restless[o.lane]; restless {
+// checkInactive verifies that a lane outside the active set has no pending work.
+func (*world) checkInactive(o *owner) {
+	if _, active := o.stream.active[o.lane]; active {
 		return
 	}
-	_, _, refused := o.lane.Refused()
-	_, doubted := o.lane.Doubted()
-	if o.lane.Stale().Cause != 0 || refused || doubted || o.lane.Short() || o.lane.pos.dirty || o.lane.in.fault != nil || o.lane.takeover.State() == takeover.Halted {
-		broken("a lane came to rest too early: %+v", o.lane.Status())
+	_, _, rejected := o.lane.Refused()
+	_, reload := o.lane.Doubted()
+	if o.lane.Stale().Cause != 0 || rejected || reload || o.lane.Short() || o.lane.pos.dirty || o.lane.in.err != nil || o.lane.takeover.State() == takeover.Halted {
+		broken("a lane left the active set too early: %+v", o.lane.Status())
 	}
 }
 
@@ -284,25 +286,25 @@ func (*world) lostSource(o *owner) bool {
 	return f != nil && f.Code == codeDiverged
 }
 
-func (w *world) hint(o *owner) {
-	to := w.believed()
+func (w *world) respondToQuery(o *owner) {
+	to := w.claimedLeader()
 	from := to
-	if !w.calm && w.rng.IntN(3) == 0 {
+	if !w.faultFree && w.rng.IntN(3) == 0 {
 		from = w.target.replicas[w.rng.IntN(3)]
 		if !w.target.aged && w.rng.IntN(3) == 0 {
-			from = from.behind(1+w.rng.IntN(4), w.clock)
+			from = from.lagging(1+w.rng.IntN(4), w.clock)
 		}
 	}
-	if !w.calm && w.rng.IntN(10) == 0 {
-		o.hint(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"), to)
+	if !w.faultFree && w.rng.IntN(10) == 0 {
+		o.respondToQuery(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"), to)
 		return
 	}
-	h, f := w.target.ask(from, *o.asked)
-	o.hint(h, f, to)
+	h, f := w.target.query(from, *o.query)
+	o.respondToQuery(h, f, to)
 }
 
-// torment does something that must not matter.
-func (w *world) torment() {
+// injectFault causes a random fault, which must not break any guarantee.
+func (w *world) injectFault() {
 	if w.variant.truncates && w.rng.IntN(6) == 0 {
 		w.truncate()
 		return
@@ -321,13 +323,13 @@ func (w *world) torment() {
 	case 1:
 		w.owners[i].paused = true
 	case 2, 3:
-		w.owners[i].cut()
+		w.owners[i].disconnect()
 	case 4, 5:
 		c.elect()
 	case 6:
-		c.learn(r)
+		c.demote(r)
 	case 7:
-		w.shut(r)
+		w.disconnect(r)
 		c.restart(r)
 	case 8:
 		c.timeout(r)
@@ -341,27 +343,27 @@ func (w *world) torment() {
 	case 11:
 		switch {
 		case w.target.aged && len(w.owners) == 1:
-			w.forget()
+			w.expireDuringTakeover()
 		case w.target.aged:
 			w.expire()
 		case w.rng.IntN(10) == 0:
 			w.nextDay()
 		}
 	case 12:
-		w.behead()
+		w.failLeader()
 	case 13:
 		w.owners[i].lane.Retry()
 	case 14:
 		w.clock = w.clock.Add(time.Duration(w.rng.IntN(3000)) * time.Millisecond)
 	case 15:
-		refuse(w.owners[i])
+		rejectPending(w.owners[i])
 	case 16:
 		w.owners[i].lane.Pause(w.rng.IntN(2) == 0)
 	}
 }
 
-// behead lets the leader append what nobody replicates, and elects another, perhaps twice.
-func (w *world) behead() {
+// failLeader lets the leader append unreplicated batches, and then elects another leader once or twice.
+func (w *world) failLeader() {
 	for range 20 {
 		w.serve()
 		w.work(w.owners[w.rng.IntN(len(w.owners))])
@@ -377,54 +379,55 @@ func (w *world) behead() {
 	}
 }
 
-// refuse answers everything that an owner has sent and the broker has not read with a refusal that leaves nothing behind.
-func refuse(o *owner) {
+// rejectPending rejects, without storing them, all requests of an owner that the broker has not read yet.
+func rejectPending(o *owner) {
 	if o.conn == nil || o.conn.busy {
 		return
 	}
 	for _, q := range o.conn.pending {
-		o.conn.answers = append(o.conn.answers, answer{q.all, route.NoOffset, fault(route.Busy, "NOT_ENOUGH_REPLICAS")})
+		o.conn.responses = append(o.conn.responses, response{q.all, route.NoOffset, fault(route.Busy, "NOT_ENOUGH_REPLICAS")})
 	}
 	o.conn.pending = nil
 }
 
-// shut ends all connections to a broker that goes down; what it has not read is lost.
-func (w *world) shut(r *replica) {
+// disconnect closes all connections to a broker that goes down. Unread requests are lost.
+func (w *world) disconnect(r *replica) {
 	for _, c := range w.conns {
 		if c.to == r {
 			c.pending = nil
 			if c.alive {
-				c.owner.cut()
+				c.owner.disconnect()
 			}
 		}
 	}
 }
 
-// nextDay lets so much time pass that brokers forget producers. Nothing on its way survives it, but processes may have been asleep.
+// nextDay advances the clock until producer IDs expire. No request in transit survives that, but paused processes do.
 func (w *world) nextDay() {
 	for _, r := range w.target.replicas {
-		w.shut(r)
+		w.disconnect(r)
 	}
-	w.target.settle()
+	w.target.stabilize()
 	w.clock = w.clock.Add(expiration + time.Hour)
 }
 
-// expire lets the brokers look for ids whose last records are old, in a silence that is as long as another owner needs to take over.
+// expire makes the brokers expire the IDs whose last records are old, during a pause long enough for another owner to
+// take over.
 func (w *world) expire() {
 	for _, r := range w.target.replicas {
-		w.shut(r)
+		w.disconnect(r)
 	}
-	w.target.settle()
+	w.target.stabilize()
 	w.clock = w.clock.Add(takeover.ExpiryCheckAfter + time.Second)
 	for _, r := range w.target.replicas {
 		r.expired = len(r.log)
 	}
 }
 
-// forget lets the brokers look for ids whose last records are old while the owner is not sure what they hold: also between two arrivals of one batch, of
-// which the first came over a connection that is long gone. In the middle of a pipeline an id that is forgotten and a batch that is refused at that
-// moment make a gap, which docs/adr/010 tells.
-func (w *world) forget() {
+// expireDuringTakeover makes the brokers expire the IDs whose last records are old, while the owner is in a takeover.
+// That can be between two copies of one batch, the first from a connection that is already closed. It excludes
+// pipelines, where an expiry together with a rejected batch causes a known gap (ADR 10).
+func (w *world) expireDuringTakeover() {
 	if w.owners[0].lane.takeover.State() == takeover.Replicating || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
 		return
 	}
@@ -433,8 +436,8 @@ func (w *world) forget() {
 	}
 }
 
-// linger ends what connections that are gone have left behind, when its time is over.
-func (w *world) linger() {
+// dropLateWrites discards the unread requests of connections that have been closed for longer than lateWriteWindow.
+func (w *world) dropLateWrites() {
 	for _, c := range w.conns {
 		if !c.alive && w.clock.Sub(c.died) >= lateWriteWindow {
 			c.pending = nil
@@ -443,24 +446,24 @@ func (w *world) linger() {
 }
 
 func (w *world) kill(i int) {
-	w.listen(w.owners[i])
+	w.collectEvents(w.owners[i])
 	w.owners[i].kill()
 	w.owners = slices.Delete(w.owners, i, i+1)
 }
 
 func (w *world) step() {
 	w.clock = w.clock.Add(time.Duration(w.rng.IntN(5000)) * time.Microsecond)
-	w.linger()
+	w.dropLateWrites()
 	o := w.owners[w.rng.IntN(len(w.owners))]
 	w.work(o)
-	w.rest(o)
-	require.Equal(w.t, o.lane.pos.checkpoint.SourceOffset, o.told, "the acked position moved, and nobody was told")
-	if w.variant.renews() {
+	w.checkInactive(o)
+	require.Equal(w.t, o.lane.pos.checkpoint.SourceOffset, o.movedTo, "the checkpoint moved without a call of Deps.Moved")
+	if w.variant.bumpsEpoch() {
 		w.restart(o)
 	}
-	if w.variant.trails && w.rng.IntN(50) == 0 {
+	if w.variant.standbys && w.rng.IntN(50) == 0 {
 		o.lane.Follow(w.store.now)
-		o.told = o.lane.pos.checkpoint.SourceOffset
+		o.movedTo = o.lane.pos.checkpoint.SourceOffset
 	}
 	w.serve()
 	if w.rng.IntN(2) == 0 {
@@ -469,25 +472,25 @@ func (w *world) step() {
 	if w.rng.IntN(10) == 0 && w.visible < len(w.source) {
 		w.visible++
 	}
-	if w.calm {
+	if w.faultFree {
 		for _, r := range w.target.replicas {
 			w.target.replicate(r, 100)
 		}
 	} else if w.rng.IntN(15) == 0 {
-		w.torment()
+		w.injectFault()
 	}
 }
 
-// drain lets every owner come to the end, without faults, and holds the target against the source.
+// drain lets every owner finish without faults, and compares the target with the source.
 func (w *world) drain() {
-	w.calm = true
+	w.faultFree = true
 	for _, o := range w.owners {
 		o.lane.Pause(false)
 	}
 	end := route.Offset(0)
 	steps := 40_000
-	if w.variant.renews() {
-		steps *= 5 // each record that is left out costs its owner a start
+	if w.variant.bumpsEpoch() {
+		steps *= 5 // each skipped record causes a restart
 	}
 	for i := range steps {
 		if i == 20_000 && slices.ContainsFunc(w.owners, (*owner).waits) {
@@ -524,8 +527,8 @@ func (w *world) drain() {
 	}
 }
 
-// kept returns the promise that was broken in a life.
-func kept(life func()) (err error) {
+// catchViolation runs a scenario and returns the violated guarantee, if any.
+func catchViolation(life func()) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			broken, ok := r.(violation)
@@ -539,18 +542,18 @@ func kept(life func()) (err error) {
 	return nil
 }
 
-// run lives through one seed and returns the promise that was broken.
+// run simulates one seed and returns the violated guarantee, if any.
 func run(t testing.TB, seed uint64, v variant) error {
 	t.Helper()
-	return kept(func() { newWorld(t, seed, v).live() })
+	return catchViolation(func() { newWorld(t, seed, v).simulate() })
 }
 
-func (w *world) live() {
+func (w *world) simulate() {
 	for range 300 + w.rng.IntN(1500) {
 		w.step()
 	}
 	w.drain()
-	if w.rng.IntN(2) == 0 && !w.variant.renews() {
+	if w.rng.IntN(2) == 0 && !w.variant.bumpsEpoch() {
 		w.newEpoch()
 	}
 	for len(w.owners) > 0 {
@@ -558,21 +561,21 @@ func (w *world) live() {
 	}
 }
 
-// newEpoch begins the next epoch, as after a change of the handler, when nothing is in flight. Owners that start from older copies must be
-// shut out.
+// newEpoch bumps the epoch while nothing is in flight, as after a change of the handler. Owners that start from older
+// checkpoints must be fenced.
 func (w *world) newEpoch() {
 	for len(w.owners) > 0 {
 		w.kill(0)
 	}
 	w.nextDay()
-	w.clock = w.clock.Add(-expiration) // only the silence was wanted
+	w.clock = w.clock.Add(-expiration) // keep the effects of the pause, but do not expire the producer ID
 	old := w.store.history[w.rng.IntN(len(w.store.history))]
 	next := w.store.now
 	next.ProducerEpoch++
 	next.Sequence, next.Opened = 0, false
 	w.store.now, w.store.history = next, []offsets.Checkpoint{next}
 	w.grow(20)
-	w.calm = false
+	w.faultFree = false
 	for range 2 {
 		w.start(next)
 	}
@@ -588,7 +591,7 @@ func (w *world) newEpoch() {
 		w.step()
 	}
 	if zombie.lane.meter.records > 0 {
-		broken("an owner of the old epoch got through")
+		broken("an owner in the old epoch was not fenced")
 	}
 	w.kill(len(w.owners) - 1)
 	w.drain()
@@ -615,20 +618,20 @@ func TestTargetHoldsEveryRecordOnceInOrder(t *testing.T) {
 	}
 }
 
-// A model that finds nothing wrong proves something only if it finds what is wrong.
+// A passing model test is meaningful only if the model detects deliberately injected bugs.
 func TestModelNoticesWrongWays(t *testing.T) {
 	t.Parallel()
 	for name, v := range map[string]variant{
-		"acks=1 taken for acks=all":          {countAcksOne: true},
-		"pipeline before certified":          {openAtOnce: true, from: 95},
-		"hint about an unopened id trusted":  {trustUnopened: true, from: 5700},
-		"one stale hint believed":            {credulous: true},
-		"offsets counted instead of records": {countOffsets: true},
-		"a fresh id at every start":          {freshID: true},
-		"repeat to who may have forgotten":   {forgetForgotten: true, from: 200},
-		"repeat while the first lingers":     {hasty: true, from: 710},
-		"left out within an epoch":           {refusals: true, sameEpoch: true},
-		"gone on from within an epoch":       {truncates: true, sameEpoch: true},
+		"acks=1 treated as acks=all":                   {countAcksOne: true},
+		"pipelining before confirmation":               {openAtOnce: true, from: 95},
+		"query result trusted in an unconfirmed epoch": {trustUnopened: true, from: 5700},
+		"one stale query result trusted":               {trustStaleResult: true},
+		"offsets counted instead of records":           {countOffsets: true},
+		"new producer ID at every start":               {freshID: true},
+		"resend after the producer ID expired":         {ignoreExpiry: true, from: 200},
+		"resend while the first copy may still arrive": {ignoreLateWrites: true, from: 710},
+		"record skipped without an epoch bump":         {rejections: true, sameEpoch: true},
+		"gap skipped without an epoch bump":            {truncates: true, sameEpoch: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -639,7 +642,7 @@ func TestModelNoticesWrongWays(t *testing.T) {
 					return
 				}
 			}
-			require.Fail(t, "not noticed")
+			require.Fail(t, "the bug was not detected")
 		})
 	}
 }

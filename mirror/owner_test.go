@@ -20,62 +20,63 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// variant is a wrong way to drive a lane, by which the model test shows that it would notice.
+// variant selects a deliberate bug, which the model test must detect, or an additional scenario.
 type variant struct {
-	countAcksOne  bool // an answer to acks=1 is taken for one to acks=all
-	openAtOnce    bool // the lane pipelines without having certified anything
-	trustUnopened bool // the checkpoint says that the id is known to the target, though nothing was ever acknowledged
-	credulous     bool // the first answer by which the target has less than it acknowledged is believed
-	countOffsets  bool // a start takes its sequence from the source's offset, also where not each offset was forwarded
-	freshID       bool // each start takes a producer id of its own
-	// forgetForgotten: that a broker remembers nothing of the id, so that a repeat would be stored again, is not told.
-	forgetForgotten bool
-	hasty           bool // what may linger over connections that are gone is not waited for
-	refusals        bool // no wrong way: the target refuses some records, and they are left out
-	truncates       bool // no wrong way: the source deletes what it has had for long, also what nobody has read yet
-	sameEpoch       bool // what follows records that were left out, or are gone, is sent in the epoch of what came before
-	trails          bool // no wrong way: owners stand by for each other
-	restores        bool // no wrong way: see restoreModel
-	from            uint64
+	countAcksOne     bool // bug: an acks=1 response is treated as acks=all
+	openAtOnce       bool // bug: the lane pipelines without a confirming batch
+	trustUnopened    bool // bug: the epoch is marked as confirmed although nothing was acknowledged
+	trustStaleResult bool // bug: a single query result that suggests data loss is trusted
+	countOffsets     bool // bug: the sequence is derived from the source offset, even if offsets were not forwarded
+	freshID          bool // bug: each start uses a new producer ID
+	// ignoreExpiry is a bug: the lane is not informed that the broker has forgotten the producer ID.
+	ignoreExpiry     bool
+	ignoreLateWrites bool // bug: the lane does not wait for late writes from closed connections
+	rejections       bool // scenario: the target rejects some records, and they are skipped
+	truncates        bool // scenario: the source deletes old records, even unread ones
+	sameEpoch        bool // bug: there is no epoch bump after skipped or deleted records
+	standbys         bool // scenario: the owners are standbys for each other
+	restores         bool // scenario: see restoreModel
+	from             uint64
 }
 
-// renews says that partitions are started anew, so that the source's leader epoch at a checkpoint may not be known.
-func (v variant) renews() bool { return v.refusals || v.truncates || v.restores }
+// bumpsEpoch reports whether partitions are restarted in new epochs. A checkpoint's leader epoch may then be unknown.
+func (v variant) bumpsEpoch() bool { return v.rejections || v.truncates || v.restores }
 
-// conn is a connection of an owner to a broker. What was sent over it is worked off in order even when the owner has given it up.
+// conn is an owner's connection to a broker. The broker processes its requests in order, even after the owner has
+// closed it.
 type conn struct {
-	owner   *owner
-	to      *replica
-	pending []*request
-	busy    bool
-	alive   bool
-	died    time.Time // when it was given up
-	answers []answer
+	owner     *owner
+	to        *replica
+	pending   []*request
+	busy      bool
+	alive     bool
+	died      time.Time // when the owner closed it
+	responses []response
 }
 
-type answer struct {
+type response struct {
 	all  bool
 	base route.Offset
 	f    *route.Fault
 }
 
-// flight is a batch that a lane handed out: its memory must not change before it was answered.
+// flight is a batch in flight. Its memory must not change before the response.
 type flight struct {
 	handed batch.Batch
 	copied []byte
 }
 
-// fetch is an answer of the source on its way.
+// fetch is a fetch response in transit.
 type fetch struct {
 	generation uint32
 	segments   []segment
 }
 
-// segment is a batch of the source's log, or a range in which nothing is.
+// segment is a batch of the source log, or a range of offsets without records.
 type segment struct {
 	epoch       int32
 	first, next route.Offset
-	made        made
+	batchSpec   batchSpec
 }
 
 // owner is one process that copies the partition.
@@ -89,32 +90,32 @@ type owner struct {
 	pool   *slab.Pool
 	events *events.Log
 
-	paused  bool
-	broker  *replica
-	conn    *conn
-	flying  []flight
-	fetched *fetch
-	asked   *offsets.Query
-	told    route.Offset // acked, as it was when the lane told last that it had moved
+	paused   bool
+	broker   *replica
+	conn     *conn
+	inFlight []flight
+	fetched  *fetch
+	query    *offsets.Query
+	movedTo  route.Offset // the checkpoint's offset at the last call of Deps.Moved
 }
 
 func newOwner(w *world, cfg Config, plan Plan, at offsets.Checkpoint) *owner {
 	now := func() time.Time { return w.clock }
-	o := &owner{t: w.t, rng: w.rng, v: w.variant, told: at.SourceOffset, pool: slab.NewPool(slab.NewBudget(1<<30), 1<<20).Poison()}
+	o := &owner{t: w.t, rng: w.rng, v: w.variant, movedTo: at.SourceOffset, pool: slab.NewPool(slab.NewBudget(1<<30), 1<<20).Poison()}
 	reg := prometheus.NewRegistry()
 	log := hclog.NewNullLogger()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
 	o.events = events.NewLog(r, "w", 1000, log, reg)
-	if w.variant.hasty {
+	if w.variant.ignoreLateWrites {
 		cfg.LateWriteWindow = 0
 	}
-	if w.variant.credulous {
+	if w.variant.trustStaleResult {
 		cfg.DataLossGracePeriod = 0
 	}
 	o.mirror = New(cfg, Deps{
 		Saver: w.store, Events: o.events, Pool: o.pool, Log: log, Registerer: reg, Route: r.String(), Worker: "w", Now: now,
 		Jitter: func(most time.Duration) time.Duration { return time.Duration(w.rng.Int64N(int64(most))) },
-		Moved:  func(route.Partition) { o.told = o.lane.pos.checkpoint.SourceOffset },
+		Moved:  func(route.Partition) { o.movedTo = o.lane.pos.checkpoint.SourceOffset },
 	})
 	if w.variant.trustUnopened && !at.Opened {
 		at.Opened, at.AckedAt = true, now()
@@ -137,19 +138,19 @@ func (o *owner) handle() {
 		lanes := o.stream.pending
 		o.stream.pending = nil
 		for _, l := range lanes {
-			l.handle(&o.stream.hand)
+			l.handle(&o.stream.preparer)
 		}
 	}
 }
 
-// fetch asks the lane what it wants and lets the source begin to answer.
+// fetch starts a fetch at the lane's position.
 func (o *owner) fetch(source []segment) {
-	at, generation, room := o.lane.Want()
-	if room == 0 || o.fetched != nil {
+	at, generation, capacity := o.lane.Want()
+	if capacity == 0 || o.fetched != nil {
 		return
 	}
-	if want := epochAt(source, at.Offset); at.LeaderEpoch != want && at.Offset > 0 && (!o.v.renews() || at.LeaderEpoch >= 0) {
-		broken("wants %d with leader epoch %d, the source has %d there", at.Offset, at.LeaderEpoch, want)
+	if want := epochAt(source, at.Offset); at.LeaderEpoch != want && at.Offset > 0 && (!o.v.bumpsEpoch() || at.LeaderEpoch >= 0) {
+		broken("fetch at offset %d with leader epoch %d, but the source has epoch %d there", at.Offset, at.LeaderEpoch, want)
 	}
 	f := &fetch{generation: generation}
 	most := 1 + o.rng.IntN(12)
@@ -163,7 +164,7 @@ func (o *owner) fetch(source []segment) {
 	}
 }
 
-// epochAt is the leader epoch of what stands right before an offset.
+// epochAt returns the leader epoch of the record before an offset.
 func epochAt(source []segment, at route.Offset) int32 {
 	for _, s := range source {
 		if s.first < at && at <= s.next {
@@ -173,22 +174,22 @@ func epochAt(source []segment, at route.Offset) int32 {
 	return -1
 }
 
-// receive hands what was fetched to the lane.
+// receive passes the fetch response to the lane.
 func (o *owner) receive() {
 	f := o.fetched
 	o.fetched = nil
 	size := 0
 	for _, s := range f.segments {
-		if s.made.numbers != nil {
-			size += len(s.made.bytes())
+		if s.batchSpec.numbers != nil {
+			size += len(s.batchSpec.bytes())
 		}
 	}
 	buffer := o.pool.Get(size, 0)
 	rest := buffer.Bytes()
 	var batches []batch.Batch
 	for _, s := range f.segments {
-		if s.made.numbers != nil {
-			n := copy(rest, s.made.bytes())
+		if s.batchSpec.numbers != nil {
+			n := copy(rest, s.batchSpec.bytes())
 			batches = append(batches, batch.Batch(rest[:n:n]))
 			rest = rest[n:]
 		}
@@ -199,12 +200,12 @@ func (o *owner) receive() {
 	buffer.Release()
 }
 
-// take sends the lane's next batch, or notes what it wants to ask.
+// take sends the lane's next batch, or records its next query.
 func (o *owner) take() *conn {
 	n := o.lane.Next()
-	if n < 0 && o.asked == nil {
+	if n < 0 && o.query == nil {
 		if q, _ := o.lane.NextQuery(); q.Kind != offsets.NoQuery {
-			o.asked = &q
+			o.query = &q
 		}
 	}
 	if n <= 0 {
@@ -222,79 +223,80 @@ func (o *owner) take() *conn {
 		o.conn = opened
 	}
 	require.Equal(o.t, route.Offset(0), b.BaseOffset())
-	o.flying = append(o.flying, flight{b, bytes.Clone(b)})
+	o.inFlight = append(o.inFlight, flight{b, bytes.Clone(b)})
 	o.conn.pending = append(o.conn.pending, &request{conn: o.conn, all: all, stored: stored{
 		id: b.ProducerID(), epoch: b.ProducerEpoch(), seq: b.BaseSequence(), numbers: numbersOf(o.t, b), later: b.BaseTimestamp() - 1000,
 	}})
 	return opened
 }
 
-// deliver hands the oldest answer to the lane.
+// deliver passes the oldest response to the lane.
 func (o *owner) deliver() {
-	if o.conn == nil || len(o.conn.answers) == 0 {
+	if o.conn == nil || len(o.conn.responses) == 0 {
 		return
 	}
-	a := o.conn.answers[0]
-	o.conn.answers = o.conn.answers[1:]
-	o.answer(a)
+	a := o.conn.responses[0]
+	o.conn.responses = o.conn.responses[1:]
+	o.handleResponse(a)
 }
 
-func (o *owner) answer(a answer) {
-	f := o.flying[0]
-	o.flying = o.flying[1:]
-	require.Equal(o.t, f.copied, []byte(f.handed), "an unanswered batch was overwritten")
+func (o *owner) handleResponse(a response) {
+	f := o.inFlight[0]
+	o.inFlight = o.inFlight[1:]
+	require.Equal(o.t, f.copied, []byte(f.handed), "a batch in flight was overwritten")
 	if o.v.countAcksOne && a.f == nil {
 		a.all = true
 	}
 	o.lane.HandleResponse(a.all, a.base, a.f)
 }
 
-// cut loses the connection: everything unanswered is answered with a fault. What the broker has still to read, it reads.
-func (o *owner) cut() {
+// disconnect loses the connection and fails all batches in flight. The broker still processes the requests that it has
+// received.
+func (o *owner) disconnect() {
 	if o.conn == nil {
 		return
 	}
-	for o.rng.IntN(2) == 0 && len(o.conn.answers) > 0 {
+	for o.rng.IntN(2) == 0 && len(o.conn.responses) > 0 {
 		o.deliver()
 	}
 	o.conn.alive, o.conn.died = false, o.stream.now()
 	o.conn = nil
-	for len(o.flying) > 0 {
-		o.answer(answer{base: route.NoOffset, f: fault(route.Ambiguous, "LINK")})
+	for len(o.inFlight) > 0 {
+		o.handleResponse(response{base: route.NoOffset, f: fault(route.Ambiguous, "LINK")})
 	}
 }
 
-// hint answers the lane's question with what one replica says, and sends to another from now on.
-func (o *owner) hint(h offsets.QueryResult, f *route.Fault, to *replica) {
-	o.asked = nil
+// respondToQuery passes a query result to the lane, and sends further batches to the broker to.
+func (o *owner) respondToQuery(h offsets.QueryResult, f *route.Fault, to *replica) {
+	o.query = nil
 	if o.broker != to {
-		o.cut()
+		o.disconnect()
 		o.broker = to
 	}
-	h.Forgotten = h.Forgotten && !o.v.forgetForgotten
+	h.Forgotten = h.Forgotten && !o.v.ignoreExpiry
 	o.lane.HandleQueryResult(h, f)
 	if m := &o.lane.takeover; m.State() == takeover.Halted && m.Err() != nil && m.Err().Code == takeover.CodeTargetLost {
-		broken("the target, whose elections are clean, is said to have lost something: %v", m.Err())
+		broken("data loss was reported although all elections were clean: %v", m.Err())
 	}
 	if l := o.lane; o.v.openAtOnce && l.takeover.State() == takeover.Confirming {
 		l.takeover.Acknowledged(o.stream.now(), o.stream.now().UnixMilli())
 	}
 }
 
-// kill ends the process: nothing of it remains but what it has sent.
+// kill terminates the process. Only the requests that it has sent remain.
 func (o *owner) kill() {
 	o.lane.close()
-	o.cut()
+	o.disconnect()
 	o.mirror.Remove(o.lane)
 	for _, e := range o.events.Since(0) {
-		if e.Message == messageLacking {
+		if e.Message == messageMissingRecords {
 			broken("%s: %s", e.Message, e.Reason)
 		}
 	}
-	require.Zero(o.t, o.pool.Budget().Used(), "memory was not given back")
+	require.Zero(o.t, o.pool.Budget().Used(), "memory was leaked")
 }
 
-// store is the checkpoint store of all owners. It holds what a commit may claim.
+// store is the checkpoint store that all owners share. It verifies every commit with check.
 type store struct {
 	now     offsets.Checkpoint
 	history []offsets.Checkpoint
@@ -302,7 +304,7 @@ type store struct {
 	fails   func() bool
 }
 
-// Save stores by the rules that every store has.
+// Save applies the same rules as the real stores.
 func (s *store) Save(_ context.Context, cs []offsets.Checkpoint) error {
 	if s.fails() {
 		return errors.New("disk on fire")
@@ -319,8 +321,8 @@ func (s *store) Save(_ context.Context, cs []offsets.Checkpoint) error {
 	return nil
 }
 
-// waits says that the owner rightly waits for the next record: the target has forgotten the id, or its last batch of ours begins before the
-// checkpoint, so that nothing that the owner has can certify.
+// waits reports whether the owner must wait for the next source record because it has no batch that can confirm. That
+// is the case if the target has forgotten the producer ID, or if the target's last batch starts before the checkpoint.
 func (o *owner) waits() bool {
 	m := &o.lane.takeover
 	start := m.LastBatchStart()

@@ -11,57 +11,62 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Policy is what becomes of a partition in one kind of trouble.
+// Policy is the action that a partition takes on one kind of error.
 type Policy string
 
-// The policies. Which of them answer which trouble, Policies tells.
+// The policies. Policies describes where they apply.
 const (
-	Halt     Policy = "halt"     // it stands still until somebody has mended it, or has reset its position
-	Continue Policy = "continue" // it goes on with what the source has
-	Recopy   Policy = "recopy"   // it begins again with the source's first record
-	Skip     Policy = "skip"     // it goes on without the record
-	Raise    Policy = "raise"    // the target's limit is raised to what the record needs
-	Resend   Policy = "resend"   // what is lost is copied again
-	Stop     Policy = "stop"     // it stands still, and nothing is wrong with that
-	// DeadLetter goes on without the record once it is on a topic for such.
+	Halt     Policy = "halt"     // wait until an operator fixes the cause or resets the offset
+	Continue Policy = "continue" // continue with the records that the source has
+	Recopy   Policy = "recopy"   // start again at the source's log start offset
+	Skip     Policy = "skip"     // skip the record
+	Raise    Policy = "raise"    // raise the target's max.message.bytes so that the record fits
+	Resend   Policy = "resend"   // copy the lost records again
+	Stop     Policy = "stop"     // stop without reporting an error
+	// DeadLetter writes the record to a dead-letter topic and then skips it.
 	DeadLetter Policy = "dead-letter"
 )
 
-// Policies are what becomes of a partition whose source is not as it was left, or whose target refuses a record.
+// Policies holds the policy for each kind of error. The fields correspond to the route.on.* configuration keys.
 type Policies struct {
-	// Truncated: the source deleted records before they were copied. Recopy comes to the same as Continue, since what is copied next is the
-	// source's first record.
+	// Truncated applies if the source deleted records before they were copied. Continue and Recopy both resume at the
+	// log start offset.
 	Truncated Policy
-	// Recreated: the source topic is another one of the same name. Continue begins with its first record, and so does Recopy.
+	// Recreated applies if the source topic was deleted and created again. Continue and Recopy both start at its first
+	// record.
 	Recreated Policy
-	// Diverged: the source lost records that were copied, in an unclean election. Continue goes on where its log parts from what was read.
+	// Diverged applies if the source lost records that were already copied, as in an unclean leader election. Continue
+	// resumes at the offset where the logs diverge.
 	Diverged Policy
-	// Deleted: the source topic is no more. With Stop it goes on by itself if the topic comes back, as with Halt.
+	// Deleted applies if the source topic no longer exists. With both Stop and Halt, the partition resumes
+	// automatically if the topic reappears.
 	Deleted Policy
-	// TargetLost: the target does not hold what it acknowledged, or is another topic of the same name. Continue leaves that as it is, Resend
-	// copies again what it has lost, and of another topic all that the source has.
+	// TargetLost applies if the target has lost acknowledged records or its topic was recreated. Continue accepts the
+	// loss. Resend copies the lost records again; for a recreated topic, that is everything the source has.
 	TargetLost Policy
-	// ForeignWriter: somebody else writes to the target partition.
+	// ForeignWriter applies if another producer writes to the target partition.
 	ForeignWriter Policy
-	// Oversized: the target refuses a record for its size. Raise is the connector's work; the lane halts meanwhile.
+	// Oversized applies if the target rejects a record as too large. With Raise, the lane halts until the connector has
+	// raised the limit.
 	Oversized Policy
-	// Refused: the target refuses a record for what it is, a timestamp or a missing key. A missing right always halts.
+	// Refused applies if the target rejects a record as invalid, for example for its timestamp or a missing key. A
+	// missing ACL always halts the partition.
 	Refused Policy
 }
 
-// refusal says which policy is for a target's refusal, by the protocol's name, and what to call that.
-func (p Policies) refusal(code string) (Policy, string) {
+// forRejection returns the policy for a Kafka error code from the target, and the policy's key under route.on.
+func (p Policies) forRejection(code string) (Policy, string) {
 	switch code {
 	case codeTooLarge, codeBeyondSegment:
 		return p.Oversized, "oversized"
-	case "INVALID_TIMESTAMP", "INVALID_RECORD":
+	case codeInvalidTimestamp, codeInvalidRecord:
 		return p.Refused, "refused"
 	}
 	return Halt, ""
 }
 
-// lost is how a partition goes on whose target has lost something; 0: it does not.
-func (p Policies) lost() Cause {
+// targetLostCause returns the cause of the epoch bump after data loss on the target, or 0 if the policy is to halt.
+func (p Policies) targetLostCause() Cause {
 	switch p.TargetLost {
 	case Continue:
 		return Lost
@@ -72,7 +77,7 @@ func (p Policies) lost() Cause {
 	}
 }
 
-// byKey are the policies by the trouble's key in route.Policies.
+// byKey maps the keys of route.Policies to the fields of p.
 func (p *Policies) byKey() map[string]*Policy {
 	return map[string]*Policy{
 		"truncated": &p.Truncated, "recreated": &p.Recreated, "diverged": &p.Diverged, "deleted": &p.Deleted,
@@ -80,45 +85,46 @@ func (p *Policies) byKey() map[string]*Policy {
 	}
 }
 
-// DefaultPolicies lose nothing silently.
+// DefaultPolicies returns the defaults, with which no record is lost without an event.
 func DefaultPolicies() Policies { return PoliciesOf(nil) }
 
-// PoliciesOf are those that words name by trouble; where none is named the default holds. Whether a word is one, Validate tells.
-func PoliciesOf(words map[string]string) Policies {
+// PoliciesOf converts the route.on settings to Policies, with defaults for missing keys. It does not validate the
+// values; see Validate.
+func PoliciesOf(settings map[string]string) Policies {
 	var p Policies
 	known := route.Policies()
 	for key, policy := range p.byKey() {
-		*policy = Policy(cmp.Or(words[key], known[key][0]))
+		*policy = Policy(cmp.Or(settings[key], known[key][0]))
 	}
 	return p
 }
 
-// Validate reports all faults at once.
+// Validate returns an error that lists every invalid policy.
 func (p Policies) Validate() error {
-	var faults []error
+	var errs []error
 	known := route.Policies()
 	all := p.byKey()
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		if value := *all[key]; !slices.Contains(known[key], string(value)) {
-			faults = append(faults, fmt.Errorf("on.%s: %q: must be one of %q", key, value, known[key]))
+			errs = append(errs, fmt.Errorf("on.%s: %q: must be one of %q", key, value, known[key]))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// Cause is why a partition can't go on from its checkpoint.
+// Cause is the reason why a partition cannot continue from its checkpoint in the same producer epoch.
 type Cause int8
 
-// The causes. The zero Cause is none.
+// The causes. The zero value means that there is none.
 const (
-	Recreated Cause = iota + 1 // the source topic is not the one that it was started with
-	Uncounted                  // what lies beyond the checkpoint can't be counted any more: it goes on from the checkpoint
-	Parted                     // the source's log is another one from an offset on, where it goes on
-	Again                      // the source's log is to be copied again from its first record
-	LeftOut                    // the target refuses a record, and all before it is acknowledged: it goes on behind that
-	Gone                       // the source deleted records before they were copied, and all before them is on the target: it goes on behind them
-	Lost                       // the target does not hold what it acknowledged: it goes on from the checkpoint all the same
-	Resent                     // so too: it goes on from the first record that the target lacks
+	Recreated Cause = iota + 1 // the source topic was recreated
+	Uncounted                  // the target's records after the checkpoint cannot be counted; resume at the checkpoint
+	Parted                     // the source log has diverged; resume at the offset where it diverges
+	Again                      // copy the source log again from its log start offset
+	LeftOut                    // the target rejects a record and has acknowledged all earlier ones; resume after the record
+	Gone                       // the source deleted uncopied records and the target has all earlier ones; resume after them
+	Lost                       // the target has lost acknowledged records; resume at the checkpoint without them
+	Resent                     // the target has lost acknowledged records; resume at the first lost record
 
 	// ProducerIDForgotten: the target accepts only sequence 0, and has nothing after the checkpoint at source offset At.
 	ProducerIDForgotten
@@ -126,29 +132,32 @@ const (
 	RecreatedWithoutID
 )
 
-// Anew says that a partition is to be started anew, in a new epoch, and from where.
+// EpochBump is a lane's request to restart its partition in a new producer epoch.
 type Anew struct {
 	Cause Cause
-	At    route.Offset // Parted: the first offset at which the source's log is not the one that was read; LeftOut: the record's; Gone: the first that is gone
-	To    route.Offset // Gone: the source's first offset
-	End   route.Offset // Gone: the target offset behind all that it has of ours; 0: as the checkpoint says
-	Lost  int64        // Gone: of how many of these offsets the target has nothing
-	Kind  string       // LeftOut: oversized or refused
-	// Record is LeftOut's, alone in a batch, if it is to become a dead letter.
+	// At is a source offset: the first diverging offset for Diverged, the rejected record for RecordSkipped, and the
+	// first deleted record for RecordsDeleted.
+	At   route.Offset
+	To   route.Offset // RecordsDeleted: the source's log start offset
+	End  route.Offset // RecordsDeleted: the target offset after this route's last record; 0 = as in the checkpoint
+	Lost int64        // RecordsDeleted: how many of the deleted offsets are not on the target
+	Kind string       // RecordSkipped: "oversized" or "refused"
+	// Record is a batch with only the rejected record, if it must be written to the dead-letter topic.
 	Record batch.Batch
-	// LeaderEpoch is LeftOut's: the source's right behind the record.
+	// LeaderEpoch is the source's leader epoch of the rejected record.
 	LeaderEpoch int32
 	Why         string
-	// ProducerID and ProducerEpoch are those in which the lane has found it out. Where the checkpoint is in others, somebody has seen to it already.
+	// ProducerID and ProducerEpoch are those that the lane was using. If the stored checkpoint has different ones,
+	// another owner has already bumped the epoch.
 	ProducerID    int64
 	ProducerEpoch int16
 }
 
-// note is what an operator should know of the partition that was started anew.
+// note returns the status reason of the restarted partition, or "" if no records were skipped.
 func (a Anew) note() string {
 	switch a.Cause {
 	case LeftOut:
-		return fmt.Sprintf("the record at offset %d was left out: %s", a.At, a.Kind)
+		return fmt.Sprintf("the record at offset %d was skipped: %s", a.At, a.Kind)
 	case Gone:
 		return a.Why
 	case Recreated, Uncounted, Parted, Again, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
@@ -156,53 +165,55 @@ func (a Anew) note() string {
 	return ""
 }
 
-// anewLocked notes the first reason to start the partition anew.
-func (l *Lane) anewLocked(a Anew) {
-	if c := &l.pos.checkpoint; l.pos.anew.Cause == 0 {
+// bumpEpochLocked requests a restart in a new producer epoch. Only the first request counts.
+func (l *Lane) bumpEpochLocked(a Anew) {
+	if c := &l.pos.checkpoint; l.pos.bump.Cause == 0 {
 		a.ProducerID, a.ProducerEpoch = c.ProducerID, c.ProducerEpoch
-		l.pos.anew = a
+		l.pos.bump = a
 	}
 }
 
-// parting is an error that says which is the last of the leader epochs that were read that the source has too, and where that ends at the source.
-type parting interface {
+// divergenceError is a fetch error with the source's diverging epoch (KIP-320): the latest leader epoch that the source
+// log shares with the records already read, and the end offset of that epoch on the source.
+type divergenceError interface {
 	error
 	Parting() (epoch int32, end route.Offset)
 }
 
-// partLocked decides what becomes of a lane whose source's log is not the one that was read, which f tells.
-func (l *Lane) partLocked(f *route.Fault) *route.Fault {
+// applyDivergedPolicyLocked applies the diverged policy to the fetch error f, and returns the error to report.
+func (l *Lane) applyDivergedPolicyLocked(f *route.Fault) *route.Fault {
 	switch l.plan.On.Diverged {
 	case Recopy:
-		l.anewLocked(Anew{Cause: Again, Why: f.Error()})
+		l.bumpEpochLocked(Anew{Cause: Again, Why: f.Error()})
 	case Continue:
-		p, told := errors.AsType[parting](f.Err)
+		p, reported := errors.AsType[divergenceError](f.Err)
 		at := route.NoOffset
-		if told {
+		if reported {
 			var epoch int32
 			if epoch, at = p.Parting(); epoch != l.in.epoch {
-				at, told = l.in.epochs.divergence(epoch, at)
+				at, reported = l.in.epochs.divergence(epoch, at)
 			}
 		}
-		if !told {
+		if !reported {
 			unknown := *f
-			unknown.Err = fmt.Errorf("%w; no offset is known up to which both are the same, so that nothing can be gone on from: reset the position", f.Err)
+			unknown.Err = fmt.Errorf("%w; cannot continue because the offset where the logs diverge is unknown; choose an offset with `causeway partitions reset`", f.Err)
 			return &unknown
 		}
-		l.anewLocked(Anew{Cause: Parted, At: at, Why: f.Error()})
-	case Halt, Skip, DeadLetter, Raise, Stop, Resend: // the latter answer another trouble
+		l.bumpEpochLocked(Anew{Cause: Parted, At: at, Why: f.Error()})
+	case Halt, Skip, DeadLetter, Raise, Stop, Resend: // only Halt is valid for this kind of error
 	}
 	return f
 }
 
-// supersededLocked decides what becomes of a lane whose target holds records beyond the checkpoint that the source no longer has, which f tells.
-func (l *Lane) supersededLocked(f *route.Fault) {
+// haltDivergedLocked applies the diverged policy when the target has records after the checkpoint that the source has
+// lost. The lane halts until the connector restarts it or an operator intervenes.
+func (l *Lane) haltDivergedLocked(f *route.Fault) {
 	switch l.plan.On.Diverged {
 	case Recopy:
-		l.anewLocked(Anew{Cause: Again, Why: f.Error()})
-	case Continue: // what of it the source still has nobody can say, so it is sent again
-		l.anewLocked(Anew{Cause: Uncounted, Why: f.Error()})
-	case Halt, Skip, DeadLetter, Raise, Stop, Resend: // the latter answer another trouble
+		l.bumpEpochLocked(Anew{Cause: Again, Why: f.Error()})
+	case Continue: // it is unknown which of those records the source still has, so copy again from the checkpoint
+		l.bumpEpochLocked(Anew{Cause: Uncounted, Why: f.Error()})
+	case Halt, Skip, DeadLetter, Raise, Stop, Resend: // only Halt is valid for this kind of error
 	}
 	l.haltLocked(f)
 }

@@ -11,15 +11,15 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// parts is a source's word that an epoch of its log ends before what was read.
-type parts struct {
+// divergingEpoch is a fetch error in which a leader epoch of the source ends before the lane's position.
+type divergingEpoch struct {
 	epoch int32
 	end   route.Offset
 }
 
-func (parts) Error() string { return "another log" }
+func (divergingEpoch) Error() string { return "another log" }
 
-func (p parts) Parting() (int32, route.Offset) { return p.epoch, p.end }
+func (p divergingEpoch) Parting() (int32, route.Offset) { return p.epoch, p.end }
 
 func diverges(err error) *route.Fault {
 	f := fault(route.SourceChanged, codeDiverged)
@@ -27,14 +27,14 @@ func diverges(err error) *route.Fault {
 	return f
 }
 
-func (r *rig) stale(cause Cause) Anew {
+func (r *rig) requireBump(cause Cause) Anew {
 	r.t.Helper()
 	a := r.lane.Stale()
 	require.Equal(r.t, cause, a.Cause)
 	return a
 }
 
-func (r *rig) standsStill(why string) {
+func (r *rig) requireHalted(why string) {
 	r.t.Helper()
 	s := r.lane.Status()
 	require.Equal(r.t, Halted, s.State)
@@ -47,43 +47,43 @@ func truncatedTo(to route.Offset) *route.Fault {
 	return f
 }
 
-// What was read before the gap goes on; nothing behind it is read before an operator has spoken.
+// Records fetched before the gap are still sent. Nothing after the gap is fetched until an operator acts.
 func TestTruncatedSourceHaltsByPolicy(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Truncated: Halt}})
-	r.openAt()
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.confirmFirst()
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.lane.Fail(0, truncatedTo(20))
 	r.take(true, 2, 2)
 	r.ok(true, 2)
-	r.standsStill("the source deleted the offsets 3 to 19 before they were copied")
-	_, _, room := r.lane.Want()
-	require.Zero(t, room)
+	r.requireHalted("the source deleted offsets 3 to 19 before they were copied")
+	_, _, capacity := r.lane.Want()
+	require.Zero(t, capacity)
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
-	for range 2 { // by the timer
+	for range 2 { // periodic retries
 		r.lane.Retry()
-		require.Equal(t, Halted, r.lane.Status().State, "recovered for as long as it takes to ask")
-		at, generation, room := r.lane.Want()
-		require.Positive(t, room)
+		require.Equal(t, Halted, r.lane.Status().State, "the lane appears recovered during the retry")
+		at, generation, capacity := r.lane.Want()
+		require.Positive(t, capacity)
 		require.Equal(t, route.Offset(3), at.Offset)
 		r.lane.Fail(generation, truncatedTo(25))
 	}
-	r.standsStill("3 to 24")
-	require.Equal(t, 1, r.told(events.SourceTruncated))
-	require.Equal(t, 1, r.told(events.PartitionHalted))
-	require.Zero(t, r.told(events.RangeSkipped))
-	require.Zero(t, r.told(events.PartitionRecovered))
-	r.stale(0)
+	r.requireHalted("3 to 24")
+	require.Equal(t, 1, r.countEvents(events.SourceTruncated))
+	require.Equal(t, 1, r.countEvents(events.PartitionHalted))
+	require.Zero(t, r.countEvents(events.RangeSkipped))
+	require.Zero(t, r.countEvents(events.PartitionRecovered))
+	r.requireBump(0)
 }
 
 func TestSkippedRangeShowsInTheState(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []Policy{Continue, Recopy} {
 		r := newRig(t, firstAt(0), 1, Plan{On: Policies{Truncated: policy}})
-		r.openAt()
+		r.confirmFirst()
 		r.lane.Fail(0, truncatedTo(20))
-		r.renew(2, 20)
-		r.feed(21, made{base: 20, numbers: []int{20}})
+		r.restartAfterGap(2, 20)
+		r.feed(21, batchSpec{base: 20, numbers: []int{20}})
 		r.take(true, 0, 20)
 		r.ok(true, 2)
 		s := r.lane.Status()
@@ -101,28 +101,28 @@ func TestDivergedSourceByPolicy(t *testing.T) {
 		at     route.Offset
 		why    string
 	}{
-		"halt":                      {Halt, diverges(parts{0, 1}), 0, 0, "another log"},
-		"continue":                  {Continue, diverges(parts{0, 1}), Parted, 1, "another log"},
-		"continue, no offset known": {Continue, diverges(errDisk), 0, 0, "reset the position"},
+		"halt":                      {Halt, diverges(divergingEpoch{0, 1}), 0, 0, "another log"},
+		"continue":                  {Continue, diverges(divergingEpoch{0, 1}), Parted, 1, "another log"},
+		"continue, no offset known": {Continue, diverges(errDisk), 0, 0, "causeway partitions reset"},
 		"recopy":                    {Recopy, diverges(errDisk), Again, 0, "disk on fire"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, firstAt(0), 1, Plan{On: Policies{Diverged: row.policy}})
-			r.openAt()
+			r.confirmFirst()
 			r.lane.Fail(0, row.fault)
-			r.standsStill(row.why)
-			a := r.stale(row.cause)
+			r.requireHalted(row.why)
+			a := r.requireBump(row.cause)
 			require.Equal(t, row.at, a.At)
 			if row.cause != 0 {
 				require.Equal(t, int64(7), a.ProducerID)
 			}
-			require.Equal(t, 1, r.told(events.SourceDiverged))
+			require.Equal(t, 1, r.countEvents(events.SourceDiverged))
 		})
 	}
 }
 
-// Records of the target that the source has lost behind the checkpoint: with which policy the partition is started anew.
+// The target has records after the checkpoint that the source has lost. The policy decides how the partition restarts.
 func TestReplacedRecordsByPolicy(t *testing.T) {
 	t.Parallel()
 	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Uncounted, Recopy: Again} {
@@ -130,54 +130,54 @@ func TestReplacedRecordsByPolicy(t *testing.T) {
 		at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch, at.AckedAt = 50, true, 100, 3, time.Unix(1_700_000_000, 0)
 		r := newRig(t, at, 1, Plan{On: Policies{Diverged: policy}})
 		r.epoch = 4
-		walk := func(h offsets.QueryResult) {
-			r.hint(h)
-			r.feed(103, made{base: 100, numbers: []int{100}, epoch: 3}, made{base: 101, numbers: []int{201, 202}, epoch: 4})
+		reconcile := func(h offsets.QueryResult) {
+			r.respond(h)
+			r.feed(103, batchSpec{base: 100, numbers: []int{100}, epoch: 3}, batchSpec{base: 101, numbers: []int{201, 202}, epoch: 4})
 		}
-		walk(stands(52))
-		walk(shows(52, 102))
-		r.standsStill(codeDiverged)
-		r.stale(cause)
+		reconcile(lastSequence(52))
+		reconcile(logShows(52, 102))
+		r.requireHalted(codeDiverged)
+		r.requireBump(cause)
 		r.lane.Retry()
 		if cause != 0 {
-			require.Zero(t, r.lane.Next(), "a retry can't mend it")
+			require.Zero(t, r.lane.Next(), "a retry cannot fix a diverged log")
 		}
 	}
 }
 
-// What the source says of the last epoch that it has too is not where the logs part, if that epoch ended earlier with what was read: the records of the
-// new leader in between would be missing.
+// The end offset of the last common epoch on the source is not the point of divergence if that epoch ended earlier in
+// the records that the lane has read. Resuming there would lose the records in between.
 func TestSourceIsGoneOnFromWhereItPartsFromWhatWasRead(t *testing.T) {
 	t.Parallel()
-	read := []made{{base: 10, numbers: []int{10, 11}, epoch: 3}, {base: 12, numbers: []int{12, 13}, epoch: 5}, {base: 14, numbers: []int{14}, epoch: 7}}
+	read := []batchSpec{{base: 10, numbers: []int{10, 11}, epoch: 3}, {base: 12, numbers: []int{12, 13}, epoch: 5}, {base: 14, numbers: []int{14}, epoch: 7}}
 	for name, row := range map[string]struct {
 		begun int32
-		says  parts
-		at    route.Offset // 0: it can't be told
+		says  divergingEpoch
+		at    route.Offset // 0 if it cannot be determined
 	}{
-		"in the epoch that was read last":    {3, parts{7, 14}, 14},
-		"behind the end of an earlier epoch": {3, parts{5, 20}, 14},
-		"within an earlier epoch":            {3, parts{5, 13}, 13},
-		"two epochs are gone":                {3, parts{3, 20}, 12},
-		"all epochs that were read are gone": {3, parts{2, 11}, 0},
-		"it is not known where they began":   {-1, parts{2, 11}, 0},
-		"but where the next one began is":    {-1, parts{3, 20}, 12},
+		"in the epoch that was read last":           {3, divergingEpoch{7, 14}, 14},
+		"after the end of an earlier epoch":         {3, divergingEpoch{5, 20}, 14},
+		"within an earlier epoch":                   {3, divergingEpoch{5, 13}, 13},
+		"two epochs are gone":                       {3, divergingEpoch{3, 20}, 12},
+		"all epochs that were read are gone":        {3, divergingEpoch{2, 11}, 0},
+		"the start of the first epoch is unknown":   {-1, divergingEpoch{2, 11}, 0},
+		"only the start of the next epoch is known": {-1, divergingEpoch{3, 20}, 12},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			from := firstAt(10)
 			from.LeaderEpoch = row.begun
 			r := newRig(t, from, 1, Plan{On: Policies{Diverged: Continue}})
-			r.hint(fresh)
+			r.respond(fresh)
 			r.epoch = 7
 			r.feed(15, read...)
 			r.lane.Fail(0, diverges(row.says))
 			if row.at == 0 {
-				r.stale(0)
-				r.standsStill("reset the position")
+				r.requireBump(0)
+				r.requireHalted("causeway partitions reset")
 				return
 			}
-			require.Equal(t, row.at, r.stale(Parted).At)
+			require.Equal(t, row.at, r.requireBump(Parted).At)
 		})
 	}
 }
@@ -185,12 +185,12 @@ func TestSourceIsGoneOnFromWhereItPartsFromWhatWasRead(t *testing.T) {
 func TestLaneRemembersFewLeaderEpochs(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Diverged: Continue}})
-	r.hint(fresh)
+	r.respond(fresh)
 	for n := range 2 * maxLeaderEpochs {
 		r.epoch = int32(n + 1)
-		r.feed(route.Offset(n+1), made{base: route.Offset(n), numbers: []int{n}, epoch: r.epoch})
+		r.feed(route.Offset(n+1), batchSpec{base: route.Offset(n), numbers: []int{n}, epoch: r.epoch})
 	}
 	require.Len(t, r.lane.in.epochs, maxLeaderEpochs)
-	require.Equal(t, route.NoOffset, r.lane.in.epochs[0].start, "what came before is forgotten")
+	require.Equal(t, route.NoOffset, r.lane.in.epochs[0].start, "older epochs are dropped")
 	require.Equal(t, leaderEpoch{2 * maxLeaderEpochs, 2*maxLeaderEpochs - 1}, r.lane.in.epochs[maxLeaderEpochs-1])
 }

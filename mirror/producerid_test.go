@@ -19,9 +19,10 @@ func afterTwoRecords() offsets.Checkpoint {
 	return at
 }
 
-// logEndsWith is what an old broker's log shows whose last batch holds the one record with this sequence and number.
+// logEndsWith returns the log of a broker without producer state, whose last batch has one record with this sequence
+// and number.
 func logEndsWith(sequence int32, after route.Offset) offsets.QueryResult {
-	h := shows(sequence, int(sequence))
+	h := logShows(sequence, int(sequence))
 	h.Forgotten, h.After, h.End = true, after, after
 	return h
 }
@@ -34,14 +35,14 @@ func (r *rig) reject(code string) {
 func TestNewEpochForAForgottenProducerIDStartsAfterTheLastStoredRecord(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, afterTwoRecords(), 1, Plan{})
-	source := []made{{base: 2, numbers: []int{2}}, {base: 3, numbers: []int{3}}}
-	r.hint(logEndsWith(2, 3))
+	source := []batchSpec{{base: 2, numbers: []int{2}}, {base: 3, numbers: []int{3}}}
+	r.respond(logEndsWith(2, 3))
 	r.feed(4, source...)
 	r.take(true, 3, 3)
 	r.reject(takeover.CodeUnknownProducer)
 	require.Zero(t, r.lane.Stale().Cause, "the log must be read again first")
 
-	r.hint(logEndsWith(2, 3))
+	r.respond(logEndsWith(2, 3))
 	r.feed(4, source...)
 	a := r.lane.Stale()
 	require.Equal(t, ProducerIDForgotten, a.Cause)
@@ -57,8 +58,8 @@ func TestOutOfOrderSequenceStartsANewEpochOnlyIfItLastsAndTheBrokerHasNoState(t 
 		h := logEndsWith(1, 2)
 		h.Forgotten = forgotten
 		start := r.clock
-		for r.hint(h); r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; r.hint(h) {
-			r.feed(3, made{base: 2, numbers: []int{2}})
+		for r.respond(h); r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; r.respond(h) {
+			r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 			r.take(true, 2, 2)
 			r.reject(takeover.CodeOutOfOrder)
 			r.after(5 * time.Second)
@@ -73,20 +74,20 @@ func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 	r := newRig(t, afterTwoRecords(), 1, Plan{})
 	emptied := offsets.QueryResult{First: -1, Timestamp: -1, Read: true, Forgotten: true, Start: 5, End: 5}
 	for range 3 {
-		r.hint(emptied) // the producer state
-		r.hint(emptied) // the log
-		r.feed(3, made{base: 2, numbers: []int{2}})
+		r.respond(emptied) // the producer state
+		r.respond(emptied) // the log
+		r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 		r.take(true, 2, 2)
 		r.reject(takeover.CodeOutOfOrder)
 	}
-	require.Equal(t, 1, r.told(events.DuplicatesPossible))
+	require.Equal(t, 1, r.countEvents(events.DuplicatesPossible))
 }
 
 func TestBatchInARecreatedTopicDoesNotHideTheLossAfterARestart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, afterTwoRecords(), 1, Plan{On: Policies{TargetLost: Resend}})
 	for start := r.clock; r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; {
-		r.hint(logEndsWith(2, 1))
+		r.respond(logEndsWith(2, 1))
 	}
 	require.Equal(t, Resent, r.lane.Stale().Cause)
 }
@@ -94,17 +95,17 @@ func TestBatchInARecreatedTopicDoesNotHideTheLossAfterARestart(t *testing.T) {
 func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{RecheckAfter: time.Second})
-	r.openAt()
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.confirmFirst()
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
 	r.ok(true, 2)
 
 	r.after(2 * time.Second)
-	r.feed(4, made{base: 3, numbers: []int{3}})
+	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
 	require.Negative(t, r.lane.Next())
 	state, _ := r.lane.State()
 	require.Equal(t, Mirroring, state)
-	r.hint(stands(2))
+	r.respond(lastSequence(2))
 	r.after(2 * time.Second) // the connection is busy
 	r.take(true, 3, 3)
 	r.ok(true, 3)
@@ -113,11 +114,11 @@ func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {
 func TestOneOutOfOrderSequenceBeforeALongPauseStartsNoEpoch(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, afterTwoRecords(), 1, Plan{})
-	r.hint(stands(1))
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.respond(lastSequence(1))
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
 	r.reject(takeover.CodeOutOfOrder)
 	r.after(48 * time.Hour)
-	r.hint(logEndsWith(1, 2))
+	r.respond(logEndsWith(1, 2))
 	require.Zero(t, r.lane.Stale().Cause)
 }

@@ -10,23 +10,23 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// entry is one batch of a lane, or a range of source offsets of which nothing is forwarded (records == 0).
+// entry is one batch of a lane, or a range of source offsets with no records to forward (records == 0).
 type entry struct {
 	batch   batch.Batch
-	slab    *slab.Slab   // the batch lies in it and holds one of its references; nil for rewritten batches and for empty ranges
+	slab    *slab.Slab   // the batch's buffer, of which the entry holds one reference; nil if rewritten or empty
 	charged int64        // bytes of a rewritten batch, charged to the budget
-	first   route.Offset // source offset of its first record
-	next    route.Offset // position after it
-	seq     int32        // base sequence; set when it is made ready
+	first   route.Offset // source offset of the first record
+	next    route.Offset // source offset after the entry
+	seq     int32        // base sequence; set when the stream prepares the entry
 	records int32
-	epoch   int32 // the source's leader epoch right before next; -1 when not known
+	epoch   int32 // the source's leader epoch of the record before next; -1 if unknown
 	raw     bool
-	alone   bool      // one record, whose source offset first is for certain
-	fetched time.Time // when its fetch was answered
-	sent    time.Time // when it was last handed to the sink
+	single  bool      // the batch has one record, and first is its exact source offset
+	fetched time.Time // when the fetch response arrived
+	sent    time.Time // when the producer last took the batch
 }
 
-// end is the sequence after the entry's last record.
+// end returns the sequence after the entry's last record.
 func (e *entry) end() int32 { return offsets.Plus(e.seq, e.records) }
 
 // sequenced returns the entry's batch with its sequences.
@@ -34,7 +34,7 @@ func (e *entry) sequenced() takeover.Batch {
 	return takeover.Batch{Data: e.batch, First: e.seq, End: e.end()}
 }
 
-// release gives the entry's memory back and leaves it empty.
+// release frees the entry's memory and removes its batch.
 func release(e *entry, budget *slab.Budget) {
 	if e.slab != nil {
 		e.slab.Release()
@@ -45,22 +45,23 @@ func release(e *entry, budget *slab.Budget) {
 	e.batch, e.slab, e.charged = nil, nil, 0
 }
 
-// settle copies entries out of the answers in which they came, so that a lane which waits does not keep what others were sent with it: an answer of
-// many megabytes may hold a little of a hundred lanes. None of the entries may be in flight.
-func settle(es []entry) {
+// detach copies entries out of their shared fetch buffers. One fetch response of many megabytes can hold a little data
+// for each of a hundred lanes, and a single waiting lane would keep all of it in memory. None of the entries may be in
+// flight.
+func detach(es []entry) {
 	for len(es) > 0 {
 		from, n, size := es[0].slab, 1, len(es[0].batch)
 		for ; n < len(es) && es[n].slab == from; n++ {
 			size += len(es[n].batch)
 		}
-		if from != nil && 2*size <= len(from.Bytes()) { // else copying frees too little
+		if from != nil && 2*size <= len(from.Bytes()) { // otherwise copying would free too little
 			move(es[:n], from)
 		}
 		es = es[n:]
 	}
 }
 
-// move gives entries that lie in one slab one of their own.
+// move copies entries that share the slab from into a new slab of their own.
 func move(es []entry, from *slab.Slab) {
 	parts := make([]batch.Batch, len(es))
 	for i := range es {
@@ -74,9 +75,9 @@ func move(es []entry, from *slab.Slab) {
 	}
 }
 
-// ring is a queue addressed by ever growing numbers: head ≤ i < tail.
+// ring is a FIFO queue whose items keep their index. Indexes only grow, and the valid ones are head ≤ i < tail.
 type ring[T any] struct {
-	items      []T // Invariant: its length is zero or a power of two
+	items      []T // the length is zero or a power of two
 	head, tail uint64
 }
 
@@ -92,7 +93,7 @@ func (r *ring[T]) push(item T) {
 	*r.at(r.tail - 1) = item
 }
 
-// pop removes the head and clears its place; what it held must have been released.
+// pop removes and returns the oldest item. The caller must release the item's resources.
 func (r *ring[T]) pop() T {
 	var none T
 	item := *r.at(r.head)

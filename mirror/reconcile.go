@@ -10,12 +10,12 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// This file holds the lane's work on its queue in the state takeover.Reconciling.
+// This file contains the lane's queue operations for the state takeover.Reconciling.
 
 // noEntry is a queue index that means "none".
 const noEntry = math.MaxUint64
 
-// findTargetEndLocked returns the newest entry that the target has completely, and the first one that it has not.
+// findTargetEndLocked returns the newest entry that the target has completely, and the first entry that it does not.
 func (l *Lane) findTargetEndLocked() (last, next uint64) {
 	q := &l.out.queue
 	last = noEntry
@@ -46,7 +46,7 @@ func (l *Lane) reconcileLocked() {
 	case takeover.KeepReading:
 		if last != noEntry {
 			l.dropStoredLocked(last)
-			l.roomLeftLocked(l.stream.now())
+			l.wakeFetcherLocked(l.stream.now())
 		}
 	case takeover.SendNext:
 		e := q.at(next)
@@ -89,19 +89,19 @@ func (l *Lane) dropStoredLocked(last uint64) {
 func (l *Lane) acceptLogLocked(last uint64) {
 	q, c := &l.out.queue, &l.pos.checkpoint
 	e, end := q.at(last), l.takeover.LastBatchEnd()
-	l.lackingLocked(e, end-route.Offset(e.records))
+	l.checkMissingRecordsLocked(e, end-route.Offset(e.records))
 	l.counts.stored(l.takeover.StoredFrom(c.Sequence))
 	c.SourceOffset, c.Sequence, c.LeaderEpoch, c.TargetOffset = e.next, e.end(), e.epoch, end
-	l.movedLocked()
+	l.checkpointMovedLocked()
 	for q.head <= last {
 		l.popLocked()
 	}
 	l.out.incomplete = false
 	l.confirmLocked(q.head)
 	l.trimLocked()
-	l.lagLocked(l.stream.now())
-	l.wellLocked()
-	l.roomLeftLocked(l.stream.now())
+	l.updateLagLocked(l.stream.now())
+	l.clearErrorLocked()
+	l.wakeFetcherLocked(l.stream.now())
 }
 
 // rebuildLastLocked confirms with the target's last batch as an earlier owner sent it, which ends with entry last.
@@ -121,8 +121,8 @@ func (l *Lane) rebuildLastLocked(last uint64) {
 	l.confirmLocked(last)
 }
 
-// rebuildLocked replaces the batch of entry last by the records of entries first to last that have the sequences from up
-// to, not including, to. It halts the lane and returns false if they cannot be decoded.
+// rebuildLocked replaces the batch of entry last with a new batch. The new batch has those records of the entries first
+// to last whose sequences are in [from, to). If the records cannot be decoded, it halts the lane and returns false.
 func (l *Lane) rebuildLocked(first, last uint64, from, to int32) bool {
 	q := &l.out.queue
 	var in []batch.Batch
@@ -144,11 +144,11 @@ func (l *Lane) rebuildLocked(first, last uint64, from, to int32) bool {
 		err = fmt.Errorf("the result is not one batch of %d records", n)
 	}
 	if err != nil {
-		l.haltLocked(decodeFault(fmt.Errorf("rebuild batch at source offset %d: %w", e.first, err)))
+		l.haltLocked(decodeError(fmt.Errorf("cannot rebuild the batch at source offset %d: %w", e.first, err)))
 		return false
 	}
 	l.releaseLocked(e)
-	e.alone = false // e.first is no longer the offset of the first record
+	e.single = false // e.first is no longer the offset of the first record
 	e.batch, e.raw, e.charged = pieces[0].Batch, false, int64(len(pieces[0].Batch))
 	e.seq, e.records = from, n
 	l.in.held += e.charged
@@ -188,7 +188,7 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	result, err := m.Compare(c.Sequence, l.out.batches(q.head, last))
 	switch {
 	case err != nil:
-		l.haltLocked(decodeFault(fmt.Errorf("look for the target's last record in batch at source offset %d: %w", e.first, err)))
+		l.haltLocked(decodeError(fmt.Errorf("cannot search the batch at source offset %d for the target's last record: %w", e.first, err)))
 	case result == takeover.Match:
 		return true
 	case m.StopJoining(now):
@@ -198,7 +198,7 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	case result == takeover.Unverifiable:
 		l.abandonCountLocked("the records that the target has after the checkpoint cannot be matched with the source's records")
 	case dense: // the source was truncated and has grown again
-		l.sourceDivergedLocked(c.SourceOffset, fmt.Errorf( //nolint:err113 // only ever shown
+		l.sourceDivergedLocked(c.SourceOffset, fmt.Errorf( //nolint:err113 // only displayed
 			"the target has %d records after source offset %d, and the last one differs from the source's record in leader epoch %d",
 			m.StoredFrom(c.Sequence), c.SourceOffset, e.epoch))
 	default:
@@ -217,8 +217,8 @@ func (l *Lane) requireLogLocked() bool {
 // sourceDivergedLocked applies the diverged policy, because the target has records that the source has lost.
 func (l *Lane) sourceDivergedLocked(at route.Offset, err error) {
 	f := &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: err}
-	l.divergedLocked(at, f)
-	l.supersededLocked(f)
+	l.reportDivergedLocked(at, f)
+	l.haltDivergedLocked(f)
 }
 
 // recountLocked corrects the checkpoint's sequence if the target's last record is in the queue up to entry last.
@@ -235,9 +235,9 @@ func (l *Lane) recountLocked(last uint64) {
 // abandonCountLocked stops the lane and requests a new producer epoch at the checkpoint. The records after the
 // checkpoint are then copied again, and the connector reports possible duplicates.
 func (l *Lane) abandonCountLocked(reason string) {
-	l.anewLocked(Anew{Cause: Uncounted, Why: reason})
+	l.bumpEpochLocked(Anew{Cause: Uncounted, Why: reason})
 	l.takeover.Halt(l.stream.now())
-	l.pos.lastError = reason + "; a new epoch begins"
+	l.pos.lastError = reason + "; starting a new producer epoch"
 	l.resetLocked()
 }
 
@@ -246,14 +246,14 @@ func (l *Lane) abandonCountLocked(reason string) {
 // would count that many new records as stored.
 func (l *Lane) shortfallLocked() int64 {
 	in, end := &l.in, l.endLocked()
-	if l.takeover.State() != takeover.Reconciling || in.fault != nil || in.gap > 0 || in.handled != in.position || end < 0 || in.position < end {
+	if l.takeover.State() != takeover.Reconciling || in.err != nil || in.gap > 0 || in.handled != in.position || end < 0 || in.position < end {
 		return 0
 	}
 	return max(l.takeover.StoredFrom(l.out.ready), 0)
 }
 
-// Short reports whether the lane has read the source to its known end while the target has more records. That end may
-// be out of date, so the caller must list the source's end offset and pass it to Ends.
+// SourceExhausted reports whether the lane has read the source to its known end while the target has more records. That
+// end may be out of date, so the caller must list the source's end offset and pass it to HandleSourceEnd.
 func (l *Lane) Short() bool {
 	now := l.stream.now()
 	l.mu.Lock()
@@ -265,7 +265,7 @@ func (l *Lane) Short() bool {
 	return short
 }
 
-// Ends processes the source's end offset, listed after Short returned true.
+// HandleSourceEnd processes the source's end offset, listed after SourceExhausted returned true.
 func (l *Lane) Ends(end route.Offset) {
 	now := l.stream.now()
 	l.lock()
@@ -274,7 +274,7 @@ func (l *Lane) Ends(end route.Offset) {
 	switch {
 	case missing == 0 || !l.takeover.SourceEndListed(now, end == l.in.position) || !l.requireLogLocked():
 	case int64(end-c.SourceOffset) == offsets.Ahead(c.Sequence, l.out.ready): // no offset is missing, so it was truncated
-		l.sourceDivergedLocked(end, fmt.Errorf( //nolint:err113 // only ever shown
+		l.sourceDivergedLocked(end, fmt.Errorf( //nolint:err113 // only displayed
 			"the source ends at offset %d, and the target has %d records that came after it", end, missing))
 	default:
 		l.recountLocked(l.out.queue.tail)

@@ -38,9 +38,9 @@ type restoreModel struct {
 func newRestoreModel(t testing.TB, seed uint64) *restoreModel {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 2))
-	w := &world{t: t, rng: rng, clock: time.Unix(1_700_000_000, 0), calm: true}
+	w := &world{t: t, rng: rng, clock: time.Unix(1_700_000_000, 0), faultFree: true}
 	w.target = newCluster(rng, func() time.Time { return w.clock })
-	w.target.broken, w.target.answer, w.target.appendTime = broken, answered, seed&1 != 0
+	w.target.broken, w.target.respond, w.target.appendTime = broken, respond, seed&1 != 0
 	m := &restoreModel{world: w, values: 1 << 30, increasing: seed&2 != 0, compacts: seed&4 != 0, reuseEpoch: seed&8 != 0}
 	if seed&16 != 0 {
 		m.values = 2
@@ -56,14 +56,14 @@ func newRestoreModel(t testing.TB, seed uint64) *restoreModel {
 func (m *restoreModel) produce(batches int) {
 	for range batches {
 		s := segment{first: m.end()}
-		s.made.base = s.first
+		s.batchSpec.base = s.first
 		for range 1 + m.rng.IntN(3) {
-			s.made.numbers = append(s.made.numbers, m.rng.IntN(m.values))
+			s.batchSpec.numbers = append(s.batchSpec.numbers, m.rng.IntN(m.values))
 		}
-		if m.written += len(s.made.numbers); m.increasing {
-			s.made.later = int64(m.written)
+		if m.written += len(s.batchSpec.numbers); m.increasing {
+			s.batchSpec.later = int64(m.written)
 		}
-		s.next = s.first + route.Offset(len(s.made.numbers)+m.rng.IntN(5)/4)
+		s.next = s.first + route.Offset(len(s.batchSpec.numbers)+m.rng.IntN(5)/4)
 		m.source = append(m.source, s)
 	}
 }
@@ -79,7 +79,7 @@ func (m *restoreModel) end() route.Offset {
 func (m *restoreModel) compact() {
 	for i := range m.source {
 		if m.rng.IntN(4) == 0 {
-			m.source[i].made.numbers = nil
+			m.source[i].batchSpec.numbers = nil
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (m *restoreModel) compact() {
 // sourceBefore lists the records that the source still has before an offset.
 func (m *restoreModel) sourceBefore(end route.Offset) (numbers []int) {
 	for _, s := range m.source {
-		numbers = append(numbers, s.made.numbers[:max(0, min(len(s.made.numbers), int(end-s.first)))]...)
+		numbers = append(numbers, s.batchSpec.numbers[:max(0, min(len(s.batchSpec.numbers), int(end-s.first)))]...)
 	}
 	return numbers
 }
@@ -127,16 +127,16 @@ func (m *restoreModel) runWorker(steps int) (done bool) {
 		m.clock = m.clock.Add(100 * time.Millisecond)
 		m.work(o)
 		m.serve()
-		m.target.settle()
+		m.target.stabilize()
 	}
 	stopped := o.lane.takeover.State() == takeover.Halted
 	for _, e := range o.events.Since(0) {
 		m.reported = m.reported || e.Type == events.DuplicatesPossible
 	}
 	o.lane.close()
-	o.cut()
+	o.disconnect()
 	o.mirror.Remove(o.lane)
-	m.shut(m.target.leader)
+	m.disconnect(m.target.leader)
 	if stopped { // an event has reported it; the connector or an operator resumes at an offset that is known to be safe
 		m.reported = true
 		m.beginEpoch(m.confirmed, false)
@@ -144,7 +144,7 @@ func (m *restoreModel) runWorker(steps int) (done bool) {
 	return m.store.now.SourceOffset == m.end()
 }
 
-func (m *restoreModel) live() {
+func (m *restoreModel) simulate() {
 	const enough = 20_000
 	for range 8 {
 		m.produce(1 + m.rng.IntN(6))
@@ -177,7 +177,7 @@ func TestRestoredCheckpointsNeverSkipARecord(t *testing.T) {
 	seeds := seedCount(320, 20_000)
 	var failures []error
 	for seed := range seeds {
-		if err := kept(newRestoreModel(t, seed).live); err != nil {
+		if err := catchViolation(newRestoreModel(t, seed).simulate); err != nil {
 			failures = append(failures, fmt.Errorf("seed %d: %w", seed, err))
 		}
 	}

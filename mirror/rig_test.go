@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// rig is one lane whose source, sink, store and clock the test plays.
+// rig is one lane whose source, target, store and clock the test controls.
 type rig struct {
 	t       testing.TB
 	clock   time.Time
@@ -29,8 +29,8 @@ type rig struct {
 	pool    *slab.Pool
 	saved   []offsets.Checkpoint
 	saveErr error
-	epoch   int32 // of the source's leader right before what feed gives as the end
-	sources int   // calls of the wakers
+	epoch   int32 // the source's leader epoch for the next position that feed passes
+	sources int   // number of calls of each waker
 	sinks   int
 }
 
@@ -57,12 +57,12 @@ func newRig(t testing.TB, at offsets.Checkpoint, window int, plan Plan) *rig {
 	t.Cleanup(func() {
 		r.mirror.Close(r.lane)
 		r.mirror.Remove(r.lane)
-		require.Zero(t, r.pool.Budget().Used(), "memory was not given back")
+		require.Zero(t, r.pool.Budget().Used(), "memory was leaked")
 	})
 	return r
 }
 
-// Save takes what the lane commits.
+// Save records the lane's commits.
 func (r *rig) Save(ctx context.Context, cs []offsets.Checkpoint) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -75,14 +75,14 @@ func (r *rig) Save(ctx context.Context, cs []offsets.Checkpoint) error {
 
 func (r *rig) after(d time.Duration) { r.clock = r.clock.Add(d) }
 
-// feed appends batches and handles them; next is the position behind them.
-func (r *rig) feed(next route.Offset, ms ...made) {
+// feed appends batches and handles them. next is the position after them.
+func (r *rig) feed(next route.Offset, ms ...batchSpec) {
 	r.t.Helper()
 	_, generation, _ := r.lane.Want()
 	r.feedTo(generation, next, ms...)
 }
 
-func (r *rig) feedTo(generation uint32, next route.Offset, ms ...made) {
+func (r *rig) feedTo(generation uint32, next route.Offset, ms ...batchSpec) {
 	size := 0
 	for _, m := range ms {
 		size += len(m.bytes())
@@ -106,15 +106,15 @@ func (r *rig) handle() {
 		lanes := st.pending
 		st.pending = nil
 		for _, l := range lanes {
-			l.handle(&st.hand)
+			l.handle(&st.preparer)
 		}
 	}
 }
 
-// hint answers the lane's question.
-func (r *rig) hint(h offsets.QueryResult) {
+// respond passes h to the lane as the result of its next query.
+func (r *rig) respond(h offsets.QueryResult) {
 	r.t.Helper()
-	require.Equal(r.t, -1, r.lane.Next(), "the lane does not want to ask")
+	require.Equal(r.t, -1, r.lane.Next(), "the lane has no query")
 	q, due := r.lane.NextQuery()
 	if q.Kind == offsets.NoQuery {
 		require.True(r.t, due.After(r.clock))
@@ -125,16 +125,17 @@ func (r *rig) hint(h offsets.QueryResult) {
 	r.lane.HandleQueryResult(h, nil)
 }
 
-// fresh is what a target says that never saw us.
+// fresh is the query result of a target that has never seen the producer ID.
 var fresh = offsets.QueryResult{First: -1, Timestamp: -1}
 
-func stands(last int32) offsets.QueryResult {
+func lastSequence(last int32) offsets.QueryResult {
 	return offsets.QueryResult{Known: true, Last: last, First: -1, Timestamp: -1, End: 1000}
 }
 
-// shows is what a target's log says whose last batch of ours begins at sequence `last` and holds the record with a number; 0 = a cleaner took it.
-func shows(last int32, number int) offsets.QueryResult {
-	h := stands(last)
+// logShows returns the result of a log read whose last batch starts at sequence last and has the record with this
+// number. Number 0 means that compaction has removed the record.
+func logShows(last int32, number int) offsets.QueryResult {
+	h := lastSequence(last)
 	h.Read, h.First, h.Timestamp, h.TimestampsVary = true, last, 1000, true
 	if number > 0 {
 		h.LastRecord = markOf(number)
@@ -142,8 +143,8 @@ func shows(last int32, number int) offsets.QueryResult {
 	return h
 }
 
-// holding adds the records that the target's log has from a sequence on.
-func holding(h offsets.QueryResult, from int32, numbers ...int) offsets.QueryResult {
+// withStored adds the records that the target's log has from a sequence on.
+func withStored(h offsets.QueryResult, from int32, numbers ...int) offsets.QueryResult {
 	h.Stored = offsets.Run{From: from}
 	for i, n := range numbers {
 		h.Stored.Add(offsets.Plus(from, int32(i)), markOf(n).Digest)
@@ -151,18 +152,18 @@ func holding(h offsets.QueryResult, from int32, numbers ...int) offsets.QueryRes
 	return h
 }
 
-// marked gives the last record another timestamp.
-func marked(h offsets.QueryResult, timestamp int64) offsets.QueryResult {
+// withLastTimestamp changes the timestamp of the last record.
+func withLastTimestamp(h offsets.QueryResult, timestamp int64) offsets.QueryResult {
 	h.LastRecord.Timestamp = timestamp
 	return h
 }
 
-func stamped(h offsets.QueryResult, timestamp int64) offsets.QueryResult {
+func withBatchTimestamp(h offsets.QueryResult, timestamp int64) offsets.QueryResult {
 	h.Timestamp = timestamp
 	return h
 }
 
-// take takes one batch and says what it holds.
+// take takes one batch and asserts its acks setting, base sequence and records.
 func (r *rig) take(all bool, seq int32, numbers ...int) batch.Batch {
 	r.t.Helper()
 	require.Positive(r.t, r.lane.Next(), "nothing to take")
@@ -189,12 +190,12 @@ func (r *rig) commit() offsets.Checkpoint {
 	return r.saved[len(r.saved)-1]
 }
 
-// renew plays the connector for a lane whose source has deleted what it has not read: a new epoch begins behind that.
-func (r *rig) renew(from, to route.Offset) {
+// restartAfterGap acts as the connector for a lane that has reached a gap: it starts a new epoch after the gap.
+func (r *rig) restartAfterGap(from, to route.Offset) {
 	r.t.Helper()
-	a := r.stale(Gone)
+	a := r.requireBump(Gone)
 	require.Equal(r.t, []route.Offset{from, to}, []route.Offset{a.At, a.To})
-	require.Zero(r.t, r.lane.Next(), "sends behind what is gone")
+	require.Zero(r.t, r.lane.Next(), "the lane sends records after the gap in the old epoch")
 	at, plan, wake := r.lane.pos.checkpoint, r.lane.plan, r.lane.wake
 	require.Equal(r.t, from, at.SourceOffset)
 	r.mirror.Close(r.lane)
@@ -204,10 +205,10 @@ func (r *rig) renew(from, to route.Offset) {
 	r.lane = r.mirror.Add(plan, at, wake)
 	h := fresh
 	h.End = at.TargetOffset
-	r.hint(h)
+	r.respond(h)
 }
 
-func (r *rig) told(kind events.Type) (n int) {
+func (r *rig) countEvents(kind events.Type) (n int) {
 	all := r.events.Since(0)
 	for _, e := range all {
 		if e.Type == kind {
@@ -217,13 +218,13 @@ func (r *rig) told(kind events.Type) (n int) {
 	return n
 }
 
-// openAt feeds one batch [0 1] and has it certified.
-func (r *rig) openAt() {
+// confirmFirst feeds the batch [0 1] and acknowledges it as the confirming batch.
+func (r *rig) confirmFirst() {
 	r.t.Helper()
-	r.hint(fresh)
-	r.feed(2, made{base: 0, numbers: []int{0, 1}})
+	r.respond(fresh)
+	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
 	r.take(true, 0, 0, 1)
-	require.Zero(r.t, r.lane.Next(), "sent something else before the opener's answer")
+	require.Zero(r.t, r.lane.Next(), "another batch was sent before the confirming batch was acknowledged")
 	r.ok(true, 0)
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// requestTooLargeError is the sink's error for a batch that it did not send because no request can hold it.
+// requestTooLargeError is the producer's error for a batch that it did not send because no request can hold it.
 type requestTooLargeError interface {
 	error
 	MaxBatchBytes() int
@@ -26,7 +26,7 @@ func (l *Lane) splitLocked(i uint64, f *route.Fault) *route.Fault {
 	}
 	e, limit, result := q.at(i), tooLarge.MaxBatchBytes(), *f
 	if e.records == 1 || limit <= 0 || smallerLimit(l.in.splitBytes, limit) == l.in.splitBytes {
-		result.Err = fmt.Errorf("source offset %d: %w", e.first, f.Err)
+		result.Err = fmt.Errorf("cannot send the batch at offset %d of source partition %s: %w", e.first, l.plan.Source, f.Err)
 		return &result
 	}
 	result.Class = route.Busy

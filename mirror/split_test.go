@@ -18,15 +18,15 @@ func TestBatchTooLargeForARequestIsSplitBeforeItHalts(t *testing.T) {
 	on := DefaultPolicies()
 	on.Oversized = Skip // does not apply: the target topic has not rejected the record
 	r := newRig(t, firstAt(0), 1, Plan{On: on})
-	r.openAt()
+	r.confirmFirst()
 	tooLarge := &route.Fault{Class: route.Refused, Code: "REQUEST_TOO_LARGE", Err: batchLimitError(1)}
-	both := made{base: 2, numbers: []int{2, 3}}
+	both := batchSpec{base: 2, numbers: []int{2, 3}}
 	r.feed(4, both)
 	r.take(true, 2, 2, 3)
 	r.lane.HandleResponse(true, route.NoOffset, tooLarge)
 	require.False(t, r.lane.Halted())
 
-	r.hint(stands(1))
+	r.respond(lastSequence(1))
 	r.feed(4, both)
 	r.take(true, 2, 2)
 	r.lane.HandleResponse(true, route.NoOffset, tooLarge)

@@ -8,75 +8,76 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// State says in one word what a partition does.
+// State is the state of a partition as operators see it.
 type State string
 
 // The states of a partition on a worker.
 const (
-	Starting  State = "starting"  // asks the target what it holds
-	Mirroring State = "mirroring" // copies, or has nothing to copy
-	Paused    State = "paused"    // by an operator
-	Suspended State = "suspended" // until it is known again whose the partition is
-	Draining  State = "draining"  // is about to leave this worker
-	Halted    State = "halted"    // needs something; it is tried again by itself
-	Degraded  State = "degraded"  // worked before, and waits for its target or source
-	Stopped   State = "stopped"   // its source topic was deleted, and by policy that is no trouble
+	Starting  State = "starting"  // finding out which records the target has
+	Mirroring State = "mirroring" // copying records, or caught up
+	Paused    State = "paused"    // paused by an operator
+	Suspended State = "suspended" // waiting until it is known again which worker owns the partition
+	Draining  State = "draining"  // about to leave this worker
+	Halted    State = "halted"    // stopped by an error that needs an operator; retried periodically
+	Degraded  State = "degraded"  // retrying after errors from the source or the target
+	Stopped   State = "stopped"   // the source topic was deleted, and route.on.deleted is stop
 )
 
-// Status is a partition as it is now. Offsets are NoOffset when they are not known.
+// Status is a snapshot of a partition. Unknown offsets are NoOffset.
 type Status struct {
 	Source, Target route.Partition
-	SourceTopicID  route.TopicID // that the offsets are of; zero when unknown
+	SourceTopicID  route.TopicID // the topic to which the offsets refer; zero if unknown
 	State          State
 	Reason         string
-	Extent         route.Extent // of the source's log
-	Position       route.Offset // next to fetch
-	Acked          route.Offset // everything before it is on the target
-	Committed      route.Offset // everything before it is known to be on the target after a restart
-	TargetEnd      route.Offset // after our last record
+	Extent         route.Extent // the source's log offsets
+	Position       route.Offset // next source offset to fetch
+	Acked          route.Offset // all records before this source offset are on the target
+	Committed      route.Offset // source offset of the committed checkpoint
+	TargetEnd      route.Offset // target offset after this route's last record
 	LagRecords     int64        // -1 until the source's end is known
-	LagBytes       int64        // about, by the mean of what was copied here; -1 until that is known
+	LagBytes       int64        // estimated from the mean record size; -1 until that is known
 	LagSeconds     float64
-	Uncommitted    time.Duration // since when an acknowledged position waits for its commit
+	Uncommitted    time.Duration // how long an acknowledged offset has been waiting for its commit
 	BytesPerSecond float64
-	Records, Bytes int64 // acknowledged since the lane began
-	Raw            bool  // how the last batch went
+	Records, Bytes int64 // acknowledged since the lane started
+	Raw            bool  // the last batch was forwarded raw
 	LastError      string
 	TargetSuspect  bool // the target appears to have lost acknowledged records
 }
 
-// Status describes the lane.
+// Status returns a snapshot of the lane.
 func (l *Lane) Status() Status {
 	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := &l.pos.checkpoint
 	s := Status{
-		Source: l.plan.Source, Target: l.plan.Target, SourceTopicID: c.SourceTopicID, Extent: l.shownExtentLocked(), Position: l.in.position, Acked: c.SourceOffset,
+		Source: l.plan.Source, Target: l.plan.Target, SourceTopicID: c.SourceTopicID, Extent: l.reportedOffsetsLocked(), Position: l.in.position, Acked: c.SourceOffset,
 		Committed: l.pos.committed, TargetEnd: c.TargetOffset, LagRecords: -1, LastError: l.pos.lastError,
 		Records: l.meter.records, Bytes: l.meter.bytes, Raw: l.meter.lastRaw || l.meter.bytes == 0,
 	}
 	s.State, s.Reason = l.stateLocked()
 	s.TargetSuspect = l.targetSuspectLocked()
 	s.BytesPerSecond = l.meter.meanAt(now)
-	if end := l.shownEndLocked(); end >= 0 {
+	if end := l.reportedEndLocked(); end >= 0 {
 		s.LagRecords = max(int64(end-c.SourceOffset), 0)
 	}
 	if s.State == Mirroring && s.Reason == "" && s.LagRecords > 0 {
-		s.Reason = l.heldBackLocked(now)
+		s.Reason = l.throttleReasonLocked(now)
 	}
 	s.LagBytes = lagBytes(s)
-	l.lagLocked(now)
+	l.updateLagLocked(now)
 	if s.LagRecords > 0 && !l.pos.behindSince.IsZero() {
 		s.LagSeconds = now.Sub(l.pos.behindSince).Seconds()
 	}
-	if !l.pos.unstored.IsZero() && !c.AckedAt.IsZero() {
-		s.Uncommitted = now.Sub(l.pos.unstored)
+	if !l.pos.uncommittedSince.IsZero() && !c.AckedAt.IsZero() {
+		s.Uncommitted = now.Sub(l.pos.uncommittedSince)
 	}
 	return s
 }
 
-// lagBytes is what the records that lack take as batches on the wire, if they are like those that were copied since the lane began. No broker tells it.
+// lagBytes estimates the lag in compressed bytes from the mean size of the records that the lane has copied. Brokers do
+// not report this number.
 func lagBytes(s Status) int64 {
 	switch {
 	case s.LagRecords == 0:
@@ -88,7 +89,8 @@ func lagBytes(s Status) int64 {
 	}
 }
 
-// endLocked is where the source's log ends for us: the last stable offset, since what lies behind it may still be aborted, unless that is copied too.
+// endLocked returns the source's end offset. That is the last stable offset, because later records may still be
+// aborted, or the high watermark with ReadUncommitted.
 func (l *Lane) endLocked() route.Offset {
 	if l.in.extent.LastStable >= 0 && !l.stream.cfg.ReadUncommitted {
 		return l.in.extent.LastStable
@@ -96,9 +98,9 @@ func (l *Lane) endLocked() route.Offset {
 	return l.in.extent.End
 }
 
-// lagLocked notes since when the lane is behind.
-func (l *Lane) lagLocked(now time.Time) {
-	switch behind := l.shownEndLocked() > l.pos.checkpoint.SourceOffset; {
+// updateLagLocked records the time at which the lane began to lag.
+func (l *Lane) updateLagLocked(now time.Time) {
+	switch behind := l.reportedEndLocked() > l.pos.checkpoint.SourceOffset; {
 	case !behind:
 		l.pos.behindSince = time.Time{}
 	case l.pos.behindSince.IsZero():
@@ -106,24 +108,25 @@ func (l *Lane) lagLocked(now time.Time) {
 	}
 }
 
-// State is what Status says of it, with the reason.
+// State returns the State and Reason fields of Status, without computing the rest.
 func (l *Lane) State() (State, string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.stateLocked()
 }
 
-// Failing says that the lane tries in vain: its last try at the target failed or got no answer, or the markers on the source can't be read. One that
-// catches up with its target, reads its log or doubts it is at work.
+// Failing reports whether the lane's last request to the target failed or timed out, or the loop filter cannot read the
+// loop markers on the source. A lane that is reconciling, reading the target's log or checking a suspected loss is not
+// failing.
 func (l *Lane) Failing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.takeover.Err()
-	return f != nil && (f.Class != route.Order || f.Code == codeNoTopic) && f.Code != takeover.CodeLogLong && l.takeover.State() != takeover.Reconciling || l.unsureTooLongLocked()
+	return f != nil && (f.Class != route.Order || f.Code == codeNoTopic) && f.Code != takeover.CodeLogLong && l.takeover.State() != takeover.Reconciling || l.loopLookupTimedOutLocked()
 }
 
-func (l *Lane) unsureTooLongLocked() bool {
-	return !l.in.unsure.IsZero() && l.stream.now().Sub(l.in.unsure) > unsureFor
+func (l *Lane) loopLookupTimedOutLocked() bool {
+	return !l.in.lookupSince.IsZero() && l.stream.now().Sub(l.in.lookupSince) > loopLookupTimeout
 }
 
 func (l *Lane) stateLocked() (State, string) {
@@ -136,14 +139,14 @@ func (l *Lane) stateLocked() (State, string) {
 		return Paused, "by an operator"
 	case l.pos.stopped:
 		return Stopped, ReasonDeleted
-	case l.in.fault != nil:
-		return Halted, l.in.fault.Error()
-	case l.in.retried: // until the source answers
+	case l.in.err != nil:
+		return Halted, l.in.err.Error()
+	case l.in.retried: // still halted until the source responds
 		return Halted, l.pos.lastError
 	}
 	why := l.pos.lastError
-	if l.unsureTooLongLocked() && l.takeover.State() != takeover.Halted {
-		return Degraded, "it can't be found out whether what comes next was brought by another mirror: the markers on the source can't be read"
+	if l.loopLookupTimedOutLocked() && l.takeover.State() != takeover.Halted {
+		return Degraded, "cannot read the loop markers on the source cluster; waiting, because the next records may have been copied by another route"
 	}
 	if l.takeover.CaughtUp(l.stream.now()) {
 		return Mirroring, reasonStandby
@@ -152,7 +155,7 @@ func (l *Lane) stateLocked() (State, string) {
 	case takeover.Replicating:
 		return Mirroring, l.pos.note
 	case takeover.Confirming:
-		if l.quietLocked() {
+		if l.caughtUpLocked() {
 			return Mirroring, l.pos.note
 		}
 	case takeover.Halted:
@@ -162,7 +165,7 @@ func (l *Lane) stateLocked() (State, string) {
 			return Starting, "unconfirmed: the target's last batch cannot be resent; waiting for the next source record"
 		}
 		if n := l.shortfallLocked(); n > 0 {
-			return Starting, "the target holds " + strconv.FormatInt(n, 10) + " records beyond the checkpoint that the source does not show; retrying"
+			return Starting, "the target has " + strconv.FormatInt(n, 10) + " records after the checkpoint that were not found on the source; retrying"
 		}
 	case takeover.Querying, takeover.Failing:
 		if l.takeover.Routine() {
@@ -180,12 +183,12 @@ func (l *Lane) stateLocked() (State, string) {
 
 const reasonStandby = "standby: another worker is producing, and this worker takes over when it stops"
 
-// unsureFor is how long it may take to find out what another mirror brought, before that is trouble.
-const unsureFor = 10 * time.Second
+// loopLookupTimeout is how long a lookup of the loop filter may take before the partition is reported as degraded.
+const loopLookupTimeout = 10 * time.Second
 
-// quietLocked says that everything is known of the target and the source, and there is nothing to send. A lane that tries in vain may have nothing in
-// between, too: its memory served others.
-func (l *Lane) quietLocked() bool {
+// caughtUpLocked reports whether the takeover has finished querying, the source's end offset is known, and there is
+// nothing to send. An empty queue alone is not enough, because a failing lane frees its batches between retries.
+func (l *Lane) caughtUpLocked() bool {
 	o := &l.out
 	end := l.endLocked()
 	return l.takeover.State() == takeover.Confirming && o.confirm >= o.queue.tail && end >= 0 && (l.takeover.Failures() == 0 || end <= l.pos.checkpoint.SourceOffset)
@@ -193,7 +196,7 @@ func (l *Lane) quietLocked() bool {
 
 func itoa(n int32) string { return strconv.Itoa(int(n)) }
 
-// Records counts what was acknowledged since the start, also on lanes that have left.
+// Records returns the total number of acknowledged records, including those of removed lanes.
 func (m *Mirror) Records() (n int64) {
 	for _, s := range m.streams {
 		n += s.records.Load()
@@ -201,17 +204,17 @@ func (m *Mirror) Records() (n int64) {
 	return n
 }
 
-// Load is how busy a worker is, in figures that older tools know.
+// Load holds the worker statistics from which the uReplicator-compatible metrics are computed.
 type Load struct {
-	Queued   []int // batches that each stream's lanes hold
-	Unstored int64 // checkpoints that commits have failed to store, ever
+	Queued   []int // number of batches buffered by the lanes of each stream
+	Unstored int64 // total number of checkpoints that could not be committed
 }
 
-// Load counts.
+// Load returns the current statistics.
 func (m *Mirror) Load() Load {
 	l := Load{Queued: make([]int, len(m.streams))}
 	for i, s := range m.streams {
-		l.Unstored += s.unstored.Load()
+		l.Unstored += s.commitFailures.Load()
 		for _, lane := range s.list() {
 			lane.mu.Lock()
 			l.Queued[i] += len(lane.in.entries) + lane.out.queue.len()

@@ -20,13 +20,13 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Saver stores checkpoints; offsets.Store satisfies it. Those that another owner has overtaken are named by an *offsets.ConflictError, the
-// others are stored.
+// Saver stores checkpoints. offsets.Store implements it. If another owner has stored newer checkpoints for some
+// partitions, Save lists those in an *offsets.ConflictError and stores the rest.
 type Saver interface {
 	Save(ctx context.Context, checkpoints []offsets.Checkpoint) error
 }
 
-// Deps are what a Mirror needs of others.
+// Deps holds the dependencies of a Mirror.
 type Deps struct {
 	Saver      Saver
 	Events     *events.Log
@@ -34,24 +34,24 @@ type Deps struct {
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
 	Route      string // label of all metrics
-	// Waiting counts the partitions that have no lane yet by state, for the metrics; nil: there are none.
+	// Waiting returns, by state, the number of partitions that have no lane yet. It is used for metrics and may be nil.
 	Waiting func() map[State]int
-	// Moved is told whose acked position has moved on. It is called with the lane's lock held, so it must neither block nor call back into the lane;
-	// nil: nobody wants to know.
+	// Moved is called when the checkpoint of a partition has advanced. The lane's lock is held, so it must not block or
+	// call the lane. It may be nil.
 	Moved  func(source route.Partition)
 	Worker string // written into checkpoints
 	Now    func() time.Time
-	Jitter func(most time.Duration) time.Duration // a random time below most; nil: math/rand
+	Jitter func(most time.Duration) time.Duration // returns a random duration below most; nil = math/rand
 }
 
-// Mirror is all streams of one route on one worker.
+// Mirror holds all streams and lanes of one route on one worker. It is safe for concurrent use.
 type Mirror struct {
 	streams []*Stream
 	limits  *limits
 	metrics *metrics
 }
 
-// New builds the streams. Run must be called once.
+// New creates a Mirror. The caller must call Run exactly once.
 func New(cfg Config, deps Deps) *Mirror {
 	if deps.Now == nil {
 		deps.Now = time.Now
@@ -69,15 +69,16 @@ func New(cfg Config, deps Deps) *Mirror {
 	for range cfg.Streams {
 		s := &Stream{
 			cfg: cfg, deps: deps, now: deps.Now, metrics: m.metrics, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
-			lanes: map[route.Partition]*Lane{}, restless: map[*Lane]struct{}{},
+			lanes: map[route.Partition]*Lane{}, active: map[*Lane]struct{}{},
 		}
-		s.hand.output = output
+		s.preparer.output = output
 		m.streams = append(m.streams, s)
 	}
 	return m
 }
 
-// Run drives all streams until ctx ends or the store fails, which is the only failure that is the process's own.
+// Run runs all streams until ctx is done or the checkpoint store returns an error other than offsets.ErrUnavailable.
+// Errors of single partitions never stop it.
 func (m *Mirror) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, s := range m.streams {
@@ -86,34 +87,35 @@ func (m *Mirror) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Add starts a lane at a checkpoint that is in the store already.
+// Add starts a lane at a checkpoint, which must already be stored.
 func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	s := m.stream(plan.Source)
 	l := newLane(s, plan, at, wake)
 	l.pos.note = plan.Left.note()
-	m.metrics.begin(plan.Source.Topic, func(c *counts) {
+	m.metrics.register(plan.Source.Topic, func(c *counts) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		l.counts = c
 		s.lanes[plan.Source] = l
-		s.restless[l] = struct{}{}
+		s.active[l] = struct{}{}
 		switch plan.Left.Cause {
 		case LeftOut:
 			m.metrics.skipped.WithLabelValues(plan.Source.Topic, plan.Left.Kind).Inc()
 		case Gone:
 			c.truncated.Add(float64(plan.Left.Lost))
-		case Recreated, Uncounted, Parted, Again, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID: // nothing is left out
+		case Recreated, Uncounted, Parted, Again, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID: // no records were skipped
 		}
 	})
-	l.pace(m.limits) // with the lane among the others, so that a limit which is set now reaches it too
+	l.updateLimiters(m.limits) // after the lane is registered, so that it cannot miss a concurrent change of the limits
 	return l
 }
 
-// Close stops sending and fetching for a lane; Drain waits for what is unanswered.
+// Close stops a lane's fetches and sends. Use Drain to wait for the batches in flight.
 func (*Mirror) Close(l *Lane) { l.close() }
 
-// Drain stops sending and fetching for a lane, waits until nothing is unanswered or ctx ends, and commits. If ctx has ended, the commit has
-// until late ends; who drains many lanes gives all of them the same. The error says what was left.
+// Drain closes a lane, waits until no batch is in flight or ctx is done, and commits the checkpoint. If ctx is done,
+// the commit uses late instead. A caller that drains many lanes should pass the same late to all of them. It returns an
+// error if batches were still in flight or the commit failed.
 func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
 	drained := l.close()
 	select {
@@ -123,16 +125,16 @@ func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
 	if ctx.Err() == nil {
 		return l.stream.commitLane(ctx, l)
 	}
-	var unanswered error
+	var timeoutErr error
 	select {
 	case <-drained: // both may have been ready
 	default:
-		unanswered = errors.New("drain: not everything was answered in time")
+		timeoutErr = errors.New("drain: timed out waiting for the responses to batches in flight")
 	}
-	return errors.Join(unanswered, l.stream.commitLane(late, l))
+	return errors.Join(timeoutErr, l.stream.commitLane(late, l))
 }
 
-// Remove forgets a lane that was drained, and whose source and sink have let go of it.
+// Remove removes a drained lane and frees its memory. The fetcher and the producer must have stopped using it.
 func (m *Mirror) Remove(l *Lane) {
 	m.Forget(l)
 	l.discard()
@@ -140,14 +142,14 @@ func (m *Mirror) Remove(l *Lane) {
 
 // Commit stores every changed checkpoint now.
 func (m *Mirror) Commit(ctx context.Context) error {
-	var faults []error
+	var errs []error
 	for _, s := range m.streams {
-		faults = append(faults, s.commit(ctx))
+		errs = append(errs, s.commit(ctx))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// Len counts the lanes.
+// Len returns the number of lanes.
 func (m *Mirror) Len() (n int) {
 	for _, s := range m.streams {
 		s.mu.Lock()
@@ -157,7 +159,7 @@ func (m *Mirror) Len() (n int) {
 	return n
 }
 
-// Lanes lists all lanes, in no order.
+// Lanes returns all lanes, in no particular order.
 func (m *Mirror) Lanes() []*Lane {
 	var all []*Lane
 	for _, s := range m.streams {
@@ -174,35 +176,35 @@ func (m *Mirror) stream(p route.Partition) *Stream {
 	return m.streams[(h+uint32(p.Partition))%uint32(len(m.streams))]
 }
 
-// Stream is a set of lanes served by one mirror loop.
+// Stream is a set of lanes whose batches are prepared by one goroutine.
 type Stream struct {
-	cfg     Config
-	deps    Deps
-	now     func() time.Time
-	metrics *metrics
-	hand    hand // used by the loop alone
-	wake    chan struct{}
-	// backlogs is how many lanes of the whole route have more to send than they get away.
+	cfg      Config
+	deps     Deps
+	now      func() time.Time
+	metrics  *metrics
+	preparer preparer // used only by loop
+	wake     chan struct{}
+	// backlogs counts the lanes of the whole route that fetch faster than they can send.
 	backlogs *atomic.Int32
-	limits   *limits     // of the whole worker
-	urgent   atomic.Bool // a lane waits for its checkpoint to be stored
+	limits   *limits     // shared by all streams
+	urgent   atomic.Bool // a lane is blocked until its checkpoint is committed
 	// postponed is set when a lane has stopped rewriting until memory is free.
 	postponed atomic.Bool
 
-	mu       sync.Mutex // guards lanes, restless and pending; a leaf: nothing is called while it is held
-	lanes    map[route.Partition]*Lane
-	restless map[*Lane]struct{}
-	pending  []*Lane
-	spare    []*Lane
+	mu      sync.Mutex // guards lanes, active and pending; nothing is called while it is held
+	lanes   map[route.Partition]*Lane
+	active  map[*Lane]struct{}
+	pending []*Lane
+	spare   []*Lane
 
-	saving   sync.Mutex   // one commit at a time
-	unstored atomic.Int64 // checkpoints that commits have failed to store, ever
-	records  atomic.Int64 // acknowledged, ever
+	saving         sync.Mutex   // serializes commits
+	commitFailures atomic.Int64 // total number of checkpoints that could not be committed
+	records        atomic.Int64 // total number of acknowledged records
 }
 
-func (s *Stream) budget() *slab.Budget { return s.hand.output.rewritten }
+func (s *Stream) budget() *slab.Budget { return s.preparer.output.rewritten }
 
-// notify puts a lane on the list of those with something to handle. The caller holds the lane's lock.
+// notify adds a lane to the pending list and wakes the stream. The caller holds the lane's lock.
 func (s *Stream) notify(l *Lane) {
 	s.mu.Lock()
 	s.pending = append(s.pending, l)
@@ -220,7 +222,7 @@ func (s *Stream) run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// loop is the mirror loop: take → handle → ready, lane after lane.
+// loop prepares the fetched batches of the pending lanes, one lane at a time.
 func (s *Stream) loop(ctx context.Context) {
 	for {
 		s.mu.Lock()
@@ -228,7 +230,7 @@ func (s *Stream) loop(ctx context.Context) {
 		s.pending = s.spare[:0]
 		s.mu.Unlock()
 		for _, l := range lanes {
-			l.handle(&s.hand)
+			l.handle(&s.preparer)
 		}
 		clear(lanes)
 		s.spare = lanes
@@ -243,11 +245,12 @@ func (s *Stream) loop(ctx context.Context) {
 	}
 }
 
-// tickEvery is how often lanes are looked at for what no event tells: a window that has become quiet, a halt whose retry time has come.
-const tickEvery = 50 * time.Millisecond
+// tickInterval is how often a stream runs its periodic work, such as closing idle acknowledgement windows and retrying
+// halted lanes.
+const tickInterval = 50 * time.Millisecond
 
 func (s *Stream) commitLoop(ctx context.Context) error {
-	tick := time.NewTicker(tickEvery)
+	tick := time.NewTicker(tickInterval)
 	defer tick.Stop()
 	next, retry := s.now().Add(s.cfg.CommitInterval), s.now().Add(s.cfg.RetryInterval)
 	unavailable := false
@@ -259,17 +262,17 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 		}
 		now := s.now()
 		if s.cfg.AckWindow > 1 {
-			each(s.listRestless(), (*Lane).closeWindow)
+			each(s.listActive(), (*Lane).closeWindow)
 		}
 		if s.postponed.Swap(false) {
-			each(s.listRestless(), (*Lane).resumeRewrite)
+			each(s.listActive(), (*Lane).resumeRewrite)
 		}
 		if s.limits.any.Load() {
-			each(s.listRestless(), (*Lane).paced)
+			each(s.listActive(), (*Lane).recheckCapacity)
 		}
 		if now.After(retry) {
 			retry = now.Add(s.cfg.RetryInterval)
-			each(s.listRestless(), (*Lane).retryByTime)
+			each(s.listActive(), (*Lane).retryOnTimer)
 		}
 		if !s.urgent.Swap(false) && now.Before(next) {
 			continue
@@ -279,11 +282,11 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 			unavailable = false
 		case !errors.Is(err, offsets.ErrUnavailable):
 			return err
-		case !unavailable: // the same is not logged at each interval
+		case !unavailable: // log only once per outage
 			unavailable = true
-			s.deps.Log.Warn("positions can't be stored at the moment; they are stored when the store is back", "err", err)
+			s.deps.Log.Warn("failed to commit checkpoints because the store is unavailable; retrying", "error", err)
 		}
-		next = s.now().Add(s.cfg.commitPause(s.now().Sub(now)))
+		next = s.now().Add(s.cfg.commitDelay(s.now().Sub(now)))
 	}
 }
 
@@ -303,7 +306,8 @@ func (s *Stream) list() []*Lane {
 	return all
 }
 
-// closeWindow lets the sink send the last batch again if the lane has run dry inside an acknowledgement window.
+// closeWindow wakes the producer if an acknowledgement window is open. If the lane has run out of batches, the producer
+// then resends the last one with acks=all.
 func (l *Lane) closeWindow() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -312,8 +316,8 @@ func (l *Lane) closeWindow() {
 	}
 }
 
-// commitLane returns when the lane's checkpoint is stored. Many lanes that end at once share the commits: while one is under way, the others
-// wait, and the next one is for all of them.
+// commitLane returns when the lane's checkpoint is stored. Lanes that stop at the same time share commits: while one
+// commit is in progress the other callers wait, and the next commit covers all of them.
 func (s *Stream) commitLane(ctx context.Context, l *Lane) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
@@ -333,11 +337,11 @@ func (s *Stream) commit(ctx context.Context) error {
 	return s.commitLocked(ctx)
 }
 
-// commitLocked is the only place where positions are committed. The caller holds saving.
+// commitLocked is the only function in this package that commits checkpoints. The caller holds s.saving.
 func (s *Stream) commitLocked(ctx context.Context) error {
 	var checkpoints []offsets.Checkpoint
 	var lanes []*Lane
-	for _, l := range s.listRestless() {
+	for _, l := range s.listActive() {
 		if c, changed := l.takeCheckpoint(); changed {
 			checkpoints, lanes = append(checkpoints, c), append(lanes, l)
 		}
@@ -345,27 +349,28 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 	if len(checkpoints) == 0 {
 		return nil
 	}
-	err := s.deps.Events.Flush(ctx) // what excuses an offset is stored before it
+	err := s.deps.Events.Flush(ctx) // events first, so that a skipped offset is never committed without its event
 	if err == nil {
 		err = s.deps.Saver.Save(ctx, checkpoints)
 	}
 	var conflict *offsets.ConflictError
 	if errors.As(err, &conflict) {
-		// Another owner is further, or began a newer epoch. What we wanted to write is true and older: it does no harm that it is not written.
+		// Another owner has progressed further or has started a newer epoch. The rejected checkpoint is correct but
+		// older, so nothing is lost.
 		err = nil
 	}
 	if err != nil {
-		s.unstored.Add(int64(len(lanes)))
+		s.commitFailures.Add(int64(len(lanes)))
 	}
-	surprise := false
+	unexpected := false
 	for i, l := range lanes {
 		c := checkpoints[i]
 		overtaken := conflict != nil && slices.ContainsFunc(conflict.Refused, func(r offsets.Refused) bool { return r.Checkpoint.Partition == c.Partition })
-		surprise = surprise || overtaken && l.plan.Ownership == takeover.Exclusive
-		l.stored(c, overtaken, err)
+		unexpected = unexpected || overtaken && l.plan.Ownership == takeover.Exclusive
+		l.handleCommitResult(c, overtaken, err)
 	}
-	if surprise {
-		s.deps.Log.Warn("checkpoints overtaken by another owner", "err", conflict)
+	if unexpected {
+		s.deps.Log.Warn("checkpoints not committed because another owner has stored newer ones", "error", conflict)
 	}
 	return err
 }

@@ -9,27 +9,28 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A partition whose target takes nothing for hours (too few replicas) must not hold the memory that others copy with.
+// A partition whose target rejects everything for hours, for example with too few replicas, must not hold memory that
+// other partitions need.
 func TestRefusedLaneGivesItsMemoryAway(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
-	batch := made{base: 2, numbers: []int{2, 3}, pad: 100_000}
+	r.confirmFirst()
+	batch := batchSpec{base: 2, numbers: []int{2, 3}, pad: 100_000}
 	r.feed(4, batch)
 	r.take(true, 2, 2, 3)
 	r.fail(route.Busy)
-	require.NotZero(t, r.pool.Budget().Used(), "a short refusal costs no second fetch")
+	require.NotZero(t, r.pool.Budget().Used(), "a short outage must not cause a refetch")
 	r.after(time.Minute)
-	r.hint(stands(1))
+	r.respond(lastSequence(1))
 	r.take(true, 2, 2, 3)
 	r.fail(route.Busy)
 	require.Zero(t, r.pool.Budget().Used())
-	r.hint(stands(1))
-	_, _, room := r.lane.Want()
-	require.Equal(t, int32(minFetch), room)
+	r.respond(lastSequence(1))
+	_, _, capacity := r.lane.Want()
+	require.Equal(t, int32(minFetch), capacity)
 	r.feed(4, batch)
 	r.take(true, 2, 2, 3)
 	r.ok(true, 2)
-	_, _, room = r.lane.Want()
-	require.Greater(t, room, int32(minFetch))
+	_, _, capacity = r.lane.Want()
+	require.Greater(t, capacity, int32(minFetch))
 }

@@ -51,12 +51,12 @@ func (l *Lane) HandleQueryResult(result offsets.QueryResult, err *route.Fault) {
 	l.applyLocked(d)
 	if err == nil {
 		l.trimLocked()
-		l.passLocked()
-		l.leaveOutLocked()
-		l.wellLocked()
+		l.skipGapLocked()
+		l.skipRejectedLocked()
+		l.clearErrorLocked()
 	}
 	l.wake.Sink()
-	l.roomLeftLocked(now)
+	l.wakeFetcherLocked(now)
 }
 
 func (l *Lane) applyLocked(d takeover.Decision) {
@@ -67,7 +67,7 @@ func (l *Lane) applyLocked(d takeover.Decision) {
 	if d.Reason != "" {
 		l.pos.lastError = d.Reason
 	}
-	l.pos.doubted = l.pos.doubted || d.ReloadCheckpoint
+	l.pos.reload = l.pos.reload || d.ReloadCheckpoint
 	if d.DuplicatesPossible && !l.pos.warned {
 		l.pos.warned = true
 		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
@@ -100,17 +100,17 @@ func (l *Lane) applyLocked(d takeover.Decision) {
 // haltLocked stops sending until Retry. Other lanes get the lane's memory, and the records are fetched again later.
 func (l *Lane) haltLocked(err *route.Fault) {
 	l.takeover.Halt(l.stream.now())
-	l.haltedLocked(err)
-	l.backlogLocked(false)
+	l.reportHaltLocked(err)
+	l.setBacklogLocked(false)
 	l.resetLocked()
 }
 
-const messageTargetLost = "the target does not hold what it acknowledged"
+const messageTargetLost = "the target has lost records that it had acknowledged"
 
 // targetLostLocked reports the loss once, not at each retry, and applies the target_lost policy. The policy does not
 // apply to a fenced lane, because a new epoch would fence the other owner in turn.
 func (l *Lane) targetLostLocked(d takeover.Decision) {
-	message, cause := messageTargetLost, l.plan.On.lost()
+	message, cause := messageTargetLost, l.plan.On.targetLostCause()
 	if d.Err.Code == takeover.CodeFenced {
 		message, cause = "another owner began a newer producer epoch on the target, and the checkpoint store does not have it", 0
 	}
@@ -119,12 +119,12 @@ func (l *Lane) targetLostLocked(d takeover.Decision) {
 		l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, message).Range(at, at).Because(d.Reason))
 	}
 	if cause != 0 {
-		l.anewLocked(Anew{Cause: cause, Why: d.Reason})
+		l.bumpEpochLocked(Anew{Cause: cause, Why: d.Reason})
 	}
 	l.haltLocked(d.Err)
 }
 
-// requestEpochLocked asks the connector to restart the partition in a new producer epoch.
+// requestEpochLocked requests a new producer epoch because the broker has forgotten the producer ID.
 func (l *Lane) requestEpochLocked() {
 	c := &l.pos.checkpoint
 	a := Anew{Cause: ProducerIDForgotten, At: c.SourceOffset, Why: "the target broker has forgotten the producer ID"}
@@ -133,7 +133,7 @@ func (l *Lane) requestEpochLocked() {
 		// after the checkpoint are sent again, and the connector reports duplicates_possible.
 		a.Cause = Uncounted
 	}
-	l.anewLocked(a)
+	l.bumpEpochLocked(a)
 }
 
 // restartTakeoverLocked begins a new takeover. No batch may be in flight.
@@ -159,15 +159,16 @@ func (l *Lane) RecheckTarget() {
 // codeTargetChanged is the error code for a batch that was acknowledged below the checkpoint's target offset.
 const codeTargetChanged = "TARGET_CHANGED"
 
-// targetChangedLocked handles such a batch, whose first record was stored at base.
+// targetChangedLocked reports that a batch was stored at base, below the checkpoint's target offset, and applies the
+// target_lost policy.
 func (l *Lane) targetChangedLocked(base route.Offset) *route.Fault {
 	c := &l.pos.checkpoint
-	err := fmt.Errorf( //nolint:err113 // only ever shown
+	err := fmt.Errorf( //nolint:err113 // only displayed
 		"the target stored a batch at offset %d, although it had acknowledged everything before %d", base, c.TargetOffset)
 	l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, messageTargetLost).
 		Range(c.SourceOffset, c.SourceOffset).Because(err.Error()))
-	if cause := l.plan.On.lost(); cause != 0 {
-		l.anewLocked(Anew{Cause: cause, Why: err.Error()})
+	if cause := l.plan.On.targetLostCause(); cause != 0 {
+		l.bumpEpochLocked(Anew{Cause: cause, Why: err.Error()})
 	}
 	return &route.Fault{Class: route.Refused, Code: codeTargetChanged, Err: err}
 }
@@ -197,7 +198,7 @@ func (l *Lane) Follow(stored offsets.Checkpoint) {
 	}
 	stored.Clean = false
 	*c = stored
-	l.pos.committed, l.pos.shifted, l.pos.unstored = stored.SourceOffset, true, time.Time{}
+	l.pos.committed, l.pos.shifted, l.pos.uncommittedSince = stored.SourceOffset, true, time.Time{}
 	for q.len() > 0 && q.at(q.head).next <= c.SourceOffset {
 		l.popLocked()
 	}
@@ -205,9 +206,9 @@ func (l *Lane) Follow(stored offsets.Checkpoint) {
 		l.resetLocked() // the lane has not fetched that far, or the checkpoint is inside one of its batches
 	}
 	o.incomplete = offsets.Ahead(c.Sequence, o.headSequence()) > 0
-	l.lagLocked(l.stream.now())
+	l.updateLagLocked(l.stream.now())
 	l.stream.deps.Moved(l.plan.Source)
-	l.roomLeftLocked(l.stream.now())
+	l.wakeFetcherLocked(l.stream.now())
 }
 
 // continues reports whether later is a newer checkpoint of the same copy as c.

@@ -9,17 +9,38 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// "MESSAGE_TOO_LARGE: MESSAGE_TOO_LARGE: …" named neither the size nor the limit.
+// The status reason must have everything that an operator needs: partitions, offset, size, limit and settings.
 func TestTooLargeBatchIsToldWithItsSizeAndTheLimit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{MaxBatchBytes: 5000})
-	r.openAt()
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.confirmFirst()
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	size := len(r.take(true, 2, 2))
 	require.Less(t, size, 100)
-	r.lane.HandleResponse(true, route.NoOffset, &route.Fault{Class: route.Refused, Code: codeTooLarge, Err: errors.New("MESSAGE_TOO_LARGE: it is larger than it may be")}) //nolint:err113 // a broker's
+	r.lane.HandleResponse(true, route.NoOffset, &route.Fault{Class: route.Refused, Code: codeTooLarge, Err: errors.New("MESSAGE_TOO_LARGE: it is larger than it may be")}) //nolint:err113 // simulates the broker's error
 	s := r.lane.Status()
 	require.Equal(t, Halted, s.State)
-	require.Regexp(t, `^MESSAGE_TOO_LARGE: the batch of 1 records at source offset 2 has \d+ bytes for the target; max.message.bytes of the topic was 5000 when`, s.Reason)
-	require.Contains(t, s.Reason, itoa(int32(size))+" bytes")
+	require.Equal(t, "MESSAGE_TOO_LARGE: target partition u-0 rejected the record at offset 2 of source partition t-0 ("+
+		itoa(int32(size))+" bytes): the broker reports that it exceeds the topic's max.message.bytes, which was 5000 when last read; "+
+		"raise max.message.bytes on the target topic, or set route.on.oversized to skip or dead-letter", s.Reason)
+}
+
+func TestRejectedRecordIsReportedWithTheSettingToChange(t *testing.T) {
+	t.Parallel()
+	for code, wants := range map[string][]string{
+		codeTooLarge:         {"max.message.bytes is 10;", "route.on.oversized"},
+		codeBeyondSegment:    {"raise segment.bytes", "route.on.oversized"},
+		codeInvalidTimestamp: {"1970-01-01T00:00:01Z", "message.timestamp.before.max.ms", "route.on.refused"},
+		codeInvalidRecord:    {"cleanup.policy", "route.on.refused"},
+	} {
+		r := newRig(t, firstAt(5), 1, Plan{MaxBatchBytes: 10})
+		r.respond(fresh)
+		r.feed(6, batchSpec{base: 5, numbers: []int{5}})
+		r.take(true, 0, 5)
+		r.rejectRecord(code)
+		r.requireHalted(code + ": target partition u-0 rejected the record at offset 5 of source partition t-0")
+		for _, want := range wants {
+			r.requireHalted(want)
+		}
+	}
 }

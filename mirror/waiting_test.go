@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Partitions that halt at their start have no lane, and were left out of the gauge.
+// Regression test: partitions that halt at startup have no lane, and were missing from the gauge.
 func TestPartitionsWithoutALaneAreCounted(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()

@@ -104,13 +104,13 @@ type Machine struct {
 	timestamp int64     // of the target's last batch in ms, from which the broker expires the ID; 0 or -1 = unknown
 	lateUntil time.Time // until then, a batch from a closed connection or an earlier owner may still be appended
 
-	trouble  trouble
-	failedAt time.Time // when a batch last failed while trouble.failures was 0
+	errs     errorState
+	failedAt time.Time // when a batch last failed while errs.failures was 0
 	standby  standby
 }
 
-// trouble is everything that has gone wrong since the last acknowledgement, which resets it.
-type trouble struct {
+// errorState is everything that has gone wrong since the last acknowledgement, which resets it.
+type errorState struct {
 	failures int          // failed batches and queries; the backoff grows with it
 	err      *route.Fault // the latest of them; never nil in Failing
 	logReads int          // consecutive reads of the log that did not show the last batch
@@ -143,17 +143,17 @@ func (m *Machine) Producing() bool { return m.state == Confirming || m.state == 
 func (m *Machine) StoredFrom(sequence int32) int64 { return offsets.Ahead(sequence, m.expected) }
 
 // Failures counts the failed batches and queries since the last acknowledgement.
-func (m *Machine) Failures() int { return m.trouble.failures }
+func (m *Machine) Failures() int { return m.errs.failures }
 
 // Err returns the latest failure since the last acknowledgement, or nil.
-func (m *Machine) Err() *route.Fault { return m.trouble.err }
+func (m *Machine) Err() *route.Fault { return m.errs.err }
 
 // Routine reports whether the takeover is only a check after an idle period, and has found no problem so far.
-func (m *Machine) Routine() bool { return m.routine && m.trouble.failures == 0 }
+func (m *Machine) Routine() bool { return m.routine && m.errs.failures == 0 }
 
 // Stuck reports whether the target has accepted nothing for so long that other lanes should get the lane's memory.
 func (m *Machine) Stuck(now time.Time) bool {
-	return m.trouble.failures > 0 && now.Sub(m.failedAt) > m.cfg.HoldFor
+	return m.errs.failures > 0 && now.Sub(m.failedAt) > m.cfg.HoldFor
 }
 
 // Restart begins a new takeover. No batch may be in flight.
@@ -176,7 +176,7 @@ func (m *Machine) halt(now time.Time, err *route.Fault) Decision {
 // random, because two owners of one partition would otherwise keep invalidating each other's sequences.
 func (m *Machine) backOff(now time.Time, free int, base time.Duration) {
 	m.queryAt = now
-	if n := m.trouble.failures - free; n > 0 {
+	if n := m.errs.failures - free; n > 0 {
 		span := min(base<<min(n-1, 6), 2*time.Second)
 		m.queryAt = now.Add(span/2 + m.cfg.Jitter(span))
 	}

@@ -21,7 +21,7 @@ func (m *Machine) BeginConfirm(now time.Time) Decision {
 // Acknowledged processes a successful acks=all response to a batch with the given maximum timestamp in ms. The response
 // proves that every earlier sequence is replicated, so it ends the takeover.
 func (m *Machine) Acknowledged(now time.Time, timestamp int64) {
-	m.contact, m.timestamp, m.trouble = now, timestamp, trouble{}
+	m.contact, m.timestamp, m.errs = now, timestamp, errorState{}
 	if m.state == Confirming {
 		m.enter(now, Replicating)
 		m.noResend, m.standby = false, standby{joined: m.standby.joined}
@@ -40,19 +40,19 @@ func (m *Machine) BatchFailed(now time.Time, err *route.Fault, resent bool) {
 	}
 	m.noteRejection(now, err)
 	m.enter(now, Failing)
-	m.trouble.err = err
+	m.errs.err = err
 }
 
 // Drained leaves Failing when no batch is in flight any more. skipping is true if the broker rejected a record that
 // the lane skips by policy; the lane then refetches and sends the batch in pieces instead of halting.
 func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
-	err := m.trouble.err
-	if m.trouble.failures == 0 {
+	err := m.errs.err
+	if m.errs.failures == 0 {
 		m.failedAt = now
 	}
 	overtaken := m.cfg.Ownership != Exclusive && err.Class == route.Order
 	d := Decision{Refetch: v.Incomplete && (!overtaken || v.Rebuilt) || m.Stuck(now)}
-	m.trouble.failures++
+	m.errs.failures++
 	m.enter(now, Querying)
 	switch err.Class {
 	case route.Refused, route.Corrupt:
@@ -143,7 +143,7 @@ type rejection struct {
 }
 
 func (m *Machine) noteRejection(now time.Time, err *route.Fault) {
-	r := &m.trouble.rejected
+	r := &m.errs.rejected
 	if m.state != Confirming || err.Code != CodeUnknownProducer && err.Code != CodeOutOfOrder || m.expected == 0 {
 		*r = rejection{}
 		return
@@ -163,6 +163,6 @@ func (r *rejection) verify(result *offsets.QueryResult) {
 // OUT_OF_ORDER_SEQUENCE_NUMBER is ambiguous. The leader may also hold a batch that is not replicated yet, which a read
 // of the log does not show. That error counts only after it has lasted longer than a follower can lag.
 func (m *Machine) needsNewEpoch() bool {
-	r := &m.trouble.rejected
+	r := &m.errs.rejected
 	return r.verified && r.sequence == m.expected && (r.unknownID || r.lasted >= m.cfg.DataLossGracePeriod/2)
 }

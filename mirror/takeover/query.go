@@ -75,7 +75,7 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.Fault) Decision
 	if err.Code == CodeUnknownTopic { // a broker that has just started reports this for every topic
 		return m.suspectLoss(now, CodeUnknownTopic, fmt.Sprintf("target partition %s does not exist", m.cfg.Target))
 	}
-	t := &m.trouble
+	t := &m.errs
 	t.err, t.lossSince = err, time.Time{}
 	if err.Code != CodeLogLong || t.failures == 0 { // a long read makes progress, so its backoff does not grow
 		t.failures++
@@ -97,7 +97,7 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.Fault) Decision
 func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult) Decision {
 	c, fromLog := &v.Checkpoint, m.readLog
 	m.readLog, m.contact = false, m.queryStarted
-	m.trouble.rejected.verify(r)
+	m.errs.rejected.verify(r)
 	if r.Known {
 		m.timestamp = r.Timestamp
 	}
@@ -145,12 +145,12 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
 			"the target ends at sequence %d, but had acknowledged up to %d", next, c.Sequence))
 	}
-	m.trouble.lossSince = time.Time{}
+	m.errs.lossSince = time.Time{}
 	if next != m.expected {
-		if m.trouble.logReads > 0 && m.cfg.Ownership != Exclusive && !m.IsStandby() {
+		if m.errs.logReads > 0 && m.cfg.Ownership != Exclusive && !m.IsStandby() {
 			m.becomeStandby(now) // the other owner is producing, so the log will not end at the last batch until it stops
 		}
-		m.expected, m.noResend, m.trouble.logReads = next, false, 0
+		m.expected, m.noResend, m.errs.logReads = next, false, 0
 	}
 	m.last = lastBatch{
 		result: *r, trimmed: r.Start > max(c.TargetOffset, 0), dropped: offsets.Run{From: r.Stored.From},
@@ -158,7 +158,7 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	}
 	m.noResend = m.noResend || m.last.expired
 	if m.last.visible() {
-		m.trouble.logReads = 0
+		m.errs.logReads = 0
 	}
 	if v.Incomplete && m.StoredFrom(v.Head) < 0 {
 		v.discard() // the target has lost records that the lane dropped
@@ -213,7 +213,7 @@ func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offs
 // suspectLoss handles a result that contradicts the checkpoint. A single result may be stale (see StaleViewTimeout), and
 // acting on it would duplicate records. The machine queries again until the results have agreed for the grace period.
 func (m *Machine) suspectLoss(now time.Time, code, reason string) Decision {
-	t := &m.trouble
+	t := &m.errs
 	t.failures++
 	t.err = &route.Fault{Class: route.Order, Code: code, Err: fmt.Errorf("%s (attempt %d)", reason, t.failures)}
 	if t.lossSince.IsZero() || now.Sub(t.lossSeen) > StaleViewTimeout/2 { // time without queries is no evidence

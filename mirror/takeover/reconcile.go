@@ -74,7 +74,7 @@ func (m *Machine) Reconcile(last *Batch, hasNext bool) Step {
 	case !replicated:
 		return KeepReading // only the next source record can confirm
 	}
-	m.trouble.failures = 0
+	m.errs.failures = 0
 	return AcceptLog
 }
 
@@ -111,13 +111,13 @@ const (
 // is stalled, or the batch is before the checkpoint's target offset because the checkpoint reuses a producer epoch. In
 // the second case, counting the target's sequences would skip records that were never copied.
 func (m *Machine) awaitLastBatch(now time.Time, c *offsets.Checkpoint) Decision {
-	t := &m.trouble
+	t := &m.errs
 	t.logReads++
 	switch {
 	case m.last.trimmed && t.logReads >= MaxReadsIfTrimmed:
 		return Decision{}
 	case t.logReads >= MaxReads:
-		t.err = &route.Fault{Class: route.Order, Code: CodeLastBatch, Err: fmt.Errorf( //nolint:err113 // only ever shown
+		t.err = &route.Fault{Class: route.Order, Code: CodeLastBatch, Err: fmt.Errorf( //nolint:err113 // only displayed
 			"the target broker has records of producer ID %d, epoch %d, that are not in the log of %s after offset %d: "+
 				"check that the target partition is fully replicated; if it is, run `causeway partitions reset --to target`",
 			c.ProducerID, c.ProducerEpoch, m.cfg.Target, c.TargetOffset)}
@@ -132,7 +132,7 @@ func (m *Machine) awaitLastBatch(now time.Time, c *offsets.Checkpoint) Decision 
 
 // SourceExhausted records that the lane has read the source up to its end, and that the target has more records.
 func (m *Machine) SourceExhausted(now time.Time, end route.Offset) {
-	if t := &m.trouble; t.shortSince.IsZero() || t.shortAt != end {
+	if t := &m.errs; t.shortSince.IsZero() || t.shortAt != end {
 		t.shortSince, t.shortAt = now, end
 	}
 }
@@ -141,7 +141,7 @@ func (m *Machine) SourceExhausted(now time.Time, end route.Offset) {
 // long enough to be believed: a new leader's high watermark can lag.
 func (m *Machine) SourceEndListed(now time.Time, unchanged bool) bool {
 	if !unchanged {
-		m.trouble.shortSince = now
+		m.errs.shortSince = now
 	}
-	return now.Sub(m.trouble.shortSince) >= StaleViewTimeout
+	return now.Sub(m.errs.shortSince) >= StaleViewTimeout
 }

@@ -53,13 +53,13 @@ func (m *Machine) IsStandby() bool { return m.standby.role != active }
 
 // HealthyStandby reports whether the other owner is the only reason why the lane does not produce.
 func (m *Machine) HealthyStandby() bool {
-	return m.IsStandby() && (m.trouble.err == nil || m.trouble.err.Class == route.Order)
+	return m.IsStandby() && (m.errs.err == nil || m.errs.err.Class == route.Order)
 }
 
 // CaughtUp reports whether the lane is a standby that could take over without fetching a backlog.
 func (m *Machine) CaughtUp(now time.Time) bool {
 	s := &m.standby
-	return !s.caughtUp.IsZero() && now.Sub(s.caughtUp) < CaughtUpFor && m.trouble.failures <= 1 &&
+	return !s.caughtUp.IsZero() && now.Sub(s.caughtUp) < CaughtUpFor && m.errs.failures <= 1 &&
 		m.state != Halted && (m.state == Querying || !s.joined)
 }
 
@@ -114,7 +114,7 @@ func (m *Machine) keepsFollowing(now time.Time, v *View) bool {
 }
 
 func (m *Machine) follow(now time.Time) Decision {
-	m.trouble.failures, m.trouble.err = 0, nil
+	m.errs.failures, m.errs.err = 0, nil
 	d := Decision{Action: Follow, ReloadCheckpoint: now.Sub(m.standby.reloaded) > reloadInterval}
 	if d.ReloadCheckpoint {
 		m.standby.reloaded = now

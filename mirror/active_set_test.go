@@ -10,61 +10,61 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Each of ten thousand idle lanes was looked at eight times a second, which took a tenth of a core.
+// Regression test: polling ten thousand idle lanes eight times per second used a tenth of a core.
 func TestLaneThatHasNothingToDoIsNotLookedAtUntilSomethingHappens(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	resting := func() bool {
+	idle := func() bool {
 		r.commit()
 		return len(r.mirror.Restless()) == 0
 	}
-	require.False(t, resting(), "it asks the target")
-	r.hint(fresh)
-	require.True(t, resting())
+	require.False(t, idle(), "the lane must query the target")
+	r.respond(fresh)
+	require.True(t, idle())
 
-	r.feed(2, made{base: 0, numbers: []int{0, 1}})
-	require.False(t, resting())
+	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
+	require.False(t, idle())
 	r.take(true, 0, 0, 1)
-	require.False(t, resting())
+	require.False(t, idle())
 	r.ok(true, 0)
-	require.False(t, resting(), "its position was only just stored")
+	require.False(t, idle(), "the checkpoint was only just committed")
 	require.EqualValues(t, 2, r.saved[len(r.saved)-1].SourceOffset)
-	require.True(t, resting())
+	require.True(t, idle())
 	require.EqualValues(t, 2, r.mirror.Records())
 
 	_, generation, _ := r.lane.Want()
-	require.True(t, resting())
+	require.True(t, idle())
 	r.lane.Fail(generation, fault(route.SourceChanged, codeNoTopic))
-	require.False(t, resting(), "it is tried again")
+	require.False(t, idle(), "the lane must be retried")
 	r.lane.Retry()
-	require.False(t, resting(), "until the source answers")
+	require.False(t, idle(), "the lane stays active until the source responds")
 	r.lane.Extent(route.Extent{Start: 0, LastStable: 2, End: 2})
-	require.True(t, resting())
+	require.True(t, idle())
 
 	r.lane.Pause(true)
-	require.True(t, resting(), "a pause is for as long as it lasts")
+	require.True(t, idle(), "a paused lane has no pending work")
 	r.lane.Pause(false)
-	require.False(t, resting(), "it asks the target again")
+	require.False(t, idle(), "the lane must query the target again")
 }
 
-// A limit holds a lane back without a word from outside, so time alone must let it go on.
+// No external event ends throttling, so a throttled lane must stay in the active set.
 func TestLaneThatWaitsForItsTurnIsLookedAt(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.mirror.SetLimits(Limits{RecordsPerSecond: 1})
-	r.openAt()
+	r.confirmFirst()
 	r.commit()
 	r.commit()
 	_, _, most := r.lane.Want()
-	require.Zero(t, most, "two records were more than one")
+	require.Zero(t, most, "two records exceed the limit of one")
 	require.Len(t, r.mirror.Restless(), 1)
 	r.after(2 * time.Second)
 	r.sources = 0
-	each(r.mirror.Restless(), (*Lane).paced)
+	each(r.mirror.Restless(), (*Lane).recheckCapacity)
 	require.Equal(t, 1, r.sources)
 }
 
-// The rate of a lane at which nobody looked for a minute stood still as it had been.
+// Regression test: the rate of a lane that was not polled for a minute did not decay.
 func TestRateOfAnIdleLaneSinksWithTimeNotWithLooks(t *testing.T) {
 	t.Parallel()
 	began := time.Unix(1_700_000_000, 0)
@@ -73,7 +73,7 @@ func TestRateOfAnIdleLaneSinksWithTimeNotWithLooks(t *testing.T) {
 	require.Less(t, m.rate, 10.0)
 }
 
-// After a while without its target a partition that had nothing to copy was called degraded until its next record came.
+// Regression test: after a target outage, an idle partition stayed degraded until its next record.
 func TestIdleLaneIsWellAsSoonAsItsTargetAnswers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -89,26 +89,27 @@ func TestIdleLaneIsWellAsSoonAsItsTargetAnswers(t *testing.T) {
 	state, _ := r.lane.State()
 	require.Equal(t, Degraded, state)
 	r.lane.Extent(route.Extent{}) // an empty log
-	r.hint(fresh)
+	r.respond(fresh)
 	state, _ = r.lane.State()
 	require.Equal(t, Mirroring, state)
 
-	r.feed(2, made{base: 0, numbers: []int{0, 1}})
+	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
 	r.take(true, 0, 0, 1)
 	for {
 		r.fail(route.Moved)
 		r.after(time.Second)
-		r.hint(fresh)
+		r.respond(fresh)
 		if r.lane.Next() == 0 {
 			break
 		}
 		r.take(true, 0, 0, 1)
 	}
 	state, _ = r.lane.State()
-	require.Equal(t, Degraded, state, "what it had to send was not taken, and gave way to others meanwhile")
+	require.Equal(t, Degraded, state, "the lane is empty only because it freed its rejected batches")
 }
 
-// What was shown was the peak by which a lane is sized: five times too much where batches come now and then.
+// Regression test: the status showed the peak rate that sizes the buffer, which was five times too high for occasional
+// batches.
 func TestRateThatIsShownIsAMean(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

@@ -43,14 +43,14 @@ func (o outputBudget) allowance(laneBytes int64) int {
 // errPostponed ends a run of the stream's loop before the lane's input is used up.
 var errPostponed = errors.New("rewrite postponed until the target has acknowledged earlier output")
 
-// postponeLocked returns entries that were not handled to the front of the intake.
+// postponeLocked returns entries that were not handled to the front of the fetch queue.
 func (l *Lane) postponeLocked(rest []entry) {
 	if len(rest) == 0 {
 		return
 	}
-	settle(rest)
+	detach(rest)
 	l.in.entries = slices.Insert(l.in.entries, 0, rest...)
-	l.stirLocked()
+	l.activateLocked()
 	l.stream.postponed.Store(true)
 }
 
@@ -59,12 +59,12 @@ func (l *Lane) resumeRewrite() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closing {
-		l.pendingLocked()
+		l.scheduleLocked()
 	}
 }
 
-// decodeFault is the reason for halting at a batch that cannot be decoded.
-func decodeFault(err error) *route.Fault {
+// decodeError returns the error with which the lane halts at a batch that cannot be decoded.
+func decodeError(err error) *route.Fault {
 	if tooLarge := new(batch.TooLargeError); errors.As(err, &tooLarge) {
 		return &route.Fault{Class: route.Corrupt, Code: "MEMORY_LIMIT", Err: err}
 	}

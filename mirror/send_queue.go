@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -10,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// outlet is the lane's send queue. Every batch in it is ready: handled, and patched with its producer ID and sequence.
-type outlet struct {
+// sendQueue is the target side of a lane. Every batch in it is ready: it has its producer ID, epoch and sequence.
+type sendQueue struct {
 	queue    ring[entry]
 	ready    int32        // the sequence of the next entry to be queued
 	sent     uint64       // index of the next entry to send; never before the queue's head
@@ -24,11 +25,11 @@ type outlet struct {
 	excess int // size of the batch that was rejected as too large, if it exceeds the known limit; otherwise 0
 }
 
-// ackWindow counts what was sent with acks=1 since the last batch with acks=all.
+// ackWindow counts the batches and bytes sent with acks=1 since the last batch with acks=all.
 type ackWindow struct{ batches, bytes int }
 
 // headSequence returns the sequence of the first queued record, or of the next one if the queue is empty.
-func (o *outlet) headSequence() int32 {
+func (o *sendQueue) headSequence() int32 {
 	if o.queue.len() > 0 {
 		return o.queue.at(o.queue.head).seq
 	}
@@ -36,7 +37,7 @@ func (o *outlet) headSequence() int32 {
 }
 
 // batches returns the entries from first to last that have records.
-func (o *outlet) batches(first, last uint64) (all []takeover.Batch) {
+func (o *sendQueue) batches(first, last uint64) (all []takeover.Batch) {
 	for i := first; i <= last && i < o.queue.tail; i++ {
 		if e := o.queue.at(i); e.records > 0 {
 			all = append(all, e.sequenced())
@@ -167,8 +168,8 @@ func (l *Lane) maySendLocked(i uint64) bool {
 		return true
 	}
 	l.rewindLocked(l.out.incomplete)
-	l.stirLocked() // Next does not do that
-	l.drainedLocked()
+	l.activateLocked() // Next does not mark the lane as active
+	l.checkDrainedLocked()
 	return false
 }
 
@@ -197,14 +198,14 @@ func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.Fault) {
 	switch {
 	case m.State() == takeover.Failing: // the takeover finds out what happened after the first failure
 	case err != nil:
-		err = l.explainSizeLocked(i, l.splitLocked(i, err))
-		l.setAsideLocked(i, err)
+		err = l.explainRejectionLocked(i, l.splitLocked(i, err))
+		l.noteRejectedLocked(i, err)
 		l.failedLocked(err)
 	case !all: // only the leader has the batch, which proves nothing
 	case i >= o.queue.head && base >= 0 && base < l.pos.checkpoint.TargetOffset: // the topic was recreated
 		l.failedLocked(l.targetChangedLocked(base))
 	default:
-		foreign := l.foreignLocked(i, base)
+		foreign := l.checkForeignWriterLocked(i, base)
 		l.ackedLocked(i, base, now)
 		if foreign != nil && l.plan.On.ForeignWriter == Halt {
 			l.failedLocked(foreign)
@@ -212,45 +213,81 @@ func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.Fault) {
 	}
 	if m.State() == takeover.Failing && o.inFlight.len() == 0 {
 		l.rewindLocked(false)
-		l.applyLocked(m.Drained(now, l.viewLocked(), l.in.aside.fault == m.Err()))
+		l.applyLocked(m.Drained(now, l.viewLocked(), l.in.rejected.err == m.Err()))
 		l.wake.Sink()
 	}
-	l.drainedLocked()
-	if l.gone && o.inFlight.len() == 0 {
+	l.checkDrainedLocked()
+	if l.removed && o.inFlight.len() == 0 {
 		l.resetLocked()
 		return
 	}
-	l.yieldLocked()
+	l.freeIfPausedLocked()
 	if m.State() == takeover.Confirming || o.window.batches > 0 && o.inFlight.len() == 0 {
 		l.wake.Sink()
 	}
 }
 
-// Kafka's error codes for a batch above the topic's max.message.bytes, and for one above its segment.bytes.
+// Kafka's error codes for a batch that the target rejects because of its contents.
 const (
-	codeTooLarge      = "MESSAGE_TOO_LARGE"
-	codeBeyondSegment = "RECORD_LIST_TOO_LARGE"
+	codeTooLarge         = "MESSAGE_TOO_LARGE"     // above the topic's max.message.bytes
+	codeBeyondSegment    = "RECORD_LIST_TOO_LARGE" // above the topic's segment.bytes
+	codeInvalidTimestamp = "INVALID_TIMESTAMP"
+	codeInvalidRecord    = "INVALID_RECORD"
 )
 
-// explainSizeLocked adds the size of entry i and the topic's limit to an error about the batch's size.
-func (l *Lane) explainSizeLocked(i uint64, f *route.Fault) *route.Fault {
+// explainRejectionLocked makes an error about the contents of entry i actionable. It adds the partitions, the source
+// offset, the size, the limit, and the setting to change. It returns other errors unchanged.
+func (l *Lane) explainRejectionLocked(i uint64, f *route.Fault) *route.Fault {
 	q := &l.out.queue
-	if f.Code != codeTooLarge && f.Code != codeBeyondSegment || i < q.head || i >= q.tail {
+	policy, kind := l.plan.On.forRejection(f.Code)
+	if kind == "" || i < q.head || i >= q.tail {
 		return f
 	}
 	e := q.at(i)
-	l.out.excess = 0
-	limit := "of the topic is not known"
-	if l.plan.MaxBatchBytes > 0 {
-		limit = "of the topic was " + strconv.Itoa(l.plan.MaxBatchBytes) + " when the partition began"
-		if len(e.batch) > l.plan.MaxBatchBytes {
+	var cause, fix string
+	switch f.Code {
+	case codeTooLarge, codeBeyondSegment:
+		l.out.excess = 0
+		if l.plan.MaxBatchBytes > 0 && len(e.batch) > l.plan.MaxBatchBytes {
 			l.out.excess = len(e.batch)
 		}
+		cause, fix = l.explainSizeLocked(f.Code)
+	case codeInvalidTimestamp:
+		cause = "a timestamp is outside the range that the topic allows (the newest in the batch is " +
+			time.UnixMilli(e.batch.MaxTimestamp()).UTC().Format(time.RFC3339) + ")"
+		fix = "raise message.timestamp.before.max.ms or message.timestamp.after.max.ms " +
+			"(message.timestamp.difference.max.ms before Kafka 3.6) on the target topic"
+	default:
+		cause = "a record failed the broker's validation, usually because it has no key and the topic is compacted"
+		fix = "check cleanup.policy of the target topic"
 	}
-	sized := *f
-	sized.Err = fmt.Errorf("the batch of %d records at source offset %d has %d bytes for the target; max.message.bytes %s", //nolint:err113 // only ever shown
-		e.records, e.first, len(e.batch), limit)
-	return &sized
+	records := "the record"
+	if e.records > 1 {
+		records = fmt.Sprintf("the batch of %d records", e.records)
+	}
+	text := fmt.Sprintf("target partition %s rejected %s at offset %d of source partition %s (%d bytes): %s",
+		l.plan.Target, records, e.first, l.plan.Source, len(e.batch), cause)
+	if policy != Skip && policy != DeadLetter {
+		text += "; " + fix + ", or set route.on." + kind + " to skip or dead-letter"
+	}
+	explained := *f
+	explained.Err = errors.New(text) //nolint:err113 // only displayed
+	return &explained
+}
+
+// explainSizeLocked returns which size limit a rejected batch exceeds, and how to raise it.
+func (l *Lane) explainSizeLocked(code string) (cause, fix string) {
+	limit := strconv.Itoa(l.plan.MaxBatchBytes)
+	fix = "raise max.message.bytes on the target topic"
+	switch {
+	case code == codeBeyondSegment:
+		return "it exceeds the topic's segment.bytes", "raise segment.bytes on the target topic"
+	case l.plan.MaxBatchBytes == 0:
+		return "it exceeds the topic's max.message.bytes, whose value is unknown", fix
+	case l.out.excess == 0: // the limit was lowered, or the broker recompressed the batch
+		return "the broker reports that it exceeds the topic's max.message.bytes, which was " + limit + " when last read", fix
+	}
+	return "the topic's max.message.bytes is " + limit, fix
 }
 
 // ackedLocked moves the checkpoint past entry i. A response with acks=all proves that the entry and everything before it
@@ -262,8 +299,8 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 		return // it closed a window whose last batch had been acknowledged already
 	}
 	e := q.at(i)
-	l.intrudedLocked(e, base)
-	l.lackingLocked(e, base)
+	l.checkEpochStartLocked(e, base)
+	l.checkMissingRecordsLocked(e, base)
 	confirmed := l.takeover.State() == takeover.Confirming
 	if confirmed {
 		l.counts.stored(l.takeover.StoredFrom(c.Sequence))
@@ -287,28 +324,28 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 		l.wake.Sink()
 	}
 	l.pos.shifted, l.pos.changed, l.pos.warned = false, false, false
-	l.recoveredLocked()
+	l.reportRecoveryLocked()
 	l.trimLocked()
-	l.passLocked()
-	l.leaveOutLocked()
+	l.skipGapLocked()
+	l.skipRejectedLocked()
 	if q.len() == 0 {
-		l.backlogLocked(false)
+		l.setBacklogLocked(false)
 	}
-	l.lagLocked(now)
-	l.movedLocked()
-	l.roomLeftLocked(now)
+	l.updateLagLocked(now)
+	l.checkpointMovedLocked()
+	l.wakeFetcherLocked(now)
 }
 
 // trimLocked moves the checkpoint over leading ranges that have no records to forward. It does nothing while the target
 // may have records after the checkpoint: compaction may have emptied the range since, and counting starts at its offset.
 func (l *Lane) trimLocked() {
 	q := &l.out.queue
-	if l.out.incomplete || !l.evenLocked() {
+	if l.out.incomplete || !l.inSyncLocked() {
 		return
 	}
 	for q.len() > 0 && q.at(q.head).records == 0 {
 		l.pos.checkpoint.SourceOffset, l.pos.checkpoint.LeaderEpoch = q.at(q.head).next, q.at(q.head).epoch
-		l.movedLocked()
+		l.checkpointMovedLocked()
 		q.pop()
 	}
 	l.out.sent = max(l.out.sent, q.head)

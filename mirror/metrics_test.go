@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A topic's last partition may leave in the moment in which another one of it begins: what that one copied was counted nowhere.
+// Regression test: the last partition of a topic was removed just as another one started, and the records of the new
+// partition were not counted.
 func TestPartitionThatBeginsWhileTheLastOneLeavesIsCounted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -22,7 +23,7 @@ func TestPartitionThatBeginsWhileTheLastOneLeavesIsCounted(t *testing.T) {
 	both.Go(func() {
 		r.mirror.Add(Plan{Source: at.Partition, Target: route.Partition{Topic: "u", Partition: 1}}, at, Wakers{Source: func() {}, Sink: func() {}})
 	})
-	time.Sleep(20 * time.Millisecond) // until it asks for its counters
+	time.Sleep(20 * time.Millisecond) // until Add waits for the lock
 	both.Go(func() { r.mirror.Forget(r.lane) })
 	time.Sleep(20 * time.Millisecond)
 	m.mu.Unlock()
@@ -31,5 +32,5 @@ func TestPartitionThatBeginsWhileTheLastOneLeavesIsCounted(t *testing.T) {
 	require.Len(t, begun, 1)
 	require.Same(t, m.topics["t"], begun[0].counts)
 	r.mirror.Forget(begun[0])
-	require.Empty(t, m.topics, "the series stay when none is left")
+	require.Empty(t, m.topics, "the series must be removed with the last lane")
 }

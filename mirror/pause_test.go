@@ -15,23 +15,23 @@ import (
 func TestSuspendedLaneStandsStillAndTakesOverAnew(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
-	r.feed(4, made{base: 2, numbers: []int{2}}, made{base: 3, numbers: []int{3}})
+	r.confirmFirst()
+	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
 	r.take(true, 2, 2)
 	r.lane.Suspend()
 	require.Equal(t, Suspended, r.lane.Status().State)
 	require.Zero(t, r.lane.Next(), "sends while suspended")
-	_, _, room := r.lane.Want()
-	require.Zero(t, room, "fetches while suspended")
+	_, _, capacity := r.lane.Want()
+	require.Zero(t, capacity, "fetches while suspended")
 	r.ok(true, 2)
-	require.Equal(t, route.Offset(3), r.commit().SourceOffset, "what was on its way counts")
+	require.Equal(t, route.Offset(3), r.commit().SourceOffset, "a batch that was already in flight is still acknowledged")
 
 	woken := r.sources
 	r.lane.Resume()
 	r.lane.Resume()
 	require.Greater(t, r.sources, woken)
-	require.Equal(t, -1, r.lane.Next(), "goes on without asking what the target holds")
-	r.hint(stands(3)) // another owner stored the next record meanwhile
+	require.Equal(t, -1, r.lane.Next(), "the lane resumed without a takeover")
+	r.respond(lastSequence(3)) // another owner stored the next record meanwhile
 	r.take(true, 3, 3)
 	r.ok(true, 3)
 	require.Equal(t, route.Offset(4), r.commit().SourceOffset)
@@ -40,14 +40,14 @@ func TestSuspendedLaneStandsStillAndTakesOverAnew(t *testing.T) {
 func TestResumedLaneWaitsForWhatIsUnanswered(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
-	r.feed(4, made{base: 2, numbers: []int{2}}, made{base: 3, numbers: []int{3}})
+	r.confirmFirst()
+	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
 	r.take(true, 2, 2)
 	r.lane.Suspend()
 	r.lane.Resume()
-	require.Zero(t, r.lane.Next(), "sends behind a request of before")
+	require.Zero(t, r.lane.Next(), "the lane sends while an earlier batch is in flight")
 	r.ok(true, 2)
-	r.hint(stands(2))
+	r.respond(lastSequence(2))
 	r.take(true, 3, 3)
 	r.ok(true, 3)
 	require.Equal(t, route.Offset(4), r.commit().SourceOffset)
@@ -61,19 +61,19 @@ func TestSuspendedLaneThatWasAskingDoesNotAsk(t *testing.T) {
 	q, _ := r.lane.NextQuery()
 	require.Equal(t, offsets.NoQuery, q.Kind)
 	r.lane.Resume()
-	r.openAt()
+	r.confirmFirst()
 }
 
 func TestSuspendedLaneDrains(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 32, Plan{})
-	r.openAt()
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.confirmFirst()
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(false, 2, 2)
 	r.lane.Suspend()
 	r.ok(false, 2)
 	drained := r.lane.close()
-	r.take(true, 2, 2) // the window's end, or the next owner would have to find out what became of it
+	r.take(true, 2, 2) // closes the window, so that the next owner starts from a clean checkpoint
 	r.ok(true, 2)
 	<-drained
 	c := r.commit()
@@ -84,39 +84,39 @@ func TestSuspendedLaneDrains(t *testing.T) {
 func TestOwnerOfANewerEpochCastsDoubt(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
-	_, doubted := r.lane.Doubted()
-	require.False(t, doubted)
-	r.feed(3, made{base: 2, numbers: []int{2}})
+	r.confirmFirst()
+	_, reload := r.lane.Doubted()
+	require.False(t, reload)
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
 	r.lane.HandleResponse(true, route.NoOffset, fault(route.Order, "INVALID_PRODUCER_EPOCH"))
-	newer := stands(0)
+	newer := lastSequence(0)
 	newer.Epoch = 1
-	r.hint(newer)
-	c, doubted := r.lane.Doubted()
-	require.True(t, doubted, "nobody is told to read the store")
+	r.respond(newer)
+	c, reload := r.lane.Doubted()
+	require.True(t, reload, "no checkpoint reload was requested")
 	require.Zero(t, c.ProducerEpoch)
-	_, doubted = r.lane.Doubted()
-	require.False(t, doubted, "told twice")
-	r.hint(newer)
-	_, doubted = r.lane.Doubted()
-	require.True(t, doubted, "it lasts, and is told again")
+	_, reload = r.lane.Doubted()
+	require.False(t, reload, "the reload was requested twice")
+	r.respond(newer)
+	_, reload = r.lane.Doubted()
+	require.True(t, reload, "the reload is requested again while the condition lasts")
 }
 
 func TestOvertakenCheckpointCastsDoubt(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
+	r.confirmFirst()
 	r.saveErr = &offsets.ConflictError{Refused: []offsets.Refused{{Checkpoint: firstAt(0), Reason: "another epoch"}}}
 	require.NoError(t, r.mirror.Commit(t.Context()))
-	_, doubted := r.lane.Doubted()
-	require.True(t, doubted)
+	_, reload := r.lane.Doubted()
+	require.True(t, reload)
 }
 
 func TestStoreOutOfReachEndsNothing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
+	r.confirmFirst()
 	r.saveErr = fmt.Errorf("save: %w", offsets.ErrUnavailable)
 	s := r.lane.stream
 	s.cfg.CommitInterval = time.Nanosecond
@@ -129,7 +129,7 @@ func TestStoreOutOfReachEndsNothing(t *testing.T) {
 		return r.saveErr
 	})
 	clock := time.Now()
-	s.now = func() time.Time { clock = clock.Add(time.Second); return clock } // asked by the loop alone
+	s.now = func() time.Time { clock = clock.Add(time.Second); return clock } // called only by the commit loop
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- s.commitLoop(ctx) }() // owned by the test, which waits for its end
@@ -148,8 +148,8 @@ func TestStoreOutOfReachEndsNothing(t *testing.T) {
 func TestLoadCountsBatches(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
-	r.feed(4, made{base: 2, numbers: []int{2}}, made{base: 3, numbers: []int{3}})
+	r.confirmFirst()
+	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
 	sum := 0
 	for _, n := range r.mirror.Load().Queued {
 		sum += n
@@ -164,29 +164,29 @@ func (f saver) Save(ctx context.Context, cs []offsets.Checkpoint) error { return
 func TestPausedLaneStandsStillUntilItGoesOn(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
-	r.feed(4, made{base: 2, numbers: []int{2, 3}})
+	r.confirmFirst()
+	r.feed(4, batchSpec{base: 2, numbers: []int{2, 3}})
 	r.take(true, 2, 2, 3)
-	r.feed(6, made{base: 4, numbers: []int{4, 5}})
+	r.feed(6, batchSpec{base: 4, numbers: []int{4, 5}})
 	r.lane.Pause(true)
 	require.Equal(t, Paused, r.lane.Status().State)
-	require.False(t, wants(r.lane), "fetches")
-	require.Zero(t, r.lane.Next(), "sends")
+	require.False(t, wants(r.lane), "a paused lane fetches")
+	require.Zero(t, r.lane.Next(), "a paused lane sends")
 	r.ok(true, 2)
-	require.Equal(t, route.Offset(4), r.commit().SourceOffset, "what is answered counts")
+	require.Equal(t, route.Offset(4), r.commit().SourceOffset, "a batch that was already in flight is still acknowledged")
 
 	r.lane.Suspend()
 	r.lane.Pause(false)
 	require.Equal(t, Suspended, r.lane.Status().State)
-	require.False(t, wants(r.lane), "the one hold does not end with the other")
+	require.False(t, wants(r.lane), "ending the pause must not end the suspension")
 	r.lane.Pause(true)
 	r.lane.Resume()
 	require.False(t, wants(r.lane))
 	woken := r.sources
 	r.lane.Pause(false)
 	require.Greater(t, r.sources, woken)
-	r.hint(stands(3)) // it may have been forgotten meanwhile
-	r.feed(6, made{base: 4, numbers: []int{4, 5}})
+	r.respond(lastSequence(3)) // the producer ID may have expired in the meantime
+	r.feed(6, batchSpec{base: 4, numbers: []int{4, 5}})
 	r.take(true, 4, 4, 5)
 	r.ok(true, 4)
 	require.Equal(t, route.Offset(6), r.commit().SourceOffset)

@@ -13,23 +13,23 @@ func TestLimitIsKeptOverTime(t *testing.T) {
 	t.Parallel()
 	for name, limits := range map[string]Limits{
 		"records": {RecordsPerSecond: 10},
-		"bytes":   {BytesPerSecond: 10 * float64(len(made{numbers: []int{0}}.bytes()))},
+		"bytes":   {BytesPerSecond: 10 * float64(len(batchSpec{numbers: []int{0}}.bytes()))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, firstAt(0), 1, Plan{})
-			r.openAt() // 2 records
+			r.confirmFirst() // 2 records
 			r.mirror.SetLimits(limits)
-			room := func() int32 { _, _, room := r.lane.Want(); return room }
+			capacity := func() int32 { _, _, capacity := r.lane.Want(); return capacity }
 			taken := 0
 			for range 300 { // 30 s
 				r.after(100 * time.Millisecond)
-				if room() == 0 {
+				if capacity() == 0 {
 					continue
 				}
 				for range 7 {
 					at := 2 + taken
-					r.feed(route.Offset(at+1), made{base: route.Offset(at), numbers: []int{at}})
+					r.feed(route.Offset(at+1), batchSpec{base: route.Offset(at), numbers: []int{at}})
 					r.take(true, int32(at), at)
 					r.ok(true, route.Offset(at))
 					taken++
@@ -37,28 +37,28 @@ func TestLimitIsKeptOverTime(t *testing.T) {
 			}
 			require.InDelta(t, 300, taken, 10)
 
-			// paid off, the lane's source is woken
-			for room() > 0 {
+			// The fetcher is woken once the bucket has refilled.
+			for capacity() > 0 {
 				at := 2 + taken
-				r.feed(route.Offset(at+1), made{base: route.Offset(at), numbers: []int{at}})
+				r.feed(route.Offset(at+1), batchSpec{base: route.Offset(at), numbers: []int{at}})
 				r.take(true, int32(at), at)
 				r.ok(true, route.Offset(at))
 				taken++
 			}
 			woken := r.sources
-			r.lane.paced()
+			r.lane.recheckCapacity()
 			require.Equal(t, woken, r.sources)
 			r.after(time.Second)
-			r.lane.paced()
+			r.lane.recheckCapacity()
 			require.Greater(t, r.sources, woken)
 
 			r.mirror.SetLimits(Limits{})
-			require.Positive(t, room())
+			require.Positive(t, capacity())
 		})
 	}
 }
 
-// addLane adds a lane to the rig's mirror; it goes with the test.
+// addLane adds a lane to the rig's mirror and removes it at the end of the test.
 func (r *rig) addLane(p route.Partition) *Lane {
 	r.t.Helper()
 	at := firstAt(0)
@@ -72,18 +72,18 @@ func (r *rig) addLane(p route.Partition) *Lane {
 }
 
 func wants(l *Lane) bool {
-	_, _, room := l.Want()
-	return room > 0
+	_, _, capacity := l.Want()
+	return capacity > 0
 }
 
 func TestLimitOfOnePartitionSlowsNoOther(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
+	r.confirmFirst()
 	other, foreign := r.addLane(route.Partition{Topic: "t", Partition: 1}), r.addLane(route.Partition{Topic: "u"})
 	take := func() {
 		at := int(r.lane.Status().Acked)
-		r.feed(route.Offset(at+1), made{base: route.Offset(at), numbers: []int{at}})
+		r.feed(route.Offset(at+1), batchSpec{base: route.Offset(at), numbers: []int{at}})
 		r.take(true, int32(at), at)
 		r.ok(true, route.Offset(at))
 	}
@@ -92,7 +92,7 @@ func TestLimitOfOnePartitionSlowsNoOther(t *testing.T) {
 	for wants(r.lane) {
 		take()
 	}
-	require.True(t, wants(other), "another one's limit")
+	require.True(t, wants(other), "another partition's limit must not apply")
 	require.True(t, wants(foreign))
 	r.mirror.SetPartitionLimits(route.Partition{Topic: "t"}, Limits{})
 	require.True(t, wants(r.lane))
@@ -101,20 +101,20 @@ func TestLimitOfOnePartitionSlowsNoOther(t *testing.T) {
 	for wants(r.lane) {
 		take()
 	}
-	require.False(t, wants(other), "a topic's limit is for all of it together")
+	require.False(t, wants(other), "all partitions of a topic share its limit")
 	late := r.addLane(route.Partition{Topic: "t", Partition: 2})
-	require.False(t, wants(late), "also for those that come later")
+	require.False(t, wants(late), "the limit also applies to lanes added later")
 	require.True(t, wants(foreign))
 	woken := r.sources
 	r.mirror.SetTopicLimits("t", Limits{})
-	require.Greater(t, r.sources, woken, "who was turned away is told")
+	require.Greater(t, r.sources, woken, "the fetcher of a throttled lane is woken")
 	require.True(t, wants(r.lane))
 	require.True(t, wants(other))
 	require.True(t, wants(late))
 	require.False(t, r.mirror.limits.any.Load())
 }
 
-// A partition that fell behind under a limit gave no reason.
+// Regression test: a partition that lagged because of a rate limit had no status reason.
 func TestLaneThatALimitHoldsBackSaysSo(t *testing.T) {
 	t.Parallel()
 	for want, limit := range map[string]func(*Mirror){
@@ -124,11 +124,11 @@ func TestLaneThatALimitHoldsBackSaysSo(t *testing.T) {
 	} {
 		r := newRig(t, firstAt(0), 1, Plan{})
 		limit(r.mirror)
-		r.openAt()
-		require.Empty(t, r.lane.Status().Reason, "nothing waits")
+		r.confirmFirst()
+		require.Empty(t, r.lane.Status().Reason, "there is no lag")
 		r.lane.Extent(route.Extent{LastStable: 9, End: 9})
-		require.Equal(t, "held back by "+want, r.lane.Status().Reason)
+		require.Equal(t, "throttled by "+want, r.lane.Status().Reason)
 		r.after(time.Hour)
-		require.Empty(t, r.lane.Status().Reason, "it may fetch")
+		require.Empty(t, r.lane.Status().Reason, "the lane may fetch again")
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A lane that waits for its target's answer holds a little of each of many fetch answers, and with it all of them.
+// A lane that waits for its target holds small parts of many fetch responses, and must not keep them all in memory.
 func TestLaneThatWaitsDoesNotKeepWhatOthersFetched(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.hint(fresh)
-	const answer = 1 << 20 // of which the lane gets one batch of one record, the rest is of others
+	r.respond(fresh)
+	const response = 1 << 20 // the lane gets one record; the rest belongs to other lanes
 	for i := range 12 {
-		m := made{base: route.Offset(i), numbers: []int{i}}
-		s := r.pool.Get(answer, 0)
+		m := batchSpec{base: route.Offset(i), numbers: []int{i}}
+		s := r.pool.Get(response, 0)
 		n := copy(s.Bytes(), m.bytes())
 		_, generation, _ := r.lane.Want()
 		at := route.Offset(i + 1)
@@ -25,10 +25,10 @@ func TestLaneThatWaitsDoesNotKeepWhatOthersFetched(t *testing.T) {
 		s.Release()
 		r.handle()
 		if i == 0 {
-			r.take(true, 0, 0) // and its answer does not come
+			r.take(true, 0, 0) // the response is delayed
 		}
 	}
 	used := r.pool.Budget().Used()
 	r.ok(true, 0)
-	require.Less(t, used, int64(2*answer), "12 small batches keep the memory of 12 whole answers")
+	require.Less(t, used, int64(2*response), "12 small batches keep 12 whole fetch responses in memory")
 }

@@ -19,14 +19,14 @@ func TestRewrittenOutputStaysWithinTheBudget(t *testing.T) {
 		rec.Headers = append(rec.Headers, batch.Header{Key: "added", Value: noise})
 		return batch.Changed, nil
 	}})
-	r.hint(fresh)
-	var input []made
+	r.respond(fresh)
+	var input []batchSpec
 	var want, got []int
 	for i := range batches * records {
 		want = append(want, i)
 	}
 	for numbers := range slices.Chunk(want, records) {
-		input = append(input, made{base: route.Offset(numbers[0]), numbers: numbers})
+		input = append(input, batchSpec{base: route.Offset(numbers[0]), numbers: numbers})
 	}
 	r.feed(batches*records, input...)
 	for len(got) < len(want) {
@@ -46,7 +46,7 @@ func TestRewrittenOutputStaysWithinTheBudget(t *testing.T) {
 func TestLanesWaitForOutputButNeverForInput(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	o := r.lane.stream.hand.output
+	o := r.lane.stream.preparer.output
 	full := 2 * o.buffers.Max()
 	o.buffers.Force(full)
 	require.Positive(t, o.allowance(0), "only a rewrite can free the input")

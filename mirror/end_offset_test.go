@@ -13,8 +13,8 @@ func TestLagOfAHaltedLaneGrowsAndEndsNoHalt(t *testing.T) {
 	at := firstAt(0)
 	at.SourceTopicID = route.TopicID{1}
 	r := newRig(t, at, 1, Plan{})
-	r.openAt()
-	require.False(t, r.lane.Blind(), "nothing is asked for one that fetches")
+	r.confirmFirst()
+	require.False(t, r.lane.Blind(), "a lane that fetches needs no listed end offset")
 	_, generation, _ := r.lane.Want()
 	r.lane.Fail(generation, fault(route.Corrupt, "CORRUPT_MESSAGE"))
 	require.True(t, r.lane.Blind())
@@ -26,13 +26,13 @@ func TestLagOfAHaltedLaneGrowsAndEndsNoHalt(t *testing.T) {
 	r.lane.Fail(generation, fault(route.SourceChanged, codeOtherTopic))
 	require.EqualValues(t, -1, r.lane.Status().LagRecords)
 	r.lane.Listed(route.TopicID{2}, 50)
-	require.EqualValues(t, -1, r.lane.Status().LagRecords, "that is the end of another topic")
+	require.EqualValues(t, -1, r.lane.Status().LagRecords, "the listed offset belongs to a recreated topic")
 }
 
 func TestNoLagIsLeftOfAListedEndThatWasCutOff(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.openAt()
+	r.confirmFirst()
 	r.lane.Listed(route.TopicID{}, 10)
 	r.commit()
 	r.commit()

@@ -1,0 +1,51 @@
+package mirror
+
+import "github.com/causeway-mirror/causeway/internal/route"
+
+// A lane normally learns the source's end offset from its fetch responses. If the lane does not fetch, its reported lag
+// would stay constant while the real lag grows. The connector therefore lists the end offset for such a lane. A listed
+// offset is used only for reporting. It does not prove that the partition can be fetched, so it neither ends a halt nor
+// shows that a new owner is ready.
+
+// NeedsEndOffset reports whether the lane is not getting the source's end offset from fetches. The caller should then
+// list the offset and pass it to SetListedEnd. Only active, paused and suspended lanes need to be checked.
+func (l *Lane) Blind() bool {
+	now := l.stream.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.pos.stopped && (l.in.withheld || l.capacityLocked(now) == 0 || l.in.retried || l.listedEndUnconfirmedLocked())
+}
+
+// listedEndUnconfirmedLocked reports whether no fetch has seen the listed end offset yet. Until one has, the offset is
+// listed again. Otherwise a truncated source log would show lag forever.
+func (l *Lane) listedEndUnconfirmedLocked() bool { return l.pos.listed > l.endLocked() }
+
+// SetListedEnd stores the source's listed end offset: the last stable offset, or the high watermark with
+// read_uncommitted. id is the ID of the topic for which the offset was listed.
+func (l *Lane) Listed(id route.TopicID, end route.Offset) {
+	now := l.stream.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := &l.pos.checkpoint
+	if end < c.SourceOffset || !id.IsZero() && !c.SourceTopicID.IsZero() && id != c.SourceTopicID {
+		end = route.NoOffset // the offset is out of date, or belongs to a recreated topic
+	}
+	l.pos.listed = end
+	l.updateLagLocked(now)
+	if !l.heldLocked() {
+		l.activateLocked()
+	}
+}
+
+// reportedEndLocked returns the end offset from which lag is calculated.
+func (l *Lane) reportedEndLocked() route.Offset { return max(l.endLocked(), l.pos.listed) }
+
+// reportedOffsetsLocked returns the source's log offsets, adjusted to agree with the reported lag.
+func (l *Lane) reportedOffsetsLocked() route.Extent {
+	x := l.in.extent
+	x.End = max(x.End, l.pos.listed)
+	if !l.stream.cfg.ReadUncommitted {
+		x.LastStable = max(x.LastStable, l.pos.listed)
+	}
+	return x
+}

@@ -1,0 +1,356 @@
+package mirror
+
+import (
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
+)
+
+// minFetch is the smallest fetch size of a lane, in bytes. A broker returns no data for a partition whose next batch
+// exceeds the requested size, unless the partition is the first in the response (KIP-74). Requesting less than a
+// typical batch would waste round trips.
+const minFetch = 64 << 10
+
+// fetchQueue is the source side of a lane: its fetch position, and the fetched batches that the stream has not handled.
+type fetchQueue struct {
+	splitBytes int // larger batches are split because they do not fit into a request; 0 = unlimited
+
+	position                route.Offset // next source offset to fetch
+	epoch                   int32        // the source's leader epoch of the record before position; -1 if unknown
+	handled                 route.Offset // position after the last entry that the stream has handled
+	handledEpoch            int32        // the source's leader epoch of the record before handled
+	generation              uint32       // incremented when the position is reset; responses for an older generation are dropped
+	entries                 []entry
+	held                    int64 // bytes in the fetch queue and the send queue
+	withheld                bool  // Want returned 0 bytes, so the fetcher must be woken when the lane has capacity again
+	err                     *route.Fault
+	retried                 bool // a retry has cleared the error, and the source has not responded since
+	extent                  route.Extent
+	requestedAt             time.Time     // when Want last allowed a fetch
+	gap                     route.Offset  // the source has deleted the records from position up to this offset; 0 = no gap
+	reportedGap             span          // the gap that was reported last
+	awaitCommit             route.Offset  // end of a skipped gap; fetching waits until the checkpoint there is committed; 0 = none
+	lookupSince             time.Time     // when the loop filter began to look up unknown producer IDs; zero if it is not doing so
+	rejected                rejectedRange // the batch or record that the target has rejected
+	epochs                  leaderEpochs
+	stalledSince, idleSince time.Time // since when Flow has seen the lane stalled by its target, and since when idle
+}
+
+// span is a range of source offsets from from up to, not including, to.
+type span struct{ from, to route.Offset }
+
+// Want returns the next fetch of the lane: the position with its leader epoch, the generation to pass to Append or
+// Fail, and the maximum size in bytes. A size of 0 means that the lane accepts no data now; Wakers.Source is called
+// when that changes. The fetcher calls Want immediately before each fetch.
+func (l *Lane) Want() (at route.Position, generation uint32, maxBytes int32) {
+	now := l.stream.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	capacity := l.capacityLocked(now)
+	l.in.withheld = capacity == 0
+	if capacity > 0 {
+		l.in.requestedAt = now
+	} else {
+		l.activateLocked()
+	}
+	return route.Position{Offset: l.in.position, LeaderEpoch: l.in.epoch}, l.in.generation, int32(capacity)
+}
+
+// capacityLocked returns how many bytes the lane accepts now. A lane whose target is failing accepts none, because the
+// lanes of one dead broker would otherwise use up the worker's memory. A healthy standby keeps fetching.
+func (l *Lane) capacityLocked(now time.Time) int64 {
+	switch {
+	case l.heldLocked(), l.closing, l.in.err != nil, l.takeover.State() == takeover.Halted, l.in.gap > 0, l.in.awaitCommit > 0, !l.in.lookupSince.IsZero(), l.in.rejected.blocks(l.in.position):
+		return 0
+	case l.takeover.State() == takeover.Querying && l.takeover.Failures() > 0 && !l.takeover.HealthyStandby(), l.takeover.State() == takeover.Failing:
+		return 0
+	}
+	if most := l.stream.cfg.LaneBatches; most > 0 && len(l.in.entries)+l.out.queue.len() >= most {
+		return 0
+	}
+	due, most := l.rateAllowsLocked(now)
+	if !due {
+		return 0
+	}
+	limit := l.meter.limit(now, l.stream.cfg.LaneBytes)
+	if l.meter.merging {
+		limit = max(limit, mergeAhead*int64(l.plan.Merge))
+	}
+	limit = min(limit, most)
+	if l.takeover.State() == takeover.Confirming && l.takeover.Stuck(now) {
+		limit = minFetch // one batch is enough for a retry
+	}
+	capacity := limit - l.in.held
+	if l.in.held > 0 && capacity < max(limit/4, min(limit/2, worthFetching)) {
+		return 0 // wait for more capacity, because many small fetches are expensive for the brokers
+	}
+	return max(capacity, minFetch)
+}
+
+// wakeFetcherLocked wakes the fetcher if Want last returned 0 bytes and the lane has capacity again.
+func (l *Lane) wakeFetcherLocked(now time.Time) {
+	if l.in.withheld && l.capacityLocked(now) > 0 {
+		l.in.withheld = false
+		l.wake.Source()
+	}
+}
+
+// Append adds fetched batches in offset order. next is the position after everything that the fetcher has read,
+// including filtered ranges such as aborted transactions. The batches point into s. The lane retains s once for each
+// batch that it keeps, and the caller keeps its own reference. A call with an old generation is ignored.
+func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.Extent) {
+	now := l.stream.now()
+	l.lock()
+	defer l.mu.Unlock()
+	if generation != l.in.generation || l.closing {
+		return
+	}
+	in := &l.in
+	in.extent = x
+	if l.awaitLoopFilterLocked(now, batches) {
+		l.sourceRespondedLocked(now)
+		return
+	}
+	bytes, records := int64(0), int64(0)
+	for _, b := range batches {
+		if b.NextOffset() <= in.position {
+			continue // already queued; a fetch response can start before the position
+		}
+		if in.rejected.blocks(b.BaseOffset()) {
+			break
+		}
+		in.epochs.add(b.LeaderEpoch(), b.BaseOffset())
+		if l.isLoopedLocked(b) {
+			continue
+		}
+		s.Retain(1)
+		end := in.rejected.clamp(b.NextOffset())
+		in.entries = append(in.entries, entry{batch: b, slab: s, first: b.BaseOffset(), next: end, epoch: b.LeaderEpoch(), fetched: now})
+		in.position, in.epoch = end, b.LeaderEpoch()
+		bytes += int64(len(b))
+		records += int64(b.Records())
+	}
+	for _, p := range l.limiters {
+		p.charge(records, bytes)
+	}
+	if in.rejected.blocks(next.Offset) {
+		next = route.Position{Offset: in.rejected.first, LeaderEpoch: -1}
+	}
+	if next.Offset > in.position {
+		in.entries = append(in.entries, entry{first: in.position, next: next.Offset, epoch: next.LeaderEpoch, fetched: now})
+		in.position, in.epoch = next.Offset, next.LeaderEpoch
+	}
+	in.held += bytes
+	l.sourceRespondedLocked(now)
+	if bytes > 0 && !in.requestedAt.IsZero() {
+		l.meter.fetched(now.Sub(in.requestedAt))
+		in.requestedAt = time.Time{}
+	}
+	l.scheduleLocked()
+}
+
+// isLoopedLocked reports whether another route copied the batch from this lane's target. Copying it back would create a
+// replication loop, so the lane skips it as it skips an aborted batch.
+func (l *Lane) isLoopedLocked(b batch.Batch) bool {
+	if l.plan.Sieve == nil {
+		return false
+	}
+	returned, _ := l.plan.Sieve.Copies(b.ProducerID())
+	if returned {
+		l.counts.returned.Add(float64(b.Records()))
+	}
+	return returned
+}
+
+// awaitLoopFilterLocked reports whether some batches have producer IDs that the loop filter must look up first. If so,
+// the lane discards its unhandled batches and fetches them again after the lookup. The new generation shows the caller,
+// such as package spill, that the lane has not accepted the batches.
+func (l *Lane) awaitLoopFilterLocked(now time.Time, batches []batch.Batch) bool {
+	if l.plan.Sieve == nil {
+		return false
+	}
+	var unknown []int64
+	bytes, records := int64(0), int64(0)
+	for _, b := range batches {
+		if _, known := l.plan.Sieve.Copies(b.ProducerID()); !known && !slices.Contains(unknown, b.ProducerID()) {
+			unknown = append(unknown, b.ProducerID())
+		}
+		bytes += int64(len(b))
+		records += int64(b.Records())
+	}
+	if unknown == nil {
+		return false
+	}
+	for _, p := range l.limiters {
+		p.charge(records, bytes) // the fetch counts against the rate limits, although it will be repeated
+	}
+	l.in.lookupSince = now
+	l.rereadLocked()
+	l.plan.Sieve.Ask(unknown, l.loopFilterReady)
+	return true
+}
+
+// loopFilterReady resumes fetching after the loop filter's lookup.
+func (l *Lane) loopFilterReady() {
+	l.lock()
+	defer l.mu.Unlock()
+	l.in.lookupSince = time.Time{}
+	l.wake.Source()
+}
+
+// scheduleLocked adds the lane to its stream's pending list if it has unhandled batches.
+func (l *Lane) scheduleLocked() {
+	if !l.queued && len(l.in.entries) > 0 {
+		l.queued = true
+		l.stream.notify(l)
+	}
+}
+
+// Extent updates the source's log offsets from a fetch response without records.
+func (l *Lane) Extent(x route.Extent) {
+	now := l.stream.now()
+	l.lock()
+	defer l.mu.Unlock()
+	l.in.extent = x
+	l.sourceRespondedLocked(now)
+}
+
+// sourceRespondedLocked processes any successful fetch response. It updates the lag, and ends a halt that a source
+// error caused.
+func (l *Lane) sourceRespondedLocked(now time.Time) {
+	l.updateLagLocked(now)
+	l.in.retried = false
+	if l.pos.stopped {
+		l.pos.stopped, l.pos.halted = false, true // so that partition_recovered is emitted
+	}
+	l.clearErrorLocked()
+}
+
+// clearErrorLocked reports the end of a halt if the lane is replicating again or has nothing to send.
+func (l *Lane) clearErrorLocked() {
+	if l.pos.halted && (l.takeover.State() == takeover.Replicating || l.caughtUpLocked()) {
+		l.reportRecoveryLocked()
+	}
+}
+
+// Fail reports a source error that the fetcher cannot resolve by retrying. The lane stops fetching, but still sends the
+// batches that it has. A call with an old generation is ignored.
+func (l *Lane) Fail(generation uint32, f *route.Fault) {
+	l.lock()
+	defer l.mu.Unlock()
+	if generation != l.in.generation || l.closing {
+		return
+	}
+	if f.Code == CodeOutOfRange && f.Extent.Start > l.in.position && f.Extent.Start >= 0 {
+		l.truncatedLocked(f.Extent)
+		return
+	}
+	if f.Code == codeDiverged || f.Code == CodeOutOfRange {
+		l.reportDivergedLocked(l.in.position, f)
+		f = l.applyDivergedPolicyLocked(f)
+	}
+	if f.Code == route.CodeTopicRecreated {
+		l.bumpEpochLocked(Anew{Cause: RecreatedWithoutID, Why: f.Error()})
+	}
+	if f.Class == route.SourceChanged && (f.Code == codeNoTopic || f.Code == codeOtherTopic || f.Code == route.CodeTopicRecreated) {
+		l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset // these offsets belong to the deleted topic
+	}
+	l.in.err = f
+	if f.Class == route.SourceChanged && f.Code == codeNoTopic {
+		l.sourceDeletedLocked(f)
+		return
+	}
+	l.pos.stopped = false
+	l.reportHaltLocked(f)
+}
+
+// ReasonDeleted is the status reason of a partition in the state Stopped.
+const ReasonDeleted = "the source topic or partition no longer exists"
+
+// sourceDeletedLocked emits topic_deleted once and applies the deleted policy.
+func (l *Lane) sourceDeletedLocked(f *route.Fault) {
+	severity, reported := events.Error, l.pos.halted
+	if l.plan.On.Deleted == Stop {
+		severity, reported = events.Warning, l.pos.stopped
+	}
+	if !reported {
+		l.emit(events.Of(l.plan.Source, events.TopicDeleted, severity, ReasonDeleted).Because(f.Error()))
+	}
+	if l.plan.On.Deleted == Stop {
+		l.pos.stopped = true
+		return
+	}
+	l.reportHaltLocked(f)
+}
+
+// reportDivergedLocked emits source_diverged for an offset, once per halt.
+func (l *Lane) reportDivergedLocked(at route.Offset, f *route.Fault) {
+	if !l.pos.halted {
+		l.emit(events.Of(l.plan.Source, events.SourceDiverged, events.Error, "the source log has diverged: it no longer has records that were already read").Range(at, at).Because(f.Error()))
+	}
+}
+
+func unknownExtent() route.Extent {
+	return route.Extent{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+}
+
+// codeNoTopic is Kafka's error code for a missing topic or partition. The fetcher reports it only if it persists.
+const codeNoTopic = "UNKNOWN_TOPIC_OR_PARTITION"
+
+// reportHaltLocked stores the error and emits partition_halted, once per halt.
+func (l *Lane) reportHaltLocked(f *route.Fault) {
+	l.pos.lastError = f.Error()
+	if l.pos.halted {
+		return
+	}
+	l.pos.halted = true
+	at := l.pos.checkpoint.SourceOffset
+	l.emit(events.Of(l.plan.Source, events.PartitionHalted, events.Error, "partition halted").Range(at, at).Because(f.Error()))
+}
+
+// reportRecoveryLocked emits partition_recovered, once per halt. After a source error, it does nothing until a fetch
+// has succeeded.
+func (l *Lane) reportRecoveryLocked() {
+	if l.in.err != nil || l.in.retried {
+		return
+	}
+	if l.pos.halted {
+		l.pos.halted = false
+		l.emit(events.Of(l.plan.Source, events.PartitionRecovered, events.Info, "partition recovered"))
+	}
+	l.pos.lastError = ""
+}
+
+// needsOperatorLocked reports whether the lane is halted for a reason that an automatic retry cannot resolve.
+func (l *Lane) needsOperatorLocked() bool {
+	f := l.takeover.Err()
+	return l.rejectedForSizeLocked() && l.out.excess > 0 || f != nil && (f.Code == codeForeign || f.Code == codeTargetChanged)
+}
+
+// Retry retries a halted lane immediately, at an operator's request.
+func (l *Lane) Retry() { l.retry(true) }
+
+// retryOnTimer retries a halted lane, unless the retry is certain to fail. For example, a batch above the known size
+// limit is not sent again. The connector checks separately whether the limit has changed.
+func (l *Lane) retryOnTimer() { l.retry(false) }
+
+func (l *Lane) retry(byOperator bool) {
+	l.lock()
+	defer l.mu.Unlock()
+	if l.closing {
+		return
+	}
+	if l.in.err != nil {
+		l.in.err, l.in.retried = nil, true
+		l.wake.Source()
+	}
+	if l.takeover.State() == takeover.Halted && l.pos.bump.Cause == 0 && (byOperator || !l.needsOperatorLocked()) {
+		l.takeover.Retry()
+		l.wake.Sink()
+	}
+}

@@ -1,0 +1,146 @@
+package mirror
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// The broker expired the producer ID right after acknowledging its last batch, because the records are older than
+// producer.id.expiration.ms. The log ends at the expected offset, so nothing is lost and the partition must continue.
+func TestIDForgottenByTheAgeOfItsRecordsIsNoLoss(t *testing.T) {
+	t.Parallel()
+	at := firstAt(2)
+	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(-time.Hour)
+	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r.after(lateWriteWindow)
+	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}}) // records with timestamp 1000, in 1970
+	r.respond(forgotten)
+	forgotten.Read, forgotten.Forgotten = true, true
+	r.respond(forgotten)
+	r.take(true, 2, 2)
+	r.ok(true, 2)
+	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
+}
+
+// Regression test: records that a killed owner had stored without seeing the acknowledgement counted as lag until the
+// next record arrived. On an idle topic, the lag never went away.
+func TestWhatTheLogShowsOfAForgottenIDIsStored(t *testing.T) {
+	t.Parallel()
+	at := firstAt(0)
+	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
+	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r.after(lateWriteWindow)
+	r.feed(4, batchSpec{base: 0, numbers: []int{0, 1}}, batchSpec{base: 2, numbers: []int{2, 3}})
+	r.respond(offsets.QueryResult{First: -1, Timestamp: -1, End: 14})
+	r.respond(offsets.QueryResult{
+		Known: true, Last: 3, First: 2, After: 14, LastRecord: markOf(3), Timestamp: 1000, Start: 0, End: 14, Read: true, Forgotten: true,
+	})
+	require.Zero(t, r.lane.Next(), "a broker that has forgotten the producer ID would store a resent batch again")
+	c := r.commit()
+	require.Equal(t, route.Offset(4), c.SourceOffset)
+	require.EqualValues(t, 4, c.Sequence)
+	require.Equal(t, route.Offset(14), c.TargetOffset)
+	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Zero(t, r.lane.Status().LagRecords)
+
+	r.feed(5, batchSpec{base: 4, numbers: []int{4}})
+	r.take(true, 4, 4)
+	r.ok(true, 14)
+	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
+}
+
+// Regression test: a batch of old records was stored twice. Its connection was lost, and the slow broker appended it
+// after the lane's query. The broker then expired the producer ID and accepted the resent batch.
+func TestOldRecordsAreNotSentAgainWhileTheFirstCopyMayLinger(t *testing.T) {
+	t.Parallel()
+	at := firstAt(0)
+	at.Clean = true
+	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
+	r.respond(fresh)
+	r.take(true, 0, 0, 1)
+	r.fail(route.Ambiguous)
+	r.respond(fresh)
+	require.Equal(t, -1, r.lane.Next(), "the lane must query again when no late write is possible any more")
+	began := r.clock
+	r.respond(offsets.QueryResult{First: -1, Timestamp: -1, End: 2})
+	require.Equal(t, lateWriteWindow, r.clock.Sub(began))
+	r.respond(offsets.QueryResult{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true, Forgotten: true})
+	require.Zero(t, r.lane.Next())
+	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
+}
+
+// Batches of the previous owner may also arrive late, unless that owner stopped cleanly.
+func TestOldRecordsOfAnOwnerThatWasKilledMayLinger(t *testing.T) {
+	t.Parallel()
+	for _, clean := range []bool{false, true} {
+		at := firstAt(0)
+		at.Clean = clean
+		r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+		r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
+		r.respond(fresh)
+		if !clean {
+			require.Equal(t, -1, r.lane.Next())
+			r.after(lateWriteWindow)
+			r.respond(fresh)
+		}
+		r.take(true, 0, 0, 1)
+		r.ok(true, 0)
+	}
+}
+
+// The broker still knows the producer ID, but may expire it before a resent batch arrives, and would then store the
+// batch again.
+func TestOldRecordsThatTheLogShowsAreNotRepeated(t *testing.T) {
+	t.Parallel()
+	at := firstAt(0)
+	at.Opened, at.Clean, at.AckedAt = true, true, time.Unix(1_700_000_000, 0)
+	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
+	r.respond(offsets.QueryResult{Known: true, Last: 1, First: -1, Timestamp: 1000, End: 2})
+	r.respond(offsets.QueryResult{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true})
+	require.Zero(t, r.lane.Next(), "a resent batch could be stored twice")
+	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
+}
+
+// In the middle of a pipeline, the broker rejects a batch and expires the producer ID, so it accepts the next batch.
+// The sequences do not reveal the missing records.
+func TestGapBehindAForgottenIDIsNotSilent(t *testing.T) {
+	t.Parallel()
+	for name, more := range map[string]bool{"found by the next batch": true, "found in the log": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, firstAt(0), 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+			r.after(lateWriteWindow)
+			r.confirmFirst()
+			r.feed(5, batchSpec{base: 2, numbers: []int{2, 3}}, batchSpec{base: 4, numbers: []int{4}})
+			r.take(true, 2, 2, 3)
+			r.take(true, 4, 4)
+			r.fail(route.Busy)
+			r.ok(true, 2)
+			if more {
+				r.feed(6, batchSpec{base: 5, numbers: []int{5}})
+			}
+			r.respond(offsets.QueryResult{Known: true, Last: 4, First: -1, Timestamp: 1000, End: 3})
+			r.respond(offsets.QueryResult{Known: true, Last: 4, First: 4, After: 3, LastRecord: markOf(4), Timestamp: 1000, End: 3, Read: true})
+			if more {
+				r.take(true, 5, 5)
+				r.ok(true, 3)
+			}
+			reported := r.events.Since(0)
+			require.Len(t, reported, 1)
+			require.Equal(t, events.TargetChanged, reported[0].Type)
+			require.Equal(t, events.Error, reported[0].Severity, "error events are stored before the checkpoint")
+			require.EqualValues(t, 2, *reported[0].FirstOffset)
+			require.GreaterOrEqual(t, *reported[0].LastOffset, route.Offset(3))
+			require.Contains(t, reported[0].Reason, "2 of their records")
+		})
+	}
+}

@@ -1,0 +1,79 @@
+package mirror
+
+import (
+	"errors"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
+)
+
+// errSuspended is the status reason of a suspended lane.
+var errSuspended = errors.New("no contact with the coordinator; the partition may have been assigned to another worker")
+
+// errHeld fails the batches in flight when a lane resumes, which starts a takeover.
+var errHeld = errors.New("the partition was paused or suspended, and another worker may have produced in the meantime")
+
+// Suspend stops the lane's fetches, sends and queries until Resume. Responses to batches in flight are still processed.
+// It is idempotent.
+func (l *Lane) Suspend() {
+	l.lock()
+	defer l.mu.Unlock()
+	l.suspended = true
+}
+
+// Resume undoes Suspend. Another worker may have produced in the meantime, so the lane runs a takeover before it sends.
+func (l *Lane) Resume() {
+	l.lock()
+	defer l.mu.Unlock()
+	if l.suspended {
+		l.suspended = false
+		l.resumeLocked()
+	}
+}
+
+// Pause stops the lane's fetches, sends and queries at an operator's request, or resumes them if on is false. Responses
+// to batches in flight are still processed. It is idempotent.
+func (l *Lane) Pause(on bool) {
+	l.lock()
+	defer l.mu.Unlock()
+	if l.paused == on {
+		return
+	}
+	l.paused = on
+	if on {
+		l.freeIfPausedLocked()
+	} else {
+		l.resumeLocked() // the target may have expired the producer ID in the meantime
+	}
+}
+
+// freeIfPausedLocked frees the batches of a paused lane once none is in flight, because a pause can last for days. The
+// lane fetches them again when it resumes.
+func (l *Lane) freeIfPausedLocked() {
+	if l.paused && l.in.held > 0 && l.out.inFlight.len() == 0 && l.in.gap == 0 {
+		l.setBacklogLocked(false)
+		l.resetLocked()
+	}
+}
+
+// resumeLocked starts a new takeover, unless the lane is still paused or suspended.
+func (l *Lane) resumeLocked() {
+	if l.heldLocked() {
+		return
+	}
+	switch l.takeover.State() {
+	case takeover.Replicating, takeover.Confirming, takeover.Reconciling:
+		if l.out.inFlight.len() > 0 {
+			l.failedLocked(&route.Fault{Class: route.Moved, Code: "HELD", Err: errHeld})
+		} else {
+			l.restartTakeoverLocked()
+		}
+	case takeover.Querying, takeover.Failing, takeover.Halted: // a takeover follows anyway
+	}
+	l.in.withheld = false
+	l.wake.Source()
+	l.wake.Sink()
+}
+
+// heldLocked reports whether the lane is paused or suspended.
+func (l *Lane) heldLocked() bool { return l.paused || l.suspended }

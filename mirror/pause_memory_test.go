@@ -1,0 +1,49 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Regression test: a topic that was paused during a backlog kept its batches for the whole pause, and the worker's
+// other topics had no memory left.
+func TestPausedLaneGivesItsMemoryAway(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{})
+	r.confirmFirst()
+	r.feed(5, batchSpec{base: 2, numbers: []int{2}, pad: 1 << 20}, batchSpec{base: 3, numbers: []int{3}, pad: 1 << 20}, batchSpec{base: 4, numbers: []int{4}})
+	r.take(true, 2, 2)
+	r.lane.Pause(true)
+	require.NotZero(t, r.pool.Budget().Used(), "a batch in flight must stay in memory")
+	r.ok(true, 2)
+	require.Zero(t, r.pool.Budget().Used(), "a paused lane must free its memory")
+	require.EqualValues(t, 3, r.commit().SourceOffset)
+
+	r.lane.Pause(false)
+	r.respond(lastSequence(2))
+	at, _, capacity := r.lane.Want()
+	require.EqualValues(t, 3, at.Offset, "the lane refetches from its checkpoint")
+	require.Positive(t, capacity)
+	r.feed(5, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 4, numbers: []int{4}})
+	r.take(true, 3, 3)
+	r.ok(true, 3)
+	r.take(true, 4, 4)
+	r.ok(true, 4)
+	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
+}
+
+// This covers batches that are queued while none is in flight, and batches that arrive after the pause has started.
+func TestPausedLaneGivesAtOnceWhatNobodyWaitsFor(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{})
+	_, generation, _ := r.lane.Want()
+	r.feedTo(generation, 3, batchSpec{base: 0, numbers: []int{0}}, batchSpec{base: 1, numbers: []int{1}}, batchSpec{base: 2, numbers: []int{2}})
+	require.NotZero(t, r.pool.Budget().Used())
+	r.lane.Pause(true)
+	require.Zero(t, r.pool.Budget().Used())
+	r.feedTo(generation, 3, batchSpec{base: 0, numbers: []int{0}})
+	require.Zero(t, r.pool.Budget().Used(), "a fetch response that was in transit is dropped")
+}

@@ -1,0 +1,112 @@
+package mirror
+
+import (
+	"bytes"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
+)
+
+// A policy can skip a record that the target rejects. Skipping a record shifts all later sequence numbers, so the
+// producer epoch is bumped after it. An owner that does not know about the skip cannot store later records in the old
+// epoch, because it would have to store the rejected record first.
+//
+// A broker rejects a whole batch, so the lane finds the record in steps. Between two steps it fetches again from its
+// checkpoint:
+//
+//  1. A batch is rejected. The lane sends its records one by one.
+//  2. A single record is rejected. The lane reads the source up to that record and no further.
+//  3. All earlier records are acknowledged. The connector restarts the partition after the record, in a new epoch.
+//
+// A crash between the steps needs no cleanup, because the target rejects the same record for the next owner (ADR 13).
+
+// rejectedRange is the batch or record that the target has rejected. The zero value means that there is none.
+type rejectedRange struct {
+	first, next route.Offset // source offsets from first up to, not including, next
+	single      bool         // the range is the single record at first
+	epoch       int32        // the source's leader epoch of the last record before next
+	kind        string       // "oversized" or "refused"; see Policies.forRejection
+	err         *route.Fault
+	// record is a batch with only the rejected record, kept for the dead-letter topic. It is not charged to the memory
+	// budget, because a lane has at most one.
+	record batch.Batch
+}
+
+// blocks reports whether the offset is at or after a rejected record, and so must not be read.
+func (a *rejectedRange) blocks(at route.Offset) bool { return a.single && at >= a.first }
+
+// endsBefore reports whether the whole range is before the offset.
+func (a *rejectedRange) endsBefore(at route.Offset) bool {
+	return a.err != nil && (a.single && at > a.first || !a.single && at >= a.next)
+}
+
+// clamp returns the offset, or the offset of the rejected record if that is lower.
+func (a *rejectedRange) clamp(at route.Offset) route.Offset {
+	if a.blocks(at) {
+		return a.first
+	}
+	return at
+}
+
+// affects reports whether an entry must be rewritten, because its batch includes the rejected record or because its
+// records must be sent one by one.
+func (a *rejectedRange) affects(e *entry) bool {
+	if a.single {
+		return len(e.batch) > 0 && e.batch.NextOffset() > e.next
+	}
+	return e.first < a.next && e.next > a.first
+}
+
+// configureRewrite sets the rewrite options for an affected entry.
+func (a *rejectedRange) configureRewrite(e *entry, o *batch.Options) {
+	if !a.single {
+		o.MaxBytes = 1 // forces one record per batch
+		return
+	}
+	keep, end := o.Map, e.next
+	o.Map = func(r *batch.Record) (batch.Verdict, error) {
+		switch {
+		case r.Offset >= end:
+			return batch.Drop, nil
+		case keep != nil:
+			return keep(r)
+		}
+		return batch.Keep, nil
+	}
+}
+
+// noteRejectedLocked records that the target has rejected entry i, if the policy is to skip the record.
+func (l *Lane) noteRejectedLocked(i uint64, f *route.Fault) {
+	o := &l.out
+	policy, kind := l.plan.On.forRejection(f.Code)
+	if policy != Skip && policy != DeadLetter || l.takeover.State() == takeover.Failing || i < o.queue.head {
+		return
+	}
+	e := o.queue.at(i)
+	if l.takeover.State() == takeover.Confirming && l.takeover.StoredFrom(e.seq) > 0 {
+		return // the target already has the record and has rejected only the resent copy
+	}
+	l.in.rejected = rejectedRange{first: e.first, next: e.next, single: e.single, epoch: e.epoch, kind: kind, err: f}
+	if policy == DeadLetter && e.single {
+		l.in.rejected.record = bytes.Clone(e.batch)
+	}
+}
+
+// skipRejectedLocked requests an epoch bump after a rejected record, once all earlier records are acknowledged.
+func (l *Lane) skipRejectedLocked() {
+	a, o, c := &l.in.rejected, &l.out, &l.pos.checkpoint
+	switch {
+	case a.err == nil || o.inFlight.len() > 0 || l.pos.bump.Cause != 0:
+	case !a.single:
+		if a.endsBefore(c.SourceOffset) { // the target has accepted every record of the batch
+			*a = rejectedRange{}
+		}
+	case l.in.handled < a.first:
+	case l.takeover.State() == takeover.Reconciling && l.takeover.StoredFrom(o.ready) > 0: // the target accepted it from another owner
+		*a = rejectedRange{}
+		l.resetLocked()
+	case c.SourceOffset == a.first && o.queue.len() == 0 && l.inSyncLocked():
+		l.bumpEpochLocked(Anew{Cause: LeftOut, At: a.first, LeaderEpoch: a.epoch, Kind: a.kind, Record: a.record, Why: a.err.Error()})
+	}
+}

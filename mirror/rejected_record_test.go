@@ -1,0 +1,189 @@
+package mirror
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+const badTime = "INVALID_TIMESTAMP"
+
+func (r *rig) rejectRecord(code string) {
+	r.lane.HandleResponse(true, route.NoOffset, fault(route.Refused, code))
+}
+
+var four = batchSpec{base: 0, numbers: []int{0, 1, 2, 3}}
+
+// The target rejects one record of a batch. The earlier records are stored, only that record is skipped, and no later
+// record is sent in the same epoch.
+func TestOneRefusedRecordOfABatchIsLeftOutAlone(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip}})
+	r.respond(fresh)
+	r.feed(4, four)
+	r.take(true, 0, 0, 1, 2, 3)
+	r.rejectRecord(badTime)
+	require.NotEqual(t, Halted, r.lane.Status().State)
+	r.respond(fresh)
+	r.feed(4, four)
+	r.take(true, 0, 0)
+	r.ok(true, 0)
+	r.take(true, 1, 1)
+	r.take(true, 2, 2)
+	r.take(true, 3, 3)
+	r.ok(true, 1)
+	r.rejectRecord(badTime)
+	r.fail(route.Order)
+	r.requireBump(0)
+	r.respond(lastSequence(1))
+	a := r.requireBump(LeftOut)
+	require.Equal(t, []any{route.Offset(2), "refused", int64(7)}, []any{a.At, a.Kind, a.ProducerID})
+	require.Contains(t, a.Why, badTime)
+	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
+	_, _, capacity := r.lane.Want()
+	require.Zero(t, capacity, "the lane fetches past the rejected record")
+	require.Zero(t, r.lane.Next())
+	require.Zero(t, r.countEvents(events.PartitionHalted))
+
+	behind := firstAt(3)
+	behind.ProducerEpoch = 1
+	next := newRig(t, behind, 1, Plan{Left: a})
+	next.respond(fresh)
+	next.lane.Extent(route.Extent{Start: 0, LastStable: 3, End: 3})
+	require.Equal(t, "the record at offset 2 was skipped: refused", next.lane.Status().Reason)
+}
+
+// The previous owner was killed after storing records past the checkpoint. The next owner confirms them and skips the
+// rejected record that follows.
+func TestRecordIsLeftOutBehindWhatAnotherOwnerStored(t *testing.T) {
+	t.Parallel()
+	at := firstAt(0)
+	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
+	r := newRig(t, at, 1, Plan{On: Policies{Refused: Skip}, IDExpiration: 24 * time.Hour})
+	r.respond(lastSequence(1))
+	r.feed(4, four)
+	r.take(true, 2, 2, 3)
+	r.rejectRecord(badTime)
+	r.respond(lastSequence(1))
+	r.feed(4, four)
+	r.take(true, 2, 2)
+	r.rejectRecord(badTime)
+	r.respond(lastSequence(1))
+	r.feed(4, four)
+	r.take(true, 0, 0, 1) // resend the last batch with the lane's own boundaries
+	r.fail(route.Order)   // the stored batch had different boundaries
+	h := logShows(1, 1)
+	r.respond(h)
+	r.feed(4, four)
+	r.requireBump(0)
+	r.take(true, 1, 1)
+	require.Equal(t, route.NoOffset, r.commit().SourceOffset)
+	r.ok(true, 1)
+	require.Equal(t, route.Offset(2), r.requireBump(LeftOut).At)
+	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
+}
+
+// The target has accepted the record from another owner in the meantime, so it is not skipped.
+func TestRecordThatWasTakenAfterAllIsNotLeftOut(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Oversized: Skip}})
+	r.confirmFirst()
+	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
+	r.take(true, 2, 2)
+	r.take(true, 3, 3)
+	r.rejectRecord(codeTooLarge)
+	r.rejectRecord(codeTooLarge)
+	r.respond(logShows(2, 2))
+	r.requireBump(0)
+	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
+	r.take(true, 3, 3)
+	r.ok(true, 3)
+	require.Equal(t, route.Offset(4), r.commit().SourceOffset)
+	r.requireBump(0)
+}
+
+// The lane frees its batches when it refetches, so it must keep a separate copy of the dead letter.
+func TestDeadLetterIsKept(t *testing.T) {
+	t.Parallel()
+	for policy, catchViolation := range map[Policy]bool{Skip: false, DeadLetter: true} {
+		r := newRig(t, firstAt(0), 1, Plan{On: Policies{Oversized: policy}})
+		r.confirmFirst()
+		r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
+		r.take(true, 2, 2)
+		r.rejectRecord(codeTooLarge)
+		r.respond(lastSequence(1))
+		a := r.requireBump(LeftOut)
+		require.Equal(t, "oversized", a.Kind)
+		require.Equal(t, catchViolation, a.Record != nil)
+		if catchViolation {
+			require.Equal(t, []int{2}, numbersOf(t, a.Record))
+		}
+	}
+}
+
+// Regression test: the source deleted a rejected record before the lane had skipped it, and the lane never fetched
+// again.
+func TestRefusedRecordThatTheSourceDeletes(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip}})
+	r.confirmFirst()
+	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
+	r.take(true, 2, 2)
+	r.rejectRecord(badTime)
+	require.True(t, r.lane.in.rejected.single)
+	_, generation, _ := r.lane.Want()
+	r.lane.in.rejected.first, r.lane.in.rejected.next = 3, 4 // as if the next record had been rejected
+	r.lane.Fail(generation, truncatedTo(20))
+	r.respond(lastSequence(1))
+	r.restartAfterGap(2, 20)
+	_, _, capacity := r.lane.Want()
+	require.Positive(t, capacity)
+	r.requireBump(0)
+}
+
+func TestRightsThatAreMissingAlwaysHalt(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip, Oversized: Skip}})
+	r.respond(fresh)
+	r.feed(4, four)
+	r.take(true, 0, 0, 1, 2, 3)
+	r.rejectRecord("TOPIC_AUTHORIZATION_FAILED")
+	r.requireHalted("TOPIC_AUTHORIZATION_FAILED")
+}
+
+// Regression test: a partition that was halted by an oversized batch resent it every ten seconds.
+func TestBatchAboveTheLimitIsNotSentAgainByTime(t *testing.T) {
+	t.Parallel()
+	for limit, again := range map[int]bool{batch.HeaderSize + 5: false, 0: true, 1 << 20: true} {
+		r := newRig(t, firstAt(0), 1, Plan{MaxBatchBytes: limit})
+		r.respond(fresh)
+		r.feed(1, batchSpec{base: 0, numbers: []int{0}})
+		r.take(true, 0, 0)
+		r.rejectRecord(codeTooLarge)
+		r.requireHalted(codeTooLarge)
+		r.lane.retryOnTimer()
+		require.Equal(t, again, r.lane.Next() < 0, "limit %d", limit)
+		if !again {
+			r.lane.Retry()
+			require.Negative(t, r.lane.Next(), "an operator's retry always applies")
+		}
+	}
+}
+
+// Owners in different epochs are killed at random points. They skip exactly the rejected records, and no record is
+// stored twice or out of order.
+func TestTargetHoldsEveryRecordOnceButThoseItRefuses(t *testing.T) {
+	t.Parallel()
+	seeds := seedCount(100, 5000)
+	for seed := range seeds {
+		if err := run(t, seed, variant{rejections: true}); err != nil {
+			require.NoError(t, fmt.Errorf("seed %d: %w", seed, err))
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package mirror
+
+import "github.com/causeway-mirror/causeway/offsets"
+
+// codeOtherTopic is Kafka's error code for a topic ID that differs from the requested one: the topic was recreated.
+const codeOtherTopic = "INCONSISTENT_TOPIC_ID"
+
+// PendingEpochBump returns why the lane cannot continue from its checkpoint and must be restarted in a new producer
+// epoch. The Cause is zero if no restart is needed.
+func (l *Lane) Stale() Anew {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.in.err != nil && l.in.err.Code == codeOtherTopic {
+		return Anew{Cause: Recreated}
+	}
+	return l.pos.bump
+}
+
+// RejectedForSize reports whether the target has rejected a batch as too large. limit is the size in bytes to which the
+// lane splits batches, or 0 if there is none. If the target's limit has changed since, the lane must be restarted. size
+// is the size of the batch in bytes if it exceeds limit, and otherwise 0.
+func (l *Lane) Refused() (limit, size int, rejected bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.plan.MaxBatchBytes, l.out.excess, l.rejectedForSizeLocked()
+}
+
+func (l *Lane) rejectedForSizeLocked() bool {
+	f := l.takeover.Err()
+	return f != nil && (f.Code == codeTooLarge || f.Code == codeBeyondSegment)
+}
+
+// Halted reports whether the lane has reported a halt and has not yet reported a recovery.
+func (l *Lane) Halted() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pos.halted
+}
+
+// TakeReloadRequest reports whether the stored checkpoint must be read again, because the target or the store suggests
+// that another owner has started a newer epoch. It clears the request, and also returns the lane's own checkpoint. The
+// lane keeps retrying in the meantime, because the target's response may be out of date.
+func (l *Lane) Doubted() (c offsets.Checkpoint, reload bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	reload, l.pos.reload = l.pos.reload, false
+	return l.pos.checkpoint, reload
+}
+
+// Forget removes a lane that could not be drained from its stream. Responses may still arrive, but their progress is
+// not committed. The next owner finds those records in its takeover.
+func (m *Mirror) Forget(l *Lane) {
+	s := l.stream
+	s.mu.Lock()
+	if s.lanes[l.plan.Source] == l {
+		delete(s.lanes, l.plan.Source)
+	}
+	delete(s.active, l)
+	s.mu.Unlock()
+	m.metrics.forget(l.plan.Source.Topic, m.Lanes)
+}

@@ -1,0 +1,54 @@
+package mirror
+
+import (
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// codeForeign is Causeway's error code for a target partition to which another producer writes.
+const codeForeign = "FOREIGN_WRITER"
+
+// expectedOffsetLocked returns the target offset that an entry gets if the target has stored all of this lane's records
+// since the checkpoint and no other records.
+func (l *Lane) expectedOffsetLocked(e *entry) route.Offset {
+	c := &l.pos.checkpoint
+	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq))
+}
+
+// checkForeignWriterLocked detects another producer: entry i was stored at base, and that offset is higher than
+// expected. It emits the event once per lane. It does not check the first batch of an epoch, because the extra records
+// may be this route's own from an earlier epoch.
+func (l *Lane) checkForeignWriterLocked(i uint64, base route.Offset) *route.Fault {
+	o, c := &l.out, &l.pos.checkpoint
+	if i < o.queue.head || l.plan.Shared || l.plan.Sieve != nil || l.pos.shifted || !c.Opened || c.TargetOffset < 0 {
+		return nil
+	}
+	expected := l.expectedOffsetLocked(o.queue.at(i))
+	if base <= expected {
+		return nil
+	}
+	f := &route.Fault{Class: route.Refused, Code: codeForeign, Err: fmt.Errorf( //nolint:err113 // only displayed
+		"a batch was stored at target offset %d instead of %d, so another producer is writing to %s", base, expected, l.plan.Target)}
+	if !l.pos.foreign {
+		l.pos.foreign = true
+		at := c.SourceOffset
+		l.emit(events.Of(l.plan.Source, events.ForeignWriter, events.Warning, "another producer is writing to the target partition").Range(at, at).Because(f.Error()))
+	}
+	return f
+}
+
+const messageMissingRecords = "records are missing on the target, although later records were stored"
+
+// checkMissingRecordsLocked emits an event if an entry was stored at an offset too low for all earlier records to
+// exist. That happens when a broker rejects a batch, expires the producer ID, and then accepts the next batch of the
+// pipeline (ADR 10). The order cannot be restored any more, so the lane continues.
+func (l *Lane) checkMissingRecordsLocked(e *entry, base route.Offset) {
+	c := &l.pos.checkpoint
+	if lack := l.expectedOffsetLocked(e) - base; lack > 0 && c.Opened && c.TargetOffset >= 0 && base >= 0 {
+		l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, messageMissingRecords).Range(c.SourceOffset, e.next-1).
+			Because(fmt.Sprintf("the copy of these offsets starts at target offset %d and lacks %d of their records", c.TargetOffset, lack)))
+	}
+}

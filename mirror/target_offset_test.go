@@ -1,0 +1,77 @@
+package mirror
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Another producer writes to the target partition. The event is emitted once. With the halt policy, the partition waits
+// for an operator's retry. Acknowledged records stay acknowledged.
+func TestForeignWriterByPolicy(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		plan     Plan
+		reported int
+		halted   bool
+	}{
+		"continue":            {Plan{On: Policies{ForeignWriter: Continue}}, 1, false},
+		"halt":                {Plan{On: Policies{ForeignWriter: Halt}}, 1, true},
+		"a shared target":     {Plan{On: Policies{ForeignWriter: Halt}, Shared: true}, 0, false},
+		"two-way replication": {Plan{On: Policies{ForeignWriter: Continue}, Sieve: &fakeLoopFilter{}}, 0, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, firstAt(0), 1, row.plan)
+			r.confirmFirst()
+			r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
+			r.take(true, 2, 2)
+			r.take(true, 3, 3)
+			r.ok(true, 2)
+			require.Zero(t, r.countEvents(events.ForeignWriter))
+			r.ok(true, 7)
+			require.Equal(t, row.reported, r.countEvents(events.ForeignWriter))
+			require.Equal(t, route.Offset(4), r.commit().SourceOffset)
+			require.Equal(t, row.halted, r.lane.Status().State == Halted)
+			if row.halted {
+				r.requireHalted("another producer is writing to u-0")
+				r.lane.retryOnTimer()
+				require.Zero(t, r.lane.Next(), "the lane resumed without an operator")
+				r.lane.Retry()
+				r.respond(lastSequence(3))
+			}
+			r.feed(5, batchSpec{base: 4, numbers: []int{4}})
+			r.take(true, 4, 4)
+			r.ok(true, 8)
+			require.Equal(t, row.reported, r.countEvents(events.ForeignWriter))
+			require.NotEqual(t, Halted, r.lane.Status().State)
+		})
+	}
+}
+
+// The target_lost policy decides how a partition continues after the target has lost records. A newer epoch of another
+// owner is not a loss.
+func TestLostTargetByPolicy(t *testing.T) {
+	t.Parallel()
+	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Lost, Resend: Resent} {
+		at := firstAt(10)
+		at.Sequence, at.Opened, at.AckedAt = 10, true, time.Unix(1_700_000_000, 0)
+		r := newRig(t, at, 1, Plan{On: Policies{TargetLost: policy}})
+		for r.lane.Status().State != Halted {
+			r.respond(lastSequence(4))
+		}
+		require.Equal(t, 1, r.countEvents(events.TargetChanged))
+		r.requireBump(cause)
+
+		other := newRig(t, at, 1, Plan{On: Policies{TargetLost: policy}})
+		for other.lane.Status().State != Halted {
+			other.respond(offsets.QueryResult{Known: true, Epoch: 3, Last: 4, First: -1, Timestamp: -1})
+		}
+		other.requireBump(0)
+	}
+}
