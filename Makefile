@@ -114,6 +114,7 @@ bench: ## run every benchmark once, to see that it runs
 
 bench-kafka: kafka ## measure side by side on real brokers
 	$(GO) run ./test/bench
+	$(GO) test ./test/bench -run Chart -update
 
 dashboard: ## write the dashboard for Grafana anew from its source
 	$(GO) run ./deploy/grafana > deploy/grafana/causeway.json.new

@@ -88,9 +88,9 @@ func (l *lab) cluster(ctx context.Context) (rep *report, err error) {
 }
 
 func (e extent) about() string {
-	return fmt.Sprintf("Two controllers, three workers and one ZooKeeper, all with their defaults but the session timeout. Incidents: %d records/s in %d partitions; "+
-		"a consumer of the target notes when each partition advances. A pause counts as none when the longest gap of any partition is at most %.1f s longer than "+
-		"the longest in as much time before the incident. Thousands: %d topics of %d partitions, one controller. uReplicator's figures are what the real one did on another day and a machine of this kind.",
+	return fmt.Sprintf("Two controllers, three workers and one ZooKeeper, with default settings except for the session timeout. The failure tests run %d records/s in %d partitions, and "+
+		"a consumer records when each target partition advances. A partition counts as unaffected if its longest pause is at most %.1f s longer than "+
+		"the longest pause in an equal period before the event. The scale tests use %d topics with %d partitions each and one controller. uReplicator was measured on another day, on the same type of machine.",
 		e.rate, e.partitions, noise, e.topics, crowdPartitions)
 }
 

@@ -145,7 +145,7 @@ func (m *masses) grow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	event := fmt.Sprintf("one topic of %d partitions more", crowdPartitions)
+	event := fmt.Sprintf("add a topic with %d partitions", crowdPartitions)
 	for i := range m.size.more {
 		topic := fmt.Sprintf("%s-more-%d", m.crew.name, i)
 		l := m.crew.l
@@ -161,7 +161,7 @@ func (m *masses) grow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.book.note(figure{event, "other topics whose nodes changed", 0, 0, ""}, float64(before.changedIn(after)))
+	m.book.note(figure{event, "other topics with changed znodes", 0, 0, ""}, float64(before.changedIn(after)))
 	return nil
 }
 
@@ -195,7 +195,7 @@ func (m *masses) add(ctx context.Context, event, topic string) error {
 		return err
 	}
 	m.book.note(figure{event, "until it is ONLINE, s", 2, 1, ""}, online)
-	m.book.note(figure{event, "requests that ZooKeeper gets until a second later", 0, none, ""}, after[packetsReceived]-reads[packetsReceived])
+	m.book.note(figure{event, "ZooKeeper requests, up to 1 s after ONLINE", 0, none, ""}, after[packetsReceived]-reads[packetsReceived])
 	return nil
 }
 
@@ -243,7 +243,7 @@ func (m *masses) alone(ctx context.Context) error {
 	if err := m.crew.running(kindWorker)[0].program.Stop(); err != nil {
 		return err
 	}
-	m.book.note(figure{event, "until the worker has ended after SIGTERM, s", 1, none, ""}, time.Since(began).Seconds())
+	m.book.note(figure{event, "shutdown after SIGTERM, s", 1, none, ""}, time.Since(began).Seconds())
 	return nil
 }
 
@@ -267,7 +267,7 @@ func (m *masses) commit(ctx context.Context, event string) error {
 	}); err != nil {
 		return fmt.Errorf("wait until all positions are stored: %w", err)
 	}
-	m.book.note(figure{event, "commit of all positions, s", 2, 1, ""}, after.busy().Seconds())
+	m.book.note(figure{event, "commit of all checkpoints, s", 2, 1, ""}, after.busy().Seconds())
 	return nil
 }
 

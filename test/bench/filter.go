@@ -12,7 +12,7 @@ func (l *lab) filter(ctx context.Context) (*report, error) {
 		addHeaders = "route:\n  topics:\n    overrides:\n      TOPIC:\n        transform:\n          add_headers:\n            origin: bench\n"
 	)
 	records := l.records(2_000_000, 200_000)
-	rep := newReport(fmt.Sprintf("8 partitions, lz4, 64 KB batches, %s records of %d bytes. `filter` looks at each record's key and keeps all of them; `headers` adds a header to each record, so that every batch is encoded and compressed anew; `kgo` is franz-go's consumer and producer without either.",
+	rep := newReport(fmt.Sprintf("8 partitions, lz4, 64 KB batches, %s records of %d bytes. `filter` matches each key against a pattern and keeps all records. `headers` adds a header to each record, so every batch is re-encoded and recompressed. `causeway` and `kgo` have no filter or transform.",
 		thousands(float64(records)), valueSize))
 	s, err := l.race(ctx, race{
 		name: "8, lz4, 64 KB", job: l.job("filter", 8, "lz4", records), batch: 64 << 10, pairs: l.opts.pairs, target: l.target,

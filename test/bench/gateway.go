@@ -38,7 +38,7 @@ func (l *lab) gateway(ctx context.Context) (rep *report, err error) {
 	}
 	defer func() { err = errors.Join(err, g.end()) }()
 	records := l.records(3_000_000, 200_000)
-	rep = newReport(fmt.Sprintf("8 partitions, lz4, 64 KB batches, %s records of %d bytes. `source` reads through a gateway, `both` also writes through one. The gateways run on the same two cores as all else; CPU is that of the mirror alone.",
+	rep = newReport(fmt.Sprintf("8 partitions, lz4, 64 KB batches, %s records of %d bytes. `source` fetches through a gateway, and `both` also produces through a gateway. The gateways run on the same machine, but only the mirror's CPU time is counted.",
 		thousands(float64(records)), valueSize))
 	s, err := l.race(ctx, race{
 		name: "8, lz4, 64 KB", job: l.job("gateway", 8, "lz4", records), batch: 64 << 10, pairs: l.opts.pairs, target: l.target,

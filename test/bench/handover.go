@@ -39,9 +39,9 @@ func (l *lab) handover(ctx context.Context) (rep *report, err error) {
 }
 
 func (e extent) aboutHandover() string {
-	return fmt.Sprintf("Two controllers, three workers, %d records/s in %d partitions, session timeout %v. A pause is the longest time in which the copy of any partition did "+
-		"not grow; the undisturbed stretch lies right before the incident and is as long. Planned move: every partition goes to another worker at once, with "+
-		"`controller.rebalance.handover: overlap`; the first moves are not counted, in which brokers compile what they do for the first time. Killed worker: of a topic with `replicas: 2`, by SIGKILL; the stretch ends before its session does, so that nobody but the standby can have acted.",
+	return fmt.Sprintf("Two controllers, three workers, %d records/s in %d partitions, session timeout %v. A pause is the longest time for which any target partition did "+
+		"not grow. The baseline is a period of equal length just before the event. In a planned move, all partitions move to other workers at once, with "+
+		"`controller.rebalance.handover: overlap`. The first moves warm up the brokers and are not counted. In a failover, a worker of a topic with `replicas: 2` gets SIGKILL. The measurement ends before its session expires, so only the standby can have taken over.",
 		e.rate, e.partitions, e.short)
 }
 
@@ -94,9 +94,9 @@ func (d *drill) stretch(ctx context.Context, event string, lasts time.Duration, 
 		usual, longest = max(usual, before), max(longest, after)
 	}
 	ms := func(d time.Duration) float64 { return d.Seconds() * 1000 }
-	d.book.note(figure{event, "longest pause beyond that of the undisturbed stretch, ms", 0, handoverGoal, ""}, ms(longest-usual))
+	d.book.note(figure{event, "longest pause minus baseline, ms", 0, handoverGoal, ""}, ms(longest-usual))
 	d.book.note(figure{event, "longest pause, ms", 0, none, ""}, ms(longest))
-	d.book.note(figure{event, "longest pause of the undisturbed stretch, ms", 0, none, ""}, ms(usual))
+	d.book.note(figure{event, "longest pause in the baseline, ms", 0, none, ""}, ms(usual))
 	return nil
 }
 
@@ -139,7 +139,7 @@ func (d *drill) widow(ctx context.Context, round int) error {
 	}
 	id := drillWorkers()[round%len(drillWorkers())]
 	lasts := d.crew.session * 3 / 4
-	if err := d.stretch(ctx, "worker of a hot standby topic killed -9", lasts, d.crew.member(id).program.Kill); err != nil {
+	if err := d.stretch(ctx, "failover to a hot standby", lasts, d.crew.member(id).program.Kill); err != nil {
 		return err
 	}
 	if err := pause(ctx, d.crew.session); err != nil { // its place is another's then

@@ -21,7 +21,7 @@ func (l *lab) hot(ctx context.Context) (rep *report, err error) {
 	if err := l.target.createTopic(ctx, idleCopy, idlePartitions, 1); err != nil {
 		return nil, err
 	}
-	rep = newReport(fmt.Sprintf("One partition with %s records of %d bytes, lz4, 64 KB batches; one fetcher (`--fetchers 1`). `among-%d` also mirrors a topic of so many empty partitions, which are fetched with the busy one.",
+	rep = newReport(fmt.Sprintf("One partition with %s records of %d bytes, lz4, 64 KB batches; one fetcher (`--fetchers 1`). `among-%d` also mirrors a topic with that number of empty partitions, through the same fetcher.",
 		thousands(float64(records)), valueSize, idlePartitions))
 	among := fmt.Sprintf("among-%d", idlePartitions)
 	mapping := "route:\n  topics:\n    mapping:\n      " + idle + ": " + idleCopy + "\n"

@@ -62,10 +62,10 @@ func (l *lab) drill(ctx context.Context, d drill, happen func(context.Context, *
 		return err
 	}
 	l.say("%s: %v", d.crew.name, diff)
-	d.book.note(figure{"all of these" + d.mark, figureLost, 0, 0, ""}, float64(diff.Lost))
-	d.book.note(figure{"all of these" + d.mark, figureTwice, 0, 0, ""}, float64(diff.Extra+diff.Disordered))
+	d.book.note(figure{"all events" + d.mark, figureLost, 0, 0, ""}, float64(diff.Lost))
+	d.book.note(figure{"all events" + d.mark, figureTwice, 0, 0, ""}, float64(diff.Extra+diff.Disordered))
 	for _, moves := range d.needless {
-		d.book.note(figure{"all of these" + d.mark, "partitions moved that need not", 0, 0, ""}, moves)
+		d.book.note(figure{"all events" + d.mark, "unnecessary partition moves", 0, 0, ""}, moves)
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (d *drill) gaps(before, after map[int]string, calm, at, now time.Time) toll
 
 // noteOthers notes what is to be nothing after each incident.
 func (d *drill) noteOthers(event string, t toll, needless int) {
-	d.book.note(figure{event, "pause of other partitions beyond the usual, s", 2, noise, ""}, t.others)
+	d.book.note(figure{event, "extra pause of other partitions, s", 2, noise, ""}, t.others)
 	d.needless = append(d.needless, float64(needless))
 }
 
@@ -266,7 +266,7 @@ func (d *drill) behead(ctx context.Context) (err error) {
 		return fmt.Errorf("leader killed: %w", err)
 	}
 	event := "leading controller killed -9" + d.mark
-	d.book.note(figure{event, "until a write by REST succeeds, s", 1, d.crew.session.Seconds() + 2, ""}, wrote)
+	d.book.note(figure{event, "until a REST write succeeds, s", 1, d.crew.session.Seconds() + 2, ""}, wrote)
 	d.book.note(figure{event, figureDuplicates, 0, 0, ""}, t.repeated)
 	d.noteOthers(event, t, t.moved)
 	if _, err := d.crew.call(ctx, standsBy, request{method: http.MethodDelete, path: "/api/v1/topics/" + door}, nil); err != nil {

@@ -37,9 +37,9 @@ func (l *lab) late(ctx context.Context, length time.Duration, entrants ...entran
 		length = 5 * time.Second
 	}
 	rep := &report{
-		about: fmt.Sprintf("%d records/s of %d bytes in %d partitions, lz4, one replica; %v each run after %v of warming up. From the call of the producer to the consumer that has the record, in milliseconds: medians of the runs' quantiles. `source` is no mirror but a consumer of the source topic.",
+		about: fmt.Sprintf("%d records/s of %d bytes in %d partitions, lz4, one replica. Each run lasts %v, after a warm-up of %v. Latency is measured from the produce call until a consumer receives the record. Each value is the median over all runs. `source` is the baseline: a consumer of the source topic.",
 			latencyRate, latencyValue, latencyPartitions, length, latencyWarmUp),
-		figures: table{head: []string{"case", "mirror", "p50 ms", "p99 ms", "p99.9 ms", "largest ms", "% of a core", "resident MB", "runs", "remarks"}},
+		figures: table{head: []string{"case", "mirror", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "% of a core", "resident MB", "runs", "remarks"}},
 	}
 	results := map[string][]delays{}
 	var err error

@@ -21,7 +21,7 @@ const none = -1
 // Figures that several events have.
 const (
 	figureLost       = "records lost"
-	figureTwice      = "records twice, or out of order"
+	figureTwice      = "records duplicated or out of order"
 	figureDuplicates = "duplicates"
 )
 
@@ -51,7 +51,7 @@ func (g *ledger) take(other *ledger) {
 
 // table shows each figure beside its goal.
 func (g *ledger) table() table {
-	t := table{head: []string{"event", "figure", "median", "largest", "goal", "kept", "runs", "uReplicator, observed"}}
+	t := table{head: []string{"event", "measurement", "median", "max", "goal", "goal met", "runs", "uReplicator, observed"}}
 	for _, f := range g.order {
 		values := g.values[f]
 		goal, kept := missing, missing

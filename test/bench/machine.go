@@ -33,7 +33,7 @@ func (m machine) conditions(at time.Time, busy float64) string {
 	text := fmt.Sprintf("Measured %s: %s, %d cores, %.0f GB, Linux %s; %s, Java %s, Kafka %s, Causeway %s.",
 		at.UTC().Format(time.DateOnly), m.cpu, runtime.NumCPU(), m.memory, m.kernel, runtime.Version(), m.java, kafkatest.Kafka3, m.revision)
 	if busy > float64(runtime.NumCPU())/10 {
-		text += fmt.Sprintf(" **The machine was not idle** (%.1f cores were busy before): compare ratios only, if anything.", busy)
+		text += fmt.Sprintf(" **The machine was not idle** (%.1f cores were busy before the run), so the absolute values are less reliable.", busy)
 	}
 	return text
 }

@@ -70,7 +70,7 @@ func (l *lab) spill(ctx context.Context) (*report, error) {
 	if err := warm.build(ctx, l); err != nil {
 		return nil, err
 	}
-	what := []string{"dd", "spill: written", "spill: drained", "plain file: read from the disk", "spill: drained from the disk"}
+	what := []string{"dd", "spill: written", "spill: read from page cache", "plain file: read from disk", "spill: read from disk"}
 	all := make([][]float64, len(what))
 	for round := range l.opts.pairs {
 		dd, err := l.dd(ctx, size)
@@ -91,9 +91,9 @@ func (l *lab) spill(ctx context.Context) (*report, error) {
 		}
 	}
 	rep := &report{
-		about: fmt.Sprintf("%d MB in batches of 64 KiB, with checksums, synced at the usual interval and at the end, then read again in the order of writing: from the operating system's memory, where a spill of this size still is, and from the disk alone. "+
+		about: fmt.Sprintf("%d MB are written in batches of 64 KiB, with checksums, and synced at the default interval and at the end. They are then read in order, once from the page cache and once from disk. "+
 			"`dd` is `dd if=/dev/zero bs=1M count=%d conv=fsync` on the same disk, before each run.", size, size),
-		figures: table{head: []string{"case", "what", "MB/s", "runs"}},
+		figures: table{head: []string{"case", "measurement", "MB/s", "runs"}},
 		ratios:  table{head: []string{"case", "ratio", "MB/s"}},
 	}
 	name := fmt.Sprintf("%d MB", size)
@@ -124,12 +124,12 @@ func (l *lab) purgatory(ctx context.Context) (*report, error) {
 		}
 	}
 	rep := &report{
-		about:   "100,000 operations that wait at once, each for a key of its own: the heap that they take together, how fast they are added and ended, and how late they are (the median) when all of them expire within one second.",
-		figures: table{head: []string{"case", "what", "median", "runs"}},
+		about:   "100,000 operations wait at the same time, each on its own key. The table shows their total heap size, how fast they are added and completed, and their median delay when all expire within one second.",
+		figures: table{head: []string{"case", "measurement", "median", "runs"}},
 	}
-	for i, what := range []string{"heap, MB", "added a second", "ended a second"} {
+	for i, what := range []string{"heap, MB", "added per second", "completed per second"} {
 		rep.figures.add("100,000", what, thousands(median(all[units[i]])), strconv.Itoa(len(all[units[i]])))
 	}
-	rep.figures.add("100,000", "late, ms", decimal(median(all["late-ms"]), 2), strconv.Itoa(len(all["late-ms"])))
+	rep.figures.add("100,000", "expiry delay, ms", decimal(median(all["late-ms"]), 2), strconv.Itoa(len(all["late-ms"])))
 	return rep, nil
 }

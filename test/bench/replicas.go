@@ -17,7 +17,7 @@ func (l *lab) replicas(ctx context.Context) (rep *report, err error) {
 	defer func() { err = errors.Join(err, target.close()) }()
 	j := l.job("replicas", 1, "lz4", records)
 	j.to, j.replicas = target.Bootstrap(), 3
-	rep = newReport(fmt.Sprintf("One partition, lz4, 16 KB batches, %s records of %d bytes, three target brokers with three replicas on this one machine, acks=all. `causeway-32` has `ack_window: 32`.",
+	rep = newReport(fmt.Sprintf("One partition, lz4, 16 KB batches, %s records of %d bytes, three replicas on three target brokers on the same machine, acks=all. `causeway-32` has `ack_window: 32`.",
 		thousands(float64(records)), valueSize))
 	s, err := l.race(ctx, race{
 		name: "3 replicas", job: j, batch: 16 << 10, pairs: l.opts.pairs, target: target,

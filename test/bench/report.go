@@ -50,7 +50,7 @@ func (r *report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n%s\n\n%s", r.conditions, r.about, r.figures.String())
 	if len(r.ratios.rows) > 0 {
-		fmt.Fprintf(&b, "\nRatios of runs that followed each other: median (least–largest).\n\n%s", r.ratios.String())
+		fmt.Fprintf(&b, "\nRatios between consecutive runs: median (min–max).\n\n%s", r.ratios.String())
 	}
 	return b.String()
 }

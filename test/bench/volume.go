@@ -9,7 +9,7 @@ import (
 // producers' default, compressed and not, on few and many partitions.
 func (l *lab) volume(ctx context.Context) (*report, error) {
 	records := l.records(2_000_000, 200_000)
-	rep := newReport(fmt.Sprintf("%s records of %d bytes each run, one source and one target broker, one replica. Case: partitions, codec, size of the source's batches before compression.", thousands(float64(records)), valueSize))
+	rep := newReport(fmt.Sprintf("Each run copies %s records of %d bytes, with one source broker, one target broker and one replica. The case column shows the partition count, the codec and the uncompressed batch size.", thousands(float64(records)), valueSize))
 	for _, partitions := range []int{8, 1, 64} {
 		for _, codec := range []string{"lz4", "none"} {
 			for _, kilobytes := range []int{64, 16} {

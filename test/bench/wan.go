@@ -12,7 +12,7 @@ const oneWay = 50 * time.Millisecond
 // wan asks what is left of the throughput of one partition when one of the clusters is far away.
 func (l *lab) wan(ctx context.Context) (*report, error) {
 	records := l.records(400_000, 20_000)
-	rep := newReport(fmt.Sprintf("One partition, lz4, 16 KB batches, %s records of %d bytes, one replica. One of the clusters is behind a link with a round trip of %v that limits nothing else; `floor` has up to a thousand requests in flight.",
+	rep := newReport(fmt.Sprintf("One partition, lz4, 16 KB batches, %s records of %d bytes, one replica. The link to one cluster has a round-trip time of %v and unlimited bandwidth. `floor` has up to 1,000 requests in flight.",
 		thousands(float64(records)), valueSize, 2*oneWay))
 	for _, far := range []string{"target", "source"} {
 		c := race{
