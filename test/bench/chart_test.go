@@ -125,7 +125,7 @@ func drawChart(t *testing.T, document string) string {
 		}
 	}
 	text(20, height-18, 12, "normal", muted, fmt.Sprintf(
-		"Medians for %d-byte records with lz4. The brokers and the mirror share one machine. See docs/performance.md.",
+		"Medians for %d-byte records with lz4. MirrorMaker 2 is tuned for throughput and has a 2 GB heap.",
 		valueSize))
 	return b.String() + "</svg>\n"
 }

@@ -1,5 +1,5 @@
 // Package peers puts Causeway and MirrorMaker 2 through the same cases on the same brokers, and writes down what each did with the records: the table
-// "The same cases with MirrorMaker 2" of docs/guarantees.md. There is nothing in it but tests.
+// "The same cases with MirrorMaker 2" of docs/guarantee-tests.md. There is nothing in it but tests.
 //
 //	CAUSEWAY_LONG=1 go test ./test/peers -timeout 2h -run TestPeers [-write]
 //	CAUSEWAY_LONG=1 go test ./test/peers -run 'TestPeers/C6$' -write       # one case

@@ -43,12 +43,12 @@ func tooLarge(t *testing.T, s *site) {
 		within(t, 30*time.Second, func() bool { return s.told(tooLargeLine) != "" })
 		pass(t, 10*time.Second)
 		s.Event = s.told(`(?i)(?:` + s.topic("t") + `\b.*\boffset\W{1,3}1\b|\boffset\W{1,3}1\b.*` + s.topic("t") + `\b)`)
-		s.note("tasks by JMX: %s", s.tasks(t))
+		s.note("task state in JMX: %s", s.tasks(t))
 		s.note("the log: %s", s.told(tooLargeLine))
 	}
-	s.must(s.Event != "", "nothing names the record that is too large")
+	s.must(s.Event != "", "the oversized record is not identified")
 	s.produce(t, "u", 1000, 100)
-	s.must(s.settle(t, "u", 1100), "the topic beside it stands still")
+	s.must(s.settle(t, "u", 1100), "another topic stalls")
 	s.equal(t, "u")
 	s.tooLargeCopied(t)
 }
@@ -66,9 +66,9 @@ func (s *site) tooLargeCopied(t *testing.T) {
 	if !zeros {
 		s.Tally.Loss++
 	}
-	s.must(zeros, "the record of zeros is not on the target")
+	s.must(zeros, "the compressible record is missing on the target")
 	s.must(small == 10 || small == 0, "%d of 10 small records", small)
-	s.note("of the 10 small records behind it %d are copied", small)
+	s.note("of the 10 small records after it, %d are copied", small)
 	configs, err := kadm.NewClient(s.target.Client(t)).DescribeTopicConfigs(t.Context(), s.topic("t"))
 	require.NoError(t, err)
 	for _, c := range configs[0].Configs {
@@ -244,17 +244,17 @@ func (s *site) trouble(t *testing.T, f fault) {
 	pass(t, time.Until(began.Add(40*time.Second)))
 	f.finish()
 	well := within(t, 60*time.Second, func() bool { return !s.unwell(t, f.halted) }) && s.grows(t, "t", 60*time.Second)
-	s.must(flagged, "%s: the state does not say so within 30 s", f.name)
+	s.must(flagged, "%s: not shown in the status within 30 s", f.name)
 	if flagged {
-		s.note("%s: the state says so after %.0f s", f.name, took.Seconds())
+		s.note("%s: shown in the status after %.0f s", f.name, took.Seconds())
 	}
 	if said != "" && s.Event == "" {
 		s.Event = said
 	}
 	s.must(said != "" || flagged, "%s: the log does not tell the reason", f.name)
-	s.must(well, "%s: it does not go on by itself", f.name)
+	s.must(well, "%s: no automatic recovery", f.name)
 	if !well {
-		s.note("%s: started again by hand", f.name)
+		s.note("%s: restarted manually", f.name)
 		_ = s.run.Kill() // it may have ended
 		s.start(t)
 		require.True(t, s.grows(t, "t", patience))

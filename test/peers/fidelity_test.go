@@ -110,7 +110,7 @@ func nothingMore(t *testing.T, s *site) {
 		positions := kafkatest.Positions(t, s.target.Bootstrap(), "mm2-offsets."+s.alias+".internal")
 		stable.Each(func(o kadm.ListedOffset) {
 			if at, stored := positions[o.Topic][o.Partition]; !stored || at+1 < o.Offset {
-				s.must(false, "stored positions stay at the last record, before what ends the log")
+				s.must(false, "committed offsets never reach the log end offset")
 			}
 		})
 	}

@@ -161,7 +161,7 @@ func (s *site) compare(t *testing.T, topic string) {
 	t.Log(topic, d)
 	got := tally{Loss: d.Lost, Dup: d.Extra, Disorder: d.Disordered}
 	s.Tally = s.Tally.plus(got)
-	s.must(d.Equal(), "the copy is not equal")
+	s.must(d.Equal(), "the copy differs from the source")
 }
 
 // equal adds what a topic's copy differs from its source in to the result.
@@ -177,7 +177,7 @@ func (s *site) weigh(t *testing.T, topic string, want [][]string, timestamps boo
 	c := countAll(want, got)
 	t.Logf("%s: %+v", topic, c)
 	s.Tally = s.Tally.plus(c)
-	s.must(c == tally{}, "the copy is not equal")
+	s.must(c == tally{}, "the copy differs from the source")
 }
 
 // must notes a flaw if something is not so.

@@ -17,13 +17,13 @@ import (
 
 // Flags of the tests. They are global since flags are.
 var (
-	write  = flag.Bool("write", false, "write the results of the cases that run into testdata/results.json and docs/guarantees.md")
+	write  = flag.Bool("write", false, "write the results of the cases that run into testdata/results.json and docs/guarantee-tests.md")
 	rounds = flag.Int("rounds", 10, "how often C11 ends a mirror by each signal")
 )
 
 const (
 	resultsFile = "testdata/results.json"
-	document    = "../../docs/guarantees.md"
+	document    = "../../docs/guarantee-tests.md"
 	blockBegin  = "<!-- peers: generated, begin -->\n"
 	blockEnd    = "<!-- peers: generated, end -->\n"
 )
@@ -104,7 +104,7 @@ func block(t *testing.T) (before, in, after string) {
 // table is the results in Markdown.
 func table(all []result) string {
 	var b strings.Builder
-	b.WriteString("| case | mirror | holds | LOSS | DUP | foreign | disorder | longest pause | event | what was seen |\n|---|---|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| case | mirror | passes | lost | duplicated | unexpected | reordered | longest pause | event | observations |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, r := range all {
 		holds, pause, event := "yes", "–", "no"
 		if len(r.Flaws) > 0 {
@@ -145,17 +145,17 @@ func table(all []result) string {
 		}
 	}
 	if len(missing) > 0 {
-		fmt.Fprintf(&b, "\nNot written down yet: %s.\n", strings.Join(missing, ", "))
+		fmt.Fprintf(&b, "\nNo results yet: %s.\n", strings.Join(missing, ", "))
 	}
 	for _, settings := range common {
-		fmt.Fprintf(&b, "\nMirrorMaker 2's settings in %s, besides: %s.\n", strings.Join(of[settings], ", "), settings)
+		fmt.Fprintf(&b, "\nOther MirrorMaker 2 settings in %s: %s.\n", strings.Join(of[settings], ", "), settings)
 	}
 	return b.String()
 }
 
 func cell(text string) string { return strings.ReplaceAll(text, "|", "\\|") }
 
-// TestDocumentHasTheResults: the table of docs/guarantees.md is what the program found.
+// TestDocumentHasTheResults: the table of docs/guarantee-tests.md is what the program found.
 func TestDocumentHasTheResults(t *testing.T) {
 	t.Parallel()
 	if *write {

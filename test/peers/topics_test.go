@@ -39,9 +39,9 @@ func purged(t *testing.T, s *site) {
 	tasks := ""
 	if s.kind == mirrorMaker {
 		tasks = s.tasks(t)
-		s.note("tasks by JMX: %s", tasks)
+		s.note("task state in JMX: %s", tasks)
 	}
-	s.must(strings.Contains(partitions, "offsets 100 to 599 were skipped") || strings.Contains(tasks, "failed"), "the state does not show it")
+	s.must(strings.Contains(partitions, "offsets 100 to 599 were skipped") || strings.Contains(tasks, "failed"), "not shown in the status")
 }
 
 // recreated is C14: a topic is deleted and made anew while the mirror is away, shorter or longer than it was.
@@ -68,20 +68,20 @@ func recreated(t *testing.T, s *site) {
 		before := s.Tally
 		s.weigh(t, topic, texts([][]*kgo.Record{append(s.records(0, 500), s.records(1000, n)...)}, true), true)
 		if lost := s.Tally.Loss - before.Loss; lost > 0 {
-			s.note("made anew with %d records: %d of them lost", n, lost)
+			s.note("recreated with %d records: %d of them lost", n, lost)
 		}
 		event := s.event(t, "topic_recreated", s.topic(topic))
 		if s.kind == mirrorMaker {
 			event = s.told(`(?i)` + s.topic(topic) + `\b.*(?:recreated|topic id|out of range)|(?:topic id|out of range).*` + s.topic(topic))
 		}
-		s.must(event != "", "nothing tells of the topic with %d records", n)
+		s.must(event != "", "no report for the topic with %d records", n)
 		events[topic] = event
 	}
 	if s.Event = events["long"]; s.Event == "" {
-		s.note("of the topic with 200 records: %s", events["short"])
+		s.note("for the topic with 200 records: %s", events["short"])
 	}
 	if s.kind == mirrorMaker {
-		s.note("tasks by JMX: %s", s.tasks(t))
+		s.note("task state in JMX: %s", s.tasks(t))
 	}
 }
 
