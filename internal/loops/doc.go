@@ -5,7 +5,7 @@
 // sees all the ways on which its topics came there, and a ring of any length shows from each of its clusters.
 //
 // It promises that of the routes of a ring exactly one is refused: the one that began last, of those that can see it (Judge). The others, and the
-// other topics of the refused route, are not disturbed. What was decided, and what was not chosen, stands in docs/adr/012-markers-of-loops.md.
+// other topics of the refused route, are not disturbed. What was decided, and what was not chosen, stands in docs/adr/012-loop-markers.md.
 //
 // Where routes drop what comes back, no worker of a cluster can take away a producer id that another one has announced (claim.go).
 //
