@@ -12,51 +12,53 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// ErrClosed is what calls of a closed Admin return.
-var ErrClosed = errors.New("the administration client is closed")
+// ErrClosed is returned by calls on a closed Admin.
+var ErrClosed = errors.New("the admin client is closed")
 
-// Topic is what a cluster says of one topic.
+// Topic is the metadata of one topic.
 type Topic struct {
 	Name       string
 	Partitions int32
-	// Internal topics (such as the consumer offsets) belong to the brokers.
+	// Internal is true for the brokers' own topics, such as __consumer_offsets.
 	Internal bool
 }
 
 // TopicSpec is a topic to be created.
 type TopicSpec struct {
 	Name string
-	// Partitions -1 leaves the number to the broker (KIP-464, Kafka 2.4).
+	// Partitions is the partition count. -1 selects the broker's default (KIP-464, Kafka 2.4).
 	Partitions int32
-	// ReplicationFactor -1 leaves it to the broker as well.
+	// ReplicationFactor is the number of replicas. -1 selects the broker's default.
 	ReplicationFactor int16
-	// Configs are the topic's own settings; those left out are the broker's.
+	// Configs are topic-level overrides. Other configs use the broker's defaults.
 	Configs map[string]string
 }
 
-// Admin administers one cluster. It connects at the first call, again after a failure, and reads certificates and passwords anew each time.
-// Its calls take turns: administration is rare, and a wedged broker then holds up one request and not a crowd. All methods may be called
-// concurrently. Errors of any method can be given to Classify.
+// Admin sends admin requests to one cluster. It connects on the first call and reconnects after a failure, reading
+// certificates and passwords again each time.
+//
+// All methods are safe for concurrent use, but calls run one at a time. Admin requests are rare, and this way an
+// unresponsive broker has only one request in flight. Any returned error can be passed to Classify.
 type Admin struct {
-	cfg  Config
-	log  hclog.Logger
-	turn chan struct{} // holds a token while a call is under way
-	// metadataDelay is how long a broker may take to learn of partitions that the controller has created.
+	cfg       Config
+	log       hclog.Logger
+	semaphore chan struct{} // holds a token while a call is running
+	// metadataDelay is how long a broker may take to learn about partitions that the controller has created.
 	metadataDelay time.Duration
 
 	calls sync.WaitGroup
 
-	mu      sync.Mutex // guards the two below
+	mu      sync.Mutex // guards the fields below
 	current *session
 	closed  bool
 }
 
-// NewAdmin does no IO; a wrong configuration shows at the first call.
+// NewAdmin returns an Admin without connecting. An invalid configuration is reported by the first call.
 func NewAdmin(cfg Config, log hclog.Logger) *Admin {
-	return &Admin{cfg: cfg, log: log, turn: make(chan struct{}, 1), metadataDelay: 5 * time.Second}
+	return &Admin{cfg: cfg, log: log, semaphore: make(chan struct{}, 1), metadataDelay: 5 * time.Second}
 }
 
-// Topics lists all topics that we may see.
+// Topics lists all topics that the principal may describe.
 func (a *Admin) Topics(ctx context.Context) (map[string]Topic, error) {
 	return do(ctx, a, "list topics", func(s *session) (map[string]Topic, error) {
 		described, err := s.admin.DescribeTopics(nil)
@@ -71,42 +73,44 @@ func (a *Admin) Topics(ctx context.Context) (map[string]Topic, error) {
 	})
 }
 
-// CreateTopic creates a topic. One that is there already is no error, whatever its settings: two workers may create the same at once.
+// CreateTopic creates a topic. It succeeds if the topic already exists, regardless of its settings, because two workers
+// may create the same topic concurrently.
 func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) error {
 	return a.CreateTopics(ctx, spec)[spec.Name]
 }
 
-// CreateTopics creates topics as CreateTopic does, many with one request, and gives the errors of those that failed, by name. No name may stand
-// twice.
+// CreateTopics is like CreateTopic, but batches many topics into each request. It returns the errors by topic name. The
+// names must be unique.
 func (a *Admin) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
 	return a.createTopics(ctx, "create topic", specs, false)
 }
 
-// Bounds of one request to create topics: a controller has adminTimeout for it, and refuses more than 10,000 records of its log at once.
+// Limits for one CreateTopics request. The controller must complete the request within adminTimeout, and it rejects a
+// request that would write more than 10,000 metadata records.
 const (
-	mostTopics     = 200
-	mostPartitions = 2000
+	maxTopicsPerRequest     = 200
+	maxPartitionsPerRequest = 2000
 )
 
-func (a *Admin) createTopics(ctx context.Context, what string, specs []TopicSpec, try bool) map[string]error {
+func (a *Admin) createTopics(ctx context.Context, operation string, specs []TopicSpec, validateOnly bool) map[string]error {
 	failed := map[string]error{}
 	for len(specs) > 0 {
 		details, partitions := map[string]*sarama.TopicDetail{}, int32(0)
-		for len(specs) > 0 && len(details) < mostTopics {
-			if partitions += max(specs[0].Partitions, 1); len(details) > 0 && partitions > mostPartitions {
+		for len(specs) > 0 && len(details) < maxTopicsPerRequest {
+			if partitions += max(specs[0].Partitions, 1); len(details) > 0 && partitions > maxPartitionsPerRequest {
 				break
 			}
 			details[specs[0].Name] = specs[0].detail()
 			specs = specs[1:]
 		}
-		faults, err := do(ctx, a, what, func(s *session) (map[string]error, error) { return s.createTopics(details, try) })
+		topicErrs, err := do(ctx, a, operation, func(s *session) (map[string]error, error) { return s.createTopics(details, validateOnly) })
 		for name := range details {
 			switch {
 			case err != nil:
 				failed[name] = fmt.Errorf("topic %s: %w", name, err)
-			case faults[name] != nil:
-				failed[name] = fmt.Errorf("%s %s on %s: %w", what, name, a.cfg.Label(),
-					withKafkaNames(a.denied(TopicACL("Create", name), faults[name])))
+			case topicErrs[name] != nil:
+				failed[name] = fmt.Errorf("%s %s on %s: %w", operation, name, a.cfg.Label(),
+					withKafkaNames(a.denied(TopicACL("Create", name), topicErrs[name])))
 			}
 		}
 	}
@@ -121,19 +125,20 @@ func (s TopicSpec) detail() *sarama.TopicDetail {
 	return d
 }
 
-// CreatePartitions grows a topic to count partitions. A topic that has as many or more is left as it is, which is no error.
+// CreatePartitions increases a topic's partition count to count. It succeeds without a change if the topic already has
+// at least that many partitions.
 func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32) error {
 	return a.createPartitions(ctx, "create partitions of", topic, count, false)
 }
 
-// TryPartitions asks whether CreatePartitions would succeed; nothing is created (KIP-195, validate only).
+// TryPartitions checks whether CreatePartitions would succeed, without creating anything (KIP-195, validate only).
 func (a *Admin) TryPartitions(ctx context.Context, topic string, count int32) error {
 	return a.createPartitions(ctx, "try to create partitions of", topic, count, true)
 }
 
-func (a *Admin) createPartitions(ctx context.Context, what, topic string, count int32, try bool) error {
-	_, err := do(ctx, a, what+" "+topic, func(s *session) (struct{}, error) {
-		err := s.admin.CreatePartitions(topic, count, nil, try)
+func (a *Admin) createPartitions(ctx context.Context, operation, topic string, count int32, validateOnly bool) error {
+	_, err := do(ctx, a, operation+" "+topic, func(s *session) (struct{}, error) {
+		err := s.admin.CreatePartitions(topic, count, nil, validateOnly)
 		if errors.Is(err, sarama.ErrInvalidPartitions) && s.hasPartitions(ctx, topic, count, a.metadataDelay) {
 			err = nil
 		}
@@ -142,7 +147,7 @@ func (a *Admin) createPartitions(ctx context.Context, what, topic string, count 
 	return err
 }
 
-// SetTopicConfig sets one setting of a topic and leaves the others as they are (KIP-339: brokers from 2.3 on).
+// SetTopicConfig sets one topic config and leaves the others unchanged. It needs Kafka 2.3 or later (KIP-339).
 func (a *Admin) SetTopicConfig(ctx context.Context, topic, key, value string) error {
 	entries := map[string]sarama.IncrementalAlterConfigsEntry{key: {Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &value}}
 	_, err := do(ctx, a, "set "+key+" of topic "+topic, func(s *session) (struct{}, error) {
@@ -152,8 +157,8 @@ func (a *Admin) SetTopicConfig(ctx context.Context, topic, key, value string) er
 	return err
 }
 
-// BrokerConfig returns the settings of whichever broker answers first, such as min.insync.replicas, message.max.bytes,
-// producer.id.expiration.ms or log.message.timestamp.type, sensitive ones left out.
+// BrokerConfig returns the configs of the first broker that responds, such as min.insync.replicas and
+// message.max.bytes. Sensitive configs are omitted.
 func (a *Admin) BrokerConfig(ctx context.Context) (map[string]string, error) {
 	return do(ctx, a, "describe broker configs", func(s *session) (map[string]string, error) {
 		brokers, _, err := s.admin.DescribeCluster()
@@ -172,7 +177,7 @@ func (a *Admin) BrokerConfig(ctx context.Context) (map[string]string, error) {
 	})
 }
 
-// Close ends calls that are under way and closes the connections. It may be called again.
+// Close aborts running calls, waits for them to return and closes the connections. It is idempotent.
 func (a *Admin) Close() error {
 	a.mu.Lock()
 	a.closed = true
@@ -180,7 +185,7 @@ func (a *Admin) Close() error {
 	a.current = nil
 	a.mu.Unlock()
 	if current != nil {
-		current.links.abort()
+		current.dialer.abort()
 	}
 	a.calls.Wait()
 	if current != nil {
@@ -189,24 +194,23 @@ func (a *Admin) Close() error {
 	return nil
 }
 
-// result is what a call yields.
 type result[T any] struct {
 	value T
 	err   error
 }
 
-// do runs a call of sarama so that ctx ends the wait for it. sarama knows no contexts, so the call has a goroutine; the end of ctx breaks its
-// connections, and the call ends by itself right after.
-func do[T any](ctx context.Context, a *Admin, what string, call func(*session) (T, error)) (T, error) {
+// do runs a sarama call and returns early if ctx is canceled. sarama does not support contexts, so the call runs in its
+// own goroutine. Canceling ctx closes the session's connections, which makes the call return shortly afterwards.
+func do[T any](ctx context.Context, a *Admin, operation string, call func(*session) (T, error)) (T, error) {
 	var got result[T]
 	select {
-	case a.turn <- struct{}{}:
+	case a.semaphore <- struct{}{}:
 	case <-ctx.Done():
-		return got.value, fmt.Errorf("%s on %s: %w", what, a.cfg.Label(), ctx.Err())
+		return got.value, fmt.Errorf("%s on %s: %w", operation, a.cfg.Label(), ctx.Err())
 	}
 	done := make(chan result[T], 1)
-	if !a.begin(func() {
-		defer func() { <-a.turn }()
+	if !a.startCall(func() {
+		defer func() { <-a.semaphore }()
 		var r result[T]
 		r.err = a.attempt(ctx, func(s *session) (err error) {
 			r.value, err = call(s)
@@ -214,8 +218,8 @@ func do[T any](ctx context.Context, a *Admin, what string, call func(*session) (
 		})
 		done <- r
 	}) {
-		<-a.turn
-		return got.value, fmt.Errorf("%s on %s: %w", what, a.cfg.Label(), ErrClosed)
+		<-a.semaphore
+		return got.value, fmt.Errorf("%s on %s: %w", operation, a.cfg.Label(), ErrClosed)
 	}
 	select {
 	case got = <-done:
@@ -223,62 +227,62 @@ func do[T any](ctx context.Context, a *Admin, what string, call func(*session) (
 		got.err = ctx.Err()
 	}
 	if got.err != nil {
-		return got.value, fmt.Errorf("%s on %s: %w", what, a.cfg.Label(), withKafkaNames(got.err))
+		return got.value, fmt.Errorf("%s on %s: %w", operation, a.cfg.Label(), withKafkaNames(got.err))
 	}
 	return got.value, nil
 }
 
-// begin starts a call unless the Admin is closed.
-func (a *Admin) begin(call func()) bool {
+// startCall runs call in a goroutine. It returns false if the Admin is closed.
+func (a *Admin) startCall(call func()) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
 		return false
 	}
-	a.calls.Go(call) // owned by Close, which waits for it
+	a.calls.Go(call) // Close waits for this goroutine
 	return true
 }
 
-// attempt runs a call in the present session, and once more in a new one when that session had gone stale: brokers restart, and passwords
-// rotate.
+// attempt runs a call in the current session. If an existing session turns out to be stale, for example after a broker
+// restart or a password rotation, attempt retries once in a new session.
 func (a *Admin) attempt(ctx context.Context, call func(*session) error) error {
 	s, fresh, err := a.session(ctx)
 	if err != nil {
 		return err
 	}
-	if err = a.in(ctx, s, call); err == nil || fresh || ctx.Err() != nil || !stale(err) {
+	if err = a.runInSession(ctx, s, call); err == nil || fresh || ctx.Err() != nil || !stale(err) {
 		return err
 	}
-	a.log.Debug("administration connection went stale", "cluster", a.cfg.Name, "err", withKafkaNames(err))
+	a.log.Debug("admin connection failed; reconnecting", "cluster", a.cfg.Name, "error", withKafkaNames(err))
 	if s, _, err = a.session(ctx); err != nil {
 		return err
 	}
-	return a.in(ctx, s, call)
+	return a.runInSession(ctx, s, call)
 }
 
-// in runs a call in a session, and throws the session away when the failure lies with it.
-func (a *Admin) in(ctx context.Context, s *session, call func(*session) error) error {
-	stop := context.AfterFunc(ctx, s.links.abort)
+// runInSession runs a call and discards the session if the session caused the failure.
+func (a *Admin) runInSession(ctx context.Context, s *session, call func(*session) error) error {
+	stop := context.AfterFunc(ctx, s.dialer.abort)
 	defer stop()
 	err := call(s)
-	if err != nil && (stale(err) || s.links.broken()) {
+	if err != nil && (stale(err) || s.dialer.broken()) {
 		a.drop(s)
 	}
 	return err
 }
 
-// stale reports whether a new session may succeed where this one failed.
+// stale reports whether a call that failed with err might succeed in a new session.
 func stale(err error) bool {
 	class := Classify(err)
 	return class == Unreachable || class == Authentication
 }
 
-// session returns the present session or opens one; fresh tells which.
+// session returns the current session, or opens one. fresh is true if the session was just opened.
 func (a *Admin) session(ctx context.Context) (s *session, fresh bool, err error) {
 	a.mu.Lock()
 	s = a.current
 	a.mu.Unlock()
-	if s != nil && !s.links.broken() {
+	if s != nil && !s.dialer.broken() {
 		return s, false, nil
 	}
 	if s != nil {
@@ -288,18 +292,18 @@ func (a *Admin) session(ctx context.Context) (s *session, fresh bool, err error)
 	return s, true, err
 }
 
-// open makes a session. Close and the end of ctx can break it while it still connects.
+// open creates a session. Calling Close or canceling ctx aborts the connection attempt.
 func (a *Admin) open(ctx context.Context) (*session, error) {
-	s := &session{links: newLinks(ctx, a.cfg)}
+	s := &session{dialer: newSessionDialer(ctx, a.cfg)}
 	a.mu.Lock()
 	if a.closed {
 		a.mu.Unlock()
-		s.links.abort()
+		s.dialer.abort()
 		return nil, ErrClosed
 	}
 	a.current = s
 	a.mu.Unlock()
-	stop := context.AfterFunc(ctx, s.links.abort)
+	stop := context.AfterFunc(ctx, s.dialer.abort)
 	defer stop()
 	if err := s.connect(a.cfg); err != nil {
 		a.drop(s)
@@ -308,7 +312,7 @@ func (a *Admin) open(ctx context.Context) (*session, error) {
 	return s, nil
 }
 
-// drop closes a session and forgets it.
+// drop closes s if it is still the current session.
 func (a *Admin) drop(s *session) {
 	a.mu.Lock()
 	owned := a.current == s
@@ -316,7 +320,7 @@ func (a *Admin) drop(s *session) {
 		a.current = nil
 	}
 	a.mu.Unlock()
-	if owned { // else Close has it
+	if owned { // otherwise Close closes it
 		s.close()
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// newCluster starts a fake cluster and an Admin of it.
+// newCluster starts a fake cluster and returns an Admin for it.
 func newCluster(t *testing.T, change func(*Config), options ...kfake.Opt) (*kfake.Cluster, *Admin) {
 	t.Helper()
 	fake, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(2), kfake.SeedTopics(3, "orders")}, options...)...)
@@ -33,7 +33,7 @@ func newCluster(t *testing.T, change func(*Config), options ...kfake.Opt) (*kfak
 	return fake, newAdmin(t, cfg)
 }
 
-// newAdmin makes an Admin that the test closes.
+// newAdmin returns an Admin that is closed when the test ends.
 func newAdmin(t *testing.T, cfg Config) *Admin {
 	t.Helper()
 	admin := NewAdmin(cfg, hclog.NewNullLogger())
@@ -53,7 +53,7 @@ func TestAdminTopics(t *testing.T) {
 
 	spec := TopicSpec{Name: "payments", Partitions: 2, ReplicationFactor: -1, Configs: map[string]string{"max.message.bytes": "4242", "retention.ms": "99"}}
 	require.NoError(t, admin.CreateTopic(ctx, spec))
-	require.NoError(t, admin.CreateTopic(ctx, spec), "a topic that is there is no error")
+	require.NoError(t, admin.CreateTopic(ctx, spec), "creating an existing topic succeeds")
 	configs, err := admin.TopicConfigs(ctx, "payments", "orders")
 	require.NoError(t, err)
 	require.Len(t, configs, 2)
@@ -62,8 +62,8 @@ func TestAdminTopics(t *testing.T) {
 	require.NotEmpty(t, configs["orders"])
 
 	require.NoError(t, admin.CreatePartitions(ctx, "payments", 5))
-	require.NoError(t, admin.CreatePartitions(ctx, "payments", 5), "as many is no error")
-	require.NoError(t, admin.CreatePartitions(ctx, "payments", 1), "more is no error")
+	require.NoError(t, admin.CreatePartitions(ctx, "payments", 5), "requesting the current count succeeds")
+	require.NoError(t, admin.CreatePartitions(ctx, "payments", 1), "requesting a lower count succeeds")
 	topics, err = admin.Topics(ctx)
 	require.NoError(t, err)
 	require.EqualValues(t, 5, topics["payments"].Partitions)
@@ -72,38 +72,38 @@ func TestAdminTopics(t *testing.T) {
 func TestAdminGroupNotes(t *testing.T) {
 	t.Parallel()
 	_, admin := newCluster(t, nil)
-	keepNotes(t, admin, "orders")
+	checkGroupMetadata(t, admin, "orders")
 }
 
-// keepNotes writes, reads, changes and takes away notes of a topic.
-func keepNotes(t *testing.T, admin *Admin, topic string) {
+// checkGroupMetadata writes, reads, changes and clears the offset metadata of a topic.
+func checkGroupMetadata(t *testing.T, admin *Admin, topic string) {
 	t.Helper()
 	ctx := t.Context()
 	group := "notes." + topic
 	groups, err := admin.Groups(ctx, group)
 	require.NoError(t, err)
 	require.Empty(t, groups)
-	longest := strings.Repeat("x", 4096) // what brokers take unless they are told otherwise
-	for _, note := range []string{longest, "another", ""} {
-		require.Eventually(t, func() bool { // a broker that has no offsets yet makes their topic first
-			err := admin.SaveGroupNotes(ctx, group, map[string]string{topic: note})
+	longest := strings.Repeat("x", 4096) // the default of offset.metadata.max.bytes
+	for _, value := range []string{longest, "another", ""} {
+		require.Eventually(t, func() bool { // a new broker must create __consumer_offsets first
+			err := admin.SaveGroupNotes(ctx, group, map[string]string{topic: value})
 			return err == nil || Classify(err) != Unreachable
 		}, 30*time.Second, 100*time.Millisecond)
-		notes, err := admin.GroupNotes(ctx, group)
+		metadata, err := admin.GroupNotes(ctx, group)
 		require.NoError(t, err)
-		require.Equal(t, note, notes[topic])
+		require.Equal(t, value, metadata[topic])
 		groups, err = admin.Groups(ctx, group)
 		require.NoError(t, err)
 		require.Equal(t, []string{group}, groups)
 	}
 	err = admin.SaveGroupNotes(ctx, group, map[string]string{topic: "kept", "nosuch": "no"})
 	require.Equal(t, NotFound, Classify(err), "%v", err)
-	notes, err := admin.GroupNotes(ctx, group)
+	metadata, err := admin.GroupNotes(ctx, group)
 	require.NoError(t, err)
-	require.Equal(t, map[string]string{topic: "kept"}, notes, "one topic that fails hides no other")
+	require.Equal(t, map[string]string{topic: "kept"}, metadata, "a failed topic does not prevent the commit of other topics")
 }
 
-// TestGroupsThatMayNotBeSeenAreNoEmptyList: brokers leave out what they may not show, which must not be taken for nothing.
+// Brokers omit groups that the principal may not describe. That must not be reported as an empty list.
 func TestGroupsThatMayNotBeSeenAreNoEmptyList(t *testing.T) {
 	t.Parallel()
 	fake, admin := newCluster(t, nil)
@@ -125,22 +125,22 @@ func TestGroupsThatMayNotBeSeenAreNoEmptyList(t *testing.T) {
 
 func TestNotesAreCommittedInPortions(t *testing.T) {
 	t.Parallel()
-	notes := map[string]string{}
+	metadata := map[string]string{}
 	for i := range 300 {
-		notes[strconv.Itoa(1000+i)] = strings.Repeat("x", 4096)
+		metadata[strconv.Itoa(1000+i)] = strings.Repeat("x", 4096)
 	}
 	var all []string
-	for _, topics := range portions(notes) {
+	for _, topics := range splitCommits(metadata) {
 		size := 0
 		for _, topic := range topics {
-			size += len(notes[topic])
+			size += len(metadata[topic])
 		}
-		require.LessOrEqual(t, size, portionBytes)
+		require.LessOrEqual(t, size, maxCommitBytes)
 		all = append(all, topics...)
 	}
 	require.Len(t, all, 300)
 	require.True(t, slices.IsSorted(all))
-	require.Less(t, len(portions(notes)), 10)
+	require.Less(t, len(splitCommits(metadata)), 10)
 }
 
 func TestAdminTriesWithoutDoing(t *testing.T) {
@@ -149,7 +149,7 @@ func TestAdminTriesWithoutDoing(t *testing.T) {
 	ctx := t.Context()
 	require.NoError(t, admin.TryTopics(ctx, TopicSpec{Name: "payments", Partitions: 2, ReplicationFactor: -1})["payments"])
 	require.NoError(t, admin.TryPartitions(ctx, "orders", 9))
-	require.NoError(t, admin.TryPartitions(ctx, "orders", 1), "more is no error")
+	require.NoError(t, admin.TryPartitions(ctx, "orders", 1), "requesting a lower count succeeds")
 	require.Equal(t, Invalid, Classify(admin.TryTopics(ctx, TopicSpec{Name: "wide", Partitions: 1, ReplicationFactor: 9})["wide"]))
 	require.Equal(t, NotFound, Classify(admin.TryPartitions(ctx, "nosuch", 2)))
 	topics, err := admin.Topics(ctx)
@@ -173,7 +173,7 @@ func TestAdminFailures(t *testing.T) {
 	configs, err := admin.TopicConfigs(ctx, "orders", "nosuch")
 	require.Equal(t, NotFound, Classify(err), "%v", err)
 	require.ErrorContains(t, err, "describe topic configs on sjc1: describe nosuch")
-	require.Contains(t, configs, "orders", "the others are returned")
+	require.Contains(t, configs, "orders", "the other topics are returned")
 	configs, err = admin.TopicConfigs(ctx)
 	require.NoError(t, err)
 	require.Empty(t, configs)
@@ -185,17 +185,17 @@ func TestAdminFailures(t *testing.T) {
 		fake.ControlKey(int16(kmsg.CreateTopics), func(request kmsg.Request) (kmsg.Response, error, bool) {
 			response, _ := request.ResponseKind().(*kmsg.CreateTopicsResponse)
 			topic := kmsg.NewCreateTopicsResponseTopic()
-			topic.Topic, topic.ErrorCode, topic.ErrorMessage = "x", code.Code, new("told by the broker")
+			topic.Topic, topic.ErrorCode, topic.ErrorMessage = "x", code.Code, new("message from the broker")
 			response.Topics = append(response.Topics, topic)
 			return response, nil, true
 		})
 		err := admin.CreateTopic(ctx, TopicSpec{Name: "x", Partitions: 1, ReplicationFactor: 1})
 		require.Equal(t, want, Classify(err), "%v", err)
-		require.ErrorContains(t, err, "told by the broker")
+		require.ErrorContains(t, err, "message from the broker")
 	}
 }
 
-// A mirror of a thousand topics asked a thousand times, one after the other, at its first start.
+// Regression test: a route with 1,000 topics used to send 1,000 sequential requests on its first start.
 func TestManyTopicsAreCreatedWithFewRequests(t *testing.T) {
 	t.Parallel()
 	fake, admin := newCluster(t, nil)
@@ -208,26 +208,27 @@ func TestManyTopicsAreCreatedWithFewRequests(t *testing.T) {
 		}
 		return nil, nil, false
 	})
-	specs := []TopicSpec{{Name: "orders", Partitions: 1, ReplicationFactor: 1}, {Name: "wide", Partitions: 1, ReplicationFactor: 9}, {Name: "large", Partitions: mostPartitions + 1, ReplicationFactor: 1}}
-	for i := range 2*mostTopics - 1 {
+	specs := []TopicSpec{{Name: "orders", Partitions: 1, ReplicationFactor: 1}, {Name: "wide", Partitions: 1, ReplicationFactor: 9}, {Name: "large", Partitions: maxPartitionsPerRequest + 1, ReplicationFactor: 1}}
+	for i := range 2*maxTopicsPerRequest - 1 {
 		specs = append(specs, TopicSpec{Name: "topic-" + strconv.Itoa(i), Partitions: 2, ReplicationFactor: 1})
 	}
 	failed := admin.CreateTopics(t.Context(), specs...)
-	require.Len(t, failed, 1, "that one is there is no error, and one that is refused hides no other: %v", failed)
+	require.Len(t, failed, 1, "only the rejected topic fails, not the existing one or the others: %v", failed)
 	require.Equal(t, Invalid, Classify(failed["wide"]), "%v", failed["wide"])
 	require.ErrorContains(t, failed["wide"], "create topic wide on sjc1")
 	require.LessOrEqual(t, requests.Load(), int32(5))
-	require.LessOrEqual(t, widest.Load(), int32(mostTopics))
+	require.LessOrEqual(t, widest.Load(), int32(maxTopicsPerRequest))
 	topics, err := admin.Topics(t.Context())
 	require.NoError(t, err)
 	require.Len(t, topics, len(specs)-1)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.Len(t, admin.CreateTopics(ctx, specs...), len(specs), "of none is it known")
+	require.Len(t, admin.CreateTopics(ctx, specs...), len(specs), "every topic fails after the context is canceled")
 }
 
-// Brokers say the same of a topic that has the partitions already and of a number that they do not like: only the former is no error.
+// Brokers return INVALID_PARTITIONS both when the topic already has enough partitions and when they reject the count.
+// Only the first case is a success.
 func TestAdminRefusedPartitions(t *testing.T) {
 	t.Parallel()
 	fake, admin := newCluster(t, nil)
@@ -249,7 +250,7 @@ func TestAdminRefusedPartitions(t *testing.T) {
 	require.ErrorIs(t, admin.CreatePartitions(ctx, "orders", 9), context.DeadlineExceeded)
 }
 
-// Each way of authenticating works with the right secret, and is told apart from other failures with a wrong one.
+// Each mechanism succeeds with the correct password. A wrong password is classified as an authentication error.
 func TestAdminAuthentication(t *testing.T) {
 	t.Parallel()
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
@@ -260,20 +261,20 @@ func TestAdminAuthentication(t *testing.T) {
 				c.SASL = SASL{Mechanism: mechanism, Username: "alice", PasswordFile: path}
 			}, kfake.EnableSASL(), kfake.Superuser(mechanism, "alice", "r1ght"))
 			_, err := admin.Topics(t.Context())
-			require.Error(t, err, "the fake hangs up on a wrong password")
+			require.Error(t, err, "the fake broker disconnects on a wrong password")
 			require.NotContains(t, err.Error(), "wr0ng")
 
-			var refuse atomic.Bool // as brokers do: with an answer that says why
-			refuse.Store(true)
+			var reject atomic.Bool // like a real broker, respond with an error code
+			reject.Store(true)
 			fake.ControlKey(int16(kmsg.SASLAuthenticate), func(request kmsg.Request) (kmsg.Response, error, bool) {
 				fake.KeepControl()
 				response, _ := request.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 				response.ErrorCode, response.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new("who are you")
-				return response, nil, refuse.Load()
+				return response, nil, reject.Load()
 			})
 			_, err = admin.Topics(t.Context())
 			require.Equal(t, Authentication, Classify(err), "%v", err)
-			refuse.Store(false)
+			reject.Store(false)
 
 			require.NoError(t, os.WriteFile(path, []byte("r1ght\n"), 0o600))
 			topics, err := admin.Topics(t.Context())
@@ -300,7 +301,7 @@ func TestAdminOverTLS(t *testing.T) {
 	require.Equal(t, Authentication, Classify(err), "%v", err)
 }
 
-// An Admin whose cluster was down connects when the cluster is back, without being told.
+// An Admin reconnects automatically after its cluster restarts.
 func TestAdminReconnects(t *testing.T) {
 	t.Parallel()
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1))
@@ -326,13 +327,13 @@ func TestAdminReconnects(t *testing.T) {
 	require.Contains(t, topics, "back")
 }
 
-// A session that broke between two calls is replaced within the second, which does not fail.
+// If the connections fail between two calls, the second call opens a new session and succeeds.
 func TestAdminReplacesStaleSession(t *testing.T) {
 	t.Parallel()
 	_, admin := newCluster(t, nil)
 	_, err := admin.Topics(t.Context())
 	require.NoError(t, err)
-	links := admin.current.links
+	links := admin.current.dialer
 	links.mu.Lock()
 	require.NotEmpty(t, links.open)
 	for one := range links.open {
@@ -341,16 +342,16 @@ func TestAdminReplacesStaleSession(t *testing.T) {
 	links.mu.Unlock()
 	_, err = admin.Topics(t.Context())
 	require.NoError(t, err)
-	require.NotSame(t, links, admin.current.links)
+	require.NotSame(t, links, admin.current.dialer)
 }
 
-// silent is a listener that accepts and never answers.
+// silent starts a listener that accepts connections and never responds.
 func silent(t *testing.T) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	var open sync.WaitGroup
-	open.Go(func() { // owned by the cleanup below
+	open.Go(func() { // the cleanup below waits for this goroutine
 		var conns []net.Conn
 		defer func() {
 			for _, conn := range conns {
@@ -372,27 +373,27 @@ func silent(t *testing.T) string {
 	return listener.Addr().String()
 }
 
-// The end of the context ends the wait, and the call of sarama behind it, though its broker never answers.
+// When the context expires, both the caller's wait and the sarama call end, even if the broker never responds.
 func TestAdminHonoursContext(t *testing.T) {
 	t.Parallel()
 	admin := newAdmin(t, Config{Name: "sjc1", Bootstrap: []string{silent(t)}})
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	began := time.Now()
+	start := time.Now()
 	_, err := admin.Topics(ctx)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.Less(t, time.Since(began), 3*time.Second)
-	require.Eventually(t, func() bool { return len(admin.turn) == 0 }, 5*time.Second, 10*time.Millisecond, "the call behind it ends as well")
+	require.Less(t, time.Since(start), 3*time.Second)
+	require.Eventually(t, func() bool { return len(admin.semaphore) == 0 }, 5*time.Second, 10*time.Millisecond, "the sarama call also returns")
 }
 
-// While one call hangs, others wait for their turn only as long as their contexts allow.
+// While one call hangs, queued calls return when their own contexts expire.
 func TestAdminTurnsHonourContext(t *testing.T) {
 	t.Parallel()
 	admin := newAdmin(t, Config{Name: "sjc1", Bootstrap: []string{silent(t)}})
 	hanging, stop := context.WithCancel(t.Context())
 	var call sync.WaitGroup
 	call.Go(func() { _, _ = admin.Topics(hanging) })
-	require.Eventually(t, func() bool { return len(admin.turn) == 1 }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return len(admin.semaphore) == 1 }, 5*time.Second, time.Millisecond)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err := admin.BrokerConfig(ctx)
@@ -401,7 +402,7 @@ func TestAdminTurnsHonourContext(t *testing.T) {
 	call.Wait()
 }
 
-// Close ends a call that hangs, at once.
+// Close aborts a hanging call immediately.
 func TestAdminCloseEndsCalls(t *testing.T) {
 	t.Parallel()
 	admin := NewAdmin(Config{Name: "sjc1", Bootstrap: []string{silent(t)}}, hclog.NewNullLogger())
@@ -416,9 +417,9 @@ func TestAdminCloseEndsCalls(t *testing.T) {
 		defer admin.mu.Unlock()
 		return admin.current != nil
 	}, 5*time.Second, time.Millisecond)
-	began := time.Now()
+	start := time.Now()
 	require.NoError(t, admin.Close())
-	require.Less(t, time.Since(began), 5*time.Second)
+	require.Less(t, time.Since(start), 5*time.Second)
 	call.Wait()
 	require.Error(t, <-failed)
 	require.NoError(t, admin.Close())
@@ -426,7 +427,7 @@ func TestAdminCloseEndsCalls(t *testing.T) {
 	require.ErrorIs(t, err, ErrClosed)
 }
 
-// A configuration that is wrong shows at the first call, as such.
+// The first call reports an invalid configuration as Invalid.
 func TestAdminWrongConfig(t *testing.T) {
 	t.Parallel()
 	for name, cfg := range map[string]Config{
@@ -441,10 +442,10 @@ func TestAdminWrongConfig(t *testing.T) {
 	}
 }
 
-// Tokens reach sarama through the same source as the data path.
+// sarama gets its tokens from the same kind of token source as the data path.
 func TestSaramaTokens(t *testing.T) {
 	t.Parallel()
-	links := newLinks(t.Context(), Config{})
+	links := newSessionDialer(t.Context(), Config{})
 	defer links.abort()
 	out, err := saramaConfig(Config{SASL: SASL{Mechanism: "OAUTHBEARER", TokenFile: write(t, "t", "t0ken\n"), Extensions: map[string]string{"a": "b"}}}, links)
 	require.NoError(t, err)

@@ -22,7 +22,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// storePassword is the password of every store that the tests make; keytool wants six characters.
+// storePassword is the password of every test store. keytool requires at least six characters.
 const storePassword = "st0re-secret"
 
 // authority signs the certificates of one test.
@@ -38,7 +38,7 @@ type identity struct {
 	ca   *authority
 }
 
-// newAuthority makes a self-signed authority.
+// newAuthority creates a self-signed CA.
 func newAuthority(t *testing.T, name string) *authority {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -78,7 +78,7 @@ func pemOf(cert *x509.Certificate) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}))
 }
 
-// chainPEM returns the certificate and its authority.
+// chainPEM returns the certificate followed by its CA certificate.
 func (i *identity) chainPEM() string { return pemOf(i.cert) + pemOf(i.ca.cert) }
 
 // keyPEM returns the private key as PKCS8, encrypted if there is a password.
@@ -142,7 +142,7 @@ func (a *authority) trustJKS(t *testing.T) []byte {
 	return out.Bytes()
 }
 
-// write puts data into a new file and returns its path.
+// write creates a temporary file that contains data, and returns its path.
 func write[T string | []byte](t *testing.T, name string, data T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)

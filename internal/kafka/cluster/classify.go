@@ -14,24 +14,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Class says what kind of failure an error is, and so what helps against it.
+// Class is a category of errors. It determines whether a retry can help.
 type Class int8
 
 // The classes. The zero value is Other.
 const (
-	// Other is none of the below: retrying may help.
+	// Other is any error that fits no other class. A retry may help.
 	Other Class = iota
-	// Unreachable: no broker answered, or the one asked is not in charge now. Retry.
+	// Unreachable means that no broker responded, or that the broker is no longer the leader, controller or
+	// coordinator. The error is retriable.
 	Unreachable
-	// Authentication: TLS or SASL refused one side. Retrying helps only after certificates or passwords were changed.
+	// Authentication means that TLS or SASL authentication failed. A retry helps only after the certificates or
+	// passwords have changed.
 	Authentication
-	// Authorization: we are known but may not do this. An operator must grant it.
+	// Authorization means that the principal lacks an ACL, which an operator must grant.
 	Authorization
-	// NotFound: the topic, partition or broker does not exist.
+	// NotFound means that the topic or partition does not exist.
 	NotFound
-	// Exists: the topic is there already.
+	// Exists means that the topic already exists.
 	Exists
-	// Invalid: the request or the configuration is wrong as it is; retrying is of no use.
+	// Invalid means that the request or the configuration is invalid. The error is not retriable.
 	Invalid
 )
 
@@ -44,13 +46,13 @@ func (c Class) String() string {
 	return names[c]
 }
 
-// Classify sorts an error of Admin, or of package wire, into a class. nil is Other.
+// Classify returns the class of an error from Admin or from package wire. It returns Other for nil.
 func Classify(err error) Class {
 	if err == nil {
 		return Other
 	}
-	var fault *ConfigError
-	if errors.As(err, &fault) {
+	var configErr *ConfigError
+	if errors.As(err, &configErr) {
 		return Invalid
 	}
 	if code, ok := protocolCode(err); ok {
@@ -72,15 +74,16 @@ func Classify(err error) Class {
 
 // protocolCode finds the Kafka error code in an error of either client.
 func protocolCode(err error) (int16, bool) {
-	var ours sarama.KError
-	if errors.As(err, &ours) {
-		return int16(ours), true
+	var saramaErr sarama.KError
+	if errors.As(err, &saramaErr) {
+		return int16(saramaErr), true
 	}
-	var wires *kerr.Error
-	if errors.As(err, &wires) {
-		return wires.Code, true
+	var wireErr *kerr.Error
+	if errors.As(err, &wireErr) {
+		return wireErr.Code, true
 	}
-	for code := int16(1); code <= lastCode; code++ { // sarama hides some codes so that only errors.Is finds them, that of SASL among them
+	// sarama wraps some codes, including the SASL failure, in a way that only errors.Is can match.
+	for code := int16(1); code <= lastCode; code++ {
 		if errors.Is(err, sarama.KError(code)) {
 			return code, true
 		}
@@ -88,10 +91,10 @@ func protocolCode(err error) (int16, bool) {
 	return 0, false
 }
 
-// lastCode lies above all error codes that Kafka has.
+// lastCode is greater than every Kafka error code.
 const lastCode = 150
 
-// classOfCode sorts Kafka's error codes; those it does not list are Other.
+// classOfCode returns the class of a Kafka error code. Unlisted codes are Other.
 func classOfCode(code int16) Class {
 	switch sarama.KError(code) {
 	case sarama.ErrBrokerNotAvailable, sarama.ErrLeaderNotAvailable, sarama.ErrNotLeaderForPartition, sarama.ErrRequestTimedOut,
@@ -116,21 +119,21 @@ func classOfCode(code int16) Class {
 	}
 }
 
-// isTLS reports whether the handshake failed because one side did not like the other, rather than because the link broke.
+// isTLS reports whether one side rejected the TLS handshake, as opposed to a network failure during the handshake.
 func isTLS(err error) bool {
 	var (
 		verification *tls.CertificateVerificationError
 		authority    x509.UnknownAuthorityError
 		host         x509.HostnameError
 		invalid      x509.CertificateInvalidError
-		link         *net.OpError
+		opErr        *net.OpError
 		record       tls.RecordHeaderError
 	)
 	return errors.As(err, &verification) || errors.As(err, &authority) || errors.As(err, &host) || errors.As(err, &invalid) ||
-		errors.As(err, &record) || errors.As(err, &link) && (link.Op == "remote error" || link.Op == "local error") // TLS alerts
+		errors.As(err, &record) || errors.As(err, &opErr) && (opErr.Op == "remote error" || opErr.Op == "local error") // TLS alerts
 }
 
-// isNetwork reports whether an error is of the link: refused, reset, timed out, closed, or a name that does not resolve.
+// isNetwork reports whether err is a network error: a refused, reset or closed connection, a timeout or a DNS failure.
 func isNetwork(err error) bool {
 	for _, known := range []error{
 		io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded, context.DeadlineExceeded, syscall.ECONNRESET, syscall.EPIPE,

@@ -2,19 +2,19 @@ package cluster
 
 import "strings"
 
-// ConfigError is one thing wrong with a configuration. Its Value is never a secret.
+// ConfigError describes one invalid setting. Its Value is never a secret.
 type ConfigError struct {
-	// Key is the setting as its author wrote it: of the native file or of the Java client.
+	// Key is the name of the setting as the user wrote it: a configuration file key or a Java property.
 	Key string
-	// Value is what was given; empty when it is missing or secret.
+	// Value is the configured value. It is empty if the value is missing or secret.
 	Value string
-	// Reason says what is wrong with it, Cure what to do.
-	Reason, Cure string
-	// Err is what lies behind it, if anything.
+	// Reason describes the problem, and Hint describes how to fix it.
+	Reason, Hint string
+	// Err is the underlying error, if any.
 	Err error
 }
 
-// Error reads as one line.
+// Error returns a single line with the key, the value, the reason and the hint.
 func (f *ConfigError) Error() string {
 	var b strings.Builder
 	b.WriteString(f.Key)
@@ -25,8 +25,8 @@ func (f *ConfigError) Error() string {
 	if f.Err != nil {
 		b.WriteString(": " + f.Err.Error())
 	}
-	if f.Cure != "" {
-		b.WriteString("; " + f.Cure)
+	if f.Hint != "" {
+		b.WriteString("; " + f.Hint)
 	}
 	return b.String()
 }

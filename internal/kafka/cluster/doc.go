@@ -1,15 +1,19 @@
-// Package cluster owns everything that says how a Kafka cluster is reached, and administers it.
+// Package cluster holds the connection settings of a Kafka cluster and provides an admin client.
 //
-// Config is the one place for addresses, TLS and SASL: the native YAML form, the Java client's property files, and whoever opens a
-// connection (package wire, and the administration here, which speaks through sarama) share it. Admin creates topics and partitions and
-// reads topic and broker settings, and keeps notes in the offsets of consumer groups. It never tells the data path who leads a partition: two
-// clients with two ideas of the leader hurt.
+// Config contains the addresses and the TLS and SASL settings. It is read from the YAML configuration file or from a
+// Java client's properties file. Both Kafka clients use it: package wire for the data path, and Admin, which is built
+// on sarama. Admin creates topics and partitions, reads topic and broker configs, and stores metadata in consumer group
+// offsets. The data path never gets partition leaders from Admin, because two metadata caches could disagree.
 //
-// Promises: Validate and FromProperties report all faults at once, each naming the key, the value, the reason and the cure; a security key
-// that is not understood is refused rather than ignored; secrets never appear in errors, logs, or in the YAML and JSON forms; certificates,
-// passwords and tokens that come from files are read again for every new connection, so that rotation needs no restart.
+// Guarantees:
+//   - Validate and FromProperties report all errors at once. Each error names the key, the value, the reason and the
+//     fix.
+//   - An unsupported security setting is rejected, not ignored.
+//   - Secrets never appear in errors, logs, YAML or JSON.
+//   - Certificate, password and token files are read again for new connections, so rotation needs no restart.
 //
-// Goroutines: Admin runs each call of sarama in a goroutine of its own, because sarama knows no contexts. Close waits for all of them.
+// Concurrency: Admin runs each sarama call in its own goroutine, because sarama does not support contexts. Close waits
+// for these goroutines.
 //
-// It must not import the data path, the coordination adapters or anything above them.
+// This package must not import the data path, the coordination adapters or any higher layer.
 package cluster

@@ -13,8 +13,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Groups lists the consumer groups whose names begin with prefix, in order. Brokers leave out those that we may not describe without a word; if
-// none is left that is found out, and told as an error of the class Authorization.
+// Groups returns the sorted names of the consumer groups that start with prefix. Brokers silently omit groups that the
+// principal may not describe. If the list is empty, Groups therefore checks the ACL and returns an Authorization error
+// if it is missing.
 func (a *Admin) Groups(ctx context.Context, prefix string) ([]string, error) {
 	return do(ctx, a, "list consumer groups", func(s *session) ([]string, error) {
 		names, err := s.groups(prefix)
@@ -25,31 +26,32 @@ func (a *Admin) Groups(ctx context.Context, prefix string) ([]string, error) {
 	})
 }
 
-// GroupNotes reads the metadata of a group's offsets, by topic, of partition 0 of each; topics without any are left out.
+// GroupMetadata returns the metadata string of the group's committed offset for partition 0 of each topic, by topic.
+// Topics without metadata are omitted.
 func (a *Admin) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
 	return do(ctx, a, "read offsets of group "+group, func(s *session) (map[string]string, error) {
-		notes := map[string]string{}
+		metadata := map[string]string{}
 		response, err := s.admin.ListConsumerGroupOffsets(group, nil)
-		if errors.Is(err, sarama.ErrGroupIDNotFound) { // as some brokers say; others find no offsets
-			return notes, nil
+		if errors.Is(err, sarama.ErrGroupIDNotFound) { // some brokers return this; others return no offsets
+			return metadata, nil
 		} else if err != nil {
 			return nil, a.denied(GroupACL("Describe", group), err)
 		}
 		for topic, partitions := range response.Blocks {
 			if block := partitions[0]; block != nil && block.Metadata != "" {
-				notes[topic] = block.Metadata
+				metadata[topic] = block.Metadata
 			}
 		}
-		return notes, nil
+		return metadata, nil
 	})
 }
 
-// GroupOffsets reads the offsets that a group has committed; none of one that is not there.
+// GroupOffsets returns a group's committed offsets. The result is empty if the group does not exist.
 func (a *Admin) GroupOffsets(ctx context.Context, group string) (map[route.Partition]route.Offset, error) {
 	return do(ctx, a, "read offsets of group "+group, func(s *session) (map[route.Partition]route.Offset, error) {
 		all := map[route.Partition]route.Offset{}
 		response, err := s.admin.ListConsumerGroupOffsets(group, nil)
-		if errors.Is(err, sarama.ErrGroupIDNotFound) { // as some brokers say; others find no offsets
+		if errors.Is(err, sarama.ErrGroupIDNotFound) { // some brokers return this; others return no offsets
 			return all, nil
 		} else if err != nil {
 			return nil, a.denied(GroupACL("Describe", group), err)
@@ -65,16 +67,16 @@ func (a *Admin) GroupOffsets(ctx context.Context, group string) (map[route.Parti
 	})
 }
 
-// SaveGroupNotes commits offset 0 with a metadata of its own for partition 0 of each topic, which must exist. The group must have no members. When
-// some topics fail, the others are stored.
-func (a *Admin) SaveGroupNotes(ctx context.Context, group string, notes map[string]string) error {
+// SaveGroupMetadata commits offset 0 for partition 0 of each topic, with the given metadata string. The topics must
+// exist, and the group must have no members. If some topics fail, the others are still committed.
+func (a *Admin) SaveGroupNotes(ctx context.Context, group string, metadata map[string]string) error {
 	_, err := do(ctx, a, "commit offsets of group "+group, func(s *session) (struct{}, error) {
 		var errs []error
-		for _, topics := range portions(notes) {
-			err := s.commitNotes(group, topics, notes)
-			if err != nil && inOtherHands(err) {
+		for _, topics := range splitCommits(metadata) {
+			err := s.commitMetadata(group, topics, metadata)
+			if err != nil && isCoordinatorError(err) {
 				if err = s.client.RefreshCoordinator(group); err == nil {
-					err = s.commitNotes(group, topics, notes)
+					err = s.commitMetadata(group, topics, metadata)
 				}
 			}
 			if errors.Is(err, sarama.ErrGroupAuthorizationFailed) {
@@ -87,11 +89,11 @@ func (a *Admin) SaveGroupNotes(ctx context.Context, group string, notes map[stri
 	return err
 }
 
-// groups asks every broker, since each knows those that it coordinates.
+// groups queries every broker, because each broker lists only the groups that it coordinates.
 func (s *session) groups(prefix string) ([]string, error) {
 	found := map[string]struct{}{}
 	for _, broker := range s.client.Brokers() {
-		_ = broker.Open(s.client.Config()) // an error means that it is open, or comes back from the request
+		_ = broker.Open(s.client.Config()) // either already open, or the request below reports the error
 		response, err := broker.ListGroups(&sarama.ListGroupsRequest{Version: 1})
 		if err == nil && response.Err != sarama.ErrNoError {
 			err = response.Err
@@ -108,7 +110,8 @@ func (s *session) groups(prefix string) ([]string, error) {
 	return slices.Sorted(maps.Keys(found)), nil
 }
 
-// mayDescribe asks a broker, any will do, about a group that need not exist: rights are looked at before anything else.
+// mayDescribe checks the Describe ACL for a group. Any broker can respond and the group need not exist, because brokers
+// check ACLs first.
 func (s *session) mayDescribe(group string) error {
 	broker := s.client.LeastLoadedBroker()
 	if broker == nil {
@@ -126,14 +129,14 @@ func (s *session) mayDescribe(group string) error {
 	return nil
 }
 
-func (s *session) commitNotes(group string, topics []string, notes map[string]string) error {
+func (s *session) commitMetadata(group string, topics []string, metadata map[string]string) error {
 	coordinator, err := s.client.Coordinator(group)
 	if err != nil {
 		return err
 	}
 	request := sarama.NewOffsetCommitRequest(s.client.Config(), group)
 	for _, topic := range topics {
-		request.AddBlockWithLeaderEpoch(topic, 0, 0, -1, 0, notes[topic])
+		request.AddBlockWithLeaderEpoch(topic, 0, 0, -1, 0, metadata[topic])
 	}
 	response, err := coordinator.CommitOffset(request)
 	if err != nil {
@@ -144,7 +147,7 @@ func (s *session) commitNotes(group string, topics []string, notes map[string]st
 		if code := partitions[0]; code != sarama.ErrNoError {
 			var err error = code
 			if code == sarama.ErrTopicAuthorizationFailed {
-				err = s.links.cfg.Identity().Denied(TopicACL("Read", topic), code)
+				err = s.dialer.cfg.Identity().Denied(TopicACL("Read", topic), code)
 			}
 			errs = append(errs, fmt.Errorf("topic %s: %w", topic, err))
 		}
@@ -152,26 +155,27 @@ func (s *session) commitNotes(group string, topics []string, notes map[string]st
 	return errors.Join(errs...)
 }
 
-// inOtherHands says that another broker coordinates the group, or this one does not yet.
-func inOtherHands(err error) bool {
+// isCoordinatorError reports whether the group's coordinator has moved or is not ready yet.
+func isCoordinatorError(err error) bool {
 	return errors.Is(err, sarama.ErrNotCoordinatorForConsumer) || errors.Is(err, sarama.ErrConsumerCoordinatorNotAvailable) ||
 		errors.Is(err, sarama.ErrOffsetsLoadInProgress)
 }
 
-// portionBytes is how much is committed at once: brokers store a commit as one batch, and refuse one that is larger than batches may be.
-const portionBytes = 256 << 10
+// maxCommitBytes limits the size of one OffsetCommit request. The broker writes a commit as a single record batch, and
+// rejects it if the batch exceeds the maximum message size.
+const maxCommitBytes = 256 << 10
 
-// portions are the topics of notes, in order, as many at a time as may be committed at once.
-func portions(notes map[string]string) (portions [][]string) {
-	const overhead = 100 // about what a broker adds
-	room := 0
-	for _, topic := range slices.Sorted(maps.Keys(notes)) {
-		size := len(topic) + len(notes[topic]) + overhead
-		if size > room {
-			portions, room = append(portions, nil), portionBytes
+// splitCommits splits the sorted topics into chunks that each fit in one OffsetCommit request.
+func splitCommits(metadata map[string]string) (chunks [][]string) {
+	const overhead = 100 // approximate bytes that the broker adds per offset
+	remaining := 0
+	for _, topic := range slices.Sorted(maps.Keys(metadata)) {
+		size := len(topic) + len(metadata[topic]) + overhead
+		if size > remaining {
+			chunks, remaining = append(chunks, nil), maxCommitBytes
 		}
-		portions[len(portions)-1] = append(portions[len(portions)-1], topic)
-		room -= size
+		chunks[len(chunks)-1] = append(chunks[len(chunks)-1], topic)
+		remaining -= size
 	}
-	return portions
+	return chunks
 }

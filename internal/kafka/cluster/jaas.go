@@ -8,27 +8,27 @@ import (
 	"time"
 )
 
-// login is one login module of a JAAS configuration. Its options hold secrets: none of them may appear in an error.
-type login struct {
+// loginModule is one login module of a JAAS configuration. Its options contain secrets and must not appear in errors.
+type loginModule struct {
 	module  string
 	options []option
 }
 
-// option is one name="value" of a login module, in the order given.
+// option is one name="value" pair of a login module.
 type option struct{ name, value string }
 
-// jaasToken is a word, a quoted text, or a mark: an equals sign or a semicolon.
+// jaasToken is a word, a quoted string, an equals sign or a semicolon.
 type jaasToken struct {
 	text   string
 	quoted bool
 }
 
-// is reports whether the token is the mark given.
+// is reports whether the token is the given punctuation mark.
 func (t jaasToken) is(mark string) bool { return !t.quoted && t.text == mark }
 
-// parseJAAS reads `module flag name="value" …;`. Errors say where it went wrong by counting options, since a name may be a piece of a
-// password that was not quoted well.
-func parseJAAS(text string) (*login, error) {
+// parseJAAS parses `module flag name="value" …;`. Errors identify an option by its number, because a name could be part
+// of a badly quoted password.
+func parseJAAS(text string) (*loginModule, error) {
 	tokens, err := scanJAAS(text)
 	if err != nil {
 		return nil, err
@@ -36,11 +36,11 @@ func parseJAAS(text string) (*login, error) {
 	if len(tokens) < 3 {
 		return nil, errors.New("is not a login module with its options")
 	}
-	out := &login{module: tokens[0].text}
+	out := &loginModule{module: tokens[0].text}
 	switch strings.ToLower(tokens[1].text) {
 	case "required", "requisite", "sufficient", "optional":
 	default:
-		return nil, errors.New("has no control flag after the login module, which is mostly: required")
+		return nil, errors.New("has no control flag after the login module (usually \"required\")")
 	}
 	rest := tokens[2:]
 	for len(rest) > 0 && !rest[0].is(";") {
@@ -71,7 +71,7 @@ func scanJAAS(text string) ([]jaasToken, error) {
 		case '"', '\'':
 			value, rest, closed := unquoteJAAS(text[1:], first)
 			if !closed {
-				return nil, errors.New("has a quotation mark that is not closed")
+				return nil, errors.New("has an unclosed quotation mark")
 			}
 			tokens = append(tokens, jaasToken{text: value, quoted: true})
 			text = rest
@@ -87,7 +87,8 @@ func scanJAAS(text string) ([]jaasToken, error) {
 	return tokens, nil
 }
 
-// unquoteJAAS reads up to the closing quote; a backslash takes the next character as it is, but for the usual n, r and t.
+// unquoteJAAS reads up to the closing quote. A backslash escapes the next character; \n, \r and \t have their usual
+// meanings.
 func unquoteJAAS(text string, quote byte) (value, rest string, closed bool) {
 	var b strings.Builder
 	for i := 0; i < len(text); i++ {
@@ -115,36 +116,36 @@ func unquoteJAAS(text string, quote byte) (value, rest string, closed bool) {
 	return "", "", false
 }
 
-// apply fills in what the login module says. The module must be the one of the mechanism.
-func (l *login) apply(s *SASL) error {
+// apply copies the login module's options into s. The module must match the SASL mechanism.
+func (l *loginModule) apply(s *SASL) error {
 	class := l.module[strings.LastIndexByte(l.module, '.')+1:]
-	var fits bool
+	var matches bool
 	var read func(*SASL, option) bool
 	switch class {
 	case "PlainLoginModule":
-		fits, read = s.Mechanism == mechanismPlain, readPlain
+		matches, read = s.Mechanism == mechanismPlain, readPlain
 	case "ScramLoginModule":
-		fits, read = s.Mechanism == mechanismScram256 || s.Mechanism == mechanismScram512, readScram
+		matches, read = s.Mechanism == mechanismScram256 || s.Mechanism == mechanismScram512, readScram
 	case "OAuthBearerLoginModule":
-		fits, read = s.Mechanism == mechanismOAuth, readOAuth
+		matches, read = s.Mechanism == mechanismOAuth, readOAuth
 	default:
-		return fmt.Errorf("the login module %s is not supported, only PlainLoginModule, ScramLoginModule and OAuthBearerLoginModule are", class)
+		return fmt.Errorf("the login module %s is not supported; use PlainLoginModule, ScramLoginModule or OAuthBearerLoginModule", class)
 	}
-	if !fits {
-		return fmt.Errorf("the login module %s does not go with the mechanism %s", class, s.Mechanism)
+	if !matches {
+		return fmt.Errorf("the login module %s does not match the mechanism %s", class, s.Mechanism)
 	}
 	for i, o := range l.options {
 		if !read(s, o) {
-			return fmt.Errorf("option %d is not one that %s understands here, or its value is not valid", i+1, class)
+			return fmt.Errorf("option %d is not supported for %s, or its value is invalid", i+1, class)
 		}
 	}
 	if u := s.Unsecured; u != nil {
-		return u.finish(l.options)
+		return u.checkPrincipal(l.options)
 	}
 	return nil
 }
 
-// readPlain takes an option of PLAIN.
+// readPlain applies a PLAIN option. It returns false if the option is not supported.
 func readPlain(s *SASL, o option) bool {
 	switch o.name {
 	case "username":
@@ -157,7 +158,7 @@ func readPlain(s *SASL, o option) bool {
 	return true
 }
 
-// readScram takes an option of SCRAM.
+// readScram applies a SCRAM option. It returns false if the option is not supported.
 func readScram(s *SASL, o option) bool {
 	if o.name == "tokenauth" {
 		s.DelegationToken = strings.EqualFold(o.value, "true")
@@ -166,7 +167,7 @@ func readScram(s *SASL, o option) bool {
 	return readPlain(s, o)
 }
 
-// readOAuth takes an option of OAUTHBEARER.
+// readOAuth applies an OAUTHBEARER option. It returns false if the option is unsupported or invalid.
 func readOAuth(s *SASL, o option) bool {
 	if name, ok := cutAny(o.name, "extension_", "unsecuredLoginExtension_"); ok {
 		if s.Extensions == nil {
@@ -190,7 +191,7 @@ func readOAuth(s *SASL, o option) bool {
 	return true
 }
 
-// readUnsecured takes an option of Java's login with tokens that nobody signed.
+// readUnsecured applies an option of Java's unsecured OAUTHBEARER login, which uses unsigned tokens.
 func readUnsecured(s *SASL, o option) bool {
 	if !strings.HasPrefix(o.name, "unsecuredLogin") {
 		return false
@@ -213,22 +214,22 @@ func readUnsecured(s *SASL, o option) bool {
 			u.Claims[name] = []string{}
 			return true
 		}
-		u.Claims[name] = strings.Split(o.value[1:], o.value[:1]) // the first character says what separates the items
+		u.Claims[name] = strings.Split(o.value[1:], o.value[:1]) // the first character is the delimiter
 		return true
 	}
 	switch o.name {
 	case "unsecuredLoginLifetimeSeconds":
 		seconds, err := strconv.ParseInt(o.value, 10, 32)
-		u.Life = time.Duration(seconds) * time.Second
+		u.Lifetime = time.Duration(seconds) * time.Second
 		return err == nil && seconds > 0
 	case "unsecuredLoginPrincipalClaimName", "unsecuredLoginScopeClaimName":
-		return true // finish looks at the former; the latter only matters to brokers
+		return true // checkPrincipal reads the first; only brokers use the second
 	}
 	return false
 }
 
-// finish checks that the token names somebody.
-func (u *Unsecured) finish(options []option) error {
+// checkPrincipal verifies that the claims include the principal.
+func (u *Unsecured) checkPrincipal(options []option) error {
 	principal := "sub"
 	for _, o := range options {
 		if o.name == "unsecuredLoginPrincipalClaimName" {
@@ -241,7 +242,7 @@ func (u *Unsecured) finish(options []option) error {
 	return nil
 }
 
-// cutAny cuts the first of the prefixes that a non-empty name follows.
+// cutAny removes the first matching prefix that is followed by a non-empty name.
 func cutAny(text string, prefixes ...string) (string, bool) {
 	for _, prefix := range prefixes {
 		if rest, ok := strings.CutPrefix(text, prefix); ok && rest != "" {

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// startSecure starts a broker that takes all four mechanisms over TLS.
+// startSecure starts a broker that accepts all four SASL mechanisms over TLS.
 func startSecure(t *testing.T, version string) *kafkatest.Cluster {
 	t.Helper()
 	return kafkatest.Start(t, kafkatest.Options{Version: version, Secure: true, Heap: "384m", Config: map[string]string{
@@ -19,11 +19,12 @@ func startSecure(t *testing.T, version string) *kafkatest.Cluster {
 	}})
 }
 
-// Real brokers of both kinds let us in with each mechanism, say no in a way that is understood, and do what is asked of them.
+// Against Kafka 3 and Kafka 4, every mechanism authenticates, every admin request works, and wrong credentials are
+// classified as authentication errors.
 func TestRealBrokers(t *testing.T) {
 	testkit.Integration(t)
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
-		t.Run(version, func(t *testing.T) { // one broker at a time: each takes a core while it starts
+		t.Run(version, func(t *testing.T) { // not parallel: a starting broker uses a whole core
 			secure := startSecure(t, version).Secure()
 			for mechanism, jaas := range map[string]string{
 				"PLAIN":         plainModule + `username="` + secure.User + `" password="` + secure.Password + `";`,
@@ -53,7 +54,7 @@ func TestRealBrokers(t *testing.T) {
 	}
 }
 
-// administer does everything that an Admin can.
+// administer exercises the topic, config and group methods of Admin.
 func administer(t *testing.T, admin *Admin, topic string) {
 	t.Helper()
 	ctx := t.Context()
@@ -77,7 +78,7 @@ func administer(t *testing.T, admin *Admin, topic string) {
 		require.NotEmpty(t, broker[key], key)
 	}
 
-	keepNotes(t, admin, topic)
+	checkGroupMetadata(t, admin, topic)
 
 	require.Equal(t, NotFound, Classify(admin.CreatePartitions(ctx, "nosuch", 2)))
 	_, err = admin.TopicConfigs(ctx, "nosuch")

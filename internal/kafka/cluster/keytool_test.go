@@ -8,12 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Stores that the JDK itself made are read, in both formats and with the defaults that operators get.
+// Stores that the JDK's keytool creates with its default options can be read, in both formats.
 func TestKeytoolStores(t *testing.T) {
 	t.Parallel()
 	keytool, err := exec.LookPath("keytool")
 	if err != nil {
-		t.Skip("SKIPPED: NO keytool ON THE PATH, SO STORES MADE BY A JDK ARE NOT TESTED")
+		t.Skip("SKIPPED: keytool is not on the PATH, so stores created by a JDK are not tested")
 	}
 	for _, row := range []struct{ name, kind, keyPassword string }{
 		{"jks", "JKS", storePassword},
@@ -45,10 +45,10 @@ func TestKeytoolStores(t *testing.T) {
 			require.Len(t, trusted, 1)
 			require.Equal(t, pair[0].Leaf.Raw, trusted[0].Raw)
 
-			got.TLS.ServerName = "broker" // the self-signed certificate serves both sides
+			got.TLS.ServerName = "broker" // client and server use the same self-signed certificate
 			self := &identity{cert: pair[0].Leaf, ca: &authority{cert: pair[0].Leaf}}
 			server := newTLSServer(t, withKey(t, self, pair[0].PrivateKey), self.ca, nil)
-			name, err := ask(t, got, server.address)
+			name, err := dialAndRead(t, got, server.address)
 			require.NoError(t, err)
 			require.Equal(t, "me", name)
 		})

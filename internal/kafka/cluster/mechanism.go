@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The mechanisms that brokers and we have in common.
+// The supported SASL mechanisms.
 const (
 	mechanismPlain    = "PLAIN"
 	mechanismScram256 = "SCRAM-SHA-256"
@@ -18,13 +18,13 @@ const (
 	mechanismOAuth    = "OAUTHBEARER"
 )
 
-// Mechanism returns how to authenticate, or nil when there is nothing to do. Passwords and tokens in files are read for each connection. Keep
-// the mechanism for all connections of a client: it caches the token that an endpoint gave.
+// Mechanism returns the SASL mechanism, or nil if SASL is disabled. The mechanism reads password and token files for
+// each connection. Reuse it for all connections of a client, because it caches the token from the token endpoint.
 func (c Config) Mechanism() (sasl.Mechanism, error) {
 	s := c.SASL
 	switch strings.ToUpper(s.Mechanism) {
 	case "":
-		return nil, nil //nolint:nilnil // nil means no SASL, as the signature promises
+		return nil, nil //nolint:nilnil // nil means no SASL, as documented
 	case mechanismPlain:
 		return plain.Plain(func(context.Context) (plain.Auth, error) {
 			password, err := s.Password.orFile(s.PasswordFile)
@@ -41,17 +41,17 @@ func (c Config) Mechanism() (sasl.Mechanism, error) {
 			return oauth.Auth{Token: text, Extensions: s.Extensions}, err
 		}), nil
 	default:
-		return nil, c.named(unknownMechanism(s.Mechanism))
+		return nil, c.withUserKey(unknownMechanism(s.Mechanism))
 	}
 }
 
-// scram returns what SCRAM needs for one connection.
+// scram returns the SCRAM credentials for one connection.
 func (s SASL) scram(context.Context) (scram.Auth, error) {
 	password, err := s.Password.orFile(s.PasswordFile)
 	return scram.Auth{User: s.Username, Pass: password, IsToken: s.DelegationToken}, err
 }
 
-// unknownMechanism is the fault of a mechanism that we do not speak.
+// unknownMechanism returns the error for an unsupported SASL mechanism.
 func unknownMechanism(name string) *ConfigError {
 	reason := "this mechanism is not supported"
 	if strings.EqualFold(name, "GSSAPI") {
@@ -59,6 +59,6 @@ func unknownMechanism(name string) *ConfigError {
 	}
 	return &ConfigError{
 		Key: "sasl.mechanism", Value: name, Reason: reason,
-		Cure: "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, or a listener with TLS client certificates",
+		Hint: "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, or a listener with TLS client certificates",
 	}
 }

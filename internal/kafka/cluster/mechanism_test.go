@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// withKey completes an identity with a private key.
+// withKey sets the private key of an identity.
 func withKey(t *testing.T, i *identity, key any) *identity {
 	t.Helper()
 	own, ok := key.(*ecdsa.PrivateKey)
@@ -26,7 +26,7 @@ func withKey(t *testing.T, i *identity, key any) *identity {
 	return i
 }
 
-// firstMessage returns what a mechanism sends first.
+// firstMessage returns the first SASL message that the mechanism sends.
 func firstMessage(t *testing.T, s SASL) string {
 	t.Helper()
 	mechanism, err := Config{SASL: s}.Mechanism()
@@ -84,19 +84,19 @@ func TestUnsecuredToken(t *testing.T) {
 	require.JSONEq(t, `{"sub":"bob","scope":["a"],"iat":1700000000.5,"exp":1700003600.5}`, string(body))
 }
 
-// endpoint is a token endpoint that counts.
+// endpoint is a fake token endpoint that counts its requests.
 type endpoint struct {
 	*httptest.Server
-	asked  atomic.Int32
-	status int
-	body   any
+	requested atomic.Int32
+	status    int
+	body      any
 }
 
 func newEndpoint(t *testing.T, start func(http.Handler) *httptest.Server) *endpoint {
 	t.Helper()
 	e := &endpoint{status: http.StatusOK, body: map[string]any{"access_token": "t0ken", "expires_in": 3600}}
 	e.Server = start(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		e.asked.Add(1)
+		e.requested.Add(1)
 		id, secret, _ := r.BasicAuth()
 		if id != "id" || secret != "s3cret" || r.FormValue("grant_type") != "client_credentials" || r.FormValue("scope") != "a b" {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -109,7 +109,7 @@ func newEndpoint(t *testing.T, start func(http.Handler) *httptest.Server) *endpo
 	return e
 }
 
-// A token is fetched once and kept for four fifths of its life.
+// A token is fetched once and cached for 80% of its lifetime.
 func TestTokenEndpoint(t *testing.T) {
 	t.Parallel()
 	e := newEndpoint(t, httptest.NewServer)
@@ -120,48 +120,48 @@ func TestTokenEndpoint(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "t0ken", got)
 	}
-	require.EqualValues(t, 1, e.asked.Load())
+	require.EqualValues(t, 1, e.requested.Load())
 
-	e.body = map[string]any{"access_token": "brief"} // without a life it is not kept
+	e.body = map[string]any{"access_token": "brief"} // a token without expires_in is not cached
 	token = Config{SASL: s}.tokenSource()
 	for range 2 {
 		got, err := token(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, "brief", got)
 	}
-	require.EqualValues(t, 3, e.asked.Load())
+	require.EqualValues(t, 3, e.requested.Load())
 }
 
-// A connection that had to be given up waited as long as another one did for a token.
+// Regression test: a canceled connection attempt used to wait until another attempt's token request had finished.
 func TestNobodyWaitsForAnothersTokenLongerThanHeMay(t *testing.T) {
 	t.Parallel()
-	asked, answer := make(chan struct{}), make(chan struct{})
+	requested, respond := make(chan struct{}), make(chan struct{})
 	e := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		close(asked)
-		<-answer
+		close(requested)
+		<-respond
 		_, _ = io.WriteString(w, `{"access_token":"t","expires_in":60}`)
 	}))
 	defer e.Close()
 	source := Config{SASL: SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: e.URL, ClientID: "id", ClientSecret: "s3cret"}}.tokenSource()
 	first := make(chan error, 1)
-	go func() { // owned by the test, which reads first
+	go func() { // the test waits for it by reading first
 		_, err := source(t.Context())
 		first <- err
 	}()
-	<-asked
+	<-requested
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := source(ctx)
 	require.ErrorIs(t, err, context.Canceled)
-	require.Empty(t, first, "the first one still waits")
-	close(answer)
+	require.Empty(t, first, "the first caller is still waiting")
+	close(respond)
 	require.NoError(t, <-first)
 	token, err := source(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "t", token)
 }
 
-// The endpoint's certificate is checked against the authorities of the brokers too.
+// The brokers' CA certificates are also trusted for the token endpoint.
 func TestTokenEndpointOverTLS(t *testing.T) {
 	t.Parallel()
 	e := newEndpoint(t, httptest.NewTLSServer)
@@ -182,10 +182,10 @@ func TestTokenEndpointFailures(t *testing.T) {
 		secret Secret
 		want   string
 	}{
-		{"refused", http.StatusOK, nil, "wr0ng-s3cret", "status 401"},
-		{"error with a name", http.StatusBadRequest, map[string]any{"error": "invalid_scope"}, "s3cret", "status 400 invalid_scope"},
+		{"wrong secret", http.StatusOK, nil, "wr0ng-s3cret", "status 401"},
+		{"OAuth error code", http.StatusBadRequest, map[string]any{"error": "invalid_scope"}, "s3cret", "status 400 invalid_scope"},
 		{"no token", http.StatusOK, map[string]any{"x": 1}, "s3cret", "no access_token"},
-		{"no json", http.StatusOK, "text", "s3cret", "not JSON"},
+		{"not json", http.StatusOK, "text", "s3cret", "not JSON"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()

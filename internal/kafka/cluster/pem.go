@@ -12,18 +12,18 @@ import (
 	"github.com/youmark/pkcs8"
 )
 
-// errKeyPassword tells that the key is encrypted and its password is missing or wrong.
-var errKeyPassword = errors.New("does not open the encrypted private key")
+// errKeyPassword means that the key is encrypted and its password is missing or wrong.
+var errKeyPassword = errors.New("cannot decrypt the private key; the password is missing or wrong")
 
 // block is one PEM block.
 type block struct {
 	label string
 	der   []byte
-	bad   bool // the body is not base64, or has the headers of PEM's own old encryption
+	bad   bool // the body is not base64, or has legacy PEM encryption headers
 }
 
-// blocks finds the PEM blocks of a text. It is looser than encoding/pem about white space: the lines of inline PEM in a properties file are
-// often joined by blanks, which Java accepts.
+// blocks returns the PEM blocks in text. It accepts more white space than encoding/pem, because a properties file often
+// joins the lines of inline PEM with spaces, and Java accepts that.
 func blocks(text string) []block {
 	pattern := regexp.MustCompile(`-----BEGIN ([A-Z0-9 ]+)-----((?s).*?)-----END [A-Z0-9 ]+-----`)
 	var out []block
@@ -60,7 +60,7 @@ func parseKey(text, password string) (any, error) {
 			continue
 		}
 		if b.bad {
-			return nil, errors.New("it is encrypted in the old PEM way, or not base64: convert it with openssl pkcs8 -topk8")
+			return nil, errors.New("the key uses legacy PEM encryption or is not base64; convert it with openssl pkcs8 -topk8")
 		}
 		switch b.label {
 		case "PRIVATE KEY":
@@ -76,9 +76,9 @@ func parseKey(text, password string) (any, error) {
 			}
 			return key, nil
 		}
-		return nil, errors.New("its kind " + b.label + " is not supported")
+		return nil, errors.New("the key type " + b.label + " is not supported")
 	}
-	return nil, errors.New("there is no PEM block of a private key")
+	return nil, errors.New("no PEM private key block found")
 }
 
 // readPair reads a certificate chain and its key from two PEM files, which may be the same.
@@ -93,18 +93,18 @@ func readPair(certFile, keyFile, password string) ([]tls.Certificate, error) {
 	}
 	chain, err := parseCertificates(string(chainText))
 	if err != nil || len(chain) == 0 {
-		return nil, &ConfigError{Key: "tls.cert_file", Value: certFile, Reason: "holds no readable certificate", Err: err}
+		return nil, &ConfigError{Key: "tls.cert_file", Value: certFile, Reason: "contains no readable certificate", Err: err}
 	}
 	private, err := parseKey(string(keyText), password)
 	if errors.Is(err, errKeyPassword) {
 		return nil, &ConfigError{Key: "tls.key_password", Reason: err.Error()}
 	}
 	if err != nil {
-		return nil, &ConfigError{Key: "tls.key_file", Value: keyFile, Reason: "holds no usable private key", Err: err}
+		return nil, &ConfigError{Key: "tls.key_file", Value: keyFile, Reason: "contains no usable private key", Err: err}
 	}
 	pair, err := joinPair(private, chain)
 	if err != nil {
-		return nil, &ConfigError{Key: "tls.cert_file", Value: certFile, Reason: "does not belong to key_file", Err: err}
+		return nil, &ConfigError{Key: "tls.cert_file", Value: certFile, Reason: "does not match key_file", Err: err}
 	}
 	return []tls.Certificate{pair}, nil
 }

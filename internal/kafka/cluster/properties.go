@@ -11,7 +11,8 @@ import (
 	"github.com/magiconair/properties"
 )
 
-// LoadProperties reads a Java properties file as Java's own clients do: ISO 8859-1 with \u escapes, and no expansion of ${...}.
+// LoadProperties reads a properties file in the same way as Java clients: ISO 8859-1 with \u escapes, and no expansion
+// of ${...}.
 func LoadProperties(path string) (map[string]string, error) {
 	loader := properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
 	loaded, err := loader.LoadFile(path)
@@ -21,9 +22,12 @@ func LoadProperties(path string) (map[string]string, error) {
 	return loaded.Map(), nil
 }
 
-// FromProperties understands the configuration of a Java client, by the keys that docs/security.md lists. A security key that is not among
-// them is an error, because the connection would be less secure than its author meant; any other key is listed in Config.Ignored. All faults
-// are reported at once, under the Java names. Brokers may be missing, since they are often given elsewhere: Validate asks for them.
+// FromProperties converts Java client properties to a Config. docs/security.md lists the supported keys. An unsupported
+// security key is an error, because ignoring it could make the connection less secure than intended. Other unsupported
+// keys are listed in Config.Ignored.
+//
+// All errors are reported together, under their Java property names. bootstrap.servers is optional here, because the
+// brokers are often configured elsewhere; Validate requires them.
 func FromProperties(name string, p map[string]string) (Config, error) {
 	r := &javaReader{cfg: Config{Name: name, java: true}, given: p}
 	keys := javaKeys()
@@ -33,67 +37,65 @@ func FromProperties(name string, p map[string]string) (Config, error) {
 		case known:
 			read(r, key, value)
 		case isSecurityKey(key):
-			r.refuse(key)
+			r.rejectKey(key)
 		default:
 			r.cfg.Ignored = append(r.cfg.Ignored, printableKey(key))
 		}
 	}
 	r.finish()
 	if err := r.cfg.check(); err != nil {
-		r.faults = append(r.faults, err)
+		r.errs = append(r.errs, err)
 	}
-	return r.cfg, errors.Join(r.faults...)
+	return r.cfg, errors.Join(r.errs...)
 }
 
-// isSecurityKey reports whether a key bears on who can read or pretend what.
 func isSecurityKey(key string) bool {
 	return strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl.") || strings.HasPrefix(key, "security.")
 }
 
-// javaReader collects a configuration from properties.
+// javaReader builds a Config from Java properties.
 type javaReader struct {
-	cfg    Config
-	given  map[string]string
-	faults []error
+	cfg   Config
+	given map[string]string
+	errs  []error
 
-	encrypted, authenticated bool // what security.protocol says
-	unclear                  bool // security.protocol says nothing that is known
-	login                    *login
+	encrypted, authenticated bool // from security.protocol
+	unknownProtocol          bool // security.protocol has an unknown value
+	login                    *loginModule
 	handler                  string // sasl.login.callback.handler.class
 }
 
-// fault notes something wrong.
-func (r *javaReader) fault(key, value, reason, cure string) {
-	r.faults = append(r.faults, &ConfigError{Key: key, Value: value, Reason: reason, Cure: cure})
+func (r *javaReader) addError(key, value, reason, hint string) {
+	r.errs = append(r.errs, &ConfigError{Key: key, Value: value, Reason: reason, Hint: hint})
 }
 
-// refuse notes a security key that is not understood, with what is known of it. Its value may be a secret and is not shown.
-func (r *javaReader) refuse(key string) {
-	reason, cure := "this security setting is not supported", "remove it; docs/security.md lists the settings that are"
+// rejectKey records an error for an unsupported security key. The value is omitted because it may be a secret.
+func (r *javaReader) rejectKey(key string) {
+	reason, hint := "this security setting is not supported", "remove it; docs/security.md lists the supported settings"
 	for prefix, why := range map[string]string{
 		"sasl.kerberos.":                     "Kerberos is not supported",
 		"sasl.client.callback.handler.class": "Java classes cannot be loaded",
 		"sasl.login.class":                   "Java classes cannot be loaded",
-		"sasl.login.refresh.":                "tokens are renewed at four fifths of their life, which cannot be set",
-		"sasl.server.":                       "it is a setting of brokers",
-		"sasl.oauthbearer.jwks.":             "it is a setting of brokers",
-		"ssl.cipher.suites":                  "Go chooses among safe cipher suites by itself",
-		"ssl.client.auth":                    "it is a setting of brokers",
+		"sasl.login.refresh.":                "tokens are always renewed after 80% of their lifetime",
+		"sasl.server.":                       "this is a broker setting",
+		"sasl.oauthbearer.jwks.":             "this is a broker setting",
+		"ssl.cipher.suites":                  "cipher suites are not configurable; Go's secure defaults are used",
+		"ssl.client.auth":                    "this is a broker setting",
 		"ssl.engine.factory.class":           "Java classes cannot be loaded",
-		"ssl.keymanager.algorithm":           "it is about Java's own TLS",
-		"ssl.trustmanager.algorithm":         "it is about Java's own TLS",
-		"ssl.provider":                       "it is about Java's own TLS",
-		"ssl.secure.random.implementation":   "it is about Java's own TLS",
+		"ssl.keymanager.algorithm":           "this setting applies only to Java's TLS implementation",
+		"ssl.trustmanager.algorithm":         "this setting applies only to Java's TLS implementation",
+		"ssl.provider":                       "this setting applies only to Java's TLS implementation",
+		"ssl.secure.random.implementation":   "this setting applies only to Java's TLS implementation",
 		"security.providers":                 "Java classes cannot be loaded",
 	} {
 		if strings.HasPrefix(key, prefix) {
 			reason = why
 		}
 	}
-	r.fault(key, "", reason, cure)
+	r.addError(key, "", reason, hint)
 }
 
-// javaKeys maps each understood key to what it does.
+// javaKeys maps each supported key to the function that applies it.
 func javaKeys() map[string]func(r *javaReader, key, value string) {
 	return map[string]func(r *javaReader, key, value string){
 		"bootstrap.servers": func(r *javaReader, _, v string) { r.cfg.Bootstrap = splitList(v) },
@@ -125,10 +127,10 @@ func javaKeys() map[string]func(r *javaReader, key, value string) {
 	}
 }
 
-// secret returns a value untrimmed: a password may end in a blank.
+// secret returns the untrimmed value, because a password may end with a space.
 func (r *javaReader) secret(key string) Secret { return Secret(r.given[key]) }
 
-// splitList splits at commas and drops blanks and empty items.
+// splitList splits a comma-separated list, trims the items and drops empty ones.
 func splitList(value string) []string {
 	var out []string
 	for item := range strings.SplitSeq(value, ",") {
@@ -150,23 +152,23 @@ func (r *javaReader) protocol(key, value string) {
 	case "SASL_SSL":
 		r.encrypted, r.authenticated = true, true
 	default:
-		r.unclear = true
-		r.fault(key, value, "is not a known protocol", "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
+		r.unknownProtocol = true
+		r.addError(key, value, "is not a known protocol", "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
 	}
 }
 
-// endpointIdentification reads how a broker's host is checked: by default it is, an empty value turns it off.
+// endpointIdentification reads ssl.endpoint.identification.algorithm. An empty value disables host name verification.
 func (r *javaReader) endpointIdentification(key, value string) {
 	switch strings.ToLower(value) {
 	case "https":
 	case "":
 		r.cfg.TLS.SkipHostname = true
 	default:
-		r.fault(key, value, "is not a known algorithm", "use https, or nothing to turn the check of host names off")
+		r.addError(key, value, "is not a known algorithm", "use https, or an empty value to disable host name verification")
 	}
 }
 
-// tlsVersion knows the versions that are still considered safe.
+// tlsVersion parses the name of a TLS version. It accepts only TLS 1.2 and 1.3.
 func tlsVersion(name string) (uint16, bool) {
 	switch name {
 	case "TLSv1.2":
@@ -177,13 +179,13 @@ func tlsVersion(name string) (uint16, bool) {
 	return 0, false
 }
 
-// enabledProtocols reads the versions that may be spoken.
+// enabledProtocols reads ssl.enabled.protocols, the allowed TLS versions.
 func (r *javaReader) enabledProtocols(key, value string) {
 	var versions []uint16
 	for _, name := range splitList(value) {
 		version, known := tlsVersion(name)
 		if !known {
-			r.fault(key, name, "is no supported protocol version", "use TLSv1.2 and TLSv1.3")
+			r.addError(key, name, "is not a supported TLS version", "use TLSv1.2 and TLSv1.3")
 			continue
 		}
 		versions = append(versions, version)
@@ -197,11 +199,11 @@ func (r *javaReader) enabledProtocols(key, value string) {
 	}
 }
 
-// sslProtocol reads the newest version that may be spoken.
+// sslProtocol reads ssl.protocol, the highest allowed TLS version.
 func (r *javaReader) sslProtocol(key, value string) {
 	version, known := tlsVersion(value)
 	if !known && value != "TLS" && value != "" {
-		r.fault(key, value, "is no supported protocol version", "use TLSv1.2 or TLSv1.3")
+		r.addError(key, value, "is not a supported TLS version", "use TLSv1.2 or TLSv1.3")
 		return
 	}
 	if known && (r.cfg.TLS.MaxVersion == 0 || version < r.cfg.TLS.MaxVersion) {
@@ -209,7 +211,7 @@ func (r *javaReader) sslProtocol(key, value string) {
 	}
 }
 
-// endpoint reads where tokens come from; Java reads file URLs as the file that holds the token.
+// endpoint reads the token endpoint URL. As in Java, a file: URL names a file that contains the token.
 func (r *javaReader) endpoint(_, value string) {
 	if path, isFile := strings.CutPrefix(value, "file:"); isFile {
 		r.cfg.SASL.TokenFile = strings.TrimPrefix(path, "//")
@@ -218,18 +220,18 @@ func (r *javaReader) endpoint(_, value string) {
 	r.cfg.SASL.TokenEndpoint = value
 }
 
-// jaas reads the login module with its options.
+// jaas reads sasl.jaas.config.
 func (r *javaReader) jaas(key, _ string) {
 	parsed, err := parseJAAS(r.given[key])
 	if err != nil {
-		r.fault(key, "", err.Error(), `write: org.apache.kafka.common.security.plain.PlainLoginModule required username="…" password="…";`)
+		r.addError(key, "", err.Error(), `example: org.apache.kafka.common.security.plain.PlainLoginModule required username="…" password="…";`)
 		return
 	}
 	r.login = parsed
 }
 
-// finish puts together what depends on several keys. As in Java, security.protocol alone decides what is used; keys that it leaves unused
-// become ignored ones.
+// finish applies the settings that depend on several keys. As in Java, security.protocol alone determines whether TLS
+// and SASL are used. The keys of an unused protocol are listed as ignored.
 func (r *javaReader) finish() {
 	if r.encrypted {
 		r.cfg.TLS.Enabled = true
@@ -239,9 +241,9 @@ func (r *javaReader) finish() {
 	}
 	mechanism := r.cfg.SASL.Mechanism
 	unknown := mechanism != "" && !slices.Contains([]string{mechanismPlain, mechanismScram256, mechanismScram512, mechanismOAuth}, mechanism)
-	if unknown && (r.authenticated || r.unclear) {
+	if unknown && (r.authenticated || r.unknownProtocol) {
 		is := unknownMechanism(mechanism)
-		r.fault("sasl.mechanism", mechanism, is.Reason, is.Cure)
+		r.addError("sasl.mechanism", mechanism, is.Reason, is.Hint)
 	}
 	if !r.authenticated {
 		r.cfg.SASL = SASL{}
@@ -249,17 +251,17 @@ func (r *javaReader) finish() {
 		return
 	}
 	if mechanism == "" {
-		r.fault("sasl.mechanism", "", "is missing, and Java's default GSSAPI (Kerberos) is not supported", "set PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+		r.addError("sasl.mechanism", "", "is missing, and Java's default GSSAPI (Kerberos) is not supported", "set PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
 	}
 	usable := mechanism != "" && !unknown
 	if usable {
 		r.loginHandler()
 	}
-	if usable || r.login != nil { // a login module is judged beside a wrong mechanism too
+	if usable || r.login != nil { // also report login module errors if the mechanism is invalid
 		r.applyLogin()
 	}
 	if !usable {
-		r.cfg.SASL = SASL{} // said once is enough
+		r.cfg.SASL = SASL{} // keeps check from reporting the same error again
 	}
 }
 
@@ -270,33 +272,34 @@ func (r *javaReader) applyLogin() {
 			return
 		}
 		if _, given := r.given["sasl.jaas.config"]; !given {
-			r.fault("sasl.jaas.config", "", "is missing; JAAS files are not read", "put the login module of the file into this key")
+			r.addError("sasl.jaas.config", "", "is missing; JAAS files are not read", "copy the login module from the JAAS file into this property")
 		}
-		r.cfg.SASL = SASL{} // said once is enough
+		r.cfg.SASL = SASL{} // keeps check from reporting the same error again
 		return
 	}
 	if err := r.login.apply(&r.cfg.SASL); err != nil {
-		r.fault("sasl.jaas.config", "", err.Error(), "docs/security.md shows the options of each login module")
+		r.addError("sasl.jaas.config", "", err.Error(), "docs/security.md shows the options of each login module")
 		r.cfg.SASL = SASL{}
 	}
 }
 
-// loginHandler accepts the one callback handler that does what we do anyway: Java needs it named to use a token endpoint.
+// loginHandler accepts only OAuthBearerLoginCallbackHandler. Java clients must name that class to use a token endpoint,
+// and its behavior is built in here.
 func (r *javaReader) loginHandler() {
 	const key = "sasl.login.callback.handler.class"
 	if r.handler == "" {
 		return
 	}
 	if !strings.HasSuffix(r.handler, ".OAuthBearerLoginCallbackHandler") {
-		r.fault(key, r.handler, "Java classes cannot be loaded", "leave it out, or use a token endpoint with OAuthBearerLoginCallbackHandler")
+		r.addError(key, r.handler, "Java classes cannot be loaded", "remove it, or use a token endpoint with OAuthBearerLoginCallbackHandler")
 		return
 	}
 	if r.cfg.SASL.TokenEndpoint == "" && r.cfg.SASL.TokenFile == "" {
-		r.fault("sasl.oauthbearer.token.endpoint.url", "", "is missing beside "+key, "set it")
+		r.addError("sasl.oauthbearer.token.endpoint.url", "", "is missing, but "+key+" requires it", "set the URL")
 	}
 }
 
-// ignore lists the given keys of a kind that security.protocol leaves unused, except those that are refused anyway.
+// ignore adds the supported keys with the given prefix to Config.Ignored. Unsupported keys were already rejected.
 func (r *javaReader) ignore(prefix string) {
 	known := javaKeys()
 	for key := range r.given {

@@ -16,7 +16,7 @@ const (
 	oauthModule = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required "
 )
 
-// saslWith returns properties of SASL_PLAINTEXT.
+// saslWith returns properties for SASL_PLAINTEXT.
 func saslWith(mechanism, jaas string, more ...string) map[string]string {
 	p := map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": mechanism, "sasl.jaas.config": jaas}
 	for i := 0; i < len(more); i += 2 {
@@ -25,7 +25,7 @@ func saslWith(mechanism, jaas string, more ...string) map[string]string {
 	return p
 }
 
-// sslWith returns properties of SSL.
+// sslWith returns properties for SSL.
 func sslWith(more ...string) map[string]string {
 	p := map[string]string{"security.protocol": "SSL"}
 	for i := 0; i < len(more); i += 2 {
@@ -34,7 +34,7 @@ func sslWith(more ...string) map[string]string {
 	return p
 }
 
-// Every key that is understood has a row.
+// The table covers every supported key.
 func TestFromPropertiesUnderstands(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
@@ -53,7 +53,7 @@ func TestFromPropertiesUnderstands(t *testing.T) {
 		{"nothing", nil, Config{}},
 		{"addresses", map[string]string{"bootstrap.servers": "a:1, b:2,", "client.id": "me", "client.rack": "r1"}, Config{Bootstrap: []string{"a:1", "b:2"}, ClientID: "me", ClientRack: "r1"}},
 		{"plaintext", map[string]string{"security.protocol": "PLAINTEXT"}, Config{}},
-		{"ssl with the system's authorities", sslWith(), Config{TLS: TLS{Enabled: true}}},
+		{"ssl with the system's CA certificates", sslWith(), Config{TLS: TLS{Enabled: true}}},
 		{"pem trust store file", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "PEM"), Config{TLS: TLS{Enabled: true, TrustStore: Store{Location: caFile, Type: "PEM"}}}},
 		{"pkcs12 trust store", sslWith("ssl.truststore.location", trustFile, "ssl.truststore.type", "PKCS12", "ssl.truststore.password", storePassword), Config{TLS: TLS{Enabled: true, TrustStore: Store{Location: trustFile, Type: "PKCS12", Password: storePassword}}}},
 		{"inline trust store", sslWith("ssl.truststore.certificates", pemOf(ca.cert), "ssl.truststore.type", "PEM"), Config{TLS: TLS{Enabled: true, TrustStore: Store{Type: "PEM", Certificates: trimmed(pemOf(ca.cert))}}}},
@@ -71,7 +71,7 @@ func TestFromPropertiesUnderstands(t *testing.T) {
 		{"fixed token", saslWith("OAUTHBEARER", oauthModule+`token="t0ken" extension_logicalCluster="lkc";`), Config{SASL: SASL{Mechanism: "OAUTHBEARER", Token: "t0ken", Extensions: map[string]string{"logicalCluster": "lkc"}}}},
 		{"unsecured token", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginStringClaim_sub="bob" unsecuredLoginListClaim_scope="|a|b" unsecuredLoginNumberClaim_level="3" unsecuredLoginLifetimeSeconds="60" unsecuredLoginExtension_x="y";`), Config{SASL: SASL{
 			Mechanism: "OAUTHBEARER", Extensions: map[string]string{"x": "y"},
-			Unsecured: &Unsecured{Claims: map[string]any{"sub": "bob", "scope": []string{"a", "b"}, "level": 3.0}, Life: time.Minute},
+			Unsecured: &Unsecured{Claims: map[string]any{"sub": "bob", "scope": []string{"a", "b"}, "level": 3.0}, Lifetime: time.Minute},
 		}}},
 		{"token endpoint", saslWith("OAUTHBEARER", oauthModule+`clientId="id" clientSecret="s3cret" scope="all";`, "sasl.oauthbearer.token.endpoint.url", "https://login.example/token", "sasl.login.callback.handler.class", "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler"), Config{SASL: SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: "https://login.example/token", ClientID: "id", ClientSecret: "s3cret", Scope: "all"}}},
 		{"token endpoint by keys", saslWith("OAUTHBEARER", oauthModule+`;`, "sasl.oauthbearer.token.endpoint.url", "https://login.example/token", "sasl.oauthbearer.client.credentials.client.id", "id", "sasl.oauthbearer.client.credentials.client.secret", "s3cret", "sasl.oauthbearer.scope", "all"), Config{SASL: SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: "https://login.example/token", ClientID: "id", ClientSecret: "s3cret", Scope: "all"}}},
@@ -89,10 +89,10 @@ func TestFromPropertiesUnderstands(t *testing.T) {
 	}
 }
 
-// trimmed returns PEM as it is read from a property.
+// trimmed removes the trailing newline, as FromProperties does.
 func trimmed(text string) string { return text[:len(text)-1] }
 
-// Every fault has a row: what is said must name the key, and never a secret.
+// The table covers every error. Each message must name the key and must not contain a secret.
 func TestFromPropertiesRefuses(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
@@ -120,7 +120,7 @@ func TestFromPropertiesRefuses(t *testing.T) {
 		{"no version left", sslWith("ssl.enabled.protocols", "TLSv1.3", "ssl.protocol", "TLSv1.2"), []string{"ssl.enabled.protocols: excludes"}},
 		{"store type", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "BKS", "ssl.keystore.location", keyP12, "ssl.keystore.type", "DER"), []string{`ssl.truststore.type "BKS"`, `ssl.keystore.type "DER"`}},
 		{"inline needs pem", sslWith("ssl.truststore.certificates", "x", "ssl.truststore.type", "JKS"), []string{`ssl.truststore.type "JKS": must be PEM`}},
-		{"inline and file", sslWith("ssl.truststore.certificates", "x", "ssl.truststore.location", caFile), []string{"ssl.truststore.location: is given together with"}},
+		{"inline and file", sslWith("ssl.truststore.certificates", "x", "ssl.truststore.location", caFile), []string{"ssl.truststore.location: cannot be set together with"}},
 		{"pem with a password", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "PEM", "ssl.truststore.password", hidden), []string{"ssl.truststore.password: a PEM store has no password"}},
 		{"password alone", sslWith("ssl.truststore.password", hidden), []string{"ssl.truststore.location: is missing"}},
 		{"key alone", sslWith("ssl.keystore.key", hidden), []string{"ssl.keystore.certificate.chain: is missing"}},
@@ -128,26 +128,26 @@ func TestFromPropertiesRefuses(t *testing.T) {
 		{"no file", sslWith("ssl.truststore.location", "/nowhere/x", "ssl.keystore.location", "/nowhere/y"), []string{`ssl.truststore.location "/nowhere/x": cannot be read`, `ssl.keystore.location "/nowhere/y"`}},
 		{"wrong content", sslWith("ssl.truststore.location", junk), []string{"ssl.truststore.location", "neither JKS nor PKCS12 nor PEM"}},
 		{"jceks", sslWith("ssl.keystore.location", jceks), []string{"ssl.keystore.location", "keytool -importkeystore"}},
-		{"pem called jks", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "JKS"), []string{"ssl.truststore.location", "holds PEM"}},
+		{"pem called jks", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "JKS"), []string{"ssl.truststore.location", "contains PEM"}},
 		{"wrong pkcs12 password", sslWith("ssl.truststore.location", trustP12, "ssl.truststore.password", hidden), []string{"ssl.truststore.password: does not open the store"}},
 		{"wrong jks password", sslWith("ssl.truststore.location", trustJKS, "ssl.truststore.password", hidden), []string{"ssl.truststore.password: does not open the store"}},
 		{"wrong key store password", sslWith("ssl.keystore.location", keyP12, "ssl.keystore.password", hidden), []string{"ssl.keystore.password: does not open the store"}},
-		{"wrong jks key password", sslWith("ssl.keystore.location", keyJKS, "ssl.keystore.password", storePassword, "ssl.key.password", hidden), []string{"ssl.key.password: does not open"}},
-		{"missing jks key password", sslWith("ssl.keystore.location", keyJKS, "ssl.keystore.password", storePassword), []string{"ssl.key.password: does not open"}},
-		{"wrong pem key password", sslWith("ssl.keystore.key", me.keyPEM(t, "k3y-secret"), "ssl.keystore.certificate.chain", me.chainPEM(), "ssl.key.password", hidden), []string{"ssl.key.password: does not open"}},
-		{"key of another", sslWith("ssl.keystore.key", other.keyPEM(t, ""), "ssl.keystore.certificate.chain", me.chainPEM()), []string{"ssl.keystore.certificate.chain: no certificate in it belongs to the private key"}},
-		{"unreadable key", sslWith("ssl.keystore.key", hidden, "ssl.keystore.certificate.chain", me.chainPEM()), []string{"ssl.keystore.key: holds no usable private key"}},
-		{"unreadable certificate", sslWith("ssl.truststore.certificates", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"), []string{"ssl.truststore.certificates: holds a certificate that cannot be read"}},
-		{"no certificate", sslWith("ssl.truststore.certificates", "none"), []string{"ssl.truststore.certificates: holds no trusted certificate"}},
-		{"trust store without trust", sslWith("ssl.truststore.location", keyJKS, "ssl.truststore.password", storePassword), []string{"ssl.truststore.location", "holds no trusted certificate"}},
-		{"key store without key", sslWith("ssl.keystore.location", trustJKS, "ssl.keystore.password", storePassword), []string{"ssl.keystore.location", "holds no private key"}},
+		{"wrong jks key password", sslWith("ssl.keystore.location", keyJKS, "ssl.keystore.password", storePassword, "ssl.key.password", hidden), []string{"ssl.key.password: cannot decrypt"}},
+		{"missing jks key password", sslWith("ssl.keystore.location", keyJKS, "ssl.keystore.password", storePassword), []string{"ssl.key.password: cannot decrypt"}},
+		{"wrong pem key password", sslWith("ssl.keystore.key", me.keyPEM(t, "k3y-secret"), "ssl.keystore.certificate.chain", me.chainPEM(), "ssl.key.password", hidden), []string{"ssl.key.password: cannot decrypt"}},
+		{"mismatched key", sslWith("ssl.keystore.key", other.keyPEM(t, ""), "ssl.keystore.certificate.chain", me.chainPEM()), []string{"ssl.keystore.certificate.chain: no certificate matches the private key"}},
+		{"unreadable key", sslWith("ssl.keystore.key", hidden, "ssl.keystore.certificate.chain", me.chainPEM()), []string{"ssl.keystore.key: contains no usable private key"}},
+		{"unreadable certificate", sslWith("ssl.truststore.certificates", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"), []string{"ssl.truststore.certificates: contains a certificate that cannot be parsed"}},
+		{"no certificate", sslWith("ssl.truststore.certificates", "none"), []string{"ssl.truststore.certificates: contains no trusted certificate"}},
+		{"truststore without trusted certificates", sslWith("ssl.truststore.location", keyJKS, "ssl.truststore.password", storePassword), []string{"ssl.truststore.location", "contains no trusted certificate"}},
+		{"key store without key", sslWith("ssl.keystore.location", trustJKS, "ssl.keystore.password", storePassword), []string{"ssl.keystore.location", "contains no private key"}},
 
 		{"no mechanism", map[string]string{"security.protocol": "SASL_SSL"}, []string{"sasl.mechanism: is missing, and Java's default GSSAPI"}},
 		{"kerberos without jaas", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "GSSAPI"}, []string{"sasl.mechanism", "Kerberos is not supported"}},
 		{"kerberos", saslWith("GSSAPI", `com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true;`), []string{"Krb5LoginModule is not supported"}},
-		{"unknown mechanism", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "OAUTHBEARER2", "sasl.jaas.config": plainModule + ";"}, []string{"PlainLoginModule does not go with the mechanism OAUTHBEARER2"}},
+		{"unknown mechanism", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "OAUTHBEARER2", "sasl.jaas.config": plainModule + ";"}, []string{"PlainLoginModule does not match the mechanism OAUTHBEARER2"}},
 		{"no jaas", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN"}, []string{"sasl.jaas.config: is missing; JAAS files are not read"}},
-		{"module of another mechanism", saslWith("PLAIN", scramModule+`username="u" password="`+hidden+`";`), []string{"sasl.jaas.config: the login module ScramLoginModule does not go with the mechanism PLAIN"}},
+		{"module of another mechanism", saslWith("PLAIN", scramModule+`username="u" password="`+hidden+`";`), []string{"sasl.jaas.config: the login module ScramLoginModule does not match the mechanism PLAIN"}},
 		{"no user", saslWith("PLAIN", plainModule+`password="`+hidden+`";`), []string{"sasl.jaas.config: username: is missing"}},
 		{"no password", saslWith("SCRAM-SHA-256", scramModule+`username="u";`), []string{"sasl.jaas.config: password: is missing"}},
 		{"unknown option", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`" serviceName="kafka";`), []string{"sasl.jaas.config: option 3"}},
@@ -157,14 +157,14 @@ func TestFromPropertiesRefuses(t *testing.T) {
 		{"no flag", saslWith("PLAIN", `PlainLoginModule username="u" password="`+hidden+`";`), []string{"control flag"}},
 		{"two modules", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`"; X required;`), []string{"more than one login module"}},
 		{"no module", saslWith("PLAIN", hidden), []string{"is not a login module"}},
-		{"no token", saslWith("OAUTHBEARER", oauthModule+`;`), []string{"sasl.jaas.config: token: 0 origins"}},
-		{"two tokens", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`" unsecuredLoginStringClaim_sub="x";`), []string{"sasl.jaas.config: token: 2 origins"}},
-		{"nobody's token", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginStringClaim_x="y";`), []string{"names the principal"}},
-		{"claim that is no number", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginNumberClaim_x="y";`), []string{"option 1"}},
-		{"life that is none", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginLifetimeSeconds="0";`), []string{"option 1"}},
+		{"no token", saslWith("OAUTHBEARER", oauthModule+`;`), []string{"sasl.jaas.config: token: 0 token sources"}},
+		{"two tokens", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`" unsecuredLoginStringClaim_sub="x";`), []string{"sasl.jaas.config: token: 2 token sources"}},
+		{"token without a principal", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginStringClaim_x="y";`), []string{"names the principal"}},
+		{"non-numeric number claim", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginNumberClaim_x="y";`), []string{"option 1"}},
+		{"zero lifetime", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginLifetimeSeconds="0";`), []string{"option 1"}},
 		{"reserved extension", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`" extension_auth="x";`), []string{`sasl.jaas.config: extension "auth"`}},
-		{"endpoint that is no url", saslWith("OAUTHBEARER", oauthModule+`clientId="x" clientSecret="`+hidden+`";`, "sasl.oauthbearer.token.endpoint.url", "ftp://u:"+hidden+"@h/t"), []string{`sasl.oauthbearer.token.endpoint.url "ftp://h/t"`}},
-		{"endpoint with a password", saslWith("OAUTHBEARER", oauthModule+`clientId="x" clientSecret="`+hidden+`";`, "sasl.oauthbearer.token.endpoint.url", "https://u:"+hidden+"@h/t?x="+hidden), []string{`sasl.oauthbearer.token.endpoint.url "https://h/t": holds a user or password`}},
+		{"endpoint with a wrong scheme", saslWith("OAUTHBEARER", oauthModule+`clientId="x" clientSecret="`+hidden+`";`, "sasl.oauthbearer.token.endpoint.url", "ftp://u:"+hidden+"@h/t"), []string{`sasl.oauthbearer.token.endpoint.url "ftp://h/t"`}},
+		{"endpoint with a password", saslWith("OAUTHBEARER", oauthModule+`clientId="x" clientSecret="`+hidden+`";`, "sasl.oauthbearer.token.endpoint.url", "https://u:"+hidden+"@h/t?x="+hidden), []string{`sasl.oauthbearer.token.endpoint.url "https://h/t": must not contain a user name or password`}},
 		{"endpoint without credentials", saslWith("OAUTHBEARER", oauthModule+`;`, "sasl.oauthbearer.token.endpoint.url", "https://h/t"), []string{"clientId: is missing", "clientSecret: is missing"}},
 		{"no token file", saslWith("OAUTHBEARER", oauthModule+`;`, "sasl.oauthbearer.token.endpoint.url", "file:///nowhere/t"), []string{`sasl.oauthbearer.token.endpoint.url "/nowhere/t": cannot be read`}},
 		{"own login handler", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`";`, "sasl.login.callback.handler.class", "com.example.Handler"), []string{`sasl.login.callback.handler.class "com.example.Handler"`}},
@@ -226,7 +226,7 @@ func FuzzParseJAAS(f *testing.F) {
 	})
 }
 
-// TestKerberosIsToldBesideOtherFaults: whoever mends the file must not find it out in a second round.
+// Unsupported Kerberos is reported together with the other errors, so that the operator can fix the file in one pass.
 func TestKerberosIsToldBesideOtherFaults(t *testing.T) {
 	t.Parallel()
 	const krb5 = "com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true;"
@@ -237,8 +237,8 @@ func TestKerberosIsToldBesideOtherFaults(t *testing.T) {
 	} {
 		_, err := FromProperties("source", p)
 		require.ErrorContains(t, err, `sasl.mechanism "GSSAPI": Kerberos is not supported`, p)
-		require.ErrorContains(t, err, "ssl.protcol: this security setting is not supported; remove it; docs/security.md lists the settings that are", p)
+		require.ErrorContains(t, err, "ssl.protcol: this security setting is not supported; remove it; docs/security.md lists the supported settings", p)
 	}
 	_, err := FromProperties("source", map[string]string{"security.protocol": "PLAINTEXT", "sasl.mechanism": "GSSAPI"})
-	require.NoError(t, err, "as in Java the protocol alone decides what is used")
+	require.NoError(t, err, "as in Java, security.protocol alone determines whether SASL is used")
 }

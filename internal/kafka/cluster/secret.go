@@ -8,14 +8,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-// mask is what stands for a secret wherever a configuration is shown.
+// mask replaces a secret wherever a configuration is printed.
 const mask = redact.Mask
 
-// Secret is text that must not be shown. Every way of printing or marshalling it yields a mask (nothing for the empty secret, so that one
-// sees whether it is set); Reveal is the only way to its value.
+// Secret is a string that must not be disclosed. Printing or marshalling it produces a mask. An empty Secret prints as
+// an empty string, so that the output shows whether it is set. Use Reveal to get the value.
 type Secret string
 
-// Reveal returns the secret itself.
+// Reveal returns the unmasked value.
 func (s Secret) Reveal() string { return string(s) }
 
 // String returns the mask.
@@ -26,22 +26,23 @@ func (s Secret) String() string {
 	return mask
 }
 
-// Format prints the mask whatever the verb, so that %#v and %x show no more than %s.
+// Format prints the mask for every verb, including %#v and %x.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(s.String())) }
 
-// MarshalText yields the mask; JSON and logs use it.
+// MarshalText returns the mask. It is used for JSON and logs.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText takes the value as it is.
+// UnmarshalText stores the text unchanged.
 func (s *Secret) UnmarshalText(text []byte) error {
 	*s = Secret(text)
 	return nil
 }
 
-// MarshalYAML yields the mask.
+// MarshalYAML returns the mask.
 func (s Secret) MarshalYAML() (any, error) { return s.String(), nil }
 
-// orFile returns the secret, or what the file holds now without the line end that editors leave. Reading it late is what makes rotation work.
+// orFile returns the secret or, if path is set, the file's current content without trailing newlines. Reading the file
+// on every use allows rotation without a restart.
 func (s Secret) orFile(path string) (string, error) {
 	if path == "" {
 		return string(s), nil

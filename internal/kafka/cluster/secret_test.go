@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// However a configuration is shown, its secrets are not.
+// No way of printing a configuration reveals its secrets.
 func TestSecretsAreMasked(t *testing.T) {
 	t.Parallel()
 	const hidden = "hunter2"
@@ -46,7 +46,7 @@ func TestSecretsAreMasked(t *testing.T) {
 	require.Equal(t, hidden, cfg.SASL.Password.Reveal())
 }
 
-// The native form of the interface is read as it is written there, strictly.
+// The documented YAML form decodes with strict field checking.
 func TestNativeForm(t *testing.T) {
 	t.Parallel()
 	const text = `{name: sjc1, bootstrap: [kafka-a:9092], tls: {ca_file: /ca, cert_file: /c, key_file: /k, server_name: n}, sasl: {mechanism: SCRAM-SHA-512, username: u, password: p, token_file: /t}}`
@@ -62,7 +62,7 @@ func TestNativeForm(t *testing.T) {
 	require.True(t, got.TLS.On())
 }
 
-// Every fault of the native form names the native key.
+// Errors in a YAML configuration name the YAML key.
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
@@ -82,35 +82,35 @@ func TestValidate(t *testing.T) {
 	}{
 		{"plaintext", with(func(*Config) {}), nil},
 		{"files", with(func(c *Config) { c.TLS = TLS{CAFile: certFile, CertFile: certFile, KeyFile: keyFile} }), nil},
-		{"locked key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: lockedKey, KeyPassword: "pw"} }), nil},
+		{"encrypted key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: lockedKey, KeyPassword: "pw"} }), nil},
 		{"password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "plain", Username: "u", PasswordFile: secretFile} }), nil},
-		{"no brokers", Config{SASL: SASL{Mechanism: "X"}}, []string{"bootstrap: no broker is named", `sasl.mechanism "X"`}},
+		{"no brokers", Config{SASL: SASL{Mechanism: "X"}}, []string{"bootstrap: no broker is configured", `sasl.mechanism "X"`}},
 		{"kerberos", with(func(c *Config) { c.SASL.Mechanism = "GSSAPI" }), []string{`sasl.mechanism "GSSAPI": Kerberos is not supported`}},
 		{"key without certificate", with(func(c *Config) { c.TLS.KeyFile = keyFile }), []string{"tls.cert_file: is missing"}},
 		{"certificate without key", with(func(c *Config) { c.TLS.CertFile = certFile }), []string{"tls.key_file: is missing"}},
 		{"no ca", with(func(c *Config) { c.TLS.CAFile = "/nowhere" }), []string{`tls.ca_file "/nowhere": cannot be read`}},
 		{"no certificate file", with(func(c *Config) { c.TLS = TLS{CertFile: "/nowhere", KeyFile: keyFile} }), []string{`tls.cert_file "/nowhere"`}},
 		{"no key file", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: "/nowhere"} }), []string{`tls.key_file "/nowhere"`}},
-		{"key of another", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: otherKey} }), []string{"tls.cert_file", "does not belong to key_file"}},
-		{"key is no key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: certFile} }), []string{"tls.key_file", "holds no usable private key"}},
-		{"certificate is none", with(func(c *Config) { c.TLS = TLS{CertFile: keyFile, KeyFile: keyFile} }), []string{"tls.cert_file", "holds no readable certificate"}},
-		{"locked key without password", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: lockedKey} }), []string{"tls.key_password: does not open"}},
-		{"two authorities", with(func(c *Config) { c.TLS = TLS{CAFile: certFile, TrustStore: Store{Location: certFile}} }), []string{"tls.ca_file: is given together with tls.truststore"}},
-		{"two keys", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: keyFile, KeyStore: Store{Location: keyFile}} }), []string{"tls.cert_file: is given together with tls.keystore"}},
-		{"two key passwords", with(func(c *Config) { c.TLS = TLS{KeyPassword: "a", KeyPasswordFile: "b"} }), []string{"tls.key_password: is given together"}},
+		{"mismatched key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: otherKey} }), []string{"tls.cert_file", "does not match key_file"}},
+		{"key file without a key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: certFile} }), []string{"tls.key_file", "contains no usable private key"}},
+		{"certificate file without a certificate", with(func(c *Config) { c.TLS = TLS{CertFile: keyFile, KeyFile: keyFile} }), []string{"tls.cert_file", "contains no readable certificate"}},
+		{"encrypted key without password", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: lockedKey} }), []string{"tls.key_password: cannot decrypt"}},
+		{"two CA settings", with(func(c *Config) { c.TLS = TLS{CAFile: certFile, TrustStore: Store{Location: certFile}} }), []string{"tls.ca_file: cannot be set together with tls.truststore"}},
+		{"two keys", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: keyFile, KeyStore: Store{Location: keyFile}} }), []string{"tls.cert_file: cannot be set together with tls.keystore"}},
+		{"two key passwords", with(func(c *Config) { c.TLS = TLS{KeyPassword: "a", KeyPasswordFile: "b"} }), []string{"tls.key_password: cannot be set together"}},
 		{"no key password file", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: keyFile, KeyPasswordFile: "/nowhere"} }), []string{"tls.key_password_file"}},
-		{"two store passwords", with(func(c *Config) { c.TLS.TrustStore = Store{Location: "x", Password: "a", PasswordFile: "b"} }), []string{"tls.truststore.password: is given together"}},
+		{"two store passwords", with(func(c *Config) { c.TLS.TrustStore = Store{Location: "x", Password: "a", PasswordFile: "b"} }), []string{"tls.truststore.password: cannot be set together"}},
 		{"no store password file", with(func(c *Config) { c.TLS.TrustStore = Store{Location: certFile, PasswordFile: "/nowhere"} }), []string{"tls.truststore.password_file"}},
 		{"credentials without mechanism", with(func(c *Config) { c.SASL.Username = "u" }), []string{"sasl.mechanism: is missing"}},
 		{"two passwords", with(func(c *Config) {
 			c.SASL = SASL{Mechanism: "PLAIN", Username: "u", Password: "a", PasswordFile: secretFile}
-		}), []string{"sasl.password: is given together"}},
+		}), []string{"sasl.password: cannot be set together"}},
 		{"no password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "PLAIN", Username: "u", PasswordFile: "/nowhere"} }), []string{`sasl.password_file "/nowhere": cannot be read`}},
 		{"empty password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "PLAIN", Username: "u", PasswordFile: emptyFile} }), []string{"sasl.password_file", "is empty"}},
-		{"token with scram", with(func(c *Config) { c.SASL = SASL{Mechanism: "SCRAM-SHA-256", Username: "u", Password: "p", Token: "t"} }), []string{"sasl.token: is of OAUTHBEARER"}},
+		{"token with scram", with(func(c *Config) { c.SASL = SASL{Mechanism: "SCRAM-SHA-256", Username: "u", Password: "p", Token: "t"} }), []string{"sasl.token: requires OAUTHBEARER"}},
 		{"two client secrets", with(func(c *Config) {
 			c.SASL = SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: "https://h/t", ClientID: "i", ClientSecret: "s", ClientSecretFile: secretFile}
-		}), []string{"sasl.client_secret: is given together"}},
+		}), []string{"sasl.client_secret: cannot be set together"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()

@@ -15,19 +15,19 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// adminTimeout is how long the controller may take to carry out a change; its answer may take a little longer to arrive.
+// adminTimeout is how long the controller may take to apply a change. The response can arrive slightly later.
 const adminTimeout = 20 * time.Second
 
 // session is one sarama client with the connections it opened.
 type session struct {
 	admin  sarama.ClusterAdmin // nil until connect succeeded
-	client sarama.Client       // admin's own
-	links  *links
+	client sarama.Client       // the client that admin uses
+	dialer *sessionDialer
 }
 
-// connect opens sarama's client. On failure nothing of it is left.
+// connect creates the sarama client. If it fails, no client remains open.
 func (s *session) connect(cfg Config) error {
-	settings, err := saramaConfig(cfg, s.links)
+	settings, err := saramaConfig(cfg, s.dialer)
 	if err != nil {
 		return err
 	}
@@ -43,16 +43,17 @@ func (s *session) connect(cfg Config) error {
 	return nil
 }
 
-// close ends the client. The links go first: sarama waits for open requests otherwise.
+// close closes the client. It aborts the connections first, because sarama would otherwise wait for in-flight requests.
 func (s *session) close() {
-	s.links.abort()
+	s.dialer.abort()
 	if s.admin != nil {
-		_ = s.admin.Close() // it closes connections that are closed already
+		_ = s.admin.Close() // the connections are already closed
 	}
 }
 
-// createTopics sends one request, which sarama's ClusterAdmin can't for more than one topic, and gives the errors of those that failed.
-func (s *session) createTopics(details map[string]*sarama.TopicDetail, try bool) (map[string]error, error) {
+// createTopics sends one CreateTopics request and returns the errors by topic. It bypasses sarama's ClusterAdmin, which
+// can create only one topic per request.
+func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateOnly bool) (map[string]error, error) {
 	controller, err := s.client.Controller()
 	if err != nil {
 		return nil, err
@@ -60,25 +61,25 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, try bool)
 	if err := s.adaptToBroker(controller, details); err != nil {
 		return nil, err
 	}
-	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details, adminTimeout, try))
+	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details, adminTimeout, validateOnly))
 	if err != nil {
 		return nil, err
 	}
 	failed := map[string]error{}
 	for name := range details {
-		switch answer := response.TopicErrors[name]; {
-		case answer == nil:
+		switch reply := response.TopicErrors[name]; {
+		case reply == nil:
 			failed[name] = sarama.ErrIncompleteResponse
-		case errors.Is(answer.Err, sarama.ErrNotController):
-			return nil, answer // of all of them: a new session finds the new one
-		case answer.Err != sarama.ErrNoError && !errors.Is(answer.Err, sarama.ErrTopicAlreadyExists):
-			failed[name] = answer
+		case errors.Is(reply.Err, sarama.ErrNotController):
+			return nil, reply // applies to all topics; a new session finds the new controller
+		case reply.Err != sarama.ErrNoError && !errors.Is(reply.Err, sarama.ErrTopicAlreadyExists):
+			failed[name] = reply
 		}
 	}
 	return failed, nil
 }
 
-// hasPartitions reports whether a topic has at least count partitions, now or within the given time.
+// hasPartitions polls until the topic has at least count partitions. It returns false if that takes longer than within.
 func (s *session) hasPartitions(ctx context.Context, topic string, count int32, within time.Duration) bool {
 	for deadline := time.Now().Add(within); ; {
 		described, err := s.admin.DescribeTopics([]string{topic})
@@ -104,7 +105,7 @@ func (s *session) brokerSettings(id string) (map[string]string, error) {
 	return settingsOf(results[0])
 }
 
-// settingsOf turns sarama's answer into a map; values that brokers hide are left out.
+// settingsOf converts a DescribeConfigs result to a map, without the sensitive configs.
 func settingsOf(result *sarama.ConfigResourceResult) (map[string]string, error) {
 	if result.ErrorCode != sarama.ErrNoError {
 		return nil, fmt.Errorf("describe %s: %w", result.Name, result.ErrorCode)
@@ -118,8 +119,9 @@ func settingsOf(result *sarama.ConfigResourceResult) (map[string]string, error) 
 	return settings, nil
 }
 
-// saramaConfig translates a configuration. TLS is done by the dialer, so that sarama and the data path share it.
-func saramaConfig(cfg Config, dialer *links) (*sarama.Config, error) {
+// saramaConfig converts cfg to a sarama configuration. The dialer handles TLS, so sarama and the data path use the same
+// TLS code.
+func saramaConfig(cfg Config, dialer *sessionDialer) (*sarama.Config, error) {
 	out := sarama.NewConfig()
 	out.ClientID = cfg.clientID()
 	out.RackID = cfg.ClientRack
@@ -127,7 +129,7 @@ func saramaConfig(cfg Config, dialer *links) (*sarama.Config, error) {
 	out.Net.Proxy.Dialer = dialer
 	out.Admin.Timeout = adminTimeout
 	out.Admin.Retry.Max = 3
-	out.Metadata.RefreshFrequency = 0 // each call asks anew; nothing runs between calls
+	out.Metadata.RefreshFrequency = 0 // no background refresh; calls fetch metadata as needed
 	out.Metadata.Retry.Max = 1
 	out.Metadata.AllowAutoTopicCreation = false
 	mechanism, err := cfg.Mechanism()
@@ -145,100 +147,100 @@ func saramaConfig(cfg Config, dialer *links) (*sarama.Config, error) {
 			return nil, err
 		}
 	case mechanismOAuth:
-		auth.TokenProvider = &tokens{source: cfg.tokenSource(), extensions: cfg.SASL.Extensions, links: dialer}
+		auth.TokenProvider = &tokenProvider{source: cfg.tokenSource(), extensions: cfg.SASL.Extensions, dialer: dialer}
 	default:
-		auth.Password = mask // sarama wants one; the mechanism has its own
-		auth.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &scramClient{mechanism: mechanism, links: dialer} }
+		auth.Password = mask // sarama requires a password; the mechanism supplies the real one
+		auth.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &scramClient{mechanism: mechanism, dialer: dialer} }
 	}
 	return out, nil
 }
 
-// links is the dialer of one session. It remembers the connections so that all of them can be broken at once.
-type links struct {
-	cfg    Config
-	during func(func(context.Context) error) error // runs something within the session's life
+// sessionDialer opens the connections of one session. It tracks them so that abort can close them all.
+type sessionDialer struct {
+	cfg         Config
+	withContext func(func(context.Context) error) error // runs a function with a context that abort cancels
 
-	mu      sync.Mutex // guards the two below
-	open    map[*link]struct{}
+	mu      sync.Mutex // guards the fields below
+	open    map[*sessionConn]struct{}
 	aborted bool
 
 	cancel context.CancelFunc
 }
 
-// newLinks makes the dialer. It outlives ctx, whose values it keeps.
-func newLinks(ctx context.Context, cfg Config) *links {
+// newSessionDialer returns a dialer that inherits the values of ctx, but not its cancellation.
+func newSessionDialer(ctx context.Context, cfg Config) *sessionDialer {
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	return &links{
-		cfg: cfg, open: map[*link]struct{}{}, cancel: cancel,
-		during: func(run func(context.Context) error) error { return run(life) },
+	return &sessionDialer{
+		cfg: cfg, open: map[*sessionConn]struct{}{}, cancel: cancel,
+		withContext: func(run func(context.Context) error) error { return run(life) },
 	}
 }
 
 // Dial opens a connection for sarama.
-func (l *links) Dial(_, address string) (net.Conn, error) {
+func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
 	var conn net.Conn
-	err := l.during(func(ctx context.Context) (err error) {
+	err := l.withContext(func(ctx context.Context) (err error) {
 		conn, err = l.cfg.Dial(ctx, address)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	one := &link{Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, of: l}
+	tracked := &sessionConn{Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, dialer: l}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.aborted {
 		_ = conn.Close()
 		return nil, net.ErrClosed
 	}
-	l.open[one] = struct{}{}
-	return one, nil
+	l.open[tracked] = struct{}{}
+	return tracked, nil
 }
 
-// abort breaks all connections, present and future. It may be called again.
-func (l *links) abort() {
+// abort closes all connections and makes later dials fail. It is idempotent.
+func (l *sessionDialer) abort() {
 	l.cancel()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.aborted = true
-	for one := range l.open {
-		_ = one.Conn.Close()
+	for tracked := range l.open {
+		_ = tracked.Conn.Close()
 	}
 	clear(l.open)
 }
 
 // broken reports whether abort was called.
-func (l *links) broken() bool {
+func (l *sessionDialer) broken() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.aborted
 }
 
-// link is one connection.
-type link struct {
+// sessionConn is a connection that a sessionDialer tracks.
+type sessionConn struct {
 	net.Conn
-	of *links
+	dialer *sessionDialer
 }
 
-// Close closes the connection and forgets it.
-func (c *link) Close() error {
-	c.of.mu.Lock()
-	delete(c.of.open, c)
-	c.of.mu.Unlock()
+// Close closes the connection and stops tracking it.
+func (c *sessionConn) Close() error {
+	c.dialer.mu.Lock()
+	delete(c.dialer.open, c)
+	c.dialer.mu.Unlock()
 	return c.Conn.Close()
 }
 
-// tokens gives sarama OAUTHBEARER tokens.
-type tokens struct {
+// tokenProvider supplies OAUTHBEARER tokens to sarama.
+type tokenProvider struct {
 	source     func(context.Context) (string, error)
 	extensions map[string]string
-	links      *links
+	dialer     *sessionDialer
 }
 
 // Token returns the token for one connection.
-func (t *tokens) Token() (*sarama.AccessToken, error) {
+func (t *tokenProvider) Token() (*sarama.AccessToken, error) {
 	var text string
-	err := t.links.during(func(ctx context.Context) (err error) {
+	err := t.dialer.withContext(func(ctx context.Context) (err error) {
 		text, err = t.source(ctx)
 		return err
 	})
@@ -248,42 +250,42 @@ func (t *tokens) Token() (*sarama.AccessToken, error) {
 	return &sarama.AccessToken{Token: text, Extensions: t.extensions}, nil
 }
 
-// scramClient lets sarama speak SCRAM through the mechanism that the data path uses.
+// scramClient adapts the data path's SCRAM mechanism to sarama's interface.
 type scramClient struct {
 	mechanism sasl.Mechanism
-	links     *links
+	dialer    *sessionDialer
 
 	conversation sasl.Session
 	first        []byte
 	done         bool
 }
 
-// Begin starts a conversation; user and password are the mechanism's own.
+// Begin starts a SCRAM exchange. It ignores its arguments, because the mechanism has the credentials.
 func (c *scramClient) Begin(_, _, _ string) error {
-	return c.links.during(func(ctx context.Context) (err error) {
+	return c.dialer.withContext(func(ctx context.Context) (err error) {
 		c.conversation, c.first, err = c.mechanism.Authenticate(ctx, "")
 		return err
 	})
 }
 
-// Step answers the broker.
+// Step returns the response to the broker's challenge.
 func (c *scramClient) Step(challenge string) (string, error) {
 	if first := c.first; first != nil {
 		c.first = nil
 		return string(first), nil
 	}
-	done, answer, err := c.conversation.Challenge([]byte(challenge))
+	done, reply, err := c.conversation.Challenge([]byte(challenge))
 	c.done = done
 	if err != nil {
 		return "", &AuthenticationError{Mechanism: c.mechanism.Name(), Err: err}
 	}
-	return string(answer), nil
+	return string(reply), nil
 }
 
-// Done reports whether the conversation is over.
+// Done reports whether the SCRAM exchange is complete.
 func (c *scramClient) Done() bool { return c.done }
 
-// AuthenticationError tells that the broker and we did not agree on who is who.
+// AuthenticationError reports a failed SASL exchange.
 type AuthenticationError struct {
 	Mechanism string
 	Err       error

@@ -15,43 +15,44 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// The store types, named as Java names them.
+// The store types, with their Java names.
 const (
 	storeJKS    = "JKS"
 	storePKCS12 = "PKCS12"
 	storePEM    = "PEM"
 )
 
-// The first four bytes of the two Java formats. Java tells JKS and PKCS12 apart by content too, whatever the type says.
+// The magic numbers of the two Java store formats. Java also detects JKS and PKCS12 from the content, regardless of the
+// configured type.
 const (
 	magicJKS   = 0xFEEDFEED
 	magicJCEKS = 0xCECECECE
 )
 
-// opened is a store whose bytes are read and whose format is known.
-type opened struct {
+// loadedStore is a store whose file has been read and whose format has been detected.
+type loadedStore struct {
 	store    Store
-	key      string // native name of the store's setting; faults are named after it
+	key      string // the store's key in the configuration file, for errors
 	kind     string
 	data     []byte
 	password string
 }
 
-// fault makes a fault of one of the store's settings.
-func (o *opened) fault(setting, reason, cure string, err error) *ConfigError {
-	f := &ConfigError{Key: o.key, Value: o.store.Location, Reason: reason, Cure: cure, Err: err}
+// configError returns an error about one of the store's settings.
+func (o *loadedStore) configError(setting, reason, hint string, err error) *ConfigError {
+	f := &ConfigError{Key: o.key, Value: o.store.Location, Reason: reason, Hint: hint, Err: err}
 	if o.key != "tls.ca_file" {
 		f.Key += "." + setting
 	}
 	if setting != "location" {
-		f.Value = "" // a password or inline PEM is not shown
+		f.Value = "" // never show a password or inline PEM
 	}
 	return f
 }
 
-// open reads a store and finds its format.
-func open(s Store, key string) (*opened, error) {
-	o := &opened{store: s, key: key, kind: storePEM}
+// loadStore reads a store and detects its format.
+func loadStore(s Store, key string) (*loadedStore, error) {
+	o := &loadedStore{store: s, key: key, kind: storePEM}
 	if s.Location == "" {
 		return o, nil // inline PEM
 	}
@@ -60,19 +61,19 @@ func open(s Store, key string) (*opened, error) {
 		return nil, unreadableSecret(key+".password_file", s.PasswordFile, err)
 	}
 	if o.data, err = os.ReadFile(s.Location); err != nil {
-		return nil, o.fault("location", "cannot be read", "", err)
+		return nil, o.configError("location", "cannot be read", "", err)
 	}
-	if o.kind = sniff(o.data); o.kind == "" {
-		return nil, o.fault("location", "is neither JKS nor PKCS12 nor PEM", "convert it with keytool -importkeystore -deststoretype PKCS12", nil)
+	if o.kind = detectFormat(o.data); o.kind == "" {
+		return nil, o.configError("location", "is neither JKS nor PKCS12 nor PEM", "convert it with keytool -importkeystore -deststoretype PKCS12", nil)
 	}
 	if declared := strings.ToUpper(s.Type); declared != "" && (declared == storePEM) != (o.kind == storePEM) {
-		return nil, o.fault("location", "holds "+o.kind+", its type says "+declared, "set the type to "+o.kind, nil)
+		return nil, o.configError("location", "contains "+o.kind+", but the configured type is "+declared, "set the type to "+o.kind, nil)
 	}
 	return o, nil
 }
 
-// sniff tells the format by the content; empty when it is none that we read.
-func sniff(data []byte) string {
+// detectFormat returns the store type of data, or an empty string if the format is not supported.
+func detectFormat(data []byte) string {
 	switch {
 	case len(data) >= 4 && binary.BigEndian.Uint32(data) == magicJKS:
 		return storeJKS
@@ -86,9 +87,9 @@ func sniff(data []byte) string {
 	return ""
 }
 
-// readTrust returns a trust store's authorities.
+// readTrust returns the CA certificates of a truststore.
 func readTrust(s Store, key string) ([]*x509.Certificate, error) {
-	o, err := open(s, key)
+	o, err := loadStore(s, key)
 	if err != nil {
 		return nil, err
 	}
@@ -99,25 +100,26 @@ func readTrust(s Store, key string) ([]*x509.Certificate, error) {
 	case storePKCS12:
 		certificates, err = pkcs12.DecodeTrustStore(o.data, o.password)
 		if err != nil {
-			err = o.pkcs12Fault(err, "make it with keytool -importcert -storetype PKCS12, whose certificates are marked as trusted")
+			err = o.pkcs12Error(err, "create it with keytool -importcert -storetype PKCS12, which marks the certificates as trusted")
 		}
 	default:
 		text, setting := o.pemText()
 		if certificates, err = parseCertificates(text); err != nil {
-			err = o.fault(setting, "holds a certificate that cannot be read", "", err)
+			err = o.configError(setting, "contains a certificate that cannot be parsed", "", err)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
 	if len(certificates) == 0 {
-		return nil, o.fault(o.main(), "holds no trusted certificate", "import the authority that signed the brokers' certificates", nil)
+		return nil, o.configError(o.contentSetting(), "contains no trusted certificate",
+			"import the CA certificate that signed the brokers' certificates", nil)
 	}
 	return certificates, nil
 }
 
-// main is the setting that holds the store: its file or its inline text.
-func (o *opened) main() string {
+// contentSetting returns the name of the setting that supplies the store's content.
+func (o *loadedStore) contentSetting() string {
 	if o.store.Location == "" {
 		return "certificates"
 	}
@@ -125,40 +127,40 @@ func (o *opened) main() string {
 }
 
 // pemText returns the text of the certificates and the setting it came from.
-func (o *opened) pemText() (text, setting string) {
+func (o *loadedStore) pemText() (text, setting string) {
 	if o.store.Location == "" {
 		return o.store.Certificates, "certificates"
 	}
 	return string(o.data), "location"
 }
 
-// pkcs12Fault tells a wrong password from other failures.
-func (o *opened) pkcs12Fault(err error, cure string) *ConfigError {
+// pkcs12Error distinguishes a wrong password from other failures.
+func (o *loadedStore) pkcs12Error(err error, hint string) *ConfigError {
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) || errors.Is(err, pkcs12.ErrDecryption) {
-		return o.fault("password", "does not open the store", "", nil)
+		return o.configError("password", "does not open the store", "", nil)
 	}
-	return o.fault("location", "cannot be read as PKCS12", cure, err)
+	return o.configError("location", "cannot be read as PKCS12", hint, err)
 }
 
 // loadJKS reads a JKS store. Without a password its integrity is not checked, as in Java.
-func (o *opened) loadJKS() (keystore.KeyStore, error) {
+func (o *loadedStore) loadJKS() (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
 	err := store.Load(bytes.NewReader(o.data), []byte(o.password))
 	if err == nil {
 		return store, nil
 	}
-	// The library has no typed error for this one; all entries are loaded when it finds the digest to differ.
+	// The library has no typed error for a digest mismatch. It checks the digest after it has loaded all entries.
 	if strings.Contains(err.Error(), "invalid digest") {
 		if o.password == "" {
 			return store, nil
 		}
-		return store, o.fault("password", "does not open the store, or the store is damaged", "", nil)
+		return store, o.configError("password", "does not open the store, or the store is damaged", "", nil)
 	}
-	return store, o.fault("location", "cannot be read as JKS", "", err)
+	return store, o.configError("location", "cannot be read as JKS", "", err)
 }
 
 // trustJKS returns the trusted certificates of a JKS store.
-func (o *opened) trustJKS() ([]*x509.Certificate, error) {
+func (o *loadedStore) trustJKS() ([]*x509.Certificate, error) {
 	store, err := o.loadJKS()
 	if err != nil {
 		return nil, err
@@ -170,20 +172,20 @@ func (o *opened) trustJKS() ([]*x509.Certificate, error) {
 		}
 		entry, err := store.GetTrustedCertificateEntry(alias)
 		if err != nil {
-			return nil, o.fault("location", "has an unreadable entry "+alias, "", err)
+			return nil, o.configError("location", "has an unreadable entry "+alias, "", err)
 		}
 		certificate, err := x509.ParseCertificate(entry.Certificate.Content)
 		if err != nil {
-			return nil, o.fault("location", "has an unreadable certificate "+alias, "", err)
+			return nil, o.configError("location", "has an unreadable certificate "+alias, "", err)
 		}
 		certificates = append(certificates, certificate)
 	}
 	return certificates, nil
 }
 
-// readKeys returns a key store's certificates with their private keys, leaf first.
+// readKeys returns the certificate chains of a keystore, leaf first, with their private keys.
 func readKeys(s Store, key, keyPassword string) ([]tls.Certificate, error) {
-	o, err := open(s, key)
+	o, err := loadStore(s, key)
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +195,7 @@ func readKeys(s Store, key, keyPassword string) ([]tls.Certificate, error) {
 	case storePKCS12:
 		private, leaf, others, err := pkcs12.DecodeChain(o.data, o.password)
 		if err != nil {
-			return nil, o.pkcs12Fault(err, "keep one private key with its chain in it")
+			return nil, o.pkcs12Error(err, "the store must contain exactly one private key and its certificate chain")
 		}
 		return o.pair(private, append([]*x509.Certificate{leaf}, others...))
 	default:
@@ -202,7 +204,7 @@ func readKeys(s Store, key, keyPassword string) ([]tls.Certificate, error) {
 }
 
 // keysJKS returns all private keys of a JKS store.
-func (o *opened) keysJKS(keyPassword string) ([]tls.Certificate, error) {
+func (o *loadedStore) keysJKS(keyPassword string) ([]tls.Certificate, error) {
 	store, err := o.loadJKS()
 	if err != nil {
 		return nil, err
@@ -217,17 +219,17 @@ func (o *opened) keysJKS(keyPassword string) ([]tls.Certificate, error) {
 		}
 		entry, err := store.GetPrivateKeyEntry(alias, []byte(keyPassword))
 		if err != nil {
-			return nil, &ConfigError{Key: "tls.key_password", Reason: "does not open the key " + alias + " of the store"}
+			return nil, &ConfigError{Key: "tls.key_password", Reason: "cannot decrypt the key " + alias + " in the keystore"}
 		}
 		private, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
 		if err != nil {
-			return nil, o.fault("location", "has an unreadable key "+alias, "", err)
+			return nil, o.configError("location", "has an unreadable key "+alias, "", err)
 		}
 		var chain []*x509.Certificate
 		for _, raw := range entry.CertificateChain {
 			certificate, err := x509.ParseCertificate(raw.Content)
 			if err != nil {
-				return nil, o.fault("location", "has an unreadable certificate "+alias, "", err)
+				return nil, o.configError("location", "has an unreadable certificate "+alias, "", err)
 			}
 			chain = append(chain, certificate)
 		}
@@ -238,13 +240,13 @@ func (o *opened) keysJKS(keyPassword string) ([]tls.Certificate, error) {
 		keys = append(keys, pair...)
 	}
 	if len(keys) == 0 {
-		return nil, o.fault("location", "holds no private key", "import our certificate together with its key", nil)
+		return nil, o.configError("location", "contains no private key", "import the client certificate with its key", nil)
 	}
 	return keys, nil
 }
 
 // keysPEM returns the private key and the chain of a PEM store.
-func (o *opened) keysPEM(keyPassword string) ([]tls.Certificate, error) {
+func (o *loadedStore) keysPEM(keyPassword string) ([]tls.Certificate, error) {
 	text, setting := o.pemText()
 	keyText, keySetting := text, setting
 	if o.store.Location == "" {
@@ -255,25 +257,25 @@ func (o *opened) keysPEM(keyPassword string) ([]tls.Certificate, error) {
 		return nil, &ConfigError{Key: "tls.key_password", Reason: err.Error()}
 	}
 	if err != nil {
-		return nil, o.fault(keySetting, "holds no usable private key", "", err)
+		return nil, o.configError(keySetting, "contains no usable private key", "", err)
 	}
 	chain, err := parseCertificates(text)
 	if err != nil {
-		return nil, o.fault(setting, "holds a certificate that cannot be read", "", err)
+		return nil, o.configError(setting, "contains a certificate that cannot be parsed", "", err)
 	}
 	return o.pair(private, chain)
 }
 
-// pair joins a key with its chain, leaf first whatever the order in the store, and refuses a key that fits none of the certificates.
-func (o *opened) pair(private any, chain []*x509.Certificate) ([]tls.Certificate, error) {
+// pair combines a key and its chain, with the leaf first. It fails if the key matches none of the certificates.
+func (o *loadedStore) pair(private any, chain []*x509.Certificate) ([]tls.Certificate, error) {
 	pair, err := joinPair(private, chain)
 	if err != nil {
-		return nil, o.fault(o.main(), err.Error(), "", nil)
+		return nil, o.configError(o.contentSetting(), err.Error(), "", nil)
 	}
 	return []tls.Certificate{pair}, nil
 }
 
-// joinPair finds the leaf that the key belongs to and puts the rest of the chain behind it.
+// joinPair finds the leaf certificate that matches the key, and appends the rest of the chain after it.
 func joinPair(private any, chain []*x509.Certificate) (tls.Certificate, error) {
 	signer, ok := private.(crypto.Signer)
 	if !ok {
@@ -283,11 +285,11 @@ func joinPair(private any, chain []*x509.Certificate) (tls.Certificate, error) {
 		Equal(other crypto.PublicKey) bool
 	})
 	if !ok {
-		return tls.Certificate{}, errors.New("the private key is of an unknown kind")
+		return tls.Certificate{}, errors.New("the private key has an unsupported type")
 	}
 	at := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return public.Equal(c.PublicKey) })
 	if at < 0 {
-		return tls.Certificate{}, errors.New("no certificate in it belongs to the private key")
+		return tls.Certificate{}, errors.New("no certificate matches the private key")
 	}
 	pair := tls.Certificate{PrivateKey: private, Leaf: chain[at], Certificate: [][]byte{chain[at].Raw}}
 	for i, certificate := range chain {

@@ -10,15 +10,16 @@ import (
 	"time"
 )
 
-// dialTimeout bounds the TCP connect and the TLS handshake together; a broker over an ocean answers in well under a second.
+// dialTimeout limits the TCP connect and the TLS handshake together. Even across continents they normally take less
+// than a second.
 const dialTimeout = 10 * time.Second
 
-// TLSConfig returns how to encrypt a connection, or nil for plaintext. Authorities are read from disk by this call and our own certificate by
-// each handshake, so whoever calls it for every new connection follows rotation. The caller sets ServerName to the host it dials when it is
-// empty. Errors are faults that name the key.
+// TLSConfig returns the TLS configuration for a connection, or nil for plaintext. This call reads the CA certificates
+// from disk, and each handshake reads the client certificate. Call it for every new connection to pick up rotated
+// files. If ServerName is empty, the caller must set it to the host that it dials. Errors are of type *ConfigError.
 func (c Config) TLSConfig() (*tls.Config, error) {
 	if !c.TLS.On() {
-		return nil, nil //nolint:nilnil // nil is the plaintext configuration, as the signature promises
+		return nil, nil //nolint:nilnil // nil means plaintext, as documented
 	}
 	roots, err := c.roots()
 	if err != nil {
@@ -34,13 +35,14 @@ func (c Config) TLSConfig() (*tls.Config, error) {
 		out.GetClientCertificate = c.clientCertificate
 	}
 	if c.TLS.SkipHostname {
-		out.InsecureSkipVerify = true // the chain is verified right below, only the host is not
+		out.InsecureSkipVerify = true // VerifyConnection verifies the chain, without the host name
 		out.VerifyConnection = func(state tls.ConnectionState) error { return verifyChain(state, roots) }
 	}
 	return out, nil
 }
 
-// Dial opens a connection to one broker, encrypted if the cluster is; SASL is the caller's. It is what both clients of a cluster use.
+// Dial connects to one broker and performs the TLS handshake if TLS is enabled. The caller performs SASL
+// authentication. The data path and the admin client both use Dial.
 func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -71,7 +73,7 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return encrypted, nil
 }
 
-// CertificateExpiry returns when the first of our own certificates ends; zero when there is none.
+// CertificateExpiry returns the earliest expiry time of the client certificates, or the zero time if there are none.
 func (c Config) CertificateExpiry() (time.Time, error) {
 	var first time.Time
 	keys, err := c.clientCertificates()
@@ -88,7 +90,7 @@ func (t TLS) HasClientCertificate() bool {
 	return t.CertFile != "" || t.KeyFile != "" || t.KeyStore != Store{}
 }
 
-// trustStore returns where the authorities are, in the form that native and Java configurations share.
+// trustStore returns the configured CA certificates as a Store, and the key of that setting.
 func (t TLS) trustStore() (Store, string) {
 	if t.CAFile != "" {
 		return Store{Location: t.CAFile, Type: storePEM}, "tls.ca_file"
@@ -96,15 +98,15 @@ func (t TLS) trustStore() (Store, string) {
 	return t.TrustStore, "tls.truststore"
 }
 
-// roots reads the authorities; nil means the system's.
+// roots reads the CA certificates. It returns nil if the system's CA certificates should be used.
 func (c Config) roots() (*x509.CertPool, error) {
 	store, key := c.TLS.trustStore()
 	if store == (Store{}) {
-		return nil, nil //nolint:nilnil // crypto/tls takes a nil pool for the system's authorities
+		return nil, nil //nolint:nilnil // crypto/tls uses the system's CA certificates for a nil pool
 	}
 	certificates, err := readTrust(store, key)
 	if err != nil {
-		return nil, c.named(err)
+		return nil, c.withUserKey(err)
 	}
 	pool := x509.NewCertPool()
 	for _, certificate := range certificates {
@@ -113,14 +115,14 @@ func (c Config) roots() (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// clientCertificates reads our own certificates with their keys.
+// clientCertificates reads the client certificates and their keys.
 func (c Config) clientCertificates() ([]tls.Certificate, error) {
 	if !c.TLS.HasClientCertificate() {
 		return nil, nil
 	}
 	password, err := c.TLS.KeyPassword.orFile(c.TLS.KeyPasswordFile)
 	if err != nil {
-		return nil, c.named(unreadableSecret("tls.key_password_file", c.TLS.KeyPasswordFile, err))
+		return nil, c.withUserKey(unreadableSecret("tls.key_password_file", c.TLS.KeyPasswordFile, err))
 	}
 	var keys []tls.Certificate
 	if c.TLS.CertFile != "" || c.TLS.KeyFile != "" {
@@ -129,12 +131,13 @@ func (c Config) clientCertificates() ([]tls.Certificate, error) {
 		keys, err = readKeys(c.TLS.KeyStore, "tls.keystore", password)
 	}
 	if err != nil {
-		return nil, c.named(err)
+		return nil, c.withUserKey(err)
 	}
 	return keys, nil
 }
 
-// clientCertificate picks the certificate that the broker asks for. As in Java, none is sent when none fits: the broker decides what follows.
+// clientCertificate selects a certificate that the broker accepts. As in Java, it sends no certificate if none matches,
+// and the broker decides whether to continue.
 func (c Config) clientCertificate(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	keys, err := c.clientCertificates()
 	if err != nil {
@@ -148,16 +151,16 @@ func (c Config) clientCertificate(request *tls.CertificateRequestInfo) (*tls.Cer
 	return &tls.Certificate{}, nil
 }
 
-// verifyChain checks a broker's certificate against the authorities without regard to its host.
+// verifyChain verifies a broker's certificate chain without checking the host name.
 func verifyChain(state tls.ConnectionState, roots *x509.CertPool) error {
 	if len(state.PeerCertificates) == 0 {
-		return errors.New("verify broker: it showed no certificate")
+		return errors.New("verify broker: the broker presented no certificate")
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, certificate := range state.PeerCertificates[1:] {
-		between.AddCert(certificate)
+		intermediates.AddCert(certificate)
 	}
-	if _, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between}); err != nil {
+	if _, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates}); err != nil {
 		return fmt.Errorf("verify broker: %w", err)
 	}
 	return nil

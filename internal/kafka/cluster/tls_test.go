@@ -13,13 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// tlsServer answers each connection with the common name of the certificate that the client showed.
+// tlsServer responds to each connection with the common name of the client certificate.
 type tlsServer struct {
 	address string
-	show    atomic.Pointer[tls.Certificate] // the server's own certificate, which a test may swap
+	show    atomic.Pointer[tls.Certificate] // the server certificate, which a test may replace
 }
 
-// newTLSServer serves with an identity and asks for client certificates of an authority; nil asks for none.
+// newTLSServer starts a server with the given identity. If clients is not nil, the server requires client certificates
+// signed by that CA.
 func newTLSServer(t *testing.T, own *identity, clients *authority, change func(*tls.Config)) *tlsServer {
 	t.Helper()
 	s := &tlsServer{}
@@ -38,14 +39,14 @@ func newTLSServer(t *testing.T, own *identity, clients *authority, change func(*
 	require.NoError(t, err)
 	s.address = listener.Addr().String()
 	done := make(chan struct{})
-	go func() { // owned by the cleanup below
+	go func() { // the cleanup below waits for this goroutine
 		defer close(done)
 		for {
 			conn, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			answer(conn)
+			serveConn(conn)
 		}
 	}()
 	t.Cleanup(func() {
@@ -55,23 +56,24 @@ func newTLSServer(t *testing.T, own *identity, clients *authority, change func(*
 	return s
 }
 
-// answer serves one connection.
-func answer(conn net.Conn) {
+// serveConn serves one connection.
+func serveConn(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 	secure, ok := conn.(*tls.Conn)
 	if !ok || secure.Handshake() != nil {
 		return
 	}
-	name := "nobody"
+	name := "anonymous"
 	if shown := secure.ConnectionState().PeerCertificates; len(shown) > 0 {
 		name = shown[0].Subject.CommonName
 	}
 	_, _ = io.WriteString(conn, name)
 }
 
-// ask connects and returns what the server says. A refusal of our certificate shows only when reading, with TLS 1.3.
-func ask(t *testing.T, cfg Config, address string) (string, error) {
+// dialAndRead connects and returns the server's response. With TLS 1.3, a rejected client certificate is only detected
+// on the first read.
+func dialAndRead(t *testing.T, cfg Config, address string) (string, error) {
 	t.Helper()
 	conn, err := cfg.Dial(t.Context(), address)
 	if err != nil {
@@ -82,7 +84,7 @@ func ask(t *testing.T, cfg Config, address string) (string, error) {
 	return string(text), err
 }
 
-// Every form in which certificates come leads to the same handshake, in which each side checks the other.
+// Mutual TLS works with every supported certificate format.
 func TestMutualTLS(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
@@ -117,7 +119,7 @@ func TestMutualTLS(t *testing.T) {
 			row.tls.ServerName = "broker"
 			cfg := Config{Name: "x", Bootstrap: []string{server.address}, TLS: row.tls}
 			require.NoError(t, cfg.Validate())
-			name, err := ask(t, cfg, server.address)
+			name, err := dialAndRead(t, cfg, server.address)
 			require.NoError(t, err)
 			require.Equal(t, "me", name)
 			end, err := cfg.CertificateExpiry()
@@ -127,13 +129,13 @@ func TestMutualTLS(t *testing.T) {
 	}
 }
 
-// Who is not trusted is refused, and the error says so.
+// An untrusted peer is rejected with an authentication error.
 func TestTLSRefusals(t *testing.T) {
 	t.Parallel()
 	ca, foreign := newAuthority(t, "ca"), newAuthority(t, "foreign")
 	caFile, foreignFile := write(t, "ca.pem", pemOf(ca.cert)), write(t, "foreign.pem", pemOf(foreign.cert))
 	me, stranger := ca.issue(t, "me"), foreign.issue(t, "me")
-	asking := newTLSServer(t, ca.issue(t, "broker"), ca, nil)
+	mutual := newTLSServer(t, ca.issue(t, "broker"), ca, nil)
 	open := newTLSServer(t, ca.issue(t, "broker"), nil, nil)
 	old := newTLSServer(t, ca.issue(t, "broker"), nil, func(c *tls.Config) { c.MaxVersion = tls.VersionTLS12 })
 	for _, row := range []struct {
@@ -143,21 +145,21 @@ func TestTLSRefusals(t *testing.T) {
 		ok     bool
 	}{
 		{"trusted", open, TLS{CAFile: caFile, ServerName: "broker"}, true},
-		{"another authority", open, TLS{CAFile: foreignFile, ServerName: "broker"}, false},
-		{"the system's authorities", open, TLS{Enabled: true, ServerName: "broker"}, false},
-		{"another host", open, TLS{CAFile: caFile, ServerName: "other"}, false},
-		{"the address dialled", open, TLS{CAFile: caFile}, false},
+		{"wrong CA", open, TLS{CAFile: foreignFile, ServerName: "broker"}, false},
+		{"system CA certificates", open, TLS{Enabled: true, ServerName: "broker"}, false},
+		{"wrong host name", open, TLS{CAFile: caFile, ServerName: "other"}, false},
+		{"dialed address is not in the certificate", open, TLS{CAFile: caFile}, false},
 		{"host not checked", open, TLS{CAFile: caFile, SkipHostname: true}, true},
-		{"host not checked, but the authority", open, TLS{CAFile: foreignFile, SkipHostname: true}, false},
-		{"no certificate", asking, TLS{CAFile: caFile, ServerName: "broker"}, false},
-		{"certificate of a stranger", asking, TLS{CAFile: caFile, ServerName: "broker", CertFile: write(t, "c", stranger.chainPEM()), KeyFile: write(t, "k", stranger.keyPEM(t, ""))}, false},
-		{"our certificate", asking, TLS{CAFile: caFile, ServerName: "broker", CertFile: write(t, "c", me.chainPEM()), KeyFile: write(t, "k", me.keyPEM(t, ""))}, true},
+		{"host not checked, wrong CA", open, TLS{CAFile: foreignFile, SkipHostname: true}, false},
+		{"no certificate", mutual, TLS{CAFile: caFile, ServerName: "broker"}, false},
+		{"client certificate from another CA", mutual, TLS{CAFile: caFile, ServerName: "broker", CertFile: write(t, "c", stranger.chainPEM()), KeyFile: write(t, "k", stranger.keyPEM(t, ""))}, false},
+		{"valid client certificate", mutual, TLS{CAFile: caFile, ServerName: "broker", CertFile: write(t, "c", me.chainPEM()), KeyFile: write(t, "k", me.keyPEM(t, ""))}, true},
 		{"old version", old, TLS{CAFile: caFile, ServerName: "broker"}, true},
-		{"old version not wanted", old, TLS{CAFile: caFile, ServerName: "broker", MinVersion: tls.VersionTLS13}, false},
+		{"old version not allowed", old, TLS{CAFile: caFile, ServerName: "broker", MinVersion: tls.VersionTLS13}, false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			_, err := ask(t, Config{TLS: row.tls}, row.server.address)
+			_, err := dialAndRead(t, Config{TLS: row.tls}, row.server.address)
 			if row.ok {
 				require.NoError(t, err)
 				return
@@ -168,7 +170,7 @@ func TestTLSRefusals(t *testing.T) {
 	}
 }
 
-// After files were replaced, new connections use the new ones; nothing is restarted.
+// After the files are replaced, new connections use the new certificates without a restart.
 func TestRotation(t *testing.T) {
 	t.Parallel()
 	before, after := newAuthority(t, "before"), newAuthority(t, "after")
@@ -182,16 +184,17 @@ func TestRotation(t *testing.T) {
 	kept, err := cfg.TLSConfig()
 	require.NoError(t, err)
 
-	name, err := ask(t, cfg, server.address)
+	name, err := dialAndRead(t, cfg, server.address)
 	require.NoError(t, err)
 	require.Equal(t, "old", name)
 
 	require.NoError(t, os.WriteFile(store, renewed.pkcs12(t), 0o600))
-	name, err = ask(t, cfg, server.address)
+	name, err = dialAndRead(t, cfg, server.address)
 	require.NoError(t, err)
 	require.Equal(t, "renewed", name)
 
-	conn, err := (&tls.Dialer{Config: kept}).DialContext(t.Context(), "tcp", server.address) // our certificate is even read by each handshake
+	// Even an existing tls.Config reads the client certificate for each handshake.
+	conn, err := (&tls.Dialer{Config: kept}).DialContext(t.Context(), "tcp", server.address)
 	require.NoError(t, err)
 	text, err := io.ReadAll(conn)
 	require.NoError(t, err)
@@ -200,10 +203,10 @@ func TestRotation(t *testing.T) {
 
 	certificate := after.issue(t, "broker").tls()
 	server.show.Store(&certificate)
-	_, err = ask(t, cfg, server.address)
+	_, err = dialAndRead(t, cfg, server.address)
 	require.Equal(t, Authentication, Classify(err))
 	require.NoError(t, os.WriteFile(caFile, []byte(pemOf(after.cert)), 0o600))
-	name, err = ask(t, cfg, server.address)
+	name, err = dialAndRead(t, cfg, server.address)
 	require.NoError(t, err)
 	require.Equal(t, "renewed", name)
 }

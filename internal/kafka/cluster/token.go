@@ -18,23 +18,24 @@ import (
 )
 
 const (
-	// tokenTimeout bounds one request to a token endpoint.
+	// tokenTimeout limits one request to a token endpoint.
 	tokenTimeout = 10 * time.Second
-	// maxTokenBytes bounds what we read of its answer.
+	// maxTokenBytes limits the size of the endpoint's response.
 	maxTokenBytes = 1 << 20
-	// defaultUnsecuredLife is how long a token without signature is valid unless the options say otherwise.
-	defaultUnsecuredLife = time.Hour
+	// defaultUnsecuredLifetime is the default lifetime of an unsigned token.
+	defaultUnsecuredLifetime = time.Hour
 )
 
-// Unsecured describes a token without signature (RFC 7519 §6), as Java's unsecured login makes it for test clusters.
+// Unsecured describes an unsigned token (RFC 7519 §6), like those that Java's unsecured login creates for test
+// clusters.
 type Unsecured struct {
-	// Claims are the token's claims besides its times.
+	// Claims are the token's claims, except for iat and exp.
 	Claims map[string]any
-	// Life is how long each token is valid.
-	Life time.Duration
+	// Lifetime is how long each token is valid.
+	Lifetime time.Duration
 }
 
-// tokenSource returns a function that yields a token for one connection.
+// tokenSource returns a function that returns the token for one connection.
 func (c Config) tokenSource() func(context.Context) (string, error) {
 	s := c.SASL
 	switch {
@@ -47,16 +48,16 @@ func (c Config) tokenSource() func(context.Context) (string, error) {
 	}
 }
 
-// token makes a token that is valid from now on.
+// token creates a token that is issued at now.
 func (u Unsecured) token(now time.Time) (string, error) {
-	life := u.Life
-	if life <= 0 {
-		life = defaultUnsecuredLife
+	lifetime := u.Lifetime
+	if lifetime <= 0 {
+		lifetime = defaultUnsecuredLifetime
 	}
 	claims := map[string]any{}
 	maps.Copy(claims, u.Claims)
 	claims["iat"] = float64(now.UnixMilli()) / 1000
-	claims["exp"] = float64(now.Add(life).UnixMilli()) / 1000
+	claims["exp"] = float64(now.Add(lifetime).UnixMilli()) / 1000
 	body, err := json.Marshal(claims)
 	if err != nil {
 		return "", fmt.Errorf("marshal claims: %w", err)
@@ -65,24 +66,26 @@ func (u Unsecured) token(now time.Time) (string, error) {
 	return encode([]byte(`{"alg":"none"}`)) + "." + encode(body) + ".", nil
 }
 
-// tokenEndpoint fetches tokens for client credentials (RFC 6749 §4.4) and keeps each for four fifths of its life.
+// tokenEndpoint fetches tokens with the client credentials grant (RFC 6749 §4.4). It caches each token for 80% of its
+// lifetime.
 type tokenEndpoint struct {
-	cfg  Config
-	turn chan struct{} // held by the one who fetches; guards what follows
+	cfg       Config
+	semaphore chan struct{} // held during a fetch; guards the fields below
 
 	cached  string
 	renewAt time.Time
 }
 
 func newTokenEndpoint(cfg Config) *tokenEndpoint {
-	return &tokenEndpoint{cfg: cfg, turn: make(chan struct{}, 1)}
+	return &tokenEndpoint{cfg: cfg, semaphore: make(chan struct{}, 1)}
 }
 
-// token returns the cached token or fetches one. Others wait meanwhile, each no longer than its context lives.
+// token returns the cached token or fetches a new one. Concurrent callers wait for the fetch, or until their own
+// context is canceled.
 func (e *tokenEndpoint) token(ctx context.Context) (string, error) {
 	select {
-	case e.turn <- struct{}{}:
-		defer func() { <-e.turn }()
+	case e.semaphore <- struct{}{}:
+		defer func() { <-e.semaphore }()
 	case <-ctx.Done():
 		return "", fmt.Errorf("wait for a token from %s: %w", displayURL(e.cfg.SASL.TokenEndpoint), ctx.Err())
 	}
@@ -91,15 +94,15 @@ func (e *tokenEndpoint) token(ctx context.Context) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
-	token, life, err := e.fetch(ctx)
+	token, lifetime, err := e.fetch(ctx)
 	if err != nil {
 		return "", fmt.Errorf("fetch token from %s: %w", displayURL(e.cfg.SASL.TokenEndpoint), err)
 	}
-	e.cached, e.renewAt = token, time.Now().Add(life*4/5)
+	e.cached, e.renewAt = token, time.Now().Add(lifetime*4/5)
 	return token, nil
 }
 
-// fetch asks the endpoint once. The secret goes into the header only, so no error can hold it.
+// fetch sends one token request. The secret is sent only in a header, so it cannot appear in an error.
 func (e *tokenEndpoint) fetch(ctx context.Context) (string, time.Duration, error) {
 	s := e.cfg.SASL
 	secret, err := s.ClientSecret.orFile(s.ClientSecretFile)
@@ -129,9 +132,10 @@ func (e *tokenEndpoint) fetch(ctx context.Context) (string, time.Duration, error
 	return parseToken(response, secret)
 }
 
-// client trusts the system's authorities and those configured for the brokers, which in a company are mostly the same. It keeps no connection:
-// a token is fetched about once an hour. It does not follow redirects, because net/http would send the client secret to
-// any port or subdomain of the endpoint's host, even over plain HTTP.
+// client returns an HTTP client that trusts both the system's CA certificates and the brokers' CA certificates, because
+// a company often uses one CA for both. Keep-alive is disabled, because a token is fetched only about once an hour. The
+// client does not follow redirects, because net/http would send the client secret to any port or subdomain of the
+// endpoint's host, even over plain HTTP.
 func (e *tokenEndpoint) client() (*http.Client, error) {
 	store, key := e.cfg.TLS.trustStore()
 	pool, err := x509.SystemCertPool()
@@ -141,7 +145,7 @@ func (e *tokenEndpoint) client() (*http.Client, error) {
 	if store != (Store{}) {
 		certificates, err := readTrust(store, key)
 		if err != nil {
-			return nil, e.cfg.named(err)
+			return nil, e.cfg.withUserKey(err)
 		}
 		for _, certificate := range certificates {
 			pool.AddCert(certificate)
@@ -157,31 +161,31 @@ func (e *tokenEndpoint) client() (*http.Client, error) {
 // oauthErrorCode matches the error codes of RFC 6749 §5.2. Other text can repeat the credentials of the request.
 var oauthErrorCode = regexp.MustCompile(`^[a-z_]{1,40}$`)
 
-// parseToken reads the endpoint's answer (RFC 6749 §5).
+// parseToken parses the endpoint's response (RFC 6749 §5).
 func parseToken(response *http.Response, secret string) (string, time.Duration, error) {
-	var answer struct {
+	var body struct {
 		AccessToken string  `json:"access_token"`
 		ExpiresIn   float64 `json:"expires_in"` // seconds
 		Error       string  `json:"error"`
 	}
-	err := json.NewDecoder(io.LimitReader(response.Body, maxTokenBytes)).Decode(&answer)
-	if !oauthErrorCode.MatchString(answer.Error) || answer.Error == secret {
-		answer.Error = ""
+	err := json.NewDecoder(io.LimitReader(response.Body, maxTokenBytes)).Decode(&body)
+	if !oauthErrorCode.MatchString(body.Error) || body.Error == secret {
+		body.Error = ""
 	}
 	switch {
 	case response.StatusCode/100 == 3:
 		return "", 0, fmt.Errorf("status %d: redirects are not followed; configure the final URL as the token endpoint", response.StatusCode)
 	case response.StatusCode != http.StatusOK:
-		return "", 0, fmt.Errorf("status %d %s", response.StatusCode, answer.Error)
+		return "", 0, fmt.Errorf("status %d %s", response.StatusCode, body.Error)
 	case err != nil:
-		return "", 0, errors.New("the answer is not JSON")
-	case answer.AccessToken == "":
-		return "", 0, errors.New("the answer has no access_token")
+		return "", 0, errors.New("the response is not JSON")
+	case body.AccessToken == "":
+		return "", 0, errors.New("the response has no access_token")
 	}
-	return answer.AccessToken, time.Duration(answer.ExpiresIn * float64(time.Second)), nil
+	return body.AccessToken, time.Duration(body.ExpiresIn * float64(time.Second)), nil
 }
 
-// withoutURL drops the URL that net/http puts into its errors: it may carry a password.
+// withoutURL removes the URL that net/http adds to its errors, because the URL may contain a password.
 func withoutURL(err error) error {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {

@@ -9,8 +9,8 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// TopicConfigs returns the settings in force for topics, the brokers' defaults included, sensitive ones left out. When some topics fail, the
-// others are returned along with the error.
+// TopicConfigs returns the effective configs of the topics, including broker defaults. Sensitive configs are omitted.
+// If some topics fail, it returns the other topics together with the error.
 func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]string, error) {
 	return a.NamedTopicConfigs(ctx, nil, topics...)
 }

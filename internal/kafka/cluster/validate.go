@@ -11,18 +11,18 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-// Validate reports everything that is wrong, all at once. It reads the files that the configuration names, so that a wrong store password is
-// found at the start and not by the first connection; it does not touch the network.
+// Validate reports all errors in the configuration at once. It reads the files that the configuration names, so a wrong
+// store password is detected at startup instead of on the first connection. It does not use the network.
 func (c Config) Validate() error {
 	if len(c.Bootstrap) == 0 {
-		return errors.Join(c.named(&ConfigError{
-			Key: "bootstrap", Reason: "no broker is named", Cure: "give one or more host:port",
+		return errors.Join(c.withUserKey(&ConfigError{
+			Key: "bootstrap", Reason: "no broker is configured", Hint: "set one or more host:port addresses",
 		}), c.check())
 	}
 	return c.check()
 }
 
-// check is Validate without the demand for bootstrap brokers, which may be given beside a properties file.
+// check is like Validate, but does not require bootstrap brokers, which may be configured outside a properties file.
 func (c Config) check() error {
 	var v validator
 	v.bootstrap(c.Bootstrap)
@@ -30,12 +30,12 @@ func (c Config) check() error {
 	v.sasl(c.SASL)
 	errs := make([]error, len(v.errs))
 	for i, err := range v.errs {
-		errs[i] = c.named(err)
+		errs[i] = c.withUserKey(err)
 	}
 	return errors.Join(errs...)
 }
 
-// javaNames maps native keys to those of the Java client, for faults of a configuration that came from a properties file.
+// javaNames maps configuration file keys to Java property names, for errors about a properties file.
 func javaNames() map[string]string {
 	return map[string]string{ //nolint:gosec // these are names of settings
 		"bootstrap":                   "bootstrap.servers",
@@ -62,14 +62,15 @@ func javaNames() map[string]string {
 	}
 }
 
-// named gives a fault the key that the configuration's author wrote.
-func (c Config) named(err error) error {
-	var fault *ConfigError
-	if !c.java || !errors.As(err, &fault) {
+// withUserKey changes the key in a ConfigError to the Java property name, if the configuration came from a properties
+// file.
+func (c Config) withUserKey(err error) error {
+	var configErr *ConfigError
+	if !c.java || !errors.As(err, &configErr) {
 		return err
 	}
-	if name, ok := javaNames()[fault.Key]; ok {
-		renamed := *fault
+	if name, ok := javaNames()[configErr.Key]; ok {
+		renamed := *configErr
 		renamed.Key = name
 		return &renamed
 	}
@@ -80,15 +81,15 @@ func (c Config) named(err error) error {
 type validator struct{ errs []*ConfigError }
 
 // reject records an error about a key if invalid is true. value is empty for a missing value and for a secret.
-func (v *validator) reject(invalid bool, key, value, reason, cure string) {
+func (v *validator) reject(invalid bool, key, value, reason, hint string) {
 	if invalid {
-		v.errs = append(v.errs, &ConfigError{Key: key, Value: value, Reason: reason, Cure: cure})
+		v.errs = append(v.errs, &ConfigError{Key: key, Value: value, Reason: reason, Hint: hint})
 	}
 }
 
 // exclusive records an error if both of two alternative keys are set.
 func (v *validator) exclusive(both bool, one, other string) {
-	v.reject(both, one, "", "is given together with "+other, "remove one of them")
+	v.reject(both, one, "", "cannot be set together with "+other, "remove one of them")
 }
 
 func (v *validator) bootstrap(addresses []string) {
@@ -96,7 +97,7 @@ func (v *validator) bootstrap(addresses []string) {
 		host, port, err := net.SplitHostPort(address)
 		number, numberErr := strconv.ParseUint(port, 10, 16)
 		v.reject(err != nil || host == "" || strings.Contains(host, "@") || numberErr != nil || number == 0,
-			"bootstrap", redact.URL(address), "is not host:port with a port from 1 to 65535", "write for example kafka-1:9092")
+			"bootstrap", redact.URL(address), "is not host:port with a port from 1 to 65535", "example: kafka-1:9092")
 	}
 }
 
@@ -108,13 +109,15 @@ func (c Config) tlsErrors() []*ConfigError {
 	v.store(t.KeyStore, "tls.keystore")
 	v.exclusive(t.CAFile != "" && t.TrustStore != (Store{}), "tls.ca_file", "tls.truststore")
 	v.exclusive((t.CertFile != "" || t.KeyFile != "") && t.KeyStore != (Store{}), "tls.cert_file", "tls.keystore")
-	v.reject(t.CertFile != "" && t.KeyFile == "", "tls.key_file", "", "is missing beside cert_file", "name the file of the private key")
-	v.reject(t.KeyFile != "" && t.CertFile == "", "tls.cert_file", "", "is missing beside key_file", "name the file of the certificate")
+	v.reject(t.CertFile != "" && t.KeyFile == "", "tls.key_file", "", "is missing, but cert_file is set",
+		"set it to the private key file")
+	v.reject(t.KeyFile != "" && t.CertFile == "", "tls.cert_file", "", "is missing, but key_file is set",
+		"set it to the certificate file")
 	v.exclusive(t.KeyPassword != "" && t.KeyPasswordFile != "", "tls.key_password", "tls.key_password_file")
 	v.reject(t.MinVersion != 0 && t.MaxVersion != 0 && t.MinVersion > t.MaxVersion,
-		"ssl.enabled.protocols", "", "excludes the version that ssl.protocol asks for", "leave ssl.protocol out")
+		"ssl.enabled.protocols", "", "excludes the version that ssl.protocol selects", "remove ssl.protocol")
 	if len(v.errs) > 0 {
-		return v.errs // reading the files would only report the same again
+		return v.errs // reading the files would report the same errors again
 	}
 	_, rootsErr := c.roots()
 	_, certificatesErr := c.clientCertificates()
@@ -138,14 +141,16 @@ func (v *validator) store(s Store, key string) {
 	v.reject(!slices.Contains([]string{"", storeJKS, storePKCS12, storePEM}, kind),
 		key+".type", s.Type, "is not a known store type", "use JKS, PKCS12 or PEM")
 	v.reject(inline && (kind == storeJKS || kind == storePKCS12),
-		key+".type", s.Type, "must be PEM for certificates given inline", "set it to PEM")
+		key+".type", s.Type, "must be PEM for inline certificates", "set it to PEM")
 	v.reject(kind == storePEM && (s.Password != "" || s.PasswordFile != ""),
-		key+".password", "", "a PEM store has no password", "give the password of an encrypted key as key password")
+		key+".password", "", "a PEM store has no password", "for an encrypted key, set the key password instead")
 	v.exclusive(inline && s.Location != "", key+".location", key+".certificates")
-	v.reject(!inline && s.Location == "", key+".location", "", "is missing though the store is described", "name the file")
-	v.reject(s.Key != "" && s.Certificates == "", key+".certificates", "", "is missing beside the key", "give the certificate chain")
+	v.reject(!inline && s.Location == "", key+".location", "", "is missing, but other store settings are present",
+		"set it to the store file")
+	v.reject(s.Key != "" && s.Certificates == "", key+".certificates", "", "is missing, but the key is set",
+		"set the certificate chain")
 	v.reject(key == "tls.keystore" && s.Certificates != "" && s.Key == "",
-		key+".key", "", "is missing beside the certificate chain", "give the private key")
+		key+".key", "", "is missing, but the certificate chain is set", "set the private key")
 	v.exclusive(s.Password != "" && s.PasswordFile != "", key+".password", key+".password_file")
 }
 
@@ -160,21 +165,21 @@ func (v *validator) sasl(s SASL) {
 	switch strings.ToUpper(s.Mechanism) {
 	case "":
 		v.reject(s.Username != "" || s.Password != "" || s.PasswordFile != "" || tokenSources > 0,
-			"sasl.mechanism", "", "is missing though credentials are given", "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+			"sasl.mechanism", "", "is missing, but credentials are set", "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
 	case mechanismPlain, mechanismScram256, mechanismScram512:
 		v.reject(s.Username == "", "sasl.username", "", "is missing", s.Mechanism+" needs a user name")
 		v.secret("sasl.password", s.Password, s.PasswordFile, s.Mechanism+" needs a password or a password file")
-		v.reject(tokenSources > 0, "sasl.token", "", "is of OAUTHBEARER, the mechanism is "+s.Mechanism, "remove one of them")
+		v.reject(tokenSources > 0, "sasl.token", "", "requires OAUTHBEARER, but the mechanism is "+s.Mechanism, "remove one of them")
 	case mechanismOAuth:
-		v.reject(tokenSources != 1, "sasl.token", "", strconv.Itoa(tokenSources)+" origins of tokens are given where one is needed",
-			"give either a token, a token file or a token endpoint")
+		v.reject(tokenSources != 1, "sasl.token", "", strconv.Itoa(tokenSources)+" token sources are configured, but exactly one is required",
+			"set either a token, a token file or a token endpoint")
 		v.oauth(s)
 	default:
 		v.errs = append(v.errs, unknownMechanism(s.Mechanism))
 	}
 }
 
-// letters are what the name of an extension may consist of.
+// letters are the characters that are allowed in the name of a SASL extension.
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 // oauth checks the token file, the extensions, and the token endpoint with its credentials.
@@ -182,7 +187,7 @@ func (v *validator) oauth(s SASL) {
 	v.secretFile("sasl.token_file", s.TokenFile)
 	for name := range s.Extensions {
 		v.reject(name == "auth" || name == "" || strings.Trim(name, letters) != "",
-			"sasl.extensions", name, "is not a name of letters other than auth (RFC 7628 §3.1)", "rename or remove it")
+			"sasl.extensions", name, "must contain only letters and must not be \"auth\" (RFC 7628 §3.1)", "rename or remove it")
 	}
 	if s.TokenEndpoint == "" {
 		return
@@ -190,17 +195,17 @@ func (v *validator) oauth(s SASL) {
 	const key = "sasl.token_endpoint"
 	parsed, err := url.Parse(s.TokenEndpoint)
 	v.reject(err != nil || parsed.Host == "" || (parsed.Scheme != "https" && parsed.Scheme != "http"),
-		key, displayURL(s.TokenEndpoint), "is not an http or https URL", "write for example https://login.example.com/oauth2/token")
+		key, displayURL(s.TokenEndpoint), "is not an http or https URL", "example: https://login.example.com/oauth2/token")
 	v.reject(err == nil && parsed.User != nil,
-		key, displayURL(s.TokenEndpoint), "holds a user or password, which would be shown with it", "give client id and client secret instead")
-	v.reject(s.ClientID == "", "sasl.client_id", "", "is missing", "the token endpoint needs a client id")
-	v.secret("sasl.client_secret", s.ClientSecret, s.ClientSecretFile, "the token endpoint needs a client secret or a file that holds it")
+		key, displayURL(s.TokenEndpoint), "must not contain a user name or password", "set the client ID and client secret instead")
+	v.reject(s.ClientID == "", "sasl.client_id", "", "is missing", "the token endpoint needs a client ID")
+	v.secret("sasl.client_secret", s.ClientSecret, s.ClientSecretFile, "the token endpoint needs a client secret or a client secret file")
 }
 
 // secret checks a required secret, which is set either at key or in the file that key_file names.
-func (v *validator) secret(key string, value Secret, path, cure string) {
+func (v *validator) secret(key string, value Secret, path, hint string) {
 	v.exclusive(value != "" && path != "", key, key+"_file")
-	v.reject(value == "" && path == "", key, "", "is missing", cure)
+	v.reject(value == "" && path == "", key, "", "is missing", hint)
 	if value == "" {
 		v.secretFile(key+"_file", path)
 	}
@@ -212,5 +217,5 @@ func (v *validator) secretFile(key, path string) {
 	if err != nil {
 		v.errs = append(v.errs, unreadableSecret(key, path, err))
 	}
-	v.reject(path != "" && err == nil && text == "", key, path, "is empty", "write the secret into it")
+	v.reject(path != "" && err == nil && text == "", key, path, "is empty", "write the secret to the file")
 }
