@@ -16,9 +16,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// acknowledge is a broker that answers each request with its correlation id and nothing else.
+// acknowledge acts as a broker that responds to each request with only its correlation ID.
 func acknowledge(conn net.Conn) error {
-	f := network.NewFrames(conn, network.Limits{Frame: 100 << 20, Give: time.Minute, Take: time.Minute})
+	f := network.NewFrames(conn, network.Limits{Frame: 100 << 20, ReadTimeout: time.Minute, WriteTimeout: time.Minute})
 	buffer := make([]byte, 64<<10)
 	for {
 		var head [12]byte
@@ -39,7 +39,8 @@ func acknowledge(conn net.Conn) error {
 	}
 }
 
-// BenchmarkProduce sends requests of 1 MiB, five in flight, to a broker that throws them away: directly and through a gateway.
+// BenchmarkProduce sends 1 MiB requests, five in flight, to a broker that discards them. It compares a direct
+// connection with the gateway.
 func BenchmarkProduce(b *testing.B) {
 	for name, through := range map[string]bool{"direct": false, "gateway": true} {
 		b.Run(name, func(b *testing.B) {
@@ -50,7 +51,7 @@ func BenchmarkProduce(b *testing.B) {
 			wg.Go(func() {
 				if conn, err := broker.Accept(); err == nil {
 					defer conn.Close()
-					_ = acknowledge(conn) // it ends with the client
+					_ = acknowledge(conn) // returns when the client disconnects
 				}
 			})
 			at := broker.Addr().String()
@@ -61,7 +62,7 @@ func BenchmarkProduce(b *testing.B) {
 				cfg := DefaultConfig()
 				cfg.Upstream.Bootstrap, cfg.Advertise, cfg.DrainTimeout = []string{broker.Addr().String()}, "127.0.0.1", 0
 				g := New(cfg, Deps{Log: hclog.NewNullLogger(), Reg: prometheus.NewRegistry(), Route: "gateway"})
-				wg.Go(func() { _ = g.Run(b.Context(), front, nil) }) // it ends when its listener is closed
+				wg.Go(func() { _ = g.Run(b.Context(), front, nil) }) // returns when its listener is closed
 			}
 			conn, err := (&net.Dialer{}).DialContext(b.Context(), "tcp", at)
 			require.NoError(b, err)
@@ -71,26 +72,26 @@ func BenchmarkProduce(b *testing.B) {
 			}}, 1)
 			b.SetBytes(int64(len(request)))
 			b.ReportAllocs()
-			room := make(chan struct{}, 5)
+			inFlight := make(chan struct{}, 5)
 			wg.Go(func() {
-				var answer [8]byte
+				var response [8]byte
 				for {
-					if _, err := io.ReadFull(conn, answer[:]); err != nil {
+					if _, err := io.ReadFull(conn, response[:]); err != nil {
 						return
 					}
-					<-room
+					<-inFlight
 				}
 			})
 			b.ResetTimer()
 			for i := range b.N {
-				room <- struct{}{}
+				inFlight <- struct{}{}
 				binary.BigEndian.PutUint32(request[8:], uint32(i))
 				if _, err := conn.Write(request); err != nil {
 					b.Fatal(err)
 				}
 			}
-			for range cap(room) { // until the last one is answered
-				room <- struct{}{}
+			for range cap(inFlight) { // wait for the last response
+				inFlight <- struct{}{}
 			}
 		})
 	}

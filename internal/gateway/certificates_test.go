@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// TestCertificatesAreDemandedOnBothSides: the brokers want one of the gateway, and the gateway wants one of its clients.
+// The brokers require a client certificate from the gateway, and the gateway requires one from its clients.
 func TestCertificatesAreDemandedOnBothSides(t *testing.T) {
 	t.Parallel()
 	ca, other := testkit.NewAuthority(t), testkit.NewAuthority(t)
@@ -28,9 +28,9 @@ func TestCertificatesAreDemandedOnBothSides(t *testing.T) {
 	}))
 	own := cluster.TLS{CAFile: ca.File}
 	own.CertFile, own.KeyFile = ca.Files(t, "gateway at the brokers")
-	shown := TLS{ClientCAFile: ca.File}
-	shown.CertFile, shown.KeyFile = ca.Files(t, "gateway")
-	s := open(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.Upstream.TLS, c.TLS = own, shown })
+	serverTLS := TLS{ClientCAFile: ca.File}
+	serverTLS.CertFile, serverTLS.KeyFile = ca.Files(t, "gateway")
+	s := startGateway(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.Upstream.TLS, c.TLS = own, serverTLS })
 	client := func(certificates ...tls.Certificate) *kgo.Client {
 		return s.client(t, kgo.Dialer((&tls.Dialer{Config: &tls.Config{RootCAs: ca.Pool(), Certificates: certificates}}).DialContext),
 			kgo.ConsumeTopics("numbers"), kgo.RetryTimeout(time.Second))
@@ -38,11 +38,11 @@ func TestCertificatesAreDemandedOnBothSides(t *testing.T) {
 	cl := client(pair(ca, "ann"))
 	produce(t, cl, 0, 100)
 	consume(t, cl, 100)
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	require.Error(t, client().Ping(ctx), "no certificate")
-	require.Error(t, client(pair(other, "eve")).Ping(ctx), "another authority's")
+	require.Error(t, client(pair(other, "eve")).Ping(ctx), "certificate from another CA")
 
-	bare := open(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.Upstream.TLS.CAFile = ca.File })
-	require.Error(t, bare.client(t, kgo.RetryTimeout(time.Second)).Ping(ctx), "the gateway has none for the brokers")
+	bare := startGateway(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.Upstream.TLS.CAFile = ca.File })
+	require.Error(t, bare.client(t, kgo.RetryTimeout(time.Second)).Ping(ctx), "the gateway has no client certificate for the brokers")
 }

@@ -12,86 +12,90 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// Config says which cluster is shown, and how.
+// Config configures a gateway.
 type Config struct {
-	// Upstream is the cluster: brokers to ask first, and TLS. SASL is the clients' own.
+	// Upstream is the proxied cluster: its bootstrap brokers and TLS settings. It must not set SASL, because clients
+	// authenticate with their own credentials.
 	Upstream cluster.Config
-	// Advertise is the host that clients are told to connect to.
+	// Advertise is the host name that the gateway advertises to clients.
 	Advertise string
-	// Names is the host of a broker, with {id} in it, if all are on one port and told apart by the name that a client asks TLS for. Empty: each has a
-	// port of its own.
+	// Names is a host name pattern that contains {id}. If it is set, all brokers share one port, and the TLS server
+	// name (SNI) selects the broker. If it is empty, each broker has its own port.
 	Names string
-	// TLS is shown to clients; off unless it has a certificate.
+	// TLS configures the client-facing listeners. TLS is disabled unless a certificate is set.
 	TLS TLS
 	// AllowAnonymousClients permits a client certificate in Upstream without TLS.ClientCAFile. The brokers then
 	// authenticate every client of the gateway as the principal of that certificate.
 	AllowAnonymousClients bool
-	// Connections are how many clients may open.
+	// Connections limits the number of client connections.
 	Connections network.Quotas
-	// MaxInFlight is how many requests of a connection may be unanswered before no more is read from it.
+	// MaxInFlight is the number of in-flight requests at which the gateway stops reading from a connection.
 	MaxInFlight int
-	// MaxRequest is how many bytes a request may have.
+	// MaxRequest is the maximum request size in bytes.
 	MaxRequest int
-	// MaxAnswers is how many bytes of answers that have to be changed are held at once; one that is larger ends its connection.
-	MaxAnswers int64
-	// IdleTimeout closes a connection on which nothing is in flight, and one on which nothing moves though something should.
+	// MaxResponseBytes limits the total size of the responses that are buffered for address rewriting. A single
+	// response above this limit closes its connection.
+	MaxResponseBytes int64
+	// IdleTimeout closes a connection that has had no request in flight for this long, or whose transfer has stalled
+	// for this long.
 	IdleTimeout time.Duration
-	// FrameTimeout is for the next bytes of a frame that has begun to come, and for a client's TLS handshake.
+	// FrameTimeout limits the wait for the next bytes of a partly received request. It also limits a client's TLS
+	// handshake, and the delivery of a buffered response.
 	FrameTimeout time.Duration
-	// DrainTimeout is for what is in flight when Run is to end.
+	// DrainTimeout is how long in-flight requests may take to complete during shutdown.
 	DrainTimeout time.Duration
 }
 
-// TLS are PEM files that are read again for each new connection.
+// TLS names the PEM files of the client-facing listeners. They are read again for each new connection.
 type TLS struct {
 	CertFile, KeyFile string
-	ClientCAFile      string // authorities one of which must have signed a client's certificate; empty: none is asked for
+	ClientCAFile      string // CAs that sign client certificates; if empty, no client certificate is requested
 }
 
-// DefaultConfig has what Kafka's brokers have by default, where they have it.
+// DefaultConfig returns the defaults. They match Kafka's broker defaults where an equivalent setting exists.
 func DefaultConfig() Config {
 	return Config{
-		Connections:  network.Quotas{PerAddress: 1000, Total: 10000},
-		MaxInFlight:  1000,
-		MaxRequest:   100 << 20, // socket.request.max.bytes
-		MaxAnswers:   256 << 20,
-		IdleTimeout:  10 * time.Minute, // connections.max.idle.ms
-		FrameTimeout: 30 * time.Second,
-		DrainTimeout: 30 * time.Second,
+		Connections:      network.Quotas{PerAddress: 1000, Total: 10000},
+		MaxInFlight:      1000,
+		MaxRequest:       100 << 20, // socket.request.max.bytes
+		MaxResponseBytes: 256 << 20,
+		IdleTimeout:      10 * time.Minute, // connections.max.idle.ms
+		FrameTimeout:     30 * time.Second,
+		DrainTimeout:     30 * time.Second,
 	}
 }
 
-// ConfigError is a setting that cannot be used.
+// ConfigError describes an invalid setting.
 type ConfigError struct{ Key, Value, Reason string }
 
 // Error names the flag, value and reason.
 func (e *ConfigError) Error() string { return fmt.Sprintf("--%s %q: %s", e.Key, e.Value, e.Reason) }
 
-// Validate reports all faults at once, each a *ConfigError whose key is the name of a flag without its dashes, or one of cluster's.
+// Validate reports all errors at once. Each is a *ConfigError whose key is a flag name without the dashes.
 func (c Config) Validate() error {
-	var faults []error
-	fault := func(wrong bool, key, value, reason string) {
-		if wrong {
-			faults = append(faults, &ConfigError{key, value, reason})
+	var errs []error
+	reject := func(invalid bool, key, value, reason string) {
+		if invalid {
+			errs = append(errs, &ConfigError{key, value, reason})
 		}
 	}
-	fault(len(c.Upstream.Bootstrap) == 0, "upstream", "", "must name at least one broker, HOST:PORT")
+	reject(len(c.Upstream.Bootstrap) == 0, "upstream", "", "must list at least one broker as HOST:PORT")
 	for _, address := range c.Upstream.Bootstrap {
 		host, port, err := net.SplitHostPort(address)
 		n, errPort := strconv.ParseUint(port, 10, 16)
-		fault(err != nil || errPort != nil || host == "" || n == 0, "upstream", address, "must be HOST:PORT")
+		reject(err != nil || errPort != nil || host == "" || n == 0, "upstream", address, "must be HOST:PORT")
 	}
-	fault(c.Upstream.SASL.Mechanism != "", "upstream-config", c.Upstream.SASL.Mechanism,
-		"must have no SASL: clients authenticate at the brokers themselves")
-	fault(c.Upstream.TLS.HasClientCertificate() && c.TLS.ClientCAFile == "" && !c.AllowAnonymousClients, "tls-client-ca", "",
+	reject(c.Upstream.SASL.Mechanism != "", "upstream-config", c.Upstream.SASL.Mechanism,
+		"must not configure SASL: clients authenticate to the brokers with their own credentials")
+	reject(c.Upstream.TLS.HasClientCertificate() && c.TLS.ClientCAFile == "" && !c.AllowAnonymousClients, "tls-client-ca", "",
 		"is required because --upstream-config has a client certificate: anyone who can connect to the gateway would "+
 			"get that certificate's permissions on the brokers; set --allow-anonymous-clients if that is intended")
-	fault(c.Advertise == "", "advertise", "", "must be the host that clients can reach")
-	fault(strings.ContainsAny(c.Advertise, ":/ "), "advertise", c.Advertise, "must be a host without a port")
-	fault(c.Names != "" && strings.Count(c.Names, "{id}") != 1, "broker-names", c.Names, "must have {id} in it once")
-	fault(c.Names != "" && c.TLS.CertFile == "", "broker-names", c.Names, "needs --tls-cert: brokers are told apart by the name that TLS asks for")
-	fault((c.TLS.CertFile == "") != (c.TLS.KeyFile == ""), "tls-cert", c.TLS.CertFile, "must be given with --tls-key")
-	fault(c.TLS.ClientCAFile != "" && c.TLS.CertFile == "", "tls-client-ca", c.TLS.ClientCAFile, "needs --tls-cert")
+	reject(c.Advertise == "", "advertise", "", "must be a host name that clients can reach")
+	reject(strings.ContainsAny(c.Advertise, ":/ "), "advertise", c.Advertise, "must be a host without a port")
+	reject(c.Names != "" && strings.Count(c.Names, "{id}") != 1, "broker-names", c.Names, "must contain {id} exactly once")
+	reject(c.Names != "" && c.TLS.CertFile == "", "broker-names", c.Names, "requires --tls-cert, because the TLS server name (SNI) selects the broker")
+	reject((c.TLS.CertFile == "") != (c.TLS.KeyFile == ""), "tls-cert", c.TLS.CertFile, "must be set together with --tls-key")
+	reject(c.TLS.ClientCAFile != "" && c.TLS.CertFile == "", "tls-client-ca", c.TLS.ClientCAFile, "requires --tls-cert")
 	for _, row := range []struct {
 		key string
 		n   int64
@@ -100,12 +104,12 @@ func (c Config) Validate() error {
 		{"max-connections-per-address", int64(c.Connections.PerAddress)},
 		{"max-in-flight", int64(c.MaxInFlight)},
 		{"max-request", int64(c.MaxRequest)},
-		{"max-answers", c.MaxAnswers},
+		{"max-answers", c.MaxResponseBytes},
 	} {
-		fault(row.n <= 0, row.key, strconv.FormatInt(row.n, 10), "must be more than 0")
+		reject(row.n <= 0, row.key, strconv.FormatInt(row.n, 10), "must be greater than 0")
 	}
-	fault(c.IdleTimeout <= 0, "idle-timeout", c.IdleTimeout.String(), "must be more than 0s")
-	fault(c.FrameTimeout <= 0, "frame-timeout", c.FrameTimeout.String(), "must be more than 0s")
-	fault(c.DrainTimeout < 0, "drain-timeout", c.DrainTimeout.String(), "must not be negative")
-	return errors.Join(faults...)
+	reject(c.IdleTimeout <= 0, "idle-timeout", c.IdleTimeout.String(), "must be greater than 0s")
+	reject(c.FrameTimeout <= 0, "frame-timeout", c.FrameTimeout.String(), "must be greater than 0s")
+	reject(c.DrainTimeout < 0, "drain-timeout", c.DrainTimeout.String(), "must not be negative")
+	return errors.Join(errs...)
 }

@@ -10,114 +10,118 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// gone is for how long a broker must not have been named in any answer before another one may have its port.
-const gone = 10 * time.Minute
+// portReuseDelay is how long a broker must be absent from all responses before its port can be reassigned.
+const portReuseDelay = 10 * time.Minute
 
-// spot is a port, or a name, that stands for a broker, which may not be known yet.
-type spot struct {
-	known  bool
-	broker int32
-	at     string           // the broker's own address, host:port
-	named  time.Time        // when an answer last named the broker
-	users  map[*pipe]string // what is connected through it, and to which address
+// endpoint is a gateway port or host name that represents one broker. The broker may not be known yet.
+type endpoint struct {
+	known    bool
+	broker   int32
+	address  string           // the broker's real address, as host:port
+	lastSeen time.Time        // when a response last listed the broker
+	pipes    map[*pipe]string // the pipes that use this endpoint, and the address that each one dialed
 }
 
-// directory knows what stands for which broker. It learns from answers, before clients do.
+// directory maps gateway endpoints to brokers. It learns the addresses from responses, before they reach the client.
 type directory struct {
-	host  string  // that clients are told
-	names string  // pattern of a broker's host; empty: brokers have ports
-	front int32   // port of the cluster as a whole, and of brokers with names
-	ports []int32 // of brokers
+	host  string  // the advertised host
+	names string  // the broker host name pattern; empty if each broker has its own port
+	front int32   // the bootstrap port, which brokers share if names is set
+	ports []int32 // the broker ports
 
 	log     hclog.Logger
 	metrics *metrics
 
-	mu    sync.Mutex      // guards what follows
-	spots map[int32]*spot // by index in ports, or by broker if brokers have names
-	of    map[int32]int32 // broker → index in ports
+	mu            sync.Mutex          // guards the fields below
+	endpoints     map[int32]*endpoint // by index in ports, or by broker ID if names is set
+	indexByBroker map[int32]int32     // broker ID → index in ports
 }
 
 func newDirectory(cfg Config, front int32, ports []int32, log hclog.Logger, m *metrics) *directory {
 	return &directory{
 		host: cfg.Advertise, names: cfg.Names, front: front, ports: ports, log: log, metrics: m,
-		spots: map[int32]*spot{}, of: map[int32]int32{},
+		endpoints: map[int32]*endpoint{}, indexByBroker: map[int32]int32{},
 	}
 }
 
-// translate remembers a broker's address and gives the one that stands for it. Who is still connected to another address through it is cut off: it
-// would go on talking to a broker that is not the one it means.
-func (d *directory) translate(id int32, host string, port int32) (placeHost string, placePort int32) {
+// translate records a broker's address and returns the gateway address that represents it. It closes any pipe of that
+// endpoint that is connected to a different address, because its client would keep sending requests to the wrong
+// broker.
+func (d *directory) translate(id int32, host string, port int32) (publicHost string, publicPort int32) {
 	at := net.JoinHostPort(host, strconv.Itoa(int(port)))
 	d.mu.Lock()
 	index, ok := d.indexLocked(id)
 	if !ok {
 		d.mu.Unlock()
-		d.log.Error("more brokers than ports, widen the port range", "broker", id, "ports", len(d.ports))
+		d.log.Error("no free port for broker; increase --port-range", "broker", id, "ports", len(d.ports))
 		return d.host, d.front
 	}
-	s := d.spotLocked(index)
-	var wrong []*pipe
-	if !s.known || s.broker != id || s.at != at {
-		d.log.Info("broker", "broker", id, "address", at, "as", d.addressLocked(index))
-		for p, to := range s.users {
+	s := d.endpointLocked(index)
+	var stale []*pipe
+	if !s.known || s.broker != id || s.address != at {
+		d.log.Info("discovered broker address", "broker", id, "address", at, "as", d.addressLocked(index))
+		for p, to := range s.pipes {
 			if to != "" && to != at {
-				wrong = append(wrong, p)
+				stale = append(stale, p)
 			}
 		}
-		s.known, s.broker, s.at = true, id, at
+		s.known, s.broker, s.address = true, id, at
 	}
-	s.named = time.Now()
+	s.lastSeen = time.Now()
 	d.metrics.brokers.Set(float64(d.knownLocked()))
-	placeHost, placePort = d.placeLocked(index)
+	publicHost, publicPort = d.publicAddressLocked(index)
 	d.mu.Unlock()
-	for _, p := range wrong {
-		p.cut()
+	for _, p := range stale {
+		p.abort()
 	}
-	return placeHost, placePort
+	return publicHost, publicPort
 }
 
-// indexLocked is the index of a broker's spot. The same broker has the same port from one start to the next, and in several gateways, unless ids are
-// further apart than there are ports.
+// indexLocked returns the index of a broker's endpoint, and assigns one if needed. The index is derived from the broker
+// ID. A broker therefore has the same port after a restart and on every gateway, unless two IDs are equal modulo the
+// number of ports.
 func (d *directory) indexLocked(id int32) (int32, bool) {
 	if d.names != "" {
 		return id, true
 	}
-	if index, ok := d.of[id]; ok {
+	if index, ok := d.indexByBroker[id]; ok {
 		return index, true
 	}
 	n := int32(len(d.ports))
 	found, ok := int32(0), false
-	for i := range n { // a free one from the broker's own on; or else that of a broker which has long been gone
+	// Take the first free port, starting at the preferred one. Otherwise reuse the port of the broker that has been
+	// absent the longest.
+	for i := range n {
 		index := (id%n + i) % n
-		s := d.spots[index]
+		s := d.endpoints[index]
 		if s == nil || !s.known {
 			found, ok = index, true
 			break
 		}
-		if time.Since(s.named) > gone && (!ok || s.named.Before(d.spots[found].named)) {
+		if time.Since(s.lastSeen) > portReuseDelay && (!ok || s.lastSeen.Before(d.endpoints[found].lastSeen)) {
 			found, ok = index, true
 		}
 	}
 	if !ok {
 		return 0, false
 	}
-	if s := d.spots[found]; s != nil && s.known {
-		delete(d.of, s.broker)
+	if s := d.endpoints[found]; s != nil && s.known {
+		delete(d.indexByBroker, s.broker)
 	}
-	d.of[id] = found
+	d.indexByBroker[id] = found
 	return found, true
 }
 
-func (d *directory) spotLocked(index int32) *spot {
-	s := d.spots[index]
+func (d *directory) endpointLocked(index int32) *endpoint {
+	s := d.endpoints[index]
 	if s == nil {
-		s = &spot{users: map[*pipe]string{}}
-		d.spots[index] = s
+		s = &endpoint{pipes: map[*pipe]string{}}
+		d.endpoints[index] = s
 	}
 	return s
 }
 
-func (d *directory) placeLocked(index int32) (host string, port int32) {
+func (d *directory) publicAddressLocked(index int32) (host string, port int32) {
 	if d.names != "" {
 		return d.nameOf(index), d.front
 	}
@@ -125,7 +129,7 @@ func (d *directory) placeLocked(index int32) (host string, port int32) {
 }
 
 func (d *directory) addressLocked(index int32) string {
-	host, port := d.placeLocked(index)
+	host, port := d.publicAddressLocked(index)
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
@@ -133,8 +137,9 @@ func (d *directory) nameOf(id int32) string {
 	return strings.ReplaceAll(d.names, "{id}", strconv.Itoa(int(id)))
 }
 
-// named is the broker that a client asked TLS for; false if it asked for the cluster as a whole.
-func (d *directory) named(name string) (id int32, ok bool) {
+// brokerForName returns the broker ID in a TLS server name. ok is false if the name does not match the pattern, as for
+// a bootstrap connection.
+func (d *directory) brokerForName(name string) (id int32, ok bool) {
 	before, after, found := strings.Cut(d.names, "{id}")
 	name = strings.ToLower(name)
 	before, after = strings.ToLower(before), strings.ToLower(after)
@@ -145,41 +150,43 @@ func (d *directory) named(name string) (id int32, ok bool) {
 	return int32(n), err == nil && n >= 0
 }
 
-// enter notes that a pipe goes through a spot, and gives the addresses to try: the broker's, or those of the bootstrap when it is not known.
-func (d *directory) enter(p *pipe, index int32, bootstrap []string) []string {
+// register adds a pipe to an endpoint and returns the addresses to dial: the broker's address, or the bootstrap
+// addresses if the broker is not known yet.
+func (d *directory) register(p *pipe, index int32, bootstrap []string) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := d.spotLocked(index)
-	s.users[p] = ""
+	s := d.endpointLocked(index)
+	s.pipes[p] = ""
 	if !s.known {
 		return bootstrap
 	}
-	s.users[p] = s.at
-	return []string{s.at}
+	s.pipes[p] = s.address
+	return []string{s.address}
 }
 
-// reached notes which address a pipe is connected to; false if that is no longer the right one.
-func (d *directory) reached(p *pipe, index int32, at string) bool {
+// confirm records the address that a pipe has connected to. It returns false if the endpoint now maps to a different
+// address.
+func (d *directory) confirm(p *pipe, index int32, at string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := d.spotLocked(index)
-	s.users[p] = at
-	return !s.known || s.at == at
+	s := d.endpointLocked(index)
+	s.pipes[p] = at
+	return !s.known || s.address == at
 }
 
-// leave ends enter.
-func (d *directory) leave(p *pipe, index int32) {
+// unregister removes a pipe from an endpoint.
+func (d *directory) unregister(p *pipe, index int32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := d.spotLocked(index)
-	delete(s.users, p)
-	if !s.known && len(s.users) == 0 {
-		delete(d.spots, index) // any number may be asked for by name
+	s := d.endpointLocked(index)
+	delete(s.pipes, p)
+	if !s.known && len(s.pipes) == 0 {
+		delete(d.endpoints, index) // clients can send arbitrary server names, so do not keep unknown ones
 	}
 }
 
 func (d *directory) knownLocked() (n int) {
-	for _, s := range d.spots {
+	for _, s := range d.endpoints {
 		if s.known {
 			n++
 		}

@@ -26,17 +26,17 @@ func TestABrokerKeepsItsPort(t *testing.T) {
 			return port
 		}
 		require.Equal(t, int32(9002), port(1))
-		require.Equal(t, int32(9003), port(1001), "its own is taken") // 1001 % 3 = 2
-		require.Equal(t, int32(9001), port(4), "its own is taken, and the next one too")
+		require.Equal(t, int32(9003), port(1001), "a free preferred port is used") // 1001 % 3 = 2
+		require.Equal(t, int32(9001), port(4), "the preferred port and the next one are taken")
 		require.Equal(t, int32(9002), port(1))
-		require.Equal(t, int32(9000), port(7), "there is none left: the cluster as a whole")
-		time.Sleep(gone)
+		require.Equal(t, int32(9000), port(7), "no port is free, so the bootstrap port is used")
+		time.Sleep(portReuseDelay)
 		port(1)
 		port(4)
 		time.Sleep(time.Second)
-		require.Equal(t, int32(9003), port(7), "1001 has not been named for long")
+		require.Equal(t, int32(9003), port(7), "the port of the absent broker 1001 is reused")
 		require.Equal(t, int32(9000), port(1001))
-		require.Equal(t, []string{"10.0.0.1:1007"}, d.enter(&pipe{}, 2, nil))
+		require.Equal(t, []string{"10.0.0.1:1007"}, d.register(&pipe{}, 2, nil))
 	})
 }
 
@@ -50,14 +50,14 @@ func TestABrokersName(t *testing.T) {
 		"b12.kafka.test": 12, "B0.kafka.TEST": 0, "kafka.test": -1, "": -1, "b.kafka.test": -1, "b-1.kafka.test": -1, "bx.kafka.test": -1,
 		"b99999999999.kafka.test": -1, "b1.other.test": -1,
 	} {
-		id, ok := d.named(name)
+		id, ok := d.brokerForName(name)
 		require.Equal(t, want >= 0, ok, name)
 		if ok {
 			require.Equal(t, want, id, name)
 		}
 	}
 	p := &pipe{}
-	require.Equal(t, []string{"boot:1"}, d.enter(p, 77, []string{"boot:1"}))
-	d.leave(p, 77)
-	require.NotContains(t, d.spots, int32(77), "what clients make up is forgotten")
+	require.Equal(t, []string{"boot:1"}, d.register(p, 77, []string{"boot:1"}))
+	d.unregister(p, 77)
+	require.NotContains(t, d.endpoints, int32(77), "the endpoint of an unknown server name is removed")
 }

@@ -1,15 +1,20 @@
-// Package gateway shows a Kafka cluster to its clients as if it lived on one host: every broker has a port of that host, or, under TLS, a name of
-// its own on one port. Whoever can reach the host can use the cluster, though its brokers can be reached by nobody but the gateway.
+// Package gateway is a Kafka proxy that exposes a whole cluster on one host. Each broker gets its own port on that host
+// or, with TLS, its own host name on a shared port. Clients only need to reach the gateway, not the brokers.
 //
-// A client's connection has one connection to its broker, and frames go from the one to the other as they come: a gateway holds no more of a
-// connection than what it reads at once, however long frames are. It looks at the heads of requests, and changes the answers that carry addresses
-// (answers.go); what might carry one that it does not know, it does not let clients use (versions.go). What is where, it learns from those answers
-// (directory.go): it has no account on the cluster and asks it nothing. Clients authenticate at the brokers, by SASL that passes through.
+// Each client connection has one broker connection. Frames are streamed between the two, so memory use does not depend
+// on the frame size. The gateway inspects request headers and rewrites the responses that contain broker addresses
+// (responses.go). It blocks API versions that might contain addresses that it cannot rewrite (versions.go). It learns
+// the broker addresses from the responses that it forwards (directory.go), so it needs no Kafka credentials and sends
+// no requests of its own. SASL passes through, and clients authenticate directly with the brokers.
 //
-// Promises: no answer tells a client to connect to a broker itself; answers come in the order of the requests; the memory of a connection is
-// bounded, and that of all changed answers together; when it stops, what is in flight has time to be answered.
+// Guarantees:
+//   - Clients are never directed to a broker's real address.
+//   - Responses are delivered in request order.
+//   - Memory is bounded per connection, and in total for buffered responses.
+//   - During shutdown, in-flight requests get time to complete.
 //
-// Goroutines: Run waits for all. There are one a port, one a connection, and one more a connection that has a broker.
+// Concurrency: there is one goroutine per port, one per client connection and one per broker connection. Run waits for
+// all of them.
 //
-// It must not import the data path, the control plane or the API.
+// This package must not import the data path, the control plane or the API.
 package gateway

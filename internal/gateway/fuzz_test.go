@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// translated are the answers that carry addresses, in the versions that do.
-func translated() []kmsg.Response {
+// responsesWithAddresses returns one response of each type that can contain broker addresses.
+func responsesWithAddresses() []kmsg.Response {
 	return []kmsg.Response{
 		&kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "inside", Port: 1}}},
 		&kmsg.FindCoordinatorResponse{
@@ -24,11 +24,11 @@ func translated() []kmsg.Response {
 	}
 }
 
-// answer is a whole frame.
-func answer(resp kmsg.Response, correlation int32) []byte {
+// responseFrame encodes a response as a complete frame.
+func responseFrame(resp kmsg.Response, correlation int32) []byte {
 	frame := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlation))
 	if resp.IsFlexible() && resp.Key() != keyAPIVersions {
-		frame = append(frame, 1, 99, 2, 'h', 'i') // a tag that nobody knows stays
+		frame = append(frame, 1, 99, 2, 'h', 'i') // an unknown tagged field in the header
 	}
 	frame = resp.AppendTo(frame)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
@@ -39,19 +39,19 @@ func outside(int32, string, int32) (string, int32) { return "outside.example.com
 
 func TestEveryVersionOfAnAnswerHasItsAddressesChanged(t *testing.T) {
 	t.Parallel()
-	may := spans()
-	for _, resp := range translated() {
+	allowed := allowedVersions()
+	for _, resp := range responsesWithAddresses() {
 		for version := range resp.MaxVersion() + 1 {
 			resp.SetVersion(version)
-			a := asked{correlation: 5, key: resp.Key(), version: version}
-			s := may[a.key]
-			require.True(t, version >= s.least && version <= s.most, "%T %d", resp, version)
-			frame := answer(resp, 5)
-			if !a.changes() {
+			a := pendingRequest{correlation: 5, key: resp.Key(), version: version}
+			s := allowed[a.key]
+			require.True(t, version >= s.lowest && version <= s.highest, "%T %d", resp, version)
+			frame := responseFrame(resp, 5)
+			if !a.needsRewrite() {
 				require.NotContains(t, string(frame), "inside", "%T %d", resp, version)
 				continue
 			}
-			got, err := a.change(frame, outside, may)
+			got, err := a.rewrite(frame, outside, allowed)
 			require.NoError(t, err, "%T %d", resp, version)
 			require.Equal(t, uint32(len(got)-4), binary.BigEndian.Uint32(got))
 			require.NotContains(t, string(got), "inside", "%T %d", resp, version)
@@ -77,11 +77,11 @@ func TestProduceSaysWhetherItWantsAnAnswer(t *testing.T) {
 						options = append(options, kmsg.FormatterClientID(*client))
 					}
 					frame := kmsg.NewRequestFormatter(options...).AppendRequest(nil, req, 1)
-					got, err := asked{key: keyProduce, version: version}.answered(frame[requestHead-2:])
+					got, err := pendingRequest{key: keyProduce, version: version}.expectsResponse(frame[requestHead-2:])
 					require.NoError(t, err)
 					require.Equal(t, acks != 0, got, "version %d", version)
-					_, err = asked{key: keyProduce, version: version}.answered(frame[requestHead-2 : requestHead])
-					require.Error(t, err, "it is cut")
+					_, err = pendingRequest{key: keyProduce, version: version}.expectsResponse(frame[requestHead-2 : requestHead])
+					require.Error(t, err, "truncated request")
 				}
 			}
 		}
@@ -89,19 +89,19 @@ func TestProduceSaysWhetherItWantsAnAnswer(t *testing.T) {
 }
 
 func FuzzAnswers(f *testing.F) {
-	may := spans()
-	for _, resp := range append(translated(), &kmsg.ApiVersionsResponse{Version: 3}) {
+	allowed := allowedVersions()
+	for _, resp := range append(responsesWithAddresses(), &kmsg.ApiVersionsResponse{Version: 3}) {
 		resp.SetVersion(resp.MaxVersion())
-		f.Add(resp.Key(), resp.MaxVersion(), answer(resp, 1))
+		f.Add(resp.Key(), resp.MaxVersion(), responseFrame(resp, 1))
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, frame []byte) {
-		a := asked{key: key, version: version}
-		if s, ok := may[key]; !ok || version < s.least || version > s.most || !a.changes() || len(frame) < headSize {
+		a := pendingRequest{key: key, version: version}
+		if s, ok := allowed[key]; !ok || version < s.lowest || version > s.highest || !a.needsRewrite() || len(frame) < headSize {
 			return
 		}
-		got, err := a.change(frame, outside, may)
+		got, err := a.rewrite(frame, outside, allowed)
 		if err == nil && len(got) < headSize {
-			t.Fatal("no frame")
+			t.Fatal("the rewritten frame is too short")
 		}
 	})
 }
@@ -109,6 +109,6 @@ func FuzzAnswers(f *testing.F) {
 func FuzzProduce(f *testing.F) {
 	f.Add(int16(9), kmsg.NewRequestFormatter().AppendRequest(nil, &kmsg.ProduceRequest{Version: 9}, 1)[requestHead-2:])
 	f.Fuzz(func(_ *testing.T, version int16, b []byte) {
-		_, _ = asked{key: keyProduce, version: version}.answered(b) // must not panic
+		_, _ = pendingRequest{key: keyProduce, version: version}.expectsResponse(b) // must not panic
 	})
 }

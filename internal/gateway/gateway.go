@@ -15,37 +15,38 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// Deps are what a gateway needs of its surroundings.
+// Deps are the dependencies of a Gateway.
 type Deps struct {
 	Log   hclog.Logger
 	Reg   prometheus.Registerer
-	Route string // label of the metrics
+	Route string // value of the route label in metrics
 }
 
-// Gateway shows a cluster on one host.
+// Gateway exposes a Kafka cluster on one host.
 type Gateway struct {
-	cfg         Config
-	log         hclog.Logger
-	metrics     *metrics
-	connections *network.Metrics
-	may         map[int16]span
-	room        *semaphore.Weighted // bytes of answers that are read whole
-	dir         *directory          // set by Run
+	cfg          Config
+	log          hclog.Logger
+	metrics      *metrics
+	connections  *network.Metrics
+	allowed      map[int16]versionRange
+	bufferBudget *semaphore.Weighted // bytes of buffered responses
+	dir          *directory          // set by Run
 }
 
-// New builds one of a valid configuration; nothing runs before Run.
+// New returns a gateway for a valid configuration. Call Run to start it.
 func New(cfg Config, deps Deps) *Gateway {
 	return &Gateway{
 		cfg: cfg, log: deps.Log, metrics: newMetrics(deps.Route, deps.Reg),
-		connections: network.NewMetrics("gateway", deps.Route, deps.Reg), may: spans(), room: semaphore.NewWeighted(cfg.MaxAnswers),
+		connections: network.NewMetrics("gateway", deps.Route, deps.Reg), allowed: allowedVersions(), bufferBudget: semaphore.NewWeighted(cfg.MaxResponseBytes),
 	}
 }
 
-// wholeCluster is the index of what stands for no broker in particular.
-const wholeCluster = -1
+// bootstrapIndex is the endpoint index of a connection that is not for a specific broker.
+const bootstrapIndex = -1
 
-// Run serves until ctx ends, and then lets what is in flight be answered. front is where clients find the cluster, and brokers is where they
-// find each broker, none if brokers have names. It closes the listeners. One that fails ends it.
+// Run serves clients until ctx is canceled, then drains the in-flight requests. front is the bootstrap listener.
+// brokers are the per-broker listeners, and are empty if Config.Names is set. Run closes the listeners. If one of them
+// fails, Run stops and returns the error.
 func (g *Gateway) Run(ctx context.Context, front net.Listener, brokers []net.Listener) error {
 	frontPort, err := portOf(front)
 	ports := make([]int32, len(brokers))
@@ -65,59 +66,58 @@ func (g *Gateway) Run(ctx context.Context, front net.Listener, brokers []net.Lis
 	serve := func(i int, l *network.Listener) {
 		wg.Go(func() {
 			errs[i] = network.Serve(ctx, l, g.cfg.DrainTimeout, func(ctx, stop context.Context, conn net.Conn) {
-				g.serve(ctx, stop, way{l, int32(i - 1), conn})
+				g.serve(ctx, stop, origin{l, int32(i - 1), conn})
 			})
 			cancel()
 		})
 	}
 	serve(0, first)
 	for i, l := range brokers {
-		serve(i+1, first.Beside(l))
+		serve(i+1, first.ShareQuotas(l))
 	}
 	wg.Wait()
 	return errors.Join(errs...)
 }
 
-// portOf is the port of a listener.
 func portOf(l net.Listener) (int32, error) {
 	at, ok := l.Addr().(*net.TCPAddr)
 	if !ok {
-		return 0, fmt.Errorf("listen on %s: it has no port", l.Addr())
+		return 0, fmt.Errorf("listen on %s: not a TCP address", l.Addr())
 	}
 	return int32(at.Port), nil
 }
 
-// way is how a client came.
-type way struct {
+// origin is a client connection and the listener that accepted it.
+type origin struct {
 	listener *network.Listener
-	index    int32 // of the broker's spot; wholeCluster
+	index    int32 // the broker's endpoint index, or bootstrapIndex
 	raw      net.Conn
 }
 
-// serve serves a connection to its end.
-func (g *Gateway) serve(ctx, stop context.Context, w way) {
+// serve proxies one client connection until it closes.
+func (g *Gateway) serve(ctx, stop context.Context, w origin) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	log := g.log.With("client", w.raw.RemoteAddr().String())
-	conn, name, err := g.secure(ctx, w.raw)
+	conn, name, err := g.handshake(ctx, w.raw)
 	if err != nil {
-		log.Debug("handshake", "err", err)
+		log.Debug("TLS handshake with client failed", "error", err)
 		return
 	}
-	if id, ok := g.dir.named(name); ok {
+	if id, ok := g.dir.brokerForName(name); ok {
 		w.index = id
 	}
 	p := &pipe{
-		gateway: g, way: w, log: log, cancel: cancel,
-		client: network.NewFrames(conn, network.Limits{Frame: g.cfg.MaxRequest, Give: g.cfg.FrameTimeout, Take: g.cfg.IdleTimeout}),
-		window: network.NewWindow[asked](g.cfg.MaxInFlight, func(idle bool) { w.listener.SetIdle(w.raw, idle) }),
+		gateway: g, origin: w, log: log, cancel: cancel,
+		client: network.NewFrames(conn, network.Limits{Frame: g.cfg.MaxRequest, ReadTimeout: g.cfg.FrameTimeout, WriteTimeout: g.cfg.IdleTimeout}),
+		window: network.NewWindow[pendingRequest](g.cfg.MaxInFlight, func(idle bool) { w.listener.SetIdle(w.raw, idle) }),
 	}
 	defer context.AfterFunc(stop, p.client.Stop)()
-	defer context.AfterFunc(ctx, p.cut)()
-	p.told(p.run(ctx))
+	defer context.AfterFunc(ctx, p.abort)()
+	p.logClose(p.run(ctx))
 }
 
-// brokerLimits: an answer is as long as the client allowed it to be.
+// brokerLimits does not limit the response size, because the client's request determines it.
 func (g *Gateway) brokerLimits() network.Limits {
-	return network.Limits{Frame: math.MaxInt32, Give: g.cfg.IdleTimeout, Take: g.cfg.IdleTimeout}
+	return network.Limits{Frame: math.MaxInt32, ReadTimeout: g.cfg.IdleTimeout, WriteTimeout: g.cfg.IdleTimeout}
 }

@@ -28,17 +28,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// soon is for what must happen soon.
-const soon = 30 * time.Second
+// testTimeout limits each wait in these tests.
+const testTimeout = 30 * time.Second
 
-// stand is a gateway at work, and what its clients dialed.
-type stand struct {
+// fixture is a running gateway. It records the addresses that its clients dial.
+type fixture struct {
 	*Gateway
 
 	reg    *prometheus.Registry
 	front  string
 	ports  []string     // addresses of the brokers' ports
-	finish func() error // ends the gateway and waits for it
+	finish func() error // stops the gateway and waits for it
 
 	mu     sync.Mutex
 	dialed map[string]bool
@@ -51,8 +51,8 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-// open runs a gateway with so many ports for brokers.
-func open(t *testing.T, upstream []string, ports int, adapt func(*Config)) *stand {
+// startGateway starts a gateway with the given number of broker ports.
+func startGateway(t *testing.T, upstream []string, ports int, adapt func(*Config)) *fixture {
 	t.Helper()
 	cfg := DefaultConfig()
 	cfg.Upstream.Bootstrap, cfg.Advertise, cfg.DrainTimeout = upstream, "127.0.0.1", time.Second
@@ -64,12 +64,12 @@ func open(t *testing.T, upstream []string, ports int, adapt func(*Config)) *stan
 	for i := range brokers {
 		brokers[i] = listen(t)
 	}
-	s := &stand{reg: prometheus.NewPedanticRegistry(), front: front.Addr().String(), dialed: map[string]bool{}}
+	s := &fixture{reg: prometheus.NewPedanticRegistry(), front: front.Addr().String(), dialed: map[string]bool{}}
 	for _, l := range brokers {
 		s.ports = append(s.ports, l.Addr().String())
 	}
 	s.Gateway = New(cfg, Deps{Log: hclog.NewNullLogger(), Reg: s.reg, Route: "gateway"})
-	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // clients close first, or they retry for seconds
+	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // clients must close first, or they retry for seconds
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx, front, brokers) }()
 	s.finish = sync.OnceValue(func() error {
@@ -80,8 +80,8 @@ func open(t *testing.T, upstream []string, ports int, adapt func(*Config)) *stan
 	return s
 }
 
-// client is one of Kafka that notes where it connects to.
-func (s *stand) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+// client returns a Kafka client whose dialed addresses are recorded.
+func (s *fixture) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.front), kgo.Dialer(s.dial), kgo.FetchMaxWait(50 * time.Millisecond)}, opts...)...)
 	require.NoError(t, err)
@@ -89,7 +89,7 @@ func (s *stand) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-func (s *stand) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (s *fixture) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	s.mu.Lock()
 	s.dialed[address] = true
 	s.mu.Unlock()
@@ -104,10 +104,10 @@ func fake(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
 	return c
 }
 
-// produce sends numbers to all partitions.
+// produce sends records with the keys from to to-1, spread over all partitions.
 func produce(t *testing.T, cl *kgo.Client, from, to int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	var records []*kgo.Record
 	for i := from; i < to; i++ {
@@ -116,10 +116,10 @@ func produce(t *testing.T, cl *kgo.Client, from, to int) {
 	require.NoError(t, cl.ProduceSync(ctx, records...).FirstErr())
 }
 
-// consume reads until it has so many.
+// consume polls until it has seen n distinct keys.
 func consume(t *testing.T, cl *kgo.Client, n int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	seen := map[string]bool{}
 	for len(seen) < n {
@@ -131,11 +131,11 @@ func consume(t *testing.T, cl *kgo.Client, n int) {
 
 func TestClientsSeeOnlyTheGateway(t *testing.T) {
 	t.Parallel()
-	s := open(t, fake(t).ListenAddrs()[:1], 3, nil)
+	s := startGateway(t, fake(t).ListenAddrs()[:1], 3, nil)
 	produce(t, s.client(t), 0, 3000)
 	group := s.client(t, kgo.ConsumeTopics("numbers"), kgo.ConsumerGroup("readers"))
 	consume(t, group, 3000)
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	require.NoError(t, group.CommitUncommittedOffsets(ctx))
 	adm := kadm.NewClient(s.client(t))
@@ -160,9 +160,9 @@ func TestClientsSeeOnlyTheGateway(t *testing.T) {
 
 func TestRequestsWithoutAnswersPass(t *testing.T) {
 	t.Parallel()
-	s := open(t, fake(t).ListenAddrs(), 3, nil)
+	s := startGateway(t, fake(t).ListenAddrs(), 3, nil)
 	cl := s.client(t, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	for i := range 20 { // each in a request of its own, between others on the same connections
+	for i := range 20 { // interleave acks=0 requests with requests that get a response
 		produce(t, cl, i, i+1)
 		_, err := kadm.NewClient(cl).ListTopics(t.Context())
 		require.NoError(t, err)
@@ -174,18 +174,18 @@ func TestBrokersAreToldApartByName(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
 	cert, key := ca.Files(t, "gateway")
-	s := open(t, fake(t).ListenAddrs(), 0, func(c *Config) {
+	s := startGateway(t, fake(t).ListenAddrs(), 0, func(c *Config) {
 		c.Advertise, c.Names, c.TLS = "kafka.test", "b{id}.kafka.test", TLS{CertFile: cert, KeyFile: key}
 	})
 	pool := x509.NewCertPool()
 	text, err := os.ReadFile(ca.File)
 	require.NoError(t, err)
 	require.True(t, pool.AppendCertsFromPEM(text))
-	asked := sync.Map{}
+	received := sync.Map{}
 	cl := s.client(t, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		host, _, err := net.SplitHostPort(address)
 		require.NoError(t, err)
-		asked.Store(host, true)
+		received.Store(host, true)
 		return (&tls.Dialer{Config: &tls.Config{
 			ServerName: host, InsecureSkipVerify: true,
 			VerifyConnection: func(state tls.ConnectionState) error { // the test's certificate is for localhost
@@ -197,34 +197,34 @@ func TestBrokersAreToldApartByName(t *testing.T) {
 	produce(t, cl, 0, 100)
 	consume(t, cl, 100)
 	for id := range 3 {
-		_, err := cl.Broker(id).Request(t.Context(), kmsg.NewPtrMetadataRequest()) // not each broker leads one of the partitions
+		_, err := cl.Broker(id).Request(t.Context(), kmsg.NewPtrMetadataRequest()) // a broker might lead no partition
 		require.NoError(t, err)
-		_, ok := asked.Load(fmt.Sprintf("b%d.kafka.test", id))
+		_, ok := received.Load(fmt.Sprintf("b%d.kafka.test", id))
 		require.True(t, ok, id)
 	}
 }
 
-// TestClientsAuthenticateAtTheBrokers: the gateway speaks TLS to them, and has no account.
+// The gateway connects to the brokers with TLS and has no SASL credentials of its own.
 func TestClientsAuthenticateAtTheBrokers(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
 	pair, err := tls.LoadX509KeyPair(ca.Files(t, "broker"))
 	require.NoError(t, err)
 	c := fake(t, kfake.TLS(&tls.Config{Certificates: []tls.Certificate{pair}}), kfake.EnableSASL(), kfake.Superuser("PLAIN", "ann", "secret"))
-	s := open(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.Upstream.TLS.CAFile = ca.File })
+	s := startGateway(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.Upstream.TLS.CAFile = ca.File })
 	cl := s.client(t, kgo.ConsumeTopics("numbers"), kgo.SASL(plain.Auth{User: "ann", Pass: "secret"}.AsMechanism()))
 	produce(t, cl, 0, 100)
 	consume(t, cl, 100)
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	wrong := s.client(t, kgo.SASL(plain.Auth{User: "ann", Pass: "guessed"}.AsMechanism()), kgo.RetryTimeout(time.Second))
-	require.Error(t, wrong.Ping(ctx)) // this broker just hangs up
+	require.Error(t, wrong.Ping(ctx)) // the fake broker disconnects without an error code
 }
 
-// call sends a request by hand and reads what comes.
+// call sends a raw request and returns the response body.
 func call(t *testing.T, conn net.Conn, req kmsg.Request, correlation int32) (body []byte, err error) {
 	t.Helper()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(soon)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
 	_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, correlation))
 	require.NoError(t, err)
 	var head [8]byte
@@ -237,7 +237,7 @@ func call(t *testing.T, conn net.Conn, req kmsg.Request, correlation int32) (bod
 	return body, err
 }
 
-func (s *stand) connect(t *testing.T) net.Conn {
+func (s *fixture) connect(t *testing.T) net.Conn {
 	t.Helper()
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", s.front)
 	require.NoError(t, err)
@@ -247,20 +247,20 @@ func (s *stand) connect(t *testing.T) net.Conn {
 
 func TestVersionsAreLimitedToWhatPasses(t *testing.T) {
 	t.Parallel()
-	s := open(t, fake(t).ListenAddrs(), 3, nil)
+	s := startGateway(t, fake(t).ListenAddrs(), 3, nil)
 	conn := s.connect(t)
 	body, err := call(t, conn, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "test", ClientSoftwareVersion: "1"}, 7)
 	require.NoError(t, err)
 	resp := kmsg.ApiVersionsResponse{Version: 3}
 	require.NoError(t, resp.ReadFrom(body))
 	require.Zero(t, resp.ErrorCode)
-	most := map[int16]int16{}
+	highest := map[int16]int16{}
 	for _, k := range resp.ApiKeys {
-		most[k.ApiKey] = k.MaxVersion
+		highest[k.ApiKey] = k.MaxVersion
 	}
-	require.Equal(t, int16(15), most[keyFetch])
-	require.NotContains(t, most, int16(kmsg.Vote))
-	// A client from the future is told what there is, and asks again.
+	require.Equal(t, int16(15), highest[keyFetch])
+	require.NotContains(t, highest, int16(kmsg.Vote))
+	// A client with a newer ApiVersions version gets UNSUPPORTED_VERSION and the supported versions, so it can retry.
 	newer := &kmsg.ApiVersionsRequest{Version: 9}
 	frame := kmsg.NewRequestFormatter().AppendRequest(nil, newer, 8)
 	_, err = conn.Write(append(frame[:len(frame):len(frame)], frame...))
@@ -281,11 +281,11 @@ func TestVersionsAreLimitedToWhatPasses(t *testing.T) {
 
 func TestWhatMayNotPassEndsItsConnection(t *testing.T) {
 	t.Parallel()
-	s := open(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.MaxRequest = 1 << 20 })
+	s := startGateway(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.MaxRequest = 1 << 20 })
 	for name, bytes := range map[string][]byte{
 		"a newer Fetch":     kmsg.NewRequestFormatter().AppendRequest(nil, &kmsg.FetchRequest{Version: 16}, 1),
-		"a broker's":        kmsg.NewRequestFormatter().AppendRequest(nil, &kmsg.VoteRequest{}, 1),
-		"a web browser's":   []byte("GET / HTTP/1.1\r\nHost: kafka\r\n\r\n"),
+		"controller API":    kmsg.NewRequestFormatter().AppendRequest(nil, &kmsg.VoteRequest{}, 1),
+		"HTTP request":      []byte("GET / HTTP/1.1\r\nHost: kafka\r\n\r\n"),
 		"TLS":               {0x16, 3, 1, 0, 0xff, 1, 0, 0, 0, 0, 0, 0, 0, 0},
 		"too large":         append(binary.BigEndian.AppendUint32(nil, 1<<20+1), make([]byte, 20)...),
 		"too short":         append(binary.BigEndian.AppendUint32(nil, 9), make([]byte, 20)...),
@@ -293,21 +293,21 @@ func TestWhatMayNotPassEndsItsConnection(t *testing.T) {
 		"Produce of zeroes": append(binary.BigEndian.AppendUint32(nil, 10), []byte{0, 0, 0, 9, 0, 0, 0, 1, 0, 0}...),
 	} {
 		conn := s.connect(t)
-		require.NoError(t, conn.SetDeadline(time.Now().Add(soon)))
+		require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
 		_, err := conn.Write(bytes)
 		require.NoError(t, err)
 		_, err = conn.Read(make([]byte, 1))
 		require.Error(t, err, name)
 		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, name)
 	}
-	require.Eventually(t, func() bool { return testutil.ToFloat64(s.metrics.refused) == 8 }, soon, time.Millisecond)
-	produce(t, s.client(t), 0, 10) // others are served
+	require.Eventually(t, func() bool { return testutil.ToFloat64(s.metrics.rejected) == 8 }, testTimeout, time.Millisecond)
+	produce(t, s.client(t), 0, 10) // other clients are still served
 }
 
-// TestWhoSendsSlowlyOrNothingIsDisconnected, and others are served.
+// A stalled client is disconnected, and other clients are still served.
 func TestWhoSendsSlowlyOrNothingIsDisconnected(t *testing.T) {
 	t.Parallel()
-	s := open(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.FrameTimeout, c.IdleTimeout = 100*time.Millisecond, time.Second })
+	s := startGateway(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.FrameTimeout, c.IdleTimeout = 100*time.Millisecond, time.Second })
 	for name, bytes := range map[string][]byte{
 		"nothing": nil, "half a length": {0, 0}, "half a head": {0, 0, 1, 0, 0, 3},
 		"half a request": append([]byte{0, 0, 1, 0, 0, 3, 0, 4}, make([]byte, 40)...),
@@ -315,7 +315,7 @@ func TestWhoSendsSlowlyOrNothingIsDisconnected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			conn := s.connect(t)
-			require.NoError(t, conn.SetDeadline(time.Now().Add(soon)))
+			require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
 			_, err := conn.Write(bytes)
 			require.NoError(t, err)
 			_, err = conn.Read(make([]byte, 1))
@@ -328,7 +328,7 @@ func TestWhoSendsSlowlyOrNothingIsDisconnected(t *testing.T) {
 
 func TestAnAddressHasItsQuotaOverAllPorts(t *testing.T) {
 	t.Parallel()
-	s := open(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.Connections.PerAddress = 2 })
+	s := startGateway(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.Connections.PerAddress = 2 })
 	first := s.connect(t)
 	_, err := call(t, first, &kmsg.ApiVersionsRequest{}, 1)
 	require.NoError(t, err)
@@ -338,7 +338,7 @@ func TestAnAddressHasItsQuotaOverAllPorts(t *testing.T) {
 	_, err = call(t, second, &kmsg.ApiVersionsRequest{}, 1)
 	require.NoError(t, err)
 	third := s.connect(t)
-	require.NoError(t, third.SetDeadline(time.Now().Add(soon)))
+	require.NoError(t, third.SetDeadline(time.Now().Add(testTimeout)))
 	_, err = third.Read(make([]byte, 1))
 	require.Error(t, err)
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
@@ -346,50 +346,50 @@ func TestAnAddressHasItsQuotaOverAllPorts(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestWhoIsConnectedToTheWrongBrokerIsCutOff: a client that knows a broker's port from before the gateway's start comes before the gateway knows
-// the broker.
+// After a gateway restart, a client can connect to a broker's port before the gateway knows that broker. The connection
+// goes to a bootstrap broker, and must be closed once the gateway learns the right address.
 func TestWhoIsConnectedToTheWrongBrokerIsCutOff(t *testing.T) {
 	t.Parallel()
 	c := fake(t)
-	s := open(t, c.ListenAddrs()[:1], 3, nil) // the bootstrap is broker 0
+	s := startGateway(t, c.ListenAddrs()[:1], 3, nil) // the bootstrap broker is broker 0
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", s.ports[1])
 	require.NoError(t, err)
 	defer conn.Close()
 	_, err = call(t, conn, &kmsg.ApiVersionsRequest{}, 1)
 	require.NoError(t, err)
 	front := s.connect(t)
-	_, err = call(t, front, &kmsg.MetadataRequest{Version: 4}, 1) // names broker 1
+	_, err = call(t, front, &kmsg.MetadataRequest{Version: 4}, 1) // the response lists broker 1
 	require.NoError(t, err)
 	_, err = conn.Read(make([]byte, 1))
 	require.Error(t, err)
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
-	_, err = call(t, front, &kmsg.MetadataRequest{Version: 4}, 2) // who is right stays
+	_, err = call(t, front, &kmsg.MetadataRequest{Version: 4}, 2) // the bootstrap connection stays open
 	require.NoError(t, err)
 }
 
 func TestWhatIsInFlightIsAnsweredBeforeTheEnd(t *testing.T) {
 	t.Parallel()
 	c := fake(t)
-	s := open(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.DrainTimeout = soon })
-	asked, answer := make(chan struct{}), make(chan struct{})
+	s := startGateway(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.DrainTimeout = testTimeout })
+	received, respond := make(chan struct{}), make(chan struct{})
 	c.ControlKey(keyMetadata, func(kmsg.Request) (kmsg.Response, error, bool) {
-		close(asked)
-		<-answer
+		close(received)
+		<-respond
 		return nil, nil, false
 	})
 	conn, idle := s.connect(t), s.connect(t)
 	_, err := call(t, idle, &kmsg.ApiVersionsRequest{}, 1)
 	require.NoError(t, err)
-	require.NoError(t, conn.SetDeadline(time.Now().Add(soon)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
 	_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, &kmsg.MetadataRequest{Version: 4}, 1))
 	require.NoError(t, err)
-	<-asked
+	<-received
 	ended := make(chan error, 1)
 	go func() { ended <- s.finish() }()
-	require.NoError(t, idle.SetDeadline(time.Now().Add(soon)))
+	require.NoError(t, idle.SetDeadline(time.Now().Add(testTimeout)))
 	_, err = idle.Read(make([]byte, 1))
 	require.ErrorIs(t, err, io.EOF)
-	close(answer)
+	close(respond)
 	_, err = io.ReadFull(conn, make([]byte, 8))
 	require.NoError(t, err)
 	require.NoError(t, <-ended)

@@ -10,15 +10,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTenThousandIdleConnectionsCostLittle opens so many, or as many as there may be files, which send nothing; others are served.
+// The test opens 10,000 idle connections, or as many as the file limit allows. Other clients must still be served.
 func TestTenThousandIdleConnectionsCostLittle(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it opens 20,000 files")
+		t.Skip("needs 20,000 file descriptors")
 	}
 	var files syscall.Rlimit
 	require.NoError(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files))
-	n := min(10000, (int(files.Cur)-1000)/2) // both ends are ours
-	s := open(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.Connections.PerAddress, c.Connections.Total = n+100, n+100 })
+	n := min(10000, (int(files.Cur)-1000)/2) // both ends of each connection are in this process
+	s := startGateway(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.Connections.PerAddress, c.Connections.Total = n+100, n+100 })
 	produce(t, s.client(t), 0, 10)
 	used := func() uint64 {
 		runtime.GC()
@@ -34,18 +34,18 @@ func TestTenThousandIdleConnectionsCostLittle(t *testing.T) {
 		}
 	}()
 	for range n {
-		conn, err := (&net.Dialer{Timeout: soon}).DialContext(t.Context(), "tcp", s.front)
+		conn, err := (&net.Dialer{Timeout: testTimeout}).DialContext(t.Context(), "tcp", s.front)
 		require.NoError(t, err)
 		conns = append(conns, conn)
 	}
-	require.Eventually(t, func() bool { return openNow(s) >= float64(n) }, soon, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return openNow(s) >= float64(n) }, testTimeout, 10*time.Millisecond)
 	each := (used() - before) / uint64(n)
-	t.Logf("%d idle connections, %d bytes each, the client's end included", n, each)
+	t.Logf("%d idle connections, %d bytes each, including the client side", n, each)
 	require.Less(t, each, uint64(32<<10))
 	produce(t, s.client(t), 10, 20)
 }
 
-func openNow(s *stand) float64 {
+func openNow(s *fixture) float64 {
 	families, err := s.reg.Gather()
 	if err != nil {
 		return 0

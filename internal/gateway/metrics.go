@@ -7,36 +7,36 @@ import (
 )
 
 type metrics struct {
-	requests  *prometheus.CounterVec // by request
-	refused   prometheus.Counter
-	in, out   prometheus.Counter // bytes
-	unreached prometheus.Counter
-	brokers   prometheus.Gauge
+	requests   *prometheus.CounterVec // by API name
+	rejected   prometheus.Counter
+	in, out    prometheus.Counter // bytes
+	dialErrors prometheus.Counter
+	brokers    prometheus.Gauge
 }
 
 func newMetrics(route string, reg prometheus.Registerer) *metrics {
 	labels := prometheus.Labels{"route": route}
 	auto := promauto.With(reg)
 	bytes := auto.NewCounterVec(prometheus.CounterOpts{
-		Name: "causeway_gateway_bytes_total", Help: "Bytes that were passed on: in to the brokers, out to the clients.", ConstLabels: labels,
+		Name: "causeway_gateway_bytes_total", Help: "Bytes forwarded to brokers (in) and to clients (out).", ConstLabels: labels,
 	}, []string{"direction"})
 	return &metrics{
 		requests: auto.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_gateway_requests_total", Help: "Requests that were passed on, by kind.", ConstLabels: labels,
+			Name: "causeway_gateway_requests_total", Help: "Requests forwarded to brokers, by API.", ConstLabels: labels,
 		}, []string{"request"}),
-		refused: auto.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_gateway_requests_refused_total", Help: "Connections ended because of a request that may not pass, or of what is none.",
+		rejected: auto.NewCounter(prometheus.CounterOpts{
+			Name: "causeway_gateway_requests_refused_total", Help: "Connections closed because of a disallowed or malformed request.",
 			ConstLabels: labels,
 		}),
 		in: bytes.WithLabelValues("in"), out: bytes.WithLabelValues("out"),
-		unreached: auto.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_gateway_dial_errors_total", Help: "Connections to brokers that could not be opened.", ConstLabels: labels,
+		dialErrors: auto.NewCounter(prometheus.CounterOpts{
+			Name: "causeway_gateway_dial_errors_total", Help: "Failed connection attempts to brokers.", ConstLabels: labels,
 		}),
 		brokers: auto.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_gateway_brokers", Help: "Brokers that are known.", ConstLabels: labels,
+			Name: "causeway_gateway_brokers", Help: "Brokers whose address the gateway knows.", ConstLabels: labels,
 		}),
 	}
 }
 
-// passed counts a request. Only keys that may pass come here, so the names are few.
-func (m *metrics) passed(key int16) { m.requests.WithLabelValues(kmsg.NameForKey(key)).Inc() }
+// countRequest counts a forwarded request. Only allowed API keys get here, which bounds the label's cardinality.
+func (m *metrics) countRequest(key int16) { m.requests.WithLabelValues(kmsg.NameForKey(key)).Inc() }

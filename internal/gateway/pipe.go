@@ -18,113 +18,114 @@ import (
 )
 
 var (
-	errIdle  = errors.New("it was idle for too long")
-	errMoved = errors.New("the broker has moved")
+	errIdle  = errors.New("idle timeout")
+	errMoved = errors.New("the broker's address has changed")
 )
 
-// pipe is a client's connection and the one to its broker. One goroutine takes requests, another one answers.
+// pipe is a client connection and its broker connection. One goroutine forwards requests and another forwards
+// responses.
 type pipe struct {
 	gateway *Gateway
-	way     way
+	origin  origin
 	log     hclog.Logger
 	cancel  context.CancelFunc
 	client  *network.Frames
-	window  *network.Window[asked]
-	begun   []byte // of a Produce request; made for the first one
+	window  *network.Window[pendingRequest]
+	prefix  []byte // buffer for the start of a Produce request; allocated on first use
 
-	mu     sync.Mutex // guards what follows
-	broker net.Conn   // nil until it is dialed
+	mu     sync.Mutex // guards the fields below
+	broker net.Conn   // nil until the broker is connected
 	ended  bool
-	err    error // the first one
+	err    error // the first error
 }
 
-// cut ends both connections, whoever waits for what.
-func (p *pipe) cut() {
+// abort closes both connections and wakes all waiting goroutines.
+func (p *pipe) abort() {
 	p.mu.Lock()
 	p.ended = true
 	broker := p.broker
 	p.mu.Unlock()
 	p.cancel()
-	p.window.End()
-	_ = p.way.raw.Close() // without a TLS good-bye, which might have to wait
+	p.window.Close()
+	_ = p.origin.raw.Close() // skips the TLS close_notify alert, which could block
 	if broker != nil {
 		_ = broker.Close()
 	}
 }
 
-// fail ends both connections because of an error.
+// fail records err if it is the first error, and closes both connections.
 func (p *pipe) fail(err error) {
 	p.mu.Lock()
 	if p.err == nil && !p.ended {
 		p.err = err
 	}
 	p.mu.Unlock()
-	p.cut()
+	p.abort()
 }
 
-// told says why a connection ended, where somebody should know.
-func (p *pipe) told(err error) {
-	refused, isRefused := errors.AsType[*RequestError](err)
+// logClose logs why a connection closed, and counts rejected requests.
+func (p *pipe) logClose(err error) {
+	rejected, isRejected := errors.AsType[*RequestError](err)
 	_, isFrame := errors.AsType[*network.FrameError](err)
-	_, isChange := errors.AsType[*changeError](err)
+	_, isResponse := errors.AsType[*responseError](err)
 	switch {
-	case isRefused:
-		p.gateway.metrics.refused.Inc()
-		p.log.Warn("request refused", "err", refused)
+	case isRejected:
+		p.gateway.metrics.rejected.Inc()
+		p.log.Warn("rejected request; closing connection", "error", rejected)
 	case isFrame:
-		p.gateway.metrics.refused.Inc()
-		p.log.Debug("no request", "err", err)
-	case isChange:
-		p.log.Error("answer not passed on", "err", err)
+		p.gateway.metrics.rejected.Inc()
+		p.log.Debug("invalid frame size; closing connection", "error", err)
+	case isResponse:
+		p.log.Error("failed to forward response; closing connection", "error", err)
 	case err != nil:
-		p.log.Debug("connection ended", "err", err)
+		p.log.Debug("connection closed", "error", err)
 	}
 }
 
-// run passes requests and answers until either side ends, and returns why, nil if that was as it should be.
+// run forwards requests and responses until either side closes. It returns the cause, or nil for a normal close.
 func (p *pipe) run(ctx context.Context) error {
-	defer p.cut()
+	defer p.abort()
 	head := make([]byte, requestHead)
-	left, a, err := p.next(head)
+	left, a, err := p.nextRequest(head)
 	if err != nil {
 		return err
 	}
-	broker, leave, err := p.dial(ctx) // not before it is seen that this is a client of Kafka
+	broker, leave, err := p.dial(ctx) // only after the client has sent a valid Kafka request header
 	if err != nil {
 		return err
 	}
 	defer leave()
-	var answers sync.WaitGroup
-	answers.Go(func() { p.fail(p.answers(ctx, broker)) })
+	var responder sync.WaitGroup
+	responder.Go(func() { p.fail(p.forwardResponses(ctx, broker)) })
 	for err == nil {
-		if err = p.pass(broker, a, head, left); err == nil {
-			left, a, err = p.next(head)
+		if err = p.forwardRequest(broker, a, head, left); err == nil {
+			left, a, err = p.nextRequest(head)
 		}
 	}
-	if orderly(err) { // what is in flight may still be answered
-		giveUp := time.AfterFunc(p.gateway.cfg.IdleTimeout, p.cut)
+	if orderly(err) { // deliver the in-flight responses first
+		giveUp := time.AfterFunc(p.gateway.cfg.IdleTimeout, p.abort)
 		p.window.AwaitEmpty()
 		giveUp.Stop()
 		err = nil
 	}
 	p.fail(err)
-	answers.Wait()
+	responder.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.err
 }
 
-// orderly says whether it was between two requests that no more came.
+// orderly reports whether the request stream ended between two requests.
 func orderly(err error) bool {
 	return err == nil || errors.Is(err, io.EOF) || errors.Is(err, network.ErrStopped) || errors.Is(err, errIdle)
 }
 
-// next waits for a request and says what it asks.
-func (p *pipe) next(head []byte) (left int, a asked, err error) {
+// nextRequest reads the start of the next request into head. left is the number of unread bytes in the frame.
+func (p *pipe) nextRequest(head []byte) (left int, a pendingRequest, err error) {
 	idle := p.gateway.cfg.IdleTimeout
 	for {
 		left, err = p.client.Await(head, idle)
-		if !errors.Is(err, network.ErrQuiet) {
+		if !errors.Is(err, network.ErrNoFrame) {
 			break
 		}
 		if p.window.Idle() >= idle {
@@ -132,31 +133,32 @@ func (p *pipe) next(head []byte) (left int, a asked, err error) {
 		}
 	}
 	if err == nil {
-		a, err = judge(head, p.gateway.may)
+		a, err = parseRequest(head, p.gateway.allowed)
 	}
 	return left, a, err
 }
 
-// dial connects to the broker, or to one of the bootstrap when it is not known. leave is for when the connection ended.
+// dial connects to the endpoint's broker, or to a bootstrap broker if that broker is not known. The caller must call
+// leave when the connection has closed.
 func (p *pipe) dial(ctx context.Context) (broker *network.Frames, leave func(), err error) {
 	g := p.gateway
-	tries := make([]string, 0, len(g.cfg.Upstream.Bootstrap))
+	addresses := make([]string, 0, len(g.cfg.Upstream.Bootstrap))
 	for _, i := range rand.Perm(len(g.cfg.Upstream.Bootstrap)) {
-		tries = append(tries, g.cfg.Upstream.Bootstrap[i])
+		addresses = append(addresses, g.cfg.Upstream.Bootstrap[i])
 	}
 	leave = func() {}
-	if p.way.index != wholeCluster {
-		tries = g.dir.enter(p, p.way.index, tries)
-		leave = func() { g.dir.leave(p, p.way.index) }
+	if p.origin.index != bootstrapIndex {
+		addresses = g.dir.register(p, p.origin.index, addresses)
+		leave = func() { g.dir.unregister(p, p.origin.index) }
 	}
-	for _, at := range tries {
+	for _, at := range addresses {
 		var conn net.Conn
 		if conn, err = g.cfg.Upstream.Dial(ctx, at); err != nil {
-			g.metrics.unreached.Inc()
-			p.log.Warn("broker not reached", "err", err)
+			g.metrics.dialErrors.Inc()
+			p.log.Warn("failed to connect to broker", "error", err)
 			continue
 		}
-		if err = p.join(conn); err == nil && p.way.index != wholeCluster && !g.dir.reached(p, p.way.index, at) {
+		if err = p.attach(conn); err == nil && p.origin.index != bootstrapIndex && !g.dir.confirm(p, p.origin.index, at) {
 			err = errMoved
 		}
 		if err != nil {
@@ -168,8 +170,8 @@ func (p *pipe) dial(ctx context.Context) (broker *network.Frames, leave func(), 
 	return nil, nil, err
 }
 
-// join adds the connection to the broker, unless all has ended meanwhile.
-func (p *pipe) join(conn net.Conn) error {
+// attach stores the broker connection, or closes it if the pipe was aborted in the meantime.
+func (p *pipe) attach(conn net.Conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ended {
@@ -180,23 +182,23 @@ func (p *pipe) join(conn net.Conn) error {
 	return nil
 }
 
-// pass passes a request on.
-func (p *pipe) pass(broker *network.Frames, a asked, head []byte, left int) error {
-	begun, answered := head, true
+// forwardRequest sends one request to the broker. head holds the bytes that were already read.
+func (p *pipe) forwardRequest(broker *network.Frames, a pendingRequest, head []byte, left int) error {
+	prefix, wantsResponse := head, true
 	if a.key == keyProduce {
 		var err error
-		if begun, answered, err = p.produce(a, head, left); err != nil {
+		if prefix, wantsResponse, err = p.readProduceHead(a, head, left); err != nil {
 			return err
 		}
-		left -= len(begun) - len(head)
+		left -= len(prefix) - len(head)
 	}
-	if answered && !p.window.Put(a) {
+	if wantsResponse && !p.window.Put(a) {
 		return net.ErrClosed
 	}
-	p.gateway.metrics.passed(a.key)
-	p.gateway.metrics.in.Add(float64(len(begun) + left))
+	p.gateway.metrics.countRequest(a.key)
+	p.gateway.metrics.in.Add(float64(len(prefix) + left))
 	if !a.tooNew {
-		return p.client.Pass(broker, begun, left)
+		return p.client.Forward(broker, prefix, left)
 	}
 	if _, err := io.CopyN(io.Discard, p.client, int64(left)); err != nil {
 		return fmt.Errorf("read a request: %w", err)
@@ -205,49 +207,49 @@ func (p *pipe) pass(broker *network.Frames, a asked, head []byte, left int) erro
 	return err
 }
 
-// produce reads as much of a Produce request as says whether it wants an answer.
-func (p *pipe) produce(a asked, head []byte, left int) (begun []byte, answered bool, err error) {
-	if p.begun == nil {
-		p.begun = make([]byte, requestHead+produceHead)
+// readProduceHead reads enough of a Produce request to determine whether it expects a response.
+func (p *pipe) readProduceHead(a pendingRequest, head []byte, left int) (prefix []byte, wantsResponse bool, err error) {
+	if p.prefix == nil {
+		p.prefix = make([]byte, requestHead+produceHead)
 	}
-	begun = p.begun[:requestHead+min(left, produceHead)]
-	copy(begun, head)
-	if _, err = io.ReadFull(p.client, begun[requestHead:]); err != nil {
+	prefix = p.prefix[:requestHead+min(left, produceHead)]
+	copy(prefix, head)
+	if _, err = io.ReadFull(p.client, prefix[requestHead:]); err != nil {
 		return nil, false, fmt.Errorf("read a request: %w", err)
 	}
-	if answered, err = a.answered(begun[requestHead-2:]); err != nil {
+	if wantsResponse, err = a.expectsResponse(prefix[requestHead-2:]); err != nil {
 		return nil, false, &RequestError{a.key, a.version, err.Error()}
 	}
-	return begun, answered, nil
+	return prefix, wantsResponse, nil
 }
 
-// changeError is an answer that could not be changed.
-type changeError struct{ err error }
+// responseError reports a response that could not be matched to its request or rewritten.
+type responseError struct{ err error }
 
-// Error says why.
-func (e *changeError) Error() string { return e.err.Error() }
+// Error returns the message of the cause.
+func (e *responseError) Error() string { return e.err.Error() }
 
-// Unwrap gives the reason.
-func (e *changeError) Unwrap() error { return e.err }
+// Unwrap returns the cause.
+func (e *responseError) Unwrap() error { return e.err }
 
-// answers passes answers on until the broker ends.
-func (p *pipe) answers(ctx context.Context, broker *network.Frames) error {
+// forwardResponses forwards responses until either connection fails or closes.
+func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) error {
 	var head [headSize]byte
 	for {
 		left, err := broker.Await(head[:], 0)
 		if err != nil {
-			return fmt.Errorf("await an answer: %w", err)
+			return fmt.Errorf("wait for a response: %w", err)
 		}
 		correlation := int32(binary.BigEndian.Uint32(head[4:]))
 		a, ok := p.window.First()
 		switch {
 		case !ok || a.correlation != correlation:
-			return &changeError{fmt.Errorf("an answer with correlation id %d, %d was asked for", correlation, a.correlation)}
-		case a.changes():
-			err = p.changed(ctx, broker, a, head[:], left)
+			return &responseError{fmt.Errorf("response has correlation ID %d, expected %d", correlation, a.correlation)}
+		case a.needsRewrite():
+			err = p.forwardRewritten(ctx, broker, a, head[:], left)
 		default:
 			p.gateway.metrics.out.Add(float64(len(head) + left))
-			err = broker.Pass(p.client, head[:], left)
+			err = broker.Forward(p.client, head[:], left)
 		}
 		if err != nil {
 			return err
@@ -256,24 +258,25 @@ func (p *pipe) answers(ctx context.Context, broker *network.Frames) error {
 	}
 }
 
-// changed reads an answer whole, and passes it on with places in place of addresses. All pipes share the memory for that, so the client must take
-// it in the time of a frame.
-func (p *pipe) changed(ctx context.Context, broker *network.Frames, a asked, head []byte, left int) error {
+// forwardRewritten buffers a response, rewrites its broker addresses and sends it to the client. All pipes share the
+// buffer budget, so the client must read the response within FrameTimeout.
+func (p *pipe) forwardRewritten(ctx context.Context, broker *network.Frames, a pendingRequest, head []byte, left int) error {
 	g := p.gateway
 	size := int64(len(head) + left)
-	if size > g.cfg.MaxAnswers {
-		return &changeError{fmt.Errorf("an answer to %s of %d bytes, at most %d are held", kmsg.NameForKey(a.key), size, g.cfg.MaxAnswers)}
+	if size > g.cfg.MaxResponseBytes {
+		return &responseError{fmt.Errorf("%s response of %d bytes exceeds the limit of %d bytes",
+			kmsg.NameForKey(a.key), size, g.cfg.MaxResponseBytes)}
 	}
-	if err := g.room.Acquire(ctx, size); err != nil {
+	if err := g.bufferBudget.Acquire(ctx, size); err != nil {
 		return err
 	}
-	defer g.room.Release(size)
-	frame, err := broker.Take(head, left)
+	defer g.bufferBudget.Release(size)
+	frame, err := broker.ReadFrame(head, left)
 	if err != nil {
 		return err
 	}
-	if frame, err = a.change(frame, g.dir.translate, g.may); err != nil {
-		return &changeError{err}
+	if frame, err = a.rewrite(frame, g.dir.translate, g.allowed); err != nil {
+		return &responseError{err}
 	}
 	g.metrics.out.Add(float64(len(frame)))
 	return p.client.Send(frame, g.cfg.FrameTimeout)

@@ -9,54 +9,55 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// requestHead is what is read first of a request: its length (4 bytes), key (2), version (2), correlation id (4) and the length of its client id (2),
-// which all requests have that pass.
+// requestHead is the size of the prefix that every allowed request has: the frame length (4 bytes), the API key (2),
+// the version (2), the correlation ID (4) and the length of the client ID (2).
 const requestHead = 14
 
-// RequestError is a request that may not pass.
+// RequestError reports a request that the gateway does not allow.
 type RequestError struct {
 	Key, Version int16
 	Reason       string
 }
 
-// Error names the request and what is wrong with it.
+// Error names the API, the version and the reason.
 func (e *RequestError) Error() string {
 	return fmt.Sprintf("%s (key %d) version %d: %s", kmsg.NameForKey(e.Key), e.Key, e.Version, e.Reason)
 }
 
-// judge says what was asked by a request of which the head was read. A *RequestError may not pass.
-func judge(head []byte, may map[int16]span) (asked, error) {
-	a := asked{
+// parseRequest decodes a request header. It returns a *RequestError if the API or its version is not allowed.
+func parseRequest(head []byte, allowed map[int16]versionRange) (pendingRequest, error) {
+	a := pendingRequest{
 		key: int16(binary.BigEndian.Uint16(head[4:])), version: int16(binary.BigEndian.Uint16(head[6:])),
 		correlation: int32(binary.BigEndian.Uint32(head[8:])),
 	}
-	s, ok := may[a.key]
+	s, ok := allowed[a.key]
 	switch {
 	case !ok:
-		return a, &RequestError{a.key, a.version, "is not one of those that pass"}
-	case a.key == keyAPIVersions && a.version > s.most:
+		return a, &RequestError{a.key, a.version, "the gateway does not allow this API"}
+	case a.key == keyAPIVersions && a.version > s.highest:
 		a.version, a.tooNew = 0, true
-	case a.version < s.least || a.version > s.most:
-		return a, &RequestError{a.key, a.version, fmt.Sprintf("only versions %d to %d pass", s.least, s.most)}
+	case a.version < s.lowest || a.version > s.highest:
+		return a, &RequestError{a.key, a.version, fmt.Sprintf("the gateway allows only versions %d to %d", s.lowest, s.highest)}
 	}
 	return a, nil
 }
 
-// frame asks for version 0 in place of a version that is too new.
-func (a asked) frame() []byte {
+// frame builds the ApiVersions version 0 request that replaces a request whose version is too new.
+func (a pendingRequest) frame() []byte {
 	f := binary.BigEndian.AppendUint32(nil, requestHead-4)
 	f = binary.BigEndian.AppendUint16(f, uint16(a.key))
 	f = binary.BigEndian.AppendUint16(f, uint16(a.version))
 	f = binary.BigEndian.AppendUint32(f, uint32(a.correlation))
-	return binary.BigEndian.AppendUint16(f, math.MaxUint16) // no client id
+	return binary.BigEndian.AppendUint16(f, math.MaxUint16) // null client ID
 }
 
-// produceHead is within how many bytes a Produce request must say what acknowledgement it wants: behind the client and the transaction.
+// produceHead is how many bytes of a Produce request are read to find acks, which follows the client ID and the
+// transactional ID.
 const produceHead = 8 << 10
 
-// answered says whether a Produce request wants an answer: with acks=0 there is none. b is the request from the length of its client id on, or its
-// first bytes.
-func (a asked) answered(b []byte) (bool, error) {
+// expectsResponse reports whether a Produce request gets a response, which is the case unless acks is 0. b starts at
+// the length of the client ID, and may be only a prefix of the request.
+func (a pendingRequest) expectsResponse(b []byte) (bool, error) {
 	r := kbin.Reader{Src: b}
 	r.UnsafeNullableString() // the client ID is never compact
 	if req := (kmsg.ProduceRequest{Version: a.version}); req.IsFlexible() {

@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// Check reads the files, as each connection will.
+// Check verifies that the certificate files can be loaded.
 func (t TLS) Check() error {
 	if t.CertFile == "" {
 		return nil
@@ -34,21 +34,22 @@ func (t TLS) config() (*tls.Config, error) {
 	return out, nil
 }
 
-// secure shakes hands with a client, if the gateway has a certificate. name is what the client asked TLS for.
-func (g *Gateway) secure(ctx context.Context, raw net.Conn) (conn net.Conn, name string, err error) {
+// handshake performs the TLS handshake with a client, if TLS is enabled. name is the server name (SNI) that the client
+// sent.
+func (g *Gateway) handshake(ctx context.Context, raw net.Conn) (conn net.Conn, name string, err error) {
 	if g.cfg.TLS.CertFile == "" {
 		return raw, "", nil
 	}
 	cfg, err := g.cfg.TLS.config()
 	if err != nil {
-		g.log.Error("no certificate to show", "err", err)
+		g.log.Error("failed to load TLS certificate files", "error", err)
 		return nil, "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, g.cfg.FrameTimeout)
 	defer cancel()
 	encrypted := tls.Server(raw, cfg)
 	if err := encrypted.HandshakeContext(ctx); err != nil {
-		return nil, "", fmt.Errorf("shake hands: %w", err)
+		return nil, "", fmt.Errorf("TLS handshake: %w", err)
 	}
 	return encrypted, encrypted.ConnectionState().ServerName, nil
 }

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Keys of requests that the gateway treats in a way of their own.
+// API keys that need special handling.
 const (
 	keyProduce         = 0
 	keyFetch           = 1
@@ -18,32 +18,34 @@ const (
 	keyShareAck        = 79
 )
 
-// span is which versions of a request clients may use.
-type span struct{ least, most int16 }
+// versionRange is the inclusive range of allowed versions of one API.
+type versionRange struct{ lowest, highest int16 }
 
-// spans are the requests that pass, by key. A newer version than those that are known might carry an address, as that of Produce began to
-// with version 10; what is between brokers and controllers only is none of a client's business.
-func spans() map[int16]span {
-	all := map[int16]span{}
+// allowedVersions returns the allowed versions by API key. Versions that kmsg does not know are blocked, because a new
+// version can add broker addresses, as Produce version 10 did. APIs that only brokers and controllers use are also
+// blocked.
+func allowedVersions() map[int16]versionRange {
+	all := map[int16]versionRange{}
 	for key := range int16(kmsg.MaxKey + 1) {
 		if req := kmsg.RequestForKey(key); req != nil && !internal(kmsg.Key(key)) {
-			all[key] = span{0, req.MaxVersion()}
+			all[key] = versionRange{0, req.MaxVersion()}
 		}
 	}
-	// From version 16 on an answer may carry addresses behind all of its records, and nothing else that a client has a use for: who leads a partition
-	// instead is told by earlier ones as well. So records pass as they come.
+	// From version 16, a Fetch response can contain broker addresses after the records (KIP-951), so it would have to
+	// be buffered. Clients lose little with version 15, which also reports the new leader's ID. With this limit,
+	// records can always be streamed.
 	limit(all, keyFetch, 0, 15)
 	limit(all, keyDescribeQuorum, 0, 1) // version 2 lists the controllers' addresses
-	limit(all, keySASLHandshake, 1, 1)  // what follows version 0 are no frames of Kafka's
+	limit(all, keySASLHandshake, 1, 1)  // after version 0, SASL tokens are not wrapped in Kafka requests
 	return all
 }
 
-func limit(all map[int16]span, key, least, most int16) {
+func limit(all map[int16]versionRange, key, lowest, highest int16) {
 	s := all[key]
-	all[key] = span{max(s.least, least), min(s.most, most)}
+	all[key] = versionRange{max(s.lowest, lowest), min(s.highest, highest)}
 }
 
-// internal says whether only brokers and controllers send a request.
+// internal reports whether only brokers and controllers use an API.
 func internal(key kmsg.Key) bool {
 	switch key {
 	case kmsg.LeaderAndISR, kmsg.StopReplica, kmsg.UpdateMetadata, kmsg.ControlledShutdown, kmsg.Vote, kmsg.BeginQuorumEpoch, kmsg.EndQuorumEpoch,
@@ -56,15 +58,15 @@ func internal(key kmsg.Key) bool {
 	}
 }
 
-// unsupportedVersion is the error code of a broker that knows no such version.
+// unsupportedVersion is Kafka's UNSUPPORTED_VERSION error code.
 const unsupportedVersion = 35
 
-// limitVersions leaves in an answer to ApiVersions what may pass.
-func limitVersions(resp *kmsg.ApiVersionsResponse, may map[int16]span) {
+// limitVersions restricts an ApiVersions response to the allowed APIs and versions.
+func limitVersions(resp *kmsg.ApiVersionsResponse, allowed map[int16]versionRange) {
 	kept := resp.ApiKeys[:0]
 	for _, k := range resp.ApiKeys {
-		s, ok := may[k.ApiKey]
-		k.MinVersion, k.MaxVersion = max(k.MinVersion, s.least), min(k.MaxVersion, s.most)
+		s, ok := allowed[k.ApiKey]
+		k.MinVersion, k.MaxVersion = max(k.MinVersion, s.lowest), min(k.MaxVersion, s.highest)
 		if ok && k.MinVersion <= k.MaxVersion {
 			kept = append(kept, k)
 		}

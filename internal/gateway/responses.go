@@ -8,18 +8,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// asked is a request that has no answer yet.
-type asked struct {
+// pendingRequest is a request that is waiting for its response.
+type pendingRequest struct {
 	correlation  int32
 	key, version int16
-	tooNew       bool // ApiVersions of a version that the gateway does not know: it was asked as version 0
+	tooNew       bool // an ApiVersions request with an unknown version, which was forwarded as version 0
 }
 
-// changes says whether the answer has to be read whole.
-func (a asked) changes() bool {
+// needsRewrite reports whether the response must be buffered and decoded.
+func (a pendingRequest) needsRewrite() bool {
 	switch a.key {
 	case keyProduce:
-		return a.version >= 9 // brokers are named from 10 on (KIP-951), in a field that any version with tags could carry
+		// Version 10 added broker addresses (KIP-951). They are a tagged field, which version 9 could also carry.
+		return a.version >= 9
 	case keyMetadata, keyFindCoordinator, keyAPIVersions, keyDescribeCluster, keyShareFetch, keyShareAck:
 		return true
 	default:
@@ -27,14 +28,15 @@ func (a asked) changes() bool {
 	}
 }
 
-// translate gives a broker's place for its address, and remembers the address. id is the broker's.
-type translate func(id int32, host string, port int32) (placeHost string, placePort int32)
+// translate records a broker's address and returns the gateway address to advertise in its place.
+type translate func(id int32, host string, port int32) (publicHost string, publicPort int32)
 
-// headSize is what stands before an answer: its length and the correlation id, 4 bytes each.
+// headSize is the size of the start of a response frame: the length and the correlation ID, 4 bytes each.
 const headSize = 8
 
-// change gives the frame to send in place of an answer's, both with their lengths. It may be the same.
-func (a asked) change(frame []byte, t translate, may map[int16]span) ([]byte, error) {
+// rewrite returns the frame to send to the client. Both frames include the length prefix. If nothing needs to change,
+// it returns frame itself.
+func (a pendingRequest) rewrite(frame []byte, t translate, allowed map[int16]versionRange) ([]byte, error) {
 	resp := kmsg.ResponseForKey(a.key)
 	resp.SetVersion(a.version)
 	body, err := a.body(frame, resp)
@@ -42,19 +44,19 @@ func (a asked) change(frame []byte, t translate, may map[int16]span) ([]byte, er
 		return nil, err
 	}
 	if v, ok := resp.(*kmsg.ApiVersionsResponse); ok && len(body) >= 2 && binary.BigEndian.Uint16(body) == unsupportedVersion {
-		v.Version = 0 // as brokers answer who asks with a version that they do not know
+		v.Version = 0 // brokers respond with version 0 to a version that they do not support
 	}
 	if err = resp.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("decode the answer to %s version %d: %w", kmsg.NameForKey(a.key), a.version, err)
+		return nil, fmt.Errorf("decode %s response version %d: %w", kmsg.NameForKey(a.key), a.version, err)
 	}
 	switch v := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
-		limitVersions(v, may)
+		limitVersions(v, allowed)
 		if a.tooNew {
 			v.ErrorCode = unsupportedVersion
 		}
 	default:
-		if !place(resp, t) {
+		if !rewriteAddresses(resp, t) {
 			return frame, nil
 		}
 	}
@@ -63,8 +65,9 @@ func (a asked) change(frame []byte, t translate, may map[int16]span) ([]byte, er
 	return out, nil
 }
 
-// body is what of an answer's frame stands behind its header. The header of an answer to ApiVersions is never flexible (KIP-511).
-func (a asked) body(frame []byte, resp kmsg.Response) ([]byte, error) {
+// body returns the part of a response frame after the header. The ApiVersions response header is never flexible
+// (KIP-511).
+func (a pendingRequest) body(frame []byte, resp kmsg.Response) ([]byte, error) {
 	body := frame[headSize:]
 	if a.key == keyAPIVersions || !resp.IsFlexible() {
 		return body, nil
@@ -74,10 +77,10 @@ func (a asked) body(frame []byte, resp kmsg.Response) ([]byte, error) {
 	return r.Src, r.Complete()
 }
 
-// place gives brokers in an answer their places; false if there are none.
-func place(resp kmsg.Response, t translate) (changed bool) {
+// rewriteAddresses replaces the broker addresses in a response. It returns false if the response contains none.
+func rewriteAddresses(resp kmsg.Response, t translate) (changed bool) {
 	move := func(id int32, host *string, port *int32) {
-		if id >= 0 && *host != "" { // else there is no broker: such as no coordinator
+		if id >= 0 && *host != "" { // skip placeholders, such as for an unavailable coordinator
 			*host, *port = t(id, *host, *port)
 			changed = true
 		}
