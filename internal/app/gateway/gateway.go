@@ -24,12 +24,12 @@ import (
 type Config struct {
 	Proxy         proxy.Config
 	Listen        string   // HOST:PORT of the bootstrap listener
-	PortRange     string   // FIRST-LAST port of the brokers; if empty, the ports after that of Listen
+	PortRange     string   // FIRST-LAST range of broker ports; if empty, the ports after the Listen port
 	Metrics       string   // HOST:PORT of /metrics and /healthz; empty for none
-	AddressQuotas []string // connection quotas of single clients, as ADDRESS=N
+	AddressQuotas []string // connection quotas for individual clients, as ADDRESS=N
 }
 
-// DefaultConfig returns the defaults. The upstream cluster and the advertised host have none.
+// DefaultConfig returns the defaults. The upstream cluster and the advertised host have no default.
 func DefaultConfig() Config { return Config{Proxy: proxy.DefaultConfig(), Listen: ":9092"} }
 
 // Validate reports all invalid settings at once.
@@ -39,7 +39,7 @@ func (c *Config) Validate() error {
 	return errors.Join(quotasErr, portsErr, c.Proxy.Validate(), c.Proxy.TLS.Check())
 }
 
-// Run serves until ctx ends. Once the ports are open, it prints their addresses with announce.
+// Run serves until ctx is canceled. Once the ports are open, it prints their addresses with announce.
 func Run(ctx context.Context, cfg Config, log hclog.Logger, announce func(format string, args ...any)) error {
 	quotas, quotasErr := cfg.quotas()
 	ports, portsErr := cfg.portBounds()
@@ -57,8 +57,8 @@ func Run(ctx context.Context, cfg Config, log hclog.Logger, announce func(format
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	g := proxy.New(cfg.Proxy, proxy.Deps{Log: log, Reg: reg, Route: "gateway"})
-	announce("will show %s at %s as %s", strings.Join(cfg.Proxy.Upstream.Bootstrap, ","), l.bootstrap.Addr(), cfg.advertised(l))
-	group, ctx := errgroup.WithContext(ctx) // a gateway that cannot be monitored stops
+	announce("proxying %s on %s, advertised as %s", strings.Join(cfg.Proxy.Upstream.Bootstrap, ","), l.bootstrap.Addr(), cfg.advertised(l))
+	group, ctx := errgroup.WithContext(ctx) // stop the gateway if the metrics server fails
 	if l.metrics != nil {
 		announce("metrics at http://%s/metrics", l.metrics.Addr())
 		group.Go(func() error { return serveMetrics(ctx, l.metrics, reg, log) })
@@ -67,7 +67,7 @@ func Run(ctx context.Context, cfg Config, log hclog.Logger, announce func(format
 	return group.Wait()
 }
 
-// serveMetrics serves metrics until ctx ends.
+// serveMetrics serves /metrics and /healthz until ctx is canceled.
 func serveMetrics(ctx context.Context, l net.Listener, reg *prometheus.Registry, log hclog.Logger) error {
 	const timeout = 10 * time.Second
 	mux := http.NewServeMux()

@@ -26,7 +26,7 @@ func (c *Config) quotas() (map[string]int, error) {
 		address, errAddress := netip.ParseAddr(host)
 		n, errNumber := strconv.Atoi(number)
 		if errAddress != nil || errNumber != nil || n < 0 {
-			errs = append(errs, config.Fault("--max-connections-of", text, "must be an IP address, = and a number of at least 0"))
+			errs = append(errs, config.Fault("--max-connections-of", text, "must be IP=N, where N is 0 or greater"))
 			continue
 		}
 		quotas[address.String()] = n // the canonical form, as in a remote address
@@ -34,10 +34,10 @@ func (c *Config) quotas() (map[string]int, error) {
 	return quotas, errors.Join(errs...)
 }
 
-// bounds are the first and last port of the brokers. The zero value means any free ports.
+// bounds are the first and last broker port. The zero value means any free ports.
 type bounds struct{ first, last int }
 
-// String is the form of --port-range.
+// String returns the range in the format of --port-range.
 func (b bounds) String() string { return fmt.Sprintf("%d-%d", b.first, b.last) }
 
 // portBounds reads --port-range.
@@ -46,11 +46,11 @@ func (c *Config) portBounds() (b bounds, err error) {
 	bootstrapPort, _ := strconv.Atoi(text)
 	switch {
 	case c.Proxy.Names != "" && c.PortRange != "":
-		return b, config.Fault("--port-range", c.PortRange, "has no meaning with --broker-names: all are on one port")
+		return b, config.Fault("--port-range", c.PortRange, "cannot be used with --broker-names, where all brokers share one port")
 	case c.PortRange == "" && bootstrapPort == 0:
 		return b, nil
 	case c.PortRange == "" && c.Proxy.Names == "" && bootstrapPort >= lastPort:
-		return b, config.Fault("--listen", c.Listen, "has no higher ports for the brokers: set --port-range")
+		return b, config.Fault("--listen", c.Listen, "leaves no higher ports for the brokers; set --port-range")
 	case c.PortRange == "":
 		return bounds{bootstrapPort + 1, min(bootstrapPort+defaultPorts, lastPort)}, nil
 	}
@@ -59,18 +59,18 @@ func (c *Config) portBounds() (b bounds, err error) {
 	high, errHigh := strconv.ParseUint(last, 10, 16)
 	b = bounds{int(low), int(high)}
 	if errLow != nil || errHigh != nil || b.first == 0 || b.last < b.first {
-		return b, config.Fault("--port-range", c.PortRange, "must be FIRST-LAST, two ports of which the first is not larger")
+		return b, config.Fault("--port-range", c.PortRange, "must be FIRST-LAST, where FIRST is not greater than LAST")
 	}
 	if bootstrapPort >= b.first && bootstrapPort <= b.last {
-		return b, config.Fault("--port-range", c.PortRange, fmt.Sprintf("must not hold %d, where clients find the cluster", bootstrapPort))
+		return b, config.Fault("--port-range", c.PortRange, fmt.Sprintf("must not include the bootstrap port %d", bootstrapPort))
 	}
 	return b, nil
 }
 
 // listeners are the sockets of a gateway.
 type listeners struct {
-	bootstrap net.Listener   // where clients find the cluster
-	brokers   []net.Listener // none if brokers have names
+	bootstrap net.Listener
+	brokers   []net.Listener // empty with --broker-names
 	metrics   net.Listener   // nil without --metrics
 }
 
@@ -112,13 +112,13 @@ func (c *Config) open(ctx context.Context, b bounds) (d listeners, err error) {
 	return d, err
 }
 
-// advertised describes the addresses that clients are given.
+// advertised describes the addresses that are advertised to clients.
 func (c *Config) advertised(d listeners) string {
 	if c.Proxy.Names != "" {
 		return c.Proxy.Names
 	}
 	at := func(l net.Listener) string {
-		_, port, _ := net.SplitHostPort(l.Addr().String()) // what is listened on has a port
+		_, port, _ := net.SplitHostPort(l.Addr().String()) // a TCP listener always has a port
 		return port
 	}
 	return fmt.Sprintf("%s:%s, brokers at %s to %s", c.Proxy.Advertise, at(d.bootstrap), at(d.brokers[0]), at(d.brokers[len(d.brokers)-1]))
