@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// ReadCertPool reads certificate authorities from a PEM file. For an empty path it returns nil, which crypto/tls takes
-// for the system's authorities.
+// ReadCertPool reads CA certificates from a PEM file. For an empty path it returns nil, which makes crypto/tls use the
+// system's CA certificates.
 func ReadCertPool(path string) (pool *x509.CertPool, err error) {
 	if path == "" {
 		return pool, nil
@@ -17,7 +17,7 @@ func ReadCertPool(path string) (pool *x509.CertPool, err error) {
 		return nil, err
 	}
 	if pool = x509.NewCertPool(); !pool.AppendCertsFromPEM(text) {
-		return nil, errors.New("the file holds no certificate in PEM form")
+		return nil, errors.New("the file contains no PEM certificate")
 	}
 	return pool, nil
 }

@@ -1,10 +1,17 @@
-// Package network owns who gets in where a process serves: which connections a listener keeps, how many requests are worked on at once, and how
-// frames are read from people who may send anything, or nothing.
+// Package network provides admission control and framing for servers: connection quotas, limits on concurrent requests,
+// and reading length-prefixed frames from untrusted peers.
 //
-// It promises that no address has more connections than its quota, that all together have no more than the listener's, that of those which do nothing
-// the one that has been idle for longest makes room for a new one, and that a place which was taken is given back exactly once. A frame costs no
-// more memory than what has come of it, and a connection that is stopped still has its frame read to the end.
+// Guarantees:
+//   - The number of connections stays within the per-address quota and the total quota.
+//   - When the total quota is reached, the connection that has been idle the longest is closed to admit a new one.
+//   - Each connection releases its quota exactly once.
+//   - The memory for a frame grows with the bytes received, not with the size that the peer declares.
+//   - After Frames.Stop, a partly received frame can still be read to its end.
 //
-// It knows no protocol but that of frames: who serves one says which connections are idle (Listener.SetIdle) and what counts as a request (Pool,
-// Window). Serve has one goroutine a connection and waits for all; nothing else starts any. It must not import wire, cluster or helix.
+// The package knows nothing about the protocol inside the frames. The server reports which connections are idle
+// (Listener.SetIdle) and decides what counts as a request (Pool, Window).
+//
+// Concurrency: Serve starts one goroutine per connection and waits for all of them. Nothing else starts goroutines.
+//
+// This package must not import wire, cluster or helix.
 package network

@@ -11,62 +11,66 @@ import (
 	"time"
 )
 
-// What Await returns between two frames.
+// Errors that Await returns between two frames.
 var (
-	ErrStopped = errors.New("no more frames are read")    // after Stop
-	ErrQuiet   = errors.New("no frame has begun to come") // in time
+	ErrStopped = errors.New("reading was stopped")           // Stop was called
+	ErrNoFrame = errors.New("timed out waiting for a frame") // no frame started within the limit
 )
 
-// lengthSize is the length before each frame: big endian, not counting itself.
+// lengthSize is the size of a frame's big-endian length prefix. The length excludes the prefix itself.
 const lengthSize = 4
 
-// FrameError is a frame with a length that is not allowed, or no frame at all.
+// FrameError reports a frame size outside the allowed range. It often means that the peer uses another protocol.
 type FrameError struct {
-	Size, Least, Most int // bytes behind the length
+	Size, Min, Max int // in bytes, excluding the length prefix
 }
 
-// Error names the length and its bounds.
+// Error names the size and the allowed range.
 func (e *FrameError) Error() string {
-	return fmt.Sprintf("a frame of %d bytes, from %d to %d are allowed", e.Size, e.Least, e.Most)
+	return fmt.Sprintf("invalid frame size of %d bytes; the allowed range is %d to %d", e.Size, e.Min, e.Max)
 }
 
-// Limits are the bounds of what a peer may do.
+// Limits protect against oversized frames and slow peers.
 type Limits struct {
-	Frame int           // bytes of a frame that is read, without its length
-	Give  time.Duration // for the next bytes of a frame that has begun to come
-	Take  time.Duration // for what is written to be taken, at most 64 KiB at a time unless it is more by itself
+	Frame        int           // maximum size of a received frame in bytes, excluding the length prefix
+	ReadTimeout  time.Duration // maximum wait for the next bytes of a partly received frame
+	WriteTimeout time.Duration // maximum duration of one Write; Forward writes at most 64 KiB at a time
 }
 
-// Frames is a connection on which frames go both ways. One goroutine reads, and one writes; Stop may be called by any.
+// Frames reads and writes length-prefixed frames on a connection. One goroutine may read while another writes. Any
+// goroutine may call Stop.
 type Frames struct {
 	conn   net.Conn
 	limits Limits
 
-	mu      sync.Mutex // guards stopped, and the deadline while a frame is awaited
+	mu      sync.Mutex // guards stopped, and the read deadline between frames
 	stopped bool
 }
 
-// NewFrames takes a connection over.
+// NewFrames wraps conn and takes over its deadlines.
 func NewFrames(conn net.Conn, limits Limits) *Frames { return &Frames{conn: conn, limits: limits} }
 
-// Stop lets Await return at once from now on. A frame that has begun to come may still be read.
+// Stop makes current and future calls of Await return ErrStopped. A partly received frame can still be read.
 func (f *Frames) Stop() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.stopped = true
-	_ = f.conn.SetReadDeadline(time.Unix(1, 0)) // a closed connection needs none
+	_ = f.conn.SetReadDeadline(time.Unix(1, 0)) // an error means that the connection is already closed
 }
 
-// Await waits for the next frame, up to a time (0: for ever), and reads its first bytes into head, the length included. It returns how many
-// bytes of the frame are left to be read. Errors: io.EOF when the peer ended between two frames; ErrQuiet, after which it may be called again;
-// ErrStopped; a *FrameError, and any other, after which nothing can be read any more.
+// Await waits up to limit for the next frame (0 means no limit). It fills head with the first bytes of the frame,
+// including the length prefix, and returns the number of unread bytes in the frame.
+//
+// It returns io.EOF if the peer closed the connection between two frames, and ErrStopped after Stop. After ErrNoFrame
+// it may be called again. After a *FrameError or any other error, the connection is unusable.
 func (f *Frames) Await(head []byte, limit time.Duration) (left int, err error) {
 	if err = f.arm(limit); err != nil {
 		return 0, err
 	}
-	if _, err = io.ReadFull(f.conn, head[:1]); err != nil { // no more: whoever only opens connections costs no buffers
+	// Read only one byte under this deadline. The rest of the frame is subject to ReadTimeout.
+	if _, err = io.ReadFull(f.conn, head[:1]); err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			err = ErrQuiet
+			err = ErrNoFrame
 		}
 		if f.isStopped() {
 			err = ErrStopped
@@ -77,8 +81,8 @@ func (f *Frames) Await(head []byte, limit time.Duration) (left int, err error) {
 		return 0, fmt.Errorf("read the head of a frame: %w", err)
 	}
 	size := int(int32(binary.BigEndian.Uint32(head)))
-	if least := len(head) - lengthSize; size < least || size > f.limits.Frame {
-		return 0, &FrameError{Size: size, Least: least, Most: f.limits.Frame}
+	if minSize := len(head) - lengthSize; size < minSize || size > f.limits.Frame {
+		return 0, &FrameError{Size: size, Min: minSize, Max: f.limits.Frame}
 	}
 	return size - (len(head) - lengthSize), nil
 }
@@ -102,22 +106,24 @@ func (f *Frames) isStopped() bool {
 	return f.stopped
 }
 
-// Read reads some of a frame that has begun to come.
+// Read reads from a partly received frame. It waits at most ReadTimeout, and Stop does not interrupt it.
 func (f *Frames) Read(b []byte) (int, error) {
 	for {
-		deadline := time.Now().Add(f.limits.Give)
+		deadline := time.Now().Add(f.limits.ReadTimeout)
 		if err := f.conn.SetReadDeadline(deadline); err != nil {
 			return 0, err
 		}
 		n, err := f.conn.Read(b)
 		if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && time.Now().Before(deadline) {
-			continue // it was Stop's
+			continue // Stop moved the deadline; this is not a real timeout
 		}
 		if n > 0 {
-			return n, nil // TLS 1.2 tells of its end with the last bytes, which may complete the frame; the next read tells it again
+			// TLS 1.2 can return io.EOF together with the last bytes, which may complete the frame. The next read
+			// returns the error again.
+			return n, nil
 		}
 		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF // within a frame
+			err = io.ErrUnexpectedEOF // in the middle of a frame
 		}
 		return n, err
 	}
@@ -128,10 +134,10 @@ func (f *Frames) readFull(b []byte) error {
 	return err
 }
 
-// Write writes all of b.
-func (f *Frames) Write(b []byte) (int, error) { return f.write(b, f.limits.Take) }
+// Write writes all of b within WriteTimeout.
+func (f *Frames) Write(b []byte) (int, error) { return f.write(b, f.limits.WriteTimeout) }
 
-// Send writes a frame, its length included, which the peer must take within a time.
+// Send writes a frame, including its length prefix. It fails if the write takes longer than within.
 func (f *Frames) Send(frame []byte, within time.Duration) error {
 	if _, err := f.write(frame, within); err != nil {
 		return fmt.Errorf("write a frame: %w", err)
@@ -149,19 +155,20 @@ func (f *Frames) write(b []byte, within time.Duration) (int, error) {
 // Close closes the connection.
 func (f *Frames) Close() error { return f.conn.Close() }
 
-// chunk is what is read and written at once of a frame that passes through, and all the memory that it needs, however long it is.
+// chunk is the buffer size for forwarding a frame. Forward needs no more memory than this, whatever the frame size.
 const chunk = 64 << 10
 
-// chunks are the buffers for that. It is global because what they are lent for lasts no longer than a frame.
+// chunks holds the buffers for Forward. All connections share it, because a buffer is borrowed for only one frame.
 var chunks = sync.Pool{New: func() any { return new([chunk]byte) }} //nolint:gochecknoglobals // see above
 
-// Pass writes to another connection what was read of a frame and what is left of it, as it comes.
-func (f *Frames) Pass(to *Frames, begun []byte, left int) error {
+// Forward streams a frame to another connection: first prefix, which was already read, then the remaining left bytes as
+// they arrive. prefix must not exceed 64 KiB.
+func (f *Frames) Forward(to *Frames, prefix []byte, left int) error {
 	buffer := chunks.Get().(*[chunk]byte) //nolint:errcheck,forcetypeassert // nothing else is in the pool
 	defer chunks.Put(buffer)
-	n := copy(buffer[:], begun)
-	if n < len(begun) {
-		return fmt.Errorf("pass a frame: %d bytes of it were read, at most %d can be", len(begun), chunk)
+	n := copy(buffer[:], prefix)
+	if n < len(prefix) {
+		return fmt.Errorf("forward a frame: the prefix of %d bytes exceeds the limit of %d", len(prefix), chunk)
 	}
 	for {
 		if more := buffer[n:min(n+left, chunk)]; len(more) > 0 {
@@ -180,11 +187,11 @@ func (f *Frames) Pass(to *Frames, begun []byte, left int) error {
 	}
 }
 
-// Take reads what is left of a frame behind what was read of it, and returns both. Memory grows with what comes: who only claims to send much gets
-// little.
-func (f *Frames) Take(begun []byte, left int) ([]byte, error) {
-	size := len(begun) + left
-	frame := append(make([]byte, 0, min(size, max(chunk, len(begun)))), begun...)
+// ReadFrame reads the remaining left bytes of a frame, and returns a new slice with prefix followed by those bytes. The
+// buffer grows as data arrives, so a peer cannot force a large allocation by declaring a large size.
+func (f *Frames) ReadFrame(prefix []byte, left int) ([]byte, error) {
+	size := len(prefix) + left
+	frame := append(make([]byte, 0, min(size, max(chunk, len(prefix)))), prefix...)
 	for len(frame) < size {
 		if len(frame) == cap(frame) {
 			frame = append(make([]byte, 0, min(size, 2*cap(frame))), frame...)

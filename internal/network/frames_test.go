@@ -14,11 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// framed is a connection of which the server's end takes frames, and the client's is as it is.
+// framed returns a connection pair: a raw client side, and a server side wrapped in Frames.
 func framed(t *testing.T, limits Limits) (client net.Conn, server *Frames) {
 	t.Helper()
 	d := open(t, Quotas{PerAddress: 10, Total: 10})
-	client, conn := d.enter("127.0.0.1")
+	client, conn := d.connect("127.0.0.1")
 	return client, NewFrames(conn, limits)
 }
 
@@ -35,7 +35,7 @@ func send(t *testing.T, c net.Conn, b []byte) {
 
 func TestFramesPassAsTheyCome(t *testing.T) {
 	t.Parallel()
-	limits := Limits{Frame: 1 << 20, Give: limit, Take: limit}
+	limits := Limits{Frame: 1 << 20, ReadTimeout: limit, WriteTimeout: limit}
 	from, in := framed(t, limits)
 	to, out := framed(t, limits)
 	for _, size := range []int{4, 5, chunk - 4, chunk, chunk + 1, 1 << 20} {
@@ -45,11 +45,11 @@ func TestFramesPassAsTheyCome(t *testing.T) {
 			var head [8]byte
 			left, err := in.Await(head[:], limit)
 			if err == nil {
-				err = in.Pass(out, head[:], left)
+				err = in.Forward(out, head[:], left)
 			}
 			done <- err
 		}()
-		go func() { _, _ = from.Write(want) }() // what comes is judged
+		go func() { _, _ = from.Write(want) }() // the test checks the received bytes instead
 		got := make([]byte, len(want))
 		require.NoError(t, to.SetDeadline(time.Now().Add(limit)))
 		_, err := io.ReadFull(to, got)
@@ -61,7 +61,7 @@ func TestFramesPassAsTheyCome(t *testing.T) {
 	var head [8]byte
 	left, err := in.Await(head[:], limit)
 	require.NoError(t, err)
-	whole, err := in.Take(head[:], left)
+	whole, err := in.ReadFrame(head[:], left)
 	require.NoError(t, err)
 	require.Equal(t, frame(bytes.Repeat([]byte{1}, 3*chunk)), whole)
 	require.NoError(t, from.Close())
@@ -77,36 +77,36 @@ func TestWhatIsNoFrameIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			client, f := framed(t, Limits{Frame: 1024, Give: limit, Take: limit})
+			client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
 			send(t, client, sent)
 			var head [8]byte
 			_, err := f.Await(head[:], limit)
-			var refused *FrameError
-			require.ErrorAs(t, err, &refused)
-			require.Equal(t, 1024, refused.Most)
+			var rejected *FrameError
+			require.ErrorAs(t, err, &rejected)
+			require.Equal(t, 1024, rejected.Max)
 		})
 	}
 }
 
-// TestWhoSendsByteByByteIsGivenUp: each byte comes in time, until one does not.
+// A client that stalls in any part of a frame times out.
 func TestWhoSendsByteByByteIsGivenUp(t *testing.T) {
 	t.Parallel()
-	for name, begun := range map[string][]byte{
+	for name, prefix := range map[string][]byte{
 		"the length": {0, 0}, "the head": {0, 0, 1, 0, 9}, "the body": append([]byte{0, 0, 1, 0}, make([]byte, 100)...),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			client, f := framed(t, Limits{Frame: 1024, Give: 50 * time.Millisecond, Take: limit})
-			send(t, client, begun)
+			client, f := framed(t, Limits{Frame: 1024, ReadTimeout: 50 * time.Millisecond, WriteTimeout: limit})
+			send(t, client, prefix)
 			var head [8]byte
 			left, err := f.Await(head[:], limit)
 			if err == nil {
-				_, err = f.Take(head[:], left)
+				_, err = f.ReadFrame(head[:], left)
 			}
 			require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 		})
 	}
-	client, f := framed(t, Limits{Frame: 1024, Give: limit, Take: limit})
+	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
 	send(t, client, []byte{0, 0, 1, 0, 9})
 	require.NoError(t, client.Close())
 	var head [8]byte
@@ -116,10 +116,10 @@ func TestWhoSendsByteByByteIsGivenUp(t *testing.T) {
 
 func TestWhoSendsNothingIsIdle(t *testing.T) {
 	t.Parallel()
-	client, f := framed(t, Limits{Frame: 1024, Give: limit, Take: limit})
+	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
 	var head [8]byte
 	_, err := f.Await(head[:], time.Millisecond)
-	require.ErrorIs(t, err, ErrQuiet)
+	require.ErrorIs(t, err, ErrNoFrame)
 	send(t, client, frame([]byte("late")))
 	left, err := f.Await(head[:], limit)
 	require.NoError(t, err)
@@ -128,9 +128,9 @@ func TestWhoSendsNothingIsIdle(t *testing.T) {
 
 func TestWhoTakesNothingIsGivenUp(t *testing.T) {
 	t.Parallel()
-	_, f := framed(t, Limits{Frame: 1024, Give: limit, Take: 50 * time.Millisecond})
+	_, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: 50 * time.Millisecond})
 	var err error
-	for range 10000 { // as much as the kernel holds, and more
+	for range 10000 { // more than the socket buffers hold
 		if _, err = f.Write(make([]byte, chunk)); err != nil {
 			break
 		}
@@ -138,16 +138,16 @@ func TestWhoTakesNothingIsGivenUp(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 }
 
-// TestWhoClaimsToSendMuchGetsLittle: 2 GiB are announced.
+// The client declares a 2 GiB frame but sends only 1,000 bytes.
 func TestWhoClaimsToSendMuchGetsLittle(t *testing.T) {
-	client, f := framed(t, Limits{Frame: 1<<31 - 1, Give: 50 * time.Millisecond, Take: limit})
+	client, f := framed(t, Limits{Frame: 1<<31 - 1, ReadTimeout: 50 * time.Millisecond, WriteTimeout: limit})
 	send(t, client, append([]byte{0x7f, 0xff, 0xff, 0xff}, make([]byte, 1000)...))
 	var head [8]byte
 	left, err := f.Await(head[:], limit)
 	require.NoError(t, err)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, err = f.Take(head[:], left)
+	_, err = f.ReadFrame(head[:], left)
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	runtime.ReadMemStats(&after)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(4<<20))
@@ -155,14 +155,14 @@ func TestWhoClaimsToSendMuchGetsLittle(t *testing.T) {
 
 func TestAFrameThatHasBegunIsReadAfterStop(t *testing.T) {
 	t.Parallel()
-	client, f := framed(t, Limits{Frame: 1024, Give: limit, Take: limit})
+	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
 	send(t, client, frame(make([]byte, 100))[:50])
 	var head [8]byte
 	left, err := f.Await(head[:], limit)
 	require.NoError(t, err)
 	got := make(chan error, 1)
 	go func() {
-		_, err := f.Take(head[:], left)
+		_, err := f.ReadFrame(head[:], left)
 		got <- err
 	}()
 	f.Stop()
@@ -174,7 +174,7 @@ func TestAFrameThatHasBegunIsReadAfterStop(t *testing.T) {
 
 func TestStopWakesWhoAwaits(t *testing.T) {
 	t.Parallel()
-	_, f := framed(t, Limits{Frame: 1024, Give: limit, Take: limit})
+	_, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
 	got := make(chan error, 1)
 	go func() {
 		var head [8]byte
@@ -185,28 +185,29 @@ func TestStopWakesWhoAwaits(t *testing.T) {
 	require.ErrorIs(t, <-got, ErrStopped)
 }
 
-// parting is a connection that tells of its end together with its last bytes, as one of TLS 1.2 does when the peer's good-bye has come with them.
-type parting struct {
+// eagerEOFConn returns io.EOF together with its last bytes. A TLS 1.2 connection does that when the close_notify alert
+// arrives with the data.
+type eagerEOFConn struct {
 	net.Conn
 
 	last io.Reader
 }
 
-func (p parting) Read(b []byte) (int, error) { return p.last.Read(b) }
+func (p eagerEOFConn) Read(b []byte) (int, error) { return p.last.Read(b) }
 
-// The last request of a producer that wants no answer was dropped, and a broker's last answer.
+// Regression test: the last request of an acks=0 producer, and a broker's last response, used to be dropped.
 func TestLastFrameBeforeAGoodByePasses(t *testing.T) {
 	t.Parallel()
-	limits := Limits{Frame: 1 << 20, Give: limit, Take: limit}
+	limits := Limits{Frame: 1 << 20, ReadTimeout: limit, WriteTimeout: limit}
 	to, out := framed(t, limits)
 	from, _ := framed(t, limits)
 	want := frame(bytes.Repeat([]byte{7}, 100))
 	pass := func(b []byte) error {
-		in := NewFrames(parting{from, iotest.DataErrReader(bytes.NewReader(b))}, limits)
+		in := NewFrames(eagerEOFConn{from, iotest.DataErrReader(bytes.NewReader(b))}, limits)
 		var head [8]byte
 		left, err := in.Await(head[:], limit)
 		require.NoError(t, err)
-		return in.Pass(out, head[:], left)
+		return in.Forward(out, head[:], left)
 	}
 	require.NoError(t, pass(want))
 	got := make([]byte, len(want))

@@ -6,74 +6,74 @@ import (
 	"sync"
 )
 
-// Quotas are how many connections may be open at once.
+// Quotas limit the number of open connections.
 type Quotas struct {
-	PerAddress int            // of one address, without its port
-	Overrides  map[string]int // in place of it, by address
-	Total      int            // of all addresses together
+	PerAddress int            // per client IP address
+	Overrides  map[string]int // replaces PerAddress for specific addresses
+	Total      int            // across all addresses
 }
 
-// of is the quota of an address.
-func (q Quotas) of(address string) int {
+func (q Quotas) forAddress(address string) int {
 	if n, ok := q.Overrides[address]; ok {
 		return n
 	}
 	return q.PerAddress
 }
 
-// Listener keeps the connections that it accepts within quotas. One beyond is closed at once: whoever holds too many must not keep others out.
+// Listener enforces connection quotas. It immediately closes a connection that exceeds them, so that one client cannot
+// lock out the others.
 type Listener struct {
 	net.Listener
-	*places
+	*connTracker
 }
 
-// places are the connections that listeners have let in under the same quotas.
-type places struct {
+// connTracker tracks the open connections of all listeners that share the same quotas.
+type connTracker struct {
 	quotas  Quotas
 	metrics *Metrics
 
-	mu   sync.Mutex // guards what follows, and each connection's place
-	open int
-	from map[string]int // open connections by address
-	idle list.List      // of *conn, the one that has been idle for longest in front
+	mu        sync.Mutex // guards the fields below, and conn.idle and conn.released
+	open      int
+	byAddress map[string]int // open connections by address
+	idle      list.List      // of *conn; the longest idle connection is first
 }
 
-// NewListener lets no more in through l than the quotas allow.
+// NewListener wraps l and enforces the quotas.
 func NewListener(l net.Listener, quotas Quotas, metrics *Metrics) *Listener {
-	return &Listener{Listener: l, places: &places{quotas: quotas, metrics: metrics, from: map[string]int{}}}
+	return &Listener{Listener: l, connTracker: &connTracker{quotas: quotas, metrics: metrics, byAddress: map[string]int{}}}
 }
 
-// Beside is another way in under the same quotas: what comes through either counts for both.
-func (l *Listener) Beside(other net.Listener) *Listener {
-	return &Listener{Listener: other, places: l.places}
+// ShareQuotas wraps another listener. The connections of both listeners count toward the same quotas.
+func (l *Listener) ShareQuotas(other net.Listener) *Listener {
+	return &Listener{Listener: other, connTracker: l.connTracker}
 }
 
-// Accept gives the next connection within the quotas. It counts as idle until SetIdle says otherwise.
+// Accept returns the next connection that the quotas allow. The connection counts as idle until SetIdle marks it busy.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		raw, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
-		c := &conn{Conn: raw, places: l.places, address: hostOf(raw.RemoteAddr())}
-		evicted, taken := l.take(c)
+		c := &conn{Conn: raw, tracker: l.connTracker, address: hostOf(raw.RemoteAddr())}
+		evicted, admitted := l.admit(c)
 		if evicted != nil {
 			l.metrics.evicted.Inc()
 			_ = evicted.Conn.Close()
 		}
-		if taken {
+		if admitted {
 			return c, nil
 		}
-		l.metrics.refused.Inc()
+		l.metrics.rejected.Inc()
 		_ = raw.Close()
 	}
 }
 
-// SetIdle says whether a connection that Accept gave, or one around it, has nothing to do: when there are too many, the one that has been idle for
-// longest is closed.
-func (p *places) SetIdle(nc net.Conn, idle bool) {
-	if around, ok := nc.(interface{ NetConn() net.Conn }); ok { // a *tls.Conn
-		nc = around.NetConn()
+// SetIdle marks a connection as idle or busy. nc must come from Accept, directly or wrapped in a *tls.Conn. When the
+// total quota is reached, the connection that has been idle the longest is closed.
+func (p *connTracker) SetIdle(nc net.Conn, idle bool) {
+	if wrapper, ok := nc.(interface{ NetConn() net.Conn }); ok { // a *tls.Conn
+		nc = wrapper.NetConn()
 	}
 	c, ok := nc.(*conn)
 	if !ok {
@@ -82,7 +82,7 @@ func (p *places) SetIdle(nc net.Conn, idle bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case c.gone:
+	case c.released:
 	case idle && c.idle == nil:
 		c.idle = p.idle.PushBack(c)
 	case !idle && c.idle != nil:
@@ -91,11 +91,12 @@ func (p *places) SetIdle(nc net.Conn, idle bool) {
 	}
 }
 
-// take finds a place for a connection; for that, another one may have to go.
-func (p *places) take(c *conn) (evicted *conn, taken bool) {
+// admit counts a new connection if the quotas allow it. If it evicts an idle connection, the caller must close that
+// connection.
+func (p *connTracker) admit(c *conn) (evicted *conn, admitted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.from[c.address] >= p.quotas.of(c.address) {
+	if p.byAddress[c.address] >= p.quotas.forAddress(c.address) {
 		return nil, false
 	}
 	if p.open >= p.quotas.Total {
@@ -103,54 +104,54 @@ func (p *places) take(c *conn) (evicted *conn, taken bool) {
 			return nil, false
 		}
 		evicted = p.idle.Front().Value.(*conn) //nolint:errcheck,forcetypeassert // nothing else is in the list
-		p.leaveLocked(evicted)
+		p.releaseLocked(evicted)
 	}
 	p.open++
-	p.from[c.address]++
+	p.byAddress[c.address]++
 	c.idle = p.idle.PushBack(c)
 	p.metrics.connections.Set(float64(p.open))
 	return evicted, true
 }
 
-// leave gives a connection's place free, if it has not lost it.
-func (p *places) leave(c *conn) {
+// release returns a connection's quota, unless it was already released or evicted.
+func (p *connTracker) release(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !c.gone {
-		p.leaveLocked(c)
+	if !c.released {
+		p.releaseLocked(c)
 		p.metrics.connections.Set(float64(p.open))
 	}
 }
 
-func (p *places) leaveLocked(c *conn) {
-	c.gone = true
+func (p *connTracker) releaseLocked(c *conn) {
+	c.released = true
 	if c.idle != nil {
 		p.idle.Remove(c.idle)
 		c.idle = nil
 	}
 	p.open--
-	if p.from[c.address]--; p.from[c.address] == 0 {
-		delete(p.from, c.address)
+	if p.byAddress[c.address]--; p.byAddress[c.address] == 0 {
+		delete(p.byAddress, c.address)
 	}
 }
 
-// conn has a place among its listeners' connections until it is closed.
+// conn counts toward the quotas until it is closed or evicted.
 type conn struct {
 	net.Conn
 
-	places  *places
-	address string
-	idle    *list.Element // its place in the list; nil: it is not idle
-	gone    bool          // it has no place any more
+	tracker  *connTracker
+	address  string
+	idle     *list.Element // its element in the idle list; nil while it is busy
+	released bool          // it no longer counts toward the quotas
 }
 
-// Close ends the connection and gives its place free.
+// Close closes the connection and releases its quota.
 func (c *conn) Close() error {
-	defer c.places.leave(c)
+	defer c.tracker.release(c)
 	return c.Conn.Close()
 }
 
-// hostOf is an address without its port.
+// hostOf returns an address without its port.
 func hostOf(address net.Addr) string {
 	if host, _, err := net.SplitHostPort(address.String()); err == nil {
 		return host

@@ -14,22 +14,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// limit is for what must happen soon.
+// limit is the timeout for each wait in these tests.
 const limit = 20 * time.Second
 
-// door is a listener on a port of its own whose accepted connections the test holds.
-type door struct {
+// testListener listens on a free port and passes the accepted connections to the test.
+type testListener struct {
 	*Listener
 
 	t        *testing.T
 	accepted chan net.Conn
 }
 
-func open(t *testing.T, q Quotas) *door {
+func open(t *testing.T, q Quotas) *testListener {
 	t.Helper()
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	d := &door{Listener: NewListener(l, q, NewMetrics("test", "@a@b@1", prometheus.NewRegistry())), t: t, accepted: make(chan net.Conn)}
+	d := &testListener{Listener: NewListener(l, q, NewMetrics("test", "@a@b@1", prometheus.NewRegistry())), t: t, accepted: make(chan net.Conn)}
 	var wg sync.WaitGroup
 	done := make(chan struct{})
 	wg.Go(func() {
@@ -54,8 +54,8 @@ func open(t *testing.T, q Quotas) *door {
 	return d
 }
 
-// dial connects from an address of this machine.
-func (d *door) dial(from string) net.Conn {
+// dial connects from the given local address.
+func (d *testListener) dial(from string) net.Conn {
 	d.t.Helper()
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: limit}
 	c, err := dialer.DialContext(d.t.Context(), "tcp", d.Addr().String())
@@ -64,14 +64,14 @@ func (d *door) dial(from string) net.Conn {
 	return c
 }
 
-// enter connects and is let in.
-func (d *door) enter(from string) (client, server net.Conn) {
+// connect dials and waits until the connection is accepted.
+func (d *testListener) connect(from string) (client, server net.Conn) {
 	d.t.Helper()
 	client = d.dial(from)
 	select {
 	case server = <-d.accepted:
 	case <-time.After(limit):
-		require.Fail(d.t, "nobody is let in")
+		require.Fail(d.t, "the connection was not accepted")
 	}
 	d.t.Cleanup(func() { _ = server.Close() })
 	return client, server
@@ -84,10 +84,10 @@ func requireClosed(t *testing.T, c net.Conn) {
 	_, err := c.Read(make([]byte, 1))
 	require.Error(t, err)
 	var late net.Error
-	require.False(t, errors.As(err, &late) && late.Timeout(), "it is still open")
+	require.False(t, errors.As(err, &late) && late.Timeout(), "the connection is still open")
 }
 
-// requireOpen sends a byte from the one end to the other.
+// requireOpen checks that a byte can be sent from the client to the server.
 func requireOpen(t *testing.T, client, server net.Conn) {
 	t.Helper()
 	_, err := client.Write([]byte{1})
@@ -104,17 +104,17 @@ func TestAnAddressHasNoMoreThanItsQuota(t *testing.T) {
 	for from, quota := range map[string]int{"127.0.0.2": 2, "127.0.0.3": 3} {
 		var first net.Conn
 		for range quota {
-			client, server := d.enter(from)
+			client, server := d.connect(from)
 			requireOpen(t, client, server)
 			first = server
 		}
 		requireClosed(t, d.dial(from))
 		require.NoError(t, first.Close())
-		_ = first.Close() // a place is given free once
-		d.enter(from)
+		_ = first.Close() // a second Close must not release the quota again
+		d.connect(from)
 		requireClosed(t, d.dial(from))
 	}
-	require.InDelta(t, 5, testutil.ToFloat64(d.metrics.refused), 0)
+	require.InDelta(t, 5, testutil.ToFloat64(d.metrics.rejected), 0)
 	require.InDelta(t, 5, testutil.ToFloat64(d.metrics.connections), 0)
 }
 
@@ -123,7 +123,7 @@ func TestTheOneThatIsIdleForLongestMakesRoom(t *testing.T) {
 	d := open(t, Quotas{PerAddress: 100, Total: 3})
 	var clients, servers []net.Conn
 	enter := func() {
-		client, server := d.enter("127.0.0.1")
+		client, server := d.connect("127.0.0.1")
 		clients, servers = append(clients, client), append(servers, server)
 	}
 	for range 3 {
@@ -131,26 +131,26 @@ func TestTheOneThatIsIdleForLongestMakesRoom(t *testing.T) {
 	}
 	d.SetIdle(servers[0], false)
 	d.SetIdle(servers[1], false)
-	d.SetIdle(servers[1], true) // after the third
+	d.SetIdle(servers[1], true) // now idle for less time than servers[2]
 	enter()
 	requireClosed(t, clients[2])
 	enter()
 	requireClosed(t, clients[1])
 	d.SetIdle(servers[3], false)
 	d.SetIdle(servers[4], false)
-	d.SetIdle(servers[2], true) // it has no place any more
+	d.SetIdle(servers[2], true) // already evicted
 	requireClosed(t, d.dial("127.0.0.1"))
 	for _, i := range []int{0, 3, 4} {
 		requireOpen(t, clients[i], servers[i])
 	}
 	require.InDelta(t, 2, testutil.ToFloat64(d.metrics.evicted), 0)
-	require.InDelta(t, 1, testutil.ToFloat64(d.metrics.refused), 0)
+	require.InDelta(t, 1, testutil.ToFloat64(d.metrics.rejected), 0)
 	require.InDelta(t, 3, testutil.ToFloat64(d.metrics.connections), 0)
-	_ = servers[1].Close() // was closed before
+	_ = servers[1].Close() // already evicted
 	require.InDelta(t, 3, testutil.ToFloat64(d.metrics.connections), 0)
 }
 
-// TestPlacesAreCountedRight lets connections come, work, rest and go at once, against listeners without sockets.
+// Several goroutines concurrently open, close and mark in-memory connections. The counts must stay consistent.
 func TestPlacesAreCountedRight(t *testing.T) {
 	t.Parallel()
 	const total = 20
@@ -163,9 +163,9 @@ func TestPlacesAreCountedRight(t *testing.T) {
 			for range 3000 {
 				if i := random.IntN(len(mine) + 1); i == len(mine) {
 					ours, theirs := net.Pipe()
-					c := &conn{Conn: ours, places: l.places, address: string(rune('a' + random.IntN(5)))}
+					c := &conn{Conn: ours, tracker: l.connTracker, address: string(rune('a' + random.IntN(5)))}
 					_ = theirs.Close()
-					if _, taken := l.take(c); taken {
+					if _, admitted := l.admit(c); admitted {
 						mine = append(mine, c)
 					}
 				} else if c := mine[i]; random.IntN(3) == 0 {
@@ -176,7 +176,7 @@ func TestPlacesAreCountedRight(t *testing.T) {
 				}
 				l.mu.Lock()
 				open, idle, of := l.open, l.idle.Len(), 0
-				for _, k := range l.from {
+				for _, k := range l.byAddress {
 					of += k
 				}
 				l.mu.Unlock()
@@ -191,7 +191,7 @@ func TestPlacesAreCountedRight(t *testing.T) {
 	}
 	wg.Wait()
 	require.Zero(t, l.open)
-	require.Empty(t, l.from)
+	require.Empty(t, l.byAddress)
 	require.Zero(t, l.idle.Len())
 	require.InDelta(t, 0, testutil.ToFloat64(l.metrics.connections), 0)
 }
@@ -206,7 +206,7 @@ func TestPool(t *testing.T) {
 	require.InDelta(t, 0.5, p.idle(), 0)
 	require.True(t, p.Take())
 	require.False(t, p.Take())
-	require.InDelta(t, 1, testutil.ToFloat64(p.refused), 0)
+	require.InDelta(t, 1, testutil.ToFloat64(p.rejected), 0)
 	require.InDelta(t, 0, p.idle(), 0)
 	p.Give()
 	require.True(t, p.Take())

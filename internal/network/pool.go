@@ -4,25 +4,25 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Pool is how many requests of one kind may be worked on at once.
+// Pool limits how many requests of one kind are handled concurrently.
 type Pool struct {
-	places  chan struct{} // holds one token for each that is taken
-	refused prometheus.Counter
+	slots    chan struct{} // holds one token per slot in use
+	rejected prometheus.Counter
 }
 
-// Take takes a place; false if there is none. Who has one gives it back.
+// TryAcquire takes a slot, or returns false if none is free. After a success, the caller must call Release.
 func (p *Pool) Take() bool {
 	select {
-	case p.places <- struct{}{}:
+	case p.slots <- struct{}{}:
 		return true
 	default:
-		p.refused.Inc()
+		p.rejected.Inc()
 		return false
 	}
 }
 
-// Give gives a place back.
-func (p *Pool) Give() { <-p.places }
+// Release frees a slot.
+func (p *Pool) Give() { <-p.slots }
 
-// idle is the share of the places that are free.
-func (p *Pool) idle() float64 { return 1 - float64(len(p.places))/float64(cap(p.places)) }
+// idle returns the fraction of slots that are free.
+func (p *Pool) idle() float64 { return 1 - float64(len(p.slots))/float64(cap(p.slots)) }

@@ -11,16 +11,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// Handle serves one connection until it ends. When stop ends it takes no more requests, and returns when what is in flight is answered; when ctx
-// ends it returns at once. It need not close the connection.
+// Handle serves one connection. When stop is canceled, it must stop reading requests and return once the in-flight
+// requests are complete. When ctx is canceled, it must return immediately. Serve closes the connection afterwards.
 type Handle func(ctx, stop context.Context, conn net.Conn)
 
-// Serve accepts what the listener lets in and hands each connection to a goroutine of its own, until ctx ends. Then nobody comes in any more,
-// what is in flight has the drain time to be answered, and Serve returns when all connections are closed. A listener that fails is an error;
-// an accept that fails for lack of something that comes back is tried again.
+// Serve accepts connections and handles each in its own goroutine, until ctx is canceled. It then closes the listener,
+// gives in-flight requests the drain time to complete, and returns when all connections are closed. It returns an error
+// if the listener is closed unexpectedly. Other accept errors, such as too many open files, are retried.
 func Serve(ctx context.Context, l *Listener, drain time.Duration, handle Handle) error {
-	work, cut := context.WithCancel(context.WithoutCancel(ctx))
-	defer cut()
+	work, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
 	stop, stopAll := context.WithCancel(ctx)
 	defer stopAll()
 	closing := context.AfterFunc(ctx, func() { _ = l.Close() })
@@ -28,30 +28,30 @@ func Serve(ctx context.Context, l *Listener, drain time.Duration, handle Handle)
 	var conns sync.WaitGroup
 	err := accept(ctx, l, func(c net.Conn) {
 		conns.Go(func() {
-			defer c.Close() // what was to be told is told
+			defer c.Close() // the handler has already reported any error
 			handle(work, stop, c)
 		})
 	})
 	stopAll()
-	force := time.AfterFunc(drain, cut)
+	force := time.AfterFunc(drain, abort)
 	defer force.Stop()
 	conns.Wait()
 	return err
 }
 
-// accept gives connections on until ctx ends or the listener fails.
-func accept(ctx context.Context, l *Listener, give func(net.Conn)) error {
+// accept passes new connections to handle until ctx is canceled or the listener is closed.
+func accept(ctx context.Context, l *Listener, handle func(net.Conn)) error {
 	const pause = 50 * time.Millisecond
 	for {
 		c, err := l.Accept()
 		switch {
 		case err == nil:
-			give(c)
+			handle(c)
 		case ctx.Err() != nil:
-			return nil //nolint:nilerr // it is closed because it is to end
+			return nil //nolint:nilerr // the listener was closed for shutdown
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("accept on %s: %w", l.Addr(), err)
-		default: // such as too many open files: some will be closed
+		default: // probably temporary, such as too many open files
 			backoff.Sleep(ctx, pause)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// serve runs Serve on a port of its own until the returned function is called, which gives its error.
+// serve runs Serve on a free port. The returned function stops Serve and returns its error.
 func serve(t *testing.T, q Quotas, drain time.Duration, handle Handle) (l *Listener, end func() error) {
 	t.Helper()
 	raw, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -38,9 +38,9 @@ func dialed(t *testing.T, l net.Listener) net.Conn {
 
 func TestWhatIsInFlightHasTimeAtTheEnd(t *testing.T) {
 	t.Parallel()
-	began, stopped := make(chan struct{}), make(chan struct{})
+	started, stopped := make(chan struct{}), make(chan struct{})
 	l, end := serve(t, Quotas{PerAddress: 10, Total: 10}, limit, func(ctx, stop context.Context, c net.Conn) {
-		close(began)
+		close(started)
 		<-stop.Done()
 		close(stopped)
 		if ctx.Err() == nil {
@@ -48,7 +48,7 @@ func TestWhatIsInFlightHasTimeAtTheEnd(t *testing.T) {
 		}
 	})
 	c := dialed(t, l)
-	<-began
+	<-started
 	require.NoError(t, end())
 	<-stopped
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(limit)))
@@ -60,35 +60,35 @@ func TestWhatIsInFlightHasTimeAtTheEnd(t *testing.T) {
 
 func TestWhoDoesNotEndInTimeIsCut(t *testing.T) {
 	t.Parallel()
-	began := make(chan struct{})
+	started := make(chan struct{})
 	l, end := serve(t, Quotas{PerAddress: 10, Total: 10}, time.Millisecond, func(ctx, _ context.Context, _ net.Conn) {
-		close(began)
+		close(started)
 		<-ctx.Done()
 	})
 	c := dialed(t, l)
-	<-began
+	<-started
 	require.NoError(t, end())
 	requireClosed(t, c)
 }
 
-// TestListenersBesideEachOtherShareTheirQuotas: what comes in through one has its place from both.
+// Connections on one listener count toward the quota of the other.
 func TestListenersBesideEachOtherShareTheirQuotas(t *testing.T) {
 	t.Parallel()
 	l, end := serve(t, Quotas{PerAddress: 2, Total: 10}, time.Millisecond, func(ctx, _ context.Context, _ net.Conn) { <-ctx.Done() })
 	raw, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	beside := l.Beside(raw)
+	shared := l.ShareQuotas(raw)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	accepted := make(chan struct{}, 10)
 	go func() {
-		done <- Serve(ctx, beside, time.Millisecond, func(ctx, _ context.Context, _ net.Conn) {
+		done <- Serve(ctx, shared, time.Millisecond, func(ctx, _ context.Context, _ net.Conn) {
 			accepted <- struct{}{}
 			<-ctx.Done()
 		})
 	}()
 	for range 2 {
-		dialed(t, beside)
+		dialed(t, shared)
 		<-accepted
 	}
 	requireClosed(t, dialed(t, l))
@@ -97,15 +97,15 @@ func TestListenersBesideEachOtherShareTheirQuotas(t *testing.T) {
 	require.NoError(t, end())
 }
 
-// scarce is a listener that has too few files for a while, and then fails.
-type scarce struct {
+// failingListener returns EMFILE three times, and then a permanent error.
+type failingListener struct {
 	net.Listener
 
 	calls atomic.Int32
 	fails error
 }
 
-func (s *scarce) Accept() (net.Conn, error) {
+func (s *failingListener) Accept() (net.Conn, error) {
 	if s.calls.Add(1) < 4 {
 		return nil, syscall.EMFILE
 	}
@@ -116,7 +116,7 @@ func TestAnAcceptThatFailsForAWhileIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	raw, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := &scarce{Listener: raw, fails: net.ErrClosed}
+	s := &failingListener{Listener: raw, fails: net.ErrClosed}
 	l := NewListener(s, Quotas{PerAddress: 1, Total: 1}, NewMetrics("test", "@a@b@1", prometheus.NewRegistry()))
 	err = Serve(t.Context(), l, time.Millisecond, func(context.Context, context.Context, net.Conn) {})
 	require.ErrorIs(t, err, net.ErrClosed)

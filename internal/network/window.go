@@ -5,44 +5,44 @@ import (
 	"time"
 )
 
-// Window is what is in flight on a connection: what was asked and is not answered yet, in the order in which it was asked. Whoever reads the
-// requests puts them in and is held up while there are too many (muted), which in the end holds up the client.
+// Window holds the in-flight requests of a connection, in request order. Put blocks while the window is full. That
+// stops the reading goroutine and applies backpressure to the client, like a muted channel in a Kafka broker.
 type Window[T any] struct {
-	most int
-	tell func(idle bool)
+	capacity int
+	onIdle   func(idle bool)
 
-	mu      sync.Mutex // guards what follows
-	changed *sync.Cond
-	items   []T
-	empty   time.Time // since when nothing is in flight
-	ended   bool
+	mu         sync.Mutex // guards the fields below
+	changed    *sync.Cond
+	items      []T
+	emptySince time.Time // when the window last became empty
+	closed     bool
 }
 
-// NewWindow has room for so many at once. tell is called when the first one comes in and when the last one is out, under the window's lock: in
-// the order in which that happens.
-func NewWindow[T any](most int, tell func(idle bool)) *Window[T] {
-	w := &Window[T]{most: most, tell: tell, empty: time.Now()}
+// NewWindow returns a window for up to capacity requests. onIdle is called when the window becomes non-empty (false) or
+// empty (true). It is called with the window's lock held, so the calls are ordered.
+func NewWindow[T any](capacity int, onIdle func(idle bool)) *Window[T] {
+	w := &Window[T]{capacity: capacity, onIdle: onIdle, emptySince: time.Now()}
 	w.changed = sync.NewCond(&w.mu)
 	return w
 }
 
-// Put adds one behind the others as soon as there is room; false when the window ended.
+// Put appends a request, and blocks while the window is full. It returns false if the window is closed.
 func (w *Window[T]) Put(item T) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(w.items) >= w.most && !w.ended {
+	for len(w.items) >= w.capacity && !w.closed {
 		w.changed.Wait()
 	}
-	if w.ended {
+	if w.closed {
 		return false
 	}
 	if w.items = append(w.items, item); len(w.items) == 1 {
-		w.tell(false)
+		w.onIdle(false)
 	}
 	return true
 }
 
-// First is the oldest one, if there is one.
+// First returns the oldest request, if any.
 func (w *Window[T]) First() (item T, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -52,40 +52,40 @@ func (w *Window[T]) First() (item T, ok bool) {
 	return w.items[0], true
 }
 
-// Pop removes the oldest one: it is answered.
+// Pop removes the oldest request after its response was sent. The window must not be empty.
 func (w *Window[T]) Pop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.items = w.items[1:]; len(w.items) == 0 {
-		w.items, w.empty = nil, time.Now()
-		w.tell(true)
+		w.items, w.emptySince = nil, time.Now()
+		w.onIdle(true)
 	}
 	w.changed.Broadcast()
 }
 
-// Idle is for how long nothing has been in flight; 0 while something is.
+// Idle returns how long the window has been empty, or 0 if a request is in flight.
 func (w *Window[T]) Idle() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.items) > 0 {
 		return 0
 	}
-	return time.Since(w.empty)
+	return time.Since(w.emptySince)
 }
 
-// AwaitEmpty waits until all is answered, or the window ended.
+// AwaitEmpty blocks until the window is empty or closed.
 func (w *Window[T]) AwaitEmpty() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(w.items) > 0 && !w.ended {
+	for len(w.items) > 0 && !w.closed {
 		w.changed.Wait()
 	}
 }
 
-// End lets nobody wait any more.
-func (w *Window[T]) End() {
+// Close wakes all waiters and makes later calls of Put fail.
+func (w *Window[T]) Close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.ended = true
+	w.closed = true
 	w.changed.Broadcast()
 }

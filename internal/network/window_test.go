@@ -11,8 +11,8 @@ import (
 func TestWhoAsksTooMuchIsMuted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var told []bool
-		w := NewWindow[int](2, func(idle bool) { told = append(told, idle) })
+		var idleCalls []bool
+		w := NewWindow[int](2, func(idle bool) { idleCalls = append(idleCalls, idle) })
 		require.True(t, w.Put(1))
 		require.True(t, w.Put(2))
 		third := make(chan bool)
@@ -20,7 +20,7 @@ func TestWhoAsksTooMuchIsMuted(t *testing.T) {
 		synctest.Wait()
 		select {
 		case <-third:
-			require.Fail(t, "there is no room")
+			require.Fail(t, "Put did not block on a full window")
 		default:
 		}
 		first, ok := w.First()
@@ -35,7 +35,7 @@ func TestWhoAsksTooMuchIsMuted(t *testing.T) {
 		require.False(t, ok)
 		time.Sleep(time.Minute)
 		require.Equal(t, time.Minute, w.Idle())
-		require.Equal(t, []bool{false, true}, told)
+		require.Equal(t, []bool{false, true}, idleCalls)
 		w.AwaitEmpty()
 	})
 }
@@ -52,7 +52,7 @@ func TestTheEndOfAWindowWakesAll(t *testing.T) {
 			close(empty)
 		}()
 		synctest.Wait()
-		w.End()
+		w.Close()
 		require.False(t, <-put)
 		<-empty
 	})
