@@ -11,8 +11,8 @@ func no() bool { return false }
 
 func ignore(Outcome) {}
 
-// crowd is a purgatory in which n operations wait for keys of their own.
-func crowd(b *testing.B, n int) *Purgatory[int] {
+// populated returns a purgatory with n waiting operations, each with its own key.
+func populated(b *testing.B, n int) *Purgatory[int] {
 	b.Helper()
 	p := newPurgatory()
 	for i := range n {
@@ -25,7 +25,7 @@ func crowd(b *testing.B, n int) *Purgatory[int] {
 func BenchmarkSignalThatNobodyWaitsFor(b *testing.B) {
 	for name, n := range map[string]int{"empty": 0, "100000 others": 100_000} {
 		b.Run(name, func(b *testing.B) {
-			p := crowd(b, n)
+			p := populated(b, n)
 			b.ReportAllocs()
 			for b.Loop() {
 				p.Signal(1)
@@ -34,11 +34,11 @@ func BenchmarkSignalThatNobodyWaitsFor(b *testing.B) {
 	}
 }
 
-// BenchmarkOperation is the life of one: added, signalled in vain, completed.
+// BenchmarkOperation adds an operation, checks it once while it is not ready, and completes it.
 func BenchmarkOperation(b *testing.B) {
 	for name, n := range map[string]int{"alone": 0, "among 100000": 100_000} {
 		b.Run(name, func(b *testing.B) {
-			p := crowd(b, n)
+			p := populated(b, n)
 			open := false
 			op := Operation{Limit: time.Minute, Ready: func() bool { return open }, Done: ignore}
 			b.ReportAllocs()
@@ -53,14 +53,14 @@ func BenchmarkOperation(b *testing.B) {
 	}
 }
 
-// BenchmarkCrowd lets 100,000 operations wait at once: the heap that they take together, how fast they are added and ended, and how late they are
-// (the median) when all expire within one second.
+// BenchmarkManyOperations measures 100,000 waiting operations: their heap size, the add and cancel rates, and the
+// median expiry delay when they all expire within one second.
 func BenchmarkCrowd(b *testing.B) {
 	const n = 100_000
 	for b.Loop() {
 		before := used()
 		begun := time.Now()
-		p := crowd(b, n)
+		p := populated(b, n)
 		added := time.Since(begun)
 		b.ReportMetric(float64(used()-before)/1e6, "MB")
 		b.ReportMetric(n/added.Seconds(), "added/s")
@@ -80,7 +80,7 @@ func used() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// lateness has n operations expire within a second, evenly, and returns the median of how late each was.
+// lateness spreads n deadlines evenly over one second, and returns the median expiry delay.
 func lateness(n int) time.Duration {
 	p := newPurgatory()
 	defer p.Close()

@@ -1,17 +1,19 @@
-// Package purgatory is where operations wait that can't complete yet: each ends when an event makes it possible, when its time is up, or when it is
-// cancelled.
+// Package purgatory holds delayed operations, like the purgatory of a Kafka broker. An operation waits until it becomes
+// ready, times out or is cancelled.
 //
-// An operation watches keys. Who changes something that operations may wait for calls Signal (which may be called with locks held) or
-// CheckAndComplete with its key, after the change.
+// An operation watches keys. Code that changes the state for a key must call Signal or CheckAndComplete after the
+// change. Signal may be called with locks held.
 //
-// It promises:
-//   - an operation ends exactly once, whoever is first: Done is called once, and Ready neither then nor afterwards;
-//   - no event is lost: what is signalled while an operation is being added, or while it is being asked, lets it be asked again;
-//   - Ready and Done are called without locks, Ready of one operation by one goroutine at a time;
-//   - an operation that has ended is held by nothing here any more: neither by the keys that it watched nor by the timers;
-//   - an operation expires at its time, as exactly as Go's timers are.
+// Guarantees:
+//   - An operation ends exactly once. Done is called once, and Ready is not called during or after that call.
+//   - No signal is lost. A signal that arrives while an operation is being added or checked causes another check.
+//   - Ready and Done are called without the purgatory's lock. The Ready function of an operation is never called
+//     concurrently.
+//   - The purgatory keeps no reference to an operation that has ended.
+//   - Timeouts are as precise as Go's timers.
 //
-// It has one goroutine, which owns the timers and does what Signal asks for. It runs while anything waits, and no longer; Close waits for it.
+// Concurrency: one background goroutine handles timeouts and signals. It runs only while operations are waiting, and
+// Close waits for it.
 //
-// It imports the standard library and the metrics library alone.
+// This package imports only the standard library and the metrics library.
 package purgatory

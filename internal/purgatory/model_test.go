@@ -14,21 +14,21 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// simple is what a purgatory does, by looking at everything each time.
-type simple struct {
-	waiting []*simpleOperation // in the order of arrival
+// model is a reference implementation of a purgatory that scans all operations on every call.
+type model struct {
+	waiting []*modelOperation // in arrival order
 	now     time.Duration
 }
 
-type simpleOperation struct {
+type modelOperation struct {
 	keys    map[int]bool
-	due     time.Duration // 0: never
+	due     time.Duration // 0 means no timeout
 	open    bool
 	outcome Outcome
 	at      time.Duration
 }
 
-func (s *simple) end(o *simpleOperation, outcome Outcome, at time.Duration) {
+func (s *model) end(o *modelOperation, outcome Outcome, at time.Duration) {
 	o.outcome, o.at = outcome, at
 	for i := range s.waiting {
 		if s.waiting[i] == o {
@@ -38,9 +38,9 @@ func (s *simple) end(o *simpleOperation, outcome Outcome, at time.Duration) {
 	}
 }
 
-// each gives those that watch a key.
-func (s *simple) each(key int, do func(*simpleOperation)) (n int) {
-	for _, o := range append([]*simpleOperation(nil), s.waiting...) {
+// each calls do for the operations that watch key, and returns how many of them ended.
+func (s *model) each(key int, do func(*modelOperation)) (n int) {
+	for _, o := range append([]*modelOperation(nil), s.waiting...) {
 		if o.keys[key] {
 			before := len(s.waiting)
 			do(o)
@@ -50,21 +50,21 @@ func (s *simple) each(key int, do func(*simpleOperation)) (n int) {
 	return n
 }
 
-func (s *simple) check(key int) int {
-	return s.each(key, func(o *simpleOperation) {
+func (s *model) check(key int) int {
+	return s.each(key, func(o *modelOperation) {
 		if o.open {
 			s.end(o, Completed, s.now)
 		}
 	})
 }
 
-func (s *simple) cancel(key int) int {
-	return s.each(key, func(o *simpleOperation) { s.end(o, Cancelled, s.now) })
+func (s *model) cancel(key int) int {
+	return s.each(key, func(o *modelOperation) { s.end(o, Cancelled, s.now) })
 }
 
-func (s *simple) sleep(d time.Duration) {
+func (s *model) sleep(d time.Duration) {
 	s.now += d
-	for _, o := range append([]*simpleOperation(nil), s.waiting...) {
+	for _, o := range append([]*modelOperation(nil), s.waiting...) {
 		if o.due > 0 && o.due <= s.now {
 			s.end(o, Expired, o.due)
 		}
@@ -82,18 +82,18 @@ func TestPurgatoryDoesWhatTheSimpleOneDoes(t *testing.T) {
 	}
 }
 
-// compare does the same to both, one thing after the other.
+// compare applies the same random steps to a purgatory and to the model.
 func compare(t *testing.T, random *rand.Rand) {
 	t.Helper()
 	const keys = 5
-	p, s := newPurgatory(), &simple{}
+	p, s := newPurgatory(), &model{}
 	var probes []*probe
-	var twins []*simpleOperation
+	var twins []*modelOperation
 	for range 300 {
 		key := random.IntN(keys)
 		switch random.IntN(6) {
 		case 0, 1:
-			o, twin := &probe{}, &simpleOperation{keys: map[int]bool{}}
+			o, twin := &probe{}, &modelOperation{keys: map[int]bool{}}
 			limit := time.Duration(random.IntN(4)) * time.Second
 			if limit > 0 {
 				twin.due = s.now + limit
@@ -138,7 +138,7 @@ func compare(t *testing.T, random *rand.Rand) {
 	}
 	for i := range probes {
 		require.Equal(t, twins[i].outcome, probes[i].ended())
-		require.Zero(t, probes[i].faults.Load())
+		require.Zero(t, probes[i].violations.Load())
 		if twins[i].outcome != "" {
 			require.Equal(t, twins[i].at, probes[i].began.Add(probes[i].took).Sub(start()))
 		}
@@ -147,36 +147,36 @@ func compare(t *testing.T, random *rand.Rand) {
 	requireEmpty(t, p)
 }
 
-// start is the time at which the clock of every bubble begins.
+// start is the initial time of the synctest clock.
 func start() time.Time { return time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) }
 
-// TestEachOperationEndsExactlyOnce lets everything happen at once: adding, events, signals, cancels and expiry. What became ready and was signalled
-// must have completed, if nothing else may have ended it.
+// Adds, signals, cancellations and timeouts run concurrently. An operation that became ready and was signalled must
+// complete, unless it could also expire or be cancelled.
 func TestEachOperationEndsExactlyOnce(t *testing.T) {
 	t.Parallel()
 	const keys, adders = 8, 4
 	each := 500
 	if testkit.Long() {
-		each = 10_000 // each event looks at all that wait: what this takes grows with the square
+		each = 10_000 // each signal checks all waiting operations, so the run time is quadratic
 	}
 	p := newPurgatory()
 	probes := make([][]probe, adders)
-	var added [adders]atomic.Int64 // how many of each row may be looked at
-	var wg, meddlers sync.WaitGroup
+	var added [adders]atomic.Int64 // how many probes of each adder may be made ready
+	var wg, cancellers sync.WaitGroup
 	for a := range adders {
 		probes[a] = make([]probe, each)
 		wg.Go(func() {
 			random := rand.New(rand.NewPCG(uint64(a), 1))
 			for i := range each {
-				limit := time.Duration(0) // every second one: no end but by an event
+				limit := time.Duration(0) // even operations have no timeout
 				if i%2 == 1 {
 					limit = time.Duration(1 + random.IntN(int(5*time.Millisecond)))
 				}
-				added[a].Store(int64(i + 1)) // may be opened before it is added, while, and after
+				added[a].Store(int64(i + 1)) // the probe may become ready before, during or after the add
 				p.TryCompleteElseWatch(probes[a][i].operation(limit), keys+i%2, random.IntN(keys))
 			}
 		})
-		wg.Go(func() { // opens each of a row in turn, and says so in one of two ways
+		wg.Go(func() { // makes each probe ready, then calls CheckAndComplete or Signal
 			for i := 0; i < each; {
 				if int64(i) >= added[a].Load() {
 					runtime.Gosched()
@@ -193,7 +193,7 @@ func TestEachOperationEndsExactlyOnce(t *testing.T) {
 		})
 	}
 	stop := make(chan struct{})
-	meddlers.Go(func() { // ends some that may be ended: those with a limit alone watch the key
+	cancellers.Go(func() { // cancels operations with a timeout; only they watch this key
 		for {
 			select {
 			case <-stop:
@@ -210,15 +210,15 @@ func TestEachOperationEndsExactlyOnce(t *testing.T) {
 		<-time.After(time.Millisecond)
 	}
 	close(stop)
-	meddlers.Wait()
-	require.Zero(t, p.Pending(), "what was ready and signalled waits for ever: a lost event")
+	cancellers.Wait()
+	require.Zero(t, p.Pending(), "lost signal: a ready operation is still waiting")
 	p.Close()
 	counts := map[Outcome]int{}
 	for a := range probes {
 		for i := range probes[a] {
 			o := &probes[a][i]
 			counts[o.ended()]++
-			require.Zero(t, o.faults.Load())
+			require.Zero(t, o.violations.Load())
 			if i%2 == 0 {
 				require.Equal(t, Completed, o.ended())
 			}

@@ -9,62 +9,64 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Outcome is how an operation has ended.
+// Outcome describes how an operation ended.
 type Outcome string
 
-// The outcomes; the empty one means that it has not ended.
+// The outcomes. The empty Outcome means that the operation has not ended.
 const (
-	Completed Outcome = "completed" // Ready said so
-	Expired   Outcome = "expired"   // its time was up, or the purgatory was closed
+	Completed Outcome = "completed" // Ready returned true
+	Expired   Outcome = "expired"   // the operation timed out, or the purgatory was closed
 	Cancelled Outcome = "cancelled"
 )
 
-// Operation is something that is done as soon as it can be.
+// Operation is a delayed operation.
 type Operation struct {
-	// Limit is how long it waits; 0 = until something else ends it.
+	// Limit is the timeout. 0 means no timeout.
 	Limit time.Duration
-	// Ready says whether it can complete. It must only look: it may be asked at any time, as often as one likes, and must not block.
+	// Ready reports whether the operation can complete. It may be called at any time and any number of times, so it
+	// must not block or have side effects.
 	Ready func() bool
-	// Done is told the outcome. It must not block.
+	// Done is called once with the outcome. It must not block.
 	Done func(Outcome)
 }
 
-// Purgatory holds operations that watch keys of one kind.
+// Purgatory holds operations that watch keys of type K. It is safe for concurrent use.
 type Purgatory[K comparable] struct {
-	metrics *metrics
-	wake    chan struct{}  // to the owner of the timers
-	owner   sync.WaitGroup // one goroutine, while owned
-	pending atomic.Int64   // operations that wait; changed with mu held
+	metrics    *metrics
+	wake       chan struct{}  // wakes the background goroutine
+	background sync.WaitGroup // the background goroutine, if running is true
+	pending    atomic.Int64   // the number of waiting operations; changed with mu held
 
-	mu     sync.Mutex // guards what follows and all entries; a leaf: nothing is called while it is held
-	lines  map[K]*line[K]
-	timers timers[K] // of all operations
-	fired  []K       // signalled, and not looked at yet
-	owned  bool
-	closed bool
+	mu         sync.Mutex // guards the fields below and all entries; no callback runs while it is held
+	watchLists map[K]*watchList[K]
+	timers     timers[K] // contains every waiting operation
+	fired      []K       // keys that were signalled and not yet checked
+	running    bool
+	closed     bool
 }
 
-// New returns an empty purgatory. It is called name in the metrics of a route.
+// New returns an empty purgatory. name and route are the label values of its metrics.
 func New[K comparable](name, route string, reg prometheus.Registerer) *Purgatory[K] {
-	p := &Purgatory[K]{wake: make(chan struct{}, 1), lines: map[K]*line[K]{}}
+	p := &Purgatory[K]{wake: make(chan struct{}, 1), watchLists: map[K]*watchList[K]{}}
 	p.metrics = newMetrics(name, route, reg, func() float64 { return float64(p.pending.Load()) })
 	return p
 }
 
-// entry is an operation that waits.
+// entry is the state of a waiting operation.
 type entry[K comparable] struct {
-	op      Operation
-	watches []watch[K] // none when it waits no longer
-	due     time.Time  // zero: never
-	slot    int        // in the timers
-	waiting bool
-	asked   bool    // somebody is asking Ready, and will call Done if it has ended meanwhile
-	again   bool    // something was signalled since Ready was asked
-	verdict Outcome // reached while it was being asked
+	op       Operation
+	watches  []watch[K] // nil after the operation has ended
+	due      time.Time  // zero if there is no timeout
+	slot     int        // index in the timer heap
+	waiting  bool
+	checking bool    // a goroutine is calling Ready; it also calls Done if the operation ends meanwhile
+	recheck  bool    // a signal arrived during the current Ready call
+	outcome  Outcome // the outcome, if it was decided while checking was true
 }
 
-// TryCompleteElseWatch completes an operation at once if it is ready; if not, it waits for a signal of one of the keys. It says whether the operation
-// has completed already. In a purgatory that was closed nothing waits: what is not ready expires.
+// TryCompleteElseWatch completes the operation immediately if it is ready. Otherwise the operation waits for a signal
+// on one of the keys. The result reports whether this call completed the operation. After Close, an operation that is
+// not ready expires immediately.
 func (p *Purgatory[K]) TryCompleteElseWatch(op Operation, keys ...K) bool {
 	_, completed := p.add(op, keys)
 	return completed
@@ -82,13 +84,14 @@ func (p *Purgatory[K]) add(op Operation, keys []K) (e *entry[K], completed bool)
 		p.done(e, Expired)
 		return e, false
 	}
-	p.enterLocked(e, keys)
+	p.addLocked(e, keys)
 	p.mu.Unlock()
-	// Once more: what was signalled before it stood in the lines has told nobody.
+	// Check again, because a signal between the first check and the registration found no watcher.
 	return e, p.attempt(e)
 }
 
-// Wait waits until ready says so, for at most limit (0 = for ever) and no longer than ctx lasts, which counts as Cancelled.
+// Wait blocks until ready returns true, limit has passed (0 means no limit) or ctx is canceled. It returns Completed,
+// Expired or Cancelled respectively.
 func (p *Purgatory[K]) Wait(ctx context.Context, limit time.Duration, ready func() bool, keys ...K) Outcome {
 	done := make(chan Outcome, 1)
 	e, _ := p.add(Operation{Limit: limit, Ready: ready, Done: func(o Outcome) { done <- o }}, keys)
@@ -101,22 +104,22 @@ func (p *Purgatory[K]) Wait(ctx context.Context, limit time.Duration, ready func
 	}
 }
 
-// Signal says that something has changed for a key: the purgatory's own goroutine asks the operations that watch it. It never blocks, costs little
-// when nobody waits, and may be called with locks held that Ready takes.
+// Signal makes the background goroutine check the operations that watch key. It does not wait for the check, and is
+// cheap when no operation is waiting. It may be called while holding locks that Ready acquires.
 func (p *Purgatory[K]) Signal(key K) {
 	if p.pending.Load() == 0 {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l := p.lines[key]; l != nil && !l.fired {
+	if l := p.watchLists[key]; l != nil && !l.fired {
 		l.fired = true
 		p.fired = append(p.fired, key)
 		p.wakeLocked()
 	}
 }
 
-// CheckAndComplete asks the operations that watch a key, in the order in which they came, and returns how many this call has completed.
+// CheckAndComplete checks the operations that watch key, in arrival order. It returns how many of them it completed.
 func (p *Purgatory[K]) CheckAndComplete(key K) (completed int) {
 	for _, e := range p.watching(key) {
 		if p.attempt(e) {
@@ -126,7 +129,7 @@ func (p *Purgatory[K]) CheckAndComplete(key K) (completed int) {
 	return completed
 }
 
-// Cancel ends the operations that watch a key and returns how many it has ended.
+// Cancel cancels the operations that watch key, and returns how many it cancelled.
 func (p *Purgatory[K]) Cancel(key K) (cancelled int) {
 	for _, e := range p.watching(key) {
 		if p.end(e, Cancelled) {
@@ -136,7 +139,7 @@ func (p *Purgatory[K]) Cancel(key K) (cancelled int) {
 	return cancelled
 }
 
-// Close lets all operations expire, and those that come later. It returns when the purgatory's goroutine has ended; it may be repeated.
+// Close expires all current and future waiting operations, and waits for the background goroutine. It is idempotent.
 func (p *Purgatory[K]) Close() {
 	p.mu.Lock()
 	p.closed = true
@@ -146,52 +149,54 @@ func (p *Purgatory[K]) Close() {
 	for _, e := range all {
 		p.end(e, Expired)
 	}
-	p.owner.Wait()
+	p.background.Wait()
 }
 
-// Pending is how many operations wait.
+// Pending returns the number of waiting operations.
 func (p *Purgatory[K]) Pending() int { return int(p.pending.Load()) }
 
-// attempt asks an operation and says whether this call has completed it. If another one is asking, that one asks again.
+// attempt checks an operation and reports whether this call completed it. If another goroutine is already checking the
+// operation, attempt makes that goroutine check again.
 func (p *Purgatory[K]) attempt(e *entry[K]) bool {
 	p.mu.Lock()
-	if e.asked {
-		e.again = true
+	if e.checking {
+		e.recheck = true
 	}
-	if e.asked || !e.waiting {
+	if e.checking || !e.waiting {
 		p.mu.Unlock()
 		return false
 	}
-	e.asked, e.again = true, true
-	for e.again && e.waiting {
-		e.again = false
+	e.checking, e.recheck = true, true
+	for e.recheck && e.waiting {
+		e.recheck = false
 		p.mu.Unlock()
 		ready := e.op.Ready()
 		p.mu.Lock()
 		if ready && e.waiting {
-			e.verdict = Completed
-			p.leaveLocked(e)
+			e.outcome = Completed
+			p.removeLocked(e)
 		}
 	}
-	e.asked = false
-	verdict := e.verdict
+	e.checking = false
+	outcome := e.outcome
 	p.mu.Unlock()
-	if verdict != "" {
-		p.done(e, verdict)
+	if outcome != "" {
+		p.done(e, outcome)
 	}
-	return verdict == Completed
+	return outcome == Completed
 }
 
-// end ends an operation that waits, and says whether it did. If somebody is asking it, that one tells it.
+// end ends an operation, and returns false if it had already ended. If another goroutine is checking the operation,
+// that goroutine calls Done.
 func (p *Purgatory[K]) end(e *entry[K], o Outcome) bool {
 	p.mu.Lock()
 	if !e.waiting {
 		p.mu.Unlock()
 		return false
 	}
-	p.leaveLocked(e)
-	if e.asked {
-		e.verdict = o
+	p.removeLocked(e)
+	if e.checking {
+		e.outcome = o
 		p.mu.Unlock()
 		return true
 	}
@@ -200,51 +205,51 @@ func (p *Purgatory[K]) end(e *entry[K], o Outcome) bool {
 	return true
 }
 
-// done tells an operation its outcome. Who calls it is the only one to do so.
+// done reports the outcome. It must be called exactly once per operation.
 func (p *Purgatory[K]) done(e *entry[K], o Outcome) {
 	p.metrics.count(o)
 	e.op.Done(o)
 }
 
-// enterLocked puts an operation into the lines of its keys and among the timers.
-func (p *Purgatory[K]) enterLocked(e *entry[K], keys []K) {
+// addLocked adds an operation to the watch lists of its keys and to the timer heap.
+func (p *Purgatory[K]) addLocked(e *entry[K], keys []K) {
 	e.waiting = true
 	if e.op.Limit > 0 {
 		e.due = time.Now().Add(e.op.Limit)
 	}
 	e.watches = make([]watch[K], len(keys))
 	for i, key := range keys {
-		l := p.lines[key]
+		l := p.watchLists[key]
 		if l == nil {
-			l = &line[K]{key: key}
-			p.lines[key] = l
+			l = &watchList[K]{key: key}
+			p.watchLists[key] = l
 		}
 		l.push(&e.watches[i], e)
 	}
 	first := p.timers.push(e)
 	p.pending.Add(1)
-	if !p.owned {
-		p.owned = true
-		p.owner.Go(p.own)
+	if !p.running {
+		p.running = true
+		p.background.Go(p.run)
 	} else if first {
 		p.wakeLocked()
 	}
 }
 
-// leaveLocked takes an operation that waits out again.
-func (p *Purgatory[K]) leaveLocked(e *entry[K]) {
+// removeLocked removes a waiting operation from its watch lists and from the timer heap.
+func (p *Purgatory[K]) removeLocked(e *entry[K]) {
 	e.waiting = false
 	for i := range e.watches {
 		w := &e.watches[i]
-		w.line.remove(w)
-		if w.line.first == nil {
-			delete(p.lines, w.line.key)
+		w.list.remove(w)
+		if w.list.first == nil {
+			delete(p.watchLists, w.list.key)
 		}
 	}
 	e.watches = nil
 	p.timers.remove(e)
 	if p.pending.Add(-1) == 0 {
-		p.wakeLocked() // the owner of the timers ends
+		p.wakeLocked() // lets the background goroutine exit
 	}
 }
 
@@ -262,11 +267,11 @@ func (p *Purgatory[K]) watching(key K) (found []*entry[K]) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := p.lines[key]
+	l := p.watchLists[key]
 	if l == nil {
 		return nil
 	}
-	l.fired = false // whoever asks now sees what was signalled until now
+	l.fired = false // the caller's check covers all signals so far
 	found = make([]*entry[K], 0, l.len)
 	for w := l.first; w != nil; w = w.next {
 		found = append(found, w.entry)

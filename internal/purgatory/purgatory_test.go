@@ -18,25 +18,25 @@ import (
 
 func newPurgatory() *Purgatory[int] { return New[int]("test", "@a@b@1", prometheus.NewRegistry()) }
 
-// requireEmpty checks that nothing is held any more.
+// requireEmpty checks that the purgatory references no operation.
 func requireEmpty(t *testing.T, p *Purgatory[int]) {
 	t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	require.Zero(t, p.Pending())
-	require.Empty(t, p.lines)
+	require.Empty(t, p.watchLists)
 	require.Empty(t, p.timers)
-	require.False(t, slices.ContainsFunc(p.timers[:cap(p.timers)], func(e *entry[int]) bool { return e != nil }), "the timers hold what has ended")
+	require.False(t, slices.ContainsFunc(p.timers[:cap(p.timers)], func(e *entry[int]) bool { return e != nil }), "the timer heap still references an ended operation")
 }
 
-// probe is an operation that notes what happens to it.
+// probe is an operation that records the calls that it receives.
 type probe struct {
-	open    atomic.Bool // it is ready
-	began   time.Time
-	asking  atomic.Int32
-	outcome atomic.Pointer[Outcome]
-	took    time.Duration
-	faults  atomic.Int32 // asked by two at once or after its end, or ended twice
+	open       atomic.Bool // the result of Ready
+	began      time.Time
+	checking   atomic.Int32
+	outcome    atomic.Pointer[Outcome]
+	took       time.Duration
+	violations atomic.Int32 // Ready was called concurrently or after Done, or Done was called twice
 }
 
 func (o *probe) operation(limit time.Duration) Operation {
@@ -45,17 +45,17 @@ func (o *probe) operation(limit time.Duration) Operation {
 }
 
 func (o *probe) ready() bool {
-	if o.asking.Add(1) > 1 || o.outcome.Load() != nil {
-		o.faults.Add(1)
+	if o.checking.Add(1) > 1 || o.outcome.Load() != nil {
+		o.violations.Add(1)
 	}
-	defer o.asking.Add(-1)
+	defer o.checking.Add(-1)
 	return o.open.Load()
 }
 
 func (o *probe) done(got Outcome) {
 	o.took = time.Since(o.began)
-	if o.asking.Load() > 0 || !o.outcome.CompareAndSwap(nil, &got) {
-		o.faults.Add(1)
+	if o.checking.Load() > 0 || !o.outcome.CompareAndSwap(nil, &got) {
+		o.violations.Add(1)
 	}
 }
 
@@ -82,9 +82,9 @@ func TestAnEventOfAnyKeyCompletesAndLeavesNothingBehind(t *testing.T) {
 		p := newPurgatory()
 		var o probe
 		require.False(t, p.TryCompleteElseWatch(o.operation(time.Hour), 1, 2, 3))
-		require.Zero(t, p.CheckAndComplete(key), "it is not ready")
+		require.Zero(t, p.CheckAndComplete(key), "the operation is not ready")
 		o.open.Store(true)
-		require.Zero(t, p.CheckAndComplete(4), "nobody watches that")
+		require.Zero(t, p.CheckAndComplete(4), "no operation watches this key")
 		require.Equal(t, 1, p.CheckAndComplete(key))
 		require.Equal(t, Completed, o.ended())
 		require.Zero(t, p.CheckAndComplete(key))
@@ -129,12 +129,12 @@ func TestOperationsExpireAtTheirTime(t *testing.T) {
 	})
 }
 
-// TestOperationsExpireWhileSignalsKeepComing, on a real clock: that of a bubble stands still while anything runs.
+// This test uses the real clock, because the synctest clock does not advance while a goroutine is running.
 func TestOperationsExpireWhileSignalsKeepComing(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
 	ended := make(chan Outcome, 1)
-	p.TryCompleteElseWatch(Operation{Ready: func() bool { p.Signal(1); return false }, Done: ignore}, 1) // wants to be asked again each time
+	p.TryCompleteElseWatch(Operation{Ready: func() bool { p.Signal(1); return false }, Done: ignore}, 1) // signals itself on every check
 	p.TryCompleteElseWatch(Operation{Limit: 10 * time.Millisecond, Ready: no, Done: func(o Outcome) { ended <- o }}, 2)
 	require.Equal(t, Expired, <-ended)
 	p.Close()
@@ -192,12 +192,12 @@ func TestWait(t *testing.T) {
 		time.AfterFunc(time.Minute, func() { open.Store(true); p.Signal(1) })
 		require.Equal(t, Completed, p.Wait(t.Context(), time.Hour, open.Load, 1))
 		require.Equal(t, 2*time.Minute+time.Second, time.Since(began))
-		require.Equal(t, Completed, p.Wait(ctx, 0, open.Load, 1), "what is ready needs no time")
+		require.Equal(t, Completed, p.Wait(ctx, 0, open.Load, 1), "a ready operation completes even if ctx is canceled")
 		requireEmpty(t, p)
 	})
 }
 
-// TestSignalWorksWithLocksThatReadyTakes: data paths tell of what they did while they hold their locks.
+// The data path calls Signal while it holds its own locks.
 func TestSignalWorksWithLocksThatReadyTakes(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
@@ -223,27 +223,28 @@ func TestSignalWorksWithLocksThatReadyTakes(t *testing.T) {
 	requireEmpty(t, p)
 }
 
-// TestAnEventWhileAnOperationIsAskedIsNotLost: it is asked again by whoever asks it, and not by two at once.
+// The goroutine that is already checking the operation must check it again. Two goroutines must not check it
+// concurrently.
 func TestAnEventWhileAnOperationIsAskedIsNotLost(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
 	var open atomic.Bool
-	asked, ended := 0, Outcome("")
+	checks, ended := 0, Outcome("")
 	p.TryCompleteElseWatch(Operation{
 		Ready: func() bool {
-			asked++
+			checks++
 			ready := open.Load()
-			if asked == 3 {
-				open.Store(true) // it was looked at already
+			if checks == 3 {
+				open.Store(true) // after this call has read the old value
 				require.Zero(t, p.CheckAndComplete(1))
 			}
 			return ready
 		},
 		Done: func(o Outcome) { ended = o },
 	}, 1)
-	require.Equal(t, 2, asked)
+	require.Equal(t, 2, checks)
 	require.Equal(t, 1, p.CheckAndComplete(1))
-	require.Equal(t, 4, asked)
+	require.Equal(t, 4, checks)
 	require.Equal(t, Completed, ended)
 	p.Close()
 }
@@ -251,15 +252,15 @@ func TestAnEventWhileAnOperationIsAskedIsNotLost(t *testing.T) {
 func TestWhoAsksTellsTheEndThatCameMeanwhile(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
-	asked, ended := 0, Outcome("")
+	checks, ended := 0, Outcome("")
 	p.TryCompleteElseWatch(Operation{
 		Ready: func() bool {
-			if asked++; asked == 3 {
+			if checks++; checks == 3 {
 				require.Equal(t, 1, p.Cancel(1))
 				require.Zero(t, p.Cancel(1))
-				require.Empty(t, ended, "not while it is being asked")
+				require.Empty(t, ended, "Done must not be called while Ready is running")
 			}
-			return asked == 3
+			return checks == 3
 		},
 		Done: func(o Outcome) { ended = o },
 	}, 1)
@@ -308,7 +309,7 @@ func TestMetrics(t *testing.T) {
 	require.InDelta(t, 1, gathered()["causeway_purgatory_ended_total expired test @a@b@1"], 0)
 }
 
-// heapInUse is what is reachable, in bytes.
+// heapInUse returns the size of the reachable heap in bytes.
 func heapInUse() int64 {
 	runtime.GC()
 	runtime.GC()
@@ -317,9 +318,9 @@ func heapInUse() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestAHundredThousandOperationsFitInto60MB, with their closures, and nothing is left of them. It measures the whole process, so it is not parallel.
+// The limit includes the closures. The test measures the heap of the whole process, so it is not parallel.
 func TestAHundredThousandOperationsFitInto60MB(t *testing.T) {
-	const n, most = 100_000, 60 << 20
+	const n, maxBytes = 100_000, 60 << 20
 	p := newPurgatory()
 	before := heapInUse()
 	open := make([]bool, n)
@@ -331,7 +332,7 @@ func TestAHundredThousandOperationsFitInto60MB(t *testing.T) {
 	}
 	full := heapInUse() - before
 	t.Logf("%d operations: %.1f MB, %d bytes each", n, float64(full)/(1<<20), full/n)
-	require.Less(t, full, int64(most))
+	require.Less(t, full, int64(maxBytes))
 	for i := range n {
 		open[i] = true
 		if i%2 == 0 {

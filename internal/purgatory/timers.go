@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// timers are the operations that wait, for package heap: the one that expires next in front, those that never do behind all others.
+// timers is a min-heap of the waiting operations, ordered by deadline. Operations without a deadline sort last.
 type timers[K comparable] []*entry[K]
 
-// push adds an operation and says whether it expires before all others.
+// push adds an operation and reports whether it now has the earliest deadline.
 func (t *timers[K]) push(e *entry[K]) (first bool) {
 	heap.Push(t, e)
 	return e.slot == 0 && !e.due.IsZero()
@@ -16,59 +16,59 @@ func (t *timers[K]) push(e *entry[K]) (first bool) {
 
 func (t *timers[K]) remove(e *entry[K]) { heap.Remove(t, e.slot) }
 
-// Len is how many there are.
+// Len implements heap.Interface.
 func (t *timers[K]) Len() int { return len(*t) }
 
-// Less says that i expires before j.
+// Less reports whether operation i expires before operation j.
 func (t *timers[K]) Less(i, j int) bool {
 	a, b := (*t)[i].due, (*t)[j].due
 	return !a.IsZero() && (b.IsZero() || a.Before(b))
 }
 
-// Swap changes the places of two.
+// Swap implements heap.Interface.
 func (t *timers[K]) Swap(i, j int) {
 	s := *t
 	s[i], s[j] = s[j], s[i]
 	s[i].slot, s[j].slot = i, j
 }
 
-// Push adds an operation at the end.
+// Push implements heap.Interface.
 func (t *timers[K]) Push(x any) {
-	e := x.(*entry[K]) //nolint:errcheck,forcetypeassert // heap.Push is given nothing else
+	e := x.(*entry[K]) //nolint:errcheck,forcetypeassert // only entries are pushed
 	e.slot = len(*t)
 	*t = append(*t, e)
 }
 
-// Pop takes the operation at the end away.
+// Pop implements heap.Interface.
 func (t *timers[K]) Pop() any {
 	s := *t
 	last := len(s) - 1
 	e := s[last]
-	s[last] = nil // it must not be held
+	s[last] = nil // lets the entry be garbage collected
 	*t = s[:last]
 	return e
 }
 
-// never is how long the owner sleeps if nothing expires.
-const never = time.Hour
+// maxSleep is how long the background goroutine sleeps if no operation has a deadline.
+const maxSleep = time.Hour
 
-// own is the goroutine that owns the timers: it asks what was signalled and ends what has expired, as long as anything waits.
-func (p *Purgatory[K]) own() {
-	timer := time.NewTimer(never)
+// run is the background goroutine. It checks signalled keys and expires operations, until no operation is waiting.
+func (p *Purgatory[K]) run() {
+	timer := time.NewTimer(maxSleep)
 	defer timer.Stop()
 	for {
 		p.mu.Lock()
 		if len(p.timers) == 0 {
-			p.owned, p.fired = false, nil
+			p.running, p.fired = false, nil
 			p.mu.Unlock()
 			return
 		}
-		fired, next, wait := p.fired, p.timers[0], never
+		fired, next, wait := p.fired, p.timers[0], maxSleep
 		if p.fired = nil; !next.due.IsZero() {
 			wait = time.Until(next.due)
 		}
 		p.mu.Unlock()
-		for _, key := range fired { // first: what can complete does not expire
+		for _, key := range fired { // signals first, so that a ready operation does not expire
 			p.CheckAndComplete(key)
 		}
 		switch {
