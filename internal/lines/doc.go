@@ -1,10 +1,11 @@
-// Package lines is the way out for what a process says of itself: its log and its progress.
+// Package lines provides non-blocking output for a process's log and progress messages.
 //
-// It promises that nobody who writes a line ever waits for whoever reads it: a disk that is full of work, a pipe whose reader stands still or a
-// terminal that was told to stop would otherwise hold up whatever logs, and so the data path. Lines keep their order. Beyond the room that there
-// is they are left out, and a line in their place says how many.
+// Writing a line never waits for the reader. Otherwise a busy disk, a stalled pipe or a suspended terminal would block
+// every goroutine that logs, including the data path. Lines keep their order. When the queue is full, lines are dropped
+// and replaced with one line that reports how many.
 //
-// NewLogger makes the programs' logs, in which warnings and errors don't repeat without end.
+// NewLogger creates a logger that rate-limits repeated warnings and errors.
 //
-// The goroutine of Serve is owned by its caller, who ends it; one that is stuck in a write is left to the end of the process.
+// Concurrency: Serve starts one goroutine, which the caller must stop. If that goroutine is blocked in a write, it
+// remains until the process exits.
 package lines

@@ -8,72 +8,73 @@ import (
 	"time"
 )
 
-// Room is how many bytes wait at most in a Queue: some thousand lines.
-const Room = 1 << 20
+// Capacity is the maximum number of bytes in a Queue. It is enough for several thousand lines.
+const Capacity = 1 << 20
 
-// Queue holds lines on their way to one or more writers, in one order for all of them. Those of a stuck writer hold up those of the others, so
-// writers that may be stuck one without the other need a Queue each.
+// Queue buffers lines for one or more writers, in a single order. A blocked writer delays the lines of the other
+// writers, so use a separate Queue for writers that can block independently.
 type Queue struct {
 	mu     sync.Mutex
-	more   *sync.Cond // a line was queued, or the queue was closed
+	more   *sync.Cond // signalled when a line is queued or the queue is closed
 	lines  []line     // guarded by mu
-	bytes  int        // of them; guarded by mu
+	bytes  int        // the total size of lines; guarded by mu
 	closed bool       // guarded by mu
 }
 
-// line is what was written at once, or, without text, the place where some lines were left out.
+// line is the text of one Write or, if text is nil, a marker for dropped lines.
 type line struct {
-	to   io.Writer
-	text []byte
-	left int // lines left out here
+	to      io.Writer
+	text    []byte
+	dropped int // the number of lines dropped at this point
 }
 
-// NewQueue returns a queue that takes lines at once; they are written while Serve runs.
+// NewQueue returns a queue that accepts lines immediately. They are written while Serve is running.
 func NewQueue() *Queue {
 	q := &Queue{}
 	q.more = sync.NewCond(&q.mu)
 	return q
 }
 
-// To returns a writer whose lines go to w. It never waits and never fails, and may be used from any goroutine. Each Write should be whole lines.
-func (q *Queue) To(w io.Writer) io.Writer { return &entrance{q, w} }
+// To returns a writer that queues lines for w. It never blocks, never fails and is safe for concurrent use. Each Write
+// should contain complete lines.
+func (q *Queue) To(w io.Writer) io.Writer { return &queueWriter{q, w} }
 
-type entrance struct {
+type queueWriter struct {
 	queue *Queue
 	to    io.Writer
 }
 
 // Write queues a copy of text.
-func (e *entrance) Write(text []byte) (int, error) {
+func (e *queueWriter) Write(text []byte) (int, error) {
 	q := e.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if n := len(q.lines); q.bytes+len(text) <= Room {
+	if n := len(q.lines); q.bytes+len(text) <= Capacity {
 		q.lines = append(q.lines, line{to: e.to, text: bytes.Clone(text)})
 		q.bytes += len(text)
-	} else if n > 0 && q.lines[n-1].left > 0 {
-		q.lines[n-1].left++
+	} else if n > 0 && q.lines[n-1].dropped > 0 {
+		q.lines[n-1].dropped++
 	} else {
-		q.lines = append(q.lines, line{to: e.to, left: 1})
+		q.lines = append(q.lines, line{to: e.to, dropped: 1})
 	}
 	q.more.Signal()
 	return len(text), nil
 }
 
-// Serve begins to write. The caller ends it by finish, which writes what is queued and gives up after a time of patience: lines that are written
-// later are lost.
-func (q *Queue) Serve() (finish func(patience time.Duration)) {
+// Serve starts writing in the background. The caller must call finish, which waits up to timeout for the queued lines
+// to be written. Lines that are queued after that may be lost.
+func (q *Queue) Serve() (finish func(timeout time.Duration)) {
 	done := make(chan struct{})
-	go func() { // owned by the caller, who calls finish
+	go func() { // finish stops this goroutine
 		defer close(done)
 		q.serve()
 	}()
-	return func(patience time.Duration) {
+	return func(timeout time.Duration) {
 		q.mu.Lock()
 		q.closed = true
 		q.more.Signal()
 		q.mu.Unlock()
-		timer := time.NewTimer(patience)
+		timer := time.NewTimer(timeout)
 		defer timer.Stop()
 		select {
 		case <-done:
@@ -89,17 +90,18 @@ func (q *Queue) serve() {
 			return
 		}
 		text := l.text
-		if l.left > 0 {
-			text = fmt.Appendf(nil, "%d lines are left out here: what reads this output did not keep up\n", l.left)
+		if l.dropped > 0 {
+			text = fmt.Appendf(nil, "%d lines dropped: the reader of this output was too slow\n", l.dropped)
 		}
-		_, _ = l.to.Write(text) // there is nobody left to tell
+		_, _ = l.to.Write(text) // there is nowhere to report a write error
 		q.mu.Lock()
 		q.bytes -= len(l.text)
 		q.mu.Unlock()
 	}
 }
 
-// next takes the oldest line, and waits for one while the queue is open. What was taken has its room until it is written.
+// next removes the oldest line. It blocks while the queue is empty and open. The line counts toward Capacity until it
+// has been written.
 func (q *Queue) next() (l line, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

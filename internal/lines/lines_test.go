@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// stuck is a writer whose reader stands still until it is let go.
+// stuck is a writer that blocks until free is closed.
 type stuck struct {
 	bytes.Buffer
 
@@ -20,7 +20,7 @@ type stuck struct {
 
 func newStuck() *stuck { return &stuck{entered: make(chan struct{}, 1), free: make(chan struct{})} }
 
-// Write waits.
+// Write blocks until free is closed.
 func (s *stuck) Write(text []byte) (int, error) {
 	select {
 	case s.entered <- struct{}{}:
@@ -39,7 +39,7 @@ func TestLinesKeepTheirOrderOverWriters(t *testing.T) {
 	text := []byte("a0\n")
 	_, err := a.Write(text)
 	require.NoError(t, err)
-	copy(text, "XX\n") // the caller's again
+	copy(text, "XX\n") // the caller may reuse its buffer
 	fmt.Fprintln(b, "b1")
 	fmt.Fprintln(a, "a2")
 	finish(time.Minute)
@@ -53,17 +53,17 @@ func TestNobodyWaitsForAReaderThatStandsStill(t *testing.T) {
 	finish := q.Serve()
 	w := q.To(out)
 	line := strings.Repeat("x", 1023) + "\n"
-	for range 3 * Room / len(line) {
+	for range 3 * Capacity / len(line) {
 		fmt.Fprint(w, line)
 	}
 	<-out.entered
 	began := time.Now()
 	finish(time.Millisecond)
-	require.Less(t, time.Since(began), 10*time.Second, "the end waits for the reader")
+	require.Less(t, time.Since(began), 10*time.Second, "finish waited for the blocked writer")
 	close(out.free)
 	finish(time.Minute)
-	kept := Room / len(line)
-	require.Equal(t, strings.Repeat(line, kept)+fmt.Sprintf("%d lines are left out here: what reads this output did not keep up\n", 2*kept), out.String())
+	kept := Capacity / len(line)
+	require.Equal(t, strings.Repeat(line, kept)+fmt.Sprintf("%d lines dropped: the reader of this output was too slow\n", 2*kept), out.String())
 }
 
 func TestLinesGoOnWhenTheReaderDoes(t *testing.T) {
@@ -78,7 +78,7 @@ func TestLinesGoOnWhenTheReaderDoes(t *testing.T) {
 		fmt.Fprintln(to, i)
 	}
 	text := make(chan string)
-	go func() { // ends with the pipe
+	go func() { // returns when the pipe is closed
 		var all bytes.Buffer
 		_, _ = all.ReadFrom(r)
 		text <- all.String()
@@ -88,6 +88,6 @@ func TestLinesGoOnWhenTheReaderDoes(t *testing.T) {
 	finish(time.Minute)
 	require.NoError(t, w.Close())
 	all := <-text
-	require.Contains(t, all, "lines are left out here")
+	require.Contains(t, all, "lines dropped")
 	require.True(t, strings.HasSuffix(all, "\nagain\n"))
 }

@@ -29,29 +29,30 @@ func NewLogger(name, level, format string, w io.Writer) hclog.Logger {
 	return limited{seen.log, seen}
 }
 
-// limited is a logger that does not repeat itself without end. Info is for changes of state and the audit, of which each counts, and who asks for
-// debug wants it all.
+// limited is a logger that rate-limits repeated warnings and errors. Info lines are not limited, because each one
+// records a state change or an audit entry. Debug lines are not limited either.
 type limited struct {
 	hclog.Logger
 
 	seen *repeats
 }
 
-// eventMessage is the message of all events. Each is a fact of its own, and may be the only trace of records that were lost.
+// eventMessage is the log message of all events. Events are never suppressed, because an event may be the only evidence
+// of lost records.
 const eventMessage = "event"
 
-// Log writes a line unless there were too many of its kind.
+// Log writes a line unless its message has been repeated too often.
 func (l limited) Log(level hclog.Level, msg string, args ...any) {
 	if level < l.GetLevel() {
 		return
 	}
-	if level < hclog.Warn || msg == eventMessage || l.seen.takes(kind{level, l.Name(), msg}) {
+	if level < hclog.Warn || msg == eventMessage || l.seen.allow(kind{level, l.Name(), msg}) {
 		l.Logger.Log(level, msg, args...)
 	}
 }
 
-// Warn is Log at that level.
+// Warn calls Log with the level Warn.
 func (l limited) Warn(msg string, args ...any) { l.Log(hclog.Warn, msg, args...) }
 
-// Error is Log at that level.
+// Error calls Log with the level Error.
 func (l limited) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }

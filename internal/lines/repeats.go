@@ -9,57 +9,59 @@ import (
 
 const (
 	repeatWindow = time.Minute
-	mostRepeats  = 10   // lines of a kind in a window
-	mostKinds    = 1000 // in a window; further ones count as one
+	maxRepeats   = 10   // lines of one kind per window
+	maxKinds     = 1000 // distinct kinds per window; further kinds share one counter
 )
 
-// repeats counts the lines of a window by kind. It has a timer only while there is something to tell, so nobody has to end it.
+// repeats counts the lines of each kind in a time window. It has a timer only while a summary is due, so it does not
+// need to be closed.
 type repeats struct {
-	log hclog.Logger // not limited
+	log hclog.Logger // not rate-limited
 
-	mu     sync.Mutex // guards what follows
-	counts map[kind]int
-	ends   time.Time
-	owing  bool // lines were left out: tell will end the window
+	mu         sync.Mutex // guards the fields below
+	counts     map[kind]int
+	ends       time.Time
+	summaryDue bool // lines were suppressed, and summarize will end the window
 }
 
-// kind is what makes lines repetitions of each other. Their fields are not part of it: each connection has another port.
+// kind identifies repetitions of a line. It excludes the fields, because they vary; each connection has a different
+// port, for example.
 type kind struct {
 	level         hclog.Level
 	name, message string
 }
 
-// takes counts a line, and says whether it is to be written.
-func (r *repeats) takes(k kind) bool {
+// allow counts a line and reports whether it should be written.
+func (r *repeats) allow(k kind) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := time.Now(); !r.owing && !now.Before(r.ends) {
+	if now := time.Now(); !r.summaryDue && !now.Before(r.ends) {
 		clear(r.counts)
 		r.ends = now.Add(repeatWindow)
 	}
-	if r.counts[k] == 0 && len(r.counts) >= mostKinds {
+	if r.counts[k] == 0 && len(r.counts) >= maxKinds {
 		k = kind{level: k.level, message: "others"}
 	}
 	r.counts[k]++
-	if r.counts[k] <= mostRepeats {
+	if r.counts[k] <= maxRepeats {
 		return true
 	}
-	if !r.owing {
-		r.owing = true
-		time.AfterFunc(time.Until(r.ends), r.tell)
+	if !r.summaryDue {
+		r.summaryDue = true
+		time.AfterFunc(time.Until(r.ends), r.summarize)
 	}
 	return false
 }
 
-// tell ends a window, and says what was left out in it.
-func (r *repeats) tell() {
+// summarize ends the window and logs how many lines of each kind were suppressed.
+func (r *repeats) summarize() {
 	r.mu.Lock()
 	counts := r.counts
-	r.counts, r.owing = map[kind]int{}, false
+	r.counts, r.summaryDue = map[kind]int{}, false
 	r.mu.Unlock()
 	for k, n := range counts {
-		if n > mostRepeats {
-			r.log.Log(k.level, "repeated lines were left out", "logger", k.name, "line", k.message, "left_out", n-mostRepeats)
+		if n > maxRepeats {
+			r.log.Log(k.level, "suppressed repeated log lines", "logger", k.name, "line", k.message, "left_out", n-maxRepeats)
 		}
 	}
 }

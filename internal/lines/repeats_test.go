@@ -16,7 +16,7 @@ func TestRepeatedLinesAreLeftOutAndCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text bytes.Buffer
 		log := NewLogger("causeway", "info", "text", &text).Named("gateway")
-		for range 2 { // each window begins anew
+		for range 2 { // the counts are reset for each window
 			text.Reset()
 			for port := range 100 {
 				log.With("client", port).Warn("refused")
@@ -25,10 +25,10 @@ func TestRepeatedLinesAreLeftOutAndCounted(t *testing.T) {
 			log.Error("another")
 			time.Sleep(repeatWindow)
 			synctest.Wait()
-			require.Equal(t, mostRepeats, strings.Count(text.String(), "refused: client="))
+			require.Equal(t, maxRepeats, strings.Count(text.String(), "refused: client="))
 			require.Equal(t, 100, strings.Count(text.String(), "joined"))
 			require.Contains(t, text.String(), "another")
-			require.Contains(t, text.String(), "repeated lines were left out: logger=causeway.gateway line=refused left_out=90\n")
+			require.Contains(t, text.String(), "suppressed repeated log lines: logger=causeway.gateway line=refused left_out=90\n")
 		}
 	})
 }
@@ -38,7 +38,7 @@ func TestKindsOfRepeatedLinesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text bytes.Buffer
 		log := NewLogger("causeway", "info", "text", &text)
-		for i := range mostKinds + mostRepeats + 7 {
+		for i := range maxKinds + maxRepeats + 7 {
 			log.Named(strconv.Itoa(i)).Error("refused")
 		}
 		time.Sleep(repeatWindow)
