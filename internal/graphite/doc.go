@@ -1,5 +1,6 @@
-// Package graphite sends figures to Graphite in its plaintext protocol, under the names that uReplicator's dashboards know.
+// Package graphite sends metrics to Graphite in its plaintext protocol, under the names that uReplicator dashboards
+// use.
 //
-// It promises that a Graphite which is away costs nothing but the figures of that time: they are not kept, and nobody waits. The goroutine of
-// Run is the caller's. It knows no figure: each program lists its own.
+// While Graphite is unreachable, samples are dropped. They are not buffered, and no other work is blocked. Run executes
+// in the caller's goroutine. The package defines no metrics; each program supplies its own.
 package graphite

@@ -23,8 +23,8 @@ func TestFiguresArriveAsLines(t *testing.T) {
 	r.now = func() time.Time { return time.Unix(1_700_000_000, 0) }
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	go func() { defer close(ended); r.Run(ctx) }() // owned by the test, which waits for ended
-	for range 2 {                                  // a connection each
+	go func() { defer close(ended); r.Run(ctx) }() // the test waits for ended
+	for range 2 {                                  // each report uses a new connection
 		conn, err := l.Accept()
 		require.NoError(t, err)
 		var lines []string
@@ -49,10 +49,10 @@ func TestGraphiteThatIsAwayIsToldOnce(t *testing.T) {
 	r := New(Config{Address: l.Addr().String(), Prefix: "p", Interval: time.Millisecond}, log, func() []Sample { return nil })
 	require.Error(t, r.send(ctx))
 	ended := make(chan struct{})
-	go func() { defer close(ended); r.Run(ctx) }() // owned by the test, which waits for ended
+	go func() { defer close(ended); r.Run(ctx) }() // the test waits for ended
 	time.AfterFunc(300*time.Millisecond, cancel)
 	<-ended
-	require.Equal(t, 1, strings.Count(text.String(), "can't be sent"), text.String())
+	require.Equal(t, 1, strings.Count(text.String(), "failed to send"), text.String())
 }
 
 func TestMeterFollowsItsCounter(t *testing.T) {
@@ -74,7 +74,7 @@ func TestMeterFollowsItsCounter(t *testing.T) {
 	}
 	require.InDelta(t, 7200, value("count"), 0)
 	require.InDelta(t, 2, value("mean_rate"), 1e-9)
-	now = now.Add(time.Minute) // nothing more
+	now = now.Add(time.Minute) // the counter does not change
 	require.InDelta(t, 2/2.718281828, value("m1_rate"), 1e-6)
 	require.Greater(t, value("m15_rate"), 1.8)
 }

@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// Meter makes of a counter the figures that uReplicator's meters had: the count, and rates a second over one, five and fifteen minutes and since
-// the beginning. It is not for concurrent use.
+// Meter derives the values of a uReplicator meter from a counter: the count, the per-second rate as moving averages
+// over 1, 5 and 15 minutes, and the mean rate since the start. It is not safe for concurrent use.
 type Meter struct {
 	name    string
 	read    func() float64
-	began   time.Time
+	start   time.Time
 	at      time.Time
 	last    float64
 	rates   [3]float64
 	started bool
 }
 
-// NewMeter meters a counter from now on.
+// NewMeter returns a meter that starts at now. read returns the counter's current value.
 func NewMeter(name string, now time.Time, read func() float64) *Meter {
-	return &Meter{name: name, read: read, began: now, at: now}
+	return &Meter{name: name, read: read, start: now, at: now}
 }
 
-// Samples looks at the counter.
+// Samples reads the counter, updates the rates and returns the meter's values.
 func (m *Meter) Samples(now time.Time) []Sample {
 	count := m.read()
 	if d := now.Sub(m.at).Seconds(); d > 0 {
@@ -37,7 +37,7 @@ func (m *Meter) Samples(now time.Time) []Sample {
 		m.at, m.last, m.started = now, count, true
 	}
 	mean := 0.0
-	if d := now.Sub(m.began).Seconds(); d > 0 {
+	if d := now.Sub(m.start).Seconds(); d > 0 {
 		mean = count / d
 	}
 	return []Sample{

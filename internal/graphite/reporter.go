@@ -11,20 +11,20 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Sample is one figure.
+// Sample is the current value of one metric.
 type Sample struct {
 	Name  string // without the prefix
 	Value float64
 }
 
-// Config says where figures go, and how often.
+// Config sets the Graphite server and the reporting interval.
 type Config struct {
 	Address  string // HOST:PORT
-	Prefix   string // before every name, with a dot between
+	Prefix   string // prepended to every name, followed by a dot
 	Interval time.Duration
 }
 
-// Reporter sends figures.
+// Reporter periodically sends metrics to Graphite.
 type Reporter struct {
 	cfg  Config
 	log  hclog.Logger
@@ -32,15 +32,15 @@ type Reporter struct {
 	now  func() time.Time
 }
 
-// New makes a Reporter; read gives the figures as they are now.
+// New returns a Reporter. read returns the current samples.
 func New(cfg Config, log hclog.Logger, read func() []Sample) *Reporter {
 	return &Reporter{cfg: cfg, log: log, read: read, now: time.Now}
 }
 
-// sendTimeout bounds one report.
+// sendTimeout limits the duration of one report.
 const sendTimeout = 10 * time.Second
 
-// Run reports until ctx ends.
+// Run sends a report at each interval until ctx is canceled.
 func (r *Reporter) Run(ctx context.Context) {
 	tick := time.NewTicker(r.cfg.Interval)
 	defer tick.Stop()
@@ -52,14 +52,14 @@ func (r *Reporter) Run(ctx context.Context) {
 			return
 		}
 		err := r.send(ctx)
-		if err != nil && !failing && ctx.Err() == nil { // the same is not logged at each interval
-			r.log.Warn("figures can't be sent to graphite", "address", r.cfg.Address, "err", err)
+		if err != nil && !failing && ctx.Err() == nil { // log only the first of consecutive failures
+			r.log.Warn("failed to send metrics to Graphite", "address", r.cfg.Address, "error", err)
 		}
 		failing = err != nil
 	}
 }
 
-// send makes one report over a connection of its own.
+// send sends one report on a new connection.
 func (r *Reporter) send(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
@@ -78,7 +78,7 @@ func (r *Reporter) send(ctx context.Context) error {
 	return err
 }
 
-// text is one line a figure: name, value, seconds since 1970.
+// text formats one line per sample: the name, the value and the Unix time in seconds.
 func (r *Reporter) text() string {
 	at := strconv.FormatInt(r.now().Unix(), 10)
 	var b strings.Builder
@@ -88,7 +88,7 @@ func (r *Reporter) text() string {
 	return b.String()
 }
 
-// clean replaces what would end a name.
+// clean replaces white space and control characters, which would end the name, with hyphens.
 func clean(name string) string {
 	return strings.Map(func(c rune) rune {
 		if c <= ' ' {
