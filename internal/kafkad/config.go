@@ -2,8 +2,8 @@ package kafkad
 
 import "strconv"
 
-// Small is what server.properties holds of a broker that shares a machine with others: few threads and buffers, small internal topics with so
-// many replicas, no topics that nobody asked for. log is the folder of its data.
+// Small returns server.properties settings for a broker that shares its machine: few threads, small buffers, small
+// internal topics and no automatic topic creation. log is the data directory, and replicas is the replication factor.
 func Small(log string, replicas int) map[string]string {
 	n, minISR := strconv.Itoa(replicas), strconv.Itoa(max(1, replicas-1))
 	return map[string]string{
@@ -11,13 +11,13 @@ func Small(log string, replicas int) map[string]string {
 		"auto.create.topics.enable":        "false",
 		"default.replication.factor":       n,
 		"group.initial.rebalance.delay.ms": "0",
-		// Internal topics: as safe as the cluster allows, few partitions because each costs files and time.
+		// Internal topics get full replication but few partitions, because each partition costs files and startup time.
 		"offsets.topic.replication.factor":         n,
 		"offsets.topic.num.partitions":             "3",
 		"transaction.state.log.replication.factor": n,
 		"transaction.state.log.min.isr":            minISR,
 		"transaction.state.log.num.partitions":     "3",
-		// The cleaner would take 128 MiB at once.
+		// By default, the log cleaner alone allocates 128 MiB at startup.
 		"num.network.threads":            "2",
 		"num.io.threads":                 "4",
 		"background.threads":             "2",
@@ -26,8 +26,8 @@ func Small(log string, replicas int) map[string]string {
 	}
 }
 
-// KRaft is what it holds besides of a node that is broker and controller. voters are all controllers, id@host:port with commas between.
-// Listeners are the caller's; the controller's is named CONTROLLER.
+// KRaft returns the additional settings for a node that is both broker and controller. voters lists all controllers as
+// comma-separated id@host:port. The caller configures the listeners, and must name the controller listener CONTROLLER.
 func KRaft(id int, voters string, replicas int) map[string]string {
 	return map[string]string{
 		"process.roles":             "broker,controller",

@@ -1,7 +1,9 @@
-// Package kafkad runs Kafka's servers, and other programs, as child processes of this one: for the demo on real brokers and for tests.
+// Package kafkad runs Kafka servers and other programs as child processes, for tests and for the demo with real
+// brokers.
 //
-// It owns the processes that it starts. It promises that each is in a group of its own and is ended by its process id, that on Linux the
-// kernel ends it when this process dies first, however that dies, and that Kill and Stop return when it is gone.
+// Each child runs in its own process group, and is signalled by its ID. On Linux, the kernel kills the child if this
+// process dies first. Kill and Stop return after the child has exited.
 //
-// Goroutines: one per process, which ends with it. It imports nothing of Causeway: what is on the machine, and where, it is told.
+// Concurrency: each child has one goroutine, which exits with the child. The caller supplies the paths of the Java and
+// Kafka installations.
 package kafkad

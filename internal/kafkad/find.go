@@ -10,51 +10,53 @@ import (
 	"strconv"
 )
 
-// oldest is the first release whose brokers can do without ZooKeeper in earnest (KIP-833).
+// oldest is the first Kafka release in which KRaft is production ready (KIP-833).
 const oldest = "3.3"
 
-// Cache is the folder in which fetched jars are kept: override if it is given, else causeway below the user's cache folder.
+// Cache returns the directory for downloaded jars: override if it is set, otherwise causeway in the user's cache
+// directory.
 func Cache(override string) (string, error) {
 	if override != "" {
 		return filepath.Abs(override)
 	}
 	cache, err := os.UserCacheDir()
-	if err != nil { // no home folder, as in some containers
+	if err != nil { // no home directory, as in some containers
 		cache = os.TempDir()
 	}
 	return filepath.Join(cache, "causeway"), nil
 }
 
-// Installed returns the jars of a local installation of Kafka, and its release.
+// Installed returns the jar directory and the version of a local Kafka installation.
 func Installed(home string) (libs, release string, err error) {
 	libs = filepath.Join(home, "libs")
 	switch release = releaseOf(libs); {
 	case release == "":
-		return "", "", fmt.Errorf("there is no %s", filepath.Join(libs, "kafka-clients-VERSION.jar"))
+		return "", "", fmt.Errorf("%s not found", filepath.Join(libs, "kafka-clients-VERSION.jar"))
 	case compare(release, oldest) < 0:
-		return "", "", fmt.Errorf("it is Kafka %s, and only %s and later run without ZooKeeper", release, oldest)
+		return "", "", fmt.Errorf("found Kafka %s, but running without ZooKeeper requires %s or later", release, oldest)
 	}
 	return libs, release, nil
 }
 
-// Fetched returns the jars of the newest release that was fetched into a cache folder.
+// Fetched returns the jar directory and the version of the newest Kafka release in the cache directory.
 func Fetched(cache string) (libs, release string, err error) {
-	folders, err := filepath.Glob(filepath.Join(cache, "kafka-libs-*"))
+	dirs, err := filepath.Glob(filepath.Join(cache, "kafka-libs-*"))
 	if err != nil {
 		return "", "", fmt.Errorf("look for jars in %s: %w", cache, err)
 	}
-	for _, dir := range folders {
+	for _, dir := range dirs {
 		if found := releaseOf(dir); compare(found, oldest) >= 0 && compare(found, release) > 0 {
 			libs, release = dir, found
 		}
 	}
 	if libs == "" {
-		return "", "", fmt.Errorf("there are no jars of Kafka in %s", cache)
+		return "", "", fmt.Errorf("no Kafka jars found in %s", cache)
 	}
 	return libs, release, nil
 }
 
-// releaseOf reads the release from the name of the clients' jar; empty if there is none.
+// releaseOf reads the version from the name of the kafka-clients jar. It returns an empty string if there is no such
+// jar.
 func releaseOf(libs string) string {
 	jars, err := filepath.Glob(filepath.Join(libs, "kafka-clients-*.jar"))
 	if err != nil {
@@ -69,7 +71,7 @@ func releaseOf(libs string) string {
 	return ""
 }
 
-// compare orders releases by their numbers; none comes first.
+// compare orders versions numerically. The empty version sorts first.
 func compare(a, b string) int {
 	return slices.Compare(numbers(a), numbers(b))
 }

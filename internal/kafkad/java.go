@@ -15,8 +15,7 @@ import (
 //go:embed log4j.properties
 var log4j []byte
 
-// JDK returns the path of a program of the Java installation, such as java or javac: of home (JAVA_HOME) if it is there, else of the search
-// path.
+// JDK returns the path of a JDK program, such as java or javac. It looks in home (JAVA_HOME) first, and then in PATH.
 func JDK(home, program string) (string, error) {
 	if home != "" {
 		path := filepath.Join(home, "bin", program)
@@ -27,16 +26,17 @@ func JDK(home, program string) (string, error) {
 	return exec.LookPath(program)
 }
 
-// Install is what servers are run from.
+// Install describes the Java and Kafka installations that run the servers.
 type Install struct {
-	Java     string   // the program
-	Libs     string   // the folder of the jars
-	LogLevel string   // of the servers; WARN if empty
-	Brief    bool     // servers that live briefly: compiled with less effort, they start with a third less CPU and serve heavy loads slower
-	Flags    []string // more of the JVM's options
+	Java     string   // path of the java program
+	Libs     string   // directory of the jars
+	LogLevel string   // the servers' log level; WARN if empty
+	Brief    bool     // limits JIT compilation: a third less CPU at startup, but slower under heavy load
+	Flags    []string // additional JVM options
 }
 
-// Command is the command line of a Java server whose logs go into dir. heap is its maximum heap as -Xmx takes it, main its class.
+// Command returns the command line of a Java server, and writes its log configuration to dir. heap is the value for
+// -Xmx, and main is the main class.
 func (i Install) Command(dir, heap, main string, args ...string) ([]string, error) {
 	conf := filepath.Join(dir, "log4j.properties")
 	if err := os.WriteFile(conf, log4j, 0o600); err != nil {
@@ -46,24 +46,24 @@ func (i Install) Command(dir, heap, main string, args ...string) ([]string, erro
 	if level == "" {
 		level = "WARN"
 	}
-	// The serial collector and a small initial heap keep several servers on two cores and little memory bearable.
+	// The serial collector and a small initial heap let several servers share a small machine.
 	options := []string{i.Java, "-Xmx" + heap, "-Xms64m", "-XX:+UseSerialGC", "-Xshare:auto", "-XX:-UsePerfData"}
 	if i.Brief {
 		options = append(options, "-XX:TieredStopAtLevel=1")
 	}
 	return slices.Concat(options, i.Flags, []string{
 		"-Dlog4j.configuration=file:" + conf, "-Dcauseway.log.level=" + level, "-Dcauseway.log.file=" + filepath.Join(dir, "server.log"),
-		"-Djava.io.tmpdir=" + dir, // codecs unpack their libraries there, and a server that is killed leaves them
+		"-Djava.io.tmpdir=" + dir, // compression codecs unpack native libraries here, and a killed server does not remove them
 		"-cp", filepath.Join(i.Libs, "*"), main,
 	}, args), nil
 }
 
-// Broker is the command line of a broker.
+// Broker returns the command line of a Kafka broker.
 func (i Install) Broker(dir, heap, properties string) ([]string, error) {
 	return i.Command(dir, heap, "kafka.Kafka", properties)
 }
 
-// Format prepares the folders that a KRaft node's properties name, for a cluster with that id: 16 bytes in URL-safe base64 without padding.
+// Format formats the storage directories of a KRaft node. clusterID is 16 bytes in URL-safe base64 without padding.
 func (i Install) Format(ctx context.Context, dir, properties, clusterID string) error {
 	args, err := i.Command(dir, "128m", "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", properties)
 	if err != nil {
@@ -77,7 +77,7 @@ func (i Install) Format(ctx context.Context, dir, properties, clusterID string) 
 	return nil
 }
 
-// Render writes a properties file, sorted for its readers.
+// Render returns the content of a properties file, sorted by key.
 func Render(conf map[string]string) []byte {
 	var b bytes.Buffer
 	for _, k := range slices.Sorted(maps.Keys(conf)) {

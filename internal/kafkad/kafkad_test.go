@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// libs makes a folder that looks like one with the jars of a release.
+// libs creates a directory that looks like the jar directory of a Kafka release.
 func libs(t *testing.T, dir, release string) string {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(dir, 0o750))
@@ -84,14 +84,14 @@ func TestStopAndKillLeaveNothing(t *testing.T) {
 		}
 		return nil
 	}))
-	require.Error(t, p.Launch(), "it is running")
+	require.Error(t, p.Launch(), "already running")
 	require.NoError(t, p.Stop())
 	require.False(t, p.Running())
-	require.NoError(t, p.Stop(), "again")
-	require.NoError(t, p.Kill(), "again")
+	require.NoError(t, p.Stop(), "Stop is idempotent")
+	require.NoError(t, p.Kill(), "Kill is idempotent")
 	require.NoError(t, Poll(t.Context(), 20*time.Second, func(context.Context) error {
 		if !errors.Is(syscall.Kill(-p.Pid(), 0), syscall.ESRCH) {
-			return errors.New("its children have not ended")
+			return errors.New("child processes are still running")
 		}
 		return nil
 	}))
@@ -106,7 +106,7 @@ func TestUntilTellsOfAnEarlyEnd(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	err := p.Until(ctx, func(context.Context) error { return errors.New("not yet") })
-	require.ErrorContains(t, err, "shell ended before it served")
+	require.ErrorContains(t, err, "shell exited before it was ready")
 	require.ErrorContains(t, err, "Address already in use")
 	require.True(t, p.Unlucky())
 	require.Equal(t, 3, p.ExitCode())

@@ -8,14 +8,14 @@ import (
 	"strconv"
 )
 
-// ListenFree listens on a free loopback port below the range from which the kernel serves outgoing connections and port 0.
-// A server that was killed can therefore return to its port: nothing but another call of this function would take it meanwhile.
+// ListenFree listens on a free loopback port below the kernel's ephemeral port range. A killed server can therefore
+// restart on the same port, because no outgoing connection takes the port in the meantime.
 func ListenFree() (net.Listener, error) {
 	const low, high = 15000, 32000
 	var errs error
 	for range 50 {
 		port := low + rand.IntN(high-low)
-		l, err := net.Listen("tcp", Loopback(port)) //nolint:noctx // a listen on loopback does not wait
+		l, err := net.Listen("tcp", Loopback(port)) //nolint:noctx // listening on loopback does not block
 		if err == nil {
 			return l, nil
 		}
@@ -26,7 +26,7 @@ func ListenFree() (net.Listener, error) {
 
 // FreePorts returns n different ports that were free a moment ago.
 func FreePorts(n int) ([]int, error) {
-	held := make([]net.Listener, 0, n) // until all are found, so that they differ
+	held := make([]net.Listener, 0, n) // keep them open until the end, so that the ports are distinct
 	defer func() {
 		for _, l := range held {
 			_ = l.Close()
@@ -44,7 +44,7 @@ func FreePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
-// PortOf is the port of a TCP address.
+// PortOf returns the port of a TCP address, or 0 for any other address.
 func PortOf(a net.Addr) int {
 	if tcp, ok := a.(*net.TCPAddr); ok {
 		return tcp.Port
@@ -52,5 +52,5 @@ func PortOf(a net.Addr) int {
 	return 0
 }
 
-// Loopback is the address of a port on this machine.
+// Loopback returns 127.0.0.1:port.
 func Loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }

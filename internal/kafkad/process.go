@@ -12,55 +12,56 @@ import (
 	"time"
 )
 
-// stopWithin is how long a server may take to end after SIGTERM before it is killed.
-const stopWithin = 60 * time.Second
+// stopTimeout is how long a process may take to exit after SIGTERM before it is killed.
+const stopTimeout = 60 * time.Second
 
-// Process is one program, mostly a Java server, that may be ended and started again with the same arguments in the same folder.
+// Process is a child process, usually a Java server. It can be stopped and restarted with the same arguments and
+// directory.
 type Process struct {
-	Name string   // for messages: "broker-0", "zookeeper"
-	Dir  string   // its working folder, which must exist; holds out.log (standard output), server.log and whatever the server stores
-	Args []string // program and arguments, see [Command]
+	Name string   // used in messages, such as "broker-0" or "zookeeper"
+	Dir  string   // the working directory, which must exist; contains out.log, server.log and the server's data
+	Args []string // the program and its arguments; see [Install.Command]
 
 	mu     sync.Mutex
 	cmd    *exec.Cmd     // guarded by mu; nil before the first start
-	done   chan struct{} // guarded by mu; closed when cmd has ended
+	done   chan struct{} // guarded by mu; closed when cmd has exited
 	paused bool          // guarded by mu
 }
 
-// Launch starts the process, again after its end. It does not wait until the server serves.
+// Launch starts or restarts the process. It does not wait until the server is ready.
 func (p *Process) Launch() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.cmd != nil && !closed(p.done) {
-		return fmt.Errorf("start %s: it is running", p.Name)
+		return fmt.Errorf("start %s: already running", p.Name)
 	}
 	out, err := os.OpenFile(filepath.Join(p.Dir, "out.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("open log of %s: %w", p.Name, err)
 	}
-	defer out.Close()                             // the child has its own descriptor, nothing is written through this one
-	cmd := exec.Command(p.Args[0], p.Args[1:]...) //nolint:gosec,noctx // our own argument list; the process ends by Kill or Stop, not with a context
+	defer out.Close()                             // the child has its own descriptor
+	cmd := exec.Command(p.Args[0], p.Args[1:]...) //nolint:gosec,noctx // our own argument list; Kill or Stop ends the process
 	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.SysProcAttr = out, out, p.Dir, sysProcAttr()
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", p.Name, err)
 	}
 	done := make(chan struct{})
 	p.cmd, p.done, p.paused = cmd, done, false
-	go func() { // owned by Process: ends when the server does, which Kill and Stop wait for
+	go func() { // exits with the process; Kill and Stop wait for it
 		defer close(done)
-		_ = cmd.Wait() // killing is the usual end here
+		_ = cmd.Wait() // an error is expected, because the process is usually killed
 	}()
 	return nil
 }
 
-// Running says whether the process has been started and has not ended; a paused one is running.
+// Running reports whether the process has started and not exited. A paused process counts as running.
 func (p *Process) Running() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.cmd != nil && !closed(p.done)
 }
 
-// Pid is the process id of the last start, 0 before the first.
+// Pid returns the process ID of the latest start, or 0 before the first start.
 func (p *Process) Pid() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,14 +71,14 @@ func (p *Process) Pid() int {
 	return p.cmd.Process.Pid
 }
 
-// ExitCode is how the last run ended: -1 by a signal. It must have ended.
+// ExitCode returns the exit code of the latest run, or -1 if a signal ended it. The process must have exited.
 func (p *Process) ExitCode() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// Kill ends the process with SIGKILL and waits until it is gone. Killing one that has ended is no error.
+// Kill sends SIGKILL and waits for the process to exit. It succeeds if the process has already exited.
 func (p *Process) Kill() error {
 	done, err := p.signal(syscall.SIGKILL)
 	if done != nil {
@@ -86,7 +87,7 @@ func (p *Process) Kill() error {
 	return err
 }
 
-// Stop ends the process with SIGTERM and waits; a server that does not heed it within a minute is killed and an error returned.
+// Stop sends SIGTERM and waits for the process to exit. After one minute, it kills the process and returns an error.
 func (p *Process) Stop() error {
 	if err := p.Resume(); err != nil {
 		return err
@@ -95,23 +96,24 @@ func (p *Process) Stop() error {
 	if done == nil || err != nil {
 		return err
 	}
-	timer := time.NewTimer(stopWithin)
+	timer := time.NewTimer(stopTimeout)
 	defer timer.Stop()
 	select {
 	case <-done:
 		return nil
 	case <-timer.C:
-		return errors.Join(fmt.Errorf("stop %s: still there %v after SIGTERM", p.Name, stopWithin), p.Kill())
+		return errors.Join(fmt.Errorf("stop %s: still running %v after SIGTERM", p.Name, stopTimeout), p.Kill())
 	}
 }
 
-// Pause freezes the process with SIGSTOP: its connections stay open, its port accepts, nothing answers.
+// Pause freezes the process with SIGSTOP. Its connections stay open and its port accepts connections, but it does not
+// respond.
 func (p *Process) Pause() error {
 	_, err := p.signal(syscall.SIGSTOP)
 	return err
 }
 
-// Resume lets a paused process go on. It does nothing to one that is not paused.
+// Resume continues a paused process. It does nothing if the process is not paused.
 func (p *Process) Resume() error {
 	p.mu.Lock()
 	paused := p.paused
@@ -123,7 +125,8 @@ func (p *Process) Resume() error {
 	return err
 }
 
-// signal sends sig to the process's group and returns the channel that closes at its end; nil if there is no process to signal.
+// signal sends sig to the process group. It returns a channel that is closed when the process exits, or nil if the
+// process is not running.
 func (p *Process) signal(sig syscall.Signal) (<-chan struct{}, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,7 +146,7 @@ func (p *Process) signal(sig syscall.Signal) (<-chan struct{}, error) {
 	return p.done, nil
 }
 
-// Log is what the process wrote so far: its standard output and its server log.
+// Log returns the process's standard output and server log so far.
 func (p *Process) Log() string {
 	var b strings.Builder
 	for _, name := range []string{"format.log", "out.log", "server.log"} {
@@ -155,7 +158,7 @@ func (p *Process) Log() string {
 	return b.String()
 }
 
-// Tail is the last lines of Log, headed with the process's name.
+// Tail returns the last lines of Log, under a heading with the process's name.
 func (p *Process) Tail() string {
 	all := strings.Split(strings.TrimSpace(p.Log()), "\n")
 	return fmt.Sprintf("--- %s, last lines of its log ---\n%s", p.Name, strings.Join(all[max(0, len(all)-tailLines):], "\n"))

@@ -2,8 +2,8 @@ package kafkad
 
 import "syscall"
 
-// sysProcAttr puts a server into a process group of its own, so that a Ctrl-C at the terminal reaches this process alone and
-// cleaning up stays orderly, and has the kernel kill the server should this process die first.
+// sysProcAttr puts the child in its own process group, so that Ctrl-C reaches only this process, which then stops the
+// children in order. It also makes the kernel kill the child if this process dies first.
 func sysProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

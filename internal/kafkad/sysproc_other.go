@@ -4,7 +4,7 @@ package kafkad
 
 import "syscall"
 
-// sysProcAttr puts a server into a process group of its own, so that a Ctrl-C at the terminal reaches this process alone.
+// sysProcAttr puts the child in its own process group, so that Ctrl-C reaches only this process.
 func sysProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true}
 }

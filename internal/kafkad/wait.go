@@ -10,21 +10,22 @@ import (
 )
 
 const (
-	// ReadyWithin is how long a server may take until it serves. It is generous: several Java servers may be starting on two cores.
+	// ReadyWithin is how long a server may take to become ready. It is generous, because several JVMs may be starting
+	// on a small machine.
 	ReadyWithin = 2 * time.Minute
-	// StartTries bounds how often a start is repeated with other ports.
+	// StartTries is the maximum number of start attempts, each with different ports.
 	StartTries = 3
-	// tailLines is how much of a server's log Tail gives.
+	// tailLines is the number of log lines that Tail returns.
 	tailLines = 40
 )
 
-// Until waits until probe succeeds, and gives up at once when the process has ended.
+// Until waits until probe succeeds. It fails immediately if the process exits.
 func (p *Process) Until(ctx context.Context, probe func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	err := Poll(ctx, ReadyWithin, func(ctx context.Context) error {
 		if !p.Running() {
-			cancel(fmt.Errorf("%s ended before it served", p.Name))
+			cancel(fmt.Errorf("%s exited before it was ready", p.Name))
 			return context.Cause(ctx)
 		}
 		return probe(ctx)
@@ -35,20 +36,20 @@ func (p *Process) Until(ctx context.Context, probe func(context.Context) error) 
 	return nil
 }
 
-// Unlucky says whether the process ended for a reason that another start may not have: somebody else listens on its port, or the machine
-// was so busy that its session with ZooKeeper was over before it had begun.
+// FailedTransiently reports whether the log shows a startup failure that a retry might avoid: the port was in use, or
+// the machine was so busy that the ZooKeeper session expired during startup.
 func (p *Process) Unlucky() bool {
 	log := p.Log()
 	return strings.Contains(log, "Address already in use") || p.LostSession()
 }
 
-// LostSession says whether the process ended, now or at an earlier start, because its session with ZooKeeper was over too soon.
+// LostSession reports whether the log of this run or an earlier run shows an expired ZooKeeper session.
 func (p *Process) LostSession() bool {
 	log := p.Log()
 	return strings.Contains(log, "Session expired either before or while waiting") || strings.Contains(log, "KeeperErrorCode = Session expired")
 }
 
-// Poll calls probe until it returns nil, ctx ends or the time is over; then it returns what probe said last.
+// Poll calls probe until it returns nil. If ctx is canceled or within has passed, it returns the last error from probe.
 func Poll(ctx context.Context, within time.Duration, probe func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -58,7 +59,7 @@ func Poll(ctx context.Context, within time.Duration, probe func(context.Context)
 		if err == nil {
 			return nil
 		}
-		if last == nil || ctx.Err() == nil { // an end of time says less than what was the matter before
+		if last == nil || ctx.Err() == nil { // an earlier error is more useful than the timeout
 			last = err
 		}
 		if !backoff.Sleep(ctx, 50*time.Millisecond) {
