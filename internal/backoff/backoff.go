@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Backoff counts the failures of one caller. It is not for concurrent use.
+// Backoff computes the retry delays of one caller. It is not safe for concurrent use.
 type Backoff struct {
 	base, limit time.Duration
 	failures    int
 }
 
-// New returns a Backoff whose n-th wait is random between zero and base·2ⁿ⁻¹, never above limit. Both must be positive and base at most
+// New returns a Backoff whose n-th delay is random between zero and min(base·2ⁿ⁻¹, limit). It panics unless 0 < base <=
 // limit.
 func New(base, limit time.Duration) *Backoff {
 	if base <= 0 || limit < base {
@@ -21,14 +21,14 @@ func New(base, limit time.Duration) *Backoff {
 	return &Backoff{base: base, limit: limit}
 }
 
-// Next counts a failure and gives the time to wait before the next try: more than zero, at most the ceiling of this failure.
+// Next counts a failure and returns the delay before the next attempt. The delay is positive and at most Ceiling.
 func (b *Backoff) Next() time.Duration {
 	ceiling := b.Ceiling()
 	b.failures++
 	return 1 + rand.N(ceiling)
 }
 
-// Ceiling is the longest that Next can answer now.
+// Ceiling returns the longest delay that the next call of Next can return.
 func (b *Backoff) Ceiling() time.Duration {
 	d := b.base
 	for range b.failures {
@@ -40,13 +40,13 @@ func (b *Backoff) Ceiling() time.Duration {
 	return d
 }
 
-// Failures is how often Next was called since the last Reset.
+// Failures returns the number of calls of Next since the last Reset.
 func (b *Backoff) Failures() int { return b.failures }
 
-// Reset forgets the failures. Call it after a success.
+// Reset clears the failure count. Call it after a success.
 func (b *Backoff) Reset() { b.failures = 0 }
 
-// Wait counts a failure and waits for Next, or returns the context's error as soon as that ends.
+// Wait counts a failure and sleeps for the next delay. It returns the context's error if ctx is canceled first.
 func (b *Backoff) Wait(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -57,7 +57,7 @@ func (b *Backoff) Wait(ctx context.Context) error {
 	return nil
 }
 
-// Sleep waits for d. It returns false if ctx ends first.
+// Sleep waits for d. It returns false if ctx is canceled first.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -67,7 +67,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Every calls f at once and then at each interval, until ctx ends. Ticks that pass during a call are dropped.
+// Every calls f immediately and then at each interval, until ctx is canceled. If a call takes longer than the interval,
+// the missed ticks do not accumulate.
 func Every(ctx context.Context, interval time.Duration, f func()) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()

@@ -39,7 +39,7 @@ func TestEveryWaitIsWithinItsBounds(t *testing.T) {
 		before := time.Duration(0)
 		for range 80 {
 			ceiling := b.Ceiling()
-			require.GreaterOrEqual(t, ceiling, before, "never shorter, no overflow")
+			require.GreaterOrEqual(t, ceiling, before, "the ceiling must not decrease or overflow")
 			require.LessOrEqual(t, ceiling, limit)
 			before = ceiling
 			next := b.Next()
@@ -49,7 +49,7 @@ func TestEveryWaitIsWithinItsBounds(t *testing.T) {
 	})
 }
 
-// TestJitterIsFull: waits must fill the whole range, or callers that failed together come back together.
+// Delays must cover the whole range. Otherwise callers that failed together would retry together.
 func TestJitterIsFull(t *testing.T) {
 	t.Parallel()
 	var quarters [4]int
@@ -86,9 +86,9 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 		require.ErrorIs(t, b.Wait(ctx), context.DeadlineExceeded)
 		require.Equal(t, time.Millisecond, time.Since(began))
 		require.Equal(t, 1, b.Failures())
-		require.ErrorIs(t, b.Wait(ctx), context.DeadlineExceeded, "at once")
+		require.ErrorIs(t, b.Wait(ctx), context.DeadlineExceeded, "returns immediately")
 		require.Equal(t, time.Millisecond, time.Since(began))
-		require.Equal(t, 1, b.Failures(), "a wait that did not begin is no failure")
+		require.Equal(t, 1, b.Failures(), "a Wait with a canceled context does not count as a failure")
 	})
 }
 

@@ -1,5 +1,6 @@
-// Package backoff spaces retries (exponential, with full jitter and a cap) and periodic work.
+// Package backoff schedules retries and periodic work. Retries use capped exponential backoff with full jitter, so that
+// many callers do not retry against a failed peer at the same moment.
 //
-// It promises that a wait ends at once when its context does, and that a broken peer is never asked by many callers in step. It starts no
-// goroutines and imports the standard library alone.
+// Every wait returns as soon as its context is canceled. The package starts no goroutines and imports only the standard
+// library.
 package backoff
