@@ -106,7 +106,7 @@ func TestGatewayServesUntilItIsInterrupted(t *testing.T) {
 			code, body := get(t, page+"/healthz")
 			require.Equal(t, http.StatusOK, code)
 			require.Equal(t, "ok\n", body)
-			front := regexp.MustCompile(`will show \S+ at (\S+) as `).FindStringSubmatch(p.out.String())
+			front := regexp.MustCompile(`proxying \S+ on (\S+), advertised as `).FindStringSubmatch(p.out.String())
 			require.NotNil(t, front)
 			options := []kgo.Opt{kgo.SeedBrokers(front[1]), kgo.RetryTimeout(time.Second)}
 			if more == nil {

@@ -85,7 +85,7 @@ func (l *lab) openGate(ctx context.Context, s *site) (at string, end func() erro
 		return "", nil, err
 	}
 	end = func() error { return errors.Join(p.Kill(), os.RemoveAll(dir)) }
-	said := regexp.MustCompile(`will show \S+ at (\S+) as `)
+	said := regexp.MustCompile(`proxying \S+ on (\S+), advertised as `)
 	err = until(ctx, 10*time.Second, func() (bool, error) {
 		if m := said.FindStringSubmatch(p.Log()); m != nil {
 			at = m[1]

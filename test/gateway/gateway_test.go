@@ -45,7 +45,7 @@ func open(t *testing.T, c *kafkatest.Cluster) *gate {
 		}
 		require.NoError(t, g.run.Kill())
 	})
-	said := regexp.MustCompile(`(?s)will show \S+ at (\S+) as .*metrics at http://(\S+)/metrics`)
+	said := regexp.MustCompile(`(?s)proxying \S+ on (\S+), advertised as .*metrics at http://(\S+)/metrics`)
 	require.Eventually(t, func() bool {
 		m := said.FindStringSubmatch(g.run.Log())
 		if m != nil {
