@@ -1,7 +1,7 @@
-# Two Kafka clusters, a ZooKeeper, and between them a controller and two workers, for a laptop:
-#   docker compose up --build          and then http://localhost:8080
-#   docker compose --profile watch up  also Prometheus with the alert rules, http://localhost:9090
-# docs/deploy.md has the rest.
+# A local trial: two Kafka clusters, ZooKeeper, one controller and two workers.
+#   docker compose up --build          then open http://localhost:8080
+#   docker compose --profile watch up  also starts Prometheus with the alert rules, at http://localhost:9090
+# See docs/deploy.md for details.
 name: causeway
 
 x-kafka: &kafka
@@ -20,7 +20,7 @@ x-causeway: &causeway
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   volumes: ["./deploy/compose/causeway.yaml:/etc/causeway/causeway.yaml:ro"]
-  stop_grace_period: 45s # worker.shutdown_timeout, and a little
+  stop_grace_period: 45s # worker.shutdown_timeout plus a margin
 
 services:
   source:
@@ -54,7 +54,7 @@ services:
     hostname: controller
     entrypoint: ["/usr/local/bin/causeway-controller"]
     command: ["--config", "/etc/causeway/causeway.yaml"]
-    environment: {ID: none} # of a worker, which this is not
+    environment: {ID: none} # the shared file needs a worker ID, which the controller does not use
     ports: ["8080:8080"]
 
   worker-1:

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: causeway
-description: Copies topics from one Kafka cluster to another, each record once
+description: Mirrors topics from one Kafka cluster to another, exactly once
 type: application
 version: 0.1.0
 appVersion: dev

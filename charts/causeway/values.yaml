@@ -1,7 +1,8 @@
-# One release mirrors one route. docs/deploy.md explains it; every key is checked by values.schema.json.
+# One release mirrors one route. See docs/deploy.md. values.schema.json validates these values.
 
-# cluster: controllers and workers, which meet in a ZooKeeper. standalone: one process, with its positions on a volume.
-# gateway: no mirror, but the gateway by itself.
+# cluster: controllers and workers, coordinated through ZooKeeper.
+# standalone: one process, with its checkpoints on a volume.
+# gateway: only the gateway, without a mirror.
 mode: cluster
 
 nameOverride: ""
@@ -9,13 +10,14 @@ fullnameOverride: ""
 clusterDomain: cluster.local
 
 image:
-  repository: causeway # as `make image` names it; put your registry's before it
-  tag: "" # empty: the chart's appVersion
+  repository: causeway # the name that `make image` builds; prefix it with your registry
+  tag: "" # defaults to the chart's appVersion
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The native file, as docs/cli.md describes it. The chart itself sets worker.id, controller.id, worker.shutdown_timeout, server.listen, and
-# server.tls and server.auth if their secrets are named below; offsets.dir too, in mode standalone. Files of secrets are below their mountPath.
+# The configuration file (docs/configuration.md). The chart sets worker.id, controller.id, worker.shutdown_timeout and
+# server.listen. It sets server.tls and server.auth if tls.secret and auth.secret are set, and offsets.dir in standalone
+# mode. Refer to the files of a Secret by their path under its mountPath.
 config:
   route:
     source: {name: source, bootstrap: ["source-kafka:9092"]}
@@ -26,19 +28,20 @@ config:
   coordination: {zookeeper: "zookeeper:2181", cluster: causeway}
   log: {format: json}
 
-# How long a worker or a gateway may take to drain when it is stopped. Kubernetes waits 15 seconds longer before it kills.
+# How long a worker or a gateway may drain during shutdown. Kubernetes kills the pod 15 seconds after that.
 shutdownTimeoutSeconds: 30
 
 controller:
-  replicas: 2 # one leads, the others stand by
+  replicas: 2 # one is the leader; the others are standbys
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 256Mi}}
 
-worker: # of mode standalone as well, but for replicas and storage
+worker: # standalone mode also uses worker.resources
   replicas: 3
-  resources: {requests: {cpu: "1", memory: 384Mi}, limits: {memory: 384Mi}} # more than config.worker.memory
-  # A volume for each worker to spill to, larger than config.worker.spill.max_bytes; without a size there is none. The chart sets worker.spill.dir.
+  resources: {requests: {cpu: "1", memory: 384Mi}, limits: {memory: 384Mi}} # memory must exceed config.worker.memory
+  # A spill volume for each worker. It must be larger than config.worker.spill.max_bytes. An empty size means no volume.
+  # The chart sets worker.spill.dir.
   storage: {size: "", className: ""}
-  # More workers when lag grows, where an adapter serves the metric to Kubernetes.
+  # Adds workers when the lag grows. It requires an adapter that provides the metric to Kubernetes as an external metric.
   autoscaling:
     enabled: false
     minReplicas: 3
@@ -47,45 +50,46 @@ worker: # of mode standalone as well, but for replicas and storage
     lagPerWorker: "1000000"
 
 standalone:
-  storage: {size: 1Gi, className: ""} # for positions, and for what is spilled
+  storage: {size: 1Gi, className: ""} # for checkpoints and spilled data
 
-# One entry to a Kafka cluster: docs/gateway.md.
+# A proxy that exposes a Kafka cluster at a single address. See docs/gateway.md.
 gateway:
-  enabled: false # true: beside the mirror; mode gateway has it anyway
+  enabled: false # true deploys it alongside the mirror; gateway mode always deploys it
   replicas: 2
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 512Mi}}
-  # Its file. The chart itself sets listen, port_range, metrics, drain_timeout and the tls_ keys.
+  # The gateway's configuration file. The chart sets listen, port_range, metrics, drain_timeout and the tls_* keys.
   config:
-    upstream: [] # brokers to ask first; required
-    advertise: "" # the name under which clients reach the service; empty: its name within Kubernetes
+    upstream: [] # the bootstrap brokers; required
+    advertise: "" # the host name that clients use; defaults to the Service's DNS name inside Kubernetes
     log_format: json
     # A client certificate in upstream_config requires tls.clientCertificates, or allow_anonymous_clients: true here.
   port: 9092
-  brokerPorts: {first: 9100, last: 9119} # not used with config.broker_names, where all is on the one port
-  # TLS for clients. The secret has tls.crt and tls.key, and ca.crt if clients must show certificates.
+  brokerPorts: {first: 9100, last: 9119} # not used with config.broker_names, where all brokers share one port
+  # TLS for clients. The Secret contains tls.crt and tls.key, and also ca.crt if clientCertificates is true.
   tls: {secret: "", clientCertificates: false}
-  # ClusterIP or LoadBalancer. A NodePort would have other numbers than clients are told.
+  # ClusterIP or LoadBalancer. NodePort is not supported, because its ports would differ from the advertised ports.
   service: {type: ClusterIP, annotations: {}, loadBalancerSourceRanges: []}
-  clients: [] # with networkPolicy: peers that may reach Kafka through it, besides the release's own pods
-  # As those of the mirror below, which a pod that faces the outside is not given.
+  clients: [] # with networkPolicy: the peers that may use the gateway, in addition to the release's own pods
+  # Like the top-level secretMounts and extraEnv. The gateway faces external clients, so it does not get the mirror's secrets.
   secretMounts: []
   extraEnv: []
 
-# Secrets with certificates, keys and passwords for Kafka and ZooKeeper. They are mounted as files; new contents are used without a restart,
-# except for the ZooKeeper password.
+# Secrets with certificates, keys and passwords for Kafka and ZooKeeper, mounted as files. Updates take effect without
+# a restart, except for the ZooKeeper password.
 secretMounts: []
 #  - {secret: kafka-target, mountPath: /etc/causeway/target}
 
-# Environment for ${…} in config.
+# Environment variables for ${…} references in config.
 extraEnv: []
 #  - {name: KAFKA_USER, valueFrom: {secretKeyRef: {name: kafka-target, key: user}}}
 
-# The bearer token without which nothing is changed over HTTP. Without it the API is read-only, unless config.server.read_only is false,
-# and accepts only the names of the chart's Services and those in config.server.allowed_hosts (add the name of an Ingress there).
-# protectReads requires the token for reads and metrics too; the ServiceMonitor then sends it.
+# The Secret with the bearer token that API writes require. Without a token, the API is read-only unless
+# config.server.read_only is false. It then also accepts only the host names of the chart's Services and those in
+# config.server.allowed_hosts, so add the host name of an Ingress there.
+# protectReads also requires the token for reads and metrics. The ServiceMonitor then sends the token.
 auth: {secret: "", key: token, protectReads: false}
 
-# HTTPS. The secret has tls.crt, tls.key and ca.crt. The certificate is for the names of the pods and of the services.
+# HTTPS. The Secret contains tls.crt, tls.key and ca.crt. The certificate must cover the pod names and the Service names.
 tls: {secret: ""}
 
 service: {type: ClusterIP, port: 8080, annotations: {}}
@@ -94,13 +98,13 @@ podDisruptionBudget: {enabled: true}
 
 networkPolicy:
   enabled: false
-  from: [] # peers that may reach the API and the metrics, besides the release's own pods
+  from: [] # the peers that may reach the API and the metrics, in addition to the release's own pods
 
 serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
-  tlsConfig: {} # needed with tls.secret
+  tlsConfig: {} # required if tls.secret is set
 
 prometheusRule: {enabled: false, labels: {}}
 dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}

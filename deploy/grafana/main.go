@@ -1,4 +1,4 @@
-// Grafana writes the dashboard for Grafana to its standard output, as JSON. What it shows is in panels.go; a row here is a row there.
+// Grafana writes the Grafana dashboard to standard output as JSON. The rows and panels are defined in panels.go.
 package main
 
 import (
@@ -15,7 +15,6 @@ func main() {
 	}
 }
 
-// write writes the dashboard.
 func write(w io.Writer) error {
 	out := json.NewEncoder(w)
 	out.SetIndent("", "  ")
@@ -27,18 +26,18 @@ func write(w io.Writer) error {
 type object map[string]any
 
 const (
-	schema  = 38 // of the dashboard's JSON: that of Grafana 9
-	columns = 24 // of Grafana's grid
-	height  = 8  // of a panel
+	schema  = 38 // the dashboard schema version of Grafana 9
+	columns = 24 // the width of Grafana's grid
+	height  = 8  // the default panel height
 )
 
-// dashboard lays the rows out, each on lines of its own.
+// dashboard lays out the rows from top to bottom, and the panels of each row from left to right.
 func dashboard() object {
 	var all []object
 	id, y := 0, 0
 	for _, r := range rows() {
 		id++
-		all = append(all, object{"id": id, "type": "row", "title": r.title, "collapsed": false, "panels": []object{}, "gridPos": place(0, y, columns, 1)})
+		all = append(all, object{"id": id, "type": "row", "title": r.title, "collapsed": false, "panels": []object{}, "gridPos": gridPos(0, y, columns, 1)})
 		y++
 		x, tall := 0, 0
 		for _, p := range r.panels {
@@ -47,26 +46,26 @@ func dashboard() object {
 			}
 			id++
 			shown := p.json()
-			shown["id"], shown["gridPos"] = id, place(x, y, p.width, p.height)
+			shown["id"], shown["gridPos"] = id, gridPos(x, y, p.width, p.height)
 			all = append(all, shown)
 			x, tall = x+p.width, max(tall, p.height)
 		}
 		y += tall
 	}
 	return object{
-		"uid": "causeway", "title": "Causeway", "description": "Mirrors of Kafka topics: docs/metrics.md says what the metrics mean, docs/runbook.md what to do.",
+		"uid": "causeway", "title": "Causeway", "description": "Kafka topic mirroring. docs/metrics.md describes the metrics, and docs/runbook.md describes how to handle alerts.",
 		"tags": []string{"kafka", "causeway"}, "schemaVersion": schema, "version": 1, "editable": true, "graphTooltip": 1, "refresh": "30s",
 		"time": object{"from": "now-3h", "to": "now"}, "timezone": "browser", "links": []object{},
 		"templating": object{"list": variables()}, "annotations": object{"list": annotations()}, "panels": all,
 	}
 }
 
-func place(x, y, width, height int) object { return object{"x": x, "y": y, "w": width, "h": height} }
+func gridPos(x, y, width, height int) object { return object{"x": x, "y": y, "w": width, "h": height} }
 
-// source is the data source that is chosen at the top.
+// source refers to the data source that the user has selected.
 func source() object { return object{"type": "prometheus", "uid": "${source}"} }
 
-// variables are the choices at the top: data source, route, process, topic.
+// variables returns the dashboard's selectors: data source, route, process and topic.
 func variables() []object {
 	choice := func(name, label, query string) object {
 		return object{
@@ -82,7 +81,7 @@ func variables() []object {
 	}
 }
 
-// annotations mark the moments in which something happened.
+// annotations marks events on the graphs.
 func annotations() []object {
 	mark := func(name, color, types string) object {
 		return object{

@@ -13,17 +13,17 @@ import (
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-// TestDashboardIsWhatItsSourceGives holds the checked-in file against the program.
+// The checked-in file must match the generator's output.
 func TestDashboardIsWhatItsSourceGives(t *testing.T) {
 	t.Parallel()
 	var made bytes.Buffer
 	require.NoError(t, write(&made))
 	kept, err := os.ReadFile("causeway.json")
 	require.NoError(t, err)
-	require.Equal(t, made.String(), string(kept), "make dashboard writes it anew")
+	require.Equal(t, made.String(), string(kept), "run `make dashboard` to regenerate the file")
 }
 
-// TestPanelsLieBesideEachOther finds none outside of the grid, none upon another, and no two of one id.
+// Panels must fit in the grid, must not overlap and must have unique IDs.
 func TestPanelsLieBesideEachOther(t *testing.T) {
 	t.Parallel()
 	var made bytes.Buffer
@@ -51,7 +51,7 @@ func TestPanelsLieBesideEachOther(t *testing.T) {
 		for x := range p.At.Width {
 			for y := range p.At.Height {
 				cell := [2]int{p.At.X + x, p.At.Y + y}
-				require.Empty(t, taken[cell], "%s lies upon it", p.Title)
+				require.Empty(t, taken[cell], "%s overlaps another panel", p.Title)
 				taken[cell] = p.Title
 			}
 		}

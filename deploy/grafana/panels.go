@@ -1,29 +1,29 @@
 package main
 
-// row is a line of panels below a title.
+// row is a titled group of panels.
 type row struct {
 	title  string
 	panels []panel
 }
 
-// panel is one picture.
+// panel is one visualization.
 type panel struct {
 	kind          string // stat, timeseries, table
 	title, help   string
-	unit          string // one of Grafana's
+	unit          string // a Grafana unit ID
 	width, height int
 	queries       []query
 	stacked       bool
-	steps         []object // of colours by value; none: by series
+	steps         []object // color thresholds; if empty, each series has its own color
 }
 
-// query is an expression and the name of its series.
+// query is a PromQL expression and its legend format.
 type query struct{ expr, legend string }
 
-// rate is over a window that fits the zoom and the scrape interval.
+// rate is the range selector that Grafana derives from the zoom level and the scrape interval.
 const rate = "[$__rate_interval]"
 
-// Selectors: of a route, of its processes, of its topics.
+// Label selectors for the selected routes, processes and topics.
 const (
 	ofRoute   = `{route=~"$route"}`
 	ofProcess = `{route=~"$route",instance=~"$process"}`
@@ -48,10 +48,10 @@ func (p panel) wide() panel {
 	return p
 }
 
-// from colours values from a bound on.
+// from returns a color threshold that starts at value.
 func from(value any, color string) object { return object{"value": value, "color": color} }
 
-// rows are what the dashboard shows.
+// rows returns the dashboard's rows in display order.
 func rows() []row {
 	return []row{overview(), topics(), workers(), dataPath(), spill(), coordination(), process(), gateway()}
 }
@@ -60,44 +60,44 @@ func overview() row {
 	good, bad := from(nil, "green"), from(1, "red")
 	return row{"Overview", []panel{
 		stat("Lag", "short", "sum(causeway_lag_records"+ofRoute+")", "Records that the target has not acknowledged yet.", good),
-		stat("Furthest behind", "s", "max(causeway_lag_seconds"+ofRoute+")", "How long the partition that is furthest behind has been so.", good, from(60, "orange"), from(300, "red")),
-		stat("Records a second", "short", "sum(rate(causeway_records_total"+ofRoute+rate+"))", "Acknowledged by the target.", from(nil, "blue")),
-		stat("Bytes a second", "Bps", "sum(rate(causeway_bytes_total"+ofRoute+rate+"))", "Batches as on the wire, compressed.", from(nil, "blue")),
-		stat("Halted", "short", `sum(causeway_partitions{route=~"$route",state="halted"})`, "Partitions that stand still and need something: CausewayPartitionHalted.", good, bad),
-		stat("Routes in trouble", "short",
+		stat("Maximum time lag", "s", "max(causeway_lag_seconds"+ofRoute+")", "The longest time that any partition has been lagging without catching up.", good, from(60, "orange"), from(300, "red")),
+		stat("Records per second", "short", "sum(rate(causeway_records_total"+ofRoute+rate+"))", "Records acknowledged by the target.", from(nil, "blue")),
+		stat("Bytes per second", "Bps", "sum(rate(causeway_bytes_total"+ofRoute+rate+"))", "Size of the mirrored batches on the wire, after compression.", from(nil, "blue")),
+		stat("Halted partitions", "short", `sum(causeway_partitions{route=~"$route",state="halted"})`, "Partitions stopped by an error that needs an operator. Alert: CausewayPartitionHalted.", good, bad),
+		stat("Degraded routes", "short",
 			`count((causeway_events_total{route=~"$route",type="route_degraded"} - ignoring (type) causeway_events_total{route=~"$route",type="route_recovered"}) > 0) or vector(0)`,
-			"Processes that cannot reach a cluster, or make no progress: CausewayRouteDegraded.", good, bad),
-		graph("Partitions by state", "short", "Of workers and mirrors in one process.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
-		graph("Lag by route", "short", "The controller's counts what nobody mirrors, too.",
+			"Processes that cannot reach a cluster or are making no progress. Alert: CausewayRouteDegraded.", good, bad),
+		graph("Partitions by state", "short", "As reported by workers and standalone processes.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
+		graph("Lag by route", "short", "The controller's series also includes partitions that no worker is mirroring.",
 			query{"sum by (route) (causeway_lag_records" + ofRoute + ")", "{{route}}"},
-			query{"sum by (route) (causeway_controller_lag_records" + ofRoute + ")", "{{route}}, by the controller"}),
-		graph("Events", "short", "Since the last point; docs/events.md.",
+			query{"sum by (route) (causeway_controller_lag_records" + ofRoute + ")", "{{route}} (controller)"}),
+		graph("Events", "short", "Events per interval, by type. See docs/events.md.",
 			query{"sum by (type) (increase(causeway_events_total" + ofRoute + rate + ")) > 0", "{{type}}"}).stack(),
-		graph("Errors", "short", "Events of severity error, since the last point; docs/events.md.",
+		graph("Errors", "short", "Events with severity error per interval, by type. See docs/events.md.",
 			query{"sum by (type) (increase(causeway_error_events_total" + ofRoute + rate + ")) > 0", "{{type}}"}).stack(),
 	}}
 }
 
 func topics() row {
 	return row{"Topics", []panel{
-		graph("Lag", "short", "Records not acknowledged yet, the ten topics with most.", query{"topk(10, sum by (topic) (causeway_lag_records" + ofTopic + "))", "{{topic}}"}),
-		graph("Lag in bytes", "bytes", "About what these records take, by the mean of those before, the ten topics with most.",
+		graph("Lag", "short", "Records that the target has not acknowledged yet, for the top ten topics.", query{"topk(10, sum by (topic) (causeway_lag_records" + ofTopic + "))", "{{topic}}"}),
+		graph("Lag in bytes", "bytes", "Estimated from the average size of earlier records, for the top ten topics.",
 			query{"topk(10, sum by (topic) (causeway_lag_bytes" + ofTopic + "))", "{{topic}}"}),
-		graph("Behind", "s", "How long the topic's last partition has been behind, the ten with most.", query{"topk(10, max by (topic) (causeway_lag_seconds" + ofTopic + "))", "{{topic}}"}),
-		graph("Held back", "short", "Records that open transactions on the source hold back, for the top ten topics: CausewayTransactionStalled.",
+		graph("Time lag", "s", "The longest time that a partition of the topic has been lagging without catching up, for the top ten topics.", query{"topk(10, max by (topic) (causeway_lag_seconds" + ofTopic + "))", "{{topic}}"}),
+		graph("Records blocked by open transactions", "short", "Records that wait for an open transaction on the source, for the top ten topics. Alert: CausewayTransactionStalled.",
 			query{"topk(10, sum by (topic) (causeway_held_back_records" + ofTopic + "))", "{{topic}}"}),
-		graph("Partitions at risk", "short", "Partitions whose data is not safe on the target: CausewayDataAtRisk.",
+		graph("Partitions at risk", "short", "Partitions whose data on the target is at risk. Alert: CausewayDataAtRisk.",
 			query{"sum by (topic, kind) (causeway_partitions_at_risk" + ofTopic + ")", "{{topic}}: {{kind}}"}),
-		graph("Records a second", "short", "The ten topics with most.", query{"topk(10, sum by (topic) (rate(causeway_records_total" + ofTopic + rate + ")))", "{{topic}}"}),
-		graph("Bytes a second", "Bps", "The ten topics with most.", query{"topk(10, sum by (topic) (rate(causeway_bytes_total" + ofTopic + rate + ")))", "{{topic}}"}),
-		graph("Share of batches that pass raw", "percentunit", "The others are rewritten, which costs about ten times as much.",
+		graph("Records per second", "short", "The top ten topics.", query{"topk(10, sum by (topic) (rate(causeway_records_total" + ofTopic + rate + ")))", "{{topic}}"}),
+		graph("Bytes per second", "Bps", "The top ten topics.", query{"topk(10, sum by (topic) (rate(causeway_bytes_total" + ofTopic + rate + ")))", "{{topic}}"}),
+		graph("Share of batches forwarded raw", "percentunit", "Raw batches are forwarded without decompression. The others are rewritten, which costs about ten times as much.",
 			query{`sum by (topic) (rate(causeway_batches_total{route=~"$route",topic=~"$topic",path="raw"}` + rate + `)) / sum by (topic) (rate(causeway_batches_total` + ofTopic + rate + `))`, "{{topic}}"}),
-		graph("Offsets skipped without a copy", "short", "CausewayDataSkipped.",
+		graph("Skipped offsets", "short", "Source offsets that were not mirrored, by reason. Alert: CausewayDataSkipped.",
 			query{"sum by (topic, reason) (increase(causeway_skipped_records_total" + ofTopic + rate + ")) > 0", "{{topic}}: {{reason}}"}),
-		graph("Records left out of two-way topics", "short", "What the route back has brought; a second. As many as that one copies.",
+		graph("Records filtered in two-way topics", "short", "Records per second that came from the reverse route and are not mirrored back. This should match the reverse route's throughput.",
 			query{"topk(10, sum by (topic) (rate(causeway_returned_records_total" + ofTopic + rate + ")))", "{{topic}}"}),
 		{
-			kind: "table", title: "Partitions furthest behind", help: "Records that the target has not acknowledged yet.", unit: "short", width: columns, height: height,
+			kind: "table", title: "Partitions with the highest lag", help: "Records that the target has not acknowledged yet.", unit: "short", width: columns, height: height,
 			queries: []query{{"topk(20, sum by (route, topic, partition, instance) (causeway_lag_records" + ofTopic + "))", ""}},
 		},
 	}}
@@ -105,9 +105,9 @@ func topics() row {
 
 func workers() row {
 	return row{"Workers", []panel{
-		graph("Partitions that are copied", "short", "By worker.", query{`sum by (instance) (causeway_partitions{route=~"$route",instance=~"$process",state="mirroring"})`, "{{instance}}"}).stack(),
-		graph("Records a second", "short", "By worker.", query{"sum by (instance) (rate(causeway_records_total" + ofProcess + rate + "))", "{{instance}}"}).stack(),
-		graph("Partitions that are not", "short", "By worker and state; paused ones are somebody's wish.",
+		graph("Mirroring partitions", "short", "By worker.", query{`sum by (instance) (causeway_partitions{route=~"$route",instance=~"$process",state="mirroring"})`, "{{instance}}"}).stack(),
+		graph("Records per second", "short", "By worker.", query{"sum by (instance) (rate(causeway_records_total" + ofProcess + rate + "))", "{{instance}}"}).stack(),
+		graph("Partitions in other states", "short", "By worker and state. Paused partitions were paused by an operator.",
 			query{`sum by (instance, state) (causeway_partitions{route=~"$route",instance=~"$process",state!="mirroring"}) > 0`, "{{instance}}: {{state}}"}).stack(),
 	}}
 }
@@ -117,74 +117,74 @@ func dataPath() row {
 		return query{"histogram_quantile(" + q + ", sum by (le) (rate(causeway_replication_latency_seconds_bucket" + ofProcess + rate + ")))", name}
 	}
 	return row{"Data path", []panel{
-		graph("Latency", "s", "From the fetch answer to the acknowledgement of a batch.", quantile("0.5", "half"), quantile("0.99", "99 of 100"), quantile("0.999", "999 of 1000")),
-		graph("Fetch errors", "short", "Answers of the source a second; LINK is a broken connection.", query{"sum by (error) (rate(causeway_fetch_errors_total" + ofProcess + rate + "))", "{{error}}"}),
-		graph("Produce errors", "short", "Batches a second that the target did not acknowledge.", query{"sum by (error) (rate(causeway_produce_errors_total" + ofProcess + rate + "))", "{{error}}"}),
-		graph("Unanswered requests", "short", "By broker of the target.", query{"sum by (broker) (causeway_in_flight_requests" + ofProcess + ")", "broker {{broker}}"}),
-		graph("Buffers", "bytes", "Reserved for batches in memory.", query{"causeway_buffer_bytes" + ofProcess, "{{instance}}"}),
-		graph("Age of the oldest position that is not stored", "s", "CausewayCommitOld.", query{"causeway_commit_age_seconds" + ofProcess, "{{instance}}"}),
-		graph("Duplicates avoided", "short", "Records that were found on the target after a break, and not sent again.",
+		graph("Latency", "s", "Time from the fetch response to the target's acknowledgement of a batch.", quantile("0.5", "p50"), quantile("0.99", "p99"), quantile("0.999", "p99.9")),
+		graph("Fetch errors", "short", "Errors per second from the source. LINK means a connection failure.", query{"sum by (error) (rate(causeway_fetch_errors_total" + ofProcess + rate + "))", "{{error}}"}),
+		graph("Produce errors", "short", "Batches per second that the target did not acknowledge.", query{"sum by (error) (rate(causeway_produce_errors_total" + ofProcess + rate + "))", "{{error}}"}),
+		graph("In-flight requests", "short", "By target broker.", query{"sum by (broker) (causeway_in_flight_requests" + ofProcess + ")", "broker {{broker}}"}),
+		graph("Buffers", "bytes", "Memory reserved for batches.", query{"causeway_buffer_bytes" + ofProcess, "{{instance}}"}),
+		graph("Checkpoint commit age", "s", "Age of the oldest checkpoint that has not been stored yet. Alert: CausewayCommitOld.", query{"causeway_commit_age_seconds" + ofProcess, "{{instance}}"}),
+		graph("Duplicates avoided", "short", "Records that were already on the target after an interruption, and were not sent again.",
 			query{"sum by (instance) (increase(causeway_duplicates_avoided_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
-		graph("Partitions that got a connection of their own", "short", "Because their answers were late.",
+		graph("Slow partitions", "short", "Partitions that were moved to a separate connection because their responses were slow.",
 			query{"sum by (instance) (increase(causeway_slow_partitions_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
 	}}
 }
 
 func spill() row {
 	return row{"Spill", []panel{
-		graph("On disk", "bytes", "What waits for the target, with what was set aside; worker.spill.max_bytes bounds it.",
+		graph("Spill size", "bytes", "Data on disk that is waiting for the target, including quarantined data. The limit is worker.spill.max_bytes.",
 			query{"sum by (instance) (causeway_spill_bytes" + ofProcess + ")", "{{instance}}"}),
-		graph("Batches a second", "short", "The disk empties while more leave than come.",
-			query{"sum(rate(causeway_spill_put_items_total" + ofProcess + rate + "))", "come"},
-			query{"sum(rate(causeway_spill_taken_items_total" + ofProcess + rate + "))", "leave"}),
-		graph("Batches damaged on disk", "short", "They are asked of the source again.",
+		graph("Batches per second", "short", "The spill shrinks while more batches are drained than written.",
+			query{"sum(rate(causeway_spill_put_items_total" + ofProcess + rate + "))", "written"},
+			query{"sum(rate(causeway_spill_taken_items_total" + ofProcess + rate + "))", "drained"}),
+		graph("Corrupt batches on disk", "short", "These batches are fetched from the source again.",
 			query{"sum by (instance) (increase(causeway_spill_lost_items_total" + ofProcess + rate + "))", "{{instance}}"}),
 	}}
 }
 
-// gateway heeds none of the choices at the top: a gateway belongs to no route.
+// gateway ignores the route, process and topic selectors, because a gateway does not belong to a route.
 func gateway() row {
 	const all = `{route="gateway"}`
 	return row{"Gateways", []panel{
-		graph("Bytes a second", "Bps", "In to the brokers, out to the clients.",
+		graph("Bytes per second", "Bps", "Bytes forwarded to brokers (in) and to clients (out).",
 			query{"sum by (direction) (rate(causeway_gateway_bytes_total" + all + rate + "))", "{{direction}}"}).wide(),
-		graph("Requests a second", "short", "By kind.", query{"sum by (request) (rate(causeway_gateway_requests_total" + all + rate + "))", "{{request}}"}).wide(),
-		graph("Connections", "short", "Of clients.", query{"sum by (instance) (causeway_network_connections" + all + ")", "{{instance}}"}).wide(),
-		graph("Failures", "short", "Since the last point.",
-			query{"sum(increase(causeway_gateway_dial_errors_total" + all + rate + "))", "brokers not reached"},
-			query{"sum(increase(causeway_gateway_requests_refused_total" + all + rate + "))", "requests refused"},
-			query{"sum(increase(causeway_network_connections_refused_total" + all + rate + "))", "connections refused"}).wide(),
+		graph("Requests per second", "short", "By Kafka API.", query{"sum by (request) (rate(causeway_gateway_requests_total" + all + rate + "))", "{{request}}"}).wide(),
+		graph("Connections", "short", "Open client connections.", query{"sum by (instance) (causeway_network_connections" + all + ")", "{{instance}}"}).wide(),
+		graph("Failures", "short", "Failures per interval.",
+			query{"sum(increase(causeway_gateway_dial_errors_total" + all + rate + "))", "failed broker connections"},
+			query{"sum(increase(causeway_gateway_requests_refused_total" + all + rate + "))", "rejected requests"},
+			query{"sum(increase(causeway_network_connections_refused_total" + all + rate + "))", "rejected connections"}).wide(),
 	}}
 }
 
 func coordination() row {
 	return row{"Coordination", []panel{
-		graph("Leaders and workers", "short", "One leader a route, always.",
+		graph("Leaders and workers", "short", "Each route should always have exactly one leader.",
 			query{"sum by (route) (causeway_controller_leader" + ofRoute + ")", "leaders of {{route}}"}, query{"max by (route) (causeway_workers" + ofRoute + ")", "workers of {{route}}"}),
-		graph("Partitions that moved", "short", "By reason.", query{"sum by (reason) (increase(causeway_rebalance_moves_total" + ofRoute + rate + "))", "{{reason}}"}).stack(),
-		graph("Partitions as the workers report them", "short", "Those that are not ONLINE.",
+		graph("Partition moves", "short", "By reason.", query{"sum by (reason) (increase(causeway_rebalance_moves_total" + ofRoute + rate + "))", "{{reason}}"}).stack(),
+		graph("Offline and failed partitions", "short", "Partitions that the workers report in the Helix state OFFLINE or ERROR.",
 			query{`sum by (state) (causeway_controller_partitions{route=~"$route",state=~"offline|error"})`, "{{state}}"}),
-		graph("Transitions a second", "short", "On the workers, by result.", query{"sum by (result) (rate(causeway_helix_transitions_total" + ofRoute + rate + "))", "{{result}}"}),
-		graph("Suspended workers", "short", "ZooKeeper is silent: CausewaySuspended.", query{"sum by (route) (causeway_helix_suspended" + ofRoute + ")", "{{route}}"}),
-		graph("Tasks that failed", "short", "Of the leader: CausewayControllerTaskFails.",
+		graph("State transitions per second", "short", "Helix state transitions on the workers, by result.", query{"sum by (result) (rate(causeway_helix_transitions_total" + ofRoute + rate + "))", "{{result}}"}),
+		graph("Suspended workers", "short", "Workers that have lost contact with ZooKeeper. Alert: CausewaySuspended.", query{"sum by (route) (causeway_helix_suspended" + ofRoute + ")", "{{route}}"}),
+		graph("Failed controller tasks", "short", "Failures of the leader's background tasks. Alert: CausewayControllerTaskFails.",
 			query{"sum by (task) (increase(causeway_controller_job_errors_total" + ofRoute + rate + "))", "{{task}}"}),
-		graph("Rebalances take", "s", "From the decision to its last write, of those that moved something.",
-			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_rebalance_seconds_bucket" + ofRoute + rate + ")))", "99 of 100"}).wide(),
-		graph("Topics whose state does not fit", "short", "Not all of their partitions are reported.",
+		graph("Rebalance duration", "s", "Time from the decision to the last write, for rebalances that moved partitions.",
+			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_rebalance_seconds_bucket" + ofRoute + rate + ")))", "p99"}).wide(),
+		graph("Topics in error state", "short", "Topics for which the workers do not report all partitions.",
 			query{`sum by (route) (causeway_controller_topics{route=~"$route",state="error"})`, "{{route}}"}).wide(),
 	}}
 }
 
 func process() row {
 	return row{"Processes", []panel{
-		graph("Processor", "percentunit", "Cores in use.", query{`rate(process_cpu_seconds_total{instance=~"$process"}` + rate + `) and on (instance) causeway_build_info` + ofProcess, "{{instance}}"}),
-		graph("Memory", "bytes", "Resident.", query{`process_resident_memory_bytes{instance=~"$process"} and on (instance) causeway_build_info` + ofProcess, "{{instance}}"}),
+		graph("CPU", "percentunit", "Cores in use.", query{`rate(process_cpu_seconds_total{instance=~"$process"}` + rate + `) and on (instance) causeway_build_info` + ofProcess, "{{instance}}"}),
+		graph("Memory", "bytes", "Resident memory.", query{`process_resident_memory_bytes{instance=~"$process"} and on (instance) causeway_build_info` + ofProcess, "{{instance}}"}),
 		graph("Goroutines", "short", "", query{`go_goroutines{instance=~"$process"} and on (instance) causeway_build_info` + ofProcess, "{{instance}}"}),
-		graph("HTTP requests a second", "short", "By status.", query{"sum by (code) (rate(causeway_http_requests_total" + ofProcess + rate + "))", "{{code}}"}),
-		graph("Certificates end in", "s", "Our own for the clusters, and the API's: CausewayCertificateExpires.",
+		graph("HTTP requests per second", "short", "By status code.", query{"sum by (code) (rate(causeway_http_requests_total" + ofProcess + rate + "))", "{{code}}"}),
+		graph("Time until certificate expiry", "s", "The client certificates for the clusters, and the API's server certificate. Alert: CausewayCertificateExpires.",
 			query{"min by (cluster) (causeway_certificate_expiry_seconds" + ofProcess + ")", "{{cluster}}"},
 			query{"min(causeway_server_certificate_expiry_seconds" + ofProcess + ")", "API"}),
-		graph("Room on the disk with the positions", "bytes", "CausewayDiskFull.", query{"causeway_state_free_bytes" + ofProcess, "{{instance}}"}),
+		graph("Free space on the checkpoint disk", "bytes", "Alert: CausewayDiskFull.", query{"causeway_state_free_bytes" + ofProcess, "{{instance}}"}),
 		{
 			kind: "table", title: "Builds", help: "", unit: "short", width: columns, height: 6,
 			queries: []query{{"count by (route, instance, version, revision, goversion) (causeway_build_info" + ofProcess + ")", ""}},
@@ -192,7 +192,7 @@ func process() row {
 	}}
 }
 
-// json is the panel as Grafana reads it.
+// json returns the panel in Grafana's JSON model.
 func (p panel) json() object {
 	var targets []object
 	for i, q := range p.queries {

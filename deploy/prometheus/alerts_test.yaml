@@ -1,10 +1,10 @@
 # promtool test rules alerts_test.yaml
-# Each scenario tells all alerts that fire, so a rule that fires in another one's stead is found, too.
+# Scenarios that query ALERTS list every firing alert, so they also detect a rule that fires when it should not.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 
 tests:
-  - name: a cluster that copies and is balanced rouses nobody
+  - name: a healthy cluster fires no alerts
     interval: 1m
     input_series:
       - {series: 'up{job="causeway",instance="w1"}', values: "1x60"}
@@ -36,7 +36,7 @@ tests:
       - {eval_time: 45m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - {eval_time: 60m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
 
-  - name: each event that tells of a difference between source and copy, also the first one of a new process, and for a quarter of an hour
+  - name: data integrity events fire for 15 minutes, including the first event of a new process
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x60"}
@@ -62,7 +62,7 @@ tests:
           - {labels: '{alertname="CausewayDiskFull"}', value: 1}
       - {eval_time: 40m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
 
-  - name: a raised limit is no loss, a full spill is not the disk with the positions, and a spill that fails is told
+  - name: a raised size limit fires nothing, and spill problems fire only the spill alerts
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x60"}
@@ -82,7 +82,7 @@ tests:
           - {labels: '{alertname="CausewaySpillFails"}', value: 3}
       - {eval_time: 40m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
 
-  - name: a partition halts, others wait
+  - name: one partition is halted, and others are starting or degraded
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x60"}
@@ -96,7 +96,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, route: r, instance: w1, state: halted}
             exp_annotations:
-              summary: "1 partitions of r stand still on w1: their records do not arrive, and are lost when the source's retention takes them."
+              summary: "1 partitions of route r are halted on w1. Their records are not being mirrored, and will be lost when the source's retention deletes them."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitionhalted
       - {eval_time: 25m, alertname: CausewayPartitionInTrouble, exp_alerts: []}
       - eval_time: 40m
@@ -104,10 +104,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, route: r, instance: w1}
             exp_annotations:
-              summary: "3 partitions of r on w1 have waited for their source or target for ten minutes: their records arrive late."
+              summary: "3 partitions of route r on w1 have been starting or degraded for 10 minutes. Their records are delayed."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitionintrouble
 
-  - name: one transaction hangs, others are short, and one topic has another risk
+  - name: a stalled transaction and a config conflict fire, but short transactions do not
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x60"}
@@ -122,7 +122,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, route: r, topic: t}
             exp_annotations:
-              summary: "An open transaction on the source holds back 5001 records of topic t of r: they are not on the target, and the lag does not count them."
+              summary: "An open transaction on the source is blocking 5001 records of topic t on route r. They are not on the target, and are not counted as lag."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaytransactionstalled
       - {eval_time: 40m, alertname: CausewayTransactionStalled, exp_alerts: []}
       - eval_time: 10m
@@ -130,10 +130,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, route: r, topic: u, kind: config_conflict}
             exp_annotations:
-              summary: "The data of topic u of r is copied, but is not safe on the target (config_conflict)."
+              summary: "Topic u of route r is being mirrored, but its data on the target is at risk (config_conflict)."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydataatrisk
 
-  - name: the target takes less than the source gives, and then nothing
+  - name: the target is too slow, and then accepts nothing
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x60"}
@@ -153,7 +153,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, route: r, topic: t}
             exp_annotations:
-              summary: "Topic t of r is 20m 0s behind and falls further behind: readers of the copy see old records."
+              summary: "Topic t of route r has been lagging for 20m 0s, and the lag is growing. Consumers on the target see stale data."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaylaggrows
     promql_expr_test:
       - eval_time: 20m
@@ -169,7 +169,7 @@ tests:
           - {labels: '{alertname="CausewayRouteDegraded"}', value: 1}
       - {eval_time: 55m, expr: 'ALERTS{alertstate="firing",alertname="CausewayRouteDegraded"}', exp_samples: []}
 
-  - name: one of two workers is lost, then the other, with partitions in ERROR and some with nobody
+  - name: both workers fail in turn, leaving partitions in ERROR or unassigned
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x90"}
@@ -196,7 +196,7 @@ tests:
           - {labels: '{alertname="CausewayPartitionUnmirrored"}', value: 1}
           - {labels: '{alertname="CausewayControllerTaskFails"}', value: 1}
 
-  - name: nobody leads and ZooKeeper is silent
+  - name: ZooKeeper is unreachable and there is no leader
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x60"}
@@ -212,7 +212,7 @@ tests:
           - {labels: '{alertname="CausewayNoLeader"}', value: 2}
           - {labels: '{alertname="CausewaySuspended"}', value: 1}
 
-  - name: a host in need of care
+  - name: expiring certificates, a full disk, restarts and missing metrics
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{route="r",instance="w1"}', values: "1x20 stale"}
@@ -226,11 +226,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, route: r, instance: w1, cluster: sjc1}
             exp_annotations:
-              summary: "A certificate of w1 for sjc1 ends in 1d 0h 0m 0s: then connections are refused, and nothing is copied."
+              summary: "The certificate of w1 for sjc1 expires in 1d 0h 0m 0s. After that, connections that use it will be rejected."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaycertificateexpires
           - exp_labels: {severity: warning, route: r, instance: w1}
             exp_annotations:
-              summary: "A certificate of w1 for its API ends in 2d 0h 0m 0s: then connections are refused, and nothing is copied."
+              summary: "The certificate of w1 for its API expires in 2d 0h 0m 0s. After that, connections that use it will be rejected."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaycertificateexpires
     promql_expr_test:
       - eval_time: 15m

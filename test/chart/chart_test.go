@@ -28,19 +28,19 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-var update = flag.Bool("update", false, "write the goldens anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 func TestMain(m *testing.M) {
-	log.SetOutput(io.Discard) // Helm tells of each link in the chart, each time
+	log.SetOutput(io.Discard) // Helm logs every symlink in the chart on every load
 	os.Exit(m.Run())
 }
 
 const (
 	chartDir = "../../charts/causeway"
-	golden   = "../deploy/testdata/chart" // read by the tests of test/deploy too, which run what stands in them
+	golden   = "../deploy/testdata/chart" // the tests in test/deploy also read these files and run their commands
 )
 
-// valueSets are the chart's own defaults, the files of its folder ci, and what docs/deploy.md shows.
+// valueSets returns the chart's defaults, the values files in ci, and the example in docs/deploy.md.
 func valueSets(t *testing.T) map[string]map[string]any {
 	t.Helper()
 	sets := map[string]map[string]any{"default": {}}
@@ -69,7 +69,7 @@ func load(t *testing.T) *chart.Chart {
 	return c
 }
 
-// render is what `helm template mirror` prints with these values, each document behind its template's name.
+// render returns the output of `helm template mirror` for the values. Each document starts with its template's name.
 func render(t *testing.T, values map[string]any) (string, error) {
 	t.Helper()
 	c := load(t)
@@ -105,8 +105,8 @@ func TestLintFindsNothing(t *testing.T) {
 	}
 }
 
-// TestChartRendersAsItsGoldens keeps what the chart gives for each set of values in the repository, for people and for test/deploy.
-func TestChartRendersAsItsGoldens(t *testing.T) {
+// The golden files make changes to the rendered manifests visible in review, and are the input of test/deploy.
+func TestChartMatchesGoldenFiles(t *testing.T) {
 	t.Parallel()
 	for name, values := range valueSets(t) {
 		text, err := render(t, values)
@@ -119,11 +119,11 @@ func TestChartRendersAsItsGoldens(t *testing.T) {
 		}
 		want, err := os.ReadFile(path)
 		require.NoError(t, err)
-		require.Equal(t, string(want), text, "%s: `go test ./... -update` in test/chart writes it anew, if that is meant", name)
+		require.Equal(t, string(want), text, "%s: if the change is intended, run `go test ./... -update` in test/chart", name)
 	}
 }
 
-// withoutDashboard shortens the one line that is the whole dashboard.
+// withoutDashboard replaces the dashboard, which is one very long line, with an empty object.
 func withoutDashboard(text string) string {
 	lines := strings.SplitAfter(text, "\n")
 	for i, line := range lines {
@@ -134,7 +134,7 @@ func withoutDashboard(text string) string {
 	return strings.Join(lines, "")
 }
 
-// kinds are all that the chart may give, in the types of Kubernetes and of the Prometheus operator.
+// kinds maps each kind that the chart may render to its Kubernetes or Prometheus operator type.
 var kinds = map[string]func() any{
 	"v1 ConfigMap":                            func() any { return &core.ConfigMap{} },
 	"v1 Pod":                                  func() any { return &core.Pod{} },
@@ -149,7 +149,7 @@ var kinds = map[string]func() any{
 	"monitoring.coreos.com/v1 PrometheusRule": func() any { return &monitoring.PrometheusRule{} },
 }
 
-// objects decodes manifests strictly: an unknown or doubled field is an error.
+// objects decodes manifests strictly: an unknown or duplicate field is an error.
 func objects(t *testing.T, text string) (all []any) {
 	t.Helper()
 	for doc := range strings.SplitSeq("\n"+text, "\n---\n") {
@@ -170,7 +170,7 @@ func objects(t *testing.T, text string) (all []any) {
 	return all
 }
 
-// rendered is what one of valueSets gives.
+// rendered returns the decoded manifests for one of the value sets.
 func rendered(t *testing.T, name string) []any {
 	t.Helper()
 	text, err := render(t, valueSets(t)[name])
@@ -187,7 +187,7 @@ func of[T any](all []any) (found []*T) {
 	return found
 }
 
-func TestManifestsAreWhatKubernetesKnows(t *testing.T) {
+func TestManifestsDecodeStrictly(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for _, values := range valueSets(t) {
@@ -201,11 +201,11 @@ func TestManifestsAreWhatKubernetesKnows(t *testing.T) {
 			}
 		}
 	}
-	require.Len(t, seen, len(kinds), "each kind is given by some values")
+	require.Len(t, seen, len(kinds), "every kind must be rendered by at least one value set")
 }
 
-// TestPodsMeanWhatTheySay holds probes, ports, volumes and times against each other.
-func TestPodsMeanWhatTheySay(t *testing.T) {
+// Probes, ports, volumes, selectors and timeouts must be consistent with each other.
+func TestPodSettingsAreConsistent(t *testing.T) {
 	t.Parallel()
 	for name, values := range valueSets(t) {
 		text, err := render(t, values)
@@ -217,7 +217,7 @@ func TestPodsMeanWhatTheySay(t *testing.T) {
 		require.Equal(t, values["mode"] == "gateway", len(sets) == 0, name)
 		for _, set := range sets {
 			pod := set.Spec.Template.Spec
-			requireGuarded(t, pod)
+			requireHardened(t, pod)
 			require.Subset(t, set.Spec.Template.Labels, set.Spec.Selector.MatchLabels)
 			require.Len(t, pod.Containers, 1)
 			c := pod.Containers[0]
@@ -226,11 +226,11 @@ func TestPodsMeanWhatTheySay(t *testing.T) {
 			require.Equal(t, c.Ports[0].Name, c.LivenessProbe.HTTPGet.Port.StrVal)
 			require.Equal(t, c.LivenessProbe.HTTPGet.Scheme, c.ReadinessProbe.HTTPGet.Scheme)
 			require.NotEqual(t, values["tls"] != nil, c.LivenessProbe.HTTPGet.Scheme == core.URISchemeHTTP)
-			require.GreaterOrEqual(t, *pod.TerminationGracePeriodSeconds, shutdownSeconds(t, config[0])+10, "it is killed while it drains")
+			require.GreaterOrEqual(t, *pod.TerminationGracePeriodSeconds, shutdownSeconds(t, config[0])+10, "the pod would be killed while it drains")
 			requireService(t, all, set.Spec.ServiceName, set.Spec.Template.Labels)
 		}
 		for _, pod := range of[core.Pod](all) {
-			requireGuarded(t, pod.Spec)
+			requireHardened(t, pod.Spec)
 		}
 		for _, budget := range of[policy.PodDisruptionBudget](all) {
 			require.True(t, slices.ContainsFunc(sets, func(s *apps.StatefulSet) bool {
@@ -242,19 +242,19 @@ func TestPodsMeanWhatTheySay(t *testing.T) {
 		for _, scaler := range of[autoscaling.HorizontalPodAutoscaler](all) {
 			at := slices.IndexFunc(sets, func(s *apps.StatefulSet) bool { return s.Name == scaler.Spec.ScaleTargetRef.Name })
 			require.GreaterOrEqual(t, at, 0)
-			require.Nil(t, sets[at].Spec.Replicas, "an upgrade must not undo what was scaled")
+			require.Nil(t, sets[at].Spec.Replicas, "an upgrade must not override the autoscaler")
 		}
 		for _, monitor := range of[monitoring.ServiceMonitor](all) {
 			found := slices.DeleteFunc(of[core.Service](all), func(s *core.Service) bool { return !matches(monitor.Spec.Selector.MatchLabels, s.Labels) })
 			require.Len(t, found, 1, "each pod is scraped once")
 			require.Equal(t, monitor.Spec.Endpoints[0].Port, found[0].Spec.Ports[0].Name)
-			require.Equal(t, "causeway", *monitor.Spec.Endpoints[0].RelabelConfigs[0].Replacement, "the alerts look for the job by its name")
+			require.Equal(t, "causeway", *monitor.Spec.Endpoints[0].RelabelConfigs[0].Replacement, "the alerts select the job by name")
 		}
 	}
 }
 
-// requireGuarded wants a pod that can do nothing but its work, whose mounts are there.
-func requireGuarded(t *testing.T, pod core.PodSpec) {
+// requireHardened checks the pod's security settings, and that every mount has a volume.
+func requireHardened(t *testing.T, pod core.PodSpec) {
 	t.Helper()
 	require.True(t, *pod.SecurityContext.RunAsNonRoot)
 	require.Equal(t, core.SeccompProfileTypeRuntimeDefault, pod.SecurityContext.SeccompProfile.Type)
@@ -273,7 +273,7 @@ func requireGuarded(t *testing.T, pod core.PodSpec) {
 	}
 }
 
-// TestAlertsAreTheRulesFile compares the chart's alerts with the one file of them.
+// The chart's alerts must equal deploy/prometheus/alerts.yaml.
 func TestAlertsAreTheRulesFile(t *testing.T) {
 	t.Parallel()
 	text, err := render(t, valueSets(t)["everything"])
@@ -288,7 +288,7 @@ func TestAlertsAreTheRulesFile(t *testing.T) {
 	require.Equal(t, want, rules[0].Spec)
 }
 
-func TestDashboardIsWhole(t *testing.T) {
+func TestDashboardIsIncludedUnchanged(t *testing.T) {
 	t.Parallel()
 	text, err := render(t, valueSets(t)["everything"])
 	require.NoError(t, err)
@@ -297,8 +297,8 @@ func TestDashboardIsWhole(t *testing.T) {
 	require.True(t, slices.ContainsFunc(of[core.ConfigMap](objects(t, text)), func(m *core.ConfigMap) bool { return m.Data["causeway.json"] == string(want) }))
 }
 
-// TestWrongValuesAreRefused: each with the key in what is said.
-func TestWrongValuesAreRefused(t *testing.T) {
+// Each error must name the invalid key.
+func TestInvalidValuesAreRejected(t *testing.T) {
 	t.Parallel()
 	for want, text := range map[string]string{
 		"/mode":                           `mode: many`,
@@ -317,8 +317,8 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"gateway.config.advertise: must":  `gateway: {enabled: true, config: {upstream: ["a:1"]}, service: {type: LoadBalancer}}`,
 		"gateway.tls.secret: must":        `gateway: {enabled: true, config: {upstream: ["a:1"], broker_names: "b{id}.a"}}`,
 		"gateway.port: must":              `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 8080}`,
-		"gateway.brokerPorts: must go up": `gateway: {enabled: true, config: {upstream: ["a:1"]}, brokerPorts: {last: 9000}}`,
-		"hold neither gateway.port":       `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 9119}`,
+		"gateway.brokerPorts: must be": `gateway: {enabled: true, config: {upstream: ["a:1"]}, brokerPorts: {last: 9000}}`,
+		"excludes gateway.port":       `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 9119}`,
 		"gateway.clients: must":           `{mode: gateway, gateway: {config: {upstream: ["a:1"]}}, networkPolicy: {enabled: true}}`,
 	} {
 		values, err := chartutil.ReadValues([]byte(text))
@@ -339,7 +339,7 @@ func TestWorkersSpillToTheirVolumes(t *testing.T) {
 	require.Contains(t, of[core.ConfigMap](all)[0].Data["causeway.yaml"], "dir: /var/lib/causeway/spill\n    max_bytes: 8GiB")
 }
 
-func TestNoVolumeIsDemandedInVain(t *testing.T) {
+func TestWorkerVolumeIsRequiredOnlyForSpill(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		`config: {worker: {spill: {max_bytes: 0}}}`,
@@ -353,8 +353,8 @@ func TestNoVolumeIsDemandedInVain(t *testing.T) {
 	}
 }
 
-// TestPageIsReachedWhileNoPodIsReady: a route in trouble makes /readyz answer 503, which left the service without endpoints (#7).
-func TestPageIsReachedWhileNoPodIsReady(t *testing.T) {
+// Regression test: a degraded route makes /readyz return 503, which used to leave the Service without endpoints.
+func TestWebUIIsReachableWhileNoPodIsReady(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"default", "standalone"} {
 		service := of[core.Service](rendered(t, name))[0]

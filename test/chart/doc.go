@@ -1,6 +1,7 @@
-// Package chart holds the tests of the Helm chart below charts: it is linted and rendered by Helm's own packages, and what it gives is
-// decoded strictly into the types of Kubernetes and of the Prometheus operator. There is nothing in it but tests.
+// Package chart contains the tests of the Helm chart. They lint and render the chart with Helm's Go packages, and
+// decode the result strictly into the Kubernetes and Prometheus operator types.
 //
-// It is a module of its own, so that none of that gets into the program's, and compiling it (minutes, the first time) is not part of `make test`:
-// `make chart-lint` runs it. The rendered manifests are kept in test/deploy/testdata/chart, where test/deploy runs what they say.
+// It is a separate module, so that these dependencies stay out of the main module. The first compilation takes minutes,
+// so `make chart-lint` runs these tests and `make test` does not. The rendered manifests are stored in
+// test/deploy/testdata/chart, and test/deploy runs their commands.
 package chart

@@ -11,7 +11,7 @@ import (
 	networking "k8s.io/api/networking/v1"
 )
 
-func TestGatewayIsReachedAtThePortsThatItTells(t *testing.T) {
+func TestGatewayExposesItsAdvertisedPorts(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string][]int32{"gateway": {9092, 9100, 9101, 9102, 9103, 9104, 9105}, "everything": {9093}} {
 		all := rendered(t, name)
@@ -37,10 +37,10 @@ func TestGatewayIsReachedAtThePortsThatItTells(t *testing.T) {
 	}
 }
 
-func TestGatewayHasNothingOfTheMirrorBesideIt(t *testing.T) {
+func TestGatewayIsIsolatedFromTheMirror(t *testing.T) {
 	t.Parallel()
 	pod := of[apps.Deployment](rendered(t, "everything"))[0].Spec.Template.Spec
-	requireGuarded(t, pod)
+	requireHardened(t, pod)
 	var secrets []string
 	for _, v := range pod.Volumes {
 		if v.Secret != nil {
@@ -50,11 +50,11 @@ func TestGatewayHasNothingOfTheMirrorBesideIt(t *testing.T) {
 	require.Equal(t, []string{"gateway-tls", "gateway-upstream"}, secrets)
 	require.Len(t, pod.Containers[0].Env, 1)
 	for _, port := range pod.Containers[0].Ports {
-		require.NotEqual(t, "http", port.Name, "the mirror's monitor would scrape it with TLS, and call it down")
+		require.NotEqual(t, "http", port.Name, "the mirror's ServiceMonitor would scrape it with TLS and report it as down")
 	}
 }
 
-func TestGatewayByItselfMissesNoMirror(t *testing.T) {
+func TestGatewayModeHasNoMirrorChecksOrAlerts(t *testing.T) {
 	t.Parallel()
 	all := rendered(t, "gateway")
 	require.Empty(t, of[core.Pod](all), "there is no route to check")

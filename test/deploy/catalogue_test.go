@@ -15,14 +15,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// metric is one that docs/metrics.md lists, the one list of them.
+// metric is an entry in docs/metrics.md.
 type metric struct {
-	labels  []string // beside route, sorted
-	later   bool     // it need not be there from the start
+	labels  []string // sorted, without route
+	later   bool     // the metric may be absent at startup
 	meaning string
 }
 
-// metrics reads the list.
+// metrics parses docs/metrics.md.
 func metrics(t *testing.T) map[string]metric {
 	t.Helper()
 	all := map[string]metric{}
@@ -33,7 +33,7 @@ func metrics(t *testing.T) map[string]metric {
 		}
 		later := regexp.MustCompile(`(?i)there from the first one on|only where`).MatchString(meaning)
 		for _, m := range regexp.MustCompile("`?(causeway_[a-z_]+)(?:{([a-z_,]+)})?`").FindAllStringSubmatch("causeway_"+cell, -1) {
-			require.NotContains(t, all, m[1], "twice")
+			require.NotContains(t, all, m[1], "listed twice")
 			one := metric{later: later, meaning: meaning}
 			if m[2] != "" {
 				one.labels = strings.Split(m[2], ",")
@@ -46,7 +46,8 @@ func metrics(t *testing.T) map[string]metric {
 	return all
 }
 
-// defined finds the metrics that the programs' sources define, with their labels; nil where those are not written beside the name.
+// defined returns the metrics that the source code defines, with their labels. The labels are nil if they are not
+// literals in the defining call.
 func defined(t *testing.T) map[string]*[]string {
 	t.Helper()
 	all := map[string]*[]string{}
@@ -79,7 +80,7 @@ func defined(t *testing.T) map[string]*[]string {
 	return all
 }
 
-// metricName is the name of the metric that a call makes.
+// metricName returns the name of the metric that a call creates, if any.
 func metricName(call *ast.CallExpr) string {
 	for _, arg := range call.Args {
 		if name := text(arg); strings.HasPrefix(name, "causeway_") {
@@ -98,7 +99,8 @@ func metricName(call *ast.CallExpr) string {
 	return ""
 }
 
-// labelsOf are the variable labels of the metric that a call makes, sorted: in a list of their own, or what stands behind name and help.
+// labelsOf returns the sorted variable labels of the metric that a call creates. They are either a slice literal or the
+// arguments after the name and the help text.
 func labelsOf(call *ast.CallExpr) *[]string {
 	labels := []string{}
 	for i, arg := range call.Args {
@@ -135,29 +137,29 @@ func text(e ast.Expr) string {
 	return s
 }
 
-// TestEveryMetricIsDocumented holds docs/metrics.md against the sources, both ways, names and labels.
+// docs/metrics.md and the source code must have the same metrics, and the document must list their labels.
 func TestEveryMetricIsDocumented(t *testing.T) {
 	t.Parallel()
 	listed, found := metrics(t), defined(t)
 	require.Greater(t, len(found), 30)
 	for name, labels := range found {
-		require.Contains(t, listed, name, "docs/metrics.md lacks it")
+		require.Contains(t, listed, name, "missing from docs/metrics.md")
 		if labels != nil {
-			require.Subset(t, listed[name].labels, *labels, "labels of %s; those that are constant stand elsewhere", name)
+			require.Subset(t, listed[name].labels, *labels, "variable labels of %s", name)
 		}
 	}
 	for name := range listed {
-		require.Contains(t, found, name, "docs/metrics.md lists what no program has")
+		require.Contains(t, found, name, "docs/metrics.md lists a metric that does not exist")
 	}
 	for _, m := range regexp.MustCompile(`causeway_[a-z_]+[a-z]`).FindAllString(read(t, "README.md"), -1) {
-		require.Contains(t, listed, m, "README.md lists what no program has")
+		require.Contains(t, listed, m, "README.md mentions a metric that does not exist")
 	}
 }
 
-// use is a metric as an expression names it.
+// use is a reference to a metric in a PromQL expression.
 type use struct {
 	name   string
-	labels map[string][]string // label: the values that are looked for
+	labels map[string][]string // the values that are matched, by label
 }
 
 var (
@@ -166,7 +168,7 @@ var (
 	grouping = regexp.MustCompile(`\b(?:by|on|ignoring|without|group_left|group_right)\s*\(([^)]*)\)`)
 )
 
-// uses are the metrics that an expression names, and grouped the labels that it groups by.
+// uses returns the metrics that an expression references, and the labels that it groups by.
 func uses(expr string) (all []use, grouped []string) {
 	for _, m := range selector.FindAllStringSubmatch(expr, -1) {
 		u := use{name: m[1], labels: map[string][]string{}}
@@ -183,11 +185,11 @@ func uses(expr string) (all []use, grouped []string) {
 	return all, grouped
 }
 
-// requireServed fails unless all metrics and labels of an expression are listed ones, or Go's and Prometheus' own.
+// requireServed checks that an expression uses only documented metrics and labels, or those of Go and Prometheus.
 func requireServed(t *testing.T, listed map[string]metric, where, expr string) {
 	t.Helper()
 	all, grouped := uses(expr)
-	require.NotEmpty(t, all, "%s names no metric", where)
+	require.NotEmpty(t, all, "%s references no metric", where)
 	known := []string{"route", "job", "instance", "le"}
 	for _, u := range all {
 		own := []string{"route", "job", "instance"}
@@ -206,6 +208,6 @@ func requireServed(t *testing.T, listed map[string]metric, where, expr string) {
 		known = append(known, own...)
 	}
 	for _, label := range grouped {
-		require.Contains(t, known, label, "%s: none of its metrics has it", where)
+		require.Contains(t, known, label, "%s: no metric in the expression has this label", where)
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// manifest is what is looked at of one that the Helm chart renders.
+// manifest holds the fields of a rendered manifest that these tests need.
 type manifest struct {
 	Kind string
 	Data map[string]string
@@ -37,17 +37,18 @@ type podSpec struct {
 	Template struct{ Spec *podSpec }
 }
 
-// charted is what the chart starts with one set of values: the native file, the gateway's, and the command lines by container.
-type charted struct {
+// renderedChart holds the chart's output for one value set: the mirror's and the gateway's configuration files, and the
+// command line of each container.
+type renderedChart struct {
 	config   string
 	gateway  string
 	commands map[string][]string
 }
 
-// newCharted reads the rendered manifests, which `make chart-lint` holds against the chart.
-func newCharted(t *testing.T, values string) charted {
+// newRenderedChart reads the golden manifests. `make chart-lint` verifies that they match the chart.
+func newRenderedChart(t *testing.T, values string) renderedChart {
 	t.Helper()
-	c := charted{commands: map[string][]string{}}
+	c := renderedChart{commands: map[string][]string{}}
 	decoder := yaml.NewDecoder(strings.NewReader(read(t, "test/deploy/testdata/chart/"+values+".yaml")))
 	for {
 		var m manifest
@@ -75,17 +76,17 @@ func newCharted(t *testing.T, values string) charted {
 	return c
 }
 
-// here is the host of one of the pods.
-func (c charted) here(t *testing.T, l *lab, pod string, more ...string) host {
+// localHost returns a host that runs one of the pods on this machine.
+func (c renderedChart) localHost(t *testing.T, l *lab, pod string, more ...string) host {
 	t.Helper()
 	more = append(more, "source-kafka:9092", l.source.Bootstrap()[0], "kafka-a:9092", l.source.Bootstrap()[0],
 		"target-kafka:9092", l.target.Bootstrap()[0], "kafka-b:9092", l.target.Bootstrap()[0], "listen: :8080", `listen: ":8080"`)
-	h := l.here(t, strings.NewReplacer(more...).Replace(c.config))
+	h := l.localHost(t, strings.NewReplacer(more...).Replace(c.config))
 	h.environ["POD_NAME"] = pod
 	return h
 }
 
-// run runs a command that ends by itself, and wants code 0 of it.
+// run runs a command to completion, requires exit code 0 and returns the output.
 func (h host) run(t *testing.T, line []string) string {
 	t.Helper()
 	words := h.command(t, line)
@@ -94,88 +95,88 @@ func (h host) run(t *testing.T, line []string) string {
 	return string(out)
 }
 
-// TestChartCopies runs what the chart's pods run: the pre-flight of `helm test`, which finds nothing and changes nothing, and then a cluster and a
-// mirror in one process.
+// The test runs the commands of the chart's pods in cluster mode and in standalone mode: first the `helm test` check,
+// then the mirror.
 func TestChartCopies(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	cluster, together := newCharted(t, "default"), newLab(t, "charted")
+	cluster, together := newRenderedChart(t, "default"), newLab(t, "charted")
 	require.ElementsMatch(t, []string{"check", "controller", "worker"}, slices.Collect(maps.Keys(cluster.commands)))
 	only := []string{`- .*`, "- charted", "cluster: causeway", "cluster: charted"}
-	told := cluster.here(t, together, "check-0", only...).run(t, cluster.commands["check"])
-	require.Len(t, regexp.MustCompile(`(?m)^warning `).FindAllString(told, -1), 2, told)
-	require.Equal(t, 2, strings.Count(told, "warning  coordination.auth "), "the default values leave ZooKeeper open")
+	output := cluster.localHost(t, together, "check-0", only...).run(t, cluster.commands["check"])
+	require.Len(t, regexp.MustCompile(`(?m)^warning `).FindAllString(output, -1), 2, output)
+	require.Equal(t, 2, strings.Count(output, "warning  coordination.auth "), "the default values leave ZooKeeper open")
 	for _, name := range []string{"controller", "worker"} {
-		start(t, name, cluster.here(t, together, name+"-0", only...).command(t, cluster.commands[name])...)
+		start(t, name, cluster.localHost(t, together, name+"-0", only...).command(t, cluster.commands[name])...)
 	}
 
-	single, alone := newCharted(t, "standalone"), newLab(t, "charted-alone")
+	single, alone := newRenderedChart(t, "standalone"), newLab(t, "charted-alone")
 	require.ElementsMatch(t, []string{"check", "standalone"}, slices.Collect(maps.Keys(single.commands)))
 	only = []string{"- orders", "- charted-alone", "/var/lib/causeway/", t.TempDir() + "/"}
-	require.NotRegexp(t, `(?m)^(warning|error) `, single.here(t, alone, "check-0", only...).run(t, single.commands["check"]))
-	start(t, "standalone", single.here(t, alone, "standalone-0", only...).command(t, single.commands["standalone"])...)
-	together.arrived(t)
-	alone.arrived(t)
+	require.NotRegexp(t, `(?m)^(warning|error) `, single.localHost(t, alone, "check-0", only...).run(t, single.commands["check"]))
+	start(t, "standalone", single.localHost(t, alone, "standalone-0", only...).command(t, single.commands["standalone"])...)
+	together.requireMirrored(t)
+	alone.requireMirrored(t)
 }
 
-// TestChartGatewayPassesClientsOn runs what the gateway's pods run, and writes and reads through it.
+// The test runs the command of the gateway pod, and produces and consumes through the gateway.
 func TestChartGatewayPassesClientsOn(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	const topic = "charted-gateway"
-	c, kafka := newCharted(t, "gateway"), kafkatest.Shared(t, kafkatest.Kafka4)
+	c, kafka := newRenderedChart(t, "gateway"), kafkatest.Shared(t, kafkatest.Kafka4)
 	require.Len(t, c.commands, 1)
-	require.Len(t, kafka.Bootstrap(), 1, "the range has one port here, since no more in a row are sure to be free")
+	require.Len(t, kafka.Bootstrap(), 1, "the port range has one port, because consecutive free ports cannot be guaranteed")
 	kafka.CreateTopic(t, topic, 4, nil)
-	binary(t, "causeway") // first, or the ports might be taken while it is linked
+	binary(t, "causeway") // build first, or the ports might be taken during the build
 	ports, err := kafkad.FreePorts(3)
 	require.NoError(t, err)
-	front, page := kafkad.Loopback(ports[0]), kafkad.Loopback(ports[1])
-	text := strings.NewReplacer("kafka-b:9092", kafka.Bootstrap()[0], "gate.example.com", "127.0.0.1", ":9092", front, ":8080", page,
+	front, metricsAddress := kafkad.Loopback(ports[0]), kafkad.Loopback(ports[1])
+	text := strings.NewReplacer("kafka-b:9092", kafka.Bootstrap()[0], "gate.example.com", "127.0.0.1", ":9092", front, ":8080", metricsAddress,
 		"9100-9105", fmt.Sprintf("%d-%d", ports[2], ports[2])).Replace(c.gateway)
 	h := host{files: []string{"/etc/causeway/gateway.yaml", write(t, t.TempDir(), "gateway.yaml", text)}}
 	start(t, "gateway", h.command(t, c.commands["gateway"])...)
-	eventually(t, "the probes pass", func() bool { status, _ := get(t, "http://"+page+"/healthz"); return status == http.StatusOK })
-	_, body := get(t, "http://"+page+"/metrics")
-	require.Contains(t, body, "causeway_gateway_brokers{", "an idle gateway would be called absent")
-	require.NotContains(t, body, "causeway_build_info", "it would hide that the mirror beside it is absent")
+	eventually(t, "the probes pass", func() bool { status, _ := get(t, "http://"+metricsAddress+"/healthz"); return status == http.StatusOK })
+	_, body := get(t, "http://"+metricsAddress+"/metrics")
+	require.Contains(t, body, "causeway_gateway_brokers{", "CausewayAbsent would fire for an idle gateway")
+	require.NotContains(t, body, "causeway_build_info", "the gateway would suppress CausewayAbsent for the mirror")
 
 	written := kafkatest.Load(t, []string{front}, kafkatest.LoadOptions{Topic: topic, Records: 200}).Committed
 	d := kafkatest.Compare(t, kafka.Bootstrap(), []string{front}, topic, topic)
 	require.True(t, d.Equal(), d.String())
 	require.Equal(t, written, d.Records)
-	_, body = get(t, "http://"+page+"/metrics")
+	_, body = get(t, "http://"+metricsAddress+"/metrics")
 	require.Contains(t, body, `request="Produce"`)
 	require.Contains(t, body, `request="Fetch"`)
 }
 
-// TestChartWorkerAloneNeedsTheVolume: all pods have one file, but the folder that it names for spilling is in the workers' only.
+// All pods share one configuration file, but only the workers have the spill directory that it names.
 func TestChartWorkerAloneNeedsTheVolume(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	c, l, volume := newCharted(t, "spill"), newLab(t, "charted-spill"), t.TempDir()
-	pod := func(name, folder string) host {
-		return c.here(t, l, name+"-0", "- .*", "- "+l.topic, "cluster: causeway", "cluster: "+l.topic, "/var/lib/causeway", folder)
+	c, l, volume := newRenderedChart(t, "spill"), newLab(t, "charted-spill"), t.TempDir()
+	pod := func(name, dir string) host {
+		return c.localHost(t, l, name+"-0", "- .*", "- "+l.topic, "cluster: causeway", "cluster: "+l.topic, "/var/lib/causeway", dir)
 	}
 	absent := filepath.Join(t.TempDir(), "absent")
 	pod("check", absent).run(t, c.commands["check"])
 	require.NoDirExists(t, absent)
-	for name, folder := range map[string]string{"controller": "/dev/null", "worker": volume} {
-		start(t, name, pod(name, folder).command(t, c.commands[name])...)
+	for name, dir := range map[string]string{"controller": "/dev/null", "worker": volume} {
+		start(t, name, pod(name, dir).command(t, c.commands[name])...)
 	}
-	l.arrived(t)
+	l.requireMirrored(t)
 	require.DirExists(t, filepath.Join(volume, "spill"))
 }
 
-// TestChartPodThatIsNotReadyServesThePage is why the chart's service leads to such pods too.
+// A pod that is not ready still serves the web UI, which is why the Service includes such pods.
 func TestChartPodThatIsNotReadyServesThePage(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	c, l := newCharted(t, "standalone"), newLab(t, "charted-unready")
-	h := c.here(t, l, "standalone-0", "kafka-b:9092", "127.0.0.1:1", "- orders", "- "+l.topic, "/var/lib/causeway", t.TempDir())
+	c, l := newRenderedChart(t, "standalone"), newLab(t, "charted-unready")
+	h := c.localHost(t, l, "standalone-0", "kafka-b:9092", "127.0.0.1:1", "- orders", "- "+l.topic, "/var/lib/causeway", t.TempDir())
 	start(t, "standalone", h.command(t, c.commands["standalone"])...)
 	api := h.environ["CAUSEWAY_API"]
-	eventually(t, "it says that the target is away", func() bool {
+	eventually(t, "/readyz reports the unreachable target", func() bool {
 		status, body := get(t, api+"/readyz")
 		return status == http.StatusServiceUnavailable && strings.Contains(body, "127.0.0.1:1")
 	})

@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// expressions are those of the dashboard, by where they stand: panels, marks and choices.
+// expressions returns the queries of the dashboard's panels, annotations and variables, by location.
 func expressions(t *testing.T) map[string]string {
 	t.Helper()
 	type panel struct {
@@ -46,17 +46,17 @@ func expressions(t *testing.T) map[string]string {
 		}
 	}
 	for _, a := range shown.Annotations.List {
-		all["mark "+a.Name] = a.Expr
+		all["annotation "+a.Name] = a.Expr
 	}
 	for _, v := range shown.Templating.List {
 		if m := regexp.MustCompile(`^label_values\((.*), ([a-z]+)\)$`).FindStringSubmatch(v.Definition); m != nil {
-			all["choice "+v.Name] = "count by (" + m[2] + ") (" + m[1] + ")"
+			all["variable "+v.Name] = "count by (" + m[2] + ") (" + m[1] + ")"
 		}
 	}
 	return all
 }
 
-// TestDashboardAsksForWhatIsServed has Prometheus' own parser read every query, once Grafana's variables have values.
+// The test substitutes Grafana's variables, and checks every query with promtool and against docs/metrics.md.
 func TestDashboardAsksForWhatIsServed(t *testing.T) {
 	t.Parallel()
 	listed, all := metrics(t), expressions(t)
@@ -74,7 +74,7 @@ func TestDashboardAsksForWhatIsServed(t *testing.T) {
 	seen, detail := strings.Join(slices.Collect(maps.Values(all)), "\n"), regexp.MustCompile("^causeway_(gateway_brokers|helix_|network_|purgatory_|spill_items|spill_rollbacks)")
 	for name := range listed {
 		if !detail.MatchString(name) {
-			require.Contains(t, seen, name, "no panel shows it")
+			require.Contains(t, seen, name, "no panel shows this metric")
 		}
 	}
 }

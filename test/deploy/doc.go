@@ -1,7 +1,9 @@
-// Package deploy holds the tests of what watches and starts the programs elsewhere: alert rules, dashboard and runbook are held against what
-// the programs serve and against a real Prometheus, and what Dockerfile, docker-compose.yaml, the systemd units and the Helm chart start is started, as processes,
-// on real brokers. There is nothing in it but tests.
+// Package deploy contains the tests of the deployment and monitoring files.
 //
-// Prometheus and promtool come from the system's packages. Where they are missing, tests that need them are skipped with one loud line, unless
-// CAUSEWAY_REQUIRE_PROMETHEUS=1.
+// The alert rules, the dashboard and the runbook are checked against the metrics that the programs serve, and against a
+// real Prometheus. The commands in the Dockerfile, docker-compose.yaml, the systemd units and the Helm chart are run as
+// local processes against real brokers.
+//
+// Prometheus and promtool come from system packages. If they are missing, the tests that need them are skipped with a
+// warning. Set CAUSEWAY_REQUIRE_PROMETHEUS=1 to make them fail instead.
 package deploy

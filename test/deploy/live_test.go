@@ -28,7 +28,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// get asks a server; one that is not there yet is status 0.
+// get sends a GET request. It returns status 0 if the request fails, for example because the server is not listening
+// yet.
 func get(t *testing.T, address string) (status int, body string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, http.NoBody)
@@ -46,10 +47,10 @@ func get(t *testing.T, address string) (status int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// series are the names and label sets that a process serves.
+// series maps the metric names that a process serves to their label sets.
 type series map[string][]map[string]string
 
-// scrape reads what a process serves, and has promtool look at it where there is one.
+// scrape reads a process's metrics, and checks them with promtool if it is installed.
 func scrape(t *testing.T, address string) series {
 	t.Helper()
 	status, body := get(t, address+"/metrics")
@@ -72,7 +73,7 @@ func scrape(t *testing.T, address string) series {
 	return found
 }
 
-// requireListed compares the metrics of a process with the list: names, and exactly these labels.
+// requireListed checks that every served metric is documented with exactly its labels.
 func (s series) requireListed(t *testing.T, listed map[string]metric) {
 	t.Helper()
 	for name, all := range s {
@@ -93,11 +94,11 @@ func (s series) requireListed(t *testing.T, listed map[string]metric) {
 	}
 }
 
-// has says whether a metric is served, as it is or as a histogram.
+// has reports whether a metric is served, directly or as a histogram.
 func (s series) has(name string) bool { return len(s[name]) > 0 || len(s[name+"_count"]) > 0 }
 
-// TestProgramsServeWhatIsListed scrapes the demo, and a worker and a controller that reach nobody. Whatever the alerts look for is there from the
-// start, so that none of them waits for a series that never comes.
+// The test scrapes the demo, and a worker and a controller that cannot reach any cluster. The series that the alerts
+// select must exist from startup, so that no alert depends on a series that never appears.
 func TestProgramsServeWhatIsListed(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -132,7 +133,7 @@ server: {listen: "`+kafkad.Loopback(port)+`"}
 	}
 	for name, m := range listed {
 		if coordinated := regexp.MustCompile("^causeway_(controller|gateway|helix)_").MatchString(name); !m.later && !coordinated {
-			require.True(t, served.has(name), "%s is served by no process; does docs/metrics.md say since when?", name)
+			require.True(t, served.has(name), "no process serves %s; if it appears only later, say so in docs/metrics.md", name)
 		}
 	}
 	for _, r := range alerts(t) {
@@ -144,19 +145,19 @@ server: {listen: "`+kafkad.Loopback(port)+`"}
 				}
 				for _, value := range values {
 					if m := listed[u.name]; m.later && len(served[u.name]) == 0 { // a healthy process has no such series
-						require.Contains(t, m.meaning, "`"+value+"`", "%s looks for a %s of %s that is not documented", r.Alert, label, u.name)
+						require.Contains(t, m.meaning, "`"+value+"`", "%s selects an undocumented %s of %s", r.Alert, label, u.name)
 						continue
 					}
 					require.True(t, slices.ContainsFunc(served[u.name], func(l map[string]string) bool { return l[label] == value }),
-						"%s looks for %s{%s=%q}, which is not served", r.Alert, u.name, label, value)
+						"%s selects %s{%s=%q}, which is not served", r.Alert, u.name, label, value)
 				}
 			}
 		}
 	}
 }
 
-// hurried writes the rules in a sixtieth of their time: what takes minutes takes seconds.
-func hurried(t *testing.T, dir string) {
+// writeFastRules writes the alert rules with all durations divided by 60, so that minutes become seconds.
+func writeFastRules(t *testing.T, dir string) {
 	t.Helper()
 	var file rules
 	require.NoError(t, yaml.Unmarshal([]byte(read(t, "deploy/prometheus/alerts.yaml")), &file))
@@ -181,9 +182,9 @@ func hurried(t *testing.T, dir string) {
 	write(t, dir, "alerts.yaml", string(text))
 }
 
-// lame is a mirror whose target takes no orders, for lack of replicas in sync, and has fewer partitions of payments than the source. It returns the
-// API's address.
-func lame(t *testing.T) string {
+// startFailingMirror starts a mirror with two problems. The target rejects all writes with NOT_ENOUGH_REPLICAS, and it
+// has fewer partitions of the topic payments than the source. The function returns the API's address.
+func startFailingMirror(t *testing.T) string {
 	t.Helper()
 	source, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, "orders", "payments"))
 	require.NoError(t, err)
@@ -193,7 +194,7 @@ func lame(t *testing.T) string {
 	t.Cleanup(target.Close)
 	target.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		target.KeepControl()
-		return refused(req.(*kmsg.ProduceRequest)), nil, true
+		return notEnoughReplicas(req.(*kmsg.ProduceRequest)), nil, true
 	})
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
@@ -211,13 +212,13 @@ server: {listen: "`+kafkad.Loopback(ports[0])+`"}
 	return "http://" + kafkad.Loopback(ports[0])
 }
 
-// refused is a target's answer while too few of its replicas are in sync.
-func refused(req *kmsg.ProduceRequest) kmsg.Response {
+// notEnoughReplicas returns a response that rejects every partition with NOT_ENOUGH_REPLICAS.
+func notEnoughReplicas(req *kmsg.ProduceRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
-	for _, asked := range req.Topics {
+	for _, requested := range req.Topics {
 		topic := kmsg.NewProduceResponseTopic()
-		topic.Topic, topic.TopicID = asked.Topic, asked.TopicID
-		for _, p := range asked.Partitions {
+		topic.Topic, topic.TopicID = requested.Topic, requested.TopicID
+		for _, p := range requested.Partitions {
 			partition := kmsg.NewProduceResponseTopicPartition()
 			partition.Partition, partition.ErrorCode = p.Partition, kerr.NotEnoughReplicas.Code
 			topic.Partitions = append(topic.Partitions, partition)
@@ -227,7 +228,7 @@ func refused(req *kmsg.ProduceRequest) kmsg.Response {
 	return resp
 }
 
-// feed writes some hundred records a second, a batch each, until the test ends.
+// feed produces a few hundred records per second until the test ends.
 func feed(t *testing.T, bootstrap []string) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
@@ -235,7 +236,7 @@ func feed(t *testing.T, bootstrap []string) {
 	ctx, stop := context.WithCancel(t.Context())
 	var feeding sync.WaitGroup
 	feeding.Go(func() {
-		for rest(ctx) == nil {
+		for pause(ctx) == nil {
 			for range 40 {
 				client.Produce(ctx, &kgo.Record{Value: []byte("an order")}, nil)
 			}
@@ -248,15 +249,15 @@ func feed(t *testing.T, bootstrap []string) {
 	})
 }
 
-// TestPrometheusRousesPeople has a real Prometheus scrape a lame mirror, by the rules in a sixtieth of their time. Then the runbook's commands are
-// typed.
+// A real Prometheus scrapes a failing mirror and evaluates the accelerated rules. The test then runs the runbook's
+// commands.
 func TestPrometheusRousesPeople(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	needs(t, "prometheus")
-	api := lame(t)
+	api := startFailingMirror(t)
 	dir := t.TempDir()
-	hurried(t, dir)
+	writeFastRules(t, dir)
 	config := write(t, dir, "prometheus.yml", `
 global: {scrape_interval: 1s, scrape_timeout: 1s, evaluation_interval: 1s}
 rule_files: [alerts.yaml]
@@ -271,7 +272,7 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+strings.Tri
 	missing := []string{"CausewayLagGrows", "CausewayPartitionHalted"}
 	eventually(t, "both alerts fire", func() bool {
 		_, body := get(t, prometheus+"/api/v1/alerts")
-		var answer struct {
+		var response struct {
 			Data struct {
 				Alerts []struct {
 					State       string            `json:"state"`
@@ -280,10 +281,10 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+strings.Tri
 				} `json:"alerts"`
 			} `json:"data"`
 		}
-		if json.Unmarshal([]byte(body), &answer) != nil {
+		if json.Unmarshal([]byte(body), &response) != nil {
 			return false
 		}
-		for _, a := range answer.Data.Alerts {
+		for _, a := range response.Data.Alerts {
 			if name := a.Labels["alertname"]; a.State == "firing" && slices.Contains(missing, name) {
 				missing = slices.DeleteFunc(missing, func(m string) bool { return m == name })
 				require.Contains(t, a.Annotations["summary"], "@sjc1@dca1@1")
@@ -292,9 +293,10 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+strings.Tri
 		}
 		return len(missing) == 0
 	})
-	// Workers are a cluster's, and the clusters here keep one epoch for all partitions, so that a reset would stop the others.
-	consult(t, api, func(words []string) bool {
-		if words[1] == "wait" { // the partitions are degraded, so it must time out and say why
+	// Skip the workers commands, which need cluster mode. Also skip reset: the fake brokers keep one producer epoch for
+	// all partitions, so a reset would stop the other partitions.
+	runRunbook(t, api, func(words []string) bool {
+		if words[1] == "wait" { // the partitions are degraded, so the command must time out and report why
 			run := exec.CommandContext(t.Context(), binary(t, "causeway"), append(words[1:], "--timeout", "1s", "--api", api)...)
 			out, _ := run.CombinedOutput()
 			require.Equal(t, 1, run.ProcessState.ExitCode(), "%s", out)
@@ -305,11 +307,11 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+strings.Tri
 	})
 }
 
-// consult types the runbook's commands for one mirror, those that are wanted.
-func consult(t *testing.T, api string, wanted func(words []string) bool) {
+// runRunbook runs the runbook's commands against one mirror. wanted selects the causeway commands to run.
+func runRunbook(t *testing.T, api string, wanted func(words []string) bool) {
 	t.Helper()
 	program := binary(t, "causeway")
-	typed := 0
+	executed := 0
 	inShell := false
 	lines := bufio.NewScanner(strings.NewReader(read(t, "docs/runbook.md")))
 	for lines.Scan() {
@@ -330,8 +332,8 @@ func consult(t *testing.T, api string, wanted func(words []string) bool) {
 			run.Env = append(run.Environ(), "CAUSEWAY_API="+api)
 			out, err := run.CombinedOutput()
 			require.NoError(t, err, "%s: %s", line, out)
-			typed++
+			executed++
 		}
 	}
-	require.Greater(t, typed, 20)
+	require.Greater(t, executed, 20)
 }

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// patience is how long what is waited for may take to come about: processes start, and all on few cores.
-	patience = 60 * time.Second
-	often    = 100 * time.Millisecond
+	// waitTimeout is generous, because many processes start at once on few cores.
+	waitTimeout  = 60 * time.Second
+	pollInterval = 100 * time.Millisecond
 )
 
 func TestMain(m *testing.M) { kafkatest.MainIsolated(builder{m}) }
 
-// builder runs the tests with a folder for our programs, which each test would else link anew.
+// builder runs the tests with a shared directory for the built programs, so that each program is built only once.
 type builder struct{ m *testing.M }
 
 // Run runs the tests and returns their exit code.
@@ -44,7 +44,7 @@ var built struct {
 	mu  sync.Mutex // one build at a time
 }
 
-// inRoot is the path of one of the repository's files.
+// inRoot returns the path of a file, given relative to the repository root.
 func inRoot(name string) string { return filepath.Join("..", "..", filepath.FromSlash(name)) }
 
 func read(t *testing.T, name string) string {
@@ -54,7 +54,7 @@ func read(t *testing.T, name string) string {
 	return string(text)
 }
 
-// write writes a file of a test and returns its path.
+// write creates a file and returns its path.
 func write(t *testing.T, dir, name, text string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
@@ -62,7 +62,8 @@ func write(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// needs skips a test where a program of Prometheus is missing, or fails it if CAUSEWAY_REQUIRE_PROMETHEUS=1 says that it must be there.
+// needs skips the test if a Prometheus program is missing. With CAUSEWAY_REQUIRE_PROMETHEUS=1, it fails the test
+// instead.
 func needs(t *testing.T, program string) {
 	t.Helper()
 	_, err := exec.LookPath(program)
@@ -76,7 +77,7 @@ func needs(t *testing.T, program string) {
 	}
 }
 
-// promtool runs it with what it is to read from its standard input, and requires that it finds nothing.
+// promtool runs promtool with the given standard input, and requires success.
 func promtool(t *testing.T, input string, args ...string) {
 	t.Helper()
 	needs(t, "promtool")
@@ -86,7 +87,7 @@ func promtool(t *testing.T, input string, args ...string) {
 	require.NoError(t, err, "promtool %v: %s", args, out)
 }
 
-// binary builds one of our programs at its first call. Processes are not for the quick loop.
+// binary returns the path of a Causeway program, and builds it on first use. It skips the test in short mode.
 func binary(t *testing.T, name string) string {
 	t.Helper()
 	if testing.Short() {
@@ -102,7 +103,7 @@ func binary(t *testing.T, name string) string {
 	return at
 }
 
-// start runs a program in a folder of its own until the test ends; it must end as one that was told to.
+// start runs a program in its own directory. When the test ends, the program is stopped and must exit with code 0.
 func start(t *testing.T, name string, args ...string) *kafkatest.Program {
 	t.Helper()
 	run := kafkatest.NewProgram(name, t.TempDir(), args...)
@@ -118,19 +119,19 @@ func start(t *testing.T, name string, args ...string) *kafkatest.Program {
 	return run
 }
 
-// eventually waits for something that a program or a server brings about.
+// eventually polls condition until it is true, for at most waitTimeout.
 func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for !condition() {
-		require.True(t, time.Now().Before(deadline), "%s: not within %s", what, patience)
-		require.NoError(t, rest(t.Context()))
+		require.True(t, time.Now().Before(deadline), "%s: not within %s", what, waitTimeout)
+		require.NoError(t, pause(t.Context()))
 	}
 }
 
-// rest waits a moment.
-func rest(ctx context.Context) error {
-	timer := time.NewTimer(often)
+// pause sleeps for one poll interval.
+func pause(ctx context.Context) error {
+	timer := time.NewTimer(pollInterval)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -20,16 +20,16 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// installed is where image and units have the programs.
+// installed is the directory of the programs in the image and in the systemd units.
 const installed = "/usr/local/bin/"
 
-// host is the machine, or the container, on which a command line is meant to run.
+// host maps a command line that is written for a container or a server to this machine.
 type host struct {
-	files   []string          // pairs for strings.NewReplacer: paths and addresses there, paths and addresses here
-	environ map[string]string // of the process
+	files   []string          // pairs for strings.NewReplacer: the deployed path or address, then the local one
+	environ map[string]string // the process's environment
 }
 
-// command is a command line as it runs here.
+// command returns the local equivalent of a command line.
 func (h host) command(t *testing.T, line []string) []string {
 	t.Helper()
 	name, ok := strings.CutPrefix(line[0], installed)
@@ -45,7 +45,7 @@ func (h host) command(t *testing.T, line []string) []string {
 	return args
 }
 
-// dockerfile gives the instructions of the Dockerfile's last stage, by name, with the lists that they are in JSON.
+// dockerfile returns the arguments of the instructions in the Dockerfile's last stage, by instruction name.
 func dockerfile(t *testing.T) map[string][][]string {
 	t.Helper()
 	all := map[string][][]string{}
@@ -61,12 +61,12 @@ func dockerfile(t *testing.T) map[string][][]string {
 	return all
 }
 
-// TestImageStartsADemo runs what the image runs when it is told nothing, and its health check.
+// The test runs the image's default command and its health check.
 func TestImageStartsADemo(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	image := dockerfile(t)
-	require.Equal(t, [][]string{{"65532:65532"}}, image["USER"], "not root, and a number, since Kubernetes looks for one")
+	require.Equal(t, [][]string{{"65532:65532"}}, image["USER"], "runAsNonRoot in Kubernetes requires a numeric, non-root user")
 	for _, program := range programs(t) {
 		require.Contains(t, image["COPY"][0], "/src/bin/"+program)
 	}
@@ -79,10 +79,10 @@ func TestImageStartsADemo(t *testing.T) {
 	eventually(t, "the health check passes", func() bool {
 		return exec.CommandContext(t.Context(), check[0], check[1:]...).Run() == nil
 	})
-	eventually(t, "it is ready", func() bool { status, _ := get(t, api+"/readyz"); return status == http.StatusOK })
+	eventually(t, "the demo is ready", func() bool { status, _ := get(t, api+"/readyz"); return status == http.StatusOK })
 }
 
-// programs are what make build builds.
+// programs returns the names of the programs that `make build` builds.
 func programs(t *testing.T) []string {
 	t.Helper()
 	mains, err := filepath.Glob(inRoot("cmd/*/main.go"))
@@ -96,26 +96,26 @@ func programs(t *testing.T) []string {
 	return all
 }
 
-// TestImageIsBuiltFromWhatProgramsAreMadeOf holds .dockerignore, which lets in what it names, against the programs' packages.
+// .dockerignore is an allow list. It must include every package that the programs import.
 func TestImageIsBuiltFromWhatProgramsAreMadeOf(t *testing.T) {
 	t.Parallel()
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", "./cmd/...")
 	list.Dir = inRoot(".")
 	out, err := list.Output()
 	require.NoError(t, err)
-	let := strings.Split(read(t, ".dockerignore"), "\n")
+	allowed := strings.Split(read(t, ".dockerignore"), "\n")
 	for name := range strings.Lines(string(out)) {
-		if folder, ours := strings.CutPrefix(strings.TrimSpace(name), "github.com/causeway-mirror/causeway/"); ours {
-			folder, _, _ = strings.Cut(folder, "/")
-			require.Contains(t, let, "!"+folder)
+		if dir, ours := strings.CutPrefix(strings.TrimSpace(name), "github.com/causeway-mirror/causeway/"); ours {
+			dir, _, _ = strings.Cut(dir, "/")
+			require.Contains(t, allowed, "!"+dir)
 		}
 	}
 	for _, file := range []string{"!go.mod", "!go.sum", "!Makefile"} {
-		require.Contains(t, let, file)
+		require.Contains(t, allowed, file)
 	}
 }
 
-// service is one of docker-compose.yaml.
+// service is a service in docker-compose.yaml.
 type service struct {
 	Entrypoint, Command []string
 	Hostname            string
@@ -136,7 +136,7 @@ func compose(t *testing.T) map[string]service {
 	return file.Services
 }
 
-// unit is the command line that a systemd unit starts.
+// unit returns the ExecStart command line of a systemd unit.
 func unit(t *testing.T, name string) []string {
 	t.Helper()
 	m := regexp.MustCompile(`(?m)^ExecStart=(.*)$`).FindAllStringSubmatch(read(t, "deploy/systemd/"+name), -1)
@@ -144,7 +144,7 @@ func unit(t *testing.T, name string) []string {
 	return strings.Fields(m[0][1])
 }
 
-// TestUnitsAreSoundAndClosed has systemd's own tools judge the units, where they are.
+// The test checks the units with systemd-analyze, if it is installed.
 func TestUnitsAreSoundAndClosed(t *testing.T) {
 	t.Parallel()
 	units, err := filepath.Glob(inRoot("deploy/systemd/*.service"))
@@ -165,7 +165,7 @@ func TestUnitsAreSoundAndClosed(t *testing.T) {
 	}
 }
 
-// lab is two clusters and a ZooKeeper, with a topic that is to be copied.
+// lab is two Kafka clusters and ZooKeeper, with one topic to mirror.
 type lab struct {
 	source, target *kafkatest.Cluster
 	topic          string
@@ -180,8 +180,8 @@ func newLab(t *testing.T, topic string) *lab {
 	return l
 }
 
-// here writes a configuration for this machine and returns the host that has it.
-func (l *lab) here(t *testing.T, text string, more ...string) host {
+// localHost writes a configuration file with local addresses, and returns a host that uses it.
+func (l *lab) localHost(t *testing.T, text string, more ...string) host {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
@@ -194,16 +194,16 @@ func (l *lab) here(t *testing.T, text string, more ...string) host {
 	}
 }
 
-// arrived waits until all is copied, once, in order.
-func (l *lab) arrived(t *testing.T) {
+// requireMirrored waits until the target has every record exactly once and in order.
+func (l *lab) requireMirrored(t *testing.T) {
 	t.Helper()
-	kafkatest.AwaitRecords(t, l.target.Bootstrap(), l.topic, l.written, patience)
+	kafkatest.AwaitRecords(t, l.target.Bootstrap(), l.topic, l.written, waitTimeout)
 	d := kafkatest.Compare(t, l.source.Bootstrap(), l.target.Bootstrap(), l.topic, l.topic)
 	require.True(t, d.Equal(), d.String())
 	require.Equal(t, l.written, d.Records)
 }
 
-// TestComposedClusterCopies runs the command lines of docker-compose.yaml. Then it looks at the metrics of the leader and of a worker, and types the
+// The test runs the commands of docker-compose.yaml, checks the metrics of the leader and of a worker, and runs the
 // runbook's commands.
 func TestComposedClusterCopies(t *testing.T) {
 	testkit.Integration(t)
@@ -215,15 +215,15 @@ func TestComposedClusterCopies(t *testing.T) {
 			continue
 		}
 		require.Equal(t, name, s.Hostname)
-		h := l.here(t, read(t, "deploy/compose/causeway.yaml"), `include: [".*"]`, "include: [orders]",
+		h := l.localHost(t, read(t, "deploy/compose/causeway.yaml"), `include: [".*"]`, "include: [orders]",
 			"read_only: true", "read_only: false", // the runbook's commands write
-			"controller: {", "controller: {lag_interval: 1s, validate_interval: 1s, ") // else a minute passes until all is known
+			"controller: {", "controller: {lag_interval: 1s, validate_interval: 1s, ") // the defaults would delay the metrics by a minute
 		maps.Copy(h.environ, s.Environment)
 		addresses[name] = h.environ["CAUSEWAY_API"]
 		start(t, name, h.command(t, append(slices.Clone(s.Entrypoint), s.Command...))...)
 	}
 	require.Len(t, addresses, 3)
-	l.arrived(t)
+	l.requireMirrored(t)
 	leader := addresses["controller"]
 	eventually(t, "lag and states are known", func() bool {
 		_, body := get(t, leader+"/metrics")
@@ -238,7 +238,7 @@ func TestComposedClusterCopies(t *testing.T) {
 			require.True(t, found.has(name), name)
 		}
 	}
-	consult(t, leader, func(words []string) bool {
+	runRunbook(t, leader, func(words []string) bool {
 		if at := slices.Index(words, "mirror-1"); at > 0 {
 			words[at] = "worker-1"
 		}
@@ -246,18 +246,18 @@ func TestComposedClusterCopies(t *testing.T) {
 	})
 }
 
-// TestUnitsCopy runs what systemd would: a mirror in one process, and a controller with a worker.
+// The test runs the commands of the systemd units: standalone mode, and a controller with a worker.
 func TestUnitsCopy(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	documented := regexp.MustCompile("(?s)```yaml causeway.yaml\n(.*?)```").FindAllStringSubmatch(read(t, "docs/deploy.md"), -1)
-	require.Len(t, documented, 2, "for one process, and for a cluster")
+	require.Len(t, documented, 2, "one example for standalone mode and one for cluster mode")
 	alone := newLab(t, "alone")
-	start(t, "standalone", alone.here(t, documented[0][1], "orders", "alone").command(t, unit(t, "causeway.service"))...)
+	start(t, "standalone", alone.localHost(t, documented[0][1], "orders", "alone").command(t, unit(t, "causeway.service"))...)
 	together := newLab(t, "together")
 	for _, name := range []string{"causeway-controller.service", "causeway-worker.service"} {
-		start(t, name, together.here(t, documented[1][1], "orders", "together").command(t, unit(t, name))...)
+		start(t, name, together.localHost(t, documented[1][1], "orders", "together").command(t, unit(t, name))...)
 	}
-	alone.arrived(t)
-	together.arrived(t)
+	alone.requireMirrored(t)
+	together.requireMirrored(t)
 }

@@ -47,7 +47,7 @@ func TestRulesPassTheirTests(t *testing.T) {
 	promtool(t, "", "test", "rules", inRoot("deploy/prometheus/alerts_test.yaml"))
 }
 
-// TestDocumentedScrapeConfigurationIsOne checks the files from which Prometheus is told of the programs and the rules.
+// The example Prometheus configurations in docs/metrics.md and deploy/compose must be valid.
 func TestDocumentedScrapeConfigurationIsOne(t *testing.T) {
 	t.Parallel()
 	block := regexp.MustCompile("(?s)```yaml prometheus.yml\n(.*?)```").FindStringSubmatch(read(t, "docs/metrics.md"))
@@ -56,7 +56,7 @@ func TestDocumentedScrapeConfigurationIsOne(t *testing.T) {
 	write(t, dir, "alerts.yaml", read(t, "deploy/prometheus/alerts.yaml"))
 	for name, text := range map[string]string{"documented.yml": block[1], "compose.yml": read(t, "deploy/compose/prometheus.yml")} {
 		promtool(t, "", "check", "config", write(t, dir, name, strings.ReplaceAll(text, "/etc/prometheus/", "")))
-		require.Regexp(t, `job_name: causeway`, text, "the alerts look for the job by its name")
+		require.Regexp(t, `job_name: causeway`, text, "the alerts select the job by name")
 	}
 }
 
@@ -76,7 +76,7 @@ func TestRulesNameWhatIsServed(t *testing.T) {
 	}
 }
 
-// TestEveryAlertIsTestedAndHasItsPage finds each alert firing in the rules' tests, and in the runbook, which has no others.
+// Every alert must fire in a rule test and have a runbook section. The runbook must have no other sections.
 func TestEveryAlertIsTestedAndHasItsPage(t *testing.T) {
 	t.Parallel()
 	tests, book := read(t, "deploy/prometheus/alerts_test.yaml"), read(t, "docs/runbook.md")
@@ -90,11 +90,11 @@ func TestEveryAlertIsTestedAndHasItsPage(t *testing.T) {
 			regexp.MustCompile(`alertname: `+r.Alert+`\n +exp_alerts:\n`).MatchString(tests)
 		require.True(t, fires, "%s fires in no test", r.Alert)
 		require.Equal(t, runbookURL+strings.ToLower(r.Alert), r.Annotations["runbook_url"])
-		require.Contains(t, pages, r.Alert, "the runbook lacks it")
+		require.Contains(t, pages, r.Alert, "missing from the runbook")
 		for _, part := range []string{"**Means** ", "\n```sh\n", "\n**Do** ", "\n**Over** "} {
 			require.Contains(t, pages[r.Alert], part, r.Alert)
 		}
 		delete(pages, r.Alert)
 	}
-	require.Len(t, pages, 1, "what stands before the first alert, and no alert that there is not")
+	require.Len(t, pages, 1, "only the introduction may remain; the runbook has a section for an unknown alert")
 }

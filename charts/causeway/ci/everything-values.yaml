@@ -1,4 +1,4 @@
-# A cluster with all that can be turned on: TLS to Kafka and in front, a token, alerts, the dashboard, scaling by lag.
+# Cluster mode with every feature enabled: TLS to Kafka and for the API, a token, alerts, the dashboard and autoscaling.
 fullnameOverride: sjc1-dca1
 image: {repository: registry.example.com/causeway, tag: "1.2.3"}
 imagePullSecrets: [{name: registry}]

@@ -1,4 +1,4 @@
-# The gateway by itself, in the brokers' data centre, with a port for each broker.
+# Only the gateway, deployed next to the brokers, with one port per broker.
 mode: gateway
 gateway:
   config: {upstream: ["kafka-b:9092"], advertise: gate.example.com}

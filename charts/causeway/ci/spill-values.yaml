@@ -1,4 +1,4 @@
-# A cluster whose workers ride out an outage of the target on volumes of their own.
+# Cluster mode in which each worker spills to its own volume during an outage of the target.
 config:
   worker: {spill: {max_bytes: 8GiB}}
 worker:

@@ -1,4 +1,4 @@
-# One process; its positions are on a volume.
+# Standalone mode, with the checkpoints on a volume.
 mode: standalone
 config:
   route:

@@ -10,31 +10,31 @@ app.kubernetes.io/component: gateway
 app.kubernetes.io/component: gateway
 {{- end -}}
 
-{{- /* What would give pods that do not start, or that nobody can use. */ -}}
+{{- /* Rejects values with which the pods would not start or would be unreachable. */ -}}
 {{- define "causeway.gateway.validate" -}}
 {{- $g := .Values.gateway -}}
 {{- if not $g.config.upstream -}}
-{{- fail "gateway.config.upstream: must name brokers to ask first" -}}
+{{- fail "gateway.config.upstream: must list the bootstrap brokers" -}}
 {{- end -}}
 {{- if and (eq $g.service.type "LoadBalancer") (not $g.config.advertise) -}}
-{{- fail "gateway.config.advertise: must be the name under which clients reach the load balancer" -}}
+{{- fail "gateway.config.advertise: must be the host name that clients use for the load balancer" -}}
 {{- end -}}
 {{- if and (or $g.config.broker_names $g.tls.clientCertificates) (not $g.tls.secret) -}}
-{{- fail "gateway.tls.secret: must be named for gateway.config.broker_names and for gateway.tls.clientCertificates" -}}
+{{- fail "gateway.tls.secret: must be set if gateway.config.broker_names or gateway.tls.clientCertificates is set" -}}
 {{- end -}}
 {{- if eq (int $g.port) 8080 -}}
-{{- fail "gateway.port: must not be 8080, where the metrics are" -}}
+{{- fail "gateway.port: must not be 8080, which is the metrics port" -}}
 {{- end -}}
 {{- $ports := untilStep (int $g.brokerPorts.first) (int (add1 $g.brokerPorts.last)) 1 -}}
 {{- if and (not $g.config.broker_names) (or (not $ports) (has (int $g.port) $ports) (has 8080 $ports)) -}}
-{{- fail "gateway.brokerPorts: must go up from first to last, and hold neither gateway.port nor 8080, where the metrics are" -}}
+{{- fail "gateway.brokerPorts: must be an ascending range that excludes gateway.port and the metrics port 8080" -}}
 {{- end -}}
 {{- if and .Values.networkPolicy.enabled (eq .Values.mode "gateway") (not $g.clients) -}}
-{{- fail "gateway.clients: must say whom networkPolicy lets in" -}}
+{{- fail "gateway.clients: must list the peers that the network policy allows" -}}
 {{- end -}}
 {{- end -}}
 
-{{- /* The gateway's file: what the user says, and what must agree with the service and the pod. */ -}}
+{{- /* The gateway's configuration file: the user's values, plus the settings that must match the Service and the pod. */ -}}
 {{- define "causeway.gateway.config" -}}
 {{- $g := .Values.gateway -}}
 {{- $own := dict "listen" (printf ":%d" (int $g.port)) "metrics" ":8080" "drain_timeout" (printf "%ds" (int .Values.shutdownTimeoutSeconds)) -}}
@@ -54,14 +54,14 @@ app.kubernetes.io/component: gateway
 {{- toYaml (mergeOverwrite (deepCopy $g.config) $own) -}}
 {{- end -}}
 
-{{- /* The alerts where there is no mirror: CausewayAbsent as it stands would miss one for ever. */ -}}
+{{- /* The alerts for gateway mode. Unchanged, CausewayAbsent would always fire, because there is no mirror process. */ -}}
 {{- define "causeway.gateway.alerts" -}}
 {{- $rules := list -}}
 {{- range (.Files.Get "files/alerts.yaml" | fromYaml).groups -}}
 {{- range .rules -}}
 {{- if eq .alert "CausewayAbsent" -}}
 {{- $_ := set . "expr" "absent(causeway_gateway_brokers)" -}}
-{{- $_ := set .annotations "summary" "Prometheus sees no gateway: either its clients are cut off, or nobody is watching." -}}
+{{- $_ := set .annotations "summary" "Prometheus has no metrics from any gateway. Either the gateways are down or scraping is broken." -}}
 {{- end -}}
 {{- if has .alert (list "CausewayDown" "CausewayAbsent" "CausewayRestarts") -}}
 {{- $rules = append $rules . -}}

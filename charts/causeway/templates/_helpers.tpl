@@ -27,7 +27,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end -}}
 
-{{- /* The native file: what the user says, and over it what the chart knows better. */ -}}
+{{- /* The configuration file: the user's values, overridden by the settings that the chart controls. */ -}}
 {{- define "causeway.config" -}}
 {{- $config := deepCopy .Values.config -}}
 {{- $worker := dict "id" "${POD_NAME}" "shutdown_timeout" (printf "%ds" (int .Values.shutdownTimeoutSeconds)) -}}
@@ -63,7 +63,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if .Values.worker.storage.size -}}
 {{- $_ := set $worker "spill" (dict "dir" "/var/lib/causeway/spill") -}}
 {{- else if not (regexMatch "^0+ *[A-Za-z]*$" (dig "worker" "spill" "max_bytes" 0 $config | default 0 | toString)) -}}
-{{- fail "config.worker.spill.max_bytes: needs a volume, since a worker can write nowhere else: set worker.storage.size to more than that" -}}
+{{- fail "config.worker.spill.max_bytes: needs a volume, because the root file system is read-only; set worker.storage.size to more than max_bytes" -}}
 {{- end -}}
 {{- end -}}
 {{- toYaml (mergeOverwrite $config $own) -}}
@@ -71,7 +71,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 
 {{- define "causeway.scheme" -}}{{ ternary "HTTPS" "HTTP" (ne .Values.tls.secret "") }}{{- end -}}
 
-{{- /* What all pods have in common. */ -}}
+{{- /* Settings that all pods share. */ -}}
 {{- define "causeway.podSettings" -}}
 serviceAccountName: {{ include "causeway.serviceAccount" . }}
 automountServiceAccountToken: false
@@ -125,7 +125,7 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end -}}
 
-{{- /* Call it with the variables that the user adds. */ -}}
+{{- /* The container environment. The argument is the user's extra variables. */ -}}
 {{- define "causeway.env" -}}
 env:
   - name: POD_NAME
@@ -148,7 +148,7 @@ env:
 {{- end }}
 {{- end -}}
 
-{{- /* A container that serves. Call it with root, component, command, resources and, if it may have a volume, storage. */ -}}
+{{- /* A server container. Arguments: root, component, command, resources and, optionally, storage. */ -}}
 {{- define "causeway.server" -}}
 - name: {{ .component }}
   {{- include "causeway.containerSettings" .root | nindent 2 }}
@@ -156,7 +156,7 @@ env:
   command: {{ toJson .command }}
   ports:
     - {name: http, containerPort: 8080}
-  # Alive is who answers. A mirror that waits for Kafka is alive and not ready: started again it would only wait anew.
+  # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
   livenessProbe:
     httpGet: {path: /healthz, port: http, scheme: {{ include "causeway.scheme" .root }}}
     initialDelaySeconds: 10
@@ -177,7 +177,7 @@ env:
     {{- end }}
 {{- end -}}
 
-{{- /* A stateful set: pods whose names stay, since workers and controllers are known by them. */ -}}
+{{- /* A StatefulSet gives stable pod names, which are used as the worker and controller IDs. */ -}}
 {{- define "causeway.statefulSet" -}}
 {{- $root := .root -}}
 apiVersion: apps/v1
@@ -214,7 +214,7 @@ spec:
       {{- include "causeway.podSettings" $root | nindent 6 }}
       {{- include "causeway.volumes" $root | nindent 6 }}
       terminationGracePeriodSeconds: {{ add $root.Values.shutdownTimeoutSeconds 15 }}
-      # Controllers and workers call each other by the names of their pods.
+      # Controllers and workers reach each other by pod name.
       dnsConfig:
         searches: ["{{ include "causeway.fullname" $root }}-peers.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}"]
       topologySpreadConstraints:

@@ -14,7 +14,7 @@ spec:
         metric: {name: {{ .Values.worker.autoscaling.metric }}}
         target: {type: AverageValue, averageValue: {{ .Values.worker.autoscaling.lagPerWorker | quote }}}
   behavior:
-    # Each change moves partitions: up when lag lasts, down late.
+    # Every scaling step moves partitions, so scale up only for sustained lag, and scale down slowly.
     scaleUp: {stabilizationWindowSeconds: 60}
     scaleDown: {stabilizationWindowSeconds: 900, policies: [{type: Pods, value: 1, periodSeconds: 300}]}
 {{- end }}

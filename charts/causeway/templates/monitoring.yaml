@@ -1,6 +1,6 @@
 {{- if and .Values.serviceMonitor.enabled (ne .Values.mode "gateway") }}
 {{- if and .Values.tls.secret (not .Values.serviceMonitor.tlsConfig) }}
-{{- fail "serviceMonitor.tlsConfig: must say how the certificate of tls.secret is checked" }}
+{{- fail "serviceMonitor.tlsConfig: must be set with tls.secret, so that Prometheus can verify the certificate" }}
 {{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -29,7 +29,7 @@ spec:
         credentials: {name: {{ .Values.auth.secret }}, key: {{ .Values.auth.key }}}
       {{- end }}
       relabelings:
-        # The alerts and the dashboard know the processes by this job and by their pods' names.
+        # The alerts and the dashboard identify processes by this job name and by pod name.
         - {targetLabel: job, replacement: causeway}
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 {{- end }}

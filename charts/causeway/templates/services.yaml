@@ -1,5 +1,5 @@
 {{- if ne .Values.mode "gateway" }}
-# The API and the page: of any controller, which passes on what only the leader can do.
+# The API and the web UI. Any controller can serve them, because a standby forwards leader-only requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +10,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
-  # A pod is not ready while its route is in trouble, which is when people need the page and the API.
+  # A pod is not ready while its route is degraded, and that is when operators need the web UI and the API.
   publishNotReadyAddresses: true
   ports:
     - {name: http, port: {{ .Values.service.port }}, targetPort: http}
@@ -18,7 +18,7 @@ spec:
     {{- include "causeway.selector" . | nindent 4 }}
     app.kubernetes.io/component: {{ ternary "controller" "standalone" (eq .Values.mode "cluster") }}
 ---
-# The names of the pods, also of those that are not ready: they call each other before.
+# DNS names for the pods. Pods must reach each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:

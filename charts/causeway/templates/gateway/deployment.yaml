@@ -60,7 +60,7 @@ spec:
           {{- include "causeway.env" $g.extraEnv | nindent 10 }}
           command: ["/usr/local/bin/causeway", "gateway", "--config", "/etc/causeway/gateway.yaml"]
           ports:
-            # Not "http": by that name the mirror's monitor would scrape it too, perhaps with TLS.
+            # If this port were named "http", the mirror's ServiceMonitor would also scrape it, possibly with TLS.
             - {name: metrics, containerPort: 8080}
             - {name: kafka, containerPort: {{ $g.port }}}
           livenessProbe:
@@ -69,7 +69,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # It answers once all ports are open. Brokers that are away are so for every gateway: no reason to take this one out.
+          # /healthz responds once all ports are open. It ignores the brokers, because a broker outage affects every gateway equally.
           readinessProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 5

@@ -17,7 +17,7 @@ spec:
     - port: metrics
       interval: {{ .Values.serviceMonitor.interval }}
       relabelings:
-        # The alerts know the processes by this job and by their pods' names.
+        # The alerts identify processes by this job name and by pod name.
         - {targetLabel: job, replacement: causeway}
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 {{- end }}

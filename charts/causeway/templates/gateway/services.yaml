@@ -1,6 +1,6 @@
 {{- if include "causeway.gateway.on" . }}
 {{- $g := .Values.gateway }}
-# Each port has the number that it has in the pod, since that is what clients are told.
+# The Service uses the same port numbers as the pod, because the gateway advertises those numbers to clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,7 +13,7 @@ metadata:
 spec:
   type: {{ $g.service.type }}
   {{- if eq $g.service.type "LoadBalancer" }}
-  # Limits of connections and the network policy go by the client's address, which a hop over another node would hide.
+  # Connection quotas and the network policy need the client's address, which a hop through another node would hide.
   externalTrafficPolicy: Local
   {{- with $g.service.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
@@ -28,7 +28,7 @@ spec:
     {{- end }}
   selector: {{- include "causeway.gateway.selector" . | nindent 4 }}
 ---
-# The metrics have a service of their own, so that no load balancer shows them.
+# The metrics have a separate Service, so that a load balancer does not expose them.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
 {{- if ne .Values.mode "gateway" }}
-# `helm test` runs the pre-flight: it connects as the mirror does, and changes nothing.
+# `helm test` runs `causeway check`, which connects with the mirror's settings and changes nothing.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -12,7 +12,7 @@ import (
 
 func sameType(a, b any) bool { return reflect.TypeOf(a) == reflect.TypeOf(b) }
 
-// matches says that labels have all of a selector.
+// matches reports whether labels satisfy a non-empty selector.
 func matches(selector, labels map[string]string) bool {
 	for key, value := range selector {
 		if labels[key] != value {
@@ -22,7 +22,7 @@ func matches(selector, labels map[string]string) bool {
 	return len(selector) > 0
 }
 
-// shutdownSeconds is worker.shutdown_timeout of the native file that a config map holds.
+// shutdownSeconds returns worker.shutdown_timeout from the configuration file in a ConfigMap.
 func shutdownSeconds(t *testing.T, m *core.ConfigMap) int64 {
 	t.Helper()
 	var file struct {
@@ -36,7 +36,7 @@ func shutdownSeconds(t *testing.T, m *core.ConfigMap) int64 {
 	return int64(d.Seconds())
 }
 
-// requireService wants the headless service that gives a set's pods their names, also before they are ready.
+// requireService checks the headless Service that gives a StatefulSet's pods DNS names before they are ready.
 func requireService(t *testing.T, all []any, name string, labels map[string]string) {
 	t.Helper()
 	for _, s := range of[core.Service](all) {
@@ -47,5 +47,5 @@ func requireService(t *testing.T, all []any, name string, labels map[string]stri
 			return
 		}
 	}
-	t.Fatalf("there is no service %s", name)
+	t.Fatalf("service %s not found", name)
 }
