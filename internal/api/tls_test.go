@@ -120,7 +120,7 @@ func TestPeersTrustTheAuthorityAndFollowItsRotation(t *testing.T) {
 	require.NoError(t, get())
 	require.NoError(t, os.WriteFile(file, []byte("none"), 0o600))
 	peers.CloseIdleConnections()
-	require.ErrorContains(t, get(), "holds no certificate")
+	require.ErrorContains(t, get(), "contains no PEM certificate")
 }
 
 func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {

@@ -14,7 +14,7 @@ func TestCheckRefusesAWrongFileBeforeItAsksAnybody(t *testing.T) {
 	code, stdout, stderr := command(t.Context(), "check", "--source", "127.0.0.1:1", "--topics", "a(")
 	require.Equal(t, 1, code)
 	require.Empty(t, stdout)
-	require.Contains(t, stderr, "route.target (--target): bootstrap: no broker is named")
+	require.Contains(t, stderr, "route.target (--target): bootstrap: no broker is configured")
 	require.Contains(t, stderr, "route.topics.include[0] (--topics) \"a(\"")
 }
 

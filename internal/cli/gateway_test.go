@@ -26,29 +26,29 @@ func TestGatewayTellsAllFaultsAtOnce(t *testing.T) {
 	require.Equal(t, 1, code)
 	for _, line := range []string{
 		`--upstream "kafka": must be HOST:PORT`,
-		`--advertise "": must be the host that clients can reach`,
-		`--port-range "9000-9200": must not hold 9092, where clients find the cluster`,
-		`--max-connections "0": must be more than 0`,
-		`--max-connections-of "nobody=3": must be an IP address, = and a number of at least 0`,
+		`--advertise "": must be a host name that clients can reach`,
+		`--port-range "9000-9200": must not include the bootstrap port 9092`,
+		`--max-connections "0": must be greater than 0`,
+		`--max-connections-of "nobody=3": must be IP=N, where N is 0 or greater`,
 		`--tls-cert "` + missing + `": `,
-		`--idle-timeout "-1s": must be more than 0s`,
+		`--idle-timeout "-1s": must be greater than 0s`,
 		`log.level (--log-level) "loud": `,
 	} {
 		require.Contains(t, stderr, line)
 	}
 	for line, args := range map[string][]string{
-		`--upstream "": must name at least one broker`:              nil,
-		`--port-range "9-8": must be FIRST-LAST`:                    {"--port-range", "9-8"},
-		`--port-range "1-2": has no meaning with --broker-names`:    {"--port-range", "1-2", "--broker-names", "b{id}"},
-		`--broker-names "b{id}": needs --tls-cert`:                  {"--broker-names", "b{id}"},
-		`--broker-names "b": must have {id} in it once`:             {"--broker-names", "b"},
-		`--tls-cert "": must be given with --tls-key`:               {"--tls-key", "k"},
-		`--tls-client-ca "c": needs --tls-cert`:                     {"--tls-client-ca", "c"},
-		`--upstream-config "none": `:                                {"--upstream-config", "none"},
-		`--advertise "gate:1": must be a host without a port`:       {"--advertise", "gate:1"},
-		`--listen "127.0.0.1:65535": `:                              {"--upstream", "a:1", "--advertise", "b", "--listen", "127.0.0.1:65535"},
-		`--listen "256.0.0.1:1": `:                                  {"--upstream", "a:1", "--advertise", "b", "--listen", "256.0.0.1:1"},
-		`--max-connections-of "1.2.3.4=-1": must be an IP address,`: {"--max-connections-of", "1.2.3.4=-1"},
+		`--upstream "": must list at least one broker`:           nil,
+		`--port-range "9-8": must be FIRST-LAST`:                 {"--port-range", "9-8"},
+		`--port-range "1-2": cannot be used with --broker-names`: {"--port-range", "1-2", "--broker-names", "b{id}"},
+		`--broker-names "b{id}": requires --tls-cert`:            {"--broker-names", "b{id}"},
+		`--broker-names "b": must contain {id} exactly once`:     {"--broker-names", "b"},
+		`--tls-cert "": must be set together with --tls-key`:     {"--tls-key", "k"},
+		`--tls-client-ca "c": requires --tls-cert`:               {"--tls-client-ca", "c"},
+		`--upstream-config "none": `:                             {"--upstream-config", "none"},
+		`--advertise "gate:1": must be a host without a port`:    {"--advertise", "gate:1"},
+		`--listen "127.0.0.1:65535": `:                           {"--upstream", "a:1", "--advertise", "b", "--listen", "127.0.0.1:65535"},
+		`--listen "256.0.0.1:1": `:                               {"--upstream", "a:1", "--advertise", "b", "--listen", "256.0.0.1:1"},
+		`--max-connections-of "1.2.3.4=-1": must be IP=N,`:       {"--max-connections-of", "1.2.3.4=-1"},
 	} {
 		code, _, stderr = command(t.Context(), append([]string{"gateway"}, args...)...)
 		require.Equal(t, 1, code, line)
@@ -65,8 +65,8 @@ func TestGatewayTakesItsSettingsFromAFile(t *testing.T) {
 	code, _, stderr := command(t.Context(), "gateway", "--config", path, "--idle-timeout", "-1s")
 	require.Equal(t, 1, code)
 	for _, line := range []string{
-		`--upstream "kafka": must be HOST:PORT`, `--port-range "9000-9200": must not hold 9092`, `--max-connections "0": must be more than 0`,
-		`--max-connections-of "nobody=3": must be an IP address`, `--idle-timeout "-1s": must be more than 0s`, `"loud": `,
+		`--upstream "kafka": must be HOST:PORT`, `--port-range "9000-9200": must not include the bootstrap port 9092`, `--max-connections "0": must be greater than 0`,
+		`--max-connections-of "nobody=3": must be IP=N`, `--idle-timeout "-1s": must be greater than 0s`, `"loud": `,
 	} {
 		require.Contains(t, stderr, line)
 	}

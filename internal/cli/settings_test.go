@@ -190,7 +190,7 @@ func TestUnreadableValuesHideNothingElse(t *testing.T) {
 	t.Parallel()
 	_, err := load(t, "--config", writeFile(t, "route:\n  source: {name: sjc1, bootstrap: ['${CAUSEWAY_NO_SUCH_VARIABLE}']}\n"))
 	require.ErrorContains(t, err, "route.source.bootstrap[0]: environment variable CAUSEWAY_NO_SUCH_VARIABLE is not set")
-	require.ErrorContains(t, err, "route.target (--target): bootstrap: no broker is named")
+	require.ErrorContains(t, err, "route.target (--target): bootstrap: no broker is configured")
 	require.ErrorContains(t, err, "route.topics.include (--topics)")
 	require.NotContains(t, err.Error(), "route.source (--source)", "told already")
 }
@@ -214,7 +214,7 @@ func TestFaultyPropertiesBringNoFalseSecondFault(t *testing.T) {
 		_, err := load(t, "--source-config", file, "--topics", "t")
 		require.ErrorContains(t, err, "--source-config")
 		require.NotContains(t, err.Error(), "route.source (--source): bootstrap")
-		require.ErrorContains(t, err, "route.target (--target): bootstrap: no broker is named")
+		require.ErrorContains(t, err, "route.target (--target): bootstrap: no broker is configured")
 	}
 	_, err := load(t, "--source-config", properties, "--topics", "t")
 	for _, want := range []string{"security.protocol", `sasl.mechanism "GSSAPI"`, "ssl.protcol"} {
