@@ -135,7 +135,7 @@ spec:
         - name: config
           configMap: {name: mirror-causeway}
       terminationGracePeriodSeconds: 45
-      # Controllers and workers call each other by the names of their pods.
+      # Controllers and workers reach each other by pod name.
       dnsConfig:
         searches: ["mirror-causeway-peers.mirrors.svc.cluster.local"]
       topologySpreadConstraints:
@@ -161,7 +161,7 @@ spec:
           command: ["/usr/local/bin/causeway-controller","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
-          # Alive is who answers. A mirror that waits for Kafka is alive and not ready: started again it would only wait anew.
+          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             initialDelaySeconds: 10
@@ -226,7 +226,7 @@ spec:
         - name: config
           configMap: {name: mirror-causeway}
       terminationGracePeriodSeconds: 45
-      # Controllers and workers call each other by the names of their pods.
+      # Controllers and workers reach each other by pod name.
       dnsConfig:
         searches: ["mirror-causeway-peers.mirrors.svc.cluster.local"]
       topologySpreadConstraints:
@@ -252,7 +252,7 @@ spec:
           command: ["/usr/local/bin/causeway-worker","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
-          # Alive is who answers. A mirror that waits for Kafka is alive and not ready: started again it would only wait anew.
+          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             initialDelaySeconds: 10
@@ -286,7 +286,7 @@ metadata:
 automountServiceAccountToken: false
 ---
 # Source: causeway/templates/services.yaml
-# The API and the page: of any controller, which passes on what only the leader can do.
+# The API and the web UI. Any controller can serve them, because a standby forwards leader-only requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -299,7 +299,7 @@ metadata:
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
-  # A pod is not ready while its route is in trouble, which is when people need the page and the API.
+  # A pod is not ready while its route is degraded, and that is when operators need the web UI and the API.
   publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
@@ -309,7 +309,7 @@ spec:
     app.kubernetes.io/component: controller
 ---
 # Source: causeway/templates/services.yaml
-# The names of the pods, also of those that are not ready: they call each other before.
+# DNS names for the pods. Pods must reach each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -331,7 +331,7 @@ spec:
     app.kubernetes.io/instance: mirror
 ---
 # Source: causeway/templates/tests/check.yaml
-# `helm test` runs the pre-flight: it connects as the mirror does, and changes nothing.
+# `helm test` runs `causeway check`, which connects with the mirror's settings and changes nothing.
 apiVersion: v1
 kind: Pod
 metadata:

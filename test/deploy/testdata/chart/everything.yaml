@@ -20,7 +20,7 @@ spec:
         metric: {name: causeway_controller_lag_records}
         target: {type: AverageValue, averageValue: "500000"}
   behavior:
-    # Each change moves partitions: up when lag lasts, down late.
+    # Every scaling step moves partitions, so scale up only for sustained lag, and scale down slowly.
     scaleUp: {stabilizationWindowSeconds: 60}
     scaleDown: {stabilizationWindowSeconds: 900, policies: [{type: Pods, value: 1, periodSeconds: 300}]}
 ---
@@ -263,7 +263,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
           command: ["/usr/local/bin/causeway", "gateway", "--config", "/etc/causeway/gateway.yaml"]
           ports:
-            # Not "http": by that name the mirror's monitor would scrape it too, perhaps with TLS.
+            # If this port were named "http", the mirror's ServiceMonitor would also scrape it, possibly with TLS.
             - {name: metrics, containerPort: 8080}
             - {name: kafka, containerPort: 9093}
           livenessProbe:
@@ -272,7 +272,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # It answers once all ports are open. Brokers that are away are so for every gateway: no reason to take this one out.
+          # /healthz responds once all ports are open. It ignores the brokers, because a broker outage affects every gateway equally.
           readinessProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 5
@@ -311,7 +311,7 @@ spec:
     - port: metrics
       interval: 15s
       relabelings:
-        # The alerts know the processes by this job and by their pods' names.
+        # The alerts identify processes by this job name and by pod name.
         - {targetLabel: job, replacement: causeway}
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 ---
@@ -349,7 +349,7 @@ spec:
               kubernetes.io/metadata.name: monitoring
 ---
 # Source: causeway/templates/gateway/services.yaml
-# Each port has the number that it has in the pod, since that is what clients are told.
+# The Service uses the same port numbers as the pod, because the gateway advertises those numbers to clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -371,7 +371,7 @@ spec:
     app.kubernetes.io/component: gateway
 ---
 # Source: causeway/templates/gateway/services.yaml
-# The metrics have a service of their own, so that no load balancer shows them.
+# The metrics have a separate Service, so that a load balancer does not expose them.
 apiVersion: v1
 kind: Service
 metadata:
@@ -425,7 +425,7 @@ spec:
       authorization:
         credentials: {name: causeway-token, key: token}
       relabelings:
-        # The alerts and the dashboard know the processes by this job and by their pods' names.
+        # The alerts and the dashboard identify processes by this job name and by pod name.
         - {targetLabel: job, replacement: causeway}
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 ---
@@ -442,9 +442,9 @@ metadata:
     helm.sh/chart: causeway-0.1.0
     release: prometheus
 spec:
-  # Alert rules for Causeway. docs/metrics.md says what the metrics mean, docs/runbook.md what to do about each alert.
-  # Events are counters that begin at 0 with their process. "or (… unless … offset 15m)" finds those that a process of a new name had counted
-  # before it was scraped for the first time.
+  # Alert rules for Causeway. docs/metrics.md describes the metrics, and docs/runbook.md describes how to handle each alert.
+  # Event counters start at 0 in each process. increase() misses events that a new instance counted before its first scrape,
+  # so the event rules add "or (… unless … offset 15m)" to catch them.
   groups:
     - name: causeway-data
       rules:
@@ -454,7 +454,7 @@ spec:
             or (causeway_events_total{type="range_skipped"} unless causeway_events_total{type="range_skipped"} offset 15m)) > 0
           labels: {severity: critical}
           annotations:
-            summary: "Records of {{ $labels.route }} were not copied and will not be: the copy has a gap."
+            summary: "Route {{ $labels.route }} skipped records that will not be mirrored. The target has a gap."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydataskipped
         - alert: CausewayTargetChanged
           expr: >-
@@ -462,7 +462,7 @@ spec:
             or (causeway_error_events_total{type="target_changed"} unless causeway_error_events_total{type="target_changed"} offset 15m)) > 0
           labels: {severity: critical}
           annotations:
-            summary: "The target of {{ $labels.route }} no longer holds what it had acknowledged: copied records may be gone, and their partitions stand still."
+            summary: "The target of route {{ $labels.route }} no longer has records that it had acknowledged. Mirrored records may be lost, and the affected partitions are halted."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaytargetchanged
         - alert: CausewaySourceChanged
           expr: >-
@@ -471,7 +471,7 @@ spec:
             unless causeway_events_total{type=~"source_diverged|source_truncated|topic_recreated|topic_deleted|checkpoint_missing"} offset 15m)) > 0
           labels: {severity: warning}
           annotations:
-            summary: "{{ $labels.type }} on {{ $labels.route }}: the source is not what it was, so copy and source may differ."
+            summary: "Route {{ $labels.route }} reported {{ $labels.type }}. The source changed unexpectedly, so source and target may differ."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaysourcechanged
         - alert: CausewayForeignWriter
           expr: >-
@@ -479,7 +479,7 @@ spec:
             or (causeway_events_total{type="foreign_writer"} unless causeway_events_total{type="foreign_writer"} offset 15m)) > 0
           labels: {severity: warning}
           annotations:
-            summary: "Somebody else writes to a target topic of {{ $labels.route }}: the copy holds records that its source does not have."
+            summary: "Another producer is writing to a target topic of route {{ $labels.route }}. The target has records that are not in the source."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayforeignwriter
         - alert: CausewayDuplicatesPossible
           expr: >-
@@ -487,7 +487,7 @@ spec:
             or (causeway_events_total{type="duplicates_possible"} unless causeway_events_total{type="duplicates_possible"} offset 15m)) > 0
           labels: {severity: warning}
           annotations:
-            summary: "Some records of {{ $labels.route }} may be on the target twice."
+            summary: "Route {{ $labels.route }} may have written duplicate records to the target."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayduplicatespossible
   
     - name: causeway-progress
@@ -497,14 +497,14 @@ spec:
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $value }} partitions of {{ $labels.route }} stand still on {{ $labels.instance }}: their records do not arrive, and are lost when the source's retention takes them."
+            summary: "{{ $value }} partitions of route {{ $labels.route }} are halted on {{ $labels.instance }}. Their records are not being mirrored, and will be lost when the source's retention deletes them."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitionhalted
         - alert: CausewayPartitionInTrouble
           expr: sum by (route, instance) (causeway_partitions{state=~"starting|degraded"}) > 0
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: "{{ $value }} partitions of {{ $labels.route }} on {{ $labels.instance }} have waited for their source or target for ten minutes: their records arrive late."
+            summary: "{{ $value }} partitions of route {{ $labels.route }} on {{ $labels.instance }} have been starting or degraded for 10 minutes. Their records are delayed."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitionintrouble
         - alert: CausewayTransactionStalled
           expr: >-
@@ -513,14 +513,14 @@ spec:
           for: 2m
           labels: {severity: warning}
           annotations:
-            summary: "An open transaction on the source holds back {{ $value }} records of topic {{ $labels.topic }} of {{ $labels.route }}: they are not on the target, and the lag does not count them."
+            summary: "An open transaction on the source is blocking {{ $value }} records of topic {{ $labels.topic }} on route {{ $labels.route }}. They are not on the target, and are not counted as lag."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaytransactionstalled
         - alert: CausewayDataAtRisk
           expr: sum by (route, topic, kind) (causeway_partitions_at_risk{kind!="open_transaction"}) > 0
           for: 2m
           labels: {severity: warning}
           annotations:
-            summary: "The data of topic {{ $labels.topic }} of {{ $labels.route }} is copied, but is not safe on the target ({{ $labels.kind }})."
+            summary: "Topic {{ $labels.topic }} of route {{ $labels.route }} is being mirrored, but its data on the target is at risk ({{ $labels.kind }})."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydataatrisk
         - alert: CausewayPartitionUnmirrored
           expr: >-
@@ -528,7 +528,7 @@ spec:
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: "{{ $value }} partitions of {{ $labels.route }} have records to copy, and no worker copies them: they are with nobody, or paused."
+            summary: "{{ $value }} partitions of route {{ $labels.route }} have lag, but no worker is mirroring them. They are unassigned or paused."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitionunmirrored
         - alert: CausewayRouteDegraded
           expr: >-
@@ -536,7 +536,7 @@ spec:
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $labels.instance }} cannot reach a cluster of {{ $labels.route }}, or makes no progress: nothing, or only a part, is being copied there."
+            summary: "{{ $labels.instance }} cannot reach a cluster of route {{ $labels.route }}, or is making no progress. Mirroring on this process has partly or completely stopped."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayroutedegraded
         - alert: CausewayLagGrows
           expr: >-
@@ -545,7 +545,7 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "Topic {{ $labels.topic }} of {{ $labels.route }} is {{ $value | humanizeDuration }} behind and falls further behind: readers of the copy see old records."
+            summary: "Topic {{ $labels.topic }} of route {{ $labels.route }} has been lagging for {{ $value | humanizeDuration }}, and the lag is growing. Consumers on the target see stale data."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaylaggrows
         - alert: CausewayNothingArrives
           expr: >-
@@ -554,34 +554,34 @@ spec:
           for: 5m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $value }} records of {{ $labels.route }} wait, and not one has arrived on the target for five minutes."
+            summary: "Route {{ $labels.route }} has a lag of {{ $value }} records, and no record has reached the target for at least 5 minutes."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaynothingarrives
         - alert: CausewayCommitOld
           expr: causeway_commit_age_seconds > 120
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "{{ $labels.instance }} has not been able to store positions of {{ $labels.route }} for {{ $value | humanizeDuration }}: copying goes on, a restart takes longer."
+            summary: "{{ $labels.instance }} has not stored checkpoints for route {{ $labels.route }} for {{ $value | humanizeDuration }}. Mirroring continues, but a restart will take longer."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaycommitold
         - alert: CausewayProduceErrors
           expr: sum by (route, instance, error) (rate(causeway_produce_errors_total[5m])) > 0
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: "The target of {{ $labels.route }} keeps answering {{ $labels.error }}: batches are sent again, and arrive late."
+            summary: "The target of route {{ $labels.route }} keeps returning {{ $labels.error }}. Batches are being retried and are delayed."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayproduceerrors
   
     - name: causeway-coordination
       rules:
         - alert: CausewayNoLeader
-          # Before ZooKeeper has answered for the first time a controller has no causeway_controller_leader, but causeway_workers.
+          # Until its first response from ZooKeeper, a controller exports causeway_workers but not causeway_controller_leader.
           expr: >-
             max by (route) (causeway_controller_leader) == 0
             or max by (route) (causeway_workers) == 0 unless on (route) causeway_controller_leader
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: "No controller leads {{ $labels.route }}: what is assigned is copied on, but a lost worker's partitions stay where they are, and nothing can be changed."
+            summary: "Route {{ $labels.route }} has no leader controller. Assigned partitions are still mirrored, but a failed worker's partitions are not reassigned, and no changes can be made."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaynoleader
         - alert: CausewayWorkerLost
           expr: >-
@@ -590,7 +590,7 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "{{ $labels.route }} has fewer workers than within the last hour, {{ $value }}: its partitions are copied by those that are left, perhaps too slowly."
+            summary: "Route {{ $labels.route }} has {{ $value }} workers, fewer than earlier in the last hour. The remaining workers may not keep up."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayworkerlost
         - alert: CausewayNoWorker
           expr: >-
@@ -599,28 +599,28 @@ spec:
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $labels.route }} has no worker: nothing is copied."
+            summary: "Route {{ $labels.route }} has no workers. Nothing is being mirrored."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaynoworker
         - alert: CausewaySuspended
           expr: causeway_helix_suspended == 1
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $labels.instance }} hears nothing from ZooKeeper and has suspended its partitions of {{ $labels.route }}: it copies nothing."
+            summary: "{{ $labels.instance }} has lost contact with ZooKeeper and has suspended its partitions of route {{ $labels.route }}. It is not mirroring."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaysuspended
         - alert: CausewayPartitionInError
           expr: max by (route) (causeway_controller_partitions{state="error"}) > 0
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: "{{ $value }} partitions of {{ $labels.route }} are in ERROR and have not left it by themselves: they may not be copied."
+            summary: "{{ $value }} partitions of route {{ $labels.route }} are in the Helix ERROR state and have not recovered. They may not be mirrored."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitioninerror
         - alert: CausewayControllerTaskFails
           expr: sum by (route, instance, task) (increase(causeway_controller_job_errors_total[10m])) > 1
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: "The controller of {{ $labels.route }} fails at its task {{ $labels.task }} again and again: copying goes on, but new topics, lag or balance may be out of date."
+            summary: "The controller task {{ $labels.task }} of route {{ $labels.route }} keeps failing. Mirroring continues, but topic discovery, lag metrics or the assignment may be out of date."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaycontrollertaskfails
   
     - name: causeway-process
@@ -630,14 +630,14 @@ spec:
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $labels.instance }} does not answer: if it is a worker alone, nothing is copied; in a cluster the others take over; the clients of a gateway need another one."
+            summary: "{{ $labels.instance }} is not responding. In standalone mode, mirroring has stopped. In a cluster, the other processes take over. Clients of a gateway must use another gateway."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydown
         - alert: CausewayAbsent
           expr: absent(causeway_build_info)
           for: 5m
           labels: {severity: critical}
           annotations:
-            summary: "Prometheus sees no process of a mirror at all: either nothing is copied, or nobody is watching."
+            summary: "Prometheus has no metrics from any Causeway mirror process. Either mirroring has stopped or scraping is broken."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayabsent
         - alert: CausewayDiskFull
           expr: >-
@@ -645,17 +645,17 @@ spec:
             or sum by (route, instance) (increase(causeway_error_events_total{type="disk_full"}[15m])) > 0
           labels: {severity: critical}
           annotations:
-            summary: "The disk with the positions of {{ $labels.route }} on {{ $labels.instance }} is full, or nearly: the mirror stops when it cannot store them."
+            summary: "The checkpoint disk of route {{ $labels.route }} on {{ $labels.instance }} is full or almost full. Mirroring stops if checkpoints cannot be stored."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydiskfull
         - alert: CausewaySpillFull
-          # As an error disk_full is of the positions' disk, as a warning of the spill.
+          # disk_full has severity error for the checkpoint disk, and severity warning for the spill space.
           expr: >-
             sum by (route, instance) (increase(causeway_events_total{type="disk_full"}[15m]) > 0
             or (causeway_events_total{type="disk_full"} unless causeway_events_total{type="disk_full"} offset 15m)) > 0
             unless on (route, instance) increase(causeway_error_events_total{type="disk_full"}[15m]) > 0
           labels: {severity: warning}
           annotations:
-            summary: "{{ $labels.instance }} has no more room to spill {{ $labels.route }} to: what the target does not take waits at the source, as long as its retention lasts."
+            summary: "The spill space of route {{ $labels.route }} on {{ $labels.instance }} is full. Further records wait on the source, and are lost if its retention deletes them."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayspillfull
         - alert: CausewaySpillFails
           expr: >-
@@ -664,7 +664,7 @@ spec:
             unless causeway_events_total{type=~"spill_failed|spill_corrupt|spill_set_aside"} offset 15m)) > 0
           labels: {severity: warning}
           annotations:
-            summary: "{{ $labels.type }} on {{ $labels.instance }}: the spill of {{ $labels.route }} cannot be used, so its records arrive only if the source still has them."
+            summary: "{{ $labels.instance }} reported {{ $labels.type }} for route {{ $labels.route }}. Spilled data is unusable, so those records are mirrored only if the source still has them."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayspillfails
         - alert: CausewayCertificateExpires
           expr: >-
@@ -672,13 +672,13 @@ spec:
             or causeway_server_certificate_expiry_seconds < 14 * 86400
           labels: {severity: warning}
           annotations:
-            summary: "A certificate of {{ $labels.instance }} for {{ or $labels.cluster \"its API\" }} ends in {{ $value | humanizeDuration }}: then connections are refused, and nothing is copied."
+            summary: "The certificate of {{ $labels.instance }} for {{ or $labels.cluster \"its API\" }} expires in {{ $value | humanizeDuration }}. After that, connections that use it will be rejected."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaycertificateexpires
         - alert: CausewayRestarts
           expr: changes(process_start_time_seconds{job=~"causeway.*"}[15m]) > 2
           labels: {severity: warning}
           annotations:
-            summary: "{{ $labels.instance }} has been started {{ $value }} times within 15 minutes: what goes through it pauses each time."
+            summary: "{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes. Each restart interrupts its traffic."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayrestarts
 ---
 # Source: causeway/templates/monitoring.yaml
@@ -798,7 +798,7 @@ spec:
         - name: secret-1
           secret: {secretName: kafka-target, defaultMode: 0440}
       terminationGracePeriodSeconds: 135
-      # Controllers and workers call each other by the names of their pods.
+      # Controllers and workers reach each other by pod name.
       dnsConfig:
         searches: ["sjc1-dca1-peers.mirrors.svc.cluster.local"]
       topologySpreadConstraints:
@@ -829,7 +829,7 @@ spec:
           command: ["/usr/local/bin/causeway-controller","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
-          # Alive is who answers. A mirror that waits for Kafka is alive and not ready: started again it would only wait anew.
+          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTPS}
             initialDelaySeconds: 10
@@ -926,7 +926,7 @@ spec:
         - name: secret-1
           secret: {secretName: kafka-target, defaultMode: 0440}
       terminationGracePeriodSeconds: 135
-      # Controllers and workers call each other by the names of their pods.
+      # Controllers and workers reach each other by pod name.
       dnsConfig:
         searches: ["sjc1-dca1-peers.mirrors.svc.cluster.local"]
       topologySpreadConstraints:
@@ -957,7 +957,7 @@ spec:
           command: ["/usr/local/bin/causeway-worker","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
-          # Alive is who answers. A mirror that waits for Kafka is alive and not ready: started again it would only wait anew.
+          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTPS}
             initialDelaySeconds: 10
@@ -997,7 +997,7 @@ metadata:
 automountServiceAccountToken: false
 ---
 # Source: causeway/templates/services.yaml
-# The API and the page: of any controller, which passes on what only the leader can do.
+# The API and the web UI. Any controller can serve them, because a standby forwards leader-only requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -1012,7 +1012,7 @@ metadata:
     example.com/internal: "true"
 spec:
   type: LoadBalancer
-  # A pod is not ready while its route is in trouble, which is when people need the page and the API.
+  # A pod is not ready while its route is degraded, and that is when operators need the web UI and the API.
   publishNotReadyAddresses: true
   ports:
     - {name: http, port: 443, targetPort: http}
@@ -1022,7 +1022,7 @@ spec:
     app.kubernetes.io/component: controller
 ---
 # Source: causeway/templates/services.yaml
-# The names of the pods, also of those that are not ready: they call each other before.
+# DNS names for the pods. Pods must reach each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -1044,7 +1044,7 @@ spec:
     app.kubernetes.io/instance: mirror
 ---
 # Source: causeway/templates/tests/check.yaml
-# `helm test` runs the pre-flight: it connects as the mirror does, and changes nothing.
+# `helm test` runs `causeway check`, which connects with the mirror's settings and changes nothing.
 apiVersion: v1
 kind: Pod
 metadata:

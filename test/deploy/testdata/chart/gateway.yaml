@@ -107,7 +107,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
           command: ["/usr/local/bin/causeway", "gateway", "--config", "/etc/causeway/gateway.yaml"]
           ports:
-            # Not "http": by that name the mirror's monitor would scrape it too, perhaps with TLS.
+            # If this port were named "http", the mirror's ServiceMonitor would also scrape it, possibly with TLS.
             - {name: metrics, containerPort: 8080}
             - {name: kafka, containerPort: 9092}
           livenessProbe:
@@ -116,7 +116,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # It answers once all ports are open. Brokers that are away are so for every gateway: no reason to take this one out.
+          # /healthz responds once all ports are open. It ignores the brokers, because a broker outage affects every gateway equally.
           readinessProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 5
@@ -152,7 +152,7 @@ spec:
     - port: metrics
       interval: 15s
       relabelings:
-        # The alerts know the processes by this job and by their pods' names.
+        # The alerts identify processes by this job name and by pod name.
         - {targetLabel: job, replacement: causeway}
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 ---
@@ -193,7 +193,7 @@ spec:
               kubernetes.io/metadata.name: monitoring
 ---
 # Source: causeway/templates/gateway/services.yaml
-# Each port has the number that it has in the pod, since that is what clients are told.
+# The Service uses the same port numbers as the pod, because the gateway advertises those numbers to clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -207,7 +207,7 @@ metadata:
     app.kubernetes.io/component: gateway
 spec:
   type: LoadBalancer
-  # Limits of connections and the network policy go by the client's address, which a hop over another node would hide.
+  # Connection quotas and the network policy need the client's address, which a hop through another node would hide.
   externalTrafficPolicy: Local
   loadBalancerSourceRanges: ["192.0.2.0/24"]
   ports:
@@ -224,7 +224,7 @@ spec:
     app.kubernetes.io/component: gateway
 ---
 # Source: causeway/templates/gateway/services.yaml
-# The metrics have a service of their own, so that no load balancer shows them.
+# The metrics have a separate Service, so that a load balancer does not expose them.
 apiVersion: v1
 kind: Service
 metadata:
@@ -265,9 +265,9 @@ spec:
     - alert: CausewayDown
       annotations:
         runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydown
-        summary: '{{ $labels.instance }} does not answer: if it is a worker alone, nothing
-          is copied; in a cluster the others take over; the clients of a gateway need
-          another one.'
+        summary: '{{ $labels.instance }} is not responding. In standalone mode, mirroring
+          has stopped. In a cluster, the other processes take over. Clients of a gateway
+          must use another gateway.'
       expr: up{job=~"causeway.*"} == 0
       for: 2m
       labels:
@@ -275,8 +275,8 @@ spec:
     - alert: CausewayAbsent
       annotations:
         runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayabsent
-        summary: 'Prometheus sees no gateway: either its clients are cut off, or nobody
-          is watching.'
+        summary: Prometheus has no metrics from any gateway. Either the gateways are
+          down or scraping is broken.
       expr: absent(causeway_gateway_brokers)
       for: 5m
       labels:
@@ -284,8 +284,8 @@ spec:
     - alert: CausewayRestarts
       annotations:
         runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayrestarts
-        summary: '{{ $labels.instance }} has been started {{ $value }} times within
-          15 minutes: what goes through it pauses each time.'
+        summary: '{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes.
+          Each restart interrupts its traffic.'
       expr: changes(process_start_time_seconds{job=~"causeway.*"}[15m]) > 2
       labels:
         severity: warning

@@ -72,7 +72,7 @@ spec:
       interval: 15s
       scheme: http
       relabelings:
-        # The alerts and the dashboard know the processes by this job and by their pods' names.
+        # The alerts and the dashboard identify processes by this job name and by pod name.
         - {targetLabel: job, replacement: causeway}
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 ---
@@ -121,7 +121,7 @@ spec:
         - name: config
           configMap: {name: mirror-causeway}
       terminationGracePeriodSeconds: 45
-      # Controllers and workers call each other by the names of their pods.
+      # Controllers and workers reach each other by pod name.
       dnsConfig:
         searches: ["mirror-causeway-peers.mirrors.svc.cluster.local"]
       topologySpreadConstraints:
@@ -147,7 +147,7 @@ spec:
           command: ["/usr/local/bin/causeway","standalone","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
-          # Alive is who answers. A mirror that waits for Kafka is alive and not ready: started again it would only wait anew.
+          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             initialDelaySeconds: 10
@@ -175,7 +175,7 @@ spec:
         resources: {requests: {storage: 5Gi}}
 ---
 # Source: causeway/templates/services.yaml
-# The API and the page: of any controller, which passes on what only the leader can do.
+# The API and the web UI. Any controller can serve them, because a standby forwards leader-only requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -188,7 +188,7 @@ metadata:
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
-  # A pod is not ready while its route is in trouble, which is when people need the page and the API.
+  # A pod is not ready while its route is degraded, and that is when operators need the web UI and the API.
   publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
@@ -198,7 +198,7 @@ spec:
     app.kubernetes.io/component: standalone
 ---
 # Source: causeway/templates/services.yaml
-# The names of the pods, also of those that are not ready: they call each other before.
+# DNS names for the pods. Pods must reach each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -220,7 +220,7 @@ spec:
     app.kubernetes.io/instance: mirror
 ---
 # Source: causeway/templates/tests/check.yaml
-# `helm test` runs the pre-flight: it connects as the mirror does, and changes nothing.
+# `helm test` runs `causeway check`, which connects with the mirror's settings and changes nothing.
 apiVersion: v1
 kind: Pod
 metadata:
