@@ -9,16 +9,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// HeaderSize is the length in bytes of the header of a v2 batch; the records follow it.
+// HeaderSize is the size in bytes of a v2 batch header. The records follow it.
 const HeaderSize = 61
 
-// Places of the header fields. The first three and the magic byte are at the same place in all three formats.
+// Byte offsets of the header fields. The base offset, the length and the magic byte are at the same offsets in all
+// three message formats.
 const (
 	lengthAt    = 8
-	prefixSize  = 12 // base offset and length: bytes that the length field does not count
+	prefixSize  = 12 // base offset and length, which the length field excludes
 	epochAt     = 12
 	magicAt     = 16
-	minPrefix   = 17 // as many bytes tell length and magic
+	minPrefix   = 17 // bytes needed to read the length and the magic byte
 	crcAt       = 17
 	attrsAt     = 21
 	lastDeltaAt = 23
@@ -30,7 +31,7 @@ const (
 	countAt     = 57
 )
 
-// Attribute bits of a v2 batch. The codec and the timestamp type are at the same place in the older formats.
+// Attribute bits of a v2 batch. The legacy formats use the same bits for the codec and the timestamp type.
 const (
 	codecBits        = 0x07
 	appendTimeBit    = 0x08
@@ -39,15 +40,17 @@ const (
 	deleteHorizonBit = 0x40
 )
 
-// ErrTruncated says that the last batch is cut short. That is normal at the end of a fetch, which is cut by size: the batch is to be fetched again from its base offset.
-var ErrTruncated = errors.New("batch is cut short")
+// ErrTruncated means that the last batch is incomplete. This is normal at the end of a Fetch response, which the broker
+// cuts at the size limit. The next fetch returns the batch again.
+var ErrTruncated = errors.New("batch is truncated")
 
-// Batch is a view of one whole record batch of format 2, or of one entry of a message set when Magic is below 2. Its methods read the header alone and need a batch that came out
-// of Next or passed Check; a shorter slice makes them panic.
+// Batch is a view of one complete v2 record batch, or of one entry of a legacy message set if Magic is below 2. The
+// slice must come from Next or have passed Check; the accessors panic on a shorter slice.
 type Batch []byte
 
-// Next cuts the first batch off a partition's records. The error is io.EOF when there is none, ErrTruncated when the first one is not whole, or a *CorruptError when its length
-// or magic cannot be right. The batch's other fields have not been looked at: see Batch.Check.
+// Next splits the first batch off records. Both results alias records. The error is io.EOF if records is empty,
+// ErrTruncated if the first batch is incomplete, or a *CorruptError if its length or magic byte is invalid. Use
+// [Batch.Check] to validate the other fields.
 func Next(records []byte) (b Batch, rest []byte, err error) {
 	if len(records) == 0 {
 		return nil, nil, io.EOF
@@ -65,7 +68,7 @@ func Next(records []byte) (b Batch, rest []byte, err error) {
 	return Batch(records[:total:total]), records[total:], nil
 }
 
-// lengthOf reads the whole batch's length, prefix included, from at least minPrefix bytes.
+// lengthOf returns the total size of the first batch. records must have at least minPrefix bytes.
 func lengthOf(records []byte) (int64, error) {
 	size := int32(binary.BigEndian.Uint32(records[lengthAt:]))
 	smallest := int32(HeaderSize)
@@ -74,7 +77,7 @@ func lengthOf(records []byte) (int64, error) {
 		smallest = int32(legacySize(magic))
 	case 2:
 	default:
-		return 0, corrupt(records, "magic", magic, "unknown format")
+		return 0, corrupt(records, "magic", magic, "unknown message format")
 	}
 	if size < smallest-prefixSize {
 		return 0, corrupt(records, "length", size, "shorter than the header")
@@ -86,10 +89,10 @@ func (b Batch) int64(at int) int64 { return int64(binary.BigEndian.Uint64(b[at:]
 func (b Batch) int32(at int) int32 { return int32(binary.BigEndian.Uint32(b[at:])) }
 func (b Batch) int16(at int) int16 { return int16(binary.BigEndian.Uint16(b[at:])) }
 
-// legacy says that the batch is an entry of a message set.
+// legacy reports whether the batch uses message format 0 or 1.
 func (b Batch) legacy() bool { return b[magicAt] < 2 }
 
-// attributes gives the attribute bits, which the old formats keep in one byte.
+// attributes returns the attribute bits. The legacy formats store them in one byte.
 func (b Batch) attributes() int16 {
 	if b.legacy() {
 		return int16(b[legacyAttrsAt])
@@ -97,22 +100,23 @@ func (b Batch) attributes() int16 {
 	return b.int16(attrsAt)
 }
 
-// Len is the length in bytes of the whole batch, header included.
+// Len returns the size of the batch in bytes, including the header.
 func (b Batch) Len() int { return len(b) }
 
-// Magic is the format: 2, or 0 and 1 for the message sets before it.
+// Magic returns the message format version: 2, or 0 or 1 for legacy message sets.
 func (b Batch) Magic() int8 { return int8(b[magicAt]) }
 
-// BaseOffset is the offset of the first record as the batch was written; that record may be gone. A compressed entry of a message set knows its last offset only, which is given instead.
+// BaseOffset returns the original first offset of the batch. Compaction may have removed that record. For a compressed
+// legacy message set it returns the last offset, because the header contains no other.
 func (b Batch) BaseOffset() route.Offset { return route.Offset(b.int64(0)) }
 
-// LastOffset is the offset of the last record as the batch was written.
+// LastOffset returns the original last offset of the batch. Compaction may have removed that record.
 func (b Batch) LastOffset() route.Offset { return b.BaseOffset() + route.Offset(b.LastOffsetDelta()) }
 
-// NextOffset is the offset that follows the batch: where to go on, whether records of it are left or not.
+// NextOffset returns the offset after the batch, which is the next offset to fetch.
 func (b Batch) NextOffset() route.Offset { return b.LastOffset() + 1 }
 
-// LeaderEpoch is the epoch of the leader that appended the batch (KIP-101); -1 when it is not known.
+// LeaderEpoch returns the epoch of the leader that appended the batch (KIP-101), or -1 if it is unknown.
 func (b Batch) LeaderEpoch() int32 {
 	if b.legacy() {
 		return -1
@@ -120,7 +124,8 @@ func (b Batch) LeaderEpoch() int32 {
 	return b.int32(epochAt)
 }
 
-// CRC is the stored checksum: CRC-32C from byte 21 on, or for message sets CRC-32 (IEEE) from the magic byte on.
+// CRC returns the stored checksum. It is a CRC-32C from byte 21 onward, or a CRC-32 (IEEE) from the magic byte onward
+// in the legacy formats.
 func (b Batch) CRC() uint32 {
 	if b.legacy() {
 		return binary.BigEndian.Uint32(b[legacyCRCAt:])
@@ -128,10 +133,10 @@ func (b Batch) CRC() uint32 {
 	return binary.BigEndian.Uint32(b[crcAt:])
 }
 
-// Codec says how the records are compressed.
+// Codec returns the compression codec.
 func (b Batch) Codec() Codec { return Codec(b.attributes() & codecBits) }
 
-// LastOffsetDelta is the distance from the base offset to the last offset; 0 in message sets.
+// LastOffsetDelta returns the last offset minus the base offset. It is 0 in the legacy formats.
 func (b Batch) LastOffsetDelta() int32 {
 	if b.legacy() {
 		return 0
@@ -139,7 +144,8 @@ func (b Batch) LastOffsetDelta() int32 {
 	return b.int32(lastDeltaAt)
 }
 
-// BaseTimestamp is what the records' timestamps are counted from, in milliseconds. When HasDeleteHorizon it is not a time at which anything was produced. -1 in format 0.
+// BaseTimestamp returns the base for the records' timestamp deltas, in Unix milliseconds, or -1 in format 0. If
+// HasDeleteHorizon is true, it is the delete horizon and not a record's timestamp.
 func (b Batch) BaseTimestamp() int64 {
 	if b.legacy() {
 		return b.legacyTimestamp()
@@ -147,7 +153,8 @@ func (b Batch) BaseTimestamp() int64 {
 	return b.int64(baseTimeAt)
 }
 
-// MaxTimestamp is the largest timestamp in milliseconds, or the append time of all records when AppendTime. -1 when there is none.
+// MaxTimestamp returns the highest record timestamp in Unix milliseconds, or -1 if there is none. If AppendTime is
+// true, it is the log append time of all records.
 func (b Batch) MaxTimestamp() int64 {
 	if b.legacy() {
 		return b.legacyTimestamp()
@@ -155,7 +162,7 @@ func (b Batch) MaxTimestamp() int64 {
 	return b.int64(maxTimeAt)
 }
 
-// ProducerID is the id of the idempotent producer (KIP-98); -1 when there is none.
+// ProducerID returns the ID of the idempotent producer (KIP-98), or -1 if there is none.
 func (b Batch) ProducerID() int64 {
 	if b.legacy() {
 		return -1
@@ -163,7 +170,7 @@ func (b Batch) ProducerID() int64 {
 	return b.int64(producerAt)
 }
 
-// ProducerEpoch is the epoch of the producer id; -1 when there is none.
+// ProducerEpoch returns the producer epoch, or -1 if there is none.
 func (b Batch) ProducerEpoch() int16 {
 	if b.legacy() {
 		return -1
@@ -171,7 +178,7 @@ func (b Batch) ProducerEpoch() int16 {
 	return b.int16(prodEpochAt)
 }
 
-// BaseSequence is the sequence number of the first record; -1 when there is none.
+// BaseSequence returns the sequence number of the first record, or -1 if there is none.
 func (b Batch) BaseSequence() int32 {
 	if b.legacy() {
 		return -1
@@ -179,7 +186,8 @@ func (b Batch) BaseSequence() int32 {
 	return b.int32(sequenceAt)
 }
 
-// Records is the number of records in the batch; 0 when compaction removed them all. An entry of a message set says 1; if it is compressed, it may hold more.
+// Records returns the number of records, which is 0 if compaction has removed them all. For a legacy entry it returns
+// 1, although a compressed entry may contain more.
 func (b Batch) Records() int32 {
 	if b.legacy() {
 		return 1
@@ -187,27 +195,29 @@ func (b Batch) Records() int32 {
 	return b.int32(countAt)
 }
 
-// AppendTime says that all records have the broker's append time, which is MaxTimestamp.
+// AppendTime reports whether the timestamp type is LogAppendTime. MaxTimestamp then applies to all records.
 func (b Batch) AppendTime() bool { return b.attributes()&appendTimeBit != 0 && b.Magic() > 0 }
 
-// Transactional says that the batch belongs to a transaction.
+// Transactional reports whether the batch belongs to a transaction.
 func (b Batch) Transactional() bool { return b.flag(transactionalBit) }
 
-// Control says that the batch holds a marker of the broker and no data.
+// Control reports whether the batch is a control batch, such as a transaction marker.
 func (b Batch) Control() bool { return b.flag(controlBit) }
 
-// HasDeleteHorizon says that compaction has put the time at which tombstones go into the base timestamp (KIP-534).
+// HasDeleteHorizon reports whether compaction has replaced the base timestamp with the time at which tombstones may be
+// deleted (KIP-534).
 func (b Batch) HasDeleteHorizon() bool { return b.flag(deleteHorizonBit) }
 
-// flag reads a bit that the old formats do not have.
+// flag reads an attribute bit that exists only in format 2.
 func (b Batch) flag(bit int16) bool { return !b.legacy() && b.int16(attrsAt)&bit != 0 }
 
-// Dense says that no record is missing between the first offset and the last. Only such a batch may pass raw: a broker counts offsets by records.
+// Dense reports whether the batch is a v2 batch with a record at every offset in its range. Only dense batches can be
+// forwarded raw, because a broker requires consecutive offsets in a produced batch.
 func (b Batch) Dense() bool {
 	return !b.legacy() && b.Records() > 0 && int64(b.Records()) == int64(b.LastOffsetDelta())+1
 }
 
-// Abort says that a control batch ends its transaction by aborting it; if it is a transaction marker at all, it commits otherwise.
+// Abort reports whether the batch is a transaction abort marker.
 func (b Batch) Abort() bool {
 	if !b.Control() {
 		return false
@@ -217,12 +227,12 @@ func (b Batch) Abort() bool {
 		return false
 	}
 	marker, err := r.Next()
-	// A marker's key is its version and its type, two bytes each; type 0 is an abort.
+	// The key of a control record is a two-byte version followed by a two-byte type. Type 0 is an abort.
 	return err == nil && len(marker.Key) >= 4 && binary.BigEndian.Uint16(marker.Key[2:]) == 0
 }
 
-// Check looks whether every header field is plausible and gives a *CorruptError for the first that is not. Empty batches, which compaction leaves behind, and control batches are
-// plausible. The records and the CRC are not looked at.
+// Check validates the header and returns a *CorruptError for the first invalid field. Control batches and the empty
+// batches that compaction leaves are valid. Check does not verify the records or the CRC.
 func (b Batch) Check() error {
 	if len(b) < minPrefix {
 		return corrupt(b, "length", len(b), "shorter than the header")
@@ -232,7 +242,7 @@ func (b Batch) Check() error {
 		return err
 	}
 	if total != int64(len(b)) {
-		return corrupt(b, "length", total-prefixSize, "is not the batch's length")
+		return corrupt(b, "length", total-prefixSize, "does not match the size of the batch")
 	}
 	if offset := b.BaseOffset(); offset < 0 {
 		return corrupt(b, "baseOffset", offset, "negative")
@@ -246,7 +256,8 @@ func (b Batch) Check() error {
 	if err := b.checkCounts(); err != nil {
 		return err
 	}
-	// Producer ids may be below -1: mirroring between brokers maps them so (KIP-1279), and nothing here counts on them. Timestamps may be anything that a client cared to send.
+	// The producer ID is not checked, because broker-side mirroring maps IDs to values below -1 (KIP-1279). Timestamps
+	// are not checked, because clients may send any value.
 	switch {
 	case b.LeaderEpoch() < -1:
 		return corrupt(b, "leaderEpoch", b.LeaderEpoch(), "below -1")
@@ -258,7 +269,7 @@ func (b Batch) Check() error {
 	return nil
 }
 
-// checkCounts compares the two counts of a v2 batch with each other and with the bytes that are there.
+// checkCounts checks the record count and the last offset delta of a v2 batch against each other and the payload size.
 func (b Batch) checkCounts() error {
 	count, last, payload := b.Records(), b.LastOffsetDelta(), len(b)-HeaderSize
 	switch {
@@ -271,11 +282,11 @@ func (b Batch) checkCounts() error {
 	case int64(count) > int64(last)+1:
 		return corrupt(b, "recordsCount", count, "more records than offsets")
 	case count > 0 && payload == 0:
-		return corrupt(b, "recordsCount", count, "records without bytes")
+		return corrupt(b, "recordsCount", count, "the payload is empty")
 	case b.Codec() == None && int64(count)*minRecordSize > int64(payload):
-		return corrupt(b, "recordsCount", count, "more records than bytes")
+		return corrupt(b, "recordsCount", count, "too many records for the payload size")
 	case b.Codec() == None && count == 0 && payload > 0:
-		return corrupt(b, "recordsCount", count, "bytes without records")
+		return corrupt(b, "recordsCount", count, "the payload is not empty")
 	}
 	return nil
 }

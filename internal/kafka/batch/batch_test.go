@@ -19,7 +19,7 @@ func TestNext(t *testing.T) {
 	b, rest, err := Next(both)
 	require.NoError(t, err)
 	require.Equal(t, one, b)
-	require.Equal(t, len(one), cap(b), "an append to a batch must not reach the next one")
+	require.Equal(t, len(one), cap(b), "appending to a batch must not overwrite the next batch")
 	b, rest, err = Next(rest)
 	require.NoError(t, err)
 	require.Equal(t, two, b)
@@ -45,7 +45,7 @@ func TestNextRefuses(t *testing.T) {
 	}{
 		{"negative length", func(b Batch) { put32(b, lengthAt, -1) }, "length"},
 		{"length below the header", func(b Batch) { put32(b, lengthAt, HeaderSize-prefixSize-1) }, "length"},
-		{"smallest number", func(b Batch) { put32(b, lengthAt, math.MinInt32) }, "length"},
+		{"minimum length", func(b Batch) { put32(b, lengthAt, math.MinInt32) }, "length"},
 		{"magic 3", func(b Batch) { b[magicAt] = 3 }, "magic"},
 		{"magic -1", func(b Batch) { b[magicAt] = 0xff }, "magic"},
 	} {
@@ -65,25 +65,25 @@ func TestCheck(t *testing.T) {
 	for _, row := range []struct {
 		name   string
 		change func(b Batch)
-		field  string // "" when it must pass
+		field  string // empty if Check must succeed
 	}{
 		{"unchanged", func(Batch) {}, ""},
 		{"length too small", func(b Batch) { put32(b, lengthAt, b.int32(lengthAt)-1) }, "length"},
 		{"length too large", func(b Batch) { put32(b, lengthAt, b.int32(lengthAt)+1) }, "length"},
 		{"base offset negative", func(b Batch) { put64(b, 0, -1) }, "baseOffset"},
 		{"last offset overflows", func(b Batch) { put64(b, 0, math.MaxInt64-2) }, "baseOffset"},
-		{"last of all offsets", func(b Batch) { put64(b, 0, math.MaxInt64-3) }, ""},
+		{"highest possible offset", func(b Batch) { put64(b, 0, math.MaxInt64-3) }, ""},
 		{"leader epoch", func(b Batch) { put32(b, epochAt, -2) }, "leaderEpoch"},
 		{"codec 5", func(b Batch) { b[attrsAt+1] = 5 }, "codec"},
 		{"codec 7", func(b Batch) { b[attrsAt+1] = 7 }, "codec"},
 		{"unused bits", func(b Batch) { b[attrsAt] = 0xff; b[attrsAt+1] = 0x80 }, ""},
 		{"control", func(b Batch) { b[attrsAt+1] = controlBit | transactionalBit }, ""},
 		{"last offset delta negative", func(b Batch) { put32(b, lastDeltaAt, -1) }, "lastOffsetDelta"},
-		{"thinned", func(b Batch) { put32(b, lastDeltaAt, 100) }, ""},
+		{"compacted", func(b Batch) { put32(b, lastDeltaAt, 100) }, ""},
 		{"count negative", func(b Batch) { put32(b, countAt, -1) }, "recordsCount"},
 		{"count beyond the offsets", func(b Batch) { put32(b, countAt, 4) }, "recordsCount"},
 		{"count beyond the bytes", func(b Batch) { put32(b, countAt, 1000); put32(b, lastDeltaAt, 999) }, "recordsCount"},
-		{"no count but bytes", func(b Batch) { put32(b, countAt, 0) }, "recordsCount"},
+		{"zero count with a payload", func(b Batch) { put32(b, countAt, 0) }, "recordsCount"},
 		{"timestamps negative", func(b Batch) { put64(b, baseTimeAt, -1); put64(b, maxTimeAt, -5) }, ""},
 		{"mapped producer id", func(b Batch) { put64(b, producerAt, -57) }, ""},
 		{"producer epoch", func(b Batch) { b[prodEpochAt] = 0x80 }, "producerEpoch"},
@@ -109,7 +109,7 @@ func TestCheckEmpty(t *testing.T) {
 	for _, size := range []int{0, 1, minPrefix - 1, HeaderSize - 1} {
 		requireCorrupt(t, make(Batch, size).Check(), "length")
 	}
-	empty := d.encodeRaw(t, nil, 0)[:HeaderSize] // as compaction leaves it: no payload at all
+	empty := d.encodeRaw(t, nil, 0)[:HeaderSize] // compaction leaves empty batches without a payload
 	put32(empty, lengthAt, HeaderSize-prefixSize)
 	require.NoError(t, empty.Check())
 	require.False(t, empty.Dense())
@@ -157,7 +157,7 @@ func TestDense(t *testing.T) {
 	require.False(t, b.Dense())
 	put32(b, lastDeltaAt, -1)
 	put32(b, countAt, 0)
-	require.False(t, b.Dense(), "none of none is not dense")
+	require.False(t, b.Dense(), "an empty batch is not dense")
 	put32(b, lastDeltaAt, math.MaxInt32)
 	put32(b, countAt, math.MinInt32)
 	require.False(t, b.Dense())

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// benchmark is a batch of the usual sizes: the producer's default, and a tuned one; lz4, records of 1 KB. What counts is the size on the wire.
+// benchmark is an lz4 batch of 1 KB records. The compressed sizes match the default and a tuned producer batch.size.
 type benchmark struct {
 	name    string
 	batch   Batch
@@ -22,7 +22,7 @@ func benchmarks(b *testing.B) []benchmark {
 	return rows
 }
 
-// start counts bytes on the wire.
+// start reports throughput in compressed bytes.
 func (r benchmark) start(b *testing.B) {
 	b.Helper()
 	b.ReportAllocs()
@@ -34,7 +34,7 @@ func (r benchmark) stop(b *testing.B) {
 	b.ReportMetric(float64(r.records)*float64(b.N)/b.Elapsed().Seconds(), "records/s")
 }
 
-// BenchmarkPatch is all that the raw path does to a batch.
+// BenchmarkPatch measures the parsing and patching of a batch on the raw path.
 func BenchmarkPatch(b *testing.B) {
 	for _, row := range benchmarks(b) {
 		b.Run(row.name, func(b *testing.B) {
@@ -65,7 +65,7 @@ func BenchmarkCheckCRC(b *testing.B) {
 	}
 }
 
-// BenchmarkScan is a filter that keeps all.
+// BenchmarkScan measures a filter that keeps every record.
 func BenchmarkScan(b *testing.B) {
 	for _, row := range benchmarks(b) {
 		b.Run(row.name, func(b *testing.B) {
@@ -84,7 +84,7 @@ func BenchmarkScan(b *testing.B) {
 
 func BenchmarkRewrite(b *testing.B) {
 	for _, row := range benchmarks(b) {
-		for _, codec := range codecs() { // none: what this package itself costs
+		for _, codec := range codecs() { // the codec none shows this package's own overhead
 			b.Run(row.name+"/"+codec.String(), func(b *testing.B) {
 				var w Rewriter
 				pieces, err := w.Rewrite([]Batch{row.batch}, Options{Codec: &codec})

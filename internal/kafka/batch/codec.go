@@ -2,10 +2,10 @@ package batch
 
 import "strconv"
 
-// Codec is how a batch's records are compressed.
+// Codec is the compression codec of a batch.
 type Codec int8
 
-// The codecs of the protocol, with the numbers that it gives them. Zstd came with KIP-110 and needs format 2.
+// The codecs, with their values in the Kafka protocol. Zstd (KIP-110) requires message format 2.
 const (
 	None Codec = iota
 	Gzip
@@ -14,7 +14,7 @@ const (
 	Zstd
 )
 
-// String gives the name that Kafka's configuration uses.
+// String returns the name used in Kafka's compression.type setting.
 func (c Codec) String() string {
 	switch c {
 	case None:

@@ -13,7 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestCompress lets franz-go decompress what this package compresses, for sizes around those of blocks and for bytes that do and do not get smaller; one compressor for all.
+// franz-go must be able to decompress the output. The test reuses one compressor, and covers sizes near the block size
+// and both compressible and incompressible data.
 func TestCompress(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
@@ -43,7 +44,7 @@ func TestCompress(t *testing.T) {
 	}
 }
 
-// TestLz4Frames reads every kind of frame that other clients may write.
+// Covers the frame options that other clients may use.
 func TestLz4Frames(t *testing.T) {
 	t.Parallel()
 	src := jsonLike(rand.New(rand.NewPCG(3, 4)), 300_000)
@@ -80,7 +81,7 @@ func TestLz4Frames(t *testing.T) {
 	}
 }
 
-// TestLz4Linked reads blocks that refer to the output of those before, as the C library writes them by default.
+// Linked blocks refer to the output of earlier blocks. The lz4 C library writes them by default.
 func TestLz4Linked(t *testing.T) {
 	t.Parallel()
 	frame := []byte("\x04\x22\x4d\x18\x40\x40\x00")
@@ -98,10 +99,10 @@ func TestLz4Linked(t *testing.T) {
 
 	frame[4] |= lz4Independent
 	_, err = unlz4(nil, frame, 1000)
-	require.Error(t, err, "an independent block must not look back")
+	require.Error(t, err, "an independent block must not refer to earlier output")
 }
 
-// TestXerial reads the stream of snappy-java: several blocks, streams joined, and those cut short.
+// Covers snappy-java streams with several blocks, concatenated streams and truncated streams.
 func TestXerial(t *testing.T) {
 	t.Parallel()
 	header := xerial + "\x00\x00\x00\x01\x00\x00\x00\x01"
@@ -127,7 +128,7 @@ func TestXerial(t *testing.T) {
 	}
 }
 
-// TestMaxDecoded: a few bytes must not claim all memory. The bound itself is allowed.
+// A small batch must not be able to decompress to an unlimited size.
 func TestMaxDecoded(t *testing.T) {
 	t.Parallel()
 	const size = 12 << 20
@@ -149,12 +150,12 @@ func TestMaxDecoded(t *testing.T) {
 			require.Len(t, read(t, &reader, b)[0].Value, size)
 			small := dense(10, codec, 1, 100)
 			require.Equal(t, small.records, read(t, &reader, small.encode(t)))
-			require.Less(t, cap(reader.scratch), size/2, "what a rare large batch needed is given back")
+			require.Less(t, cap(reader.scratch), size/2, "the buffer for a rare large batch is released")
 		})
 	}
 }
 
-// TestDamagedPayload: whatever stands in the payload, there is an error or there are records, never a panic.
+// A corrupted payload yields either records or an error, but never a panic.
 func TestDamagedPayload(t *testing.T) {
 	t.Parallel()
 	for _, codec := range codecs() {
@@ -176,7 +177,7 @@ func TestDamagedPayload(t *testing.T) {
 			for size := HeaderSize; size < len(whole)-1; size++ {
 				b := append(Batch{}, whole[:size]...)
 				put32(b, lengthAt, int32(size-prefixSize))
-				if codec != Lz4 && codec != Gzip { // whose trailers are not needed
+				if codec != Lz4 && codec != Gzip { // these codecs may decode without their trailers
 					require.Error(t, drain(&reader, b), size)
 				} else {
 					_ = drain(&reader, b)
@@ -186,12 +187,12 @@ func TestDamagedPayload(t *testing.T) {
 	}
 }
 
-// drain reads a batch and gives the first error that is not its end.
+// drain reads all records of a batch and returns the first error other than io.EOF.
 func drain(r *Reader, b Batch) error {
 	return r.each(b, func(*Record) error { return nil })
 }
 
-// A client that declares blocks of 4 MiB, as some do for every batch, made each reader of a few bytes take 4 MiB.
+// Regression test: some clients declare 4 MiB blocks for every batch, and decoding even a tiny batch allocated 4 MiB.
 func TestSmallBatchOfLargeBlocksTakesLittleMemory(t *testing.T) {
 	var out bytes.Buffer
 	w := lz4.NewWriter(&out)
@@ -209,5 +210,5 @@ func TestSmallBatchOfLargeBlocksTakesLittleMemory(t *testing.T) {
 		require.Equal(t, src, back)
 	}
 	runtime.ReadMemStats(&after)
-	require.Less(t, (after.TotalAlloc-before.TotalAlloc)/times, uint64(64<<10), "bytes for each")
+	require.Less(t, (after.TotalAlloc-before.TotalAlloc)/times, uint64(64<<10), "bytes allocated per batch")
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// compressor keeps the encoders and the memory that they write to. The zero value is ready.
+// compressor holds reusable encoders and their output buffer. The zero value is ready to use.
 type compressor struct {
 	out      []byte
-	sink     bytes.Buffer // what gzip writes to
+	sink     bytes.Buffer // output of the gzip writers
 	gzip     *gzip.Writer
 	thorough *gzip.Writer
 	lz4      *lz4.Compressor
@@ -26,7 +26,7 @@ type compressor struct {
 // zstdWindow is the window of the zstd encoder in bytes. With the default of 8 MiB, each encoder keeps 16 MiB of history.
 const zstdWindow = 1 << 20
 
-// compress gives the compressed bytes, which are valid until the next call; for None they are src itself.
+// compress returns the compressed bytes, which are valid until the next call. For None it returns src.
 func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 	var err error
 	switch codec {
@@ -34,16 +34,18 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 		return src, nil
 	case Gzip:
 		err = c.gzipAll(src)
-	case Snappy: // one bare block, as librdkafka writes it: readers of the xerial stream take that too
+	case Snappy: // one unframed block, like librdkafka; snappy-java reads that too
 		if s2.MaxEncodedLen(len(src)) < 0 {
-			return nil, fmt.Errorf("compress %d bytes: too many for snappy", len(src))
+			return nil, fmt.Errorf("cannot compress %d bytes: too large for snappy", len(src))
 		}
 		c.out = s2.EncodeSnappy(c.out[:cap(c.out)], src)
 	case Lz4:
 		err = c.lz4Frame(src)
 	case Zstd:
 		if c.zstd == nil {
-			// No checksum: the batch has one. Bytes without repeats, as base64, would be stored as they are, a third larger than other clients make them.
+			// The frame needs no checksum, because the batch has a CRC. Entropy coding is forced because the library
+			// would otherwise store data without matches, such as base64, uncompressed. The batch would then be a third
+			// larger than the original.
 			if c.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true), zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true),
 				zstd.WithWindowSize(zstdWindow), zstd.WithLowerEncoderMem(true)); err != nil {
 				return nil, err
@@ -51,15 +53,17 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 		}
 		c.out = c.zstd.EncodeAll(src, c.out[:0])
 	default:
-		return nil, fmt.Errorf("compress %s: no such codec", codec)
+		return nil, fmt.Errorf("cannot compress with %s: unknown codec", codec)
 	}
 	return c.out, err
 }
 
-// thoroughLevel is the library's first level that gives Huffman codes to a block without repeats. The faster ones store it as it is.
+// thoroughLevel is the lowest gzip level at which the library Huffman-codes a block without matches. Lower levels store
+// such a block uncompressed.
 const thoroughLevel = 7
 
-// gzipAll tries again, thoroughly, if it has saved less than the quarter that Huffman codes alone take off base64.
+// gzipAll compresses src. If that saves less than 25%, which Huffman coding alone achieves on base64, it compresses
+// again at thoroughLevel.
 func (c *compressor) gzipAll(src []byte) (err error) {
 	if c.gzip == nil {
 		c.gzip = gzip.NewWriter(nil)
@@ -68,7 +72,7 @@ func (c *compressor) gzipAll(src []byte) (err error) {
 		return err
 	}
 	if compress.ShannonEntropyBits(src)/8 > len(src)-len(src)/64 {
-		return nil // encrypted or compressed already: no code makes it smaller
+		return nil // encrypted or already compressed, so a higher level cannot help
 	}
 	if c.thorough == nil {
 		if c.thorough, err = gzip.NewWriterLevel(nil, thoroughLevel); err != nil {
@@ -89,11 +93,11 @@ func (c *compressor) gzipWith(w *gzip.Writer, src []byte) error {
 	return err
 }
 
-// lz4FrameStart is the header of a frame of independent blocks of 64 KiB without content checksum, its own checksum included: what the Java client writes and the one kind that all
-// clients read.
+// lz4FrameStart is the header, including its checksum, of a frame with independent 64 KiB blocks and no content
+// checksum. The Java client writes this format, and all clients can read it.
 const lz4FrameStart, lz4FrameBlock = "\x04\x22\x4d\x18\x60\x40\x82", 64 << 10
 
-// lz4Frame writes a frame block by block, without the copies that the library's writer makes.
+// lz4Frame compresses src block by block, which avoids the copies that the library's writer makes.
 func (c *compressor) lz4Frame(src []byte) error {
 	if c.lz4 == nil {
 		c.lz4 = new(lz4.Compressor)
@@ -101,15 +105,15 @@ func (c *compressor) lz4Frame(src []byte) error {
 	c.out = append(c.out[:0], lz4FrameStart...)
 	out := c.out
 	for block := range slices.Chunk(src, lz4FrameBlock) {
-		room := lz4.CompressBlockBound(len(block)) // with less, the library fails on some blocks that do not get smaller
-		out = slices.Grow(out, 4+room)
+		capacity := lz4.CompressBlockBound(len(block)) // with a smaller buffer, the library fails on some incompressible blocks
+		out = slices.Grow(out, 4+capacity)
 		at := len(out) + 4
-		n, err := c.lz4.CompressBlock(block, out[at:at+room])
+		n, err := c.lz4.CompressBlock(block, out[at:at+capacity])
 		if err != nil {
 			return err
 		}
 		size := uint32(n)
-		if n == 0 || n >= len(block) { // it does not get smaller, which the library may tell either way; a size of 0 would end the frame
+		if n == 0 || n >= len(block) { // incompressible, so store the block; a size of 0 would end the frame
 			n, size = len(block), uint32(len(block))|lz4Stored
 			copy(out[at:at+n], block)
 		}

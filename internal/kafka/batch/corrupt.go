@@ -7,13 +7,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// CorruptError says which part of a batch cannot be right. Fetching the batch again may help; reading on after it does not.
+// CorruptError reports an invalid field in a batch. Fetching the batch again may help. The caller must not continue
+// with the data after it.
 type CorruptError struct {
-	Offset route.Offset // Offset is the batch's base offset as its header has it; NoOffset when there are not enough bytes to tell.
-	Field  string       // Field is the name of the field in the protocol's documentation, or the part of the batch.
-	Value  any          // Value is what stands there; nil when there is no single value.
-	Reason string       // Reason says why it cannot be right.
-	Err    error        // Err is what a codec said; may be nil.
+	Offset route.Offset // base offset from the header; NoOffset if the batch is too short
+	Field  string       // field name from the protocol documentation, or a part of the batch
+	Value  any          // the invalid value; nil if there is no single value
+	Reason string       // why the value is invalid
+	Err    error        // the codec's error; may be nil
 }
 
 // Error names the field, its value and the reason.
@@ -29,10 +30,10 @@ func (e *CorruptError) Error() string {
 	return text
 }
 
-// Unwrap gives the codec's error.
+// Unwrap returns the codec's error.
 func (e *CorruptError) Unwrap() error { return e.Err }
 
-// corrupt makes the error for a batch of which at least the first bytes are at hand.
+// corrupt returns a *CorruptError for b, which may be incomplete.
 func corrupt(b []byte, field string, value any, reason string) *CorruptError {
 	offset := route.NoOffset
 	if len(b) >= lengthAt {

@@ -2,10 +2,10 @@ package batch
 
 import "hash/crc32"
 
-//nolint:gochecknoglobals // hash/crc32 makes the table once for the process and knows its hardware path by this very pointer; it is never written.
+//nolint:gochecknoglobals // hash/crc32 selects its hardware implementation by this pointer; the table is read-only
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// CheckCRC computes the checksum of the whole batch and compares it with the stored one. It is the only check that reads the payload.
+// CheckCRC computes the checksum of the batch and returns a *CorruptError if it differs from the stored one.
 func (b Batch) CheckCRC() error {
 	var got uint32
 	if b.legacy() {
@@ -14,15 +14,15 @@ func (b Batch) CheckCRC() error {
 		got = crc32.Checksum(b[attrsAt:], castagnoli)
 	}
 	if want := b.CRC(); got != want {
-		return corrupt(b, "crc", want, "does not match the bytes")
+		return corrupt(b, "crc", want, "does not match the contents")
 	}
 	return nil
 }
 
-// shiftCRC gives the effect that n zero bytes have on a CRC-32C register: c times x^(8n) modulo the polynomial. Since a CRC is linear, this carries a difference in the header
-// over a payload that is not read.
+// shiftCRC returns the CRC-32C register c after n zero bytes, which is c times x^(8n) modulo the polynomial. Because a
+// CRC is linear, this propagates a header change past the payload without reading the payload.
 func shiftCRC(c uint32, n int) uint32 {
-	// x^(8·2^k) for k = 0, 1, 2 …: each is the square of the one before. A length has at most 31 bits.
+	// powers[k] is x^(8·2^k), the square of powers[k-1]. A batch length has at most 31 bits.
 	powers := [31]uint32{
 		0x00800000, 0x00008000, 0x82f63b78, 0x6ea2d55c, 0x18b8ea18, 0x510ac59a, 0xb82be955, 0xb8fdb1e7,
 		0x88e56f72, 0x74c360a4, 0xe4172b16, 0x0d65762a, 0x35d73a62, 0x28461564, 0xbf455269, 0xe2ea32dc,
@@ -37,7 +37,7 @@ func shiftCRC(c uint32, n int) uint32 {
 	return c
 }
 
-// mulCRC multiplies two polynomials modulo CRC-32C's, in its reflected form: bit 31 is x⁰.
+// mulCRC multiplies two polynomials modulo the CRC-32C polynomial. It uses the reflected form, where bit 31 is x⁰.
 func mulCRC(a, b uint32) uint32 {
 	const polynomial = 0x82F63B78
 	var product uint32

@@ -14,21 +14,21 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// What may be wrong with compressed bytes, where the codec's library does not say it.
+// Decompression errors that this package detects itself.
 var (
-	errTooLarge = errors.New("decompresses to more than the bound")
-	errSnappy   = errors.New("snappy: block length does not fit the bytes")
-	errLz4      = errors.New("lz4: not a frame, or cut short")
+	errTooLarge = errors.New("decompressed size exceeds the limit")
+	errSnappy   = errors.New("snappy: block length exceeds the remaining data")
+	errLz4      = errors.New("lz4: invalid or truncated frame")
 )
 
-// decompressor keeps the decoders that need memory of their own, so that they are made once. The zero value is ready.
+// decompressor holds reusable decoders. The zero value is ready to use.
 type decompressor struct {
 	source bytes.Reader
 	gzip   *gzip.Reader
 	zstd   *zstd.Decoder
 }
 
-// decompress puts the bytes of src into dst, whose memory is used again, and no more than limit of them.
+// decompress decompresses src, reusing the memory of dst. It returns errTooLarge if the result exceeds limit bytes.
 func (d *decompressor) decompress(dst []byte, codec Codec, src []byte, limit int) ([]byte, error) {
 	dst = dst[:0]
 	switch codec {
@@ -41,7 +41,7 @@ func (d *decompressor) decompress(dst []byte, codec Codec, src []byte, limit int
 	case Zstd:
 		return d.unzstd(dst, src, limit)
 	default:
-		return nil, fmt.Errorf("decompress %s: no such codec", codec)
+		return nil, fmt.Errorf("cannot decompress %s: unknown codec", codec)
 	}
 }
 
@@ -76,7 +76,8 @@ func (d *decompressor) gunzip(dst, src []byte, limit int) ([]byte, error) {
 	}
 }
 
-// xerial is how the stream of snappy-java begins, which the Java client writes: two int32 versions follow, then blocks with their length as int32. Other clients write one bare block.
+// xerial is the magic number of the snappy-java stream format, which the Java client writes. It is followed by two
+// int32 versions, and then by blocks with an int32 length prefix. Other clients write one unframed block.
 const xerial, xerialHeader = "\x82SNAPPY\x00", 16
 
 func unsnappy(dst, src []byte, limit int) ([]byte, error) {
@@ -100,7 +101,7 @@ func unsnappy(dst, src []byte, limit int) ([]byte, error) {
 
 // nextXerialBlock returns the next block of a snappy-java stream, or io.EOF.
 func nextXerialBlock(src []byte) (block, rest []byte, err error) {
-	for bytes.HasPrefix(src, []byte(xerial)) && len(src) >= xerialHeader { // also in the middle: streams may be joined
+	for bytes.HasPrefix(src, []byte(xerial)) && len(src) >= xerialHeader { // streams may be concatenated
 		src = src[xerialHeader:]
 	}
 	if len(src) == 0 {
@@ -116,7 +117,7 @@ func nextXerialBlock(src []byte) (block, rest []byte, err error) {
 	return src[:size], src[size:], nil
 }
 
-// unsnappyBlock uses s2, which reads snappy's blocks faster than the original.
+// unsnappyBlock uses s2, which decodes snappy blocks faster than the reference implementation.
 func unsnappyBlock(dst, block []byte, limit int) ([]byte, error) {
 	size, err := s2.DecodedLen(block)
 	if err != nil {
@@ -133,7 +134,9 @@ func unsnappyBlock(dst, block []byte, limit int) ([]byte, error) {
 	return dst[:len(dst)+len(out)], nil
 }
 
-// An lz4 frame: magic, flags, block size, optional content size and dictionary id, header checksum; blocks with their length, little endian, whose top bit means stored; a zero ends them.
+// An lz4 frame starts with a magic number, flags, the block size, an optional content size, an optional dictionary ID
+// and a header checksum. Each block has a little-endian length prefix whose top bit marks an uncompressed block. A
+// length of zero ends the frame.
 const (
 	lz4Magic        = 0x184D2204
 	lz4Independent  = 0x20
@@ -143,12 +146,13 @@ const (
 	lz4Stored       = 1 << 31
 	lz4Window       = 64 << 10
 
-	lz4LeastRoom = 4 << 10 // for a block at first,
-	lz4Growth    = 4       // and by how much it grows while it is not enough
+	lz4MinBuffer = 4 << 10 // initial output buffer for a block
+	lz4Growth    = 4       // growth factor when the buffer is too small
 )
 
-// unlz4 reads a frame straight into dst. The library's reader would copy through blocks of its own and, for format 0, refuse the header checksum, which Kafka's clients got wrong
-// there (KAFKA-3160). Checksums are not looked at: the batch's CRC has covered these bytes.
+// unlz4 decodes a frame directly into dst. The library's reader would copy the data, and would reject the incorrect
+// header checksum that Kafka clients write in message format 0 (KAFKA-3160). Frame checksums are not verified, because
+// the batch CRC covers the same bytes.
 func unlz4(dst, src []byte, limit int) ([]byte, error) {
 	frame, src, err := lz4Header(src)
 	if err != nil {
@@ -180,18 +184,18 @@ func (f lz4Frame) decodeBlock(dst, src []byte, limit int) (out, rest []byte, err
 		return nil, nil, errLz4
 	}
 	free := limit - len(dst)
-	block := lz4Block{stored: word&lz4Stored != 0, linked: f.flags&lz4Independent == 0, room: min(f.blockMax, free), scarce: free < f.blockMax}
+	block := lz4Block{stored: word&lz4Stored != 0, linked: f.flags&lz4Independent == 0, capacity: min(f.blockMax, free), limited: free < f.blockMax}
 	out, err = unlz4Block(dst, src[:size], block)
 	return out, src[end:], err
 }
 
-// lz4Frame is what a frame's header says.
+// lz4Frame holds the parameters from a frame header.
 type lz4Frame struct {
 	flags    byte
-	blockMax int // the largest size of a block when decompressed
+	blockMax int // maximum decompressed size of a block
 }
 
-// lz4Header reads the header and gives what follows it.
+// lz4Header parses the frame header and returns the bytes after it.
 func lz4Header(src []byte) (f lz4Frame, rest []byte, err error) {
 	if len(src) < 7 || binary.LittleEndian.Uint32(src) != lz4Magic {
 		return f, nil, errLz4
@@ -212,24 +216,27 @@ func lz4Header(src []byte) (f lz4Frame, rest []byte, err error) {
 	return f, src[size:], nil
 }
 
-// lz4Block says how a block is to be read: stored as it is; linked to the output before it; with room for so many bytes, which is scarce when the bound leaves less than a block may have.
+// lz4Block describes how to decode a block. A stored block is uncompressed. A linked block may refer to earlier output.
+// capacity is the maximum output size in bytes, and limited means that the memory limit, not the frame's block size,
+// determines it.
 type lz4Block struct {
-	stored, linked, scarce bool
-	room                   int
+	stored, linked, limited bool
+	capacity                int
 }
 
 func unlz4Block(dst, block []byte, how lz4Block) ([]byte, error) {
 	if how.stored {
-		if len(block) > how.room {
+		if len(block) > how.capacity {
 			return nil, errTooLarge
 		}
 		return append(dst, block...), nil
 	}
-	// Clients declare blocks of 4 MiB for batches of a few bytes: so much memory for each of them would cost more than everything else.
-	for room := max(lz4LeastRoom, lz4Growth*len(block), cap(dst)-len(dst)); ; room *= lz4Growth {
-		room = min(room, how.room)
-		dst = slices.Grow(dst, room)
-		out, before := dst[len(dst):len(dst)+room], dst[:0]
+	// Some clients declare 4 MiB blocks even for tiny batches. Allocating that much for each batch would dominate the
+	// cost, so start small and grow.
+	for capacity := max(lz4MinBuffer, lz4Growth*len(block), cap(dst)-len(dst)); ; capacity *= lz4Growth {
+		capacity = min(capacity, how.capacity)
+		dst = slices.Grow(dst, capacity)
+		out, before := dst[len(dst):len(dst)+capacity], dst[:0]
 		if how.linked {
 			before = dst[max(0, len(dst)-lz4Window):]
 		}
@@ -237,9 +244,9 @@ func unlz4Block(dst, block []byte, how lz4Block) ([]byte, error) {
 		switch {
 		case err == nil:
 			return dst[:len(dst)+n], nil
-		case room < how.room: // the library does not tell a lack of room from damage
-		case how.scarce:
-			return nil, errTooLarge // most likely
+		case capacity < how.capacity: // retry: the library reports a small buffer and corrupt data alike
+		case how.limited:
+			return nil, errTooLarge // the most likely cause
 		default:
 			return nil, err
 		}
@@ -267,7 +274,7 @@ func (d *decompressor) unzstd(dst, src []byte, limit int) ([]byte, error) {
 			return out, nil
 		case size < limit: // the library does not always distinguish a full buffer from corrupt data
 		default:
-			return nil, errTooLarge // the stream finds corrupt data
+			return nil, errTooLarge // the streaming decoder then detects corrupt data
 		}
 	}
 }

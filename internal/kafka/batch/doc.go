@@ -1,15 +1,18 @@
-// Package batch reads, checks, patches and rewrites Kafka record batches as they stand in Fetch responses and Produce requests.
+// Package batch parses, validates, patches and rewrites Kafka record batches in their wire format. It supports v2
+// record batches, the legacy message formats 0 and 1, and all compression codecs.
 //
-// It owns the knowledge of the bytes: the v2 batch and its header, the two message formats before it (magic 0 and 1), the codecs, and what may be changed in a batch that passes
-// through compressed. A batch that passes raw is patched in place (Batch.Patch): its CRC follows from the old one and from the changed header bytes, so a payload bit that was
-// flipped on the way is still found by the target's broker. A batch that cannot pass raw is decoded and encoded anew (Rewriter), and only then is a CRC computed in full.
+// A batch takes one of two paths:
+//   - Raw: [Batch.Patch] changes the header in place and leaves the payload compressed. The new CRC is derived from the
+//     old one, so the target broker still detects a corrupted payload.
+//   - Rewrite: a [Rewriter] decodes the records and encodes them into new batches with a new CRC.
 //
-// Promises: no input bytes, however hostile, make it panic or exceed its share of the memory limit (see SetMemoryLimit). Invalid input
-// is a *CorruptError, and input that does not fit is a *TooLargeError. It does no IO, starts no
-// goroutines, logs nothing and reads no clock.
+// No input can make decoding panic or exceed its share of the memory limit (see [SetMemoryLimit]). Invalid input
+// returns a *CorruptError, and input that needs too much memory returns a *TooLargeError. The package does no I/O,
+// starts no goroutines, does not log and does not read the clock.
 //
-// Bytes have one owner. A Batch is a view of the caller's buffer. A Record is a view of its Reader's memory (or of the batch, when that is not compressed) and lives until the
-// next call. What Rewriter.Rewrite returns is freshly allocated and the caller's.
+// A [Batch] is a view of the caller's buffer. A [Record] is a view of its Reader's buffer, or of the batch if that is
+// uncompressed, and is valid until the next call to the Reader. The batches that [Rewriter.Rewrite] returns are newly
+// allocated and belong to the caller.
 //
-// It imports the standard library, route and the codec libraries, never a Kafka client.
+// This package imports only the standard library, route and the codec libraries. It must not import a Kafka client.
 package batch

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fuzzMax keeps a fuzzing process small.
+// fuzzMax limits the memory use of a fuzzing process.
 const fuzzMax = 1 << 20
 
-// seed adds what the Java client wrote; testdata/fuzz has what fuzzing found to be worth keeping.
+// seed adds the golden batches to the corpus. testdata/fuzz has additional inputs found by fuzzing.
 func seed(f *testing.F) {
 	f.Helper()
 	files, err := filepath.Glob(filepath.Join("testdata", "golden", "*.bin"))
@@ -29,7 +29,7 @@ func seed(f *testing.F) {
 	}
 }
 
-// FuzzNext cuts anything into batches and asks each for everything.
+// FuzzNext splits arbitrary bytes into batches and calls the accessors of each batch.
 func FuzzNext(f *testing.F) {
 	seed(f)
 	f.Fuzz(func(t *testing.T, records []byte) {
@@ -37,7 +37,7 @@ func FuzzNext(f *testing.F) {
 		for rest := records; ; {
 			b, next, err := Next(rest)
 			if err != nil {
-				require.Equal(t, err == io.EOF, len(rest) == 0) //nolint:errorlint // the contract is io.EOF itself
+				require.Equal(t, err == io.EOF, len(rest) == 0) //nolint:errorlint // Next must return io.EOF unwrapped
 				return
 			}
 			require.Equal(t, len(rest), len(b)+len(next))
@@ -50,16 +50,16 @@ func FuzzNext(f *testing.F) {
 				continue
 			}
 			require.GreaterOrEqual(t, b.NextOffset(), b.BaseOffset())
-			signed := b.CheckCRC() == nil
+			crcValid := b.CheckCRC() == nil
 			patched := append(Batch{}, b...)
 			patched.Patch(Producer{ID: 1, Epoch: 2, Sequence: 3})
 			require.NoError(t, patched.Check())
-			require.Equal(t, signed, patched.CheckCRC() == nil, "a patch neither signs nor breaks")
+			require.Equal(t, crcValid, patched.CheckCRC() == nil, "Patch must not change whether the CRC is valid")
 		}
 	})
 }
 
-// FuzzRewrite reads whatever passes Check, in all formats. What can be rewritten must read the same afterwards.
+// FuzzRewrite checks that a successful rewrite preserves the records, in all message formats.
 func FuzzRewrite(f *testing.F) {
 	seed(f)
 	f.Fuzz(func(t *testing.T, records []byte) {
@@ -102,10 +102,10 @@ func FuzzRewrite(f *testing.F) {
 	})
 }
 
-// FuzzDecompress gives anything to each codec.
+// FuzzDecompress passes arbitrary bytes to each codec.
 func FuzzDecompress(f *testing.F) {
 	for _, codec := range codecs()[1:] {
-		f.Add(int8(codec), dumbCompress(f, codec, bytes.Repeat([]byte("again and "), 20)))
+		f.Add(int8(codec), refCompress(f, codec, bytes.Repeat([]byte("again and "), 20)))
 	}
 	f.Add(int8(Snappy), []byte(xerial+"\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00\x05\x03\x08one"))
 	f.Add(int8(Lz4), []byte("\x04\x22\x4d\x18\x40\x40\x00\x05\x00\x00\x00\x40abcd\x09\x00\x00\x00\x04\x04\x00\x50efghi\x00\x00\x00\x00"))

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// goldenRecord is a line of golden.json, written as Golden.java writes it.
+// goldenRecord is a record in golden.json, in the format that Golden.java writes.
 type goldenRecord struct {
 	Offset    route.Offset `json:"offset"`
 	Timestamp int64        `json:"timestamp"`
@@ -42,7 +42,7 @@ type goldenBatch struct {
 
 	Count   int            `json:"count"`
 	Digest  string         `json:"digest"`
-	Records []goldenRecord `json:"records"` // only when they are few
+	Records []goldenRecord `json:"records"` // only for small batches
 }
 
 type golden struct {
@@ -50,7 +50,7 @@ type golden struct {
 	Batches []goldenBatch `json:"batches"`
 }
 
-// goldens reads the set: what the Java client wrote, and what it says is in there.
+// goldens loads the descriptions of the batches that the Java client wrote.
 func goldens(t testing.TB) []golden {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", "golden", "golden.json"))
@@ -67,7 +67,7 @@ func (g golden) bytes(t testing.TB) []byte {
 	return b
 }
 
-// headerOf puts what the package reads from a header into the form of the golden set.
+// headerOf converts a batch header to the golden format.
 func headerOf(b Batch) goldenBatch {
 	return goldenBatch{
 		Magic: b.Magic(), LastOffset: b.LastOffset(), MaxTimestamp: b.MaxTimestamp(), Codec: b.Codec().String(), AppendTime: b.AppendTime(), Transactional: b.Transactional(),
@@ -76,7 +76,7 @@ func headerOf(b Batch) goldenBatch {
 	}
 }
 
-// toGolden gives a record as a consumer of the batch sees it.
+// toGolden converts a record to the golden format, with the timestamp that a consumer sees.
 func toGolden(b Batch, r Record) goldenRecord {
 	g := goldenRecord{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: [][2][]byte{}}
 	if b.AppendTime() {
@@ -99,7 +99,7 @@ func digest(t testing.TB, records []goldenRecord) string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-// TestGoldenRead reads what the Java client wrote.
+// The Reader must decode the Java client's batches exactly as the Java client does.
 func TestGoldenRead(t *testing.T) {
 	t.Parallel()
 	for _, g := range goldens(t) {
@@ -131,7 +131,8 @@ func TestGoldenRead(t *testing.T) {
 	}
 }
 
-// TestGoldenRewrite rewrites what the Java client wrote, to every codec, and lets franz-go's consumer read both: format 2 out, the same records, nothing else changed.
+// Rewrites the Java client's batches with every codec. franz-go's consumer must read the same records from the input
+// and the output.
 func TestGoldenRewrite(t *testing.T) {
 	t.Parallel()
 	for _, g := range goldens(t) {
@@ -145,8 +146,9 @@ func TestGoldenRewrite(t *testing.T) {
 				require.Empty(t, pieces)
 				return
 			}
-			// franz-go refuses the header checksum that the Java client writes into lz4 frames of format 0; the same records are there with gzip.
-			want := dumbRead(t, golden{Name: strings.Replace(g.Name, "v0-lz4", "v0-gzip", 1)}.bytes(t), 0)
+			// franz-go rejects the Java client's lz4 header checksum in message format 0. The gzip file has the same
+			// records.
+			want := refRead(t, golden{Name: strings.Replace(g.Name, "v0-lz4", "v0-gzip", 1)}.bytes(t), 0)
 			var w Rewriter
 			for _, codec := range codecs() {
 				pieces, err := w.Rewrite(in, Options{Codec: &codec, AppendTime: true})
@@ -156,13 +158,13 @@ func TestGoldenRewrite(t *testing.T) {
 				require.Equal(t, in[len(in)-1].NextOffset(), pieces[0].Next)
 				require.True(t, pieces[0].Batch.Dense())
 				require.Equal(t, codec, pieces[0].Batch.Codec())
-				requireSameRecords(t, want, dumbRead(t, pieces[0].Batch, 0))
+				requireSameRecords(t, want, refRead(t, pieces[0].Batch, 0))
 			}
 		})
 	}
 }
 
-// TestGoldenControl tells abort markers from commit markers and from those that are neither.
+// Abort must be true for abort markers only.
 func TestGoldenControl(t *testing.T) {
 	t.Parallel()
 	for _, g := range goldens(t) {
@@ -171,7 +173,7 @@ func TestGoldenControl(t *testing.T) {
 	}
 }
 
-// cut gives all batches of a partition's records.
+// cut splits records into batches.
 func cut(t testing.TB, records []byte) []Batch {
 	t.Helper()
 	var batches []Batch
@@ -185,7 +187,7 @@ func cut(t testing.TB, records []byte) []Batch {
 	}
 }
 
-// requireSameRecords compares all but the offsets, which must be dense from 0 in got.
+// requireSameRecords compares everything except the offsets, which must be consecutive from 0 in got.
 func requireSameRecords(t testing.TB, want, got []Record) {
 	t.Helper()
 	require.Len(t, got, len(want))

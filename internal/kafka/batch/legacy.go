@@ -8,15 +8,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// An entry of a message set: offset 8, length 4, CRC 4, magic 1, attributes 1, timestamp 8 (format 1 only), key and value, each with its length as int32, -1 for null.
-// In a compressed entry the value is a message set of its own.
+// A legacy message set entry consists of the offset (8 bytes), length (4), CRC (4), magic byte (1), attributes (1),
+// timestamp (8, format 1 only), key and value. The key and the value have an int32 length prefix, which is -1 for null.
+// The value of a compressed entry is a nested message set.
 const (
 	legacyCRCAt   = 12
 	legacyAttrsAt = 17
 	legacyTimeAt  = 18
 )
 
-// legacyKeyAt is the place of the key's length.
+// legacyKeyAt returns the byte offset of the key's length prefix.
 func legacyKeyAt(magic int8) int {
 	if magic == 0 {
 		return legacyTimeAt
@@ -24,10 +25,10 @@ func legacyKeyAt(magic int8) int {
 	return legacyTimeAt + 8
 }
 
-// legacySize is the length of the smallest entry: null key, null value.
+// legacySize returns the size of the smallest entry, which has a null key and a null value.
 func legacySize(magic int8) int { return legacyKeyAt(magic) + 8 }
 
-// legacyTimestamp reads the timestamp, which format 0 does not have.
+// legacyTimestamp returns the timestamp, or -1 in format 0.
 func (b Batch) legacyTimestamp() int64 {
 	if b.Magic() == 0 {
 		return -1
@@ -35,16 +36,16 @@ func (b Batch) legacyTimestamp() int64 {
 	return b.int64(legacyTimeAt)
 }
 
-// checkLegacy looks at what is left to check when offset, length and magic are right.
+// checkLegacy validates the codec, the key and the value. The caller has checked the offset, length and magic byte.
 func (b Batch) checkLegacy() error {
 	if codec := b.Codec(); codec > Lz4 {
-		return corrupt(b, "codec", int8(codec), "unknown codec for this format")
+		return corrupt(b, "codec", int8(codec), "unknown codec for this message format")
 	}
 	_, _, err := b.legacyKeyValue()
 	return err
 }
 
-// legacyKeyValue gives key and value; nil is null.
+// legacyKeyValue returns the key and the value. A null field is nil.
 func (b Batch) legacyKeyValue() (key, value []byte, err error) {
 	key, rest, ok := legacyBytes(b[legacyKeyAt(b.Magic()):])
 	if !ok {
@@ -57,7 +58,7 @@ func (b Batch) legacyKeyValue() (key, value []byte, err error) {
 	return key, value, nil
 }
 
-// legacyBytes cuts a field off that begins with its length.
+// legacyBytes splits a length-prefixed field off b.
 func legacyBytes(b []byte) (field, rest []byte, ok bool) {
 	if len(b) < 4 {
 		return nil, nil, false
@@ -73,7 +74,7 @@ func legacyBytes(b []byte) (field, rest []byte, ok bool) {
 	return b[:size:size], b[size:], true
 }
 
-// resetLegacy begins with an entry of a message set: the entry itself, or the message set in it.
+// resetLegacy prepares to read a legacy entry, or the nested message set if the entry is compressed.
 func (r *Reader) resetLegacy() error {
 	r.rest, r.shift, r.last = r.batch, 0, route.NoOffset
 	if r.batch.Codec() == None {
@@ -89,7 +90,8 @@ func (r *Reader) resetLegacy() error {
 	if err = r.open(value); err != nil || r.batch.Magic() == 0 {
 		return err
 	}
-	// Format 1 counts the offsets inside from the first; the entry has that of the last (KIP-31). So the last one inside has to be found.
+	// In format 1, the inner offsets are relative and the wrapper has the absolute offset of the last record (KIP-31).
+	// Converting them requires the last inner offset, so read to the end first.
 	whole, streamed := r.rest, r.stream != nil
 	last, err := r.lastInnerOffset()
 	if err != nil {
@@ -101,7 +103,7 @@ func (r *Reader) resetLegacy() error {
 		}
 	}
 	if r.shift = r.batch.BaseOffset() - last; r.shift < 0 {
-		return r.fail("offset", last, "an inner offset beyond the entry's")
+		return r.fail("offset", last, "the inner offset exceeds the wrapper's offset")
 	}
 	return nil
 }
@@ -127,24 +129,25 @@ func (r *Reader) nextEntry() (Batch, error) {
 	}
 	inner, rest, err := Next(r.rest)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, r.fail("value", nil, "the message set inside is not whole")
+		return nil, r.fail("value", nil, "the nested message set is truncated or invalid")
 	}
 	r.rest = rest
 	return inner, err
 }
 
-// nextLegacy gives the next record of a message set. An offset inside may not leave the entry's, nor go back.
+// nextLegacy returns the next record of a message set. Inner offsets must increase and must not exceed the wrapper's
+// offset.
 func (r *Reader) nextLegacy() (*Record, error) {
 	inner, err := r.nextEntry()
 	if err != nil {
 		return nil, err
 	}
 	if err := inner.Check(); err != nil {
-		return nil, r.fail("value", nil, "the message set inside: "+err.Error())
+		return nil, r.fail("value", nil, "invalid nested message set: "+err.Error())
 	}
-	nested := inner.Codec() != None // an entry that is not compressed is read as a set of one
+	nested := inner.Codec() != None // an uncompressed entry is read as a message set with one entry
 	if inner.Magic() != r.batch.Magic() || nested {
-		return nil, r.fail("value", nil, "an entry inside is compressed or of another format")
+		return nil, r.fail("value", nil, "a nested entry is compressed or has a different message format")
 	}
 	key, value, err := inner.legacyKeyValue()
 	if err != nil {
@@ -152,7 +155,7 @@ func (r *Reader) nextLegacy() (*Record, error) {
 	}
 	offset := inner.BaseOffset() + r.shift
 	if offset <= r.last || offset > r.batch.BaseOffset() {
-		return nil, r.fail("offset", offset, "out of order or beyond the entry's")
+		return nil, r.fail("offset", offset, "out of order or greater than the wrapper's offset")
 	}
 	r.record = Record{Offset: offset, Timestamp: inner.legacyTimestamp(), Key: key, Value: value, Headers: r.headers[:0]}
 	r.last = offset

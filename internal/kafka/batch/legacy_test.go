@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// entry makes an entry of a message set. Its timestamp, where the format has one, is 1000 and the offset.
+// entry builds a legacy message set entry. In format 1, its timestamp is 1000 plus the offset.
 func entry(magic int8, offset route.Offset, attributes byte, key, value []byte) Batch {
 	b := make(Batch, legacyKeyAt(magic))
 	put64(b, 0, int64(offset))
@@ -31,14 +31,14 @@ func entry(magic int8, offset route.Offset, attributes byte, key, value []byte) 
 	return b
 }
 
-// wrapped makes a compressed entry of others.
+// wrapped builds a compressed entry that contains the inner entries.
 func wrapped(t testing.TB, magic int8, offset route.Offset, codec Codec, inner ...Batch) Batch {
 	t.Helper()
 	var set []byte
 	for _, b := range inner {
 		set = append(set, b...)
 	}
-	return entry(magic, offset, byte(codec), nil, dumbCompress(t, codec, set))
+	return entry(magic, offset, byte(codec), nil, refCompress(t, codec, set))
 }
 
 func TestLegacyOffsets(t *testing.T) {
@@ -49,10 +49,10 @@ func TestLegacyOffsets(t *testing.T) {
 		want  []route.Offset
 	}{
 		{"single", entry(0, 7, 0, nil, nil), []route.Offset{7}},
-		{"format 0 has them absolute", wrapped(t, 0, 9, Gzip, entry(0, 5, 0, nil, nil), entry(0, 9, 0, nil, nil)), []route.Offset{5, 9}},
-		{"format 1 counts from the first", wrapped(t, 1, 9, Gzip, entry(1, 0, 0, nil, nil), entry(1, 1, 0, nil, nil)), []route.Offset{8, 9}},
-		{"format 1 thinned", wrapped(t, 1, 9, Lz4, entry(1, 1, 0, nil, nil), entry(1, 4, 0, nil, nil)), []route.Offset{6, 9}},
-		{"nothing inside", wrapped(t, 1, 9, Gzip), []route.Offset{}},
+		{"format 0 has absolute offsets", wrapped(t, 0, 9, Gzip, entry(0, 5, 0, nil, nil), entry(0, 9, 0, nil, nil)), []route.Offset{5, 9}},
+		{"format 1 has relative offsets", wrapped(t, 1, 9, Gzip, entry(1, 0, 0, nil, nil), entry(1, 1, 0, nil, nil)), []route.Offset{8, 9}},
+		{"format 1 compacted", wrapped(t, 1, 9, Lz4, entry(1, 1, 0, nil, nil), entry(1, 4, 0, nil, nil)), []route.Offset{6, 9}},
+		{"empty wrapper", wrapped(t, 1, 9, Gzip), []route.Offset{}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -72,13 +72,13 @@ func TestLegacyRefuses(t *testing.T) {
 		name  string
 		batch Batch
 	}{
-		{"inner cut short", wrapped(t, 1, 9, Gzip, plain[:len(plain)-1])},
+		{"inner entry truncated", wrapped(t, 1, 9, Gzip, plain[:len(plain)-1])},
 		{"inner of format 0", wrapped(t, 1, 9, Gzip, entry(0, 0, 0, nil, nil))},
 		{"inner of format 2", wrapped(t, 1, 9, Gzip, dense(0, None, 1, 10).encode(t))},
 		{"compressed twice", wrapped(t, 1, 9, Gzip, wrapped(t, 1, 0, Gzip, plain))},
-		{"inner offset beyond", wrapped(t, 1, 9, Gzip, entry(1, 10, 0, nil, nil))},
-		{"inner offset beyond, format 0", wrapped(t, 0, 9, Gzip, entry(0, 10, 0, nil, nil))},
-		{"offsets go back", wrapped(t, 0, 9, Gzip, entry(0, 9, 0, nil, nil), entry(0, 8, 0, nil, nil))},
+		{"inner offset too large", wrapped(t, 1, 9, Gzip, entry(1, 10, 0, nil, nil))},
+		{"inner offset too large, format 0", wrapped(t, 0, 9, Gzip, entry(0, 10, 0, nil, nil))},
+		{"decreasing offsets", wrapped(t, 0, 9, Gzip, entry(0, 9, 0, nil, nil), entry(0, 8, 0, nil, nil))},
 		{"inner offset overflows", wrapped(t, 1, 9, Gzip, entry(1, 0, 0, nil, nil), entry(1, math.MinInt64, 0, nil, nil), entry(1, 1, 0, nil, nil))},
 		{"null value", entry(1, 9, byte(Gzip), nil, nil)},
 	} {

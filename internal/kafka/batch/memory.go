@@ -21,11 +21,11 @@ import (
 const (
 	defaultMemoryLimit = 256 << 20
 
-	bufferDivisor = 128     // limits.buffer is this fraction of the memory limit,
-	maxBuffer     = 4 << 20 // up to this size in bytes. More memory then adds workspaces.
+	bufferDivisor = 128     // limits.buffer is the memory limit divided by this
+	maxBuffer     = 4 << 20 // cap for limits.buffer; more memory adds workspaces instead
 	// workspaceDivisor is the memory limit per workspace, in units of limits.buffer. A workspace has about six buffers and the state of its codecs.
 	workspaceDivisor = 32
-	recordDivisor    = 16 // limits.record is this fraction of the memory limit.
+	recordDivisor    = 16 // limits.record is the memory limit divided by this
 	// decodedFactor bounds the decompressed size of a batch, as a multiple of the memory limit. Streaming needs no memory for that size, but
 	// it takes time, during which other partitions wait.
 	decodedFactor = 4
@@ -108,7 +108,7 @@ func (r *Reader) reserve(size int) {
 	}
 }
 
-// reserveUpTo is reserve for a size that the batch dictates. It fails if the size exceeds the limit.
+// reserveUpTo is like reserve, for a size that comes from the batch. It fails if the size exceeds the limit.
 func (r *Reader) reserveUpTo(what string, size, limit int) error {
 	if size > limit {
 		return r.tooLarge(what, size, limit)
@@ -117,7 +117,7 @@ func (r *Reader) reserveUpTo(what string, size, limit int) error {
 	return nil
 }
 
-// tooLarge ends the batch.
+// tooLarge stops reading the batch and returns a *TooLargeError.
 func (r *Reader) tooLarge(what string, size, limit int) error {
 	err := &TooLargeError{Offset: int64(r.batch.BaseOffset()), What: what, Size: size, Limit: limit, Memory: r.limits.memory}
 	r.batch = nil
@@ -126,11 +126,11 @@ func (r *Reader) tooLarge(what string, size, limit int) error {
 
 // TooLargeError reports a batch that cannot be decoded within the memory limit. The batch may be valid.
 type TooLargeError struct {
-	Offset int64  // Offset is the base offset of the batch.
-	What   string // What names the part that is too large, such as "a decompressed record".
-	Size   int    // Size is the number of bytes that this part needs at least.
-	Limit  int    // Limit is the number of bytes that this part may have. It is proportional to Memory.
-	Memory int    // Memory is the memory limit of the process in bytes.
+	Offset int64  // base offset of the batch
+	What   string // the part that is too large, such as "a decompressed record"
+	Size   int    // minimum number of bytes that this part needs
+	Limit  int    // maximum number of bytes for this part; proportional to Memory
+	Memory int    // memory limit of the process, in bytes
 }
 
 // Error names the size and the setting.

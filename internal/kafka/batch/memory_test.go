@@ -15,7 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// tinyMemory gives buffers of 64 KiB and records of up to 512 KiB, so that small test data exercises streams and limits.
+// tinyMemory results in 64 KiB buffers and a 512 KiB record limit, so that small test data exercises streaming and the
+// limits.
 const tinyMemory = 8 << 20
 
 // decodeIn decodes a batch within a budget and returns the digest of each record by offset.
@@ -38,7 +39,7 @@ func digestsOf(records []Record) map[route.Offset]uint64 {
 }
 
 // withPayload returns the batch with its records compressed by encode.
-func withPayload(t *testing.T, d dumb, codec Codec, encode func(raw []byte) []byte) Batch {
+func withPayload(t *testing.T, d refBatch, codec Codec, encode func(raw []byte) []byte) Batch {
 	t.Helper()
 	d.codec = None
 	b := d.encode(t)

@@ -5,21 +5,24 @@ import (
 	"hash/crc32"
 )
 
-// Producer is what a target's broker checks the order of batches by (KIP-98): a producer id, its epoch and the sequence number of the batch's first record. -1, -1, -1 is none.
+// Producer holds the header fields that a broker uses for idempotence (KIP-98): the producer ID, the producer epoch and
+// the sequence of the batch's first record. All three are -1 for a non-idempotent batch.
 type Producer struct {
 	ID       int64
 	Epoch    int16
 	Sequence int32
 }
 
-// Patch makes a fetched v2 batch one that may be produced, in place: base offset 0, leader epoch -1, the bits for append time, transaction and delete horizon cleared, and the
-// producer's fields set. The base timestamp stays, since the records' timestamps are counted from it, also when it was a delete horizon.
+// Patch prepares a fetched v2 batch for producing, in place. It sets the base offset to 0 and the leader epoch to -1,
+// clears the LogAppendTime, transactional and delete horizon flags, and writes the producer fields. The base timestamp
+// is kept even if it was a delete horizon, because the records' timestamps are relative to it.
 //
-// The CRC is carried over the change and never computed from the payload, so that a payload damaged before or after is still refused by the target's broker. A batch may be
-// patched any number of times. Message sets cannot be patched (they go through a Rewriter) and make it panic.
+// The CRC is adjusted for the header change and never recomputed from the payload, so the target broker still rejects a
+// corrupted payload. A batch may be patched repeatedly. Patch panics on a legacy message set, which must go through a
+// Rewriter.
 func (b Batch) Patch(p Producer) {
 	if b.legacy() {
-		panic("BUG: patching a batch of an old format")
+		panic("BUG: cannot patch a legacy message set")
 	}
 	header := b[attrsAt:HeaderSize]
 	before := crc32.Checksum(header, castagnoli)
@@ -28,13 +31,13 @@ func (b Batch) Patch(p Producer) {
 	attributes := b.int16(attrsAt) &^ (appendTimeBit | transactionalBit | deleteHorizonBit)
 	binary.BigEndian.PutUint16(b[attrsAt:], uint16(attributes))
 	b.putProducer(p)
-	// Both checksums have the same length and start, so what they have in common cancels out: the difference is that of the changed bits alone.
+	// The two checksums cover the same number of bytes, so their XOR depends only on the changed bits.
 	if delta := before ^ crc32.Checksum(header, castagnoli); delta != 0 {
 		binary.BigEndian.PutUint32(b[crcAt:], b.CRC()^shiftCRC(delta, len(b)-HeaderSize))
 	}
 }
 
-// putProducer writes the three producer fields and leaves the CRC alone.
+// putProducer writes the producer fields without updating the CRC.
 func (b Batch) putProducer(p Producer) {
 	binary.BigEndian.PutUint64(b[producerAt:], uint64(p.ID))
 	binary.BigEndian.PutUint16(b[prodEpochAt:], uint16(p.Epoch))

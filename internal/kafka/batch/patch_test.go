@@ -12,14 +12,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The vectors were computed apart from this code; a real broker accepted batches patched so.
+// These vectors were computed independently of this package. A real broker accepted batches that were patched this way.
 const (
 	vectorOld   = "004b 00000002 0000018bcfe56800 0000018bcfe568c8 0000000000000037 0003 00000011 00000003"
 	vectorNew   = "0003 00000002 0000018bcfe56800 0000018bcfe568c8 0000000000002329 0000 0000002a 00000003"
 	vectorDelta = 0xfff14987
 )
 
-// vector makes a batch with the given header from byte 21 on and a payload of n bytes.
+// vector builds a batch with the given header bytes from offset 21 onward and a payload of n bytes.
 func vector(t *testing.T, header string, n int) Batch {
 	t.Helper()
 	b := make(Batch, HeaderSize+n)
@@ -63,7 +63,7 @@ func TestPatchVectors(t *testing.T) {
 	}
 }
 
-// TestShiftPowers needs every power, also those of lengths that no test has the memory for.
+// Checks every table entry, including those for lengths that are too large to allocate in a test.
 func TestShiftPowers(t *testing.T) {
 	t.Parallel()
 	power := uint32(0x00800000)
@@ -73,7 +73,7 @@ func TestShiftPowers(t *testing.T) {
 	}
 }
 
-// TestPatchProperty patches anything and computes the CRC in full.
+// Patches random batches and compares the adjusted CRC with a recomputed one.
 func TestPatchProperty(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -93,7 +93,7 @@ func TestPatchProperty(t *testing.T) {
 			require.Equal(t, p, got)
 		}
 		require.False(t, b.AppendTime() || b.Transactional() || b.HasDeleteHorizon())
-		require.Equal(t, before.int16(attrsAt)&^0x58, b.int16(attrsAt), "other bits stay")
+		require.Equal(t, before.int16(attrsAt)&^0x58, b.int16(attrsAt), "other attribute bits are unchanged")
 		require.Equal(t, int64(0), b.int64(0))
 		require.Equal(t, int32(-1), b.LeaderEpoch())
 		require.Equal(t, before[lastDeltaAt:producerAt], b[lastDeltaAt:producerAt])
@@ -101,7 +101,7 @@ func TestPatchProperty(t *testing.T) {
 	})
 }
 
-// TestPatchKeepsDamage is why a CRC is never computed anew on the raw path.
+// Patch must not turn a corrupted batch into one with a valid CRC.
 func TestPatchKeepsDamage(t *testing.T) {
 	t.Parallel()
 	b := dense(10, Lz4, 3, 50).encode(t)
@@ -110,7 +110,7 @@ func TestPatchKeepsDamage(t *testing.T) {
 	requireCorrupt(t, b.CheckCRC(), "crc")
 }
 
-// TestPatchHorizon: the records' times are counted from the delete horizon, so they stay right only if it stays.
+// Record timestamps are relative to the delete horizon, so Patch must keep the base timestamp.
 func TestPatchHorizon(t *testing.T) {
 	t.Parallel()
 	d := dense(10, None, 3, 50)
@@ -124,7 +124,7 @@ func TestPatchHorizon(t *testing.T) {
 		want[i].Offset -= 10
 	}
 	require.Equal(t, want, read(t, new(Reader), b))
-	require.Equal(t, want, dumbRead(t, b, 0))
+	require.Equal(t, want, refRead(t, b, 0))
 }
 
 func TestPatchAllocates(t *testing.T) {

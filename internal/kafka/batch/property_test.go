@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// bytesOrNil draws a field: null, empty, or some bytes, now and then enough for several blocks of a codec.
+// bytesOrNil draws a field that is null, empty, short, or occasionally long enough for several codec blocks.
 func bytesOrNil(t *rapid.T, name string) []byte {
 	switch rapid.IntRange(0, 9).Draw(t, name+" kind") {
 	case 0:
@@ -24,11 +24,11 @@ func bytesOrNil(t *rapid.T, name string) []byte {
 	}
 }
 
-// drawn is an input batch and what is known to be in it, the times being those of the producer.
+// drawn is a generated batch and its expected records, with the producer's timestamps.
 type drawn struct {
 	batch   Batch
 	records []Record
-	max     int64 // the append time when the batch has one
+	max     int64 // the log append time, if the batch has one
 }
 
 func drawRecord(t *rapid.T, offset route.Offset, headers bool) Record {
@@ -41,10 +41,10 @@ func drawRecord(t *rapid.T, offset route.Offset, headers bool) Record {
 	return r
 }
 
-// drawModern draws a batch of format 2: dense or thinned, of data or a marker.
+// drawModern draws a v2 batch: dense or compacted, data or control.
 func drawModern(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 	tb.Helper()
-	d := dumb{codec: rapid.SampledFrom(codecs()).Draw(t, "codec")}
+	d := refBatch{codec: rapid.SampledFrom(codecs()).Draw(t, "codec")}
 	d.header.FirstOffset, d.header.FirstTimestamp = int64(next), rapid.Int64Range(-1, 1<<42).Draw(t, "base")
 	d.header.Attributes = int16(rapid.SampledFrom([]int{0, 0, appendTimeBit, transactionalBit, deleteHorizonBit, controlBit | transactionalBit}).Draw(t, "bits"))
 	d.header.ProducerID = rapid.Int64Range(-1, 100).Draw(t, "producer")
@@ -65,7 +65,7 @@ func drawModern(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 	return out
 }
 
-// drawLegacy draws an entry of a message set, alone or with others in it.
+// drawLegacy draws a legacy entry, either uncompressed or with a nested message set.
 func drawLegacy(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 	tb.Helper()
 	magic := int8(rapid.IntRange(0, 1).Draw(t, "magic"))
@@ -92,7 +92,7 @@ func drawLegacy(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 	return out
 }
 
-// TestReaderProperty: the package, franz-go's consumer and what was put in agree.
+// The Reader and franz-go's consumer must both return the records that were encoded.
 func TestReaderProperty(t *testing.T) {
 	t.Parallel()
 	var reader Reader
@@ -111,11 +111,11 @@ func TestReaderProperty(t *testing.T) {
 				got[i].Timestamp = d.max
 			}
 		}
-		require.Equal(rt, dumbRead(t, d.batch, 0), got)
+		require.Equal(rt, refRead(t, d.batch, 0), got)
 	})
 }
 
-// TestRewriteProperty compares any rewrite with the plain way to do the same: a list of records, cropped and mapped.
+// Compares random rewrites with a reference that filters and maps a list of records.
 func TestRewriteProperty(t *testing.T) {
 	t.Parallel()
 	var w Rewriter
@@ -129,7 +129,7 @@ func TestRewriteProperty(t *testing.T) {
 			AppendTime: rapid.Bool().Draw(rt, "append time"),
 		}
 		if rapid.Bool().Draw(rt, "map?") {
-			o.Map = dumbMap
+			o.Map = refMap
 		}
 		if rapid.Bool().Draw(rt, "codec?") {
 			codec := rapid.SampledFrom(codecs()).Draw(rt, "output codec")
@@ -139,12 +139,12 @@ func TestRewriteProperty(t *testing.T) {
 			draw := rapid.SampledFrom([]func(testing.TB, *rapid.T, route.Offset) drawn{drawModern, drawModern, drawLegacy}).Draw(rt, "format")
 			d := draw(t, rt, next)
 			in, next = append(in, d.batch), d.batch.NextOffset()
-			want = append(want, dumbRewrite(d, o)...)
+			want = append(want, refRewrite(d, o)...)
 		}
 		before := slices.Concat(in...)
 		pieces, err := w.Rewrite(in, o)
 		require.NoError(rt, err)
-		require.Equal(rt, before, slices.Concat(in...), "the input must stay as it is: it may still go raw")
+		require.Equal(rt, before, slices.Concat(in...), "the input must be unchanged, because it may still be forwarded raw")
 		if len(want) == 0 {
 			require.Empty(rt, pieces)
 			return
@@ -158,8 +158,8 @@ func TestRewriteProperty(t *testing.T) {
 	})
 }
 
-// dumbMap decides by the offset alone, so that it can be asked twice.
-func dumbMap(r *Record) (Verdict, error) {
+// refMap depends only on the offset, so it returns the same verdict for the rewriter and the reference.
+func refMap(r *Record) (Verdict, error) {
 	switch r.Offset % 4 {
 	case 0:
 		return Drop, nil
@@ -172,7 +172,7 @@ func dumbMap(r *Record) (Verdict, error) {
 	}
 }
 
-func dumbRewrite(d drawn, o Options) []Record {
+func refRewrite(d drawn, o Options) []Record {
 	var out []Record
 	for _, r := range d.records {
 		if r.Offset < o.From {

@@ -12,22 +12,25 @@ import (
 // headerBytes is the size of a Header in memory. A header can take as little as two bytes in a record.
 const headerBytes = 40
 
-// headerRoom is how many headers a record has room for at least, so that to add some costs no allocation a record.
-const headerRoom = 16
+// spareHeaders is spare capacity in a record's header slice, so that a handler can append headers without allocating.
+const spareHeaders = 16
 
-// Reader decodes batches of all formats, one after the other, and uses its memory again for each. The zero value is ready. Not for concurrent use.
+// Reader decodes the records of batches in any message format, and reuses its buffers between batches. The zero value
+// is ready to use. It is not safe for concurrent use.
 //
-// A Reader obeys the size limits of the memory budget, but its buffers are not charged to that budget. Use Each for batches from producers.
+// A Reader obeys the size limits of the memory budget, but its buffers are not charged to that budget. Use Each for
+// untrusted batches.
 type Reader struct {
-	// MaxDecoded bounds the size in bytes that a batch may decompress to, which bounds the time to decode it. Zero means four times the memory limit.
+	// MaxDecoded limits the decompressed size of a batch in bytes, and therefore the decoding time. Zero means four
+	// times the memory limit.
 	MaxDecoded int
 
 	batch   Batch
-	rest    []byte       // what is not read yet, decompressed
+	rest    []byte       // decompressed bytes not read yet
 	left    int32        // records not read yet (format 2)
-	shift   route.Offset // what is added to offsets of a message set
-	last    route.Offset // the offset of the record before; below the base offset at first
-	body    []byte       // the record's body as it stands in the batch; nil for a message set
+	shift   route.Offset // added to the inner offsets of a legacy message set
+	last    route.Offset // offset of the previous record; initially below the base offset
+	body    []byte       // encoded body of the current record; nil in the legacy formats
 	record  Record
 	headers []Header
 	scratch []byte
@@ -39,8 +42,9 @@ type Reader struct {
 	large   bool    // the Reader holds the large-buffer lock of its budget
 }
 
-// Each calls visit for every record of a batch, until visit returns an error. The record is valid during the call. Each waits for its share of the
-// memory budget, so visit must not block and must not decode another batch. The error is a *CorruptError, a *TooLargeError or that of visit.
+// Each calls visit for every record of a batch, until visit returns an error. The record is valid only during the call.
+// Each waits for its share of the memory budget, so visit must not block or decode another batch. The error is a
+// *CorruptError, a *TooLargeError or the error from visit.
 func Each(b Batch, visit func(*Record) error) error {
 	w := processBudget().acquire(0)
 	defer w.release()
@@ -65,14 +69,15 @@ func (r *Reader) each(b Batch, visit func(*Record) error) error {
 	}
 }
 
-// forget drops every reference to the last batch, which would keep its whole fetch response in memory.
+// forget drops all references to the last batch. They would keep its whole Fetch response in memory.
 func (r *Reader) forget() {
 	r.batch, r.rest, r.left, r.body, r.stream, r.record = nil, nil, 0, nil, nil, Record{}
 	clear(r.headers[:cap(r.headers)])
 	r.codecs.source.Reset(nil)
 }
 
-// Reset begins with a batch: checks its header and decompresses its records. The CRC is not looked at. Records of the batch before become invalid. The batch must not change while it is read.
+// Reset starts reading a batch. It validates the header, but not the CRC, and starts decompression. Records from the
+// previous batch become invalid. The batch must not be modified while it is being read.
 func (r *Reader) Reset(b Batch) error {
 	r.batch, r.rest, r.left, r.body, r.stream = b, nil, 0, nil, nil
 	r.limits = cmp.Or(r.budget, processBudget()).limits
@@ -80,7 +85,7 @@ func (r *Reader) Reset(b Batch) error {
 	if cap(r.scratch) > 2*r.limits.buffer {
 		r.scratch = nil
 	}
-	r.headers = slices.Grow(r.headers[:0], headerRoom)
+	r.headers = slices.Grow(r.headers[:0], spareHeaders)
 	if err := b.Check(); err != nil {
 		return err
 	}
@@ -89,7 +94,7 @@ func (r *Reader) Reset(b Batch) error {
 	}
 	r.left, r.last = b.Records(), b.BaseOffset()-1
 	if r.left == 0 {
-		return nil // whatever a codec makes of no bytes
+		return nil // ignore the payload, which may be an empty compressed stream
 	}
 	return r.open(b[HeaderSize:])
 }
@@ -112,7 +117,8 @@ func (r *Reader) open(payload []byte) error {
 	return nil
 }
 
-// Next gives the next record; io.EOF at the end. The record, and all that it points to, is valid until the next call of Next or Reset. After any other error the rest of the batch is lost.
+// Next returns the next record, or io.EOF after the last one. The record and its slices are valid until the next call
+// to Next or Reset. After any other error, the rest of the batch cannot be read.
 func (r *Reader) Next() (*Record, error) {
 	if r.batch == nil {
 		return nil, io.EOF
@@ -132,7 +138,7 @@ func (r *Reader) Next() (*Record, error) {
 func (r *Reader) nextRecord() (*Record, error) {
 	if r.left == 0 {
 		if len(r.rest) > 0 {
-			return nil, r.fail("recordsCount", r.batch.Records(), "bytes are left after the last record")
+			return nil, r.fail("recordsCount", r.batch.Records(), "unexpected data after the last record")
 		}
 		return nil, io.EOF
 	}
@@ -142,44 +148,44 @@ func (r *Reader) nextRecord() (*Record, error) {
 	}
 	end := i + int(size)
 	bytes := r.rest[i:end:end]
-	timestampDelta, i := varint(bytes, 1) // the first byte is the attributes, which mean nothing
+	timestampDelta, i := varint(bytes, 1) // skip the unused attributes byte
 	offsetDelta, i := varint(bytes, i)
 	if i < 0 || offsetDelta < 0 || offsetDelta > int64(r.batch.LastOffsetDelta()) {
-		return nil, r.fail("offset delta", offsetDelta, "outside of the batch")
+		return nil, r.fail("offset delta", offsetDelta, "outside the batch's offset range")
 	}
 	offset := r.batch.BaseOffset() + route.Offset(offsetDelta)
 	if offset <= r.last {
-		return nil, r.fail("offset delta", offsetDelta, "not larger than the one before")
+		return nil, r.fail("offset delta", offsetDelta, "not greater than the previous record's")
 	}
 	r.record.Offset, r.record.Timestamp = offset, r.batch.BaseTimestamp()+timestampDelta
 	r.body = bytes[i:]
 	if err := r.decodeBody(); err != nil {
 		return nil, err
 	}
-	r.headers = r.record.Headers // larger than before, perhaps; a handler may put its own slice into the record, so the memory is remembered apart
+	r.headers = r.record.Headers // keep the buffer for reuse, because a handler may replace record.Headers
 	r.rest, r.last, r.left = r.rest[end:], offset, r.left-1
 	return &r.record, nil
 }
 
 // decodeBody parses the key, the value and the headers of the record.
 func (r *Reader) decodeBody() error {
-	count, i, wrong := r.record.decodeKeyValue(r.body)
+	count, i, invalid := r.record.decodeKeyValue(r.body)
 	if count > cap(r.headers) {
 		if err := r.reserveUpTo("the list of record headers", count*headerBytes, r.limits.record); err != nil {
 			return err
 		}
-		r.headers = make([]Header, 0, count+headerRoom)
+		r.headers = make([]Header, 0, count+spareHeaders)
 	}
-	if wrong == "" {
-		wrong = r.record.decodeHeaders(r.body[i:], count, r.headers)
+	if invalid == "" {
+		invalid = r.record.decodeHeaders(r.body[i:], count, r.headers)
 	}
-	if wrong != "" {
-		return r.fail(wrong, nil, "does not fit the record")
+	if invalid != "" {
+		return r.fail(invalid, nil, "does not fit the record")
 	}
 	return nil
 }
 
-// fail ends the batch.
+// fail stops reading the batch and returns a *CorruptError.
 func (r *Reader) fail(field string, value any, reason string) error {
 	err := corrupt(r.batch, field, value, reason)
 	r.batch = nil

@@ -10,20 +10,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// minRecordSize is the length in bytes of the smallest record of format 2: each of its seven fields takes one byte at least.
+// minRecordSize is the size in bytes of the smallest v2 record. Each of its seven fields takes at least one byte.
 const minRecordSize = 7
 
-// Record is one record of a batch, as a view: see Reader.Next for how long it lives. Its byte slices may be replaced by others, but their bytes must not be written to: they may
-// be those of a batch that passes on raw.
+// Record is a view of one record; see [Reader.Next] for its lifetime. Callers may replace its byte slices, but must not
+// modify their contents, which may belong to a batch that is forwarded raw.
 type Record struct {
-	Offset    route.Offset // Offset in the source's log.
-	Timestamp int64        // Timestamp in milliseconds as the producer gave it, also when the batch has an append time; -1 when there is none.
-	Key       []byte       // Key is nil when null.
-	Value     []byte       // Value is nil when null.
-	Headers   []Header     // Headers in their order; keys may repeat. The room behind them is this record's alone: they may be appended to.
+	Offset    route.Offset // offset in the source log
+	Timestamp int64        // Unix milliseconds as set by the producer, even with LogAppendTime; -1 if there is none
+	Key       []byte       // nil if null
+	Value     []byte       // nil if null
+	Headers   []Header     // in order; keys may repeat; appending is safe
 }
 
-// Digest is a number for the record's key, value and headers by which two records are told apart. It is never 0.
+// Digest returns a hash of the record's key, value and headers, for comparing records. It is never 0.
 func (r *Record) Digest() uint64 {
 	h := fnv.New64a()
 	for _, field := range [][]byte{r.Key, r.Value} {
@@ -36,7 +36,7 @@ func (r *Record) Digest() uint64 {
 	return h.Sum64() | 1
 }
 
-// writeSized puts the length before the field, -1 for null, so that no two records are the same row of bytes.
+// writeSized writes a field with a length prefix (-1 for null), so that different records never hash the same bytes.
 func writeSized(h hash.Hash, field []byte) {
 	size := int64(len(field))
 	if field == nil {
@@ -48,16 +48,17 @@ func writeSized(h hash.Hash, field []byte) {
 	_, _ = h.Write(field)
 }
 
-// Header is one of a record's headers. Key points into the same memory as the record and lives as long (strings.Clone keeps it).
+// Header is a record header. Key aliases the record's memory and has the same lifetime; use strings.Clone to keep it.
 type Header struct {
 	Key   string
-	Value []byte // Value is nil when null.
+	Value []byte // nil if null
 }
 
-// A record of format 2: length, attributes (one byte, unused), timestamp delta, offset delta, then what is here called its body: key, value, headers. All numbers are zigzag varints.
-// The body does not depend on the batch, so it is copied as it stands when a record moves to another one.
+// A v2 record consists of the length, an unused attributes byte, the timestamp delta, the offset delta, and the key,
+// value and headers. This package calls the last three the body. All numbers are zigzag varints. The body does not
+// depend on the batch, so it is copied unchanged when a record moves to another batch.
 
-// varint reads a number at place i; next is negative when there is none.
+// varint reads a varint at index i. next is the index after it, or negative if the varint is invalid.
 func varint(b []byte, i int) (v int64, next int) {
 	if uint(i) < uint(len(b)) && b[i] < 0x80 {
 		return int64(b[i]>>1) ^ -int64(b[i]&1), i + 1
@@ -65,7 +66,7 @@ func varint(b []byte, i int) (v int64, next int) {
 	return longVarint(b, i)
 }
 
-// longVarint is varint for numbers of more than one byte, apart so that the usual case is inlined.
+// longVarint is the slow path of varint. It is separate so that the one-byte case can be inlined.
 func longVarint(b []byte, i int) (v int64, next int) {
 	if i < 0 || i >= len(b) {
 		return 0, -1
@@ -77,7 +78,7 @@ func longVarint(b []byte, i int) (v int64, next int) {
 	return v, i + n
 }
 
-// varintSize is the number of bytes that a number takes.
+// varintSize returns the encoded size of v in bytes.
 func varintSize(v int64) int {
 	u := uint64(v)<<1 ^ uint64(v>>63)
 	n := 1
@@ -87,7 +88,7 @@ func varintSize(v int64) int {
 	return n
 }
 
-// sized reads a field that begins with its length; null when that is -1.
+// sized reads a length-prefixed field. A length of -1 means null. next is negative if the field is invalid.
 func sized(b []byte, i int) (field []byte, next int) {
 	size, i := varint(b, i)
 	if i < 0 || size < -1 || size > int64(len(b)-i) {
@@ -102,7 +103,7 @@ func sized(b []byte, i int) (field []byte, next int) {
 
 // decodeKeyValue reads the key, the value and the header count of a body. next is the index of the first header. wrong is the name of the invalid
 // field, or "".
-func (r *Record) decodeKeyValue(body []byte) (headers, next int, wrong string) {
+func (r *Record) decodeKeyValue(body []byte) (headers, next int, invalid string) {
 	var i int
 	if r.Key, i = sized(body, 0); i < 0 {
 		return 0, 0, "key"
@@ -119,7 +120,7 @@ func (r *Record) decodeKeyValue(body []byte) (headers, next int, wrong string) {
 
 // decodeHeaders reads count headers, which must fill the rest of the body. It reuses the memory of headers. It returns the name of the invalid
 // field, or "".
-func (r *Record) decodeHeaders(body []byte, count int, headers []Header) (wrong string) {
+func (r *Record) decodeHeaders(body []byte, count int, headers []Header) (invalid string) {
 	i := 0
 	headers = headers[:0]
 	for range count {
@@ -130,7 +131,7 @@ func (r *Record) decodeHeaders(body []byte, count int, headers []Header) (wrong 
 		if value, i = sized(body, i); i < 0 {
 			return "header value"
 		}
-		name := unsafe.String(unsafe.SliceData(key), len(key)) //nolint:gosec // a string a header would be an allocation a header; Header says how long it lives
+		name := unsafe.String(unsafe.SliceData(key), len(key)) //nolint:gosec // avoids an allocation per header; Header documents the lifetime
 		headers = append(headers, Header{Key: name, Value: value})
 	}
 	r.Headers = headers
@@ -140,7 +141,7 @@ func (r *Record) decodeHeaders(body []byte, count int, headers []Header) (wrong 
 	return ""
 }
 
-// appendBody writes key, value and headers.
+// appendBody appends the encoded key, value and headers.
 func (r *Record) appendBody(dst []byte) []byte {
 	dst = appendSized(dst, r.Key)
 	dst = appendSized(dst, r.Value)
@@ -152,7 +153,7 @@ func (r *Record) appendBody(dst []byte) []byte {
 	return dst
 }
 
-// bodySize is the number of bytes that appendBody writes. A null field takes as many as an empty one.
+// bodySize returns the number of bytes that appendBody appends. Null and empty fields have the same size.
 func (r *Record) bodySize() int {
 	field := func(n int) int { return varintSize(int64(n)) + n }
 	size := field(len(r.Key)) + field(len(r.Value)) + varintSize(int64(len(r.Headers)))
@@ -162,7 +163,7 @@ func (r *Record) bodySize() int {
 	return size
 }
 
-// appendSized writes a field and its length.
+// appendSized appends a length-prefixed field.
 func appendSized(dst, field []byte) []byte {
 	if field == nil {
 		return binary.AppendVarint(dst, -1)
@@ -170,7 +171,7 @@ func appendSized(dst, field []byte) []byte {
 	return append(binary.AppendVarint(dst, int64(len(field))), field...)
 }
 
-// appendHead writes what a record has before its body: its length, and its deltas to the batch that it is to be in.
+// appendHead appends the fields that precede a record's body: the length, the attributes and the two deltas.
 func appendHead(dst []byte, timestampDelta, offsetDelta int64, bodySize int) []byte {
 	dst = binary.AppendVarint(dst, int64(1+varintSize(timestampDelta)+varintSize(offsetDelta)+bodySize))
 	dst = append(dst, 0)

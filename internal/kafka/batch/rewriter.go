@@ -11,32 +11,39 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Verdict is what is to happen to a record.
+// Verdict is a Map function's decision about a record.
 type Verdict int8
 
-// The verdicts. Changed must be said when any field of the record is another than before: a kept record is copied as it stood.
+// The verdicts. A Map function must return Changed if it modified any field, because Keep copies the original bytes.
 const (
 	Keep Verdict = iota
 	Changed
 	Drop
 )
 
-// Options says what a rewrite is to do.
+// Options controls a rewrite.
 type Options struct {
-	From       route.Offset                   // From is where to begin: records below it are left out, without asking Map.
-	Codec      *Codec                         // Codec of the output; nil keeps that of the first input batch that has records.
-	MaxBytes   int                            // MaxBytes bounds an output batch, in bytes on the wire; 0 asks for a single batch.
-	MaxOutput  int                            // MaxOutput ends the rewrite early once the pieces use this many bytes (see Piece.Size); 0 is no limit.
-	AppendTime bool                           // AppendTime gives the records of a batch with append time that time, so that the target's readers see what the source's see.
-	Map        func(*Record) (Verdict, error) // Map decides on each record and may change it, but not its offset; nil keeps all.
+	// From is the first source offset to include. Earlier records are skipped without calling Map.
+	From route.Offset
+	// Codec is the output codec. If it is nil, the codec of the first input batch with records is used.
+	Codec *Codec
+	// MaxBytes limits the encoded size of each output batch. If it is 0, the output is a single batch.
+	MaxBytes int
+	// MaxOutput ends the rewrite early once the pieces use this many bytes (see Piece.Size). 0 means no limit.
+	MaxOutput int
+	// AppendTime copies the timestamp of a LogAppendTime batch into its records, so that consumers of the target see
+	// the same timestamps as consumers of the source.
+	AppendTime bool
+	// Map filters and modifies records. It must not change a record's offset. If it is nil, all records are kept.
+	Map func(*Record) (Verdict, error)
 }
 
 // Piece is one output batch of a rewrite.
 type Piece struct {
 	Batch     Batch
-	First     route.Offset // First is the source offset of the first record in it.
-	Next      route.Offset // Next is the source offset after all that the piece covers, left-out records included: where to go on once it is stored.
-	Oversized bool         // Oversized says that it is one record that does not fit MaxBytes.
+	First     route.Offset // source offset of the first record
+	Next      route.Offset // source offset to resume from once the piece is stored; includes dropped records
+	Oversized bool         // the piece is a single record that exceeds MaxBytes
 }
 
 // PieceOverhead estimates the bytes that are needed to keep track of one batch. It matters for very small batches.
@@ -54,8 +61,8 @@ const (
 // errOutputLimit ends a rewrite that has reached Options.MaxOutput.
 var errOutputLimit = errors.New("output limit reached")
 
-// Rewriter makes new batches of the records of others. The zero value is ready. Each call waits for its share of the memory budget, so a Map
-// function must not block and must not decode another batch.
+// Rewriter decodes batches and encodes their records into new batches. The zero value is ready to use. Each call waits
+// for its share of the memory budget, so a Map function must not block or decode another batch.
 type Rewriter struct {
 	// MaxDecoded is Reader.MaxDecoded for the input.
 	MaxDecoded int
@@ -64,26 +71,31 @@ type Rewriter struct {
 // workspace holds the buffers and the codec state for one call of Each, Rewrite or Scan. Later calls reuse them.
 type workspace struct {
 	reader Reader
-	raw    []byte // the encoded records of the batch being made, as if it becomes one
-	marks  []mark // one for each of them
-	part   []byte // the encoded records of a part, when it has to be split
+	raw    []byte // pending records, encoded as one uncompressed batch
+	marks  []mark // one for each record in raw
+	part   []byte // encoded records of one piece, if raw must be split
 	header [HeaderSize]byte
-	codec  Codec // of the output, when the options leave it to the input
+	codec  Codec // output codec if Options.Codec is nil
 	codecs compressor
 }
 
-// mark remembers of a record what is needed to move it to another batch.
+// mark holds the information needed to move a record to another batch.
 type mark struct {
-	offset    route.Offset // in the source's log
+	offset    route.Offset // in the source log
 	timestamp int64
-	body, end int // places in raw
+	body, end int // byte offsets in raw
 }
 
-// Rewrite makes as few batches as it can of the records of all input batches, which follow each other in one partition. Control batches are left out. If nothing is left there are
-// no pieces; else the last piece's Next is that of the last input batch. Offsets in the output are dense from 0, the producer is none (Batch.Patch sets it), the CRC is computed.
-// The pieces' memory is the caller's. The error is a *CorruptError or a *TooLargeError for the input, or that of Map with the record's offset; there are no pieces then.
+// Rewrite merges the records of consecutive batches from one partition into new batches, and splits them as MaxBytes
+// requires. Control batches are skipped. If no records remain, the result is empty. Otherwise the last piece's Next is
+// the offset after the last input batch.
 //
-// If MaxOutput ends the rewrite early, the last piece's Next is the offset of the first record that is not in any piece. A later call continues with that offset as From.
+// Each output batch has consecutive offsets from 0, a valid CRC and no producer ID (see [Batch.Patch]). The pieces
+// belong to the caller. The error is a *CorruptError or a *TooLargeError for the input, or the error from Map with the
+// record's offset. There are no pieces after an error.
+//
+// If MaxOutput ends the rewrite early, the last piece's Next is the offset of the first record that is not in any
+// piece. To continue, call Rewrite again with that offset as From.
 func (rw *Rewriter) Rewrite(in []Batch, o Options) ([]Piece, error) {
 	w := processBudget().acquire(rw.MaxDecoded)
 	defer w.release()
@@ -105,7 +117,7 @@ func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.
 			return nil, 0, err
 		}
 		if next = b.NextOffset(); b.Control() || b.Records() == 0 {
-			continue // they are never compressed, so they have no say in the codec either
+			continue // these are never compressed, so they must not determine the output codec
 		}
 		if o.Codec == nil {
 			w.codec = b.Codec()
@@ -181,12 +193,13 @@ func (o *Options) apply(b Batch, record *Record) (Verdict, error) {
 	}
 	verdict, err := o.Map(record)
 	if err != nil {
-		return Drop, fmt.Errorf("map record %d: %w", offset, err)
+		return Drop, fmt.Errorf("handler failed on the record at offset %d: %w", offset, err)
 	}
 	return verdict, nil
 }
 
-// add appends a record to the batch being made. Body is the record's as it was read, or nil if it has to be encoded.
+// add appends a record to the pending output. body is the record's original encoded body, or nil if the record must be
+// encoded.
 func (w *workspace) add(offset route.Offset, r *Record, body []byte, size int) {
 	base := r.Timestamp
 	if len(w.marks) > 0 {
@@ -199,7 +212,7 @@ func (w *workspace) add(offset route.Offset, r *Record, body []byte, size int) {
 	w.marks = append(w.marks, mark{offset: offset, timestamp: r.Timestamp, body: len(w.raw) - size, end: len(w.raw)})
 }
 
-// flush makes a piece, or as many as are needed, of what was added.
+// flush turns the pending records into one or more pieces.
 func (w *workspace) flush(pieces []Piece, o *Options) ([]Piece, error) {
 	if len(w.marks) == 0 {
 		return pieces, nil
@@ -223,17 +236,18 @@ func (w *workspace) flush(pieces []Piece, o *Options) ([]Piece, error) {
 	return pieces, err
 }
 
-// split cuts what was added into several batches. How many records fit cannot be known before they are compressed, so it is guessed from how well they were compressed before, a
-// little low, and guessed again lower when it was too many.
+// split divides the pending records into several batches. The compressed size is known only after compression, so it
+// estimates how many records fit from the previous compression ratio, with a 2% margin. If a piece is still too large,
+// it retries with fewer records.
 func (w *workspace) split(pieces []Piece, codec Codec, maxBytes, compressed int) ([]Piece, error) {
 	ratio := float64(len(w.raw)) / float64(max(compressed, 1))
 	for rest := w.marks; len(rest) > 0; {
-		room := float64(maxBytes-HeaderSize) * ratio * 0.98
-		taken := fitting(rest, room)
+		capacity := float64(maxBytes-HeaderSize) * ratio * 0.98
+		taken := fitting(rest, capacity)
 		payload, err := w.assemble(rest[:taken], codec)
 		for err == nil && HeaderSize+len(payload) > maxBytes && taken > 1 {
-			room = float64(rest[taken-1].end-rest[0].body) * float64(maxBytes-HeaderSize) / float64(len(payload)) * 0.98
-			taken = min(taken-1, fitting(rest[:taken], room))
+			capacity = float64(rest[taken-1].end-rest[0].body) * float64(maxBytes-HeaderSize) / float64(len(payload)) * 0.98
+			taken = min(taken-1, fitting(rest[:taken], capacity))
 			payload, err = w.assemble(rest[:taken], codec)
 		}
 		if err != nil {
@@ -249,17 +263,17 @@ func (w *workspace) split(pieces []Piece, codec Codec, maxBytes, compressed int)
 	return pieces, nil
 }
 
-// fitting is the number of records, one at least, that take no more than room before compression.
-func fitting(marks []mark, room float64) int {
+// fitting returns how many records, but at least one, fit into capacity bytes before compression.
+func fitting(marks []mark, capacity float64) int {
 	for i := range marks {
-		if float64(marks[i].end-marks[0].body) > room {
+		if float64(marks[i].end-marks[0].body) > capacity {
 			return max(i, 1)
 		}
 	}
 	return len(marks)
 }
 
-// assemble encodes records for a batch of their own and compresses them.
+// assemble encodes and compresses the given records as the payload of a separate batch.
 func (w *workspace) assemble(marks []mark, codec Codec) ([]byte, error) {
 	w.part = w.part[:0]
 	for i, m := range marks {
@@ -268,11 +282,11 @@ func (w *workspace) assemble(marks []mark, codec Codec) ([]byte, error) {
 	return w.codecs.compress(codec, w.part)
 }
 
-// finish puts the header before the payload, in new memory.
+// finish allocates a batch with a header and the payload, and appends it to pieces.
 func (w *workspace) finish(pieces []Piece, marks []mark, codec Codec, payload []byte) ([]Piece, error) {
 	size := HeaderSize + len(payload)
 	if size > math.MaxInt32 {
-		return nil, fmt.Errorf("encode batch at offset %d: %d bytes are more than the format holds", marks[0].offset, size)
+		return nil, fmt.Errorf("cannot encode the batch at offset %d: %d bytes exceed the maximum batch size", marks[0].offset, size)
 	}
 	latest := marks[0].timestamp
 	for _, m := range marks {
@@ -295,8 +309,9 @@ func (w *workspace) finish(pieces []Piece, marks []mark, codec Codec, payload []
 	return append(pieces, Piece{Batch: b, First: marks[0].offset}), nil
 }
 
-// Scan shows every record to m and only looks at the answers, so that a batch whose records all pass unchanged may go raw. It says whether any record was changed or dropped and
-// how many were not dropped. What m changes in a record is forgotten. The error is as for Rewrite.
+// Scan calls m for every record without producing output, so that a batch whose records are all kept can be forwarded
+// raw. It returns whether any record was changed or dropped, and the number of records that were not dropped. Changes
+// that m makes are discarded. The errors are the same as for Rewrite.
 func (rw *Rewriter) Scan(b Batch, m func(*Record) (Verdict, error)) (changed bool, kept int32, err error) {
 	w := processBudget().acquire(rw.MaxDecoded)
 	defer w.release()
@@ -304,7 +319,7 @@ func (rw *Rewriter) Scan(b Batch, m func(*Record) (Verdict, error)) (changed boo
 		offset := record.Offset
 		verdict, err := m(record)
 		if err != nil {
-			return fmt.Errorf("map record %d: %w", offset, err)
+			return fmt.Errorf("handler failed on the record at offset %d: %w", offset, err)
 		}
 		changed = changed || verdict != Keep
 		if verdict != Drop {

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// TestRewriteFields looks at every field that the target's broker looks at.
+// Checks every header field that the target broker validates.
 func TestRewriteFields(t *testing.T) {
 	t.Parallel()
 	for _, codec := range codecs() {
@@ -42,7 +42,7 @@ func TestRewriteFields(t *testing.T) {
 				Magic: 2, LastOffset: 2, MaxTimestamp: 2000, Codec: codec.String(), ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, LeaderEpoch: -1, CRC: b.CRC(),
 			}, got)
 			require.Equal(t, int32(3), b.Records())
-			requireSameRecords(t, d.records, dumbRead(t, b, 0))
+			requireSameRecords(t, d.records, refRead(t, b, 0))
 		})
 	}
 }
@@ -54,14 +54,14 @@ func TestRewriteCrop(t *testing.T) {
 	in := []Batch{first.encode(t), second.encode(t)}
 	for _, row := range []struct {
 		from route.Offset
-		left int // out of all; 0: nothing left
+		left int // number of remaining records
 	}{{0, 20}, {100, 20}, {101, 19}, {109, 11}, {110, 10}, {119, 1}, {120, 0}} {
 		t.Run(strconv.Itoa(int(row.from)), func(t *testing.T) {
 			t.Parallel()
-			asked := 0
-			pieces, err := new(Rewriter).Rewrite(in, Options{From: row.from, Map: func(*Record) (Verdict, error) { asked++; return Keep, nil }})
+			calls := 0
+			pieces, err := new(Rewriter).Rewrite(in, Options{From: row.from, Map: func(*Record) (Verdict, error) { calls++; return Keep, nil }})
 			require.NoError(t, err)
-			require.Equal(t, row.left, asked, "records below the position are not shown")
+			require.Equal(t, row.left, calls, "Map is not called for records before From")
 			if row.left == 0 {
 				require.Empty(t, pieces)
 				return
@@ -69,7 +69,7 @@ func TestRewriteCrop(t *testing.T) {
 			require.Len(t, pieces, 1)
 			require.Equal(t, max(row.from, 100), pieces[0].First)
 			require.Equal(t, route.Offset(120), pieces[0].Next)
-			requireSameRecords(t, all[20-row.left:], dumbRead(t, pieces[0].Batch, 0))
+			requireSameRecords(t, all[20-row.left:], refRead(t, pieces[0].Batch, 0))
 		})
 	}
 }
@@ -84,7 +84,7 @@ func TestRewriteAppendTime(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, pieces, 1)
 		require.False(t, pieces[0].Batch.AppendTime())
-		for i, r := range dumbRead(t, pieces[0].Batch, 0) {
+		for i, r := range refRead(t, pieces[0].Batch, 0) {
 			switch {
 			case i >= 3: // a batch that was written before the topic's configuration changed
 				require.Equal(t, plain.records[i-3].Timestamp, r.Timestamp)
@@ -98,7 +98,7 @@ func TestRewriteAppendTime(t *testing.T) {
 	}
 }
 
-// TestRewriteMap drops, changes and keeps. Null and empty stay apart.
+// Covers all three verdicts. Null and empty fields must stay distinct.
 func TestRewriteMap(t *testing.T) {
 	t.Parallel()
 	d := dense(100, Zstd, 6, 50)
@@ -112,7 +112,7 @@ func TestRewriteMap(t *testing.T) {
 			r.Headers = append(r.Headers, Header{Key: "new", Value: nil})
 			return Changed, nil
 		case 102:
-			r.Value = nil // forgotten: not said to be changed
+			r.Value = nil // discarded, because the verdict is Keep
 			return Keep, nil
 		case 104:
 			r.Value = bytes.Repeat([]byte("long"), 1000)
@@ -132,36 +132,37 @@ func TestRewriteMap(t *testing.T) {
 		{Timestamp: d.records[4].Timestamp, Key: d.records[4].Key, Value: bytes.Repeat([]byte("long"), 1000), Headers: []Header{{Key: "a"}, {Key: "b", Value: []byte("c")}}},
 		d.records[5],
 	}
-	requireSameRecords(t, want, dumbRead(t, pieces[0].Batch, 0))
+	requireSameRecords(t, want, refRead(t, pieces[0].Batch, 0))
 }
 
 func TestRewriteErrors(t *testing.T) {
 	t.Parallel()
 	good, bad := dense(100, Lz4, 3, 50).encode(t), dense(103, Lz4, 3, 50).encode(t)
 	bad[HeaderSize] ^= 1
-	refused := errors.New("refused")
+	rejected := errors.New("rejected")
 	var w Rewriter
 	pieces, err := w.Rewrite([]Batch{good, bad}, Options{})
 	requireCorrupt(t, err, "records")
 	require.Empty(t, pieces)
-	pieces, err = w.Rewrite([]Batch{good}, Options{Map: func(*Record) (Verdict, error) { return Keep, refused }})
-	require.ErrorIs(t, err, refused)
-	require.EqualError(t, err, "map record 100: refused")
+	pieces, err = w.Rewrite([]Batch{good}, Options{Map: func(*Record) (Verdict, error) { return Keep, rejected }})
+	require.ErrorIs(t, err, rejected)
+	require.EqualError(t, err, "handler failed on the record at offset 100: rejected")
 	require.Empty(t, pieces)
-	_, _, err = w.Scan(good, func(*Record) (Verdict, error) { return Keep, refused })
-	require.ErrorIs(t, err, refused)
+	_, _, err = w.Scan(good, func(*Record) (Verdict, error) { return Keep, rejected })
+	require.ErrorIs(t, err, rejected)
 	unknown := Codec(5)
 	_, err = w.Rewrite([]Batch{good}, Options{Codec: &unknown})
 	require.Error(t, err)
 	pieces, err = w.Rewrite([]Batch{good}, Options{})
-	require.NoError(t, err, "an error must not stay with the rewriter")
+	require.NoError(t, err, "the rewriter must be usable after an error")
 	require.Equal(t, int32(3), pieces[0].Batch.Records())
 	pieces, err = w.Rewrite(nil, Options{})
 	require.NoError(t, err)
 	require.Empty(t, pieces)
 }
 
-// TestRewriteSplit: every piece within the bound, all records once and in order, and not many more pieces than bytes ask for.
+// Every piece must fit the limit, every record must appear once and in order, and the number of pieces must be near the
+// minimum.
 func TestRewriteSplit(t *testing.T) {
 	t.Parallel()
 	for _, codec := range codecs() {
@@ -188,7 +189,7 @@ func TestRewriteSplit(t *testing.T) {
 	}
 }
 
-// TestRewriteUnevenSplit: records that compress very differently spoil every guess.
+// Records with very different compression ratios make the size estimates wrong.
 func TestRewriteUnevenSplit(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(5, 6))
@@ -202,7 +203,7 @@ func TestRewriteUnevenSplit(t *testing.T) {
 		}
 		d.records[i].Value = value
 	}
-	d.records[45].Value = make([]byte, 2_000_000) // legal: only the compressed size counts
+	d.records[45].Value = make([]byte, 2_000_000) // valid, because only the compressed size counts
 	pieces, err := new(Rewriter).Rewrite([]Batch{d.encode(t)}, Options{MaxBytes: 10_000})
 	require.NoError(t, err)
 	requireCovers(t, d.records, 160, pieces)
@@ -226,7 +227,7 @@ func TestRewriteOversized(t *testing.T) {
 	require.Len(t, pieces, 3)
 }
 
-// TestRewriteMerge puts small batches of any codec and format together.
+// Small batches of any codec and message format are merged.
 func TestRewriteMerge(t *testing.T) {
 	t.Parallel()
 	in := []Batch{entry(0, 99, 0, []byte("old"), nil)}
@@ -242,10 +243,10 @@ func TestRewriteMerge(t *testing.T) {
 	require.Equal(t, route.Offset(99), pieces[0].First)
 	require.Equal(t, route.Offset(293), pieces[0].Next)
 	require.Equal(t, Gzip, pieces[0].Batch.Codec())
-	requireSameRecords(t, want, dumbRead(t, pieces[0].Batch, 0))
+	requireSameRecords(t, want, refRead(t, pieces[0].Batch, 0))
 }
 
-// TestRewriteLeavesOut: control batches and empty ones give nothing but are covered.
+// Control batches and empty batches produce no records, but Next covers their offsets.
 func TestRewriteLeavesOut(t *testing.T) {
 	t.Parallel()
 	control, data := dense(103, None, 1, 10), dense(100, None, 3, 10)
@@ -256,7 +257,7 @@ func TestRewriteLeavesOut(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, pieces, 1)
 	require.Equal(t, route.Offset(109), pieces[0].Next)
-	requireSameRecords(t, data.records, dumbRead(t, pieces[0].Batch, 0))
+	requireSameRecords(t, data.records, refRead(t, pieces[0].Batch, 0))
 
 	pieces, err = new(Rewriter).Rewrite(in[1:], Options{})
 	require.NoError(t, err)
@@ -264,10 +265,10 @@ func TestRewriteLeavesOut(t *testing.T) {
 
 	pieces, err = new(Rewriter).Rewrite(append(in[1:], dense(109, Lz4, 3, 10).encode(t)), Options{})
 	require.NoError(t, err)
-	require.Equal(t, Lz4, pieces[0].Batch.Codec(), "batches that have nothing to compress do not say how to")
+	require.Equal(t, Lz4, pieces[0].Batch.Codec(), "control and empty batches must not determine the codec")
 }
 
-// TestRewriteExtremes: numbers that wrap around come back as they were.
+// Timestamps survive a rewrite even if their deltas overflow.
 func TestRewriteExtremes(t *testing.T) {
 	t.Parallel()
 	d := dense(100, None, 4, 10)
@@ -313,7 +314,7 @@ func TestScan(t *testing.T) {
 	}
 }
 
-// TestReaderRefuses: records that do not agree with the header.
+// The Reader must reject records that are inconsistent with the header.
 func TestReaderRefuses(t *testing.T) {
 	t.Parallel()
 	record := func(timestamp, offset int64, body string) []byte {
@@ -325,12 +326,12 @@ func TestReaderRefuses(t *testing.T) {
 		raw  []byte
 	}{
 		{"bytes left over", append(record(0, 0, minimal), 0)},
-		{"one record more", append(record(0, 0, minimal), record(0, 1, minimal)...)},
+		{"extra record", append(record(0, 0, minimal), record(0, 1, minimal)...)},
 		{"offset beyond the last", record(0, 3, minimal)},
 		{"offset negative", record(0, -1, minimal)},
 		{"length negative", append([]byte{1}, record(0, 0, minimal)...)},
 		{"length beyond the end", []byte{100, 0, 0, 0, 1, 1, 0}},
-		{"length without end", []byte{0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80}},
+		{"unterminated length varint", []byte{0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80}},
 		{"length wraps", append(binary.AppendUvarint(nil, math.MaxUint64), record(0, 0, minimal)...)},
 		{"key length -2", record(0, 0, "\x03\x01\x00")},
 		{"key beyond the record", record(0, 0, "\x10\x01\x00")},
@@ -350,10 +351,10 @@ func TestReaderRefuses(t *testing.T) {
 		})
 	}
 	twice := append(record(0, 1, minimal), record(0, 1, minimal)...)
-	require.Error(t, drain(new(Reader), dense(100, None, 3, 10).encodeRaw(t, twice, 2)), "an offset twice")
+	require.Error(t, drain(new(Reader), dense(100, None, 3, 10).encodeRaw(t, twice, 2)), "duplicate offset")
 }
 
-// requireCovers compares the records of all pieces with those wanted, and that the pieces follow each other without a hole.
+// requireCovers checks that the pieces contain the wanted records and cover a contiguous offset range.
 func requireCovers(t testing.TB, want []Record, next route.Offset, pieces []Piece) {
 	t.Helper()
 	n := 0
@@ -362,7 +363,7 @@ func requireCovers(t testing.TB, want []Record, next route.Offset, pieces []Piec
 		require.True(t, p.Batch.Dense())
 		require.Equal(t, want[n].Offset, p.First)
 		count := int(p.Batch.Records())
-		requireSameRecords(t, want[n:n+count], dumbRead(t, p.Batch, 0))
+		requireSameRecords(t, want[n:n+count], refRead(t, p.Batch, 0))
 		n += count
 		if i+1 < len(pieces) {
 			require.Equal(t, pieces[i+1].First, p.Next)
@@ -377,7 +378,7 @@ func TestHeadersThatAreAppendedReachNoOtherRecord(t *testing.T) {
 	t.Parallel()
 	d := dense(0, Lz4, 60, 10)
 	for i := range d.records {
-		for range i * 7 % (2 * headerRoom) {
+		for range i * 7 % (2 * spareHeaders) {
 			d.records[i].Headers = append(d.records[i].Headers, Header{Key: strconv.Itoa(i)})
 		}
 	}
@@ -390,10 +391,11 @@ func TestHeadersThatAreAppendedReachNoOtherRecord(t *testing.T) {
 	for i := range d.records {
 		_, _ = add(&d.records[i])
 	}
-	requireSameRecords(t, d.records, dumbRead(t, pieces[0].Batch, 0))
+	requireSameRecords(t, d.records, refRead(t, pieces[0].Batch, 0))
 }
 
-// Values that are encrypted or compressed already, and little beside them that repeats: a codec finds a match, and yet writes more than it read.
+// Regression test: with encrypted or already compressed values, a codec can find a match and still produce more output
+// than input.
 func TestRewriteDoesNotFailOnRecordsThatHardlyCompress(t *testing.T) {
 	t.Parallel()
 	noise := rand.NewChaCha8([32]byte{})
@@ -409,12 +411,12 @@ func TestRewriteDoesNotFailOnRecordsThatHardlyCompress(t *testing.T) {
 			pieces, err := w.Rewrite([]Batch{d.encode(t)}, Options{Codec: &codec})
 			require.NoError(t, err, "%s, %d bytes", codec, size)
 			require.Len(t, pieces, 1)
-			requireSameRecords(t, d.records, dumbRead(t, pieces[0].Batch, 0))
+			requireSameRecords(t, d.records, refRead(t, pieces[0].Batch, 0))
 		}
 	}
 }
 
-// Base64 has no repeats and yet loses a quarter with the usual gzip and zstd (#5).
+// Base64 has no repeated strings, but standard gzip and zstd still shrink it by 25%. The rewriter must do the same.
 func TestRecordInBase64DoesNotOutgrowItsLimit(t *testing.T) {
 	t.Parallel()
 	noise := make([]byte, 900_000)
@@ -428,7 +430,7 @@ func TestRecordInBase64DoesNotOutgrowItsLimit(t *testing.T) {
 				pieces, err := new(Rewriter).Rewrite([]Batch{d.encode(t)}, Options{Codec: &codec})
 				require.NoError(t, err)
 				require.Less(t, len(pieces[0].Batch), 920_000)
-				requireSameRecords(t, d.records, dumbRead(t, pieces[0].Batch, 0))
+				requireSameRecords(t, d.records, refRead(t, pieces[0].Batch, 0))
 			})
 		}
 	}

@@ -19,7 +19,8 @@ const chunkSize = 128 << 10
 type stream interface {
 	// peek returns the largest number of bytes that the next step can append, or io.EOF at the end of the payload.
 	peek() (int, error)
-	// step appends to dst, which has the capacity that peek asked for. dst ends with the last lz4Window bytes of the earlier steps.
+	// step appends to dst, which has at least the spare capacity that peek returned. dst ends with the last lz4Window
+	// bytes of earlier output.
 	step(dst []byte) ([]byte, error)
 }
 
@@ -117,7 +118,7 @@ func (r *Reader) fillUpTo(size int) error {
 	return r.fill(size)
 }
 
-// failCodec ends the batch with the error of a codec.
+// failCodec stops reading the batch and wraps a codec's error.
 func (r *Reader) failCodec(err error) error {
 	if window := new(windowError); errors.As(err, &window) {
 		return r.tooLarge("the zstd window", window.size, window.limit)

@@ -22,20 +22,21 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// This file is the second implementation that the first is compared with: it encodes with franz-go's kmsg and the codecs' own stream writers, reads with franz-go's consumer, and
-// cares for nothing but being plain.
+// This file is a simple reference implementation that the tests compare the package with. It encodes with kmsg and the
+// codecs' own stream writers, and decodes with franz-go's consumer.
 
-// dumb is a v2 batch to be encoded: the header as it is to be, less length, CRC and codec; the records' offsets are absolute.
-type dumb struct {
+// refBatch describes a v2 batch to encode. encode fills in the header's length, CRC and codec. The records have
+// absolute offsets.
+type refBatch struct {
 	header  kmsg.RecordBatch
 	codec   Codec
 	records []Record
 }
 
-// dense gives n records of about size bytes that look like JSON, from offset base on, as a batch of a plain producer.
-func dense(base route.Offset, codec Codec, n, size int) dumb {
+// dense returns a non-idempotent batch of n JSON-like records of about size bytes, starting at offset base.
+func dense(base route.Offset, codec Codec, n, size int) refBatch {
 	random := rand.New(rand.NewPCG(1, uint64(base)))
-	d := dumb{codec: codec, header: kmsg.RecordBatch{
+	d := refBatch{codec: codec, header: kmsg.RecordBatch{
 		FirstOffset: int64(base), PartitionLeaderEpoch: 7, FirstTimestamp: 1_700_000_000_000, MaxTimestamp: 1_700_000_000_000 + int64(n-1),
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, LastOffsetDelta: int32(n - 1),
 	}}
@@ -48,9 +49,10 @@ func dense(base route.Offset, codec Codec, n, size int) dumb {
 	return d
 }
 
-// jsonLike gives about size bytes of fields, half of whose values are random and half of which are words: lz4 halves it, as it does with such records in life.
+// jsonLike returns about size bytes of JSON fields. Half of the values are random and half come from a word list, so
+// lz4 compresses the result by about 50%, like real data.
 func jsonLike(random *rand.Rand, size int) []byte {
-	words := []string{"created", "2026-11-30T02:00:00.000Z", "https://example.org/orders/", "pending", "customer", "delivered to the front desk", "EUR", "null"}
+	words := []string{"created", "2026-11-30T02:00:00.000Z", "https://example.org/orders/", "pending", "customer", "delivered to the front door", "EUR", "null"}
 	var b strings.Builder
 	b.WriteString(`{"id":`)
 	b.WriteString(strconv.FormatUint(random.Uint64(), 10))
@@ -67,7 +69,7 @@ func jsonLike(random *rand.Rand, size int) []byte {
 	return []byte(b.String())
 }
 
-func (d dumb) encode(t testing.TB) Batch {
+func (d refBatch) encode(t testing.TB) Batch {
 	t.Helper()
 	var raw []byte
 	for _, r := range d.records {
@@ -81,19 +83,19 @@ func (d dumb) encode(t testing.TB) Batch {
 	return d.encodeRaw(t, raw, int32(len(d.records)))
 }
 
-// encodeRaw makes a batch of bytes that are said to be so many records.
-func (d dumb) encodeRaw(t testing.TB, raw []byte, count int32) Batch {
+// encodeRaw wraps raw in a batch that declares count records, without validating them.
+func (d refBatch) encodeRaw(t testing.TB, raw []byte, count int32) Batch {
 	t.Helper()
 	h := d.header
 	h.Magic, h.NumRecords, h.Attributes = 2, count, h.Attributes|int16(d.codec)
-	h.Records = dumbCompress(t, d.codec, raw)
+	h.Records = refCompress(t, d.codec, raw)
 	h.Length = int32(HeaderSize - prefixSize + len(h.Records))
 	b := h.AppendTo(nil)
 	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[attrsAt:], crc32.MakeTable(crc32.Castagnoli)))
 	return b
 }
 
-func dumbCompress(t testing.TB, codec Codec, raw []byte) []byte {
+func refCompress(t testing.TB, codec Codec, raw []byte) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	var w io.WriteCloser
@@ -117,8 +119,9 @@ func dumbCompress(t testing.TB, codec Codec, raw []byte) []byte {
 	return out.Bytes()
 }
 
-// dumbRead reads batches as franz-go's consumer does, control records included. Timestamps are those that a consumer sees.
-func dumbRead(t testing.TB, batches []byte, from route.Offset) []Record {
+// refRead decodes batches with franz-go's consumer, including control records. The timestamps are those that a consumer
+// sees.
+func refRead(t testing.TB, batches []byte, from route.Offset) []Record {
 	t.Helper()
 	partition := kmsg.NewFetchResponseTopicPartition()
 	partition.RecordBatches = batches
@@ -131,7 +134,7 @@ func dumbRead(t testing.TB, batches []byte, from route.Offset) []Record {
 	return records
 }
 
-// fromKgo translates. The consumer shows records of format 0 without a timestamp of its own.
+// fromKgo converts a franz-go record. Records in message format 0 get the timestamp -1.
 func fromKgo(r *kgo.Record) Record {
 	out := Record{Offset: route.Offset(r.Offset), Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
 	if r.Attrs.TimestampType() == -1 {
@@ -160,7 +163,7 @@ func read(t testing.TB, r *Reader, batches ...Batch) []Record {
 		require.NoError(t, r.Reset(b))
 		for {
 			record, err := r.Next()
-			if err == io.EOF { //nolint:errorlint // the contract is io.EOF itself
+			if err == io.EOF { //nolint:errorlint // Next must return io.EOF unwrapped
 				break
 			}
 			require.NoError(t, err)
