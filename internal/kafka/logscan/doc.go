@@ -1,10 +1,14 @@
-// Package logscan reads the logs of a partition and of its copy beside the data path, to tell which record of the one is which of the other: the first
-// that a target has lost, and where a source offset stands on the target.
+// Package logscan reads a source partition and its target partition, outside the data path, to match records between
+// them. Callers use it to find the first record that a target has lost, or the target offset that corresponds to a
+// source offset.
 //
-// Records of the source are counted as they are forwarded: without control records, aborted transactions, and those that the handler drops. Sequences
-// are decided by the source (docs/adr/002), so a count that starts at a checkpoint gives the sequence of each of them on the target; whose a batch is,
-// and which sequences it has, stands in its header. A count is right only while the source has what it had, so the record that it ends at is
-// compared with the target's. What that does not prove is an error, not a guess.
+// Source records are counted the way they are mirrored: control records, aborted transactions and records that the
+// handler drops are excluded. Producer sequences are derived from the source log (docs/adr/002), so counting from a
+// checkpoint yields each record's sequence on the target. The target's batch headers contain the producer ID and the
+// sequences.
 //
-// It starts no goroutines, and reads one fetch of at most 1 MiB at a time. It must not import the data path: connector and the programs ask it.
+// A count is correct only if no source record has been removed since it was mirrored. Callers therefore compare the
+// digest of the resulting source record with the target record, and treat a mismatch as an error.
+//
+// The package starts no goroutines and reads about 1 MiB at a time. It must not import the data path.
 package logscan

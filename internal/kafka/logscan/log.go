@@ -16,19 +16,21 @@ import (
 
 const fetchBytes = 1 << 20
 
-// Log is a partition as its leader has it.
+// Log reads one partition from its leader. It is a snapshot: the leader and the offsets are those at the time of Open.
 type Log struct {
 	client    *wire.Client
 	partition route.Partition
 	broker    int32
 	committed bool
-	// Start is the first offset that is there; End lies behind the last, and behind the last committed one if only such are read.
+	// Start is the log start offset. End is the high watermark, or the last stable offset if the log was opened with
+	// committed.
 	Start, End route.Offset
 	// TopicID is zero if the brokers have no topic IDs.
 	TopicID route.TopicID
 }
 
-// Open asks where a log is and which offsets it has. With committed, records of aborted and open transactions are left out.
+// Open looks up the leader and the offsets of a partition. If committed is true, reads skip aborted and open
+// transactions.
 func Open(ctx context.Context, client *wire.Client, p route.Partition, committed bool) (Log, error) {
 	l := Log{client: client, partition: p, committed: committed}
 	m, err := client.Metadata(ctx, p.Topic)
@@ -54,24 +56,24 @@ func Open(ctx context.Context, client *wire.Client, p route.Partition, committed
 			err = found[p].Err
 		}
 		if err != nil {
-			return l, fmt.Errorf("%s: find where the log begins and ends: %w", p, err)
+			return l, fmt.Errorf("%s: cannot list the log offsets: %w", p, err)
 		}
 		*to = found[p].Offset
 	}
 	return l, nil
 }
 
-// Each calls show for the batches that have offsets from `from` up to but not including `to`, in order, until show
-// returns false. A batch is valid only during the call. Control batches are skipped, and so are aborted transactions if
-// the log was opened with committed.
-func (l Log) Each(ctx context.Context, from, to route.Offset, show func(batch.Batch) (more bool, err error)) error {
-	_, err := l.walk(ctx, from, to, show)
+// Each calls visit, in order, for each batch that overlaps the offset range [from, to), until visit returns false. A
+// batch is valid only during the call. Control batches are skipped, and so are aborted transactions if the log was
+// opened with committed.
+func (l Log) Each(ctx context.Context, from, to route.Offset, visit func(batch.Batch) (more bool, err error)) error {
+	_, err := l.walk(ctx, from, to, visit)
 	return err
 }
 
-// walk is Each, and says whether the log still has all that it ever had of what was gone through: not where a cleaner was at work, or where the first
-// records are deleted.
-func (l Log) walk(ctx context.Context, from, to route.Offset, show func(batch.Batch) (more bool, err error)) (whole bool, err error) {
+// walk is like Each. It also reports whether the scanned range is complete, meaning that compaction and retention have
+// removed no records from it.
+func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.Batch) (more bool, err error)) (whole bool, err error) {
 	at, to := max(from, l.Start), min(to, l.End)
 	if at >= to {
 		return from >= l.Start, nil
@@ -81,34 +83,34 @@ func (l Log) walk(ctx context.Context, from, to route.Offset, show func(batch.Ba
 		return false, err
 	}
 	defer conn.Close()
-	r := &turn{log: l, conn: conn, pool: slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes), to: to, show: show, holed: from < l.Start}
-	for at < to && !r.enough {
+	r := &scanner{log: l, conn: conn, pool: slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes), to: to, visit: visit, hasGaps: from < l.Start}
+	for at < to && !r.stopped {
 		next, err := r.fetch(ctx, at)
 		if err != nil {
-			return false, fmt.Errorf("read %s at %d: %w", l.partition, at, err)
+			return false, fmt.Errorf("cannot read %s at offset %d: %w", l.partition, at, err)
 		}
-		if next == at && !r.enough {
-			return false, fmt.Errorf("read %s at %d of %d: nothing comes", l.partition, at, to) //nolint:err113 // can't be decided on
+		if next == at && !r.stopped {
+			return false, fmt.Errorf("cannot read %s at offset %d: the broker returned no records although the log extends to offset %d", l.partition, at, to) //nolint:err113 // never matched
 		}
 		at = next
 	}
-	return !r.holed, nil
+	return !r.hasGaps, nil
 }
 
-// turn is one reading of a log.
-type turn struct {
+// scanner holds the state of one walk.
+type scanner struct {
 	log     Log
 	conn    *wire.Conn
 	pool    *slab.Pool
 	aborted wire.Aborted
 	to      route.Offset
-	show    func(batch.Batch) (bool, error)
-	enough  bool
-	holed   bool // records that were there are not any more
+	visit   func(batch.Batch) (bool, error)
+	stopped bool
+	hasGaps bool // records have been removed from the scanned range
 }
 
-// fetch shows what one fetch from `at` brings, and returns the position behind it.
-func (r *turn) fetch(ctx context.Context, at route.Offset) (route.Offset, error) {
+// fetch fetches once from offset at, visits the batches and returns the next offset.
+func (r *scanner) fetch(ctx context.Context, at route.Offset) (route.Offset, error) {
 	a, s, err := r.conn.FetchOne(ctx, wire.One{Partition: r.log.partition, At: at, ReadCommitted: r.log.committed, Pool: r.pool, Bytes: fetchBytes})
 	if err != nil {
 		return at, err
@@ -118,8 +120,8 @@ func (r *turn) fetch(ctx context.Context, at route.Offset) (route.Offset, error)
 	return r.scan(a.RecordBatches, at)
 }
 
-// scan shows the batches of an answer.
-func (r *turn) scan(records []byte, at route.Offset) (route.Offset, error) {
+// scan visits the batches of one response and returns the next offset.
+func (r *scanner) scan(records []byte, at route.Offset) (route.Offset, error) {
 	for at < r.to {
 		b, rest, err := batch.Next(records)
 		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
@@ -139,13 +141,13 @@ func (r *turn) scan(records []byte, at route.Offset) (route.Offset, error) {
 		if b.NextOffset() <= at {
 			continue
 		}
-		r.holed = r.holed || b.BaseOffset() > at || !b.Control() && !b.Dense()
+		r.hasGaps = r.hasGaps || b.BaseOffset() > at || !b.Control() && !b.Dense()
 		if keep && b.Records() > 0 && b.BaseOffset() < r.to {
-			more, err := r.show(b)
+			more, err := r.visit(b)
 			if err != nil {
 				return at, err
 			}
-			if r.enough = !more; r.enough {
+			if r.stopped = !more; r.stopped {
 				return at, nil
 			}
 		}

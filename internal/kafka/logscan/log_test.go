@@ -39,7 +39,7 @@ func newBroker(t *testing.T) *broker {
 	return &broker{t, kc, w}
 }
 
-// writer is a producer of its own.
+// writer returns a client with its own producer ID.
 func (b *broker) writer() *kgo.Client {
 	b.t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.kc.ListenAddrs()...), kgo.DefaultProduceTopic(part.Topic))
@@ -48,7 +48,7 @@ func (b *broker) writer() *kgo.Client {
 	return cl
 }
 
-// write writes a batch of the numbers from first to, not including, last.
+// write produces the numbers in [first, last) as one batch.
 func (b *broker) write(cl *kgo.Client, first, last int) {
 	b.t.Helper()
 	var all []*kgo.Record
@@ -67,7 +67,7 @@ func (b *broker) open() Log {
 
 func digestOf(n int) uint64 { return (&batch.Record{Value: []byte(strconv.Itoa(n))}).Digest() }
 
-// odd lets odd numbers pass.
+// odd is a filter that keeps odd numbers.
 func odd(r *batch.Record) (batch.Verdict, error) {
 	if n, err := strconv.Atoi(string(r.Value)); err != nil || n%2 == 0 {
 		return batch.Drop, err
@@ -75,7 +75,7 @@ func odd(r *batch.Record) (batch.Verdict, error) {
 	return batch.Keep, nil
 }
 
-// Records are counted back as they are forwarded, whatever batches they stand in.
+// Back counts forwarded records, regardless of batch boundaries.
 func TestRecordsAreCountedBack(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -89,15 +89,15 @@ func TestRecordsAreCountedBack(t *testing.T) {
 		n       int64
 		want    Back
 	}{
-		"nothing":                  {nil, 50, 0, Back{First: 50, Before: digestOf(49)}},
-		"one":                      {nil, 50, 1, Back{First: 49, Before: digestOf(48)}},
-		"from a batch's middle":    {nil, 57, 30, Back{First: 27, Before: digestOf(26)}},
-		"from a batch's beginning": {nil, 100, 70, Back{First: 30, Before: digestOf(29)}},
-		"all":                      {nil, 100, 100, Back{First: 0}},
-		"more than there are":      {nil, 100, 103, Back{First: 0, Lacks: 3}},
-		"some are dropped":         {odd, 60, 10, Back{First: 41, Before: digestOf(39)}},
-		"the last ones are":        {odd, 59, 1, Back{First: 57, Before: digestOf(55)}},
-		"none is left before":      {odd, 60, 30, Back{First: 0}},
+		"nothing":                           {nil, 50, 0, Back{First: 50, Before: digestOf(49)}},
+		"one":                               {nil, 50, 1, Back{First: 49, Before: digestOf(48)}},
+		"middle of a batch":                 {nil, 57, 30, Back{First: 27, Before: digestOf(26)}},
+		"start of a batch":                  {nil, 100, 70, Back{First: 30, Before: digestOf(29)}},
+		"all":                               {nil, 100, 100, Back{First: 0}},
+		"more than the log contains":        {nil, 100, 103, Back{First: 0, Lacks: 3}},
+		"some are dropped":                  {odd, 60, 10, Back{First: 41, Before: digestOf(39)}},
+		"the last record is dropped":        {odd, 59, 1, Back{First: 57, Before: digestOf(55)}},
+		"no forwarded record precedes them": {odd, 60, 30, Back{First: 0}},
 	} {
 		s := Source{Log: b.open(), Records: row.handler}
 		got, err := s.Back(t.Context(), row.end, row.n)
@@ -106,7 +106,7 @@ func TestRecordsAreCountedBack(t *testing.T) {
 	}
 	s := Source{Log: b.open(), Records: odd}
 	_, err := s.Back(t.Context(), 101, 1)
-	require.ErrorContains(t, err, "t-0 ends at 100, before 101")
+	require.ErrorContains(t, err, "t-0 ends at offset 100, before the expected offset 101")
 	n, err := s.Count(t.Context(), 15, 95)
 	require.NoError(t, err)
 	require.EqualValues(t, 40, n)
@@ -123,7 +123,7 @@ func TestRecordsAreCountedBack(t *testing.T) {
 	}
 }
 
-// A producer's records are found by what it sent them under, also among those of others.
+// Records are found by producer ID, epoch and sequence, even between the records of other producers.
 func TestRecordsOfAProducerAreFound(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -135,7 +135,7 @@ func TestRecordsOfAProducerAreFound(t *testing.T) {
 	require.False(t, last.Known)
 	b.write(ours, 0, 10)
 	b.write(other, 100, 120)
-	b.write(ours, 10, 20) // at 30
+	b.write(ours, 10, 20) // at offset 30
 	b.write(other, 120, 220)
 	l := b.open()
 	last, err = l.LastOf(t.Context(), id)
@@ -152,7 +152,7 @@ func TestRecordsOfAProducerAreFound(t *testing.T) {
 	}
 	at, _, err := l.Find(t.Context(), Sent{id, epoch, 15}, 20)
 	require.NoError(t, err)
-	require.Equal(t, route.NoOffset, at, "it stands behind that")
+	require.Equal(t, route.NoOffset, at, "the record is after the maximum offset")
 	at, _, err = l.Find(t.Context(), Sent{id, epoch + 1, 5}, l.End)
 	require.NoError(t, err)
 	require.Equal(t, route.NoOffset, at)
@@ -164,22 +164,23 @@ func TestRecordsOfAProducerAreFound(t *testing.T) {
 	}
 }
 
-// What another filter has left is found at the source as long as that has all its records, and else not: a later record may be like one that is gone.
+// The records that a previous filter kept can be matched only while the source log is complete, because a later record
+// may equal a deleted one.
 func TestWhatAnotherFilterLeftIsFollowed(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
 	cl := b.writer()
-	for range 3 { // the same thrice
+	for range 3 { // the same records three times
 		b.write(cl, 0, 10)
 	}
-	const most = 1 << 20
+	const maxGap = 1 << 20
 	left := []uint64{digestOf(1), digestOf(3)}
 	from := route.Position{}
-	behind, found, err := b.open().Follow(t.Context(), from, left, most)
+	after, found, err := b.open().Follow(t.Context(), from, left, maxGap)
 	require.NoError(t, err)
 	require.True(t, found)
-	require.Equal(t, route.Offset(4), behind.Offset)
-	_, found, err = b.open().Follow(t.Context(), from, append(left, digestOf(50)), most)
+	require.Equal(t, route.Offset(4), after.Offset)
+	_, found, err = b.open().Follow(t.Context(), from, append(left, digestOf(50)), maxGap)
 	require.NoError(t, err)
 	require.False(t, found)
 	_, found, err = b.open().Follow(t.Context(), from, []uint64{digestOf(50)}, 1)
@@ -191,12 +192,12 @@ func TestWhatAnotherFilterLeftIsFollowed(t *testing.T) {
 	_, err = kadm.NewClient(cl).DeleteRecords(t.Context(), upTo)
 	require.NoError(t, err)
 	require.Equal(t, route.Offset(2), b.open().Start)
-	_, found, err = b.open().Follow(t.Context(), from, left, most)
+	_, found, err = b.open().Follow(t.Context(), from, left, maxGap)
 	require.NoError(t, err)
-	require.False(t, found, "the first record is taken for one of the second round")
+	require.False(t, found, "a deleted record was matched with its later duplicate")
 }
 
-// A cleaner leaves holes between batches and in them, which a transaction's end does not.
+// Compaction leaves gaps between batches. A response that merely ends early has no gap.
 func TestHolesInALogAreSeen(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -217,21 +218,21 @@ func TestHolesInALogAreSeen(t *testing.T) {
 	require.NoError(t, err)
 	for name, row := range map[string]struct {
 		records []byte
-		holed   bool
+		hasGaps bool
 	}{
-		"all":                   {a.RecordBatches, false},
-		"the second is gone":    {slices.Concat(first, third), true},
-		"the first is gone":     {rest, true},
-		"the last is not there": {a.RecordBatches[:len(a.RecordBatches)-len(third)], false},
+		"all":                         {a.RecordBatches, false},
+		"the second batch is removed": {slices.Concat(first, third), true},
+		"the first batch is removed":  {rest, true},
+		"the response ends before the last batch": {a.RecordBatches[:len(a.RecordBatches)-len(third)], false},
 	} {
-		r := &turn{to: 30, show: func(batch.Batch) (bool, error) { return true, nil }}
+		r := &scanner{to: 30, visit: func(batch.Batch) (bool, error) { return true, nil }}
 		_, err := r.scan(row.records, 0)
 		require.NoError(t, err)
-		require.Equal(t, row.holed, r.holed, name)
+		require.Equal(t, row.hasGaps, r.hasGaps, name)
 	}
 }
 
-// What the target has beyond a checkpoint is read to its end.
+// DigestsAfter reads to the end of the log, even past the number of known records.
 func TestWhatIsBeyondACheckpointIsRead(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -240,7 +241,7 @@ func TestWhatIsBeyondACheckpointIsRead(t *testing.T) {
 	require.NoError(t, err)
 	b.write(cl, 0, 10)
 	b.write(b.writer(), 100, 120)
-	b.write(cl, 10, 20) // at 30
+	b.write(cl, 10, 20) // at offset 30
 	at := offsets.Checkpoint{ProducerID: id, ProducerEpoch: epoch, Sequence: 5, TargetOffset: 5}
 	for n, known := range []int64{0, 15} {
 		digests, whole, err := b.open().Beyond(t.Context(), at, known)

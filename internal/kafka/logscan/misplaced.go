@@ -8,21 +8,21 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// sequenceRange is the number of sequences, after which they start at 0 again (KIP-98).
+// sequenceRange is the number of producer sequences. After that, sequences wrap to 0 (KIP-98).
 const sequenceRange = 1 << 31
 
-// Misplaced looks for batches that a producer wrote after the log had lost all of the producer's earlier records. next is
-// the producer's first unacknowledged record, which belongs at offset expected or later.
+// Misplaced looks for batches that a producer wrote after the log had lost all of the producer's earlier records. next
+// is the producer's first unacknowledged record, which belongs at offset expected or later.
 //
-// found is true if the producer's first batch in the log is at or after next by its sequence, but is stored before
-// expected. If the log starts at offset 0 with such batches, prefix is the offset that follows them. Otherwise it is 0.
-// It is also 0 if the batches could be old ones whose sequences have wrapped, because the caller deletes the prefix.
+// found is true if the producer's first batch in the log has a sequence at or after next, but an offset before
+// expected. If the log starts at offset 0 with such batches, prefix is the offset after them. Otherwise it is 0. It is
+// also 0 if the batches could be old ones whose sequences have wrapped, because the caller deletes the prefix.
 func (l Log) Misplaced(ctx context.Context, next Sent, expected route.Offset) (found bool, prefix route.Offset, err error) {
 	err = l.Each(ctx, l.Start, l.End, func(b batch.Batch) (bool, error) {
 		if !found && b.BaseOffset() >= expected {
 			return false, nil
 		}
-		if !by(next.ID, b) {
+		if !producedBy(next.ID, b) {
 			return !found, nil
 		}
 		ahead := offsets.Ahead(next.Sequence, b.BaseSequence())

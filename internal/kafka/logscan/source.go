@@ -8,16 +8,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Source is a source partition and what is forwarded of it.
+// Source reads the records of a source partition in the form in which they are mirrored.
 type Source struct {
 	Log
 
-	// Records judges and changes each record as it is forwarded; nil: all are, as they are.
+	// Records filters and transforms each record like the route's handler. If it is nil, all records are forwarded
+	// unchanged.
 	Records func(*batch.Record) (batch.Verdict, error)
 }
 
-// forwarded calls show for each batch that has forwarded records in the range, with the number of those records.
-func (s *Source) forwarded(ctx context.Context, from, to route.Offset, show func(b batch.Batch, n int64) (more bool, err error)) error {
+// forwarded calls visit for each batch that has forwarded records in the range, with the number of those records.
+func (s *Source) forwarded(ctx context.Context, from, to route.Offset, visit func(b batch.Batch, n int64) (more bool, err error)) error {
 	return s.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
 		var n int64
 		if s.Records == nil && b.Dense() {
@@ -32,7 +33,7 @@ func (s *Source) forwarded(ctx context.Context, from, to route.Offset, show func
 		if n <= 0 {
 			return true, nil
 		}
-		return show(b, n)
+		return visit(b, n)
 	})
 }
 
@@ -50,25 +51,25 @@ func (s *Source) nth(b batch.Batch, from route.Offset, n int64) (at route.Offset
 	return at, digest, err
 }
 
-// decode shows the records of a batch that are forwarded, as they are forwarded.
-func (s *Source) decode(b batch.Batch, show func(*batch.Record)) error {
+// decode calls visit for each forwarded record of a batch, after applying s.Records.
+func (s *Source) decode(b batch.Batch, visit func(*batch.Record)) error {
 	return batch.Each(b, func(r *batch.Record) error {
 		if s.Records != nil {
 			at := r.Offset
 			verdict, err := s.Records(r)
 			if err != nil {
-				return fmt.Errorf("map record %d: %w", at, err)
+				return fmt.Errorf("handler failed on the record at offset %d: %w", at, err)
 			}
 			if verdict == batch.Drop {
 				return nil
 			}
 		}
-		show(r)
+		visit(r)
 		return nil
 	})
 }
 
-// Count is how many records of a range are forwarded.
+// Count returns the number of forwarded records in the offset range [from, to).
 func (s *Source) Count(ctx context.Context, from, to route.Offset) (n int64, err error) {
 	err = s.forwarded(ctx, from, to, func(_ batch.Batch, some int64) (bool, error) {
 		n += some
@@ -77,7 +78,8 @@ func (s *Source) Count(ctx context.Context, from, to route.Offset) (n int64, err
 	return n, err
 }
 
-// First is the first record of a range that is forwarded, and its digest; NoOffset if there is none.
+// First returns the offset and the digest of the first forwarded record in [from, to). The offset is NoOffset if there
+// is none.
 func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Offset, digest uint64, err error) {
 	at = route.NoOffset
 	err = s.forwarded(ctx, from, to, func(b batch.Batch, _ int64) (bool, error) {
@@ -87,17 +89,17 @@ func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Off
 	return at, digest, err
 }
 
-// Back is where the last n records before an offset begin that are forwarded.
+// Back is the result of [Source.Back].
 type Back struct {
-	First  route.Offset // of the first of them; the end itself for n = 0
-	Before uint64       // the digest of the one before them that is forwarded; 0 where the log has none
-	Lacks  int64        // so many of them the log has no more: First is where it begins
+	First  route.Offset // offset of the first of the n records; end if n is 0
+	Before uint64       // digest of the forwarded record before First; 0 if there is none
+	Lacks  int64        // how many of the n records are no longer in the log; if positive, First is the log start offset
 }
 
-// Back counts n records back from an offset.
+// Back finds the start of the last n forwarded records before offset end.
 func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, error) {
 	if s.End < end {
-		return Back{}, fmt.Errorf("%s ends at %d, before %d", s.partition, s.End, end) //nolint:err113 // only ever shown
+		return Back{}, fmt.Errorf("%s ends at offset %d, before the expected offset %d", s.partition, s.End, end) //nolint:err113 // never matched
 	}
 	have, from := int64(0), end
 	for have <= n {
@@ -129,7 +131,7 @@ func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, err
 	return b, err
 }
 
-// Has says whether a record with a digest is forwarded of a range.
+// Has reports whether a forwarded record in [from, to) has the given digest.
 func (s *Source) Has(ctx context.Context, digest uint64, from, to route.Offset) (has bool, err error) {
 	err = s.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
 		err := s.decode(b, func(r *batch.Record) { has = has || r.Digest() == digest && r.Offset >= from && r.Offset < to })

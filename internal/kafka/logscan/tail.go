@@ -12,7 +12,7 @@ import (
 // Unlimited is the byte limit of a search that reads as much of a log as it needs.
 const Unlimited = 1 << 62
 
-// contextOffsets is the number of offsets before a target's last batch whose records confirm a match.
+// contextOffsets is how many offsets before the target's last batch are read to confirm a match.
 const contextOffsets = 1000
 
 // Tail describes the last record of a target partition, so that Source.Locate can find it in the source.
@@ -28,14 +28,14 @@ type Tail struct {
 	Timestamp int64
 
 	digest         uint64
-	earlier        map[uint64]bool // digests of the records shortly before it
+	earlier        map[uint64]bool // digests of the preceding records
 	timestampsVary bool
 }
 
 // Tail finds the last record whose producer ID is accepted. It reads the log backward and gives up after about limit bytes.
 func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit int64) (Tail, error) {
 	first, last := route.NoOffset, route.NoOffset // of the last accepted batch
-	err := l.back(ctx, l.End, func(b batch.Batch) (bool, error) {
+	err := l.scanBackward(ctx, l.End, func(b batch.Batch) (bool, error) {
 		if limit -= int64(b.Len()); accept(b.ProducerID()) {
 			first, last = b.BaseOffset(), b.LastOffset()
 		}
@@ -89,11 +89,11 @@ func (t *Tail) IdentifiedByTimestamp() bool {
 
 // Match is the result of a search for a target's last record in the source.
 type Match struct {
-	// Count is the number of source records that equal it. The search stops at the second one.
+	// Count is the number of matching source records. The search stops at the second match.
 	Count int
-	// Confirmed reports that one of them is known to be more than a coincidence of equal contents.
+	// Confirmed is true if a match is known to be the original record, and not only a record with equal contents.
 	Confirmed bool
-	// After is the source offset after the first of them.
+	// After is the source offset after the first match.
 	After route.Offset
 }
 
@@ -137,7 +137,8 @@ func (s *Source) searchStart(ctx context.Context, t Tail) (route.Offset, error) 
 	if !t.IdentifiedByTimestamp() {
 		return s.Start, nil
 	}
-	// ListOffsets returns the first offset whose timestamp is not smaller, also if timestamps are out of order (KIP-33).
+	// ListOffsets returns the first offset with an equal or later timestamp, even if timestamps are out of order
+	// (KIP-33).
 	found, err := s.client.ListOffsets(ctx, map[route.Partition]int32{s.partition: s.broker}, t.Timestamp, s.committed)
 	if err = cmp.Or(err, found[s.partition].Err); err != nil {
 		return 0, fmt.Errorf("%s: list the offset of timestamp %d: %w", s.partition, t.Timestamp, err)

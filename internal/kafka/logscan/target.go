@@ -8,24 +8,25 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Last is the last record of a producer id on a target.
+// Last describes a producer's last record in a target log.
 type Last struct {
-	Known    bool // there is one
+	Known    bool // false if the log has no record from the producer
 	Epoch    int16
 	Sequence int32
-	Digest   uint64 // 0 if a cleaner took the record away
+	Digest   uint64 // 0 if compaction has removed the record
 }
 
-// by says that a batch was sent under a producer id.
-func by(id int64, b batch.Batch) bool {
+// producedBy reports whether a batch was written with the given producer ID.
+func producedBy(id int64, b batch.Batch) bool {
 	return b.Magic() >= 2 && b.ProducerID() == id && b.BaseSequence() >= 0
 }
 
-// back reads a log backwards, in ranges that grow, each of them forwards. It ends when seen says that nothing before a range is wanted.
-func (l Log) back(ctx context.Context, end route.Offset, show func(batch.Batch) (more bool, err error), seen func() bool) error {
-	for span, to := route.Offset(1), end; to > l.Start && !seen(); span *= 8 {
+// scanBackward reads a log from end toward its start, in ranges of growing size. Batches within a range are visited in
+// log order. The scan stops after the first range for which done returns true.
+func (l Log) scanBackward(ctx context.Context, end route.Offset, visit func(batch.Batch) (more bool, err error), done func() bool) error {
+	for span, to := route.Offset(1), end; to > l.Start && !done(); span *= 8 {
 		from := max(l.Start, to-span)
-		if err := l.Each(ctx, from, to, show); err != nil {
+		if err := l.Each(ctx, from, to, visit); err != nil {
 			return err
 		}
 		to = from
@@ -33,10 +34,10 @@ func (l Log) back(ctx context.Context, end route.Offset, show func(batch.Batch) 
 	return nil
 }
 
-// LastOf finds the last record of a producer id.
+// LastOf returns the last record with the given producer ID.
 func (l Log) LastOf(ctx context.Context, id int64) (last Last, err error) {
-	err = l.back(ctx, l.End, func(b batch.Batch) (bool, error) {
-		if !by(id, b) {
+	err = l.scanBackward(ctx, l.End, func(b batch.Batch) (bool, error) {
+		if !producedBy(id, b) {
 			return true, nil
 		}
 		last = Last{Known: true, Epoch: b.ProducerEpoch(), Sequence: offsets.Plus(b.BaseSequence(), b.LastOffsetDelta())}
@@ -50,25 +51,25 @@ func (l Log) LastOf(ctx context.Context, id int64) (last Last, err error) {
 	return last, err
 }
 
-// Sent names a record by what its producer sent it under.
+// Sent identifies a record by its producer ID, producer epoch and sequence.
 type Sent struct {
 	ID       int64
 	Epoch    int16
 	Sequence int32
 }
 
-// Find finds a record that was sent, which stands at no later offset than most. at is NoOffset if it is not there; digest is 0 if a cleaner took it
-// away.
-func (l Log) Find(ctx context.Context, s Sent, most route.Offset) (at route.Offset, digest uint64, err error) {
+// Find returns the offset and the digest of the record s, searching at offsets up to maxOffset. at is NoOffset if the
+// record is not found. digest is 0 if compaction has removed the record from its batch.
+func (l Log) Find(ctx context.Context, s Sent, maxOffset route.Offset) (at route.Offset, digest uint64, err error) {
 	passed := false
 	at = route.NoOffset
-	err = l.back(ctx, min(most+1, l.End), func(b batch.Batch) (bool, error) {
-		if !by(s.ID, b) || b.ProducerEpoch() > s.Epoch {
+	err = l.scanBackward(ctx, min(maxOffset+1, l.End), func(b batch.Batch) (bool, error) {
+		if !producedBy(s.ID, b) || b.ProducerEpoch() > s.Epoch {
 			return true, nil
 		}
 		nth := offsets.Ahead(b.BaseSequence(), s.Sequence)
 		if b.ProducerEpoch() < s.Epoch || nth > int64(b.LastOffsetDelta()) {
-			passed = true // what is looked for stands behind it, or nowhere
+			passed = true // the record can only be after this batch
 			return true, nil
 		}
 		if nth < 0 {
@@ -85,11 +86,11 @@ func (l Log) Find(ctx context.Context, s Sent, most route.Offset) (at route.Offs
 	return at, digest, err
 }
 
-// FirstLike finds the first record of a producer id that has a digest; NoOffset if none has.
+// FirstLike returns the offset of the first record with the given producer ID and digest, or NoOffset if there is none.
 func (l Log) FirstLike(ctx context.Context, id int64, digest uint64) (at route.Offset, err error) {
 	at = route.NoOffset
 	err = l.Each(ctx, l.Start, l.End, func(b batch.Batch) (bool, error) {
-		if !by(id, b) {
+		if !producedBy(id, b) {
 			return true, nil
 		}
 		err := batch.Each(b, func(r *batch.Record) error {
