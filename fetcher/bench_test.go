@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// endless is a lane that takes everything and begins again at the end of the log, until it has had enough.
+// endless is a lane that rereads the log from the start until it has received a given number of batches.
 type endless struct {
 	f          *Fetchers
 	p          route.Partition
@@ -22,7 +22,7 @@ type endless struct {
 	position   route.Offset
 	generation uint32
 	bytes      int64
-	answers    int
+	responses  int
 	done       chan struct{}
 }
 
@@ -37,7 +37,7 @@ func (l *endless) Append(generation uint32, _ *slab.Slab, batches []batch.Batch,
 	if generation != l.generation || l.left <= 0 {
 		return
 	}
-	l.answers++
+	l.responses++
 	next := at.Offset
 	for _, b := range batches {
 		l.bytes += int64(len(b))
@@ -53,9 +53,10 @@ func (l *endless) Append(generation uint32, _ *slab.Slab, batches []batch.Batch,
 }
 
 func (*endless) Extent(route.Extent)       {}
-func (*endless) Fail(uint32, *route.Fault) { panic("BUG: nothing fails here") }
+func (*endless) Fail(uint32, *route.Fault) { panic("BUG: unexpected fetch error in the benchmark") }
 
-// BenchmarkFetch reads 16 KiB batches from an in-process cluster, alone and beside 1,000 idle partitions; one operation is one batch.
+// BenchmarkFetch reads 16 KiB batches from an in-process cluster, with and without 1,000 idle partitions. One operation
+// is one batch.
 func BenchmarkFetch(b *testing.B) {
 	for _, row := range []struct {
 		name string
@@ -75,7 +76,7 @@ func BenchmarkFetch(b *testing.B) {
 				r.add("idle", p, newLane(0))
 			}
 			before := -1
-			allCold := func() bool { // cold lanes are not asked again
+			allCold := func() bool { // cold lanes are no longer queried
 				sum := 0
 				for _, l := range r.lanes {
 					l.with(func() { sum += l.wants })
@@ -84,7 +85,7 @@ func BenchmarkFetch(b *testing.B) {
 				before = sum
 				return same
 			}
-			require.Eventually(b, allCold, patience, 300*time.Millisecond)
+			require.Eventually(b, allCold, testTimeout, 300*time.Millisecond)
 			b.ReportAllocs()
 			b.ResetTimer()
 			p := route.Partition{Topic: "a"}
@@ -94,7 +95,7 @@ func BenchmarkFetch(b *testing.B) {
 			b.StopTimer()
 			r.f.Remove(p)
 			b.ReportMetric(float64(l.bytes)/1e6/b.Elapsed().Seconds(), "MB/s")
-			b.ReportMetric(float64(b.N)/float64(l.answers), "batches/answer")
+			b.ReportMetric(float64(b.N)/float64(l.responses), "batches/response")
 		})
 	}
 }

@@ -8,70 +8,72 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// remedy is what a partition's error code calls for.
-type remedy int8
+// errorAction is the reaction to a partition's error code.
+type errorAction int8
 
 const (
-	reroute  remedy = iota + 1 // ask metadata, try again; never proof of anything
-	measure                    // ask for the log's ends, then tell the lane
-	renew                      // begin a new session, then as reroute
-	suspect                    // fetch again over a new connection; if it is the same again, tell the lane
-	tellLane                   // only the lane's owner can decide
+	actionReroute      errorAction = iota + 1 // refresh the metadata and retry
+	actionCheckRange                          // list the log offsets, then report to the lane
+	actionRenewSession                        // open a new fetch session, then reroute
+	actionRefetch                             // refetch over a new connection; report to the lane if it fails again
+	actionReport                              // only the lane's owner can handle the error
 )
 
-// classify maps a partition's error code.
-func classify(code int16) (r remedy, class route.FaultClass) {
+// classify maps a partition's error code to an action and an error class.
+func classify(code int16) (r errorAction, class route.FaultClass) {
 	switch code {
 	case kerr.NotLeaderForPartition.Code, kerr.LeaderNotAvailable.Code, kerr.ReplicaNotAvailable.Code:
-		return reroute, route.Moved // an election or a reassignment: metadata knows soon
+		return actionReroute, route.Moved // leader election or reassignment
 	case kerr.FencedLeaderEpoch.Code:
-		return reroute, route.Moved // our metadata is older than the broker's
+		return actionReroute, route.Moved // the client's metadata is stale
 	case kerr.UnknownLeaderEpoch.Code:
-		return reroute, route.Moved // the broker's metadata is older than ours; it catches up
+		return actionReroute, route.Moved // the broker's metadata is stale
 	case kerr.OffsetNotAvailable.Code:
-		return reroute, route.Moved // a new leader does not know its high watermark yet
+		return actionReroute, route.Moved // a new leader has no high watermark yet
 	case kerr.KafkaStorageError.Code:
-		return reroute, route.Moved // the broker's disk failed: another replica takes over
+		return actionReroute, route.Moved // disk failure; another replica becomes the leader
 	case kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code:
-		return reroute, route.SourceChanged // mostly a broker that has just started and has no metadata yet; the router tells when it lasts
+		return actionReroute, route.SourceChanged // usually a broker that just started; the router reports it if it persists
 	case kerr.InconsistentTopicID.Code:
-		return renew, route.SourceChanged // the topic was recreated, or the broker's session holds an older id; the router tells which
+		return actionRenewSession, route.SourceChanged // the topic was recreated, or the session has a stale topic ID
 	case kerr.OffsetOutOfRange.Code:
-		return measure, route.SourceChanged // expired by retention, truncated, or asked of a replica that lags
+		return actionCheckRange, route.SourceChanged // deleted by retention, truncated, or read from a lagging follower
 	case kerr.CorruptMessage.Code, kerr.InvalidRecord.Code:
-		return suspect, route.Corrupt // the broker's own check failed: its disk, or bytes lost on the way to its memory
+		return actionRefetch, route.Corrupt // the broker detected corrupt data in its log
 	case kerr.TopicAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code:
-		return tellLane, route.Refused // no right to read: an operator must grant it
+		return actionReport, route.Refused // an operator must grant the Read ACL
 	case kerr.UnsupportedCompressionType.Code:
-		return tellLane, route.Refused // zstd for a Fetch version below 10: it stays so until the broker is upgraded
+		return actionReport, route.Refused // zstd needs Fetch version 10; the broker must be upgraded
 	default:
-		return reroute, route.Busy // UNKNOWN_SERVER_ERROR, throttling, codes of the future: nothing is lost by asking again later
+		return actionReroute, route.Busy // UNKNOWN_SERVER_ERROR, throttling or a new code; a retry is safe
 	}
 }
 
-// Codes of faults for which the protocol has no error.
+// Error codes for failures that have no Kafka error code.
 const (
-	codeCorrupt  = "CORRUPT_BATCH"   // our own check of a batch failed
-	codeDiverged = "DIVERGING_EPOCH" // the leader's log is not the one that was read: what followed was lost in an unclean election
+	codeCorrupt  = "CORRUPT_BATCH"   // a batch failed the fetcher's validation
+	codeDiverged = "DIVERGING_EPOCH" // the leader lost fetched records in an unclean leader election
 )
 
-// DivergedError says up to where the source's log is the one that was read (KIP-320): what was read after End is not in it.
+// DivergedError reports log divergence (KIP-320). The records that were fetched from offset End onward are not in the
+// source leader's log.
 type DivergedError struct {
-	Epoch int32        // the last leader epoch that both have
-	End   route.Offset // where that epoch ends in the leader's log
+	Epoch int32        // the last leader epoch that both logs share
+	End   route.Offset // the end offset of that epoch in the leader's log
 }
 
-// Error gives epoch and offset.
+// Error names the epoch and the offset.
 func (e *DivergedError) Error() string {
-	return "the source's log differs from what was read after epoch " + strconv.Itoa(int(e.Epoch)) + ", which ends at offset " + strconv.FormatInt(int64(e.End), 10)
+	return "the source log diverges from the fetched records at offset " + strconv.FormatInt(int64(e.End), 10) +
+		", the end of leader epoch " + strconv.Itoa(int(e.Epoch))
 }
 
-// Parting gives both fields, for those who know no fetcher.
+// Divergence returns Epoch and End. It lets other packages match this error through an interface.
 func (e *DivergedError) Parting() (epoch int32, end route.Offset) { return e.Epoch, e.End }
 
-// codeName gives an error code's name as a label.
+// codeName returns the name of a Kafka error code, for use as a metric label.
 func codeName(code int16) string {
-	if e, ok := kerr.ErrorForCode(code).(*kerr.Error); ok && e != kerr.UnknownServerError { //nolint:errorlint // the function returns nothing else
+	if e, ok := kerr.ErrorForCode(code).(*kerr.Error); ok && e != kerr.UnknownServerError { //nolint:errorlint // ErrorForCode never wraps
 		return e.Message
 	}
 	if code == kerr.UnknownServerError.Code {

@@ -2,27 +2,27 @@ package fetcher
 
 import "time"
 
-// Config decides how partitions are fetched.
+// Config controls how partitions are fetched. Hot partitions have recent data; cold partitions are idle.
 type Config struct {
 	Fetchers       int           // fetchers per source broker
-	ReadCommitted  bool          // leave out aborted transactions and what is not committed yet
-	Rack           string        // where we are, so that the leader may send us to a nearer replica (KIP-392); "" = always the leader
-	MaxBytes       int32         // largest hot fetch, in bytes
-	ColdBytes      int32         // largest cold fetch, in bytes, for all partitions together
-	HotWait        time.Duration // how long a hot fetch waits for data while some hot partition is withheld for lack of room
-	HotIdleWait    time.Duration // the same while none is; also how long a partition with data may wait to become hot
-	ColdWait       time.Duration // how long a cold fetch waits for data
-	ColdAfter      time.Duration // a hot partition without data for so long becomes cold
-	RequestTimeout time.Duration // for an answer, beyond the time that the broker may wait
-	MetadataEvery  time.Duration // how often leaders are looked up without a reason
-	MetadataMin    time.Duration // shortest time between two look-ups
-	RetryMax       time.Duration // longest time between two tries of a broker or a partition
-	GoneAfter      time.Duration // a topic is reported as gone once metadata has said so for this long
-	RecreatedAfter time.Duration // and as recreated, once it has given another id for this long
-	ReplicaFor     time.Duration // how long a preferred replica is used before the leader is asked again
+	ReadCommitted  bool          // use isolation level read_committed
+	Rack           string        // client rack for fetching from followers (KIP-392); empty means leader only
+	MaxBytes       int32         // maximum bytes per hot fetch
+	ColdBytes      int32         // maximum bytes per cold fetch, for all partitions together
+	HotWait        time.Duration // max wait of a hot fetch while a partition is excluded because its lane is full
+	HotIdleWait    time.Duration // max wait of other hot fetches; also bounds the delay of a move to the hot loop
+	ColdWait       time.Duration // max wait of a cold fetch
+	ColdAfter      time.Duration // a hot partition becomes cold after this time without data
+	RequestTimeout time.Duration // response timeout, in addition to the max wait
+	MetadataEvery  time.Duration // interval of the periodic metadata refresh
+	MetadataMin    time.Duration // minimum time between metadata requests
+	RetryMax       time.Duration // maximum retry backoff for a broker or a partition
+	GoneAfter      time.Duration // a topic is reported as deleted after it has been missing for this long
+	RecreatedAfter time.Duration // a topic is reported as recreated after its ID has differed for this long
+	ReplicaFor     time.Duration // how long to use a preferred read replica before returning to the leader
 }
 
-// DefaultConfig returns what suits most routes.
+// DefaultConfig returns values that suit most routes.
 func DefaultConfig() Config {
 	return Config{
 		Fetchers:       1,

@@ -1,16 +1,19 @@
-// Package fetcher is the source end of the data path: it finds the leaders of the partitions that it is given, fetches them, and hands
-// whole record batches, still compressed, to one Lane each.
+// Package fetcher is the source side of the data path. It finds the leaders of the assigned partitions, fetches from
+// them, and passes complete, still compressed record batches to each partition's [Lane].
 //
-// It promises that a lane gets its batches in order, without those that must not be forwarded (control batches, aborted transactions, empty
-// ones), that none of them is corrupt, that no lane is called after Remove has returned, and that an idle or full partition does not slow
-// down another: idle ones (cold) wait together in one long poll, those with data (hot) are fetched over a connection of their own. What is
-// fetched never exceeds the budget by more than one oversized batch a connection.
+// It guarantees the following:
+//   - A lane receives its batches in order, and every batch has a valid CRC.
+//   - Control batches, empty batches and, with read_committed, aborted transactions are removed.
+//   - A lane is never called after Remove has returned.
+//   - An idle partition or a full lane does not slow down other partitions. Idle (cold) partitions share one long poll,
+//     and active (hot) partitions use a separate connection.
+//   - Fetched data exceeds the memory budget by at most one oversized batch per connection.
 //
-// Partitions belong to a fetcher by their leader and by Index; a fetcher keeps two connections with an incremental fetch session (KIP-227)
-// each. Every goroutine is owned by Fetchers.Run, which returns when all of them have.
+// A partition's leader and [Index] select its fetcher. Each fetcher has two connections, each with an incremental fetch
+// session (KIP-227). [Fetchers.Run] owns all goroutines and waits for them before it returns.
 //
-// Lock order: a member's call lock, then the lane's own locks. The locks of Fetchers, router and loop are leaves: nothing is called while
-// they are held.
+// Lock order: a member's call lock, then the lane's locks. The locks of Fetchers, the router and the loops are leaf
+// locks.
 //
-// It must not import the target side (producer), nor mirror, handler and connector.
+// This package must not import producer, mirror, handler or connector.
 package fetcher

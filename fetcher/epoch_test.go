@@ -13,15 +13,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// reign is one leader epoch of a log.
-type reign struct {
+// epochEntry is a leader epoch and its start offset.
+type epochEntry struct {
 	epoch int32
 	start int64
 }
 
-// compareEpochs lets a cluster do what it leaves out: a leader compares the epoch of what was read last with its own log (KIP-595). The log of
-// a/0 consists of the reigns and ends at end.
-func compareEpochs(kc *kfake.Cluster, end int64, reigns ...reign) {
+// compareEpochs adds the leader's check of the last fetched epoch (KIP-595), which kfake lacks. The log of partition
+// a-0 has the given epochs and ends at end.
+func compareEpochs(kc *kfake.Cluster, end int64, epochs ...epochEntry) {
 	id := kc.TopicInfo("a").TopicID
 	kc.ControlKey(int16(kmsg.Fetch), func(kr kmsg.Request) (kmsg.Response, error, bool) {
 		kc.KeepControl()
@@ -30,18 +30,18 @@ func compareEpochs(kc *kfake.Cluster, end int64, reigns ...reign) {
 			return nil, nil, false
 		}
 		p := &req.Topics[0].Partitions[0]
-		last, ends := reigns[len(reigns)-1], end
-		for i := len(reigns) - 1; i >= 0 && reigns[i].epoch > p.LastFetchedEpoch; i-- {
-			ends = reigns[i].start
-			if last = (reign{epoch: p.LastFetchedEpoch}); i > 0 {
-				last = reigns[i-1]
+		last, ends := epochs[len(epochs)-1], end
+		for i := len(epochs) - 1; i >= 0 && epochs[i].epoch > p.LastFetchedEpoch; i-- {
+			ends = epochs[i].start
+			if last = (epochEntry{epoch: p.LastFetchedEpoch}); i > 0 {
+				last = epochs[i-1]
 			}
 		}
-		unknown := p.LastFetchedEpoch > reigns[len(reigns)-1].epoch
+		unknown := p.LastFetchedEpoch > epochs[len(epochs)-1].epoch
 		if p.LastFetchedEpoch < 0 || !unknown && last.epoch == p.LastFetchedEpoch && ends >= p.FetchOffset {
 			return nil, nil, false
 		}
-		resp := corruptAnswer(req, nil)
+		resp := fetchResponse(req, nil)
 		rt := &resp.Topics[0]
 		rt.TopicID, resp.SessionID = id, req.SessionID
 		if unknown {
@@ -53,95 +53,96 @@ func compareEpochs(kc *kfake.Cluster, end int64, reigns ...reign) {
 	})
 }
 
-// laneAt is a lane that begins at a checkpoint.
+// laneAt returns a lane that starts at a checkpoint.
 func laneAt(at route.Position) *fakeLane {
 	l := newLane(at.Offset)
 	l.epoch = at.LeaderEpoch
 	return l
 }
 
-// The checkpoint lies at 8, in epoch 0. While nobody fetched, an unclean election cut the source to 6 records, and it has grown to 12 since.
+// The checkpoint is at offset 8 in epoch 0. While the mirror was stopped, an unclean leader election truncated the
+// source to 6 records, and the log then grew to 12.
 func TestLogThatWasReplacedWhileNobodyFetchedIsTold(t *testing.T) {
 	t.Parallel()
 	for name, opts := range map[string][]kfake.Opt{
-		"leader compares":   nil,
-		"leader is asked":   {kfake.MaxVersions(kversion.V2_6_0())},
-		"without a session": {kfake.BrokerConfigs(map[string]string{"max.incremental.fetch.session.cache.slots": "0"})},
+		"checked in Fetch":                  nil,
+		"checked with OffsetForLeaderEpoch": {kfake.MaxVersions(kversion.V2_6_0())},
+		"without a session":                 {kfake.BrokerConfigs(map[string]string{"max.incremental.fetch.session.cache.slots": "0"})},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			kc := newKfake(t, append(opts, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))...)
 			r := newRig(t, kc, fast(), 64<<20)
-			r.replaced(kc)
-			if name != "leader is asked" {
-				compareEpochs(kc, 12, reign{0, 0}, reign{1, 6})
+			r.writeTwoEpochs(kc)
+			if name != "checked with OffsetForLeaderEpoch" {
+				compareEpochs(kc, 12, epochEntry{0, 0}, epochEntry{1, 6})
 			}
 			l := r.add("a", 0, laneAt(route.Position{Offset: 8, LeaderEpoch: 0}))
-			for range 2 { // also when it is tried again
-				eventually(t, func() bool { return l.fault() != nil || l.count() > 0 }, "the lane hears something")
-				require.Zero(t, l.count(), "it went on in another log, and nobody was told of the records 6 and 7")
+			for range 2 { // a retry must report the divergence again
+				eventually(t, func() bool { return l.lastError() != nil || l.count() > 0 }, "the lane receives records or an error")
+				require.Zero(t, l.count(), "fetching continued in a diverged log without reporting the loss of records 6 and 7")
 				var e *DivergedError
-				require.ErrorAs(t, l.fault(), &e)
+				require.ErrorAs(t, l.lastError(), &e)
 				require.Equal(t, &DivergedError{Epoch: 0, End: 6}, e)
-				require.Equal(t, route.SourceChanged, l.fault().Class)
-				l.with(func() { l.faults = nil })
+				require.Equal(t, route.SourceChanged, l.lastError().Class)
+				l.with(func() { l.errs = nil })
 				r.wake("a", 0)
 			}
-			eventually(t, func() bool { return l.fault() != nil }, "and again")
+			eventually(t, func() bool { return l.lastError() != nil }, "the error is reported again")
 		})
 	}
 }
 
-// replaced writes 6 records in epoch 0 and 6 more in epoch 1.
-func (r *rig) replaced(kc *kfake.Cluster) {
+// writeTwoEpochs writes 6 records in epoch 0 and 6 more in epoch 1.
+func (r *rig) writeTwoEpochs(kc *kfake.Cluster) {
 	r.t.Helper()
 	r.produce("a", 0, 0, 6)
 	require.NoError(r.t, kc.MoveTopicPartition("a", 0, 1-kc.LeaderFor("a", 0)))
-	r.cl = nil // it would look for the leader for seconds
+	r.cl = nil // the old client would take seconds to find the new leader
 	r.produce("a", 0, 6, 6)
 }
 
 func TestLogThatGoesOnInAnotherEpochIsRead(t *testing.T) {
 	t.Parallel()
 	for name, at := range map[string]route.Position{
-		"from the end of an epoch":      {Offset: 6, LeaderEpoch: 0},
-		"from the middle of an epoch":   {Offset: 4, LeaderEpoch: 0},
-		"from within the newest":        {Offset: 8, LeaderEpoch: 1},
-		"of which the epoch is unknown": {Offset: 8, LeaderEpoch: -1},
-		"from the start":                {Offset: 0, LeaderEpoch: 5},
-		"whose epochs began anew":       {Offset: 8, LeaderEpoch: 5},
+		"from the end of an epoch":    {Offset: 6, LeaderEpoch: 0},
+		"from the middle of an epoch": {Offset: 4, LeaderEpoch: 0},
+		"from the newest epoch":       {Offset: 8, LeaderEpoch: 1},
+		"without an epoch":            {Offset: 8, LeaderEpoch: -1},
+		"from the start":              {Offset: 0, LeaderEpoch: 5},
+		"after the epochs restarted":  {Offset: 8, LeaderEpoch: 5},
 	} {
-		for version, opts := range map[string][]kfake.Opt{"leader compares": nil, "leader is asked": {kfake.MaxVersions(kversion.V2_6_0())}} {
+		for version, opts := range map[string][]kfake.Opt{"checked in Fetch": nil, "checked with OffsetForLeaderEpoch": {kfake.MaxVersions(kversion.V2_6_0())}} {
 			t.Run(name+", "+version, func(t *testing.T) {
 				t.Parallel()
 				kc := newKfake(t, append(opts, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))...)
 				r := newRig(t, kc, fast(), 64<<20)
-				r.replaced(kc)
+				r.writeTwoEpochs(kc)
 				if opts == nil {
-					compareEpochs(kc, 12, reign{0, 0}, reign{1, 6})
+					compareEpochs(kc, 12, epochEntry{0, 0}, epochEntry{1, 6})
 				}
 				l := r.add("a", 0, laneAt(at))
 				l.requireValues(t, values(int(at.Offset), 12-int(at.Offset)))
-				require.Empty(t, l.faults)
+				require.Empty(t, l.errs)
 				require.Equal(t, int32(1), l.epoch)
 			})
 		}
 	}
 }
 
-// A replica that was made from a compacted log has seen nothing of an epoch whose records were all gone by then.
+// A replica that was built from a compacted log does not know an epoch whose records had all been removed.
 func TestEpochThatALeaderHasNotSeenIsNoOtherLog(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 12)
-	compareEpochs(kc, 12, reign{0, 0}, reign{4, 12})
+	compareEpochs(kc, 12, epochEntry{0, 0}, epochEntry{4, 12})
 	l := r.add("a", 0, laneAt(route.Position{Offset: 8, LeaderEpoch: 3}))
 	l.requireValues(t, values(8, 4))
-	require.Empty(t, l.faults)
+	require.Empty(t, l.errs)
 }
 
-// A replica that lags ends before the position, and says of it what a leader says of a log that was replaced.
+// A lagging follower's log ends before the position, so it returns a diverging epoch although no records were lost.
 func TestReplicaIsNotBelievedThatTheLogIsAnother(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
@@ -155,7 +156,7 @@ func TestReplicaIsNotBelievedThatTheLogIsAnother(t *testing.T) {
 		if !ok || len(req.Topics) == 0 || kc.CurrentNode() == 0 && sent.Load() {
 			return nil, nil, false
 		}
-		resp := corruptAnswer(req, nil)
+		resp := fetchResponse(req, nil)
 		resp.SessionID = req.SessionID
 		rt := &resp.Topics[0]
 		rt.TopicID = id
@@ -174,6 +175,6 @@ func TestReplicaIsNotBelievedThatTheLogIsAnother(t *testing.T) {
 	r.produce("a", 0, 0, 6)
 	l := r.add("a", 0, laneAt(route.Position{Offset: 4, LeaderEpoch: 0}))
 	l.requireValues(t, values(4, 2))
-	require.True(t, denied.Load(), "the replica was never asked")
-	require.Empty(t, l.faults)
+	require.True(t, denied.Load(), "no fetch went to the follower")
+	require.Empty(t, l.errs)
 }

@@ -10,95 +10,98 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// proof says in which reign the leader's log was found to be the one that was read. What is read on from there in the same generation is of
-// that log.
-type proof struct {
+// validation records the leader and leader epoch for which a lane's position was checked for log divergence. The check
+// stays valid until the leader, the epoch or the lane's generation changes.
+type validation struct {
 	known         bool
 	generation    uint32
 	leader, epoch int32
 }
 
-// doubt is a partition whose leader is to be asked whether its log is the one that was read.
-type doubt struct {
-	m     *member // parked
-	at    route.Position
-	proof proof // to be had
+// epochCheck is a pending OffsetForLeaderEpoch check for one partition.
+type epochCheck struct {
+	m          *member // parked
+	at         route.Position
+	validation validation // stored in the member if the check passes
 }
 
-// unproven is true if the leader must be asked before the member is fetched; the member is parked then. Brokers before 2.7 don't compare epochs
-// when they are fetched from.
-func (l *loop) unproven(m *member, w wish, at *place) bool {
-	need := proof{known: true, generation: w.generation, leader: at.leader, epoch: at.epoch}
-	if l.session.tells || w.at.LeaderEpoch < 0 || m.proven(need) || !m.park(l) {
+// deferForValidation parks the member and returns true if its position must be validated before the next fetch. Brokers
+// before 2.7 do not check the last fetched epoch in a Fetch request, so the fetcher has to send OffsetForLeaderEpoch
+// after each leader change (KIP-320).
+func (l *loop) deferForValidation(m *member, w fetchDemand, at *placement) bool {
+	need := validation{known: true, generation: w.generation, leader: at.leader, epoch: at.epoch}
+	if l.session.reportsDivergence || w.at.LeaderEpoch < 0 || m.isValidated(need) || !m.park(l) {
 		return false
 	}
-	l.doubts = append(l.doubts, doubt{m, w.at, need})
+	l.epochChecks = append(l.epochChecks, epochCheck{m, w.at, need})
 	return true
 }
 
-// prove has the leaders of what was gathered asked.
-func (l *loop) prove(ctx context.Context) {
-	if len(l.doubts) == 0 {
+// startValidation runs the pending epoch checks in the background, with one request per leader.
+func (l *loop) startValidation(ctx context.Context) {
+	if len(l.epochChecks) == 0 {
 		return
 	}
-	byLeader := make(map[int32][]doubt)
-	for _, d := range l.doubts {
-		byLeader[d.proof.leader] = append(byLeader[d.proof.leader], d)
+	byLeader := make(map[int32][]epochCheck)
+	for _, d := range l.epochChecks {
+		byLeader[d.validation.leader] = append(byLeader[d.validation.leader], d)
 	}
-	clear(l.doubts)
-	l.doubts = l.doubts[:0]
-	for leader, doubts := range byLeader {
-		l.f.wg.Go(func() { l.f.prove(ctx, leader, doubts) })
+	clear(l.epochChecks)
+	l.epochChecks = l.epochChecks[:0]
+	for leader, checks := range byLeader {
+		l.f.wg.Go(func() { l.f.validate(ctx, leader, checks) })
 	}
 }
 
-// prove asks where the epochs of what was read end in the leader's log, and tells the lanes of those for which that is before their position.
-// All others are fetched: after a retry, where nothing could be learned.
-func (f *Fetchers) prove(ctx context.Context, leader int32, doubts []doubt) {
+// validate looks up where each partition's last fetched epoch ends in the leader's log. If it ends before the position,
+// the log has diverged and the lane gets an error. All other partitions return to the router, which resumes fetching or
+// retries a failed check.
+func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochCheck) {
 	ctx, cancel := context.WithTimeout(ctx, f.cfg.RequestTimeout)
 	defer cancel()
-	asks := make([]wire.EpochAsk, 0, len(doubts))
-	for _, d := range doubts {
-		asks = append(asks, wire.EpochAsk{Partition: d.m.p, CurrentLeaderEpoch: d.proof.epoch, LeaderEpoch: d.at.LeaderEpoch})
+	queries := make([]wire.EpochAsk, 0, len(checks))
+	for _, d := range checks {
+		queries = append(queries, wire.EpochAsk{Partition: d.m.p, CurrentLeaderEpoch: d.validation.epoch, LeaderEpoch: d.at.LeaderEpoch})
 	}
-	ends, err := f.deps.Client.OffsetsForLeaderEpoch(ctx, leader, asks)
-	for _, d := range doubts {
-		end, answered := ends[d.m.p]
-		refusal := err
+	ends, err := f.deps.Client.OffsetsForLeaderEpoch(ctx, leader, queries)
+	for _, d := range checks {
+		end, ok := ends[d.m.p]
+		checkErr := err
 		if err == nil {
-			refusal = end.Err
+			checkErr = end.Err
 		}
 		switch {
-		case mute(refusal):
-			d.m.prove(d.proof)
-		case refusal != nil || !answered:
-			d.m.refused(errName(refusal))
+		case cannotValidate(checkErr):
+			d.m.setValidated(d.validation)
+		case checkErr != nil || !ok:
+			d.m.recordFailure(errName(checkErr))
 		case end.End >= 0 && end.End < d.at.Offset:
 			e := &DivergedError{end.LeaderEpoch, end.End}
 			fault := &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: e, Extent: noExtent}
-			if d.m.fail(nil, d.proof.generation, fault) != outdated {
+			if d.m.fail(nil, d.validation.generation, fault) != outdated {
 				continue
 			}
-		default: // an epoch that the leader does not know proves nothing either way
-			d.m.prove(d.proof)
+		default: // no divergence, or the leader does not know the epoch and cannot check
+			d.m.setValidated(d.validation)
 		}
-		f.router.post(ask{kind: askRetry, m: d.m})
+		f.router.post(routerMessage{kind: routeRetry, m: d.m})
 	}
 }
 
-// mute is true if the brokers will never say it: too old (before 2.0), or, before 2.3, for want of a right that only brokers have.
-func mute(err error) bool {
+// cannotValidate reports whether the brokers will never serve the check. Brokers before 2.0 do not support it, and
+// brokers before 2.3 require an ACL that only brokers normally have.
+func cannotValidate(err error) bool {
 	return errors.Is(err, wire.ErrUnsupported) || errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed)
 }
 
-func (m *member) proven(p proof) bool {
+func (m *member) isValidated(p validation) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
-	return m.proof == p
+	return m.validation == p
 }
 
-func (m *member) prove(p proof) {
+func (m *member) setValidated(p validation) {
 	m.call.Lock()
 	defer m.call.Unlock()
-	m.proof = p
+	m.validation = p
 }

@@ -21,32 +21,32 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
-// fakeLane keeps what it gets and complains about whatever a lane must not see.
+// fakeLane records what it receives, and any violations of the Lane contract.
 type fakeLane struct {
-	mu         sync.Mutex
-	position   route.Offset
-	epoch      int32 // of what is right before the position
-	generation uint32
-	room       int32
-	values     []string
-	wants      int
-	appends    int
-	bytes      int64
-	faults     []*route.Fault
-	extent     route.Extent
-	wrong      []string
-	closed     bool         // no call may come any more
-	inAppend   func()       // called at the begin of Append, without the lock
-	keep       []*slab.Slab // retained when keeping
-	keeping    bool
-	reader     batch.Reader
-	blind      bool // do not decode
+	mu           sync.Mutex
+	position     route.Offset
+	epoch        int32 // leader epoch of the record before the position
+	generation   uint32
+	capacity     int32
+	values       []string
+	wants        int
+	appends      int
+	bytes        int64
+	errs         []*route.Fault
+	extent       route.Extent
+	violations   []string
+	closed       bool         // any further call is a violation
+	inAppend     func()       // called at the start of Append, without the lock
+	keep         []*slab.Slab // slabs retained while keeping is true
+	keeping      bool
+	reader       batch.Reader
+	skipDecoding bool // do not decode the batches
 }
 
 func newLane(from route.Offset) *fakeLane {
-	return &fakeLane{position: from, epoch: -1, room: 1 << 20, generation: 1}
+	return &fakeLane{position: from, epoch: -1, capacity: 1 << 20, generation: 1}
 }
 
 func (l *fakeLane) Want() (route.Position, uint32, int32) {
@@ -54,12 +54,12 @@ func (l *fakeLane) Want() (route.Position, uint32, int32) {
 	defer l.mu.Unlock()
 	l.wants++
 	l.called("Want")
-	return route.Position{Offset: l.position, LeaderEpoch: l.epoch}, l.generation, l.room
+	return route.Position{Offset: l.position, LeaderEpoch: l.epoch}, l.generation, l.capacity
 }
 
 func (l *fakeLane) called(what string) {
 	if l.closed {
-		l.wrong = append(l.wrong, what+" after Remove")
+		l.violations = append(l.violations, what+" after Remove")
 	}
 }
 
@@ -76,18 +76,18 @@ func (l *fakeLane) Append(generation uint32, s *slab.Slab, batches []batch.Batch
 	l.appends++
 	l.extent = x
 	if (s == nil) != (len(batches) == 0) {
-		l.wrong = append(l.wrong, "slab and batches do not go together")
+		l.violations = append(l.violations, "the slab must be nil exactly when there are no batches")
 	}
 	floor, next := l.position, at.Offset
 	for i, b := range batches {
 		if b.NextOffset() <= floor || i > 0 && b.BaseOffset() < floor {
-			l.wrong = append(l.wrong, fmt.Sprintf("batch %d..%d at position %d", b.BaseOffset(), b.LastOffset(), floor))
+			l.violations = append(l.violations, fmt.Sprintf("batch %d..%d at position %d", b.BaseOffset(), b.LastOffset(), floor))
 		}
 		if b.Control() || b.Records() == 0 {
-			l.wrong = append(l.wrong, fmt.Sprintf("batch %d must not be forwarded", b.BaseOffset()))
+			l.violations = append(l.violations, fmt.Sprintf("batch %d must not be forwarded", b.BaseOffset()))
 		}
 		l.bytes += int64(len(b))
-		if !l.blind {
+		if !l.skipDecoding {
 			l.decode(b)
 		}
 		floor = b.NextOffset()
@@ -97,14 +97,14 @@ func (l *fakeLane) Append(generation uint32, s *slab.Slab, batches []batch.Batch
 		}
 	}
 	if next < floor || next <= l.position {
-		l.wrong = append(l.wrong, fmt.Sprintf("next %d after %d at position %d", next, floor, l.position))
+		l.violations = append(l.violations, fmt.Sprintf("next %d after %d at position %d", next, floor, l.position))
 	}
 	l.position, l.epoch = next, at.LeaderEpoch
 }
 
 func (l *fakeLane) decode(b batch.Batch) {
 	if err := l.reader.Reset(b); err != nil {
-		l.wrong = append(l.wrong, err.Error())
+		l.violations = append(l.violations, err.Error())
 		return
 	}
 	for {
@@ -113,7 +113,7 @@ func (l *fakeLane) decode(b batch.Batch) {
 			return
 		}
 		if err != nil {
-			l.wrong = append(l.wrong, err.Error())
+			l.violations = append(l.violations, err.Error())
 			return
 		}
 		if r.Offset >= l.position {
@@ -134,7 +134,7 @@ func (l *fakeLane) Fail(generation uint32, f *route.Fault) {
 	defer l.mu.Unlock()
 	l.called("Fail")
 	if generation == l.generation {
-		l.faults = append(l.faults, f)
+		l.errs = append(l.errs, f)
 	}
 }
 
@@ -150,21 +150,21 @@ func (l *fakeLane) count() (n int) {
 	return n
 }
 
-func (l *fakeLane) fault() (f *route.Fault) {
+func (l *fakeLane) lastError() (f *route.Fault) {
 	l.with(func() {
-		if n := len(l.faults); n > 0 {
-			f = l.faults[n-1]
+		if n := len(l.errs); n > 0 {
+			f = l.errs[n-1]
 		}
 	})
 	return f
 }
 
-// rig is fetchers on a cluster.
+// rig runs Fetchers against a cluster.
 type rig struct {
 	t      testing.TB
 	addrs  []string
 	f      *Fetchers
-	cl     *kgo.Client // of produce
+	cl     *kgo.Client // used by produce
 	budget *slab.Budget
 	lanes  []*fakeLane
 	stop   context.CancelFunc
@@ -208,7 +208,7 @@ func newRigAt(t testing.TB, addrs []string, cfg Config, budgetBytes int64) *rig 
 	r.f = New(cfg, Deps{Client: client, Pool: pool, Log: hclog.NewNullLogger(), Route: "@a@b@1"})
 	ctx, cancel := context.WithCancel(context.Background())
 	r.stop, r.done = cancel, make(chan struct{})
-	go func() { // owned by the cleanup below
+	go func() { // the cleanup below waits for it
 		defer close(r.done)
 		_ = r.f.Run(ctx)
 	}()
@@ -220,9 +220,9 @@ func newRigAt(t testing.TB, addrs []string, cfg Config, budgetBytes int64) *rig 
 			for _, s := range l.keep {
 				s.Release()
 			}
-			require.Empty(t, l.wrong)
+			require.Empty(t, l.violations)
 		}
-		require.Zero(t, r.budget.Used(), "budget not given back")
+		require.Zero(t, r.budget.Used(), "memory was not returned to the budget")
 	})
 	return r
 }
@@ -274,7 +274,7 @@ func values(from, n int) []string {
 
 func eventually(t testing.TB, ok func() bool, what string) {
 	t.Helper()
-	require.Eventually(t, ok, patience, 2*time.Millisecond, what)
+	require.Eventually(t, ok, testTimeout, 2*time.Millisecond, what)
 }
 
 func (l *fakeLane) requireValues(t testing.TB, want []string) {
@@ -282,6 +282,6 @@ func (l *fakeLane) requireValues(t testing.TB, want []string) {
 	eventually(t, func() bool { return l.count() >= len(want) }, fmt.Sprintf("expected %d records", len(want)))
 	l.with(func() {
 		require.Equal(t, want, l.values)
-		require.Empty(t, l.wrong)
+		require.Empty(t, l.violations)
 	})
 }

@@ -25,16 +25,16 @@ func TestEveryRecordInOrder(t *testing.T) {
 		opts []kfake.Opt
 	}{
 		{"newest", nil},
-		{"before topic ids", []kfake.Opt{kfake.MaxVersions(kversion.V2_7_0())}},
+		{"before topic IDs", []kfake.Opt{kfake.MaxVersions(kversion.V2_7_0())}},
 		{"before sessions", []kfake.Opt{kfake.MaxVersions(kversion.V1_0_0())}},
-		{"no room for sessions", []kfake.Opt{kfake.BrokerConfigs(map[string]string{"max.incremental.fetch.session.cache.slots": "1"})}},
+		{"session cache full", []kfake.Opt{kfake.BrokerConfigs(map[string]string{"max.incremental.fetch.session.cache.slots": "1"})}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			kc := newKfake(t, append(row.opts, kfake.NumBrokers(3), kfake.SeedTopics(4, "a", "b"))...)
 			r := newRig(t, kc, fast(), 64<<20)
 			const n = 40
-			r.produce("a", 0, 0, n) // some before, some while it is fetched
+			r.produce("a", 0, 0, n) // partition a-0 has records before fetching starts
 			for _, topic := range []string{"a", "b"} {
 				for p := range int32(4) {
 					r.add(topic, p, newLane(0))
@@ -84,9 +84,9 @@ func TestErrorsThatPass(t *testing.T) {
 		{kerr.UnknownTopicOrPartition, false, 3},
 		{kerr.UnknownTopicID, false, 3},
 		{kerr.InconsistentTopicID, false, 2},
-		{kerr.OffsetOutOfRange, false, 2}, // in range when asked
+		{kerr.OffsetOutOfRange, false, 2}, // ListOffsets shows that the offset is in range
 		{kerr.UnknownServerError, false, 2},
-		{kerr.CorruptMessage, false, 1}, // once is not believed
+		{kerr.CorruptMessage, false, 1}, // a single occurrence is retried
 		{kerr.FetchSessionIDNotFound, true, 1},
 		{kerr.InvalidFetchSessionEpoch, true, 3},
 		{kerr.FetchSessionTopicIDError, true, 1},
@@ -106,12 +106,12 @@ func TestErrorsThatPass(t *testing.T) {
 				fault.Topic, fault.Partitions = "a", []int32{0}
 			}
 			h := kc.Fault(fault)
-			eventually(t, func() bool { return h.Hits() >= row.count }, "the fault is met")
+			eventually(t, func() bool { return h.Hits() >= row.count }, "the injected error is returned")
 			r.produce("a", 0, 5, 20)
 			r.produce("a", 1, 5, 20)
 			a.requireValues(t, values(0, 25))
 			b.requireValues(t, values(0, 25))
-			require.Nil(t, a.fault())
+			require.Nil(t, a.lastError())
 			require.Nil(t, r.f.Trouble(route.Partition{Topic: "a"}))
 			require.Positive(t, testutil.ToFloat64(r.f.metrics.errors.WithLabelValues(row.err.Message)))
 		})
@@ -126,12 +126,12 @@ func TestOutOfRangeTellsTheLogsEnds(t *testing.T) {
 	require.NoError(t, kc.DeleteRecords("a", 0, 4))
 	expired, beyond := r.add("a", 0, newLane(1)), r.add("a", 1, newLane(77))
 	for _, l := range []*fakeLane{expired, beyond} {
-		eventually(t, func() bool { return l.fault() != nil }, "the lane is told")
-		require.Equal(t, route.SourceChanged, l.fault().Class)
-		require.Equal(t, "OFFSET_OUT_OF_RANGE", l.fault().Code)
+		eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+		require.Equal(t, route.SourceChanged, l.lastError().Class)
+		require.Equal(t, "OFFSET_OUT_OF_RANGE", l.lastError().Code)
 	}
-	require.Equal(t, route.Extent{Start: 4, LastStable: 10, End: 10}, expired.fault().Extent)
-	require.Equal(t, route.Extent{}, beyond.fault().Extent)
+	require.Equal(t, route.Extent{Start: 4, LastStable: 10, End: 10}, expired.lastError().Extent)
+	require.Equal(t, route.Extent{}, beyond.lastError().Extent)
 	expired.with(func() { expired.position, expired.generation = 4, 2 })
 	r.wake("a", 0)
 	expired.requireValues(t, values(4, 6))
@@ -145,17 +145,18 @@ func TestRefusedUntilWoken(t *testing.T) {
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 3)
 	l := r.add("a", 0, newLane(0))
-	eventually(t, func() bool { return l.fault() != nil }, "the lane is told")
-	require.Equal(t, route.Refused, l.fault().Class)
-	require.ErrorIs(t, l.fault(), kerr.TopicAuthorizationFailed)
+	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	require.Equal(t, route.Refused, l.lastError().Class)
+	require.ErrorIs(t, l.lastError(), kerr.TopicAuthorizationFailed)
 	r.wake("a", 0)
-	eventually(t, func() bool { n := 0; l.with(func() { n = len(l.faults) }); return n == 2 }, "it is tried again, and refused")
+	eventually(t, func() bool { n := 0; l.with(func() { n = len(l.errs) }); return n == 2 }, "the retry is rejected too")
 	h.Remove()
 	r.wake("a", 0)
 	l.requireValues(t, values(0, 3))
 }
 
-// One that was to be looked up when its lane was told of a fault stayed so: the cluster was asked about it ten times a second, until Wake.
+// Regression test: a partition that was parked while it had a scheduled lookup caused ten metadata requests per second
+// until Wake.
 func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
@@ -163,7 +164,7 @@ func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 3)
 	l := r.add("a", 0, newLane(0))
-	eventually(t, func() bool { return l.fault() != nil }, "the lane is told")
+	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 	r.f.mu.Lock()
 	m := r.f.members[route.Partition{Topic: "a"}]
 	r.f.mu.Unlock()
@@ -173,9 +174,9 @@ func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 		lookups.Add(1)
 		return nil, nil, false
 	})
-	r.f.router.post(ask{kind: askStale, m: m})
-	eventually(t, func() bool { return lookups.Load() > 0 }, "it is looked up")
-	require.Never(t, func() bool { return lookups.Load() > 5 }, 300*time.Millisecond, 20*time.Millisecond) // of each 10 ms
+	r.f.router.post(routerMessage{kind: routeStale, m: m})
+	eventually(t, func() bool { return lookups.Load() > 0 }, "metadata is requested")
+	require.Never(t, func() bool { return lookups.Load() > 5 }, 300*time.Millisecond, 20*time.Millisecond) // MetadataMin is 10 ms
 	h.Remove()
 	r.wake("a", 0)
 	l.requireValues(t, values(0, 3))
@@ -190,26 +191,27 @@ func TestGoneOnlyWhenItLasts(t *testing.T) {
 	r.produce("a", 0, 0, 3)
 	l.requireValues(t, values(0, 3))
 
-	began := time.Now()
+	started := time.Now()
 	require.NoError(t, kc.DeleteTopic("a"))
-	eventually(t, func() bool { return l.fault() != nil }, "the lane is told")
-	require.GreaterOrEqual(t, time.Since(began), cfg.GoneAfter)
-	require.Equal(t, route.SourceChanged, l.fault().Class)
-	require.Equal(t, "UNKNOWN_TOPIC_OR_PARTITION", l.fault().Code)
+	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	require.GreaterOrEqual(t, time.Since(started), cfg.GoneAfter)
+	require.Equal(t, route.SourceChanged, l.lastError().Class)
+	require.Equal(t, "UNKNOWN_TOPIC_OR_PARTITION", l.lastError().Code)
 
-	// It comes back as another topic, in which the position means nothing: only who adds it anew may read that.
+	// The topic is recreated. The old position is meaningless in it, so the partition must be removed and added again.
 	require.NoError(t, kc.CreateTopic("a", 1, nil))
-	r.cl = nil // it knows the old topic
+	r.cl = nil // the old client has cached the deleted topic
 	l.with(func() { l.generation, l.values = 2, nil })
 	r.produce("a", 0, 100, 10)
 	r.wake("a", 0)
-	eventually(t, func() bool { return l.fault() != nil && l.fault().Code == "INCONSISTENT_TOPIC_ID" }, "the lane is told")
+	eventually(t, func() bool { return l.lastError() != nil && l.lastError().Code == "INCONSISTENT_TOPIC_ID" }, "the lane gets an error")
 	require.Empty(t, l.values)
 	r.f.Remove(route.Partition{Topic: "a"})
 	r.add("a", 0, newLane(0)).requireValues(t, values(100, 10))
 }
 
-// The fetcher of a broker that is down keeps what it cannot fetch, which was taken for a proof that it is there.
+// Regression test: a loop keeps its partitions while its broker is down, and that was treated as evidence that the
+// topic still exists.
 func TestTopicDeletedWhileItsLeaderIsDownIsToldGone(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
@@ -217,17 +219,17 @@ func TestTopicDeletedWhileItsLeaderIsDownIsToldGone(t *testing.T) {
 	var down atomic.Bool
 	kc.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		kc.KeepControl()
-		return nil, errGone, down.Load() && kc.CurrentNode() == 0 // ends the connection
+		return nil, errGone, down.Load() && kc.CurrentNode() == 0 // closes the connection
 	})
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 3)
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, values(0, 3))
 	down.Store(true)
-	eventually(t, func() bool { return r.f.Reachable() != nil }, "no fetch is under way")
+	eventually(t, func() bool { return r.f.Reachable() != nil }, "the broker is reported as unreachable")
 	require.NoError(t, kc.DeleteTopic("a"))
-	eventually(t, func() bool { return l.fault() != nil }, "the lane is told")
-	require.Equal(t, "UNKNOWN_TOPIC_OR_PARTITION", l.fault().Code)
+	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	require.Equal(t, "UNKNOWN_TOPIC_OR_PARTITION", l.lastError().Code)
 }
 
 func TestRecreatedTopicIsNotReadOn(t *testing.T) {
@@ -239,14 +241,14 @@ func TestRecreatedTopicIsNotReadOn(t *testing.T) {
 	l.requireValues(t, values(0, 3))
 	require.NoError(t, kc.DeleteTopic("a"))
 	require.NoError(t, kc.CreateTopic("a", 1, nil))
-	r.cl = nil // it knows the old topic
+	r.cl = nil // the old client has cached the deleted topic
 	r.produce("a", 0, 100, 10)
-	eventually(t, func() bool { return l.fault() != nil }, "the lane is told")
-	require.Equal(t, "INCONSISTENT_TOPIC_ID", l.fault().Code)
+	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	require.Equal(t, "INCONSISTENT_TOPIC_ID", l.lastError().Code)
 	require.Equal(t, values(0, 3), l.values)
 }
 
-// A broker that fetches by name goes on in the new topic as if nothing had happened: only metadata shows it.
+// A fetch by name continues in the recreated topic without an error. Only the metadata shows the new topic ID.
 func TestRecreatedTopicIsSeenInMetadata(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_8_0()))
@@ -254,11 +256,11 @@ func TestRecreatedTopicIsSeenInMetadata(t *testing.T) {
 	cfg.MetadataEvery = 100 * time.Millisecond
 	r := newRig(t, kc, cfg, 64<<20)
 	l := r.add("a", 0, newLane(0))
-	eventually(t, func() bool { n := 0; l.with(func() { n = l.wants }); return n > 2 }, "it is fetched")
+	eventually(t, func() bool { n := 0; l.with(func() { n = l.wants }); return n > 2 }, "the partition is being fetched")
 	require.NoError(t, kc.DeleteTopic("a"))
 	require.NoError(t, kc.CreateTopic("a", 1, nil))
-	eventually(t, func() bool { return l.fault() != nil }, "the lane is told")
-	require.Equal(t, "INCONSISTENT_TOPIC_ID", l.fault().Code)
+	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	require.Equal(t, "INCONSISTENT_TOPIC_ID", l.lastError().Code)
 }
 
 func TestUnreachableClusterIsToldAndWaitedFor(t *testing.T) {
@@ -272,27 +274,28 @@ func TestUnreachableClusterIsToldAndWaitedFor(t *testing.T) {
 	before := time.Now()
 	kc.Close()
 	var e *UnreachableError
-	eventually(t, func() bool { return errors.As(r.f.Reachable(), &e) && e.Broker < 0 }, "no broker answers")
+	eventually(t, func() bool { return errors.As(r.f.Reachable(), &e) && e.Broker < 0 }, "the whole cluster is reported as unreachable")
 	require.False(t, e.Since.Before(before))
 	require.Error(t, e.Err)
 }
 
-// A broker that went down after others had taken over all that it led was called unreachable for up to a minute, and the route degraded.
+// Regression test: a broker that stopped after all its partitions had moved was reported as unreachable for up to a
+// minute, which degraded the route.
 func TestBrokerThatNobodyNeedsIsNotMissed(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 0))
 	kc.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
 		kc.KeepControl()
-		return nil, errGone, kc.CurrentNode() == 0 // ends the connection
+		return nil, errGone, kc.CurrentNode() == 0 // closes the connection
 	})
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 3)
 	l := r.add("a", 0, newLane(0))
-	eventually(t, func() bool { return r.f.Reachable() != nil }, "a broker is told that hangs up")
+	eventually(t, func() bool { return r.f.Reachable() != nil }, "the disconnecting broker is reported as unreachable")
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 1))
 	l.requireValues(t, values(0, 3))
-	eventually(t, func() bool { return r.f.Reachable() == nil }, "nobody needs it any more")
+	eventually(t, func() bool { return r.f.Reachable() == nil }, "the broker is no longer reported")
 }
 
 var errGone = errors.New("gone")

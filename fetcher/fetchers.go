@@ -12,29 +12,29 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// Deps is what the fetchers work with. None of it is closed by them.
+// Deps holds the dependencies of Fetchers. The caller closes them.
 type Deps struct {
 	Client     *wire.Client
 	Pool       *slab.Pool
 	Log        hclog.Logger
-	Registerer prometheus.Registerer // nil: no metrics
-	Route      string                // label of the metrics
+	Registerer prometheus.Registerer // nil disables metrics
+	Route      string                // value of the route label in metrics
 }
 
-// Fetchers fetches the partitions that it is given, each into its lane.
+// Fetchers fetches a set of partitions, each into its own lane. It is safe for concurrent use.
 type Fetchers struct {
 	cfg     Config
 	deps    Deps
 	metrics *metrics
 	router  *router
 	health  health
-	wg      sync.WaitGroup // every goroutine but Run's own
+	wg      sync.WaitGroup // all goroutines that Run starts
 
 	mu      sync.RWMutex
 	members map[route.Partition]*member
 }
 
-// New returns fetchers that do nothing before Run. The configuration must be valid.
+// New returns Fetchers that are idle until Run is called. It does not validate cfg.
 func New(cfg Config, d Deps) *Fetchers {
 	f := &Fetchers{
 		cfg: cfg, deps: d,
@@ -45,8 +45,9 @@ func New(cfg Config, d Deps) *Fetchers {
 	return f
 }
 
-// Run fetches until ctx ends. When it returns, every goroutine has, no lane is called any more, and what was reserved of the budget has been
-// given back, but for what lanes retain. It never fails by itself: an unreachable cluster is tried for ever. It must be called once.
+// Run fetches until ctx ends, and always returns nil: it retries an unreachable cluster indefinitely. When Run returns,
+// all goroutines have exited and all memory is back in the budget, except for slabs that lanes retain. Call it only
+// once.
 func (f *Fetchers) Run(ctx context.Context) error {
 	defer f.metrics.close()
 	f.router.run(ctx)
@@ -54,8 +55,9 @@ func (f *Fetchers) Run(ctx context.Context) error {
 	return nil
 }
 
-// Add begins to fetch a partition of the topic with that id: another topic of the same name is a fault. A zero id stands for the topic that is
-// there now. A partition that is there already keeps its lane.
+// Add starts fetching a partition of the topic with the given ID. If the topic later has a different ID, the lane gets
+// an error. A zero ID selects the topic that currently has the name. Add does nothing if the partition was already
+// added.
 func (f *Fetchers) Add(p route.Partition, id route.TopicID, l Lane) {
 	f.add(&member{p: p, lane: l, routing: routing{id: id}})
 }
@@ -75,11 +77,12 @@ func (f *Fetchers) add(m *member) {
 	}
 	f.members[p] = m
 	f.mu.Unlock()
-	f.router.post(ask{kind: askAdded, m: m})
+	f.router.post(routerMessage{kind: routeAdded, m: m})
 }
 
-// Remove ends fetching a partition. When it returns its lane is not being called and never will be, even if an answer is under way. It
-// waits for a call that is running, so it must not be called from one, nor with a lock held that the lane's methods need.
+// Remove stops fetching a partition. After it returns, the lane is never called again, even if a fetch is in flight.
+// Remove waits for a running lane call, so it must not be called from a lane method or with a lock that those methods
+// need.
 func (f *Fetchers) Remove(p route.Partition) {
 	f.mu.Lock()
 	m := f.members[p]
@@ -89,11 +92,11 @@ func (f *Fetchers) Remove(p route.Partition) {
 		return
 	}
 	m.remove()
-	f.router.post(ask{kind: askRemoved, m: m})
+	f.router.post(routerMessage{kind: routeRemoved, m: m})
 }
 
-// Wake says that what a partition's lane wants has changed: it has room again, was rewound, or its fault was dealt with. It never blocks
-// and never calls a lane.
+// Wake signals that the result of a lane's Want has changed: the lane has free capacity again, was rewound, or has
+// handled an error. Wake never blocks and never calls the lane.
 func (f *Fetchers) Wake(p route.Partition) {
 	f.mu.RLock()
 	m := f.members[p]
@@ -108,18 +111,19 @@ func (f *Fetchers) wake(m *member) {
 		l.woke(m)
 		return
 	}
-	f.router.post(ask{kind: askWoken, m: m})
+	f.router.post(routerMessage{kind: routeWoken, m: m})
 }
 
-// Trouble says why a partition is not fetched at the moment although its lane was not told of a fault; nil if all is well.
-func (f *Fetchers) Trouble(p route.Partition) *Trouble {
+// RetryStatus returns the retriable error that currently prevents a partition from being fetched, or nil. Such errors
+// are not reported to the lane.
+func (f *Fetchers) Trouble(p route.Partition) *RetryStatus {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	if m := f.members[p]; m != nil {
-		return m.trouble.Load()
+		return m.retryStatus.Load()
 	}
 	return nil
 }
 
-// Reachable is nil while the source cluster answers, else an *UnreachableError.
+// Reachable returns an *UnreachableError if the source cluster or a required broker is unreachable, and nil otherwise.
 func (f *Fetchers) Reachable() error { return f.health.worst() }

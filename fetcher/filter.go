@@ -10,16 +10,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// sift leaves in l.batches what is to be forwarded of a partition's answer, and gives the end of everything that was read. An error is
-// a batch that must not be forwarded; what is before it is good.
-func (l *loop) sift(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (end route.Position, err error) {
+// filter validates a partition's batches and stores those to forward in l.batches. It returns the position after the
+// last batch that it read. On an error, the batches before the invalid one are still valid.
+func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (end route.Position, err error) {
 	l.batches, l.marks = l.batches[:0], route.LogMarks{}
 	l.aborted.Begin(rp.AbortedTransactions, l.f.cfg.ReadCommitted)
 	end = route.Position{Offset: from, LeaderEpoch: -1}
 	for rest := rp.RecordBatches; ; {
 		b, left, err := batch.Next(rest)
 		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
-			return end, nil // the rest comes with the next fetch
+			return end, nil // the next fetch returns the rest
 		}
 		if err == nil {
 			err = b.Check()
@@ -33,12 +33,12 @@ func (l *loop) sift(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (en
 		rest = left
 		keep := l.aborted.Keeps(b)
 		if b.NextOffset() <= from {
-			continue // a broker looks positions up in a sparse index
+			continue // a response may start before the fetch offset
 		}
-		// A gap before the batch is normal: compaction, or markers that retention took. An overlap is not.
+		// Gaps between batches are normal, for example after compaction. Overlapping batches are corrupt.
 		if end.Offset > from && b.BaseOffset() < end.Offset {
 			return end, &batch.CorruptError{
-				Offset: b.BaseOffset(), Field: "baseOffset", Value: int64(b.BaseOffset()), Reason: "before the end of the batch before it",
+				Offset: b.BaseOffset(), Field: "baseOffset", Value: int64(b.BaseOffset()), Reason: "overlaps the previous batch",
 			}
 		}
 		end = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}

@@ -31,19 +31,19 @@ func TestSift(t *testing.T) {
 		corrupt string
 	}{
 		{name: "all", records: raw, bases: []route.Offset{0, 1, 2}, next: 3},
-		{name: "cut short", records: raw[:len(raw)-1], bases: []route.Offset{0, 1}, next: 2},
+		{name: "truncated", records: raw[:len(raw)-1], bases: []route.Offset{0, 1}, next: 2},
 		{name: "less than a batch", records: raw[:20], next: 0},
 		{name: "gap", records: slices.Concat(zero, second), bases: []route.Offset{0, 2}, next: 3},
-		{name: "gap at the begin", records: second, bases: []route.Offset{2}, next: 3},
-		{name: "begins below the position", from: 2, records: raw, bases: []route.Offset{2}, next: 3},
+		{name: "gap at the start", records: second, bases: []route.Offset{2}, next: 3},
+		{name: "starts before the position", from: 2, records: raw, bases: []route.Offset{2}, next: 3},
 		{name: "all below the position", from: 9, records: raw, next: 9},
-		{name: "one again", records: slices.Concat(zero, first, first), bases: []route.Offset{0, 1}, next: 2, corrupt: "baseOffset"},
+		{name: "duplicate batch", records: slices.Concat(zero, first, first), bases: []route.Offset{0, 1}, next: 2, corrupt: "baseOffset"},
 		{name: "backwards", records: slices.Concat(second, first), bases: []route.Offset{2}, next: 3, corrupt: "baseOffset"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			l := newLoop(newPair(r.f, 0), true)
-			end, err := l.sift(row.from, &kmsg.FetchResponseTopicPartition{RecordBatches: row.records})
+			end, err := l.filter(row.from, &kmsg.FetchResponseTopicPartition{RecordBatches: row.records})
 			if row.corrupt != "" {
 				var e *batch.CorruptError
 				require.ErrorAs(t, err, &e)

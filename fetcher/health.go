@@ -1,36 +1,42 @@
 package fetcher
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
-// UnreachableError says that the source cluster, or one of its brokers, can't be reached.
+// UnreachableError reports that the source cluster, or one of its brokers, is unreachable.
 type UnreachableError struct {
-	Broker int32 // -1: no broker answers
+	Broker int32 // -1 if no broker responds
 	Since  time.Time
-	Err    error // of the last try
+	Err    error // from the last attempt
 }
 
-// Error says who, since when, and why.
+// Error names the broker, the cause and the time of the first failure.
 func (e *UnreachableError) Error() string {
+	if _, namesBroker := errors.AsType[*wire.LinkError](e.Err); namesBroker {
+		return fmt.Sprintf("%v; unreachable since %s", e.Err, e.Since.Format(time.RFC3339))
+	}
 	if e.Broker < 0 {
 		return fmt.Sprintf("source cluster unreachable since %s: %v", e.Since.Format(time.RFC3339), e.Err)
 	}
 	return fmt.Sprintf("source broker %d unreachable since %s: %v", e.Broker, e.Since.Format(time.RFC3339), e.Err)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
-// health keeps who fails to reach what. The key nil stands for the router, which asks any broker.
+// health tracks the connection failures of each loop. The nil key is the router, which can use any broker.
 type health struct {
 	mu   sync.Mutex
 	down map[*loop]UnreachableError
 }
 
-// fail notes a failure. It is true for the first one in a row.
+// fail records a failure. It returns true if this is the first failure since the last success.
 func (h *health) fail(l *loop, err error) bool {
 	broker := int32(-1)
 	if l != nil {
@@ -50,7 +56,7 @@ func (h *health) fail(l *loop, err error) bool {
 	return !known
 }
 
-// up ends a row of failures. It is true if there was one.
+// up clears the loop's failure. It returns true if there was one.
 func (h *health) up(l *loop) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -59,7 +65,7 @@ func (h *health) up(l *loop) bool {
 	return was
 }
 
-// isDown says whether a loop can't reach its broker.
+// isDown reports whether a loop cannot reach its broker.
 func (h *health) isDown(l *loop) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -67,7 +73,7 @@ func (h *health) isDown(l *loop) bool {
 	return is
 }
 
-// worst is the failure of the whole cluster, else the one that lasts longest.
+// worst returns the router's failure if there is one, and otherwise the oldest failure of a loop.
 func (h *health) worst() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -30,7 +30,7 @@ type LogIdentity struct {
 	mu    sync.Mutex
 	marks route.LogMarks
 	state identityState
-	// last is what the most recent probe found of the last batch.
+	// last is the most recent probe result for the last batch.
 	last evidence
 	// justProbed is true from the end of a probe until the next records are read or the lane pauses. Only errors start a
 	// probe during that time. Otherwise a slow link could alternate between probes and never deliver a record.
@@ -48,7 +48,7 @@ const (
 	diverged
 )
 
-// evidence is what a probe found in the place of a marked batch.
+// evidence is what a probe found at the offset of a marked batch.
 type evidence int8
 
 const (
@@ -104,8 +104,8 @@ type probe struct {
 	active   bool
 	state    identityState // probeLast or probeFirst
 	mark     route.BatchMark
-	offset   route.Offset // to fetch
-	position route.Offset // where the lane reads next
+	offset   route.Offset // the offset to fetch
+	position route.Offset // the lane's position
 }
 
 // nextProbe returns the probe that must replace a fetch at position, if one is required.
@@ -141,11 +141,11 @@ type probeResult int8
 const (
 	probeAgain probeResult = iota + 1
 	logUnchanged
-	logTruncated // fetch at the lane's position, so that the broker reports the truncation, or admit does
+	logTruncated // fetch at the lane's position; the broker or admit then reports the truncation
 	logRecreated
 )
 
-// probed advances the state by the evidence of a probe.
+// probed advances the state machine with the result of a probe.
 func (id *LogIdentity) probed(p probe, found evidence) probeResult {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -191,12 +191,13 @@ func (id *LogIdentity) beyondLogEnd() (probe bool) {
 }
 
 // errLastBatchDiffers is the cause of a divergence that the broker did not report.
-var errLastBatchDiffers = errors.New("the source has another batch at the offset that was read last")
+var errLastBatchDiffers = errors.New("the source log has a different batch at the last fetched offset")
 
-// admit decides about the response to a fetch at the lane's position. An error means that the log has diverged. If ok is
-// false, the records must be fetched again after a probe.
+// admit decides whether the response to a fetch at the lane's position may be passed to the lane. An error means that
+// the log has diverged. If ok is false, the records must be fetched again after a probe.
 //
-// Records after a long poll need a probe: a topic can be deleted, created and filled during one poll without an error.
+// Records returned by a long poll need a probe, because a topic can be deleted, recreated and filled during one poll
+// without an error.
 func (id *LogIdentity) admit(recordsAfterLongPoll bool) (ok bool, err error) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -243,7 +244,8 @@ func compare(mark route.BatchMark, b batch.Batch) evidence {
 	return noEvidence
 }
 
-// firstOffset is the offset at which a batch starts. A compressed message set has only its last offset in its header.
+// firstOffset returns the first offset of a batch. The header of a compressed legacy message set has only its last
+// offset.
 func firstOffset(b batch.Batch) route.Offset {
 	first := b.BaseOffset()
 	if b.Magic() < 2 && b.Codec() != batch.None {

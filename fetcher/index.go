@@ -4,14 +4,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Index gives which of a source broker's fetchers a partition belongs to. It is (31·hash(topic)+partition) & 0x7fffffff mod fetchers, the
-// rule of Kafka's own replica fetchers, so that partitions stay together as they do in the mirrors that Causeway replaces.
+// Index returns which of a source broker's fetchers handles a partition: ((31*hash(topic) + partition) & 0x7fffffff) %
+// fetchers. Kafka's replica fetchers use the same formula, so partitions are grouped as in the mirrors that Causeway
+// replaces.
 func Index(p route.Partition, fetchers int) int {
 	h := 31*javaHash(p.Topic) + p.Partition
 	return int(h&0x7fffffff) % fetchers
 }
 
-// javaHash is Java's String.hashCode: over UTF-16 units, wrapping at 32 bits.
+// javaHash implements Java's String.hashCode, which hashes UTF-16 code units with 32-bit overflow.
 func javaHash(s string) int32 {
 	var h int32
 	for _, r := range s {

@@ -18,9 +18,9 @@ func TestJavaHash(t *testing.T) {
 		{"empty", "", 0},
 		{"one letter", "a", 97},
 		{"ascii", "hello", 99162322},
-		{"wraps to the least value", "polygenelubricants", -2147483648},
-		{"two strings of one hash, first", "Aa", 2112},
-		{"two strings of one hash, second", "BB", 2112},
+		{"overflows to the minimum value", "polygenelubricants", -2147483648},
+		{"hash collision, first", "Aa", 2112},
+		{"hash collision, second", "BB", 2112},
 		{"Latin-1", "é", 233},
 		{"three bytes", "€", 8364},
 		{"surrogate pair", "😀", 1772899}, // 31·0xd83d + 0xde00

@@ -6,19 +6,25 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// Lane takes what is fetched of one partition. Its methods are called one at a time, never while a lock of this package is held that Wake
-// needs, and must not block: a lane that waits holds up every partition of its fetcher. They must not call Remove.
+// Lane receives the fetched data of one partition. Its methods are never called concurrently. They may call Wake, but
+// not Remove. They must not block, because that would stall every partition of the same fetcher.
 type Lane interface {
-	// Want says what the lane would take now: the position, the generation (it changes when the lane is rewound
-	// or reset; the lane drops what comes with an older one) and the most bytes. 0 bytes withholds the partition until Wake. It is called
-	// right before each fetch that the partition is to be in, and for cold partitions only if they are new, woken or were answered.
+	// Want returns the position to fetch from, the lane's generation and the maximum number of bytes. The generation
+	// changes when the lane is rewound or reset, and the lane ignores calls with an older generation. If maxBytes is 0,
+	// the partition is not fetched until Wake.
+	//
+	// For a hot partition, Want is called before every fetch. For a cold partition, it is called only after Add, Wake
+	// or a response that concerns the partition.
 	Want() (at route.Position, generation uint32, maxBytes int32)
-	// Append hands over what was fetched, in order. next is the position after everything that was read, left-out ranges included, so it
-	// may advance without batches; s is nil then. The lane retains s once per batch that it keeps; the slice batches itself is only
-	// borrowed for the call. A batch may begin before the position, be thinned, or be of an older format.
+	// Append delivers fetched batches in order. next is the position after everything that was read, including batches
+	// that were filtered out. The position can therefore advance without batches, in which case s is nil.
+	//
+	// The lane must retain s once for each batch that it keeps. The batches slice is valid only during the call. A
+	// batch may start before the position, have gaps from compaction, or use a legacy message format.
 	Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.Extent)
-	// Extent reports new ends of the log without data.
+	// Extent reports changed log offsets when there are no new batches.
 	Extent(x route.Extent)
-	// Fail reports what only the lane's owner can decide. The partition is not fetched until Wake, which may be called from within.
+	// Fail reports an error that only the lane's owner can handle. The partition is not fetched again until Wake, which
+	// Fail may call.
 	Fail(generation uint32, f *route.Fault)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// watchFetches calls see for every fetch that the cluster gets, on the cluster's goroutine.
+// watchFetches calls see for every Fetch request, on the cluster's goroutine.
 func watchFetches(kc *kfake.Cluster, see func(*kmsg.FetchRequest)) {
 	kc.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		if req, ok := r.(*kmsg.FetchRequest); ok {
@@ -60,10 +60,10 @@ func TestRewindTakesACallBackFromTheColdLoop(t *testing.T) {
 	l.requireValues(t, values(0, 10))
 	eventually(t, cold.Load, "the partition becomes cold")
 	l.with(func() { l.generation, l.position, l.values = 2, 0, nil })
-	began := time.Now()
+	started := time.Now()
 	r.wake("a", 0)
 	l.requireValues(t, values(0, 10))
-	require.Less(t, time.Since(began), 4*time.Second, "it waited for the long poll")
+	require.Less(t, time.Since(started), 4*time.Second, "the rewind waited for the long poll")
 }
 
 func TestColdPartitionWithDataBecomesHot(t *testing.T) {
@@ -84,10 +84,10 @@ func TestColdPartitionWithDataBecomesHot(t *testing.T) {
 	l := r.add("a", 0, newLane(0))
 	for i := range 3 {
 		before := hot.Load()
-		eventually(t, func() bool { return cold.Load() > int32(i) }, "it becomes cold")
+		eventually(t, func() bool { return cold.Load() > int32(i) }, "the partition becomes cold")
 		r.produce("a", 0, i, 1)
 		l.requireValues(t, values(0, i+1))
-		eventually(t, func() bool { return hot.Load() > before }, "it becomes hot")
+		eventually(t, func() bool { return hot.Load() > before }, "the partition becomes hot")
 	}
 }
 
@@ -95,27 +95,27 @@ func TestDamageIsFetchedAgainInANewSession(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	cfg := fast()
-	var opened, went atomic.Int32 // cold sessions, and fetches in them
+	var opened, incremental atomic.Int32 // cold sessions opened, and incremental fetches in them
 	watchFetches(kc, func(req *kmsg.FetchRequest) {
 		switch {
 		case time.Duration(req.MaxWaitMillis)*time.Millisecond != cfg.ColdWait:
 		case req.SessionEpoch == 0:
 			opened.Add(1)
 		default:
-			went.Add(1)
+			incremental.Add(1)
 		}
 	})
 	r := newRig(t, kc, cfg, 64<<20)
 	l := r.add("a", 0, newLane(0))
 	r.produce("a", 0, 0, 1)
 	l.requireValues(t, values(0, 1))
-	eventually(t, func() bool { return went.Load() > 2 }, "it is cold alone")
+	eventually(t, func() bool { return incremental.Load() > 2 }, "only the cold loop fetches the partition")
 	require.Equal(t, int32(1), opened.Load())
 	h := kc.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "a", Err: kerr.CorruptMessage})
-	eventually(t, func() bool { return h.Hits() > 0 && opened.Load() == 2 }, "another session")
+	eventually(t, func() bool { return h.Hits() > 0 && opened.Load() == 2 }, "a new session is opened")
 	r.produce("a", 0, 1, 1)
 	l.requireValues(t, values(0, 2))
-	require.Nil(t, l.fault())
+	require.Nil(t, l.lastError())
 }
 
 func TestWithheldIsNotFetchedUntilWake(t *testing.T) {
@@ -123,25 +123,26 @@ func TestWithheldIsNotFetchedUntilWake(t *testing.T) {
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	l := newLane(0)
-	l.room = 0
+	l.capacity = 0
 	var fetches atomic.Int32
 	watchFetches(kc, func(*kmsg.FetchRequest) { fetches.Add(1) })
 	r.add("a", 0, l)
 	r.produce("a", 0, 0, 10)
-	eventually(t, func() bool { n := 0; l.with(func() { n = l.wants }); return n > 0 }, "the lane is asked")
+	eventually(t, func() bool { n := 0; l.with(func() { n = l.wants }); return n > 0 }, "Want is called")
 	require.Never(t, func() bool { return fetches.Load() > 0 }, 300*time.Millisecond, 20*time.Millisecond)
-	l.with(func() { l.room = 1 << 20 })
+	l.with(func() { l.capacity = 1 << 20 })
 	r.wake("a", 0)
 	l.requireValues(t, values(0, 10))
-	l.with(func() { l.room = 0 })
+	l.with(func() { l.capacity = 0 })
 	r.wake("a", 0)
 	r.produce("a", 0, 10, 10)
-	l.with(func() { l.room = 1 << 20 })
+	l.with(func() { l.capacity = 1 << 20 })
 	r.wake("a", 0)
 	l.requireValues(t, values(0, 20))
 }
 
-// One lane that is full half of the time must not wait for the long poll of an idle one (it once cost 97 % of the throughput).
+// Regression test: a lane that is often full must not wait for the long poll of idle partitions. That once reduced
+// throughput by 97%.
 func TestIdlePartitionsDoNotHoldUpAHotOne(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(50, "idle"), kfake.SeedTopics(1, "a"))
@@ -154,21 +155,21 @@ func TestIdlePartitionsDoNotHoldUpAHotOne(t *testing.T) {
 	const n = 200
 	r.produce("a", 0, 0, n)
 	l := newLane(0)
-	l.room = 200 // about one batch a fetch
+	l.capacity = 200 // about one batch per fetch
 	var toggles atomic.Int32
 	l.inAppend = func() {
 		toggles.Add(1)
-		l.with(func() { l.room = 0 })
-		go func() { // ends at once
-			l.with(func() { l.room = 200 })
+		l.with(func() { l.capacity = 0 })
+		go func() { // exits immediately
+			l.with(func() { l.capacity = 200 })
 			r.wake("a", 0)
 		}()
 	}
 	r.add("a", 0, l)
-	began := time.Now()
+	started := time.Now()
 	l.requireValues(t, values(0, n))
 	require.Greater(t, int(toggles.Load()), n/4, "the lane was never full")
-	require.Less(t, time.Since(began), 5*time.Second)
+	require.Less(t, time.Since(started), 5*time.Second)
 }
 
 func TestColdSessionListsOnlyWhatChanged(t *testing.T) {
@@ -194,7 +195,7 @@ func TestColdSessionListsOnlyWhatChanged(t *testing.T) {
 	for p := range int32(n) {
 		r.add("a", p, newLane(0))
 	}
-	eventually(t, func() bool { return empty.Load() > 5 }, "cold fetches that list nothing")
+	eventually(t, func() bool { return empty.Load() > 5 }, "incremental cold fetches list no partitions")
 	wants := func() (sum int) {
 		for _, l := range r.lanes {
 			l.with(func() { sum += l.wants })
@@ -202,8 +203,8 @@ func TestColdSessionListsOnlyWhatChanged(t *testing.T) {
 		return sum
 	}
 	before, rounds := wants(), empty.Load()
-	eventually(t, func() bool { return empty.Load() > rounds+10 }, "more of them")
-	require.Equal(t, before, wants(), "idle lanes are asked in each round")
+	eventually(t, func() bool { return empty.Load() > rounds+10 }, "ten more cold fetches")
+	require.Equal(t, before, wants(), "idle lanes must not be queried before each fetch")
 	require.Equal(t, int32(n), listed.Load())
 	r.produce("a", 7, 0, 5)
 	r.lanes[7].requireValues(t, values(0, 5))
@@ -253,7 +254,7 @@ func TestRemoveWaitsForARunningCall(t *testing.T) {
 	go func() { r.f.Remove(route.Partition{Topic: "a"}); close(removed) }()
 	select {
 	case <-removed:
-		t.Fatal("Remove returned while the lane was called")
+		t.Fatal("Remove returned during a lane call")
 	case <-time.After(50 * time.Millisecond):
 	}
 	close(leave)
@@ -289,7 +290,7 @@ func TestBudgetIsKept(t *testing.T) {
 		l.keeping = true
 		r.add("a", p, l)
 	}
-	// Lanes keep what they get, so that the budget runs out; then they let go bit by bit.
+	// The lanes retain their slabs until the budget is exhausted, and then release them one at a time.
 	eventually(t, func() bool {
 		all := 0
 		for _, l := range r.lanes {
@@ -323,13 +324,14 @@ func TestAbortedTransactionsAreLeftOut(t *testing.T) {
 			l := r.add("a", 0, newLane(0))
 			l.requireValues(t, want)
 			l.with(func() {
-				require.Equal(t, l.extent.End, l.position, "the position stays behind the last marker")
+				require.Equal(t, l.extent.End, l.position, "the position must advance past the last transaction marker")
 			})
 		})
 	}
 }
 
-// writeTransactions interleaves two transactional producers and a plain one. It gives the values that a reader sees.
+// writeTransactions interleaves two transactional producers and a non-transactional one. It returns the values that a
+// consumer should see.
 func writeTransactions(t *testing.T, addrs []string, topic string, committed bool) (want []string) {
 	t.Helper()
 	plain := newKgo(t, addrs)
@@ -363,13 +365,13 @@ func writeTransactions(t *testing.T, addrs []string, topic string, committed boo
 func TestCorruptBatchIsFetchedOnceMoreThenTold(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
-		name  string
-		times int
-		told  bool
-	}{{"damaged on the way", 1, false}, {"damaged on disk", 1000, true}} {
+		name     string
+		times    int
+		reported bool
+	}{{"corrupted in transit", 1, false}, {"corrupted on disk", 1000, true}} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			// By name, since a control function does not see the topic's id resolved.
+			// Use a version that fetches by name, because a control function sees only the topic ID in newer versions.
 			kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
 			r := newRig(t, kc, fast(), 64<<20)
 			cl := r.client()
@@ -384,18 +386,18 @@ func TestCorruptBatchIsFetchedOnceMoreThenTold(t *testing.T) {
 				}
 				left--
 				kc.KeepControl()
-				return corruptAnswer(req, raw), nil, true
+				return fetchResponse(req, raw), nil, true
 			})
 			l := r.add("a", 0, newLane(0))
-			if !row.told {
+			if !row.reported {
 				l.requireValues(t, values(0, 3))
-				require.Nil(t, l.fault())
+				require.Nil(t, l.lastError())
 				return
 			}
-			eventually(t, func() bool { return l.fault() != nil }, "the lane is told")
-			require.Equal(t, route.Corrupt, l.fault().Class)
-			require.ErrorContains(t, l.fault(), "offset 2")
-			require.Equal(t, values(0, 2), l.values, "what is before it is good")
+			eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+			require.Equal(t, route.Corrupt, l.lastError().Class)
+			require.ErrorContains(t, l.lastError(), "offset 2")
+			require.Equal(t, values(0, 2), l.values, "the batches before the corrupt one are delivered")
 			require.Equal(t, route.Offset(2), l.position)
 		})
 	}
@@ -415,7 +417,7 @@ func rawBatches(t *testing.T, cl *kgo.Client) []byte {
 	return append([]byte(nil), resp.Topics[0].Partitions[0].RecordBatches...)
 }
 
-func corruptAnswer(req *kmsg.FetchRequest, raw []byte) *kmsg.FetchResponse {
+func fetchResponse(req *kmsg.FetchRequest, raw []byte) *kmsg.FetchResponse {
 	resp, _ := req.ResponseKind().(*kmsg.FetchResponse)
 	rt, rp := kmsg.NewFetchResponseTopic(), kmsg.NewFetchResponseTopicPartition()
 	rt.Topic = "a"
@@ -440,7 +442,7 @@ func TestCompactionGapIsNoFault(t *testing.T) {
 		if !ok || len(req.Topics) == 0 {
 			return nil, nil, false
 		}
-		return corruptAnswer(req, gap), nil, true
+		return fetchResponse(req, gap), nil, true
 	})
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, []string{value(0), value(2)})
@@ -459,7 +461,7 @@ func TestPreferredReplicaIsUsedAndLeftOnError(t *testing.T) {
 			return nil, nil, false
 		}
 		hints.Add(1)
-		resp := corruptAnswer(req, nil)
+		resp := fetchResponse(req, nil)
 		resp.Topics[0].Partitions[0].PreferredReadReplica = 1
 		return resp, nil, true
 	})
@@ -476,24 +478,24 @@ func TestPreferredReplicaIsUsedAndLeftOnError(t *testing.T) {
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, values(0, 5))
 	require.Equal(t, int32(1), hints.Load())
-	require.Positive(t, fromReplica.Load(), "the replica was never asked")
+	require.Positive(t, fromReplica.Load(), "no fetch went to the follower")
 	h := kc.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Nodes: []int32{1}, Topic: "a", Err: kerr.OffsetOutOfRange, Count: -1})
-	eventually(t, func() bool { return h.Hits() > 0 }, "the replica refuses")
+	eventually(t, func() bool { return h.Hits() > 0 }, "the follower returns an error")
 	r.produce("a", 0, 5, 5)
 	l.requireValues(t, values(0, 10))
-	require.Nil(t, l.fault())
+	require.Nil(t, l.lastError())
 }
 
 func TestDivergedLogIsTold(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	id := kc.TopicInfo("a").TopicID
-	var asked atomic.Int32
-	asked.Store(-2)
+	var sentEpoch atomic.Int32
+	sentEpoch.Store(-2)
 	watchFetches(kc, func(req *kmsg.FetchRequest) {
 		for i := range req.Topics {
 			if p := req.Topics[i].Partitions[0]; p.FetchOffset == 5 {
-				asked.Store(p.LastFetchedEpoch)
+				sentEpoch.Store(p.LastFetchedEpoch)
 			}
 		}
 	})
@@ -501,13 +503,13 @@ func TestDivergedLogIsTold(t *testing.T) {
 	r.produce("a", 0, 0, 5)
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, values(0, 5))
-	eventually(t, func() bool { return asked.Load() >= 0 }, "the epoch of what was read is sent")
+	eventually(t, func() bool { return sentEpoch.Load() >= 0 }, "the last fetched epoch is sent")
 	kc.ControlKey(int16(kmsg.Fetch), func(kr kmsg.Request) (kmsg.Response, error, bool) {
 		req, ok := kr.(*kmsg.FetchRequest)
 		if !ok {
 			return nil, nil, false
 		}
-		resp := corruptAnswer(req, nil)
+		resp := fetchResponse(req, nil)
 		resp.SessionID = req.SessionID
 		resp.Topics[0].TopicID = id
 		d := kmsg.NewFetchResponseTopicPartitionDivergingEpoch()
@@ -515,14 +517,14 @@ func TestDivergedLogIsTold(t *testing.T) {
 		resp.Topics[0].Partitions[0].DivergingEpoch = d
 		return resp, nil, true
 	})
-	eventually(t, func() bool { return l.fault() != nil }, "the lane is told")
-	require.Equal(t, route.SourceChanged, l.fault().Class)
+	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	require.Equal(t, route.SourceChanged, l.lastError().Class)
 	var e *DivergedError
-	require.ErrorAs(t, l.fault(), &e)
+	require.ErrorAs(t, l.lastError(), &e)
 	require.Equal(t, route.Offset(3), e.End)
 
-	asked.Store(-2)
+	sentEpoch.Store(-2)
 	r.f.Wake(route.Partition{Topic: "a"})
-	eventually(t, func() bool { return asked.Load() != -2 }, "it is fetched again")
-	require.Zero(t, asked.Load(), "without the epoch it would go on in the other log as if nothing were missing")
+	eventually(t, func() bool { return sentEpoch.Load() != -2 }, "the partition is fetched again")
+	require.Zero(t, sentEpoch.Load(), "the retry must include the epoch, or it would silently continue in the diverged log")
 }

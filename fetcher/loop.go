@@ -15,95 +15,97 @@ import (
 )
 
 const (
-	firstRoom = 1 << 20 // what a hot fetch asks for until it is seen how much comes
-	leastRoom = 512 << 10
+	initialHotBytes = 1 << 20 // size of the first hot fetch; later fetches adapt to the responses
+	minHotBytes     = 512 << 10
 )
 
-// loop fetches the hot or the cold partitions of a pair over a connection of its own. Everything but the mailbox belongs to its goroutine.
+// loop fetches the hot or the cold partitions of a pair over its own connection. Only the mailbox may be accessed from
+// other goroutines.
 type loop struct {
 	pair *pair
 	f    *Fetchers
 	hot  bool
 	box  mailbox
 
-	conn    *wire.Conn
-	backoff *backoff.Backoff
-	suspect bool // the connection may have damaged data: use another
+	conn          *wire.Conn
+	backoff       *backoff.Backoff
+	mustReconnect bool // a batch was corrupt, so reconnect before the next fetch
 
-	slots   map[route.Partition]*slot
-	active  int     // slots that are not withheld
-	dirty   []*slot // to be asked
-	changed []*slot // to be listed if they changed
-	gone    []*slot // to be forgotten by the session
-	session session
-	room    int64 // bytes that the next hot fetch asks for
+	slots    map[route.Partition]*slot
+	active   int     // number of slots that are not paused
+	dirty    []*slot // cold slots whose lanes must be queried
+	changed  []*slot // candidates for the next incremental request
+	gone     []*slot // slots to remove from the session
+	session  session
+	hotLimit int64 // size limit of the next hot fetch, in bytes
 
-	lastData time.Time // of the last answer that brought some, for whichever slot
+	lastData time.Time // time of the last response with data for any slot
 
-	aborted wire.Aborted
-	batches []batch.Batch  // scratch of one partition's answer
-	marks   route.LogMarks // the first and the last batch of one partition's response
-	ranges  []outOfRange   // of one answer
-	doubts  []doubt        // of one gathering
+	aborted     wire.Aborted
+	batches     []batch.Batch  // reused for each partition of a response
+	marks       route.LogMarks // the first and the last batch of one partition's response
+	ranges      []outOfRange   // OFFSET_OUT_OF_RANGE partitions of the current response
+	epochChecks []epochCheck   // epoch checks collected by queryLanes
 }
 
 func newLoop(p *pair, hot bool) *loop {
 	return &loop{
 		pair: p, f: p.f, hot: hot,
-		box:     mailbox{signal: make(chan struct{}, 1)},
-		backoff: newBackoff(p.f.cfg.RetryMax),
-		slots:   make(map[route.Partition]*slot),
-		session: newSession(),
-		room:    firstRoom,
+		box:      mailbox{signal: make(chan struct{}, 1)},
+		backoff:  newBackoff(p.f.cfg.RetryMax),
+		slots:    make(map[route.Partition]*slot),
+		session:  newSession(),
+		hotLimit: initialHotBytes,
 	}
 }
 
 func (l *loop) run(ctx context.Context) {
-	defer l.end()
+	defer l.shutdown()
 	for ctx.Err() == nil {
-		l.absorb()
+		l.processMailbox()
 		if len(l.slots) == 0 {
-			l.f.health.up(l) // nobody needs this broker
-			l.pause(ctx)
+			l.f.health.up(l) // no partition needs this broker
+			l.waitForMessage(ctx)
 			continue
 		}
 		if !l.connect(ctx) {
 			continue
 		}
-		l.gather(time.Now())
-		l.prove(ctx)
+		l.queryLanes(time.Now())
+		l.startValidation(ctx)
 		if l.active == 0 {
-			l.pause(ctx)
+			l.waitForMessage(ctx)
 			continue
 		}
 		l.fetch(ctx)
 	}
 }
 
-// end closes the connection. The broker drops the session in time.
-func (l *loop) end() {
+// shutdown closes the connection. The broker evicts the session later.
+func (l *loop) shutdown() {
 	if l.conn != nil {
 		l.conn.Close()
 	}
 	l.f.health.up(l)
 }
 
-// pause waits for mail.
-func (l *loop) pause(ctx context.Context) {
+// waitForMessage blocks until the mailbox is signaled or ctx ends.
+func (l *loop) waitForMessage(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-l.box.signal:
 	}
 }
 
-// connect makes sure that there is a connection. It fails after a wait, so that it can be called again at once.
+// connect opens a connection if necessary. After a failure it waits for the backoff, so the caller can retry
+// immediately.
 func (l *loop) connect(ctx context.Context) bool {
 	if l.conn != nil {
 		select {
-		case <-l.conn.Done(): // closed by the broker while nothing was under way
+		case <-l.conn.Done(): // the broker closed the idle connection
 			l.disconnect()
 		default:
-			if !l.suspect {
+			if !l.mustReconnect {
 				return true
 			}
 			l.disconnect()
@@ -111,22 +113,23 @@ func (l *loop) connect(ctx context.Context) bool {
 	}
 	conn, err := l.f.deps.Client.Dial(ctx, l.pair.broker)
 	if err != nil {
-		l.failed(ctx, err)
+		l.handleConnError(ctx, err)
 		return false
 	}
 	l.conn = conn
-	l.session.versioned(conn.MaxVersion(int16(kmsg.Fetch)))
+	l.session.setVersion(conn.MaxVersion(int16(kmsg.Fetch)))
 	return true
 }
 
-// disconnect ends the session too: the next one lists everybody anew, so that those who have left need not be remembered for it. A broker that went
-// down with nobody left on it would be called unreachable, and dialled, until the router's next tick.
+// disconnect closes the connection and abandons the session. The next session lists all partitions again, so the slots
+// of removed members are deleted here. Otherwise a stopped broker with no remaining partitions would be redialed and
+// reported as unreachable until the router's next periodic refresh.
 func (l *loop) disconnect() {
 	if l.conn != nil {
 		l.conn.Close()
 		l.conn = nil
 	}
-	l.suspect = false
+	l.mustReconnect = false
 	l.session.renew()
 	for p, s := range l.slots {
 		s.listed = false
@@ -134,26 +137,27 @@ func (l *loop) disconnect() {
 			delete(l.slots, p)
 		} else if s.m.identity != nil {
 			s.m.identity.interrupt()
-			l.touch(s)
+			l.markDirty(s)
 		}
 	}
 }
 
-// failed handles a broken link: all partitions stay, but the router looks whether others lead them now.
-func (l *loop) failed(ctx context.Context, err error) {
+// handleConnError handles a failed connection. The loop keeps its partitions, and the router checks whether they have
+// new leaders.
+func (l *loop) handleConnError(ctx context.Context, err error) {
 	l.disconnect()
 	if ctx.Err() != nil {
 		return
 	}
 	l.f.metrics.errors.WithLabelValues(linkLabel).Inc()
 	if l.f.health.fail(l, err) {
-		l.f.deps.Log.Warn("source broker unreachable", "broker", l.pair.broker, "err", err)
+		l.f.deps.Log.Warn("source broker unreachable", "broker", l.pair.broker, "error", err)
 	}
-	l.f.router.post(ask{kind: askLost, broker: l.pair.broker})
-	_ = l.backoff.Wait(ctx) // ends early only with ctx
+	l.f.router.post(routerMessage{kind: routeBrokerLost, broker: l.pair.broker})
+	_ = l.backoff.Wait(ctx) // fails only if ctx has ended
 }
 
-// succeeded ends a row of failures.
+// succeeded resets the backoff and the failure state.
 func (l *loop) succeeded() {
 	if l.backoff.Failures() == 0 {
 		return
@@ -164,70 +168,70 @@ func (l *loop) succeeded() {
 	}
 }
 
-// absorb reads the mail: who may be taken, who has left, who wants to be asked again.
-func (l *loop) absorb() {
-	for _, mail := range l.box.take() {
-		s := l.slots[mail.m.p]
-		mine := s != nil && s.m == mail.m
-		switch mail.kind {
-		case mailLeft:
-			if mine && mail.m.owner.Load() != l {
+// processMailbox handles members that were offered, removed or woken.
+func (l *loop) processMailbox() {
+	for _, message := range l.box.take() {
+		s := l.slots[message.m.p]
+		mine := s != nil && s.m == message.m
+		switch message.kind {
+		case msgLeft:
+			if mine && message.m.owner.Load() != l {
 				l.drop(s)
 			}
-		case mailOffer:
-			if mail.m.take(l) {
-				l.adopt(mail.m)
+		case msgOffer:
+			if message.m.take(l) {
+				l.adopt(message.m)
 			}
-		case mailWoke:
-			// Mail for cold members comes to the hot loop, too, since the cold one may be in the middle of a long poll.
-			if !mine && mail.m.steal(l) {
-				l.adopt(mail.m)
+		case msgWoke:
+			// Wake-ups for cold members also go to the hot loop, because the cold loop may be in a long poll.
+			if !mine && message.m.steal(l) {
+				l.adopt(message.m)
 			}
 		}
 	}
 }
 
-// adopt makes a slot for a member that l has just taken.
+// adopt sets up the slot for a member that l has just taken.
 func (l *loop) adopt(m *member) {
 	s := l.slots[m.p]
 	if s == nil {
-		s = &slot{p: m.p, withheld: true}
+		s = &slot{p: m.p, paused: true}
 		l.slots[m.p] = s
 	}
-	if s.listed && !m.heard.Load() {
-		l.session.renew() // a session tells a log's extent once (KIP-227), and this lane still waits for it
+	if s.listed && !m.hasResponse.Load() {
+		l.session.renew() // the lane needs the log offsets, and a session omits unchanged ones (KIP-227)
 	}
 	s.m = m
 	s.cooling = false
-	s.extent, s.damage = noExtent, route.NoOffset
+	s.extent, s.corruptAt = noExtent, route.NoOffset
 	s.lastData = time.Now()
-	l.touch(s)
+	l.markDirty(s)
 }
 
-// drop forgets a member. Its slot stays until the session has forgotten the partition, too.
+// drop detaches the member from its slot. The slot stays until the partition has been removed from the session.
 func (l *loop) drop(s *slot) {
 	s.m = nil
-	l.withhold(s, true)
+	l.setPaused(s, true)
 	if !s.listed {
 		delete(l.slots, s.p)
 	}
 }
 
-// touch has a cold slot's lane asked before the next fetch. Hot ones are asked anyway.
-func (l *loop) touch(s *slot) {
+// markDirty schedules a cold slot's lane to be queried before the next fetch. Hot lanes are always queried.
+func (l *loop) markDirty(s *slot) {
 	if !l.hot && !s.dirty {
 		s.dirty = true
 		l.dirty = append(l.dirty, s)
 	}
 }
 
-// withhold keeps count of who may be fetched.
-func (l *loop) withhold(s *slot, withheld bool) {
-	if s.withheld == withheld {
+// setPaused excludes a slot from fetches or includes it again, and updates the count of active slots.
+func (l *loop) setPaused(s *slot, paused bool) {
+	if s.paused == paused {
 		return
 	}
-	s.withheld = withheld
-	if !withheld {
+	s.paused = paused
+	if !paused {
 		l.active++
 		return
 	}
@@ -237,25 +241,25 @@ func (l *loop) withhold(s *slot, withheld bool) {
 	}
 }
 
-// gather asks lanes what they want: all of them if hot, since their room changes all the time; if cold only those that have news, since
-// there may be ten thousand.
-func (l *loop) gather(now time.Time) {
+// queryLanes calls Want on the lanes. The hot loop queries all of them, because their free capacity changes constantly.
+// The cold loop may have 10,000 lanes, so it queries only the dirty ones.
+func (l *loop) queryLanes(now time.Time) {
 	if l.hot {
 		for _, s := range l.slots {
-			l.ask(s)
+			l.queryLane(s)
 			l.cool(s, now)
 		}
 		return
 	}
 	for _, s := range l.dirty {
 		s.dirty = false
-		l.ask(s)
+		l.queryLane(s)
 	}
 	clear(l.dirty)
 	l.dirty = l.dirty[:0]
 }
 
-func (l *loop) ask(s *slot) {
+func (l *loop) queryLane(s *slot) {
 	if s.m == nil {
 		return
 	}
@@ -264,17 +268,17 @@ func (l *loop) ask(s *slot) {
 		l.drop(s)
 		return
 	}
-	l.withhold(s, w.maxBytes <= 0)
-	if s.withheld {
+	l.setPaused(s, w.maxBytes <= 0)
+	if s.paused {
 		s.m.identity.paused()
 		return
 	}
 	if !l.hot {
 		w.maxBytes = min(w.maxBytes, l.f.cfg.ColdBytes)
 	}
-	at := s.m.place.Load()
+	at := s.m.placement.Load()
 	l.planProbe(s, &w, at)
-	if l.unproven(s.m, w, at) {
+	if l.deferForValidation(s.m, w, at) {
 		l.drop(s)
 		return
 	}
@@ -283,23 +287,23 @@ func (l *loop) ask(s *slot) {
 	l.changed = append(l.changed, s)
 }
 
-// cool offers a hot partition without data to the cold loop. One that is behind the log's end only waits for its turn; once nobody has had
-// a turn for long it is no longer believed.
+// cool offers an idle hot partition to the cold loop. A lagging partition is not idle: other partitions are filling the
+// responses. It stays hot unless the whole loop has received no data for ten times ColdAfter.
 func (l *loop) cool(s *slot, now time.Time) {
 	idle := now.Sub(s.lastData)
 	if s.m == nil || s.cooling || idle < l.f.cfg.ColdAfter {
 		return
 	}
-	if s.behind() && min(idle, now.Sub(l.lastData)) < 10*l.f.cfg.ColdAfter {
+	if s.lagging() && min(idle, now.Sub(l.lastData)) < 10*l.f.cfg.ColdAfter {
 		return
 	}
 	s.cooling = s.m.offer(l, l.pair.cold)
 }
 
-// behind says that the log has something that the slot's lane wants.
-func (s *slot) behind() bool { return !s.withheld && s.want.at.Offset < s.limit }
+// lagging reports whether the log has fetchable records that the lane can accept.
+func (s *slot) lagging() bool { return !s.paused && s.want.at.Offset < s.limit }
 
-// limit is the offset up to which there is something to fetch.
+// limit returns the offset up to which records can be fetched: the last stable offset or the high watermark.
 func (l *loop) limit(x route.Extent) route.Offset {
 	if l.f.cfg.ReadCommitted {
 		return x.LastStable
@@ -307,7 +311,7 @@ func (l *loop) limit(x route.Extent) route.Offset {
 	return x.End
 }
 
-// fetch sends one request and handles its answer.
+// fetch sends one request and handles its response.
 func (l *loop) fetch(ctx context.Context) {
 	budget := l.f.deps.Pool.Budget()
 	maxBytes, wait := int64(l.f.cfg.ColdBytes), l.f.cfg.ColdWait
@@ -317,52 +321,52 @@ func (l *loop) fetch(ctx context.Context) {
 			wait = l.f.cfg.HotWait
 		}
 	}
-	maxBytes = min(maxBytes, budget.Max()/4) // a fetch that waits must not keep the budget from all others
+	maxBytes = min(maxBytes, budget.Max()/4) // a waiting fetch must not hold the whole budget
 	if budget.Reserve(ctx, maxBytes) != nil {
 		return // ctx has ended
 	}
 	req := l.request(int32(maxBytes), wait)
-	// A large answer over a thin link takes its time: each MiB is allowed what a whole small answer is. That a broker sends nothing at all, the
-	// connection notices earlier by itself.
+	// A large response takes time on a slow network, so allow one RequestTimeout per MiB. The connection's own read
+	// deadline still detects a broker that sends nothing.
 	limit := wait + l.f.cfg.RequestTimeout*time.Duration(1+maxBytes>>20)
-	fctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer to a fetch within %s", limit)) //nolint:err113 // only ever shown
+	fctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no response to Fetch request within %s", limit)) //nolint:err113 // never matched
 	resp, s, err := l.conn.Fetch(fctx, req, l.f.deps.Pool, maxBytes)
 	if err != nil && fctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", context.Cause(fctx), err)
 	}
 	cancel()
 	if err != nil {
-		l.session.req = nil // whoever failed may still hold it
-		l.failed(ctx, err)
+		l.session.req = nil // the connection may still reference the request
+		l.handleConnError(ctx, err)
 		return
 	}
 	if s != nil {
 		defer s.Release()
 	}
-	l.answer(ctx, resp, s)
+	l.handleResponse(ctx, resp, s)
 }
 
-// hotBytes is what a hot fetch asks for: what the lanes want, but no more than about twice what came last, since what is reserved is kept
-// from others while the fetch waits.
+// hotBytes returns the size limit of a hot fetch: the lanes' free capacity, capped at about twice the size of the last
+// response. Memory reserved for a waiting fetch is unavailable to other fetchers.
 func (l *loop) hotBytes() int64 {
 	var sum int64
 	for _, s := range l.slots {
-		if !s.withheld {
+		if !s.paused {
 			sum += int64(s.want.maxBytes)
 		}
 	}
-	return min(sum, l.room, int64(l.f.cfg.MaxBytes))
+	return min(sum, l.hotLimit, int64(l.f.cfg.MaxBytes))
 }
 
-// resize adapts what is asked for to what comes.
+// resize adapts the hot fetch size to the size of the last response.
 func (l *loop) resize(s *slab.Slab) {
 	if s == nil || !l.hot {
 		return
 	}
 	switch n := int64(len(s.Bytes())); {
-	case n >= l.room/2:
-		l.room = min(2*l.room, int64(l.f.cfg.MaxBytes))
-	case n < l.room/8:
-		l.room = max(l.room/2, min(leastRoom, int64(l.f.cfg.MaxBytes)))
+	case n >= l.hotLimit/2:
+		l.hotLimit = min(2*l.hotLimit, int64(l.f.cfg.MaxBytes))
+	case n < l.hotLimit/8:
+		l.hotLimit = max(l.hotLimit/2, min(minHotBytes, int64(l.f.cfg.MaxBytes)))
 	}
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A session names a partition's end once (KIP-227). Partitions that left a loop and were back before its next request were taken for idle, and
-// came one by one. The loop is driven by hand, since that order of events is rare.
+// Regression test: a session reports a high watermark only when it changes (KIP-227). Partitions that left a loop and
+// returned before its next request were treated as idle and were fetched one at a time. The test drives the loop
+// directly because this sequence of events is rare.
 func TestPartitionThatComesBackToItsSessionIsNotTakenForIdle(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a")), fast(), 1<<20)
@@ -28,17 +29,17 @@ func TestPartitionThatComesBackToItsSessionIsNotTakenForIdle(t *testing.T) {
 	next := func(l *loop) *loop {
 		join := func(partition int32) *member {
 			m := &member{p: route.Partition{Topic: "a", Partition: partition}, lane: newLane(0)}
-			m.place.Store(&place{pair: p, epoch: -1})
+			m.placement.Store(&placement{pair: p, epoch: -1})
 			m.owner.Store(l)
 			l.adopt(m)
 			return m
 		}
-		fetch := func(said ...kmsg.FetchResponseTopicPartition) {
-			l.gather(time.Time{})
+		fetch := func(partitions ...kmsg.FetchResponseTopicPartition) {
+			l.queryLanes(time.Time{})
 			l.request(1<<20, 0)
-			l.answer(t.Context(), &kmsg.FetchResponse{SessionID: 1, Topics: []kmsg.FetchResponseTopic{{Topic: "a", Partitions: said}}}, nil)
+			l.handleResponse(t.Context(), &kmsg.FetchResponse{SessionID: 1, Topics: []kmsg.FetchResponseTopic{{Topic: "a", Partitions: partitions}}}, nil)
 		}
-		l.session.versioned(12)
+		l.session.setVersion(12)
 		join(0)
 		m := join(1)
 		fetch(waiting)
@@ -46,48 +47,49 @@ func TestPartitionThatComesBackToItsSessionIsNotTakenForIdle(t *testing.T) {
 		l.adopt(m)
 		require.NotZero(t, l.session.epoch, "the same lane needs no new session")
 		fetch(served)
-		l.gather(l.lastData.Add(2 * r.f.cfg.ColdAfter))
+		l.queryLanes(l.lastData.Add(2 * r.f.cfg.ColdAfter))
 		return m.next
 	}
-	require.Nil(t, next(p.hot), "it stays hot")
-	require.Same(t, p.hot, next(p.cold), "it becomes hot")
+	require.Nil(t, next(p.hot), "the partition stays hot")
+	require.Same(t, p.hot, next(p.cold), "the partition becomes hot")
 }
 
-// A session names a partition's end once (KIP-227). One loop had told it before a fault, the other one's answer came when the partition had left it:
-// an idle partition stayed halted, or starting, until a record came.
+// Regression test: a session reports a high watermark only when it changes (KIP-227). If the session had reported it
+// before an error, or while the partition was not in the loop, an idle partition stayed halted or starting until its
+// next record.
 func TestLaneThatAwaitsAnAnswerIsNotLeftToASessionThatHasGivenIt(t *testing.T) {
 	t.Parallel()
 	idle := kmsg.NewFetchResponseTopicPartition()
 	idle.HighWatermark, idle.LastStableOffset = 7, 7
-	answer := &kmsg.FetchResponse{SessionID: 1, Topics: []kmsg.FetchResponseTopic{{Topic: "a", Partitions: []kmsg.FetchResponseTopicPartition{idle}}}}
-	for name, meet := range map[string]func(l *loop, m *member){
-		"after a fault": func(l *loop, m *member) {
-			l.answer(t.Context(), answer, nil)
+	response := &kmsg.FetchResponse{SessionID: 1, Topics: []kmsg.FetchResponseTopic{{Topic: "a", Partitions: []kmsg.FetchResponseTopicPartition{idle}}}}
+	for name, prepare := range map[string]func(l *loop, m *member){
+		"after an error": func(l *loop, m *member) {
+			l.handleResponse(t.Context(), response, nil)
 			m.fail(l, 1, &route.Fault{Class: route.Refused})
 			m.unpark()
 		},
-		"its first": func(l *loop, m *member) {
-			m.pull()
-			l.answer(t.Context(), answer, nil)
+		"first response was missed": func(l *loop, m *member) {
+			m.revoke()
+			l.handleResponse(t.Context(), response, nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := newPair(newRig(t, newKfake(t, kfake.NumBrokers(1)), fast(), 1<<20).f, 0)
 			l, m := p.cold, &member{p: route.Partition{Topic: "a"}, lane: newLane(7)}
-			m.place.Store(&place{pair: p, epoch: -1})
-			l.session.versioned(12)
+			m.placement.Store(&placement{pair: p, epoch: -1})
+			l.session.setVersion(12)
 			join := func() *kmsg.FetchRequest {
 				m.owner.Store(l)
 				l.adopt(m)
-				l.gather(time.Time{})
+				l.queryLanes(time.Time{})
 				return l.request(1<<20, 0)
 			}
 			join()
-			meet(l, m)
+			prepare(l, m)
 			l.drop(l.slots[m.p])
 			again := join()
-			require.Zero(t, again.SessionEpoch, "the broker would say nothing")
+			require.Zero(t, again.SessionEpoch, "the old session would omit the partition")
 			require.Len(t, again.Topics, 1)
 		})
 	}

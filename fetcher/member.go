@@ -10,51 +10,52 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// member is one partition from Add to Remove. At any time at most one loop owns it, which alone fetches it; while there is none, the router
-// looks for its place or it is parked.
+// member is a partition between Add and Remove. At most one loop owns it, and only that loop fetches it. A member
+// without an owner is either being routed or parked.
 //
-// A member changes hands without a gap: the one who wants it to move names the loop that may have it (offer), and the owner goes on until
-// that loop takes it, right before a request of its own.
+// Ownership moves without a gap in fetching. offer names the next loop, and the current owner keeps fetching until that
+// loop calls take, just before its next request.
 type member struct {
 	p    route.Partition
 	lane Lane
 
 	identity *LogIdentity // nil if the topic ID is known
 
-	owner    atomic.Pointer[loop]  // changed only under call
-	place    atomic.Pointer[place] // where the router wants it; changed only under call
-	refusals atomic.Int32          // answers in a row that sent it back to the router
-	heard    atomic.Bool           // the lane has had an answer since it was added or told of a fault; changed only under call
-	trouble  atomic.Pointer[Trouble]
+	owner       atomic.Pointer[loop]      // changed only under call
+	placement   atomic.Pointer[placement] // assigned by the router; changed only under call
+	failures    atomic.Int32              // number of consecutive retriable errors
+	hasResponse atomic.Bool               // the lane has had a response since Add or its last error; changed only under call
+	retryStatus atomic.Pointer[RetryStatus]
 
-	call    sync.Mutex // held while the lane is called, so that Remove can wait for it
-	removed bool
-	parked  bool           // the lane was told of a fault: nothing happens before Wake
-	next    *loop          // who may take it over
-	unsaid  route.Position // of whose epoch the leader knows nothing: it is fetched without
-	proof   proof
+	call         sync.Mutex // held during calls to the lane, so that Remove can wait for them
+	removed      bool
+	parked       bool           // not fetched until Wake or a retry by the router
+	next         *loop          // the loop that the member is offered to
+	withoutEpoch route.Position // this position is fetched without its epoch, which the leader does not know
+	validation   validation
 
-	routing routing // the router's own
+	routing routing // accessed only by the router
 }
 
-// place is what metadata says of a partition.
-type place struct {
+// placement is the fetcher that a partition is assigned to, and the metadata that it is based on.
+type placement struct {
 	pair   *pair
 	leader int32
-	epoch  int32 // -1 when not known
+	epoch  int32 // leader epoch; -1 if unknown
 	id     route.TopicID
 }
 
-// Trouble says why a partition is not fetched at the moment although its lane was not told of a fault.
-type Trouble struct {
-	Code  string    // the protocol's error name
-	Since time.Time // of the first such answer in a row
+// RetryStatus describes a retriable error that currently prevents a partition from being fetched.
+type RetryStatus struct {
+	Code  string    // name of the Kafka error code
+	Since time.Time // time of the first of the consecutive errors
 }
 
-// offer names the loop that may take the member over, unless from has lost it or the router has a place elsewhere in mind.
+// offer lets another loop take the member. It returns false if from no longer owns the member, or if the router has
+// assigned the member to another pair.
 func (m *member) offer(from, to *loop) bool {
 	m.call.Lock()
-	if m.removed || m.owner.Load() != from || m.place.Load().pair != from.pair || m.next == to {
+	if m.removed || m.owner.Load() != from || m.placement.Load().pair != from.pair || m.next == to {
 		m.call.Unlock()
 		return false
 	}
@@ -64,8 +65,8 @@ func (m *member) offer(from, to *loop) bool {
 	return true
 }
 
-// keep takes an offer back.
-func (m *member) keep(from, to *loop) {
+// cancelOffer withdraws an offer.
+func (m *member) cancelOffer(from, to *loop) {
 	m.call.Lock()
 	defer m.call.Unlock()
 	if m.owner.Load() == from && m.next == to {
@@ -89,12 +90,12 @@ func (m *member) take(l *loop) bool {
 	return true
 }
 
-// steal makes l, a hot loop, the owner of a member that was woken: it may be in the cold loop of the same pair. If it has moved on, the
-// loop that has it is told.
+// steal moves a woken member from the cold loop to l, the hot loop of the same pair. If the member has moved elsewhere,
+// steal forwards the wake-up and returns false.
 func (m *member) steal(l *loop) bool {
 	m.call.Lock()
 	owner := m.owner.Load()
-	mine := owner == l.pair.cold && m.place.Load().pair == l.pair
+	mine := owner == l.pair.cold && m.placement.Load().pair == l.pair
 	if mine {
 		m.owner.Store(l)
 		m.next = nil
@@ -106,12 +107,12 @@ func (m *member) steal(l *loop) bool {
 	case owner != nil && owner.pair != l.pair:
 		owner.woke(m)
 	case owner == nil:
-		l.f.router.post(ask{kind: askWoken, m: m})
+		l.f.router.post(routerMessage{kind: routeWoken, m: m})
 	}
 	return mine
 }
 
-// release ends l's ownership without a successor. It is false if l has lost it already.
+// release leaves the member without an owner. It returns false if l is not the owner.
 func (m *member) release(l *loop) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -127,8 +128,8 @@ func (m *member) releaseLocked(l *loop) bool {
 	return true
 }
 
-// pull takes the member away from whoever owns it.
-func (m *member) pull() {
+// revoke takes the member away from its current owner, if any.
+func (m *member) revoke() {
 	m.call.Lock()
 	old := m.owner.Swap(nil)
 	m.next = nil
@@ -138,7 +139,7 @@ func (m *member) pull() {
 	}
 }
 
-// remove ends the member. When it returns the lane is not being called and never will be.
+// remove ends the member's life. After it returns, the lane is never called again.
 func (m *member) remove() {
 	m.call.Lock()
 	m.removed = true
@@ -150,29 +151,29 @@ func (m *member) remove() {
 	}
 }
 
-// wish is what a lane wants.
-type wish struct {
+// fetchDemand is the result of Lane.Want.
+type fetchDemand struct {
 	at         route.Position
 	generation uint32
 	maxBytes   int32
 }
 
-// want asks the lane, if l owns it.
-func (m *member) want(l *loop) (w wish, ok bool) {
+// want calls Lane.Want. ok is false if l does not own the member.
+func (m *member) want(l *loop) (w fetchDemand, ok bool) {
 	m.call.Lock()
 	defer m.call.Unlock()
 	if m.removed || m.owner.Load() != l {
-		return wish{}, false
+		return fetchDemand{}, false
 	}
 	w.at, w.generation, w.maxBytes = m.lane.Want()
-	if w.at.Offset <= 0 || w.at == m.unsaid {
+	if w.at.Offset <= 0 || w.at == m.withoutEpoch {
 		w.at.LeaderEpoch = -1
 	}
 	return w, true
 }
 
-// piece is what came of one partition in one answer.
-type piece struct {
+// delivery is one partition's data from one response.
+type delivery struct {
 	generation uint32
 	slab       *slab.Slab
 	batches    []batch.Batch
@@ -181,8 +182,8 @@ type piece struct {
 	marks      route.LogMarks
 }
 
-// append hands over what l fetched, if l still owns the member.
-func (m *member) append(l *loop, p piece) bool {
+// append passes fetched data to the lane. It returns false if l no longer owns the member.
+func (m *member) append(l *loop, p delivery) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
 	if m.removed || m.owner.Load() != l {
@@ -194,54 +195,54 @@ func (m *member) append(l *loop, p piece) bool {
 	if m.identity != nil {
 		m.identity.read(p.marks)
 	}
-	m.heard.Store(true)
+	m.hasResponse.Store(true)
 	m.lane.Append(p.generation, p.slab, p.batches, p.next, p.extent)
 	return true
 }
 
-// extent reports new ends of the log, if l still owns the member.
+// extent passes changed log offsets to the lane if l still owns the member.
 func (m *member) extent(l *loop, x route.Extent) {
 	m.call.Lock()
 	defer m.call.Unlock()
 	if !m.removed && m.owner.Load() == l {
-		m.heard.Store(true)
+		m.hasResponse.Store(true)
 		m.lane.Extent(x)
 	}
 }
 
-// unsay has a position fetched without its epoch, since the leader can't tell anything by it.
-func (m *member) unsay(at route.Position) {
+// omitEpoch makes fetches at this position omit the last fetched epoch, because the leader does not know that epoch.
+func (m *member) omitEpoch(at route.Position) {
 	m.call.Lock()
 	defer m.call.Unlock()
-	m.unsaid = at
+	m.withoutEpoch = at
 }
 
-// outcome is what became of telling a lane of a fault.
+// outcome is the result of reporting an error to a lane.
 type outcome int8
 
 const (
-	lost     outcome = iota + 1 // somebody else owns the member now
-	outdated                    // the lane was rewound in the meantime; the fault was of its old position
-	told
+	notOwner outcome = iota + 1 // the member has another owner or was removed
+	outdated                    // the lane was rewound, so the error concerns an old position
+	reported
 )
 
-// fail parks the member and tells the lane, if l owns it. l is nil for one that was parked while the fault was looked into. The member is
-// parked before the lane hears of it, since the lane may call Wake at once.
+// fail parks the member and reports the error to the lane, if l owns the member. l is nil if the member was parked
+// while the error was being checked. The member is parked first because the lane may call Wake immediately.
 func (m *member) fail(l *loop, generation uint32, f *route.Fault) outcome {
 	m.call.Lock()
 	defer m.call.Unlock()
 	if m.removed || m.owner.Load() != l || l == nil && !m.parked {
-		return lost
+		return notOwner
 	}
 	_, current, _ := m.lane.Want()
 	if generation != current {
 		return outdated
 	}
 	m.failLocked(current, f)
-	return told
+	return reported
 }
 
-// failUnowned is fail for the router, of a fault that does not depend on the position.
+// failUnowned is the router's variant of fail, for errors that do not depend on the position.
 func (m *member) failUnowned(f *route.Fault) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -258,12 +259,12 @@ func (m *member) failLocked(generation uint32, f *route.Fault) {
 	m.next = nil
 	m.parked = true
 	m.identity.interrupt()
-	m.heard.Store(false)
-	m.trouble.Store(nil)
+	m.hasResponse.Store(false)
+	m.retryStatus.Store(nil)
 	m.lane.Fail(generation, f)
 }
 
-// park takes the member from l until Wake or a retry of the router's.
+// park removes the member from l until Wake or a retry by the router.
 func (m *member) park(l *loop) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -280,15 +281,15 @@ func (m *member) isParked() bool {
 	return m.parked
 }
 
-// move tells where the member belongs. Whoever fetches it elsewhere goes on until the new place takes it over.
-func (m *member) move(to *place) bool {
+// move assigns the member to a pair. A previous owner keeps fetching until the new pair takes the member.
+func (m *member) move(to *placement) bool {
 	m.call.Lock()
 	if m.removed || m.parked {
 		m.call.Unlock()
 		return false
 	}
-	old, owner := m.place.Load(), m.owner.Load()
-	m.place.Store(to)
+	old, owner := m.placement.Load(), m.owner.Load()
+	m.placement.Store(to)
 	offer := owner == nil || owner.pair != to.pair
 	if offer {
 		m.next = to.pair.hot
@@ -305,7 +306,7 @@ func (m *member) move(to *place) bool {
 	return true
 }
 
-// unpark is true if the member was parked.
+// unpark clears the parked state and reports whether the member was parked.
 func (m *member) unpark() bool {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -314,23 +315,23 @@ func (m *member) unpark() bool {
 	return was
 }
 
-// refused notes an answer that sends the member back to the router.
-func (m *member) refused(code string) {
+// recordFailure records a retriable error that returns the member to the router.
+func (m *member) recordFailure(code string) {
 	m.identity.interrupt()
-	m.refusals.Add(1)
+	m.failures.Add(1)
 	since := time.Now()
-	if t := m.trouble.Load(); t != nil {
+	if t := m.retryStatus.Load(); t != nil {
 		since = t.Since
 	}
-	m.trouble.Store(&Trouble{Code: code, Since: since})
+	m.retryStatus.Store(&RetryStatus{Code: code, Since: since})
 }
 
-// served notes that the partition is fetched.
-func (m *member) served() {
-	if m.refusals.Load() != 0 {
-		m.refusals.Store(0)
+// recordSuccess clears the failure count and the retry status.
+func (m *member) recordSuccess() {
+	if m.failures.Load() != 0 {
+		m.failures.Store(0)
 	}
-	if m.trouble.Load() != nil {
-		m.trouble.Store(nil)
+	if m.retryStatus.Load() != nil {
+		m.retryStatus.Store(nil)
 	}
 }

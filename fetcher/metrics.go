@@ -2,7 +2,7 @@ package fetcher
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// linkLabel counts broken connections among the protocol's errors.
+// linkLabel is the error label for connection failures. The other label values are Kafka error names.
 const linkLabel = "LINK"
 
 type metrics struct {
@@ -14,7 +14,7 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer, routeName string) *metrics {
 	m := &metrics{reg: reg, errors: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name:        "causeway_fetch_errors_total",
-		Help:        "Errors of fetches from the source cluster by protocol error name; LINK is a broken connection.",
+		Help:        "Fetch errors on the source cluster, by Kafka error name. LINK is a connection failure.",
 		ConstLabels: prometheus.Labels{"route": routeName},
 	}, []string{"error"})}
 	if reg != nil {
@@ -23,7 +23,7 @@ func newMetrics(reg prometheus.Registerer, routeName string) *metrics {
 	return m
 }
 
-// close removes the series.
+// close unregisters the metrics.
 func (m *metrics) close() {
 	if m.reg != nil {
 		m.reg.Unregister(m.errors)

@@ -15,11 +15,11 @@ const (
 	earliest = -2
 )
 
-// epochTries is after how many refusals of a position that is in range its epoch is not sent any more: a leader that knows only smaller epochs
-// refuses it in this way, as after a restore.
+// epochTries is the number of OFFSET_OUT_OF_RANGE errors for a valid offset after which the fetcher stops sending the
+// last fetched epoch. A leader returns that error if it knows only lower epochs, for example after a restore.
 const epochTries = 3
 
-// outOfRange is a partition whose position the leader does not have.
+// outOfRange is a partition for which the leader returned OFFSET_OUT_OF_RANGE.
 type outOfRange struct {
 	m          *member // parked
 	broker     int32
@@ -28,9 +28,9 @@ type outOfRange struct {
 	probe      probe
 }
 
-// measure asks for the ends of logs and tells the lanes. Where the position turns out to be in range (a new leader that has caught up), or
-// nothing could be learned, the partition is tried again.
-func (f *Fetchers) measure(ctx context.Context, ranges []outOfRange) {
+// checkOutOfRange lists the log offsets of the partitions and reports the error to the lanes. It retries a partition
+// instead if ListOffsets fails, or if the position is now in range, for example because a new leader has caught up.
+func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 	leaders := make(map[route.Partition]int32, len(ranges))
 	for _, r := range ranges {
 		leaders[r.m.p] = r.broker
@@ -40,35 +40,35 @@ func (f *Fetchers) measure(ctx context.Context, ranges []outOfRange) {
 		x, known := ends.of(r.m.p)
 		if err == nil && known && (r.at.Offset < x.Start || r.at.Offset > x.End) {
 			cause := kerr.OffsetOutOfRange
-			fault := r.fault(x, &route.Fault{Class: route.SourceChanged, Code: cause.Message, Err: cause, Extent: x})
+			fault := r.resolve(x, &route.Fault{Class: route.SourceChanged, Code: cause.Message, Err: cause, Extent: x})
 			if fault != nil && r.m.fail(nil, r.generation, fault) != outdated {
 				continue
 			}
 		} else {
-			r.m.refused(kerr.OffsetOutOfRange.Message)
-			if err == nil && known && r.at.LeaderEpoch >= 0 && r.m.refusals.Load() >= epochTries {
-				f.deps.Log.Warn("source does not know the leader epoch of what was read, going on without comparing logs",
+			r.m.recordFailure(kerr.OffsetOutOfRange.Message)
+			if err == nil && known && r.at.LeaderEpoch >= 0 && r.m.failures.Load() >= epochTries {
+				f.deps.Log.Warn("source leader does not know the last fetched epoch; continuing without the divergence check",
 					"topic", r.m.p.Topic, "partition", r.m.p.Partition, "offset", int64(r.at.Offset), "epoch", r.at.LeaderEpoch)
-				r.m.unsay(r.at)
+				r.m.omitEpoch(r.at)
 			}
 		}
-		f.router.post(ask{kind: askRetry, m: r.m})
+		f.router.post(routerMessage{kind: routeRetry, m: r.m})
 	}
 }
 
-// logEnds is what ListOffsets says of some partitions.
+// logEnds holds the log start offsets, last stable offsets and high watermarks of some partitions.
 type logEnds struct {
 	starts, stables, ends map[route.Partition]wire.ListedOffset
 }
 
-// of is false if one of the ends is not known.
+// of returns a partition's offsets. ok is false if any of them is unknown.
 func (e *logEnds) of(p route.Partition) (x route.Extent, ok bool) {
 	for _, end := range []struct {
 		listed map[route.Partition]wire.ListedOffset
 		to     *route.Offset
 	}{{e.starts, &x.Start}, {e.stables, &x.LastStable}, {e.ends, &x.End}} {
-		l, there := end.listed[p]
-		if !there || l.Err != nil {
+		l, present := end.listed[p]
+		if !present || l.Err != nil {
 			return noExtent, false
 		}
 		*end.to = l.Offset

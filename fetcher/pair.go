@@ -8,13 +8,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// pair is one fetcher: the partitions of one broker that share an index, fetched by two loops.
+// pair is one fetcher. Its hot and cold loop fetch the partitions that share a broker and an Index.
 type pair struct {
 	f         *Fetchers
 	broker    int32
 	hot, cold *loop
 	cancel    context.CancelFunc
-	members   int // placed here; the router's own
+	members   int // number of assigned members; accessed only by the router
 }
 
 func newPair(f *Fetchers, broker int32) *pair {
@@ -23,85 +23,86 @@ func newPair(f *Fetchers, broker int32) *pair {
 	return p
 }
 
-// start begins both loops, which end with ctx or with the pair. Run waits for them.
+// start runs both loops until ctx ends or p.cancel is called. Fetchers.Run waits for them.
 func (p *pair) start(ctx context.Context) {
 	ctx, p.cancel = context.WithCancel(ctx)
 	p.f.wg.Go(func() { p.hot.run(ctx) })
 	p.f.wg.Go(func() { p.cold.run(ctx) })
 }
 
-// mailbox is how others reach a loop.
+// mailbox is a loop's queue of messages from other goroutines.
 type mailbox struct {
 	signal chan struct{}
 
-	mu    sync.Mutex
-	mails []mail
-	spare []mail
+	mu       sync.Mutex
+	messages []message
+	spare    []message
 }
 
-type mailKind int8
+type messageKind int8
 
 const (
-	mailOffer mailKind = iota + 1 // the member may be taken
-	mailLeft                      // the member belongs to another now
-	mailWoke                      // the member's lane wants something else: it is to be hot
+	msgOffer messageKind = iota + 1 // the loop may take the member
+	msgLeft                         // the loop no longer owns the member
+	msgWoke                         // Wake was called, so the member should be hot
 )
 
-type mail struct {
-	kind mailKind
+type message struct {
+	kind messageKind
 	m    *member
 }
 
-func (b *mailbox) put(kind mailKind, m *member) {
+func (b *mailbox) put(kind messageKind, m *member) {
 	b.mu.Lock()
-	b.mails = append(b.mails, mail{kind, m})
+	b.messages = append(b.messages, message{kind, m})
 	b.mu.Unlock()
 	notify(b.signal)
 }
 
-// take gives what has come, in order. It is valid until the next take.
-func (b *mailbox) take() []mail {
+// take returns the queued messages in order. The slice is valid until the next call.
+func (b *mailbox) take() []message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	mails := b.mails
+	messages := b.messages
 	clear(b.spare)
-	b.mails, b.spare = b.spare[:0], mails
-	return mails
+	b.messages, b.spare = b.spare[:0], messages
+	return messages
 }
 
-func (l *loop) offered(m *member) { l.box.put(mailOffer, m) }
-func (l *loop) left(m *member)    { l.box.put(mailLeft, m) }
-func (l *loop) woke(m *member)    { l.pair.hot.box.put(mailWoke, m) }
+func (l *loop) offered(m *member) { l.box.put(msgOffer, m) }
+func (l *loop) left(m *member)    { l.box.put(msgLeft, m) }
+func (l *loop) woke(m *member)    { l.pair.hot.box.put(msgWoke, m) }
 
-// slot is what a loop knows of one partition. It outlives the member for as long as the broker's session holds the partition.
+// slot is a loop's state for one partition. It outlives the member until the partition has been removed from the
+// broker's fetch session.
 type slot struct {
-	p        route.Partition
-	m        *member // nil: left
-	dirty    bool    // its lane is to be asked before the next fetch
-	withheld bool    // its lane takes nothing now
-	cooling  bool    // offered to the cold loop
+	p       route.Partition
+	m       *member // nil after the member has left the loop
+	dirty   bool    // the lane must be queried before the next fetch
+	paused  bool    // the lane cannot accept data
+	cooling bool    // offered to the cold loop
 
 	generation uint32
 	probe      probe
-	want       entry // what the lane wants
-	listed     bool  // the session holds it, as sent
+	want       entry // the entry for the next request
+	listed     bool  // the session contains the partition, with the values in sent
 	sent       entry
-	limit      route.Offset // up to which there is something to fetch; outlives the member, since the session does not say it again
+	limit      route.Offset // end of the fetchable records; outlives the member because the session does not repeat it
 
-	extent   route.Extent
-	lastData time.Time
-	damage   route.Offset // where a corrupt batch was seen once, NoOffset if none
+	extent    route.Extent
+	lastData  time.Time
+	corruptAt route.Offset // offset of a batch that was corrupt once, or NoOffset
 }
 
-// entry is what a session holds of a partition.
+// entry is a partition's state in a fetch session.
 type entry struct {
 	at       route.Position
 	maxBytes int32
-	epoch    int32 // the leader's
+	epoch    int32 // current leader epoch
 	id       route.TopicID
 }
 
-// noExtent is an extent of which nothing is known.
+// noExtent means that no log offset is known.
 //
-//nolint:gochecknoglobals // a constant in all but the language
+//nolint:gochecknoglobals // Go has no struct constants
 var noExtent = route.Extent{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}

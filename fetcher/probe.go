@@ -14,14 +14,14 @@ import (
 // This file connects LogIdentity to the fetch loops. A probe is an ordinary entry of a fetch request at an earlier
 // offset, so it needs no request of its own.
 
-var errRecreated = errors.New("the source log no longer has the batches that were read from it, and the broker has no topic IDs")
+var errRecreated = errors.New("the source topic was probably recreated: it no longer contains the fetched batches (the broker has no topic IDs)")
 
-func recreatedFault() *route.Fault {
+func recreatedError() *route.Fault {
 	return &route.Fault{Class: route.SourceChanged, Code: route.CodeTopicRecreated, Err: errRecreated, Extent: noExtent}
 }
 
 // planProbe replaces the position in w if the next fetch of the slot must be a probe.
-func (l *loop) planProbe(s *slot, w *wish, at *place) {
+func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
 	s.probe = probe{}
 	id := s.m.identity
 	if id == nil {
@@ -39,7 +39,7 @@ func (l *loop) planProbe(s *slot, w *wish, at *place) {
 	}
 }
 
-// verify checks a partition's response against its LogIdentity, and reports whether the lane may have the response.
+// verify checks a partition's response against its LogIdentity, and reports whether it may be passed to the lane.
 func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Extent, now time.Time) bool {
 	m := s.m
 	if m.identity == nil {
@@ -55,7 +55,7 @@ func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Ext
 	ok, err := m.identity.admit(!l.hot && len(rp.RecordBatches) > 0 && s.sent.id.IsZero())
 	switch {
 	case err != nil:
-		l.tell(s, &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: err, Extent: x})
+		l.report(s, &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: err, Extent: x})
 	case !ok:
 		l.lastData = now
 		l.warm(s, now)
@@ -71,7 +71,7 @@ func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Ext
 	found := aboveHighWatermark
 	switch {
 	case err != nil:
-		l.damaged(s, offset, codeCorrupt, err)
+		l.handleCorruption(s, offset, codeCorrupt, err)
 		return false
 	case b != nil:
 		found = m.identity.inspect(s.probe, b)
@@ -88,9 +88,9 @@ func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Ext
 	result := m.identity.probed(s.probe, found)
 	switch {
 	case result == logRecreated:
-		l.tell(s, recreatedFault())
+		l.report(s, recreatedError())
 	case result == logUnchanged && x.End >= s.probe.position:
-		m.served()
+		m.recordSuccess()
 		s.extent = x
 		m.extent(l, x)
 		return found == sameBatch && b.NextOffset() == s.probe.position
@@ -120,9 +120,9 @@ func batchAt(records []byte, offset route.Offset) (batch.Batch, error) {
 	}
 }
 
-// fault handles an offset outside the log, whose extent is x. It returns the fault for the lane, or nil if the
-// partition is to be fetched again.
-func (r outOfRange) fault(x route.Extent, cause *route.Fault) *route.Fault {
+// resolve handles an offset outside the log, whose offsets are x. It returns the error for the lane, or nil if the
+// partition should be fetched again.
+func (r outOfRange) resolve(x route.Extent, cause *route.Fault) *route.Fault {
 	id, beyondEnd := r.m.identity, r.at.Offset > x.End
 	if !r.probe.active {
 		if beyondEnd && id.beyondLogEnd() {
@@ -135,7 +135,7 @@ func (r outOfRange) fault(x route.Extent, cause *route.Fault) *route.Fault {
 		found = aboveLogEnd
 	}
 	if id.probed(r.probe, found) == logRecreated {
-		return recreatedFault()
+		return recreatedError()
 	}
 	return nil
 }

@@ -54,24 +54,25 @@ func realTransactions(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	want := writeTransactions(t, c.Bootstrap(), topic, true)
 	l := r.add(topic, 0, newLane(0))
 	l.requireValues(t, want)
-	eventually(t, func() bool { ok := false; l.with(func() { ok = l.position == l.extent.End }); return ok }, "the last marker is passed")
+	eventually(t, func() bool { ok := false; l.with(func() { ok = l.position == l.extent.End }); return ok }, "the position passes the last transaction marker")
 }
 
-// A session that still held the partition told its next lane nothing of the log until that changed.
+// Regression test: if a session still contained a partition, the partition's next lane did not get the log offsets
+// until they changed.
 func realIdlePartitionThatComesBackHasAnExtent(t *testing.T, c *kafkatest.Cluster, cfg Config) {
 	t.Helper()
 	topic := kafkatest.Name(t, "idle")
 	c.CreateTopic(t, topic, 1, nil)
 	r := newRigAt(t, c.Bootstrap(), cfg, 64<<20)
 	r.produce(topic, 0, 0, 3)
-	for range 5 { // the hot and the cold session each tell it once
+	for range 5 { // more than two rounds, because the hot and the cold session each report the offsets once
 		l := r.add(topic, 0, newLane(3))
-		eventually(t, func() bool { ok := false; l.with(func() { ok = l.extent.End == 3 }); return ok }, "the lane is told where the log ends")
+		eventually(t, func() bool { ok := false; l.with(func() { ok = l.extent.End == 3 }); return ok }, "the lane gets the high watermark")
 		r.f.Remove(route.Partition{Topic: topic})
 	}
 }
 
-// realCompaction leaves batches with gaps between and inside, and empty ones.
+// realCompaction checks a compacted log, which has gaps between and within batches, and empty batches.
 func realCompaction(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	t.Helper()
 	c.CreateTopic(t, "compacted", 1, map[string]string{
@@ -86,7 +87,7 @@ func realCompaction(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	}
 	write("k", 70)
 	compacted := func() bool {
-		write("more", 1) // a segment is rolled by a write
+		write("more", 1) // only a write rolls the segment
 		l := newLane(0)
 		r.f.Add(route.Partition{Topic: "compacted"}, route.TopicID{}, l)
 		defer r.f.Remove(route.Partition{Topic: "compacted"})
@@ -95,13 +96,13 @@ func realCompaction(t *testing.T, c *kafkatest.Cluster, r *rig) {
 			l.with(func() { ok = l.extent.End > 0 && l.position >= l.extent.End })
 			return ok
 		}, "read to the end")
-		require.Empty(t, l.wrong)
+		require.Empty(t, l.violations)
 		return l.count() < 70
 	}
 	require.Eventually(t, compacted, 60*time.Second, 300*time.Millisecond, "the log cleaner leaves gaps")
 }
 
-// realFaults cuts, silences, kills and restarts the broker while records are written.
+// realFaults disconnects, blackholes, kills and restarts the broker while records are written.
 func realFaults(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	t.Helper()
 	c.CreateTopic(t, "faults", 2, nil)
@@ -122,21 +123,22 @@ func realFaults(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	a.requireValues(t, values(0, n))
 	broker.Proxy().Blackhole()
 	more()
-	eventually(t, func() bool { return r.f.Reachable() != nil }, "silence is told")
+	eventually(t, func() bool { return r.f.Reachable() != nil }, "the blackholed broker is reported as unreachable")
 	require.NoError(t, broker.Proxy().Heal())
 	a.requireValues(t, values(0, n))
-	eventually(t, func() bool { return r.f.Reachable() == nil }, "recovery is told")
+	eventually(t, func() bool { return r.f.Reachable() == nil }, "the broker is reported as reachable again")
 	require.NoError(t, broker.Kill())
-	eventually(t, func() bool { return r.f.Reachable() != nil }, "death is told")
+	eventually(t, func() bool { return r.f.Reachable() != nil }, "the killed broker is reported as unreachable")
 	require.NoError(t, broker.Start(t.Context()))
 	more()
 	a.requireValues(t, values(0, n))
 	b.requireValues(t, values(0, n))
-	require.Nil(t, a.fault())
+	require.Nil(t, a.lastError())
 }
 
-// Partitions that waited for their turn among many became cold, or stayed so, and came one by one: 60 of 10,000 a second, with the buffers empty.
-// It takes a real broker, which names the ends also of those for which its answer has no room.
+// Regression test: lagging partitions whose records did not fit into the responses became or stayed cold and were
+// fetched one at a time (60 of 10,000 per second). The test needs a real broker, which also reports the high watermark
+// of partitions whose records do not fit.
 func TestPartitionsThatWaitForTheirTurnComeTogether(t *testing.T) {
 	t.Parallel()
 	const n = 200
@@ -153,17 +155,17 @@ func TestPartitionsThatWaitForTheirTurnComeTogether(t *testing.T) {
 		}
 		require.NoError(t, cl.Flush(t.Context()))
 	}
-	answersOf := func(record int) int {
-		answers := map[*slab.Slab]bool{}
+	responsesWith := func(record int) int {
+		responses := map[*slab.Slab]bool{}
 		for _, l := range r.lanes {
-			eventually(t, func() bool { return l.count() > record }, "its record")
-			l.with(func() { answers[l.keep[record]] = true })
+			eventually(t, func() bool { return l.count() > record }, "the lane receives its record")
+			l.with(func() { responses[l.keep[record]] = true })
 		}
-		t.Log(len(answers), "answers")
-		return len(answers)
+		t.Log(len(responses), "responses")
+		return len(responses)
 	}
 	write()
-	var writing sync.RWMutex // makes a burst of what a slow broker appends little by little
+	var writing sync.RWMutex // blocks Append during the write, so that a slow broker still produces a burst
 	for p := range int32(n) {
 		l := newLane(0)
 		l.keeping = true
@@ -174,11 +176,11 @@ func TestPartitionsThatWaitForTheirTurnComeTogether(t *testing.T) {
 		}
 		r.add(topic, p, l)
 	}
-	require.Less(t, answersOf(0), n/2, "a backlog")
+	require.Less(t, responsesWith(0), n/2, "a backlog")
 	writing.Lock()
 	func() {
 		defer writing.Unlock()
 		write()
 	}()
-	require.Less(t, answersOf(1), n/2, "a burst on partitions that have become cold")
+	require.Less(t, responsesWith(1), n/2, "a burst on partitions that have become cold")
 }

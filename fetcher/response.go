@@ -12,14 +12,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// answer handles the answer to the request that request built. s holds the records.
-func (l *loop) answer(ctx context.Context, resp *kmsg.FetchResponse, s *slab.Slab) {
+// handleResponse processes the response to the last request. s holds the record batches.
+func (l *loop) handleResponse(ctx context.Context, resp *kmsg.FetchResponse, s *slab.Slab) {
 	if resp.ErrorCode != 0 {
-		l.refused(ctx, resp.ErrorCode)
+		l.handleTopLevelError(ctx, resp.ErrorCode)
 		return
 	}
 	l.succeeded()
-	l.session.answered(resp.SessionID)
+	l.session.advance(resp.SessionID)
 	l.resize(s)
 	now := time.Now()
 	for i := range resp.Topics {
@@ -32,9 +32,9 @@ func (l *loop) answer(ctx context.Context, resp *kmsg.FetchResponse, s *slab.Sla
 			rp := &t.Partitions[j]
 			sl := l.slots[route.Partition{Topic: name, Partition: rp.Partition}]
 			if sl == nil || sl.m == nil || !sl.listed || resp.Version > 12 && sl.sent.id != t.TopicID {
-				continue // it has left, or it was recreated
+				continue // the partition was removed, or the topic was recreated
 			}
-			l.partition(sl, rp, s, now)
+			l.handlePartition(sl, rp, s, now)
 		}
 	}
 	if broughtData := l.lastData.Equal(now); broughtData && !l.hot {
@@ -43,40 +43,41 @@ func (l *loop) answer(ctx context.Context, resp *kmsg.FetchResponse, s *slab.Sla
 	if len(l.ranges) > 0 {
 		ranges := l.ranges
 		l.ranges = nil
-		l.f.wg.Go(func() { l.f.measure(ctx, ranges) })
+		l.f.wg.Go(func() { l.f.checkOutOfRange(ctx, ranges) })
 	}
 }
 
-// refused handles an error of the fetch as a whole.
-func (l *loop) refused(ctx context.Context, code int16) {
+// handleTopLevelError handles an error code that applies to the whole Fetch response.
+func (l *loop) handleTopLevelError(ctx context.Context, code int16) {
 	l.f.metrics.errors.WithLabelValues(codeName(code)).Inc()
 	l.session.renew()
 	switch code {
 	case kerr.FetchSessionIDNotFound.Code, kerr.InvalidFetchSessionEpoch.Code, kerr.FetchSessionTopicIDError.Code:
-		// The session was evicted, an answer was lost, or topics got ids: a new session is all that it takes. The broker has done
-		// nothing else, so one that says so again and again must be slowed down.
+		// The session was evicted, a response was lost, or the topics were assigned IDs. A new session fixes all three,
+		// so the first retry is immediate. Repeated errors back off to avoid a busy loop.
 		if l.backoff.Failures() == 0 {
 			l.backoff.Next()
 			return
 		}
 	case kerr.UnknownTopicID.Code, kerr.InconsistentTopicID.Code:
-		// A topic was recreated, and brokers before 3.3 fail the whole fetch for it; metadata tells which one.
-		l.f.router.post(ask{kind: askLost, broker: l.pair.broker})
+		// A topic was recreated. Brokers before 3.3 fail the whole fetch in that case, so refresh the metadata to find
+		// the topic.
+		l.f.router.post(routerMessage{kind: routeBrokerLost, broker: l.pair.broker})
 	default:
-		l.f.deps.Log.Debug("fetch refused", "broker", l.pair.broker, "error", codeName(code))
+		l.f.deps.Log.Debug("source broker rejected a Fetch request; retrying", "broker", l.pair.broker, "error", codeName(code))
 	}
-	_ = l.backoff.Wait(ctx) // ends early only with ctx
+	_ = l.backoff.Wait(ctx) // fails only if ctx has ended
 }
 
-// partition handles what came of one partition.
-func (l *loop) partition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab.Slab, now time.Time) {
+// handlePartition processes one partition of a response.
+func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab.Slab, now time.Time) {
 	switch {
 	case rp.ErrorCode != 0:
-		l.trouble(s, rp.ErrorCode)
+		l.handlePartitionError(s, rp.ErrorCode)
 		return
 	case rp.PreferredReadReplica >= 0 && rp.PreferredReadReplica != l.pair.broker && l.f.cfg.Rack != "":
 		if s.m.release(l) {
-			l.f.router.post(ask{kind: askReplica, m: s.m, broker: rp.PreferredReadReplica})
+			l.f.router.post(routerMessage{kind: routeReplica, m: s.m, broker: rp.PreferredReadReplica})
 		}
 		l.drop(s)
 		return
@@ -91,20 +92,20 @@ func (l *loop) partition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab
 	if !l.verify(s, rp, x, now) {
 		return
 	}
-	s.m.served()
-	news := x != s.extent
+	s.m.recordSuccess()
+	changed := x != s.extent
 	s.extent, s.limit = x, l.limit(x)
 	if len(rp.RecordBatches) == 0 {
-		if news {
+		if changed {
 			s.m.extent(l, x)
 		}
 		return
 	}
 	from := max(s.sent.at.Offset, s.probe.position)
-	end, err := l.sift(from, rp)
+	end, err := l.filter(from, rp)
 	if end.Offset > from {
-		if !s.m.append(l, piece{s.generation, sl, l.batches, end, x, l.marks}) {
-			l.drop(s) // somebody else has taken it; what came is fetched there again
+		if !s.m.append(l, delivery{s.generation, sl, l.batches, end, x, l.marks}) {
+			l.drop(s) // another loop owns the member now and fetches these records again
 			return
 		}
 		l.lastData = now
@@ -112,101 +113,105 @@ func (l *loop) partition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab
 	}
 	clear(l.batches)
 	if err != nil {
-		l.damaged(s, end.Offset, codeCorrupt, err)
+		l.handleCorruption(s, end.Offset, codeCorrupt, err)
 	}
 }
 
-// warm notes that a partition has data.
+// warm records that a partition has data, and moves it to the hot loop or keeps it there.
 func (l *loop) warm(s *slot, now time.Time) {
 	s.lastData = now
-	l.touch(s)
+	l.markDirty(s)
 	if !l.hot {
 		s.m.offer(l, l.pair.hot)
 	} else if s.cooling {
 		s.cooling = false
-		s.m.keep(l, l.pair.cold)
+		s.m.cancelOffer(l, l.pair.cold)
 	}
 }
 
-// warmWaiting makes hot the cold partitions for which an answer had no room: cold fetches would bring them one by one. The answer need not name them.
+// warmWaiting moves lagging cold partitions to the hot loop. Their records did not fit into the small cold response, so
+// cold fetches would return them one partition at a time. An incremental response may omit these partitions, so all
+// slots are checked.
 func (l *loop) warmWaiting(now time.Time) {
 	for _, s := range l.slots {
-		if s.behind() {
+		if s.lagging() {
 			l.warm(s, now)
 		}
 	}
 }
 
-// trouble handles a partition's error.
-func (l *loop) trouble(s *slot, code int16) {
+// handlePartitionError acts on a partition's error code.
+func (l *loop) handlePartitionError(s *slot, code int16) {
 	name := codeName(code)
 	l.f.metrics.errors.WithLabelValues(name).Inc()
 	err := l.f.deps.Client.Denied(cluster.TopicACL("Read", s.m.p.Topic), kerr.ErrorForCode(code))
 	action, class := classify(code)
-	if action == measure && s.m.place.Load().leader != l.pair.broker {
-		action = reroute // a replica may lag; only the leader's word counts (KIP-392)
+	if action == actionCheckRange && s.m.placement.Load().leader != l.pair.broker {
+		action = actionReroute // a follower may lag, so only the leader's response counts (KIP-392)
 	}
 	switch action {
-	case suspect:
-		l.damaged(s, s.sent.at.Offset, name, err)
-	case tellLane:
-		l.tell(s, &route.Fault{Class: class, Code: name, Err: err, Extent: noExtent})
-	case measure:
+	case actionRefetch:
+		l.handleCorruption(s, s.sent.at.Offset, name, err)
+	case actionReport:
+		l.report(s, &route.Fault{Class: class, Code: name, Err: err, Extent: noExtent})
+	case actionCheckRange:
 		if s.m.park(l) {
 			l.ranges = append(l.ranges, outOfRange{m: s.m, broker: l.pair.broker, at: s.sent.at, generation: s.generation, probe: s.probe})
 		}
 		l.drop(s)
 	default:
-		if action == renew {
+		if action == actionRenewSession {
 			l.session.renew()
 		}
-		l.again(s, name)
+		l.reroute(s, name)
 	}
 }
 
-// again sends the partition back to the router.
-func (l *loop) again(s *slot, name string) {
-	l.f.deps.Log.Debug("partition is looked up again", "topic", s.p.Topic, "partition", s.p.Partition, "broker", l.pair.broker, "error", name)
-	s.m.refused(name)
+// reroute returns the partition to the router for a new metadata lookup.
+func (l *loop) reroute(s *slot, name string) {
+	l.f.deps.Log.Debug("fetch failed; refreshing partition metadata", "topic", s.p.Topic, "partition", s.p.Partition, "broker", l.pair.broker, "error", name)
+	s.m.recordFailure(name)
 	if s.m.release(l) {
-		l.f.router.post(ask{kind: askStale, m: s.m})
+		l.f.router.post(routerMessage{kind: routeStale, m: s.m})
 	}
 	l.drop(s)
 }
 
-// diverged handles the word that the broker's log is not the one that was read.
+// diverged handles a diverging epoch in a Fetch response: the broker's log differs from the records already read.
 func (l *loop) diverged(s *slot, e *DivergedError, x route.Extent) {
 	switch {
-	case s.m.place.Load().leader != l.pair.broker:
-		l.again(s, codeDiverged) // a replica may lag; only the leader's word counts (KIP-392)
+	case s.m.placement.Load().leader != l.pair.broker:
+		l.reroute(s, codeDiverged) // a follower may lag, so only the leader's response counts (KIP-392)
 	case e.End >= s.sent.at.Offset:
-		// The broker only does not know the epoch, since a replica that was made from a compacted log saw nothing of it. What was read
-		// is all there.
-		s.m.unsay(s.sent.at)
-		l.touch(s)
+		// No fetched record was lost. The broker only lacks the epoch, which happens when a replica was built from a
+		// compacted log that no longer had records of that epoch. Fetch again without the epoch.
+		s.m.omitEpoch(s.sent.at)
+		l.markDirty(s)
 	default:
-		l.tell(s, &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: e, Extent: x})
+		l.report(s, &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: e, Extent: x})
 	}
 }
 
-// damaged fetches once more, over another connection, and then tells the lane. The bytes may have been damaged on their way.
-func (l *loop) damaged(s *slot, at route.Offset, code string, err error) {
-	if s.damage != at {
-		l.f.deps.Log.Warn("corrupt batch, fetching again", "topic", s.p.Topic, "partition", s.p.Partition, "offset", int64(at), "err", err)
-		s.damage = at
-		l.suspect = true
-		l.touch(s)
+// handleCorruption fetches a corrupt batch once more over a new connection, because it may have been corrupted in
+// transit. If the same offset fails again, it reports the error to the lane.
+func (l *loop) handleCorruption(s *slot, at route.Offset, code string, err error) {
+	if s.corruptAt != at {
+		l.f.deps.Log.Warn("corrupt batch from source; fetching it again",
+			"topic", s.p.Topic, "partition", s.p.Partition, "offset", int64(at), "error", err)
+		s.corruptAt = at
+		l.mustReconnect = true
+		l.markDirty(s)
 		return
 	}
-	s.damage = route.NoOffset
-	l.tell(s, &route.Fault{Class: route.Corrupt, Code: code, Err: err, Extent: s.extent})
+	s.corruptAt = route.NoOffset
+	l.report(s, &route.Fault{Class: route.Corrupt, Code: code, Err: err, Extent: s.extent})
 }
 
-// tell reports a fault to the lane, unless it was rewound meanwhile.
-func (l *loop) tell(s *slot, f *route.Fault) {
+// report passes an error to the lane, unless the lane has been rewound since the request.
+func (l *loop) report(s *slot, f *route.Fault) {
 	if s.m.fail(l, s.generation, f) != outdated {
 		l.drop(s)
 		return
 	}
-	l.touch(s)
+	l.markDirty(s)
 }

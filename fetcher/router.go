@@ -13,71 +13,71 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// retryBase is the first wait between two tries; it doubles up to Config.RetryMax.
+// retryBase is the initial retry backoff. It doubles up to Config.RetryMax.
 const retryBase = 100 * time.Millisecond
 
-type askKind int8
+type routerMessageKind int8
 
 const (
-	askAdded   askKind = iota + 1 // a new member
-	askRemoved                    // a member is gone
-	askWoken                      // Wake was called while nobody owned the member
-	askStale                      // an answer refused the member: look it up again
-	askRetry                      // the same for one that was parked in the meantime
-	askReplica                    // the leader prefers that the member is fetched from another broker
-	askLost                       // a broker can't be reached: look up what it leads
+	routeAdded      routerMessageKind = iota + 1 // a member was added
+	routeRemoved                                 // a member was removed
+	routeWoken                                   // Wake was called while the member had no owner
+	routeStale                                   // a fetch returned a retriable error; refresh the metadata
+	routeRetry                                   // like routeStale, but the member is parked
+	routeReplica                                 // the leader named a preferred read replica
+	routeBrokerLost                              // a broker is unreachable; refresh the metadata of its partitions
 )
 
-// ask is a message to the router.
-type ask struct {
-	kind   askKind
+// routerMessage is a message to the router.
+type routerMessage struct {
+	kind   routerMessageKind
 	m      *member
 	broker int32
 }
 
-// routing is the router's own part of a member.
+// routing is the part of a member that only the router accesses.
 type routing struct {
 	pair         *pair
-	id           route.TopicID // the one that the position is of, or the first that metadata gave; another one means that the topic was recreated
-	waiting      bool          // metadata is to be asked, but not before due
+	id           route.TopicID // expected topic ID, from Add or the first metadata; a change means the topic was recreated
+	waiting      bool          // a metadata lookup is scheduled for due
 	due          time.Time
-	goneSince    time.Time // since when metadata says that it is not there, or another
+	goneSince    time.Time // when metadata first showed the topic as missing or recreated
 	goneTimes    int
-	other        bool  // another, so far
-	replica      int32 // preferred by the leader until replicaUntil
+	idChanged    bool  // goneSince refers to a changed topic ID, not a missing topic
+	replica      int32 // preferred read replica until replicaUntil, or -1
 	replicaUntil time.Time
 }
 
-// reset begins anew. The id stays: a position means nothing in another topic, whoever wishes to try again.
+// reset clears the retry state. It keeps the topic ID, because the lane's position is meaningless in a recreated topic.
 func (r *routing) reset() {
-	r.replica, r.goneSince, r.goneTimes, r.other = -1, time.Time{}, 0, false
+	r.replica, r.goneSince, r.goneTimes, r.idChanged = -1, time.Time{}, 0, false
 }
 
-// pairKey names a fetcher: a broker and an index.
+// pairKey identifies a fetcher.
 type pairKey struct {
 	broker int32
 	index  int
 }
 
-// router knows where partitions are led and gives each to the fetcher that it belongs to. It alone creates and ends fetchers.
+// router tracks partition leaders and assigns each partition to a fetcher. Only the router starts and stops fetchers.
 type router struct {
 	f      *Fetchers
 	signal chan struct{}
 
-	mu   sync.Mutex
-	asks []ask
+	mu       sync.Mutex
+	messages []routerMessage
 
-	// The rest belongs to the goroutine of run.
-	members  map[*member]struct{}
-	byTopic  map[string]map[*member]struct{}
-	waiting  map[*member]struct{}
-	look     map[string]struct{} // topics to look up as soon as allowed
-	topics   map[string]wire.TopicMetadata
-	brokers  map[int32]wire.Broker
-	pairs    map[pairKey]*pair
-	nextLook time.Time
-	nextTick time.Time
-	backoff  *backoff.Backoff
+	// Only the run goroutine accesses the fields below.
+	members    map[*member]struct{}
+	byTopic    map[string]map[*member]struct{}
+	waiting    map[*member]struct{}
+	pending    map[string]struct{} // topics for the next metadata request
+	topics     map[string]wire.TopicMetadata
+	brokers    map[int32]wire.Broker
+	pairs      map[pairKey]*pair
+	nextLookup time.Time
+	nextTick   time.Time
+	backoff    *backoff.Backoff
 }
 
 func newRouter(f *Fetchers) *router {
@@ -87,7 +87,7 @@ func newRouter(f *Fetchers) *router {
 		members: make(map[*member]struct{}),
 		byTopic: make(map[string]map[*member]struct{}),
 		waiting: make(map[*member]struct{}),
-		look:    make(map[string]struct{}),
+		pending: make(map[string]struct{}),
 		topics:  make(map[string]wire.TopicMetadata),
 		pairs:   make(map[pairKey]*pair),
 		backoff: newBackoff(f.cfg.RetryMax),
@@ -98,10 +98,10 @@ func newBackoff(limit time.Duration) *backoff.Backoff {
 	return backoff.New(min(retryBase, limit), limit)
 }
 
-// post hands a message to the router. It never blocks.
-func (r *router) post(a ask) {
+// post queues a message for the router. It never blocks.
+func (r *router) post(a routerMessage) {
 	r.mu.Lock()
-	r.asks = append(r.asks, a)
+	r.messages = append(r.messages, a)
 	r.mu.Unlock()
 	notify(r.signal)
 }
@@ -118,7 +118,7 @@ func (r *router) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for ctx.Err() == nil {
-		r.absorb(ctx)
+		r.processMessages(ctx)
 		timer.Reset(time.Until(r.work(ctx)))
 		select {
 		case <-ctx.Done():
@@ -128,36 +128,36 @@ func (r *router) run(ctx context.Context) {
 	}
 }
 
-// absorb takes in what others posted.
-func (r *router) absorb(ctx context.Context) {
+// processMessages handles the queued messages.
+func (r *router) processMessages(ctx context.Context) {
 	r.mu.Lock()
-	asks := r.asks
-	r.asks = nil
+	messages := r.messages
+	r.messages = nil
 	r.mu.Unlock()
 	now := time.Now()
-	for _, a := range asks {
+	for _, a := range messages {
 		switch a.kind {
-		case askAdded:
+		case routeAdded:
 			r.add(ctx, a.m, now)
-		case askRemoved:
+		case routeRemoved:
 			r.drop(a.m)
-		case askWoken:
+		case routeWoken:
 			if a.m.unpark() {
-				a.m.routing.reset() // the owner wants it to be tried again
-				a.m.refusals.Store(0)
+				a.m.routing.reset() // the lane's owner requested a new attempt
+				a.m.failures.Store(0)
 				r.wait(a.m, now)
 			}
-		case askRetry:
+		case routeRetry:
 			if a.m.unpark() {
-				r.refused(a.m, now)
+				r.retry(a.m, now)
 			}
-		case askStale:
-			r.refused(a.m, now)
-		case askReplica:
+		case routeStale:
+			r.retry(a.m, now)
+		case routeReplica:
 			a.m.routing.replica, a.m.routing.replicaUntil = a.broker, now.Add(r.f.cfg.ReplicaFor)
-			r.settle(ctx, a.m, now)
-		case askLost:
-			r.lost(ctx, a.broker, now)
+			r.applyMetadata(ctx, a.m, now)
+		case routeBrokerLost:
+			r.brokerLost(ctx, a.broker, now)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func (r *router) add(ctx context.Context, m *member, now time.Time) {
 	r.byTopic[m.p.Topic][m] = struct{}{}
 	m.routing.replica = -1
 	if v := r.lookup(m); v.kind == found {
-		r.settle(ctx, m, now) // metadata is never older than MetadataEvery; a refusal corrects it
+		r.applyMetadata(ctx, m, now) // cached metadata may be stale; a fetch error then triggers a refresh
 		return
 	}
 	r.wait(m, now)
@@ -193,7 +193,7 @@ func (r *router) drop(m *member) {
 	}
 }
 
-// wait lets the next look-up at or after due settle the member.
+// wait schedules a metadata lookup for the member at or after due.
 func (r *router) wait(m *member, due time.Time) {
 	if _, ok := r.members[m]; !ok {
 		return
@@ -202,15 +202,17 @@ func (r *router) wait(m *member, due time.Time) {
 	r.waiting[m] = struct{}{}
 }
 
-// refused looks a member up again. A replica that refuses is not asked again before the leader names it anew.
-func (r *router) refused(m *member, now time.Time) {
+// retry schedules a lookup after a failed fetch. It also drops the preferred read replica until the leader names one
+// again.
+func (r *router) retry(m *member, now time.Time) {
 	m.routing.replica = -1
 	r.wait(m, now.Add(r.delay(m)))
 }
 
-// delay grows with the refusals in a row. The first one costs no time: mostly it is a leader that moved.
+// delay returns the backoff for the member's consecutive failures. The first retry is immediate, because the usual
+// cause is a leader change.
 func (r *router) delay(m *member) time.Duration {
-	n := m.refusals.Load()
+	n := m.failures.Load()
 	if n < 2 {
 		return 0
 	}
@@ -221,21 +223,22 @@ func (r *router) delay(m *member) time.Duration {
 	return d/2 + rand.N(d/2+1)
 }
 
-// lost looks up whatever is placed at a broker. Replicas are left at once: their leader is another broker.
-func (r *router) lost(ctx context.Context, broker int32, now time.Time) {
+// brokerLost schedules a lookup for all partitions assigned to a broker. Partitions that use the broker as a read
+// replica return to their leader immediately.
+func (r *router) brokerLost(ctx context.Context, broker int32, now time.Time) {
 	for m := range r.members {
 		if m.routing.pair == nil || m.routing.pair.broker != broker {
 			continue
 		}
-		r.look[m.p.Topic] = struct{}{}
+		r.pending[m.p.Topic] = struct{}{}
 		if m.routing.replica == broker {
 			m.routing.replica = -1
-			r.settle(ctx, m, now)
+			r.applyMetadata(ctx, m, now)
 		}
 	}
 }
 
-// work does what is due and says when something is due next.
+// work runs the lookups that are due and returns the time of the next one.
 func (r *router) work(ctx context.Context) time.Time {
 	now := time.Now()
 	if !now.Before(r.nextTick) {
@@ -244,28 +247,28 @@ func (r *router) work(ctx context.Context) time.Time {
 	next := r.nextTick
 	for m := range r.waiting {
 		if !m.routing.due.After(now) {
-			r.look[m.p.Topic] = struct{}{}
+			r.pending[m.p.Topic] = struct{}{}
 		} else if m.routing.due.Before(next) {
 			next = m.routing.due
 		}
 	}
-	if len(r.look) == 0 {
+	if len(r.pending) == 0 {
 		return next
 	}
-	if now.Before(r.nextLook) {
-		return r.nextLook
+	if now.Before(r.nextLookup) {
+		return r.nextLookup
 	}
 	if r.refresh(ctx) {
-		return now // look again: settling may have made something due
+		return now // run again, because the refresh may have scheduled more lookups
 	}
-	return r.nextLook
+	return r.nextLookup
 }
 
-// tick looks everything up and ends fetchers that nothing belongs to any more.
+// tick schedules a refresh of all topics and stops fetchers that have no partitions.
 func (r *router) tick(now time.Time) {
 	r.nextTick = now.Add(r.f.cfg.MetadataEvery)
 	for topic := range r.byTopic {
-		r.look[topic] = struct{}{}
+		r.pending[topic] = struct{}{}
 	}
 	for key, p := range r.pairs {
 		if p.members == 0 {
@@ -275,15 +278,16 @@ func (r *router) tick(now time.Time) {
 	}
 }
 
-// refresh asks for the topics in look and settles their members.
+// refresh requests metadata for the pending topics and applies it to their members. It returns false if the request
+// failed.
 func (r *router) refresh(ctx context.Context) bool {
-	topics := make([]string, 0, len(r.look))
-	for t := range r.look {
+	topics := make([]string, 0, len(r.pending))
+	for t := range r.pending {
 		if r.byTopic[t] != nil {
 			topics = append(topics, t)
 		}
 	}
-	clear(r.look)
+	clear(r.pending)
 	if len(topics) == 0 {
 		return true
 	}
@@ -297,19 +301,19 @@ func (r *router) refresh(ctx context.Context) bool {
 		}
 		r.f.metrics.errors.WithLabelValues(linkLabel).Inc()
 		if r.f.health.fail(nil, err) {
-			r.f.deps.Log.Warn("source cluster unreachable", "err", err)
+			r.f.deps.Log.Warn("source cluster unreachable", "error", err)
 		}
 		for _, t := range topics {
-			r.look[t] = struct{}{}
+			r.pending[t] = struct{}{}
 		}
-		r.nextLook = now.Add(max(r.backoff.Next(), r.f.cfg.MetadataMin))
+		r.nextLookup = now.Add(max(r.backoff.Next(), r.f.cfg.MetadataMin))
 		return false
 	}
 	if r.f.health.up(nil) {
 		r.f.deps.Log.Info("source cluster reachable again")
 	}
 	r.backoff.Reset()
-	r.nextLook = now.Add(r.f.cfg.MetadataMin)
+	r.nextLookup = now.Add(r.f.cfg.MetadataMin)
 	r.brokers = md.Brokers
 	for _, t := range topics {
 		tm, ok := md.Topics[t]
@@ -320,7 +324,7 @@ func (r *router) refresh(ctx context.Context) bool {
 			delete(r.topics, t)
 		}
 		for m := range r.byTopic[t] {
-			r.settle(ctx, m, now)
+			r.applyMetadata(ctx, m, now)
 		}
 	}
 	return true

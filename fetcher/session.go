@@ -12,22 +12,23 @@ import (
 // minSessionVersion is the first Fetch version with sessions (KIP-227).
 const minSessionVersion = 7
 
-// minEpochVersion is the first Fetch version in which the leader compares the epoch of what was read last (KIP-595).
+// minEpochVersion is the first Fetch version in which the leader checks the last fetched epoch (KIP-595).
 const minEpochVersion = 12
 
-// session is our side of an incremental fetch session: the broker keeps the partitions, and a request lists only what changed.
+// session is the client side of an incremental fetch session. The broker stores the partitions, and a request lists
+// only the changes.
 type session struct {
-	id    int32
-	epoch int32 // of the next request; 0 lists everything and opens a new session, closing the one of id
-	able  bool  // the broker knows sessions
-	tells bool  // the broker tells by itself when its log is not the one that was read
+	id                int32
+	epoch             int32 // for the next request; 0 closes session id and opens a new one with a full request
+	supported         bool  // the broker supports fetch sessions
+	reportsDivergence bool  // the broker reports log divergence in Fetch responses
 
 	req    *kmsg.FetchRequest // reused
-	topics map[topicKey]int   // of the request that is being built
+	topics map[topicKey]int   // index into req.Topics for the request being built
 	names  map[route.TopicID]string
 }
 
-// topicKey keeps apart what a topic was and what it was recreated as.
+// topicKey includes the ID, which distinguishes a recreated topic from the original.
 type topicKey struct {
 	name string
 	id   route.TopicID
@@ -37,13 +38,15 @@ func newSession() session {
 	return session{topics: make(map[topicKey]int), names: make(map[route.TopicID]string)}
 }
 
-func (s *session) versioned(v int16) { s.able, s.tells = v >= minSessionVersion, v >= minEpochVersion }
+func (s *session) setVersion(v int16) {
+	s.supported, s.reportsDivergence = v >= minSessionVersion, v >= minEpochVersion
+}
 
-// renew has the next request open a new session.
+// renew makes the next request open a new session.
 func (s *session) renew() { s.epoch = 0 }
 
-// answered notes a good answer. A broker whose cache of sessions is full answers a request for one with id 0.
-func (s *session) answered(id int32) {
+// advance updates the session after a successful response. A broker with a full session cache returns session ID 0.
+func (s *session) advance(id int32) {
 	s.id = id
 	switch {
 	case id == 0:
@@ -55,7 +58,7 @@ func (s *session) answered(id int32) {
 	}
 }
 
-// topic gives the part of the request for a topic. It is valid until the next call.
+// topic returns the request's entry for a topic, and adds it if necessary. The pointer is valid until the next call.
 func (s *session) topic(p route.Partition, id route.TopicID) *kmsg.FetchRequestTopic {
 	key := topicKey{p.Topic, id}
 	if i, ok := s.topics[key]; ok {
@@ -64,7 +67,7 @@ func (s *session) topic(p route.Partition, id route.TopicID) *kmsg.FetchRequestT
 	n := len(s.req.Topics)
 	s.topics[key] = n
 	if n < cap(s.req.Topics) {
-		s.req.Topics = s.req.Topics[:n+1] // with the memory of an earlier request
+		s.req.Topics = s.req.Topics[:n+1] // reuses the memory of an earlier request
 	} else {
 		s.req.Topics = append(s.req.Topics, kmsg.NewFetchRequestTopic())
 	}
@@ -91,7 +94,7 @@ func (l *loop) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
 		req.IsolationLevel = 1
 	}
 	req.SessionID, req.SessionEpoch = s.id, s.epoch
-	if !s.able {
+	if !s.supported {
 		req.SessionID, req.SessionEpoch = 0, -1
 	}
 	clear(s.topics)
@@ -107,13 +110,14 @@ func (l *loop) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
 	return req
 }
 
-// listAll begins with any slot: a broker without a session for us fills its answers in the order of the request, and map order is fair.
+// listAll adds all active slots in random map order. A broker fills a sessionless response in request order, so a fixed
+// order would starve the last partitions.
 func (l *loop) listAll() {
 	clear(l.session.names)
 	for _, s := range l.slots {
 		s.listed = false
 		switch {
-		case !s.withheld:
+		case !s.paused:
 			l.list(s)
 		case s.m == nil:
 			delete(l.slots, s.p)
@@ -123,8 +127,8 @@ func (l *loop) listAll() {
 
 func (l *loop) listChanged() {
 	for _, s := range l.gone {
-		if !s.withheld || !s.listed {
-			continue // it is back, or listed twice
+		if !s.paused || !s.listed {
+			continue // active again, or a duplicate in l.gone
 		}
 		l.forget(s)
 		if s.m == nil {
@@ -132,7 +136,7 @@ func (l *loop) listChanged() {
 		}
 	}
 	for _, s := range l.changed {
-		if s.withheld || s.listed && s.sent == s.want {
+		if s.paused || s.listed && s.sent == s.want {
 			continue
 		}
 		if s.listed && s.sent.id != s.want.id {

@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestUncleanElectionWhileNobodyFetchesIsTold has a real cluster elect a replica that lacks what was read, and grow beyond it, between two
-// fetchers. Only with ZooKeeper can two of three brokers die without the third.
+// While the partition is not being fetched, a real cluster elects a replica that lacks fetched records, and the log
+// then grows past the old position. The test needs ZooKeeper mode, where one of three brokers keeps working alone.
 func TestUncleanElectionWhileNobodyFetchesIsTold(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -36,8 +36,8 @@ func TestUncleanElectionWhileNobodyFetchesIsTold(t *testing.T) {
 	for _, id := range others {
 		require.NoError(t, c.Broker(int(id)).Kill())
 	}
-	require.Eventually(t, func() bool { p := look(); return slices.Equal(p.ISR, []int32{first}) }, time.Minute, 50*time.Millisecond, "the others fall out of sync")
-	r.cl = nil // a client that knows the dead looks for them first
+	require.Eventually(t, func() bool { p := look(); return slices.Equal(p.ISR, []int32{first}) }, time.Minute, 50*time.Millisecond, "the other replicas leave the ISR")
+	r.cl = nil // the old client would try the killed brokers first
 	r.produce("a", 0, 6, 4)
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, values(0, 10))
@@ -50,9 +50,9 @@ func TestUncleanElectionWhileNobodyFetchesIsTold(t *testing.T) {
 	r.cl = nil
 	r.produce("a", 0, 100, 8)
 	l = r.add("a", 0, laneAt(at))
-	require.Eventually(t, func() bool { return l.fault() != nil || l.count() > 0 }, time.Minute, 10*time.Millisecond, "the lane hears something")
-	require.Zero(t, l.count(), "it went on in another log")
+	require.Eventually(t, func() bool { return l.lastError() != nil || l.count() > 0 }, time.Minute, 10*time.Millisecond, "the lane receives records or an error")
+	require.Zero(t, l.count(), "fetching continued in a diverged log")
 	var e *DivergedError
-	require.ErrorAs(t, l.fault(), &e)
+	require.ErrorAs(t, l.lastError(), &e)
 	require.Equal(t, route.Offset(6), e.End)
 }
