@@ -23,7 +23,8 @@ func (l *ready) Next() int                                     { return len(l.b)
 func (l *ready) Take() (batch.Batch, bool)                     { return l.b, true }
 func (*ready) HandleResponse(bool, route.Offset, *route.Fault) {}
 
-// BenchmarkRequest builds requests of a batch from each of 100 lanes and hands out the answers: what the producer itself costs.
+// BenchmarkRequest measures the producer's own overhead. It builds requests with one batch from each of 100 lanes and
+// delivers the responses.
 func BenchmarkRequest(b *testing.B) {
 	client, err := wire.NewClient(cluster.Config{Name: "dst", Bootstrap: []string{"localhost:1"}}, hclog.NewNullLogger())
 	if err != nil {
@@ -47,6 +48,6 @@ func BenchmarkRequest(b *testing.B) {
 		for i := range resp.Topics[0].Partitions {
 			resp.Topics[0].Partitions[i].Partition = r.items[i].slot.target.Partition
 		}
-		r.answered(resp, nil)
+		r.complete(resp, nil)
 	}
 }

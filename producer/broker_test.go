@@ -19,16 +19,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// received is one batch that a broker got.
+// received is a batch that a broker received.
 type received struct {
 	broker, conn int32
-	request      int // counted over all brokers
+	request      int // request number across all brokers
 	acks         int16
 	part         route.Partition
 	number       uint64
 }
 
-// target is a cluster of scripted brokers. They lead whom the test says, remember what they got, and answer as the test wants.
+// target is a cluster of scripted brokers. The test chooses the leaders and the responses, and the brokers record the
+// batches.
 type target struct {
 	t     testing.TB
 	done  chan struct{}
@@ -38,21 +39,22 @@ type target struct {
 	maxRequest atomic.Uint32 // socket.request.max.bytes, which DescribeConfigs does not report; 0 = unlimited
 	oversized  atomic.Int32  // connections closed because a Produce request exceeded maxRequest
 
-	mu       sync.Mutex
-	leaders  map[route.Partition]int32
-	conns    map[int32][]net.Conn // by broker
-	accepted int32
-	requests int
-	got      []received
-	asked    int                          // DescribeProducers requests
-	logs     map[route.Partition][][]byte // one batch of one record each
-	reads    map[route.Partition][]int64  // positions that were fetched from
-	// hold is called, without the lock, before a Fetch request is answered; it may block.
+	mu            sync.Mutex
+	leaders       map[route.Partition]int32
+	conns         map[int32][]net.Conn // by broker
+	accepted      int32
+	requests      int
+	got           []received
+	describeCalls int                          // DescribeProducers requests
+	logs          map[route.Partition][][]byte // batches with one record each
+	reads         map[route.Partition][]int64  // requested fetch offsets
+	// hold is called without the lock before a Fetch response is sent. It may block.
 	hold func(route.Partition)
-	// before is called, without the lock, before a Produce request is answered; it may block. It gives the error of each partition.
+	// before is called without the lock before a Produce response is sent. It may block. The returned function sets
+	// each partition's error.
 	before func(broker int32, req *kmsg.ProduceRequest) func(route.Partition) error
-	cut    func(broker int32) bool // says that a connection is to be cut instead of answering
-	// throttle is how long a connection is not read after the answer to a Produce request, which says so.
+	cut    func(broker int32) bool // returns true to close the connection instead of responding
+	// throttle is the throttle time in Produce responses. The broker stops reading from the connection for that long.
 	throttle time.Duration
 }
 
@@ -77,7 +79,7 @@ func (k *target) close() {
 	}
 }
 
-// drop cuts all connections to a broker.
+// drop closes all connections to a broker.
 func (k *target) drop(broker int32) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -110,7 +112,7 @@ func (k *target) accept(id int32, l net.Listener) {
 	}
 }
 
-// serve answers one request.
+// serve handles one request.
 func (k *target) serve(id, conn int32, in *bufio.Reader, out io.Writer) error {
 	var size [4]byte
 	if _, err := io.ReadFull(in, size[:]); err != nil {
@@ -137,7 +139,7 @@ func (k *target) serve(id, conn int32, in *bufio.Reader, out io.Writer) error {
 	if err := req.ReadFrom(body); err != nil {
 		return err
 	}
-	resp := k.answer(id, conn, req)
+	resp := k.respond(id, conn, req)
 	if resp == nil {
 		return io.EOF
 	}
@@ -157,7 +159,7 @@ func (k *target) serve(id, conn int32, in *bufio.Reader, out io.Writer) error {
 	return err
 }
 
-func (k *target) answer(id, conn int32, req kmsg.Request) kmsg.Response {
+func (k *target) respond(id, conn int32, req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
 	switch q := req.(type) {
@@ -172,7 +174,7 @@ func (k *target) answer(id, conn int32, req kmsg.Request) kmsg.Response {
 		k.metadata(resp.(*kmsg.MetadataResponse))
 	case *kmsg.DescribeProducersRequest:
 		k.mu.Lock()
-		k.asked++
+		k.describeCalls++
 		k.mu.Unlock()
 		for _, t := range q.Topics {
 			a := kmsg.DescribeProducersResponseTopic{Topic: t.Topic}
@@ -251,14 +253,14 @@ func (k *target) produce(id, conn int32, q *kmsg.ProduceRequest, resp *kmsg.Prod
 		for j := range resp.Topics[i].Partitions {
 			p := &resp.Topics[i].Partitions[j]
 			if err := fails(route.Partition{Topic: resp.Topics[i].Topic, Partition: p.Partition}); err != nil {
-				p.ErrorCode = err.(*kerr.Error).Code //nolint:errorlint // the test gives nothing else
+				p.ErrorCode = err.(*kerr.Error).Code //nolint:errorlint // tests return only unwrapped Kafka errors
 			}
 		}
 	}
 	return true
 }
 
-// fetch gives one batch at a time.
+// fetch returns one batch per response.
 func (k *target) fetch(q *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 	at := &q.Topics[0].Partitions[0]
 	part := route.Partition{Topic: q.Topics[0].Topic, Partition: at.Partition}

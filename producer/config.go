@@ -2,23 +2,25 @@ package producer
 
 import "time"
 
-// Config is how the producer sends.
+// Config controls how batches are sent.
 type Config struct {
-	// MaxRequestBytes is the size up to which batches of different partitions share a request.
+	// MaxRequestBytes is the size up to which batches of different partitions are combined in one request.
 	MaxRequestBytes int
-	// InFlightBytes bounds what is unanswered on one connection; 0 = measured: twice bandwidth × round trip, at most 500 ms of queue.
+	// InFlightBytes limits the bytes in flight on one connection. If it is 0, the limit is twice the measured
+	// bandwidth-delay product, with at most 500 ms of queueing.
 	InFlightBytes int64
-	// RequestTimeout is the broker's time to replicate, and part of ours to wait for the answer.
+	// RequestTimeout is the timeout in Produce requests, which limits the broker's wait for replication. It also limits
+	// each dial and query.
 	RequestTimeout time.Duration
-	// Linger is how long a request that would not hold every active lane waits for the others while the pipe is busy.
+	// Linger is how long a busy connection waits for more lanes to have a batch before it sends a request.
 	Linger time.Duration
-	// Late is the least time after which an answer that holds up others is called late.
+	// Late is the minimum wait after which a response that blocks other partitions counts as slow.
 	Late time.Duration
 	// UnresponsiveAfter is how long a broker may not respond, or reject connections, before Reachable reports it.
 	UnresponsiveAfter time.Duration
 }
 
-// DefaultConfig is what is right without a reason to change it.
+// DefaultConfig returns values that suit most routes.
 func DefaultConfig() Config {
 	return Config{
 		MaxRequestBytes: 1 << 20, RequestTimeout: 30 * time.Second, Linger: time.Millisecond, Late: time.Second,

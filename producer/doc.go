@@ -1,10 +1,16 @@
-// Package producer owns the sending end of the data path: for each broker of the target cluster a link that builds Produce requests from
-// the next ready batch of every lane that the broker leads, keeps many of them in flight, and hands each answer to its lane.
+// Package producer is the target side of the data path. For each target broker, it builds Produce requests from the
+// next batch of every lane whose partition the broker leads. It keeps many requests in flight and passes each response
+// to its [Lane]. It also queries the target's producer state and log for lanes that must find out which of their
+// batches were stored.
 //
-// It promises that a lane's batches go over one connection at a time, in the lane's order; that every batch taken from a lane is answered
-// exactly once, in order; that it asks the target's leaders on behalf of lanes that don't know where they stand; and that one partition's
-// late answer holds up its neighbours once at most. It decides nothing about positions: lanes do.
+// It guarantees the following:
+//   - A lane's batches are sent in order, over one connection at a time.
+//   - Every batch taken from a lane gets exactly one result, in order.
+//   - A partition with slow responses moves to a dedicated connection, so it does not keep blocking other partitions.
 //
-// Producer.Run owns all goroutines: one control loop, one sender a link, one for each round of inquiries. It must not import fetcher,
-// mirror, handler or connector; it sees lanes through the interface that it declares.
+// The producer never resends a batch and never chooses offsets or sequences. The lanes do that.
+//
+// [Producer.Run] owns all goroutines: the control loop, one sender per connection, and one for each round of queries.
+//
+// This package must not import fetcher, mirror, handler or connector.
 package producer

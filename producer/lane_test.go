@@ -18,40 +18,40 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// fakeLane has numbered batches. After a fault it asks, and begins again behind the last acknowledged one.
+// fakeLane sends numbered batches. After an error, it runs a query and resumes after the last acknowledged batch.
 type fakeLane struct {
 	slot *Slot
 	size int
 
-	mu      sync.Mutex
-	asking  bool
-	asks    bool // an inquiry is under way
-	ready   int
-	sent    int
-	acked   int
-	flying  []int
-	faults  []*route.Fault
-	hints   int
-	most    int // unanswered at once
-	all     int // answers with acks=all
-	sentAll int
-	some    bool // wants acks=1
-	wrong   string
+	mu          sync.Mutex
+	needsQuery  bool
+	querying    bool // a query is in progress
+	ready       int
+	sent        int
+	acked       int
+	inFlight    []int
+	errs        []*route.Fault
+	results     int
+	maxInFlight int // highest number of batches in flight
+	all         int // responses with acks=all
+	sentAll     int
+	acksOne     bool // the lane needs only acks=1
+	violation   string
 
-	answering func() // called in HandleResponse
+	onResponse func() // called in HandleResponse
 
-	question offsets.QueryKind   // 0 = QueryState
-	hint     offsets.QueryResult // the last
-	unread   []*route.Fault      // answers to inquiries
+	queryKind offsets.QueryKind   // 0 = QueryState
+	result    offsets.QueryResult // the last query result
+	queryErrs []*route.Fault      // errors of queries
 }
 
 func (l *fakeLane) Next() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.asking && !l.asks:
+	case l.needsQuery && !l.querying:
 		return -1
-	case l.asking || l.sent == l.ready:
+	case l.needsQuery || l.sent == l.ready:
 		return 0
 	}
 	return l.size
@@ -60,16 +60,16 @@ func (l *fakeLane) Next() int {
 func (l *fakeLane) Take() (batch.Batch, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.asking || l.sent == l.ready {
+	if l.needsQuery || l.sent == l.ready {
 		return nil, false
 	}
-	l.flying = append(l.flying, l.sent)
-	l.most = max(l.most, len(l.flying))
+	l.inFlight = append(l.inFlight, l.sent)
+	l.maxInFlight = max(l.maxInFlight, len(l.inFlight))
 	b := make([]byte, l.size)
 	binary.BigEndian.PutUint64(b, uint64(l.sent))
 	l.sent++
-	l.slot.Wake() // as if more had become ready in this moment, while the request is being built
-	return b, !l.some
+	l.slot.Wake() // simulates a new batch arriving while the request is being built
+	return b, !l.acksOne
 }
 
 func (l *fakeLane) SentAll() {
@@ -81,29 +81,29 @@ func (l *fakeLane) SentAll() {
 func (l *fakeLane) HandleResponse(all bool, base route.Offset, f *route.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.flying) == 0 {
-		l.wrong = "answer to nothing"
+	if len(l.inFlight) == 0 {
+		l.violation = "response without a batch in flight"
 		return
 	}
-	n := l.flying[0]
-	l.flying = l.flying[1:]
-	if l.answering != nil {
-		l.answering()
+	n := l.inFlight[0]
+	l.inFlight = l.inFlight[1:]
+	if l.onResponse != nil {
+		l.onResponse()
 	}
 	if all {
 		l.all++
 	}
 	switch {
 	case f != nil:
-		l.faults = append(l.faults, f)
-		l.asking = true
-	case !l.asking:
+		l.errs = append(l.errs, f)
+		l.needsQuery = true
+	case !l.needsQuery:
 		if base != route.Offset(n) {
-			l.wrong = "answer of another batch"
+			l.violation = "response for a different batch"
 		}
 		l.acked = n + 1
 	}
-	if l.asking && len(l.flying) == 0 {
+	if l.needsQuery && len(l.inFlight) == 0 {
 		l.sent = l.acked
 		l.slot.Wake()
 	}
@@ -112,21 +112,21 @@ func (l *fakeLane) HandleResponse(all bool, base route.Offset, f *route.Fault) {
 func (l *fakeLane) NextQuery() (q offsets.Query, due time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.asking || l.asks || len(l.flying) > 0 {
+	if !l.needsQuery || l.querying || len(l.inFlight) > 0 {
 		return q, due
 	}
-	l.asks = true
-	return offsets.Query{Kind: max(l.question, offsets.QueryState), ProducerID: 7}, due
+	l.querying = true
+	return offsets.Query{Kind: max(l.queryKind, offsets.QueryState), ProducerID: 7}, due
 }
 
 func (l *fakeLane) HandleQueryResult(h offsets.QueryResult, f *route.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.asks = false
-	l.hints++
-	l.asking, l.hint = f != nil, h
+	l.querying = false
+	l.results++
+	l.needsQuery, l.result = f != nil, h
 	if f != nil {
-		l.unread = append(l.unread, f)
+		l.queryErrs = append(l.queryErrs, f)
 	}
 	l.slot.Wake()
 }
@@ -139,14 +139,14 @@ func (l *fakeLane) add(n int) {
 	l.slot.Wake()
 }
 
-func (l *fakeLane) look(fn func()) {
+func (l *fakeLane) with(fn func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	fn()
 }
 
 func (l *fakeLane) done() (done bool) {
-	l.look(func() { done = l.acked == l.ready && len(l.flying) == 0 })
+	l.with(func() { done = l.acked == l.ready && len(l.inFlight) == 0 })
 	return done
 }
 
@@ -175,7 +175,7 @@ func newRig(t testing.TB, brokers int, change func(*Config)) *rig {
 	r := &rig{t: t, k: k, reg: reg, p: New(cfg, Deps{Client: client, Log: hclog.NewNullLogger(), Registerer: reg, Route: "@a@b@1"})}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- r.p.Run(ctx) }() // owned by stop
+	go func() { ended <- r.p.Run(ctx) }() // stop waits for it
 	r.stop = sync.OnceFunc(func() {
 		cancel()
 		require.NoError(t, <-ended)
@@ -185,7 +185,7 @@ func newRig(t testing.TB, brokers int, change func(*Config)) *rig {
 	return r
 }
 
-// lane attaches a lane that writes to a partition led by a broker.
+// lane attaches a lane that writes to a partition with the given leader.
 func (r *rig) lane(part, leader int32) *fakeLane {
 	l := r.unattached(part, leader)
 	l.slot.Attach(l)
@@ -195,7 +195,7 @@ func (r *rig) lane(part, leader int32) *fakeLane {
 func (r *rig) unattached(part, leader int32) *fakeLane {
 	p := route.Partition{Topic: "t", Partition: part}
 	r.k.with(func() { r.k.leaders[p] = leader })
-	return &fakeLane{slot: r.p.Slot(p), size: 100, asking: true}
+	return &fakeLane{slot: r.p.Slot(p), size: 100, needsQuery: true}
 }
 
 func eventually(t testing.TB, ok func() bool, what string) {
@@ -206,7 +206,7 @@ func eventually(t testing.TB, ok func() bool, what string) {
 func (r *rig) finish(lanes ...*fakeLane) {
 	r.t.Helper()
 	for _, l := range lanes {
-		eventually(r.t, l.done, "a lane does not come to its end")
-		require.Empty(r.t, l.wrong)
+		eventually(r.t, l.done, "all batches of the lane are acknowledged")
+		require.Empty(r.t, l.violation)
 	}
 }

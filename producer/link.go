@@ -9,26 +9,27 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// busyRequests is how many unanswered requests keep a near broker busy; below it nothing waits for company.
+// busyRequests is the number of in-flight requests that keep a nearby broker busy. With fewer, the link does not
+// linger.
 const busyRequests = 4
 
-// link is one connection to one target broker, made when there is something to send, and everything that is sent over it.
+// link is a connection to one target broker, with its send queue. It connects when there is something to send.
 type link struct {
 	p      *Producer
 	broker int32
-	kick   chan struct{} // there is news for the sender
-	reads  chan struct{} // a place for each log that may be read at the same time
+	kick   chan struct{} // wakes the sender
+	reads  chan struct{} // semaphore for concurrent log scans
 	limit  sizeLimit
-	later  []*Slot // scratch of the sender: queued slots that are in the request already
+	later  []*Slot // queued slots that are already in the current request; used only by the sender
 
-	mu       sync.Mutex // guards what follows; a leaf: nothing is called while it is held but what asks the connection for a figure
-	queue    []*Slot    // lanes that have something to send, in turn
-	requests []*request // unanswered, oldest first
-	bytes    int64      // of them
-	flying   int        // slots with unanswered batches
-	window   window
-	sizes    connectionSizes
-	conn     *wire.Conn // nil while there is none
+	mu          sync.Mutex // guards the fields below; only the connection's getters are called under it
+	queue       []*Slot    // slots that may have a batch, in FIFO order
+	requests    []*request // in flight, oldest first
+	bytes       int64      // total size of requests
+	activeSlots int        // number of slots with batches in flight
+	window      window
+	sizes       connectionSizes
+	conn        *wire.Conn // nil while disconnected
 }
 
 func newLink(p *Producer, broker int32) *link {
@@ -41,7 +42,7 @@ func newLink(p *Producer, broker int32) *link {
 	}
 }
 
-// push puts a slot, whose queued flag is set, at the end of the queue.
+// push appends a slot to the queue. The slot's queued flag must be set.
 func (l *link) push(s *Slot) {
 	l.mu.Lock()
 	l.queue = append(l.queue, s)
@@ -70,23 +71,24 @@ func (l *link) pop() *Slot {
 	return s
 }
 
-// run sends until ctx ends. A connection that fails is made anew when there is something to send; whose batches were unanswered, was told.
+// run sends batches until ctx ends. After a connection fails, its in-flight batches fail, and run reconnects when there
+// is something to send.
 func (l *link) run(ctx context.Context) {
 	for l.waitForWork(ctx) {
 		conn, err := l.p.dial(ctx, l.broker)
 		if err != nil {
-			l.refuse(err)
+			l.failQueued(err)
 			continue
 		}
 		l.setConn(conn)
-		uncut := context.AfterFunc(ctx, conn.Cut) // a write that the broker does not read must not outlast us
+		stopAbort := context.AfterFunc(ctx, conn.Cut) // unblocks a write that the broker does not read
 		l.limit.connected(ctx, conn)
 		l.serve(ctx, conn)
-		uncut()
-		conn.Close() // waits until everything unanswered was handed back
+		stopAbort()
+		conn.Close() // waits until all in-flight batches have been failed
 		l.limit.disconnected(conn.Err(), l.setConn(nil))
 	}
-	l.refuse(context.Cause(ctx))
+	l.failQueued(context.Cause(ctx))
 }
 
 // setConn replaces the connection and returns the request sizes of the previous one.
@@ -97,12 +99,13 @@ func (l *link) setConn(c *wire.Conn) (previous connectionSizes) {
 	return previous
 }
 
-// waitForWork returns true when there is a batch to send. Lanes that want to ask first are passed on at once: after a lost connection that is
-// all of them, and a connection to a broker that is gone may take long to fail.
+// waitForWork returns true when there is a batch to send, and false when ctx ends. Lanes that need a query go to the
+// control loop before the link dials. After a disconnect that applies to all of them, and dialing a stopped broker can
+// take a long time to fail.
 func (l *link) waitForWork(ctx context.Context) bool {
 	for {
 		for s := l.pop(); s != nil && ctx.Err() == nil; s = l.pop() {
-			if l.moved(s) {
+			if l.redirect(s) {
 				continue
 			}
 			s.queued.Store(false)
@@ -123,8 +126,8 @@ func (l *link) waitForWork(ctx context.Context) bool {
 	}
 }
 
-// refuse tells every lane that waits that this broker can't be reached, as an answer to its next batch: it will ask who leads now.
-func (l *link) refuse(err error) {
+// failQueued fails the next batch of every queued lane with err. Each lane then queries the current leader.
+func (l *link) failQueued(err error) {
 	f := classify(err)
 	for s := l.pop(); s != nil; s = l.pop() {
 		s.queued.Store(false)
@@ -139,10 +142,10 @@ func (l *link) refuse(err error) {
 	}
 }
 
-// toControl gives the slot to the control loop, which asks what the lane wants to know.
+// toControl passes the slot to the control loop, which runs the lane's query.
 func (s *Slot) toControl() {
-	if !s.gone.Load() && !s.queued.Swap(true) {
-		s.producer.ask(s)
+	if !s.detached.Load() && !s.queued.Swap(true) {
+		s.producer.enqueueQuery(s)
 	}
 }
 
@@ -156,20 +159,21 @@ func (l *link) serve(ctx context.Context, conn *wire.Conn) {
 			continue
 		}
 		if err := conn.Produce(&r.wire, r.done); err != nil {
-			r.answered(nil, err)
+			r.complete(nil, err)
 			return
 		}
 	}
 }
 
-// waitToSend returns true when a request should be built: there is work and room, and either the pipe is not busy, or every lane that is
-// in flight has more, or what there is has waited long enough for company. One batch a request costs almost four times the CPU.
+// waitToSend returns true when the link should build a request, and false when the connection or ctx has ended. It
+// needs a queued lane and free capacity. On a busy connection it also waits up to Linger until as many lanes are queued
+// as are in flight, because one batch per request costs almost four times the CPU.
 func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Timer) bool {
 	lingering := false
 	for {
 		l.mu.Lock()
-		work := len(l.queue) > 0 && (len(l.requests) == 0 || l.roomLocked(time.Now()))
-		now := work && (len(l.requests) < busyRequests || len(l.queue) >= l.flying)
+		work := len(l.queue) > 0 && (len(l.requests) == 0 || l.hasCapacityLocked(time.Now()))
+		now := work && (len(l.requests) < busyRequests || len(l.queue) >= l.activeSlots)
 		l.mu.Unlock()
 		if now {
 			return ctx.Err() == nil && conn.Err() == nil
@@ -193,15 +197,15 @@ func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Tim
 	}
 }
 
-// roomLocked says whether one more request may be in flight.
-func (l *link) roomLocked(now time.Time) bool {
+// hasCapacityLocked reports whether another request may be in flight.
+func (l *link) hasCapacityLocked(now time.Time) bool {
 	if l.p.cfg.InFlightBytes > 0 {
 		return l.bytes < l.p.cfg.InFlightBytes
 	}
-	return l.bytes < l.window.limit() && len(l.requests) < l.window.most() && !l.window.stale(now)
+	return l.bytes < l.window.limit() && len(l.requests) < l.window.maxRequests() && !l.window.stale(now)
 }
 
-// build fills a request with the next batch of every lane in the queue, each lane once, up to the size limit.
+// build fills a request with at most one batch from each queued lane, up to the size limit.
 func (l *link) build(conn *wire.Conn) *request {
 	r := l.p.request(l)
 	header, brokerLimit := l.p.client.ProduceOverhead(), l.limit.bytes()
@@ -214,10 +218,10 @@ func (l *link) build(conn *wire.Conn) *request {
 		if s == nil {
 			break
 		}
-		if l.moved(s) {
+		if l.redirect(s) {
 			continue
 		}
-		if s.build == number { // woken since its batch was taken; a broker refuses two batches of a partition in one request
+		if s.build == number { // a request can hold only one batch per partition
 			l.later = append(l.later, s)
 			continue
 		}
@@ -233,9 +237,10 @@ func (l *link) build(conn *wire.Conn) *request {
 			l.rejectTooLarge(conn, s)
 			continue
 		}
-		// Two lanes of one target partition take turns. A broker keeps the batches of a request by partition: one of two is dropped, and the
-		// answer to the other is there for both. That a lane is alone says nothing of later, so it is counted and looked at here.
-		if r.size > 0 && r.size+r.overhead+n > limit || s.company.Load() > 1 && r.has(s.target) {
+		// Two lanes with the same target partition must not share a request. The broker would store only one of the two
+		// batches, and both lanes could accept its response. A second lane can be added at any time, so this is checked
+		// for every request.
+		if r.size > 0 && r.size+r.overhead+n > limit || s.slotCount.Load() > 1 && r.has(s.target) {
 			again = s
 			break
 		}
@@ -243,14 +248,14 @@ func (l *link) build(conn *wire.Conn) *request {
 			s.build = number
 			r.add(s, b, all)
 		} else {
-			s.Wake() // it changed its mind, and may want to ask
+			s.Wake() // the lane's state changed, and it may need a query
 		}
 	}
 	l.seal(r, again)
 	return r
 }
 
-// seal counts the request and lets its lanes stand in line again, the one that did not fit before all others.
+// seal records the request as in flight and requeues its lanes. The lane that did not fit, again, goes first.
 func (l *link) seal(r *request, again *Slot) {
 	if len(r.items) > 0 {
 		r.seal(l.p.cfg)
@@ -260,10 +265,10 @@ func (l *link) seal(r *request, again *Slot) {
 		l.bytes += int64(r.size)
 		for i := range r.items {
 			s := r.items[i].slot
-			if s.flying == 0 {
-				l.flying++
+			if s.linkBatches == 0 {
+				l.activeSlots++
 			}
-			s.flying++
+			s.linkBatches++
 		}
 		l.mu.Unlock()
 	}
@@ -280,16 +285,17 @@ func (l *link) seal(r *request, again *Slot) {
 	}
 }
 
-// moved sends a slot, taken from this link's queue, on to the link that serves it now: a private one goes back to its broker's common
-// link when nothing of it is unanswered and its last answer came in time.
-func (l *link) moved(s *Slot) bool {
-	if s.gone.Load() {
+// redirect reports whether a slot from this link's queue is no longer served here. It drops a detached slot and
+// forwards other slots to their current link. A slot on a dedicated link returns to the shared link when it has no
+// batch in flight and its last response was fast.
+func (l *link) redirect(s *Slot) bool {
+	if s.detached.Load() {
 		return true
 	}
 	l.mu.Lock()
-	quiet := s.flying == 0
+	idle := s.linkBatches == 0
 	l.mu.Unlock()
-	if quiet && s.prompt.Load() && s.private.CompareAndSwap(true, false) {
+	if idle && s.fast.Load() && s.dedicated.CompareAndSwap(true, false) {
 		s.link.Store(l.p.link(l.broker))
 	}
 	if to := s.link.Load(); to != l && to != nil {
@@ -299,10 +305,12 @@ func (l *link) moved(s *Slot) bool {
 	return false
 }
 
-// answered takes a request off the link. Requests are answered in order. It comes before the lanes are told: one that has all its answers may
-// be given to another link at once. For the same reason no slot of it is prompt before its lane is told: a partition must not leave its own
-// link with an answer under way that an answer over the next link could overtake.
-func (l *link) answered(r *request, now time.Time, trip time.Duration, ok bool) {
+// complete removes a request from the in-flight state. It must run before the lanes get their results, because a lane
+// that has all its results may move to another link immediately.
+//
+// It also clears the slots' fast flag until the lanes have their results. Otherwise a slot could leave its dedicated
+// link early, and a response on the shared link could overtake this one.
+func (l *link) complete(r *request, now time.Time, trip time.Duration, ok bool) {
 	l.mu.Lock()
 	for i, q := range l.requests {
 		if q == r {
@@ -313,15 +321,15 @@ func (l *link) answered(r *request, now time.Time, trip time.Duration, ok bool) 
 	l.bytes -= int64(r.size)
 	for i := range r.items {
 		s := r.items[i].slot
-		if s.private.Load() {
-			s.prompt.Store(false)
+		if s.dedicated.Load() {
+			s.fast.Store(false)
 		}
-		if s.flying--; s.flying == 0 {
-			l.flying--
+		if s.linkBatches--; s.linkBatches == 0 {
+			l.activeSlots--
 		}
 	}
 	if ok {
-		l.window.answered(now, int64(r.size), trip, r.alone)
+		l.window.observe(now, int64(r.size), trip, r.alone)
 		l.sizes.completed = max(l.sizes.completed, r.size+r.overhead)
 	} else {
 		l.sizes.lost = max(l.sizes.lost, r.size+r.overhead)
@@ -330,10 +338,13 @@ func (l *link) answered(r *request, now time.Time, trip time.Duration, ok bool) 
 	l.signal()
 }
 
-// late finds the partitions whose answer holds up others on this connection, for how long so far, and the connection, which the caller must
-// cut: they go on over connections of their own, the others over a new one. A link's mutex is not held over the end of a connection: that may
-// take long, and lanes wake their links with their own locks held.
-func (l *link) late() (slots []*Slot, waited time.Duration, conn *wire.Conn) {
+// findSlow marks the partitions of an overdue request that blocks other partitions. It returns their slots, the time
+// waited and the connection, which the caller must close. The slow partitions then continue on dedicated links, and the
+// others on a new connection.
+//
+// findSlow does not close the connection itself, because that can take seconds and lanes acquire l.mu while they hold
+// their own locks.
+func (l *link) findSlow() (slots []*Slot, waited time.Duration, conn *wire.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn == nil || len(l.requests) == 0 {
@@ -341,27 +352,27 @@ func (l *link) late() (slots []*Slot, waited time.Duration, conn *wire.Conn) {
 	}
 	oldest := l.requests[0]
 	waited = l.conn.OldestWait()
-	if waited < max(l.p.cfg.Late, 10*l.window.median()) || l.flying <= len(oldest.items) && len(oldest.items) == 1 {
-		return nil, waited, nil // or there is nobody else whom it holds up
+	if waited < max(l.p.cfg.Late, 10*l.window.median()) || l.activeSlots <= len(oldest.items) && len(oldest.items) == 1 {
+		return nil, waited, nil // not overdue, or no other partition is blocked
 	}
 	for i := range oldest.items {
 		s := oldest.items[i].slot
-		if !s.private.Swap(true) {
-			s.prompt.Store(false)
+		if !s.dedicated.Swap(true) {
+			s.fast.Store(false)
 			slots = append(slots, s)
 		}
 	}
 	return slots, waited, l.conn
 }
 
-// unanswered counts requests, if there is a connection.
-func (l *link) unanswered() (n int, connected bool) {
+// inFlightRequests returns the number of requests in flight, and whether the link is connected.
+func (l *link) inFlightRequests() (n int, connected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.requests), l.conn != nil
 }
 
-// oldestWait is how long the oldest unanswered request has been waited for.
+// oldestWait returns how long the oldest in-flight request has been waiting.
 func (l *link) oldestWait() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,59 +16,60 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-var errNoAnswer = errors.New("the answer does not name the partition")
+var errMissingEntry = errors.New("the partition is missing from the Produce response")
 
-// Deps are what a Producer needs of others.
+// Deps holds the dependencies of a Producer.
 type Deps struct {
-	Client     *wire.Client // of the target cluster
+	Client     *wire.Client // for the target cluster
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
 	Route      string
 }
 
-// Producer sends to one target cluster.
+// Producer sends batches to one target cluster. It is safe for concurrent use.
 type Producer struct {
-	cfg     Config
-	client  *wire.Client
-	log     hclog.Logger
-	metrics *metrics
-	kick    chan struct{}
-	links   sync.WaitGroup // senders and rounds of inquiries
-	turn    time.Duration  // how long one log is read before others have their turn
-	builds  atomic.Uint64  // requests built, so that each has a number
+	cfg       Config
+	client    *wire.Client
+	log       hclog.Logger
+	metrics   *metrics
+	kick      chan struct{}
+	links     sync.WaitGroup // senders and query rounds
+	scanLimit time.Duration  // time limit for scanning one log in one round
+	builds    atomic.Uint64  // source of unique request numbers
 
-	mu       sync.Mutex // guards what follows; a leaf but for link.mu
-	company  map[route.Partition]*atomic.Int32
-	fresh    []*link // to be run by the control loop
-	byBroker map[int32]*link
-	private  map[int32][]*link
-	asks     []*Slot
-	spare    []*request
-	down     error // why the target could not be asked the last time
-	downAt   time.Time
-	silent   error // which broker has stopped answering
-	silentAt time.Time
-	shut     map[int32]refusals // by broker
+	mu             sync.Mutex // guards the fields below; acquire before link.mu
+	slotCount      map[route.Partition]*atomic.Int32
+	newLinks       []*link // new links that the control loop must start
+	byBroker       map[int32]*link
+	dedicated      map[int32][]*link
+	querySlots     []*Slot
+	spare          []*request
+	down           error // error of the last Metadata request
+	downAt         time.Time
+	unresponsive   error // describes an unresponsive broker
+	unresponsiveAt time.Time
+	failedDials    map[int32]dialFailures // by broker
 }
 
-// refusals are attempts to connect that have failed one after the other.
-type refusals struct {
+// dialFailures describes consecutive failed connection attempts to a broker.
+type dialFailures struct {
 	first, last time.Time
 	err         error
 }
 
-// refusalsLast is how long they count after the last: longer than lanes wait between tries. A broker that leads nothing any more is not tried again.
-const refusalsLast = 15 * time.Second
+// dialFailureTTL is how long failures count after the last attempt. It is longer than the lanes' retry backoff.
+// Failures must expire because a broker that leads no partition is never dialed again.
+const dialFailureTTL = 15 * time.Second
 
-// maxPrivate is how many connections of their own a broker's late partitions share.
-const maxPrivate = 16
+// maxDedicated is the maximum number of dedicated links per broker. Further slow partitions share them.
+const maxDedicated = 16
 
-// New builds a producer. Run must be called once.
+// New returns a Producer that is idle until Run is called.
 func New(cfg Config, deps Deps) *Producer {
 	p := &Producer{
 		cfg: cfg, client: deps.Client, log: deps.Log, metrics: newMetrics(deps.Registerer, deps.Route), kick: make(chan struct{}, 1),
-		turn:    readTurn,
-		company: map[route.Partition]*atomic.Int32{}, byBroker: map[int32]*link{}, private: map[int32][]*link{}, shut: map[int32]refusals{},
+		scanLimit: scanTimeLimit,
+		slotCount: map[route.Partition]*atomic.Int32{}, byBroker: map[int32]*link{}, dedicated: map[int32][]*link{}, failedDials: map[int32]dialFailures{},
 	}
 	if deps.Registerer != nil {
 		deps.Registerer.MustRegister(newInFlight(p, deps.Route))
@@ -76,70 +77,75 @@ func New(cfg Config, deps Deps) *Producer {
 	return p
 }
 
-// Slot makes a place for a lane that writes to a target partition. There may be several of one, at any time. Attach begins.
+// Slot registers a lane that writes to the target partition. Several slots may have the same target. Call Attach to
+// start sending.
 func (p *Producer) Slot(target route.Partition) *Slot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n := p.company[target]
+	n := p.slotCount[target]
 	if n == nil {
 		n = &atomic.Int32{}
-		p.company[target] = n
+		p.slotCount[target] = n
 	}
 	n.Add(1)
-	return &Slot{producer: p, target: target, company: n}
+	return &Slot{producer: p, target: target, slotCount: n}
 }
 
-// Attach gives the slot its lane and begins to serve it.
+// Attach sets the slot's lane and starts serving it.
 func (s *Slot) Attach(l Lane) {
 	s.lane = l
 	s.Wake()
 }
 
-// Detach ends the service. The lane must be closed and have nothing unanswered, or its answers still come.
+// Detach stops serving the slot. The lane must be closed. If it has batches in flight, it still receives their results.
 func (s *Slot) Detach() {
-	if s.gone.Swap(true) {
+	if s.detached.Swap(true) {
 		return
 	}
 	s.producer.mu.Lock()
 	defer s.producer.mu.Unlock()
-	if s.company.Add(-1) == 0 {
-		delete(s.producer.company, s.target)
+	if s.slotCount.Add(-1) == 0 {
+		delete(s.producer.slotCount, s.target)
 	}
 }
 
-// Reachable is nil, or why the target cluster could not be asked the last time, and since when that is so.
+// Reachable returns a nil error while the target is reachable. Otherwise it returns the failure of the last Metadata
+// request or of an unresponsive broker, and the time when the failure started.
 func (p *Producer) Reachable() (since time.Time, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.down == nil && p.silent != nil {
-		return p.silentAt, p.silent
+	if p.down == nil && p.unresponsive != nil {
+		return p.unresponsiveAt, p.unresponsive
 	}
 	return p.downAt, p.down
 }
 
-// listen notes whether a broker has stopped answering, or taking connections.
-func (p *Producer) listen(links []*link) {
-	var silent error
+// checkBrokers records whether a broker has stopped responding or accepting connections.
+func (p *Producer) checkBrokers(links []*link) {
+	var unresponsive error
 	since := time.Now()
 	for _, l := range links {
 		if w := l.oldestWait(); w > p.cfg.UnresponsiveAfter && time.Now().Add(-w).Before(since) {
 			since = time.Now().Add(-w)
-			silent = fmt.Errorf("broker %d has not answered a produce request since %s", l.broker, since.UTC().Format(time.RFC3339)) //nolint:err113 // only ever shown
+			unresponsive = fmt.Errorf( //nolint:err113 // never matched
+				"%s, broker %d: no response to a Produce request since %s (check the broker's load, its replicas and the network)",
+				p.client.Label(), l.broker, since.UTC().Format(time.RFC3339))
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for broker, r := range p.shut {
-		if time.Since(r.last) > refusalsLast {
-			delete(p.shut, broker)
+	for broker, r := range p.failedDials {
+		if time.Since(r.last) > dialFailureTTL {
+			delete(p.failedDials, broker)
 		} else if r.last.Sub(r.first) > p.cfg.UnresponsiveAfter && r.first.Before(since) {
-			silent, since = r.err, r.first
+			unresponsive, since = r.err, r.first
 		}
 	}
-	p.silent, p.silentAt = silent, since
+	p.unresponsive, p.unresponsiveAt = unresponsive, since
 }
 
-// dial connects to a broker, and notes how that went. Questions don't tell: they go on over an old one when a certificate or a password holds no more.
+// dial connects to a broker and records failures for Reachable. Queries alone would not reveal an expired certificate
+// or a changed password, because they keep using an existing connection.
 func (p *Producer) dial(ctx context.Context, broker int32) (*wire.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
 	defer cancel()
@@ -147,15 +153,15 @@ func (p *Producer) dial(ctx context.Context, broker int32) (*wire.Conn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err == nil {
-		delete(p.shut, broker)
+		delete(p.failedDials, broker)
 		return conn, nil
 	}
 	now := time.Now()
-	p.shut[broker] = refusals{first: cmp.Or(p.shut[broker].first, now), last: now, err: err}
+	p.failedDials[broker] = dialFailures{first: cmp.Or(p.failedDials[broker].first, now), last: now, err: err}
 	return nil, err
 }
 
-func (p *Producer) reached(err error) {
+func (p *Producer) recordMetadataResult(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil && p.down == nil {
@@ -164,14 +170,15 @@ func (p *Producer) reached(err error) {
 	p.down = err
 }
 
-// Run serves all slots until ctx ends; unanswered batches are then answered with a fault.
+// Run serves all slots until ctx ends. It then fails the in-flight batches, waits for its goroutines and returns nil.
+// Call it only once.
 func (p *Producer) Run(ctx context.Context) error {
 	p.control(ctx)
 	p.links.Wait()
 	return nil
 }
 
-// link returns the broker's common link.
+// link returns the broker's shared link, and creates it if necessary.
 func (p *Producer) link(broker int32) *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -183,22 +190,22 @@ func (p *Producer) link(broker int32) *link {
 	return l
 }
 
-// privateLink returns one of the broker's links for late partitions.
-func (p *Producer) privateLink(broker int32, target route.Partition) *link {
+// dedicatedLink returns one of the broker's links for slow partitions.
+func (p *Producer) dedicatedLink(broker int32, target route.Partition) *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	links := p.private[broker]
-	if len(links) < maxPrivate {
+	links := p.dedicated[broker]
+	if len(links) < maxDedicated {
 		l := p.startLocked(broker)
-		p.private[broker] = append(links, l)
+		p.dedicated[broker] = append(links, l)
 		return l
 	}
-	return links[int(target.Partition)%maxPrivate]
+	return links[int(target.Partition)%maxDedicated]
 }
 
 func (p *Producer) startLocked(broker int32) *link {
 	l := newLink(p, broker)
-	p.fresh = append(p.fresh, l)
+	p.newLinks = append(p.newLinks, l)
 	p.signal()
 	return l
 }
@@ -210,10 +217,10 @@ func (p *Producer) signal() {
 	}
 }
 
-// ask puts a slot, whose queued flag is set, on the control loop's list.
-func (p *Producer) ask(s *Slot) {
+// enqueueQuery passes a slot to the control loop. The slot's queued flag must be set.
+func (p *Producer) enqueueQuery(s *Slot) {
 	p.mu.Lock()
-	p.asks = append(p.asks, s)
+	p.querySlots = append(p.querySlots, s)
 	p.mu.Unlock()
 	p.signal()
 }
@@ -228,7 +235,7 @@ func (p *Producer) request(l *link) *request {
 	p.mu.Unlock()
 	if r == nil {
 		r = &request{}
-		r.done = r.answered
+		r.done = r.complete
 	}
 	r.link = l
 	return r
@@ -245,20 +252,20 @@ func (p *Producer) recycle(r *request) {
 	}
 }
 
-// unanswered counts the unanswered requests to each broker that there is a connection to.
-func (p *Producer) unanswered() map[int32]int {
+// inFlightRequests counts the in-flight requests for each connected broker.
+func (p *Producer) inFlightRequests() map[int32]int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out := map[int32]int{}
 	count := func(l *link) {
-		if n, connected := l.unanswered(); connected {
+		if n, connected := l.inFlightRequests(); connected {
 			out[l.broker] += n
 		}
 	}
 	for _, l := range p.byBroker {
 		count(l)
 	}
-	for _, links := range p.private {
+	for _, links := range p.dedicated {
 		for _, l := range links {
 			count(l)
 		}
@@ -266,10 +273,10 @@ func (p *Producer) unanswered() map[int32]int {
 	return out
 }
 
-// watchEvery is how often links are looked at for late answers.
+// watchEvery is the interval of the check for slow responses.
 const watchEvery = 100 * time.Millisecond
 
-// control asks on behalf of lanes and watches for late answers.
+// control starts new links, runs the lanes' queries and checks for slow responses.
 func (p *Producer) control(ctx context.Context) {
 	watch := time.NewTicker(watchEvery)
 	defer watch.Stop()
@@ -287,34 +294,35 @@ func (p *Producer) control(ctx context.Context) {
 			return
 		}
 		p.mu.Lock()
-		waiting = append(waiting, p.asks...)
-		clear(p.asks)
-		p.asks = p.asks[:0]
-		for _, l := range p.fresh {
+		waiting = append(waiting, p.querySlots...)
+		clear(p.querySlots)
+		p.querySlots = p.querySlots[:0]
+		for _, l := range p.newLinks {
 			p.links.Go(func() { l.run(ctx) })
 		}
-		p.fresh = nil
+		p.newLinks = nil
 		p.mu.Unlock()
 		var next time.Time
-		waiting, next = p.askDue(ctx, waiting)
+		waiting, next = p.startDueQueries(ctx, waiting)
 		if !next.IsZero() {
 			due.Reset(max(time.Until(next), time.Millisecond))
 		}
 	}
 }
 
-// askDue begins a round for those whose time has come, and returns the others with the time of the first of them.
-func (p *Producer) askDue(ctx context.Context, waiting []*Slot) (later []*Slot, next time.Time) {
-	var now []inquiry
+// startDueQueries starts a round for the queries that are due. It returns the remaining slots and their earliest due
+// time.
+func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later []*Slot, next time.Time) {
+	var now []query
 	later = waiting[:0]
 	for _, s := range waiting {
-		if s.gone.Load() {
+		if s.detached.Load() {
 			continue
 		}
 		q, due := s.lane.NextQuery()
 		switch {
 		case q.Kind != 0:
-			now = append(now, inquiry{slot: s, Query: q})
+			now = append(now, query{slot: s, Query: q})
 		case !due.IsZero():
 			later = append(later, s)
 			if next.IsZero() || due.Before(next) {
@@ -323,13 +331,13 @@ func (p *Producer) askDue(ctx context.Context, waiting []*Slot) (later []*Slot, 
 		default:
 			s.queued.Store(false)
 			if s.lane.Next() != 0 {
-				s.Wake() // a wake between the question and the flag would be lost
+				s.Wake() // a Wake between NextQuery and clearing the flag was ignored
 			}
 		}
 	}
 	clear(waiting[len(later):])
 	if len(now) > 0 {
-		p.links.Go(func() { p.round(ctx, now) })
+		p.links.Go(func() { p.runQueries(ctx, now) })
 	}
 	return later, next
 }
@@ -341,17 +349,17 @@ func (p *Producer) watch() {
 		links = append(links, l)
 	}
 	p.mu.Unlock()
-	p.listen(links)
+	p.checkBrokers(links)
 	for _, l := range links {
-		slots, waited, conn := l.late()
+		slots, waited, conn := l.findSlow()
 		if len(slots) == 0 {
 			continue
 		}
-		p.links.Go(conn.Cut) // beside: over TLS a peer that does not read may hold up the end of a connection for seconds
-		p.metrics.private.Add(float64(len(slots)))
-		// One line: they may be hundreds.
-		p.log.Warn("target broker is slow to answer for some partitions; they go over a connection of their own until it is not, and hold up no others; "+
-			"nothing is lost, look at the broker and its followers if this repeats",
-			"broker", l.broker, "waited", waited.Round(time.Millisecond), "partitions", len(slots), "first", slots[0].target.String())
+		p.links.Go(conn.Cut) // in the background: closing a TLS connection can take seconds
+		p.metrics.dedicated.Add(float64(len(slots)))
+		// Log once for all partitions, because there may be hundreds.
+		p.log.Warn("slow Produce responses; moving partitions to dedicated connections",
+			"broker", l.broker, "waited", waited.Round(time.Millisecond), "partitions", len(slots), "first", slots[0].target.String(),
+			"hint", "no data is lost; if this repeats, check the target broker and its followers")
 	}
 }

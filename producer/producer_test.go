@@ -20,7 +20,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// accepted gives, by partition, the numbers that a broker took, and fails on what no broker may see.
+// accepted returns the batch numbers that the brokers received, by partition. It fails the test if a request had two
+// batches for one partition.
 func (r *rig) accepted() map[route.Partition][]uint64 {
 	r.t.Helper()
 	numbers := map[route.Partition][]uint64{}
@@ -41,32 +42,33 @@ func TestOrderIsKeptAndRequestsAreShared(t *testing.T) {
 	for i := range int32(40) {
 		lanes = append(lanes, r.lane(i, i%2))
 	}
-	for range 50 { // in small pieces, so that lanes are woken while requests are built
+	for range 50 { // small steps, so that lanes are woken while requests are built
 		for _, l := range lanes {
 			l.add(4)
 		}
 	}
 	r.finish(lanes...)
 	for part, numbers := range r.accepted() {
-		require.Len(t, numbers, 200, "of %s", part)
+		require.Len(t, numbers, 200, "batches of %s", part)
 		for i, n := range numbers {
 			require.Equal(t, uint64(i), n, "order of %s", part)
 		}
 	}
 	batches := 40 * 200
-	require.Less(t, r.k.requests, batches/4, "requests hardly shared")
+	require.Less(t, r.k.requests, batches/4, "too few batches per request")
 	for _, l := range lanes {
-		require.Empty(t, l.faults)
-		require.Equal(t, 1, l.hints)
+		require.Empty(t, l.errs)
+		require.Equal(t, 1, l.results)
 	}
-	require.LessOrEqual(t, r.k.asked, 40)
+	require.LessOrEqual(t, r.k.describeCalls, 40)
 	problems, err := testutil.GatherAndLint(r.reg)
 	require.NoError(t, err)
 	require.Empty(t, problems)
 }
 
-// A source topic had grown beyond its target and was copied modulo. The first of two partitions that met in one of the target's had been alone at
-// its start and did not look whether the other was in the request: the broker stored one of two batches, and both lanes took its answer.
+// Regression test: a source topic grew beyond its target's partition count, so two source partitions mapped to one
+// target partition. The first lane had started alone and did not check for the second. The broker stored one of the two
+// batches in a request, and both lanes accepted its response.
 func TestPartitionThatGetsCompanyLaterStillGoesOnceARequest(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
@@ -84,28 +86,28 @@ func TestPartitionThatGetsCompanyLaterStillGoesOnceARequest(t *testing.T) {
 		l.slot.Detach()
 		l.slot.Detach()
 	}
-	require.Empty(t, r.p.company)
+	require.Empty(t, r.p.slotCount)
 }
 
-// Whatever a request holds, no lane is told what another's batch was answered.
+// A lane must never receive the result of another lane's batch.
 func TestAnswerIsOfOneLaneOnly(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name    string
-		entries []int64 // base offsets that the broker answers for the one partition
+		entries []int64 // base offsets in the response, all for the same partition
 		want    []route.Offset
 	}{
-		{"one for two", []int64{7}, []route.Offset{route.NoOffset, route.NoOffset}},
-		{"one each", []int64{7, 8}, []route.Offset{7, 8}},
-		{"none", nil, []route.Offset{route.NoOffset, route.NoOffset}},
+		{"one entry for two batches", []int64{7}, []route.Offset{route.NoOffset, route.NoOffset}},
+		{"one entry per batch", []int64{7, 8}, []route.Offset{7, 8}},
+		{"no entry", nil, []route.Offset{route.NoOffset, route.NoOffset}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			p := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 			r := p.request(newLink(p, 0))
-			var lanes []*told
+			var lanes []*recordingLane
 			for range 2 {
-				l := &told{}
+				l := &recordingLane{}
 				s := p.Slot(route.Partition{Topic: "t"})
 				s.lane = l
 				lanes = append(lanes, l)
@@ -115,23 +117,25 @@ func TestAnswerIsOfOneLaneOnly(t *testing.T) {
 			for _, base := range row.entries {
 				resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, kmsg.ProduceResponseTopicPartition{BaseOffset: base})
 			}
-			r.answered(resp, nil)
+			r.complete(resp, nil)
 			for i, l := range lanes {
 				require.Equal(t, row.want[i], l.base)
-				require.Equal(t, row.want[i] < 0, l.fault != nil)
+				require.Equal(t, row.want[i] < 0, l.err != nil)
 			}
 		})
 	}
 }
 
-// told is a lane that keeps what it is answered.
-type told struct {
+// recordingLane stores its last result.
+type recordingLane struct {
 	fakeLane
-	base  route.Offset
-	fault *route.Fault
+	base route.Offset
+	err  *route.Fault
 }
 
-func (l *told) HandleResponse(_ bool, base route.Offset, f *route.Fault) { l.base, l.fault = base, f }
+func (l *recordingLane) HandleResponse(_ bool, base route.Offset, f *route.Fault) {
+	l.base, l.err = base, f
+}
 
 func TestOneAcksSettingARequest(t *testing.T) {
 	t.Parallel()
@@ -144,7 +148,7 @@ func TestOneAcksSettingARequest(t *testing.T) {
 		}
 	})
 	all, one := r.lane(0, 0), r.lane(1, 0)
-	one.some = true
+	one.acksOne = true
 	all.add(50)
 	one.add(50)
 	close(hold)
@@ -181,10 +185,10 @@ func TestInFlightIsBounded(t *testing.T) {
 	})
 	l := r.lane(0, 0)
 	l.add(100)
-	eventually(t, func() (full bool) { l.look(func() { full = len(l.flying) == 10 }); return full }, "in flight up to the bound")
+	eventually(t, func() (full bool) { l.with(func() { full = len(l.inFlight) == 10 }); return full }, "the in-flight limit is reached")
 	close(hold)
 	r.finish(l)
-	require.LessOrEqual(t, l.most, 11, "one may be taken while the answer to another is handed back")
+	require.LessOrEqual(t, l.maxInFlight, 11, "one more batch may be taken while a response is being delivered")
 }
 
 func TestLostConnectionAnswersEverything(t *testing.T) {
@@ -203,10 +207,10 @@ func TestLostConnectionAnswersEverything(t *testing.T) {
 	r.finish(lanes...)
 	faults := 0
 	for _, l := range lanes {
-		for _, f := range l.faults {
+		for _, f := range l.errs {
 			require.Equal(t, route.Ambiguous, f.Class)
 		}
-		faults += len(l.faults)
+		faults += len(l.errs)
 	}
 	require.Positive(t, faults)
 }
@@ -221,8 +225,8 @@ func TestLaneFollowsItsLeader(t *testing.T) {
 	l.add(10)
 	other.add(10)
 	r.finish(l, other)
-	require.NotEmpty(t, l.faults)
-	require.Equal(t, route.Moved, l.faults[0].Class)
+	require.NotEmpty(t, l.errs)
+	require.Equal(t, route.Moved, l.errs[0].Class)
 	last := received{}
 	for _, g := range r.k.received() {
 		if g.part == l.slot.target {
@@ -230,7 +234,7 @@ func TestLaneFollowsItsLeader(t *testing.T) {
 		}
 	}
 	require.Equal(t, int32(1), last.broker)
-	require.Empty(t, other.faults, "a neighbour was disturbed")
+	require.Empty(t, other.errs, "another partition on the same broker got an error")
 }
 
 func TestFaultConcernsItsPartitionOnly(t *testing.T) {
@@ -259,10 +263,10 @@ func TestFaultConcernsItsPartitionOnly(t *testing.T) {
 		l.add(20)
 	}
 	r.finish(bad, dup, good)
-	require.NotEmpty(t, bad.faults)
-	require.Equal(t, route.Order, bad.faults[0].Class)
-	require.Empty(t, dup.faults, "a repeat is a success")
-	require.Empty(t, good.faults)
+	require.NotEmpty(t, bad.errs)
+	require.Equal(t, route.Order, bad.errs[0].Class)
+	require.Empty(t, dup.errs, "a duplicate counts as success")
+	require.Empty(t, good.errs)
 	n, err := testutil.GatherAndCount(r.reg, "causeway_produce_errors_total")
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
@@ -290,18 +294,18 @@ func TestLatePartitionGoesItsOwnWayAndComesBack(t *testing.T) {
 		}
 	})
 	slow.add(1)
-	eventually(t, func() (sent bool) { slow.look(func() { sent = len(slow.flying) == 1 }); return sent }, "the slow one is sent")
+	eventually(t, func() (sent bool) { slow.with(func() { sent = len(slow.inFlight) == 1 }); return sent }, "the slow partition's batch is sent")
 	quick.add(50)
 	r.finish(quick)
 	require.False(t, slow.done())
-	eventually(t, func() bool { return slow.slot.private.Load() }, "the late one is moved")
+	eventually(t, func() bool { return slow.slot.dedicated.Load() }, "the slow partition moves to a dedicated link")
 	close(release)
 	r.finish(slow)
-	for i := range 20 { // it comes back once its answers are prompt
+	for i := range 20 { // the partition returns once its responses are fast
 		slow.add(1)
 		quick.add(1)
 		r.finish(slow, quick)
-		if !slow.slot.private.Load() {
+		if !slow.slot.dedicated.Load() {
 			break
 		}
 		require.Less(t, i, 19)
@@ -310,32 +314,32 @@ func TestLatePartitionGoesItsOwnWayAndComesBack(t *testing.T) {
 	for _, g := range r.k.received() {
 		conns[g.part.Partition] = g.conn
 	}
-	require.Equal(t, conns[1], conns[0], "not back on the common connection")
+	require.Equal(t, conns[1], conns[0], "the partition did not return to the shared connection")
 }
 
-// The place in the pipe was free and the last answer in time before the lane had it: its next batch could go over the common connection, and be
-// answered there first.
+// Regression test: the slot was free to move before the lane had received its last response. The next batch could then
+// use the shared connection, and its response could reach the lane first.
 func TestPartitionLeavesItsOwnConnectionOnlyWhenItsLaneHasItsAnswers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	l := r.unattached(0, 0)
-	l.slot.private.Store(true)
+	l.slot.dedicated.Store(true)
 	early := false
-	l.answering = func() { early = early || l.slot.link.Load().moved(l.slot) }
+	l.onResponse = func() { early = early || l.slot.link.Load().redirect(l.slot) }
 	l.slot.Attach(l)
 	for i := range 20 {
 		l.add(1)
 		r.finish(l)
-		if !l.slot.private.Load() {
+		if !l.slot.dedicated.Load() {
 			break
 		}
 		require.Less(t, i, 19)
 	}
-	l.look(func() { require.False(t, early) })
+	l.with(func() { require.False(t, early) })
 }
 
-// A broker that throttles us does not read for a while. What was unanswered then was taken for late: the connection was cut, and partitions went
-// over connections of their own, to be throttled there.
+// Regression test: a broker stops reading while it throttles, and requests in flight during that time counted as slow.
+// The connection was closed and the partitions moved to dedicated connections, which were throttled too.
 func TestThrottledPartitionIsNotLate(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, func(c *Config) { c.Late, c.MaxRequestBytes = 1500*time.Millisecond, 100 })
@@ -353,26 +357,26 @@ func TestThrottledPartitionIsNotLate(t *testing.T) {
 			return func(route.Partition) error { return nil }
 		}
 	})
-	for _, l := range lanes { // a request each: the second waits for as long as the throttle after the first, and holds up the third
+	for _, l := range lanes { // one request each; the throttle delays the second, which blocks the third
 		l.add(1)
 	}
 	eventually(t, func() bool {
 		sent := 0
 		for _, l := range lanes {
-			l.look(func() { sent += len(l.flying) })
+			l.with(func() { sent += len(l.inFlight) })
 		}
 		return sent == len(lanes)
-	}, "all are unanswered")
+	}, "all batches are in flight")
 	close(hold)
 	r.finish(lanes...)
 	for _, l := range lanes {
-		require.False(t, l.slot.private.Load())
-		require.Empty(t, l.faults)
+		require.False(t, l.slot.dedicated.Load())
+		require.Empty(t, l.errs)
 	}
 }
 
-// Over TLS the end of a connection whose peer does not read takes seconds. It was made with the link's lock held, for which lanes with news wait, and
-// whoever waits for those lanes.
+// Regression test: closing a TLS connection whose peer does not read takes seconds. It was closed under the link's
+// lock, which blocked every lane that called Wake.
 func TestLateConnectionIsNotEndedUnderTheLock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, func(c *Config) { c.Late = 20 * time.Millisecond })
@@ -384,18 +388,18 @@ func TestLateConnectionIsNotEndedUnderTheLock(t *testing.T) {
 	})
 	conn, err := r.p.client.Dial(t.Context(), 0)
 	require.NoError(t, err)
-	l := newLink(r.p, 0) // that nobody watches but the test
+	l := newLink(r.p, 0) // not registered with the control loop
 	l.setConn(conn)
 	for i := range int32(2) {
 		s := r.p.Slot(route.Partition{Topic: "t", Partition: i})
-		s.lane = &told{}
+		s.lane = &recordingLane{}
 		q := r.p.request(l)
 		q.add(s, make([]byte, 100), true)
 		l.seal(q, nil)
 		require.NoError(t, conn.Produce(&q.wire, q.done))
 	}
 	var slots []*Slot
-	eventually(t, func() bool { slots, _, _ = l.late(); return len(slots) == 1 }, "the first is late")
+	eventually(t, func() bool { slots, _, _ = l.findSlow(); return len(slots) == 1 }, "the first request counts as slow")
 	require.NoError(t, conn.Err())
 	conn.Close()
 }
@@ -410,20 +414,20 @@ func TestDetachedLaneIsLeftAlone(t *testing.T) {
 	l.add(5)
 	other.add(5)
 	r.finish(other)
-	l.look(func() { require.Equal(t, 5, l.sent) })
+	l.with(func() { require.Equal(t, 5, l.sent) })
 }
 
-// What one connection had unanswered was told as the broker's, and a broker that had left the cluster was told of for ever.
+// Regression test: the metric showed only one of a broker's connections, and it kept brokers that had left the cluster.
 func TestUnansweredRequestsAreThoseOfAllConnectionsThatThereAre(t *testing.T) {
 	t.Parallel()
 	p := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
-	common, own := p.link(7), p.privateLink(7, route.Partition{Topic: "t"})
-	common.conn, own.conn = &wire.Conn{}, &wire.Conn{}
-	common.requests, own.requests = []*request{{}, {}}, []*request{{}}
-	require.Equal(t, map[int32]int{7: 3}, p.unanswered())
+	shared, own := p.link(7), p.dedicatedLink(7, route.Partition{Topic: "t"})
+	shared.conn, own.conn = &wire.Conn{}, &wire.Conn{}
+	shared.requests, own.requests = []*request{{}, {}}, []*request{{}}
+	require.Equal(t, map[int32]int{7: 3}, p.inFlightRequests())
 
 	r := newRig(t, 1, nil)
-	told := func() (brokers []string) {
+	reported := func() (brokers []string) {
 		families, err := r.reg.Gather()
 		require.NoError(t, err)
 		for _, f := range families {
@@ -438,9 +442,9 @@ func TestUnansweredRequestsAreThoseOfAllConnectionsThatThereAre(t *testing.T) {
 	l := r.lane(0, 0)
 	l.add(2)
 	r.finish(l)
-	require.Equal(t, []string{"0"}, told())
+	require.Equal(t, []string{"0"}, reported())
 	r.k.drop(0)
-	require.Eventually(t, func() bool { return len(told()) == 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return len(reported()) == 0 }, 10*time.Second, time.Millisecond)
 }
 
 func TestStopAnswersWhatIsUnanswered(t *testing.T) {
@@ -454,11 +458,11 @@ func TestStopAnswersWhatIsUnanswered(t *testing.T) {
 	})
 	l := r.lane(0, 0)
 	l.add(3)
-	eventually(t, func() (sent bool) { l.look(func() { sent = len(l.flying) == 3 }); return sent }, "sent")
+	eventually(t, func() (sent bool) { l.with(func() { sent = len(l.inFlight) == 3 }); return sent }, "all batches are in flight")
 	r.stop()
-	l.look(func() {
-		require.Empty(t, l.flying)
-		require.Len(t, l.faults, 3)
+	l.with(func() {
+		require.Empty(t, l.inFlight)
+		require.Len(t, l.errs, 3)
 	})
 }
 
@@ -470,8 +474,8 @@ func TestUnreachableClusterIsToldAndAskedAgain(t *testing.T) {
 	r.finish(l)
 	_, down := r.p.Reachable()
 	require.NoError(t, down)
-	r.p.reached(io.ErrUnexpectedEOF)
-	r.p.reached(io.EOF)
+	r.p.recordMetadataResult(io.ErrUnexpectedEOF)
+	r.p.recordMetadataResult(io.EOF)
 	since, down := r.p.Reachable()
 	require.ErrorIs(t, down, io.EOF)
 	require.WithinDuration(t, time.Now(), since, time.Minute)
@@ -514,47 +518,47 @@ func TestWindowFollowsTheWay(t *testing.T) {
 	t.Parallel()
 	var w window
 	now := time.Unix(1000, 0)
-	require.EqualValues(t, leastInFlight, w.limit())
+	require.EqualValues(t, minInFlightBytes, w.limit())
 	for range 40 { // 100 MB/s at 100 ms
 		now = now.Add(50 * time.Millisecond)
-		w.answered(now, 5<<20, 100*time.Millisecond, false)
+		w.observe(now, 5<<20, 100*time.Millisecond, false)
 	}
 	require.InDelta(t, 20<<20, w.limit(), 6<<20)
 	require.Equal(t, 100*time.Millisecond, w.median())
 }
 
-// A connection that is busy for long must not take its own queue for the way, which would let the queue grow for as long as it is busy.
+// On a busy connection, queueing time must not count as round-trip time. Otherwise the queue would grow without limit.
 func TestQueueIsNotTakenForTheWay(t *testing.T) {
 	t.Parallel()
 	var w window
 	now := time.Unix(1000, 0)
-	w.answered(now, 1<<20, time.Millisecond, true)
-	for range 300 { // 100 MB/s, each behind 40 ms of others
+	w.observe(now, 1<<20, time.Millisecond, true)
+	for range 300 { // 100 MB/s, with 40 ms of queueing per request
 		now = now.Add(50 * time.Millisecond)
-		w.answered(now, 5<<20, 40*time.Millisecond, false)
+		w.observe(now, 5<<20, 40*time.Millisecond, false)
 	}
-	require.True(t, w.stale(now), "one must go alone now")
-	require.EqualValues(t, leastInFlight, w.limit())
-	w.answered(now, 1<<20, 30*time.Millisecond, true)
+	require.True(t, w.stale(now), "the next request must be sent alone")
+	require.EqualValues(t, minInFlightBytes, w.limit())
+	w.observe(now, 1<<20, 30*time.Millisecond, true)
 	require.False(t, w.stale(now))
-	require.Equal(t, 30*time.Millisecond, w.minTrip, "the way has become longer")
+	require.Equal(t, 30*time.Millisecond, w.minTrip, "the round-trip time has increased")
 }
 
 func TestSmallRequestsFillALongWay(t *testing.T) {
 	t.Parallel()
 	var w window
 	now := time.Unix(1000, 0)
-	require.Equal(t, leastRequests, w.most())
-	for range 400 { // 4,000 a second at 100 ms
+	require.Equal(t, minInFlightRequests, w.maxRequests())
+	for range 400 { // 4,000 requests per second at 100 ms
 		now = now.Add(10 * time.Millisecond)
 		for range 40 {
-			w.answered(now, 8<<10, 100*time.Millisecond, false)
+			w.observe(now, 8<<10, 100*time.Millisecond, false)
 		}
 	}
-	require.InDelta(t, 1000, w.most(), 100)
+	require.InDelta(t, 1000, w.maxRequests(), 100)
 }
 
-// Thousands of small batches in the pipe are few bytes and a long queue, behind which everybody else would wait.
+// Thousands of small batches fit into the byte limit, but they form a long queue that delays all other partitions.
 func TestPartitionThatCatchesUpDoesNotFillThePipe(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
@@ -568,11 +572,11 @@ func TestPartitionThatCatchesUpDoesNotFillThePipe(t *testing.T) {
 	l := r.lane(0, 0)
 	l.add(2000)
 	most := func() (n int) {
-		l.look(func() { n = l.most })
+		l.with(func() { n = l.maxInFlight })
 		return n
 	}
-	eventually(t, func() bool { return most() >= leastRequests }, "it is not pipelined")
-	require.Never(t, func() bool { return most() > leastRequests }, 200*time.Millisecond, 5*time.Millisecond)
+	eventually(t, func() bool { return most() >= minInFlightRequests }, "requests are pipelined")
+	require.Never(t, func() bool { return most() > minInFlightRequests }, 200*time.Millisecond, 5*time.Millisecond)
 	close(stalled)
 	r.finish(l)
 }

@@ -13,42 +13,42 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// inquiry is a lane's question.
-type inquiry struct {
+// query is a lane's pending producer state query.
+type query struct {
 	slot *Slot
 	offsets.Query
-	topic         route.TopicID // as metadata has it
-	leader, epoch int32         // who leads, and its leader epoch, -1 where metadata gives none
+	topic         route.TopicID // from the metadata
+	leader, epoch int32         // leader ID and leader epoch; epoch is -1 if unknown
 }
 
-// round answers inquiries: who leads, and what the leaders have. Each inquiry gets exactly one hint, and none waits for one that takes longer
-// to be answered.
-func (p *Producer) round(ctx context.Context, asked []inquiry) {
+// runQueries looks up the leaders of the queried partitions and queries them in parallel. Each query gets exactly one
+// result, as soon as that result is available.
+func (p *Producer) runQueries(ctx context.Context, queries []query) {
 	topics := map[string]bool{}
-	for _, q := range asked {
+	for _, q := range queries {
 		topics[q.slot.target.Topic] = true
 	}
 	names := make([]string, 0, len(topics))
 	for t := range topics {
 		names = append(names, t)
 	}
-	asking, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
-	m, err := p.client.Metadata(asking, names...)
+	queryCtx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
+	m, err := p.client.Metadata(queryCtx, names...)
 	cancel()
-	p.reached(err)
+	p.recordMetadataResult(err)
 	if err != nil {
 		f := classify(err)
 		f.Class, f.Code = route.Unreachable, "UNREACHABLE"
-		for _, q := range asked {
-			q.answer(offsets.QueryResult{}, f)
+		for _, q := range queries {
+			q.complete(offsets.QueryResult{}, f)
 		}
 		return
 	}
-	byLeader := map[int32][]inquiry{}
-	for _, q := range asked {
+	byLeader := map[int32][]query{}
+	for _, q := range queries {
 		at, err := leaderOf(m, q.slot.target)
 		if err != nil {
-			q.answer(offsets.QueryResult{}, classify(err))
+			q.complete(offsets.QueryResult{}, classify(err))
 			continue
 		}
 		q.topic = m.Topics[q.slot.target.Topic].ID
@@ -57,7 +57,7 @@ func (p *Producer) round(ctx context.Context, asked []inquiry) {
 	}
 	var wg sync.WaitGroup
 	for leader, qs := range byLeader {
-		wg.Go(func() { p.askLeader(ctx, leader, qs) })
+		wg.Go(func() { p.queryLeader(ctx, leader, qs) })
 	}
 	wg.Wait()
 }
@@ -81,8 +81,8 @@ func leaderOf(m *wire.Metadata, target route.Partition) (at wire.PartitionMetada
 	return at, kerr.UnknownTopicOrPartition
 }
 
-// answer hands the hint to the lane, which then wakes its link.
-func (q inquiry) answer(h offsets.QueryResult, f *route.Fault) {
+// complete passes the result to the lane. The lane then wakes its slot.
+func (q query) complete(h offsets.QueryResult, f *route.Fault) {
 	q.slot.queued.Store(false)
 	q.slot.lane.HandleQueryResult(h, f)
 	if q.slot.link.Load() == nil {
@@ -90,57 +90,57 @@ func (q inquiry) answer(h offsets.QueryResult, f *route.Fault) {
 	}
 }
 
-// askLeader asks one broker about all partitions that it leads, and binds them to its link.
-func (p *Producer) askLeader(ctx context.Context, leader int32, qs []inquiry) {
-	common := p.link(leader)
+// queryLeader runs the queries for the partitions of one leader, and binds their slots to that broker's link.
+func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
+	shared := p.link(leader)
 	parts, leaders := make([]route.Partition, 0, len(qs)), map[route.Partition]int32{}
 	for _, q := range qs {
 		parts = append(parts, q.slot.target)
 		leaders[q.slot.target] = leader
-		p.bind(q.slot, common)
+		p.bind(q.slot, shared)
 	}
-	asking, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
+	queryCtx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
 	defer cancel()
-	known, err := p.client.DescribeProducers(asking, leader, parts)
+	known, err := p.client.DescribeProducers(queryCtx, leader, parts)
 	unsupported := errors.Is(err, wire.ErrUnsupported)
 	if err != nil && !unsupported {
 		f := classify(err)
 		for _, q := range qs {
-			q.answer(offsets.QueryResult{}, f)
+			q.complete(offsets.QueryResult{}, f)
 		}
 		return
 	}
-	ends, endsErr := p.client.ListOffsets(asking, leaders, wire.AtEnd, false)
-	var logs []reading
+	ends, endsErr := p.client.ListOffsets(queryCtx, leaders, wire.AtEnd, false)
+	var logs []logQuery
 	for _, q := range qs {
-		h, f := hint(q, known[q.slot.target], ends[q.slot.target], endsErr)
+		h, f := newResult(q, known[q.slot.target], ends[q.slot.target], endsErr)
 		if f == nil && (q.Kind == offsets.QueryLog || unsupported) {
-			logs = append(logs, reading{q, h})
+			logs = append(logs, logQuery{q, h})
 			continue
 		}
-		q.answer(h, f)
+		q.complete(h, f)
 	}
 	if len(logs) > 0 {
-		starts, err := p.client.ListOffsets(asking, leaders, wire.AtStart, false)
-		p.readLogs(ctx, common, logs, func(target route.Partition) (route.Offset, error) {
+		starts, err := p.client.ListOffsets(queryCtx, leaders, wire.AtStart, false)
+		p.readLogs(ctx, shared, logs, func(target route.Partition) (route.Offset, error) {
 			return starts[target].Offset, cmp.Or(err, starts[target].Err)
 		})
 	}
 }
 
-// bind chooses the link of a slot that has nothing unanswered.
-func (p *Producer) bind(s *Slot, common *link) {
-	to := common
-	if s.private.Load() {
-		to = p.privateLink(common.broker, s.target)
+// bind chooses the link for a slot. The slot must have no batch in flight.
+func (p *Producer) bind(s *Slot, shared *link) {
+	to := shared
+	if s.dedicated.Load() {
+		to = p.dedicatedLink(shared.broker, s.target)
 	}
 	s.link.Store(to)
 }
 
-func hint(q inquiry, known wire.Producers, end wire.ListedOffset, endErr error) (offsets.QueryResult, *route.Fault) {
+func newResult(q query, known wire.Producers, end wire.ListedOffset, endErr error) (offsets.QueryResult, *route.Fault) {
 	h := offsets.QueryResult{Start: route.NoOffset, End: end.Offset, Timestamp: -1, First: -1, TopicID: q.topic}
 	for _, err := range []error{known.Err, endErr, end.Err} {
-		if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // without READ the log can't be asked; writing shows the rest
+		if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // the query needs the Read ACL, but producing does not
 			return h, classify(err)
 		}
 	}

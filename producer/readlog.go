@@ -16,47 +16,48 @@ import (
 )
 
 const (
-	readLogBytes = 1 << 20
-	maxReads     = 4               // logs of one broker that are read at the same time: their memory is not of the budget
-	readTurn     = 5 * time.Second // of reading one log: what is left of it is read in another round
+	readLogBytes  = 1 << 20
+	maxReads      = 4               // concurrent log scans per broker; their memory is outside the budget
+	scanTimeLimit = 5 * time.Second // time limit for one log in one round; a later round continues the scan
 )
 
-// reading is an inquiry for which the log must be read, and what its answer is so far.
-type reading struct {
-	inquiry
-	hint offsets.QueryResult
+// logQuery is a query that needs a log scan, with its partial result.
+type logQuery struct {
+	query
+	result offsets.QueryResult
 }
 
-// found is how far a target's log was read and what was found there of one producer id. What lies below the high watermark stays as it is
-// while the same leader leads, so reading goes on where it ended.
-type found struct {
-	of       subject
+// scanState holds the progress and the findings of a scan for one producer ID. Records below the high watermark do not
+// change while the leader stays the same, so the next round continues where the last one stopped.
+type scanState struct {
+	key      scanKey
 	from, at route.Offset
 
-	known       bool // a batch of ours; the rest is of the last one
+	known       bool // a batch with the producer ID was found; the next fields describe the last such batch
 	epoch       int16
-	first, last int32 // its sequences
+	first, last int32 // its first and last sequence
 	after       route.Offset
 	timestamp   int64
 	mark        offsets.Mark
 
-	stored         offsets.Run // the records of epoch from the inquiry's sequence on
-	timestampsVary bool        // among the batches of epoch that were read
+	stored         offsets.Run // the records of epoch, starting at the query's sequence
+	timestampsVary bool        // among the scanned batches of epoch
 
-	replaced bool // the record that was asked for is not ours
+	replaced bool // the record at the query's From offset was written by another producer or an older epoch
 }
 
-// subject is what a log was read for.
-type subject struct {
+// scanKey identifies a scan. A scan restarts if its key changes.
+type scanKey struct {
 	offsets.Query
 	topic         route.TopicID
 	leader, epoch int32
 }
 
-func (q inquiry) subject() subject { return subject{q.Query, q.topic, q.leader, q.epoch} }
+func (q query) scanKey() scanKey { return scanKey{q.Query, q.topic, q.leader, q.epoch} }
 
-// fill completes a hint with what the log shows. What the broker itself remembers counts more than what the log shows up to its high watermark.
-func (f *found) fill(h *offsets.QueryResult) {
+// fill adds the findings to a query result. The broker's producer state takes precedence, because the scan ends at the
+// high watermark.
+func (f *scanState) fill(h *offsets.QueryResult) {
 	h.Read, h.ReadFrom, h.Forgotten, h.Replaced = true, f.from, !h.Known, f.replaced
 	if !f.known {
 		return
@@ -70,8 +71,8 @@ func (f *found) fill(h *offsets.QueryResult) {
 	}
 }
 
-// readLogs reads some logs of one broker side by side, each for one turn, and answers.
-func (p *Producer) readLogs(ctx context.Context, from *link, logs []reading, start func(route.Partition) (route.Offset, error)) {
+// readLogs scans logs on one broker concurrently, each for a limited time, and completes their queries.
+func (p *Producer) readLogs(ctx context.Context, from *link, logs []logQuery, start func(route.Partition) (route.Offset, error)) {
 	var wg sync.WaitGroup
 	for _, r := range logs {
 		wg.Go(func() {
@@ -85,71 +86,71 @@ func (p *Producer) readLogs(ctx context.Context, from *link, logs []reading, sta
 				err = p.readLog(ctx, &r, first)
 			}
 			if err != nil {
-				r.answer(r.hint, readFault(err))
+				r.complete(r.result, classifyScanError(err))
 				return
 			}
-			r.answer(r.hint, nil)
+			r.complete(r.result, nil)
 		})
 	}
 	wg.Wait()
 }
 
-// readFault is classify for a log that could not be read to its end.
-func readFault(err error) *route.Fault {
-	var unread *unreadError
-	if !errors.As(err, &unread) {
+// classifyScanError is classify for the error of a log scan.
+func classifyScanError(err error) *route.Fault {
+	var incomplete *incompleteScanError
+	if !errors.As(err, &incomplete) {
 		return classify(err)
 	}
 	f := &route.Fault{Class: route.Busy, Code: "LOG_LONG", Err: err}
-	if unread.short {
+	if incomplete.short {
 		f.Class, f.Code = route.Ambiguous, "LOG_SHORT"
 	}
 	return f
 }
 
-// unreadError says how far a log was read.
-type unreadError struct {
+// incompleteScanError reports that a scan stopped before the high watermark.
+type incompleteScanError struct {
 	at, end route.Offset
-	short   bool // there is nothing more
+	short   bool // the broker returned no more data
 }
 
-func (e *unreadError) Error() string {
+func (e *incompleteScanError) Error() string {
 	if e.short {
-		return fmt.Sprintf("the target ends at %d, not at %d", e.at, e.end)
+		return fmt.Sprintf("the target log ends at offset %d, expected %d", e.at, e.end)
 	}
-	return fmt.Sprintf("the target's log is being read, at %d of %d", e.at, e.end)
+	return fmt.Sprintf("still scanning the target log, at offset %d of %d", e.at, e.end)
 }
 
-// readLog looks for our producer id in the headers of the target's batches, from the checkpoint's target offset to the high watermark. The
-// log remembers whose a batch is and which sequence it has when the broker's producer state has long forgotten: so nothing needs to be
-// compared by content. Where the turn ends before the log does, the next inquiry goes on from there.
-func (p *Producer) readLog(ctx context.Context, q *reading, start route.Offset) error {
+// readLog searches the target's batch headers for the lane's producer ID, from the checkpoint's target offset to the
+// high watermark. The headers keep the producer ID and the sequence long after the broker's producer state has expired,
+// so records do not have to be matched by content. If the time limit expires first, the next query continues the scan.
+func (p *Producer) readLog(ctx context.Context, q *logQuery, start route.Offset) error {
 	f := &q.slot.read
-	if f.of != q.subject() || f.at > q.hint.End {
-		*f = found{of: q.subject(), from: max(q.From, start)}
+	if f.key != q.scanKey() || f.at > q.result.End {
+		*f = scanState{key: q.scanKey(), from: max(q.From, start)}
 		f.at = f.from
 	}
-	f.at = max(f.at, start) // what is deleted meanwhile is not read
-	q.hint.Start = start
-	if f.at < q.hint.End {
-		if err := p.readOn(ctx, q, f); err != nil {
+	f.at = max(f.at, start) // skip records that were deleted since the last round
+	q.result.Start = start
+	if f.at < q.result.End {
+		if err := p.continueScan(ctx, q, f); err != nil {
 			return err
 		}
 	}
-	f.fill(&q.hint)
+	f.fill(&q.result)
 	return nil
 }
 
-// readOn reads on for one turn.
-func (p *Producer) readOn(ctx context.Context, q *reading, f *found) error {
-	ends := time.Now().Add(p.turn)
+// continueScan reads until the high watermark or the time limit.
+func (p *Producer) continueScan(ctx context.Context, q *logQuery, f *scanState) error {
+	ends := time.Now().Add(p.scanLimit)
 	conn, err := p.dial(ctx, q.leader)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	r := &logReader{conn: conn, target: q.slot.target, pool: slab.NewPool(slab.NewBudget(readLogBytes), readLogBytes), found: f}
-	for f.at < q.hint.End {
+	r := &logReader{conn: conn, target: q.slot.target, pool: slab.NewPool(slab.NewBudget(readLogBytes), readLogBytes), state: f}
+	for f.at < q.result.End {
 		fetching, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
 		next, err := r.read(fetching, f.at)
 		cancel()
@@ -157,11 +158,11 @@ func (p *Producer) readOn(ctx context.Context, q *reading, f *found) error {
 			return err
 		}
 		if next == f.at {
-			return &unreadError{at: f.at, end: q.hint.End, short: true}
+			return &incompleteScanError{at: f.at, end: q.result.End, short: true}
 		}
 		f.at = next
-		if f.at < q.hint.End && (q.slot.gone.Load() || time.Now().After(ends)) {
-			return &unreadError{at: f.at, end: q.hint.End}
+		if f.at < q.result.End && (q.slot.detached.Load() || time.Now().After(ends)) {
+			return &incompleteScanError{at: f.at, end: q.result.End}
 		}
 	}
 	return nil
@@ -171,10 +172,10 @@ type logReader struct {
 	conn   *wire.Conn
 	target route.Partition
 	pool   *slab.Pool
-	found  *found
+	state  *scanState
 }
 
-// read notes what one fetch from `at` shows and returns the position after it.
+// read fetches once from offset at, scans the batches and returns the next offset.
 func (r *logReader) read(ctx context.Context, at route.Offset) (route.Offset, error) {
 	a, s, err := r.conn.FetchOne(ctx, wire.One{Partition: r.target, At: at, Pool: r.pool, Bytes: readLogBytes})
 	if err != nil {
@@ -194,20 +195,20 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 			return at, err
 		}
 		records, at = rest, b.NextOffset()
-		if of := &r.found.of; b.Magic() >= 2 && !b.Control() && b.ProducerID() == of.ProducerID && b.ProducerEpoch() >= of.ProducerEpoch {
+		if of := &r.state.key; b.Magic() >= 2 && !b.Control() && b.ProducerID() == of.ProducerID && b.ProducerEpoch() >= of.ProducerEpoch {
 			r.note(b)
 		} else if b.BaseOffset() <= of.From && of.From < b.NextOffset() {
-			r.found.replaced = true
+			r.state.replaced = true
 		}
 	}
 }
 
-// note records a batch of our producer ID as the last one so far. If compaction has removed its last record, or the
-// batch cannot be decoded, there is no mark.
+// note records a batch with the lane's producer ID as the last one so far. The mark stays zero if compaction has
+// removed the batch's last record or the batch cannot be decoded.
 func (r *logReader) note(ours batch.Batch) {
-	f := r.found
+	f := r.state
 	if !f.known || f.epoch != ours.ProducerEpoch() {
-		f.stored, f.timestampsVary, f.timestamp = offsets.Run{From: f.of.Sequence}, false, ours.MaxTimestamp()
+		f.stored, f.timestampsVary, f.timestamp = offsets.Run{From: f.key.Sequence}, false, ours.MaxTimestamp()
 	}
 	f.timestampsVary = f.timestampsVary || f.timestamp != ours.MaxTimestamp()
 	f.known, f.epoch, f.timestamp, f.mark = true, ours.ProducerEpoch(), ours.MaxTimestamp(), offsets.Mark{}

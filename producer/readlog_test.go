@@ -17,7 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// logged encodes a batch as it lies in a target's log: records of the values at these deltas, of the id 7 from sequence seq on.
+// logged encodes a batch as stored in a target log. It has producer ID 7, starts at sequence seq, and has the given
+// values at the given offset deltas.
 func logged(base route.Offset, seq, last int32, deltas []int32, values ...string) batch.Batch {
 	var records []byte
 	for i, v := range values {
@@ -50,30 +51,30 @@ func TestLogShowsTheLastRecordOfOurs(t *testing.T) {
 		first int32
 		want  offsets.Mark
 	}{
-		"of several batches":              {known, [][]byte{append(first[:len(first):len(first)], second...)}, 3, offsets.Mark{Digest: digest("f"), Timestamp: 5002}},
-		"of several reads":                {known, [][]byte{first, second}, 3, offsets.Mark{Digest: digest("f"), Timestamp: 5002}},
-		"which nobody else remembers":     {forgotten, [][]byte{first, second}, 3, offsets.Mark{Digest: digest("f"), Timestamp: 5002}},
-		"nothing, before it can be seen":  {known, [][]byte{first}, -1, offsets.Mark{}},
-		"nothing, if a cleaner took it":   {known, [][]byte{first, cleaned}, 3, offsets.Mark{}},
-		"nothing of a log without a read": {known, nil, -1, offsets.Mark{}},
+		"several batches":            {known, [][]byte{append(first[:len(first):len(first)], second...)}, 3, offsets.Mark{Digest: digest("f"), Timestamp: 5002}},
+		"several fetches":            {known, [][]byte{first, second}, 3, offsets.Mark{Digest: digest("f"), Timestamp: 5002}},
+		"producer state expired":     {forgotten, [][]byte{first, second}, 3, offsets.Mark{Digest: digest("f"), Timestamp: 5002}},
+		"last batch not visible yet": {known, [][]byte{first}, -1, offsets.Mark{}},
+		"last record compacted":      {known, [][]byte{first, cleaned}, 3, offsets.Mark{}},
+		"log not read":               {known, nil, -1, offsets.Mark{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := row.hint
-			r := &logReader{found: &found{of: subject{Query: offsets.Query{ProducerID: 7}}}}
+			r := &logReader{state: &scanState{key: scanKey{Query: offsets.Query{ProducerID: 7}}}}
 			for _, b := range row.reads {
 				_, err := r.scan(b, 0)
 				require.NoError(t, err)
 			}
-			r.found.fill(&h)
+			r.state.fill(&h)
 			require.Equal(t, row.first, h.First)
 			require.Equal(t, row.want, h.LastRecord)
 		})
 	}
 }
 
-// asks makes lanes whose inquiries are due, each with a log of so many batches, and what they ask.
-func (r *rig) asks(question offsets.QueryKind, parts []int32, batches int) (lanes []*fakeLane, asked []inquiry) {
+// dueQueries creates lanes with due queries, each with a target log of the given number of batches.
+func (r *rig) dueQueries(queryKind offsets.QueryKind, parts []int32, batches int) (lanes []*fakeLane, queries []query) {
 	for _, n := range parts {
 		part := route.Partition{Topic: "t", Partition: n}
 		r.k.with(func() {
@@ -82,21 +83,21 @@ func (r *rig) asks(question offsets.QueryKind, parts []int32, batches int) (lane
 				r.k.logs[part] = append(r.k.logs[part], logged(route.Offset(i), i, 0, []int32{0}, "v"))
 			}
 		})
-		l := &fakeLane{slot: r.p.Slot(part), question: question, asking: true}
+		l := &fakeLane{slot: r.p.Slot(part), queryKind: queryKind, needsQuery: true}
 		l.slot.lane = l
 		l.slot.queued.Store(true)
 		q, _ := l.NextQuery()
-		lanes, asked = append(lanes, l), append(asked, inquiry{slot: l.slot, Query: q})
+		lanes, queries = append(lanes, l), append(queries, query{slot: l.slot, Query: q})
 	}
-	return lanes, asked
+	return lanes, queries
 }
 
-func (l *fakeLane) hinted() (n int) {
-	l.look(func() { n = l.hints })
+func (l *fakeLane) resultCount() (n int) {
+	l.with(func() { n = l.results })
 	return n
 }
 
-// readsOf gives the positions that a lane's log was fetched from.
+// readsOf returns the offsets at which a lane's log was fetched.
 func (k *target) readsOf(l *fakeLane) (at []int64) {
 	k.with(func() { at = slices.Clone(k.reads[l.slot.target]) })
 	return at
@@ -113,58 +114,58 @@ func TestLogThatTakesLongHoldsUpNobodyElse(t *testing.T) {
 			}
 		}
 	})
-	long, asked := r.asks(offsets.QueryLog, []int32{0}, 3)
-	logs, also := r.asks(offsets.QueryLog, []int32{1, 2}, 3)
-	others, more := r.asks(offsets.QueryState, []int32{3, 4}, 0)
+	long, queries := r.dueQueries(offsets.QueryLog, []int32{0}, 3)
+	logs, also := r.dueQueries(offsets.QueryLog, []int32{1, 2}, 3)
+	others, more := r.dueQueries(offsets.QueryState, []int32{3, 4}, 0)
 	done := make(chan struct{})
-	go func() { // owned by the test, which waits for it
+	go func() { // the test waits for done
 		defer close(done)
-		r.p.round(t.Context(), append(append(asked, also...), more...))
+		r.p.runQueries(t.Context(), append(append(queries, also...), more...))
 	}()
 	for _, l := range append(others, logs...) {
-		eventually(t, func() bool { return l.hinted() == 1 }, "it waits for another partition's log")
+		eventually(t, func() bool { return l.resultCount() == 1 }, "the query completes without waiting for another partition's log")
 	}
-	require.Zero(t, long[0].hinted())
+	require.Zero(t, long[0].resultCount())
 	close(free)
 	<-done
 	for _, l := range append(long, logs...) {
-		require.Empty(t, l.unread)
-		require.True(t, l.hint.Read)
-		require.Equal(t, int32(2), l.hint.Last)
+		require.Empty(t, l.queryErrs)
+		require.True(t, l.result.Read)
+		require.Equal(t, int32(2), l.result.Last)
 	}
 }
 
 func TestLongLogIsReadInSeveralRounds(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
-	r.p.turn = 0 // one fetch a turn
-	lanes, asked := r.asks(offsets.QueryLog, []int32{0, 1}, 5)
+	r.p.scanLimit = 0 // one fetch per round
+	lanes, queries := r.dueQueries(offsets.QueryLog, []int32{0, 1}, 5)
 	for _, l := range lanes {
-		l.look(func() { l.asks = false })
+		l.with(func() { l.querying = false })
 		l.slot.queued.Store(false)
-		l.slot.Wake() // the lane asks again by itself
+		l.slot.Wake() // the lane repeats its query until the scan is complete
 	}
 	for _, l := range lanes {
-		eventually(t, func() bool { return l.hinted() == 5 }, "the log is not read to its end")
-		for _, f := range l.unread {
+		eventually(t, func() bool { return l.resultCount() == 5 }, "the log is scanned to its end")
+		for _, f := range l.queryErrs {
 			require.Equal(t, "LOG_LONG", f.Code)
 		}
-		require.Len(t, l.unread, 4)
+		require.Len(t, l.queryErrs, 4)
 	}
 	for _, l := range lanes {
-		require.True(t, l.hint.Read)
-		require.True(t, l.hint.Forgotten)
-		require.Equal(t, []int32{4, 4}, []int32{l.hint.First, l.hint.Last})
-		require.Equal(t, []int64{0, 1, 2, 3, 4}, r.k.readsOf(l), "nothing is read twice")
+		require.True(t, l.result.Read)
+		require.True(t, l.result.Forgotten)
+		require.Equal(t, []int32{4, 4}, []int32{l.result.First, l.result.Last})
+		require.Equal(t, []int64{0, 1, 2, 3, 4}, r.k.readsOf(l), "no offset is fetched twice")
 	}
 
-	// What was found is of this log and for this question alone.
-	r.p.turn = time.Minute
-	asked[0].From, asked[1].ProducerID = 2, 8
-	r.p.round(t.Context(), asked)
+	// A different query restarts the scan.
+	r.p.scanLimit = time.Minute
+	queries[0].From, queries[1].ProducerID = 2, 8
+	r.p.runQueries(t.Context(), queries)
 	require.Equal(t, []int64{2, 3, 4}, r.k.readsOf(lanes[0])[5:])
 	require.Equal(t, []int64{0, 1, 2, 3, 4}, r.k.readsOf(lanes[1])[5:])
-	require.False(t, lanes[1].hint.Known)
+	require.False(t, lanes[1].result.Known)
 }
 
 func TestFewLogsOfABrokerAreReadAtTheSameTime(t *testing.T) {
@@ -184,10 +185,10 @@ func TestFewLogsOfABrokerAreReadAtTheSameTime(t *testing.T) {
 			mu.Unlock()
 		}
 	})
-	lanes, asked := r.asks(offsets.QueryLog, []int32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 20)
-	r.p.round(t.Context(), asked)
+	lanes, queries := r.dueQueries(offsets.QueryLog, []int32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 20)
+	r.p.runQueries(t.Context(), queries)
 	for _, l := range lanes {
-		require.True(t, l.hint.Read)
+		require.True(t, l.result.Read)
 	}
 	require.LessOrEqual(t, most, maxReads)
 }

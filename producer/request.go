@@ -16,20 +16,20 @@ import (
 type item struct {
 	slot  *Slot
 	batch batch.Batch
-	all   bool // as the lane wanted it
+	all   bool // the lane requires acks=all
 }
 
-// request is one Produce request from its making to its answer. Requests are reused.
+// request is a Produce request from build until its response. Requests are reused.
 type request struct {
 	link     *link
 	items    []item
 	size     int
 	overhead int // upper bound for the bytes of the request that are not batches
 	all      bool
-	alone    bool // nothing was unanswered when it was sent
+	alone    bool // no other request was in flight when it was sent
 	sent     time.Time
 	wire     wire.Produce
-	done     func(*kmsg.ProduceResponse, error) // r.answered, made once
+	done     func(*kmsg.ProduceResponse, error) // r.complete, bound once to avoid an allocation
 }
 
 func (r *request) add(s *Slot, b batch.Batch, all bool) {
@@ -49,7 +49,7 @@ func (r *request) has(target route.Partition) bool {
 	return false
 }
 
-// seal makes the request ready to be sent: one setting of acks for all, batches of one topic together.
+// seal prepares the request for sending. It groups the batches by topic, and uses acks=all if any lane requires it.
 func (r *request) seal(cfg Config) {
 	if topic := r.items[0].slot.target.Topic; slices.ContainsFunc(r.items, func(i item) bool { return i.slot.target.Topic != topic }) {
 		slices.SortStableFunc(r.items, func(a, b item) int { return strings.Compare(a.slot.target.Topic, b.slot.target.Topic) })
@@ -70,13 +70,14 @@ func (r *request) seal(cfg Config) {
 	r.sent = time.Now()
 }
 
-// answered hands each lane its answer. It is called once, by the connection's reader, or by the sender if nothing was sent.
-func (r *request) answered(resp *kmsg.ProduceResponse, err error) {
+// complete passes each lane its result. It is called once: by the connection's reader, or by the sender if the request
+// could not be queued.
+func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 	now := time.Now()
 	trip := now.Sub(r.sent)
-	r.link.answered(r, now, trip, err == nil)
+	r.link.complete(r, now, trip, err == nil)
 	var f *route.Fault
-	a := answer{resp: resp}
+	a := response{resp: resp}
 	if err != nil {
 		f = classify(err)
 	} else {
@@ -84,30 +85,30 @@ func (r *request) answered(resp *kmsg.ProduceResponse, err error) {
 	}
 	for i := range r.items {
 		it := &r.items[i]
-		base, fault := route.NoOffset, f
+		base, partitionErr := route.NoOffset, f
 		switch {
-		case fault != nil:
-		case a.entries < len(r.items) && r.times(it.slot.target) > 1:
-			fault = noAnswer() // which of the batches it is of, nothing says
+		case partitionErr != nil:
+		case a.entries < len(r.items) && r.batchCount(it.slot.target) > 1:
+			partitionErr = missingEntry() // the entry could belong to either batch
 		default:
-			base, fault = a.take(r.link.p.client, it.slot.target)
+			base, partitionErr = a.take(r.link.p.client, it.slot.target)
 		}
-		if fault != nil {
-			r.link.p.metrics.errors.WithLabelValues(fault.Code).Inc()
+		if partitionErr != nil {
+			r.link.p.metrics.errors.WithLabelValues(partitionErr.Code).Inc()
 		}
-		it.slot.lane.HandleResponse(r.all, base, fault)
+		it.slot.lane.HandleResponse(r.all, base, partitionErr)
 		if it.slot.inFlight.Add(-1) == 0 && it.slot.waitsForResponses.Swap(false) {
 			it.slot.Wake()
 		}
-		if it.slot.private.Load() {
-			it.slot.prompt.Store(err == nil && trip < r.link.p.cfg.Late)
+		if it.slot.dedicated.Load() {
+			it.slot.fast.Store(err == nil && trip < r.link.p.cfg.Late)
 		}
 	}
 	r.link.p.recycle(r)
 }
 
-// times counts the batches of a target partition.
-func (r *request) times(target route.Partition) (n int) {
+// batchCount returns the number of batches for a target partition.
+func (r *request) batchCount(target route.Partition) (n int) {
 	for i := range r.items {
 		if r.items[i].slot.target == target {
 			n++
@@ -116,24 +117,24 @@ func (r *request) times(target route.Partition) (n int) {
 	return n
 }
 
-// answer is a broker's answer, whose entries are given out once each.
-type answer struct {
+// response wraps a Produce response so that each entry is used only once.
+type response struct {
 	resp    *kmsg.ProduceResponse
 	entries int
-	next    int // where the search goes on: answers mostly keep the request's order
+	next    int // start of the next search; responses usually keep the request's order
 }
 
-func (a *answer) count() {
+func (a *response) count() {
 	for i := range a.resp.Topics {
 		a.entries += len(a.resp.Topics[i].Partitions)
 	}
 }
 
-// taken stands in place of the partition in an entry that a lane was given.
+// taken replaces the partition number of an entry that has been used.
 const taken = -1
 
-// take looks a partition up.
-func (a *answer) take(client *wire.Client, p route.Partition) (route.Offset, *route.Fault) {
+// take returns the base offset and the error of a partition, and marks its entry as used.
+func (a *response) take(client *wire.Client, p route.Partition) (route.Offset, *route.Fault) {
 	for k := range a.entries {
 		at := (a.next + k) % a.entries
 		t, i := 0, at
@@ -149,10 +150,10 @@ func (a *answer) take(client *wire.Client, p route.Partition) (route.Offset, *ro
 			return route.Offset(e.BaseOffset), classify(client.ProduceError(p.Topic, e.ErrorCode))
 		}
 	}
-	return route.NoOffset, noAnswer()
+	return route.NoOffset, missingEntry()
 }
 
-// noAnswer is what a lane is told whose partition the answer does not name.
-func noAnswer() *route.Fault {
-	return &route.Fault{Class: route.Ambiguous, Code: "NO_ANSWER", Err: errNoAnswer}
+// missingEntry returns the error for a batch that has no entry in the response.
+func missingEntry() *route.Fault {
+	return &route.Fault{Class: route.Ambiguous, Code: "NO_ANSWER", Err: errMissingEntry}
 }

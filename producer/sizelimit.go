@@ -68,7 +68,7 @@ func (s *sizeLimit) connected(ctx context.Context, conn *wire.Conn) {
 	if s.skipConfig {
 		s.skipConfig = false
 	} else if err := s.readConfig(ctx, conn); err != nil {
-		s.log.Debug("failed to read the request size limit of the target broker", "err", err)
+		s.log.Debug("failed to read the request size limit of the target broker", "error", err)
 		if s.skipConfig = conn.Err() != nil; s.skipConfig {
 			return
 		}
@@ -99,11 +99,11 @@ func closedByPeer(err error) bool {
 	return closed
 }
 
-// sizeProbe sends padded requests on connections of its own.
+// sizeProbe sends padded requests on separate connections.
 type sizeProbe struct {
 	dial func(context.Context) (*wire.Conn, error)
 	conn *wire.Conn // nil until needed, and after a disconnect
-	err  error      // a failure that says nothing about size; it makes the whole probe inconclusive
+	err  error      // a failure unrelated to size; it makes the whole probe inconclusive
 }
 
 // accepts reports whether the broker responds to a request of the given size.

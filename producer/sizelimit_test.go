@@ -11,8 +11,8 @@ import (
 )
 
 func (l *fakeLane) tooLarge() (found *RequestTooLargeError) {
-	l.look(func() {
-		for _, f := range l.faults {
+	l.with(func() {
+		for _, f := range l.errs {
 			if err, ok := f.Err.(*RequestTooLargeError); ok && f.Class == route.Refused { //nolint:errorlint // it is not wrapped
 				found = err
 			}
@@ -52,14 +52,14 @@ func TestBatchAboveTheRequestLimitFailsAloneUntilTheLimitIsRaised(t *testing.T) 
 	large.size = 90_000
 	large.slot.Attach(large)
 	large.add(1)
-	eventually(t, func() bool { return large.tooLarge() != nil }, "the batch is not rejected")
+	eventually(t, func() bool { return large.tooLarge() != nil }, "the batch is rejected")
 	require.Equal(t, 50_000, large.tooLarge().Limit)
 
 	var before int
-	small.look(func() { before = len(small.faults) })
+	small.with(func() { before = len(small.errs) })
 	small.add(100)
 	r.finish(small)
-	require.Len(t, small.faults, before)
+	require.Len(t, small.errs, before)
 
 	r.k.maxRequest.Store(100_000)
 	r.k.drop(0) // a broker restart
@@ -76,6 +76,6 @@ func TestRepeatedDisconnectsAreNotMistakenForARequestLimit(t *testing.T) {
 	l.slot.Attach(l)
 	l.add(1)
 	r.finish(l)
-	require.NotEmpty(t, l.faults)
-	require.False(t, slices.ContainsFunc(l.faults, func(f *route.Fault) bool { return f.Class != route.Ambiguous }))
+	require.NotEmpty(t, l.errs)
+	require.False(t, slices.ContainsFunc(l.errs, func(f *route.Fault) bool { return f.Class != route.Ambiguous }))
 }

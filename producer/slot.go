@@ -9,15 +9,18 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Lane is the sending side of one partition, as the producer sees it. Its methods don't block.
+// Lane is the producer's view of one mirrored partition. Its methods must not block.
 type Lane interface {
-	// Next is the size in bytes of the batch that Take would hand out; 0 = none now; negative = the lane needs a query first.
+	// Next returns the size in bytes of the batch that Take would return. It returns 0 if no batch is ready, and a
+	// negative value if the lane needs a query first.
 	Next() int
-	// Take hands out the next batch, nil if there is none after all; all: it must go with acks=all. Each batch taken is answered once.
+	// Take returns the next batch, or nil if none is ready any more. all means that the batch requires acks=all. The
+	// batch must stay valid until HandleResponse, which is called exactly once for it.
 	Take() (b batch.Batch, all bool)
-	// SentAll tells that the batch taken last went with acks=all although the lane did not ask for it.
+	// SentAll reports that the last batch was sent with acks=all although the lane did not require it.
 	SentAll()
-	// HandleResponse passes on the response to the oldest batch in flight: its base offset (-1 if unknown) or its error.
+	// HandleResponse delivers the result of the oldest batch in flight: its base offset (-1 if unknown) or its error.
+	// all is true if the batch was sent with acks=all.
 	HandleResponse(all bool, base route.Offset, f *route.Fault)
 	// NextQuery returns the query to send now or, if none is due yet, the time at which to call again.
 	NextQuery() (q offsets.Query, due time.Time)
@@ -25,37 +28,37 @@ type Lane interface {
 	HandleQueryResult(h offsets.QueryResult, f *route.Fault)
 }
 
-// Slot is a lane's place in the producer.
+// Slot is a lane's registration in the producer.
 type Slot struct {
-	producer *Producer
-	target   route.Partition
-	company  *atomic.Int32 // slots of this target partition, this one included
-	lane     Lane
+	producer  *Producer
+	target    route.Partition
+	slotCount *atomic.Int32 // number of slots with this target partition, including this one
+	lane      Lane
 
-	queued atomic.Bool // in its link's queue, or in the control loop's list
-	gone   atomic.Bool
-	link   atomic.Pointer[link]
+	queued   atomic.Bool // the slot is in its link's or the control loop's queue
+	detached atomic.Bool
+	link     atomic.Pointer[link]
 
-	private atomic.Bool // goes over a connection of its own, since its answers were late
-	prompt  atomic.Bool // while it does: the last answer came in time, and the lane has it
+	dedicated atomic.Bool // uses a dedicated link because its responses were slow
+	fast      atomic.Bool // on a dedicated link: the last response was fast, and the lane has received it
 
 	inFlight          atomic.Int32 // batches taken from the lane whose result the lane has not received yet
 	waitsForResponses atomic.Bool  // must be woken when inFlight reaches 0
 
-	flying int    // unanswered batches; belongs to the link and is guarded by its mutex
-	read   found  // of the target's log; belongs to the inquiry under way
-	build  uint64 // the request that a batch was last taken for; belongs to the sender that took the slot from its queue
+	linkBatches int       // batches in flight on the link; guarded by link.mu
+	read        scanState // owned by the running query
+	build       uint64    // number of the last request with a batch of this slot; owned by the sender
 }
 
-// Wake says that the lane may have something to send or to ask. It neither blocks nor calls the lane, so it may be called with the lane's
-// lock held.
+// Wake signals that the lane may have a batch or a query. It does not block and does not call the lane, so the caller
+// may hold the lane's lock.
 func (s *Slot) Wake() {
-	if s.lane == nil || s.gone.Load() || s.queued.Swap(true) {
+	if s.lane == nil || s.detached.Load() || s.queued.Swap(true) {
 		return
 	}
 	if l := s.link.Load(); l != nil {
 		l.push(s)
 		return
 	}
-	s.producer.ask(s)
+	s.producer.enqueueQuery(s)
 }
