@@ -83,7 +83,9 @@ type BrokerError struct {
 }
 
 // Error names the address.
-func (e *BrokerError) Error() string { return fmt.Sprintf("broker %s: %v", e.Address, e.Err) }
+func (e *BrokerError) Error() string {
+	return fmt.Sprintf("broker %s: %s", e.Address, WithoutAddresses(e.Err))
+}
 
 // Unwrap returns the cause.
 func (e *BrokerError) Unwrap() error { return e.Err }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
@@ -33,7 +32,7 @@ func (s *session) connect(cfg Config) error {
 	}
 	client, err := sarama.NewClient(cfg.Bootstrap, settings)
 	if err != nil {
-		return fmt.Errorf("connect: %w", err)
+		return cfg.explainConnect(err)
 	}
 	if s.admin, err = sarama.NewClusterAdminFromClient(client); err != nil {
 		s.admin = nil
@@ -293,7 +292,7 @@ type AuthenticationError struct {
 
 // Error names the mechanism.
 func (e *AuthenticationError) Error() string {
-	return "authenticate with " + strings.ToUpper(e.Mechanism) + ": " + e.Err.Error()
+	return DescribeSASLFailure(e.Mechanism, "", e.Err, "")
 }
 
 // Unwrap returns the cause.

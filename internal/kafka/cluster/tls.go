@@ -46,7 +46,7 @@ func (c Config) TLSConfig() (*tls.Config, error) {
 func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
-		return nil, fmt.Errorf("dial %s: %w", address, err)
+		return nil, &DialError{Address: address, Err: err}
 	}
 	secure, err := c.TLSConfig()
 	if err != nil {
@@ -57,7 +57,7 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	var plain net.Dialer
 	conn, err := plain.DialContext(ctx, "tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("dial %s: %w", address, err)
+		return nil, &DialError{Address: address, Err: err}
 	}
 	if secure == nil {
 		return conn, nil
@@ -68,7 +68,7 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	encrypted := tls.Client(conn, secure)
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("connect to %s with TLS: %w", address, c.ExplainDisconnect(StageTLSHandshake, err))
+		return nil, &DialError{Address: address, Err: c.ExplainDisconnect(StageTLSHandshake, err)}
 	}
 	return encrypted, nil
 }

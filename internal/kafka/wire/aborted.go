@@ -9,14 +9,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
-// Aborted tells, batch by batch in the order of the log, what belongs to aborted transactions. The zero value is ready.
+// Aborted identifies the batches of aborted transactions in a Fetch response. The zero value is ready to use.
 type Aborted struct {
 	on     bool
 	list   []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
-	active []int64                                              // producers whose transaction is aborted; few
+	active []int64                                              // IDs of producers with an aborted transaction at the current offset
 }
 
-// Begin takes the list of a Fetch answer, which it sorts; without on nothing counts as aborted.
+// Reset starts a new partition response. It sorts list, the response's aborted transactions, in place. If on is false,
+// batches of aborted transactions are kept.
 func (a *Aborted) Begin(list []kmsg.FetchResponseTopicPartitionAbortedTransaction, on bool) {
 	a.on, a.list, a.active = on, list, a.active[:0]
 	slices.SortFunc(list, func(x, y kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
@@ -24,7 +25,8 @@ func (a *Aborted) Begin(list []kmsg.FetchResponseTopicPartitionAbortedTransactio
 	})
 }
 
-// Keeps is false for control batches and for those of an aborted transaction. Every batch must be shown.
+// Keeps returns false for control batches and for batches of aborted transactions. The caller must pass every batch, in
+// log order, because abort markers update the state.
 func (a *Aborted) Keeps(b batch.Batch) bool {
 	for len(a.list) > 0 && a.list[0].FirstOffset <= int64(b.LastOffset()) {
 		if !slices.Contains(a.active, a.list[0].ProducerID) {

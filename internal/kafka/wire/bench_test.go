@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// BenchmarkProduce sends requests of eight batches to a peer that answers at once.
+// BenchmarkProduce sends requests with eight batches to a peer that responds immediately.
 func BenchmarkProduce(b *testing.B) {
 	for _, size := range []int{16 << 10, 64 << 10} {
 		b.Run(strconv.Itoa(size>>10)+"K", func(b *testing.B) {
@@ -19,7 +19,7 @@ func BenchmarkProduce(b *testing.B) {
 			resp := kmsg.NewPtrProduceResponse()
 			resp.Version = maxProduce
 			resp.Topics = []kmsg.ProduceResponseTopic{{Topic: "topic", Partitions: make([]kmsg.ProduceResponseTopicPartition, 8)}}
-			ready := answer(0, resp)
+			ready := encodeResponse(0, resp)
 			go func() {
 				var head [12]byte
 				for {
@@ -60,7 +60,7 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-// BenchmarkFetch takes answers of eight partitions from a peer that has them ready.
+// BenchmarkFetch reads pre-encoded responses with eight partitions.
 func BenchmarkFetch(b *testing.B) {
 	for _, size := range []int{16 << 10, 64 << 10} {
 		b.Run(strconv.Itoa(size>>10)+"K", func(b *testing.B) {
@@ -71,7 +71,7 @@ func BenchmarkFetch(b *testing.B) {
 			for i := range 8 {
 				resp.Topics[0].Partitions[i].RecordBatches = make([]byte, size)
 			}
-			ready := answer(0, resp)
+			ready := encodeResponse(0, resp)
 			go func() {
 				for {
 					f, err := p.receive()

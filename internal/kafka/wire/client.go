@@ -17,50 +17,51 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-const triesPerKind = 3 // brokers of one kind that are asked before the bootstrap addresses
+const triesPerKind = 3 // maximum number of connected, and of unconnected, brokers to try
 
 var (
-	errUnknownBroker = errors.New("the cluster's metadata has no such broker")
-	errNobody        = errors.New("every broker is known to be silent or was tried a moment ago")
+	errUnknownBroker = errors.New("the broker is not in the cluster metadata (check that it is running)")
+	errAllOverdue    = errors.New("all brokers have overdue responses (check the brokers' load and the network)")
 )
 
-// Client knows the brokers of one cluster. Its methods may be called from any goroutine.
+// Client tracks the brokers of one cluster and sends requests to them. It is safe for concurrent use.
 type Client struct {
-	cluster   cluster.Config
-	mechanism sasl.Mechanism // nil without SASL
-	cfg       Config
-	log       hclog.Logger
-	identity  atomic.Pointer[cluster.Identity] // as of the newest connection; never nil
-	patience  atomic.Int64                     // how long any broker may take to answer before the next one is asked; a time.Duration
+	cluster      cluster.Config
+	mechanism    sasl.Mechanism // nil without SASL
+	cfg          Config
+	log          hclog.Logger
+	identity     atomic.Pointer[cluster.Identity] // from the most recent connection; never nil
+	probeTimeout atomic.Int64                     // time.Duration to wait for a broker before trying the next one
 
 	mu       sync.Mutex
 	closed   bool
-	id       string // of the cluster, from its first Metadata; stays
+	id       string // cluster ID from the first Metadata response; never changes
 	brokers  map[int32]Broker
-	order    []int32 // the keys of brokers, in the cluster's order
+	order    []int32 // keys of brokers, in Metadata order
 	controls map[string]*control
-	turn     int // rotates who is asked first
+	rotation int // rotates the broker that is tried first
 }
 
-// NewClient checks the configuration. It connects to nobody: each method does when it has to.
+// NewClient validates the configuration and returns a client with the default timeouts. Connections are opened on
+// demand.
 func NewClient(cfg cluster.Config, log hclog.Logger) (*Client, error) {
 	return New(cfg, DefaultConfig(), log)
 }
 
-// New is NewClient with bounds of one's own.
+// New is like NewClient, but uses the timeouts and limits in cfg.
 func New(cl cluster.Config, cfg Config, log hclog.Logger) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
-		return nil, fmt.Errorf("check client: %w", err)
+		return nil, fmt.Errorf("invalid Kafka client configuration: %w", err)
 	}
 	if err := cl.Validate(); err != nil {
-		return nil, fmt.Errorf("check cluster: %w", err)
+		return nil, fmt.Errorf("invalid cluster configuration: %w", err)
 	}
 	mechanism, err := cl.Mechanism()
 	if err != nil {
-		return nil, fmt.Errorf("check cluster: %w", err)
+		return nil, fmt.Errorf("invalid cluster configuration: %w", err)
 	}
 	c := &Client{cluster: cl, mechanism: mechanism, cfg: cfg, log: log, controls: make(map[string]*control)}
-	c.patience.Store(int64(cfg.ProbeTimeout))
+	c.probeTimeout.Store(int64(cfg.ProbeTimeout))
 	c.identity.Store(new(cl.Identity()))
 	return c, nil
 }
@@ -96,7 +97,8 @@ func (c *Client) clientID() string {
 	return c.cluster.ClientID
 }
 
-// Close ends the client's own connections, and what waits on them fails. Connections from Dial are the callers' to close. Idempotent.
+// Close closes the control connections and fails their in-flight requests. It does not close connections returned by
+// Dial. It is safe to call more than once.
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -110,8 +112,8 @@ func (c *Client) Close() {
 	}
 }
 
-// Dial makes a connection of the caller's own to a broker. The caller closes it. Nothing holds a
-// caller back who dials a dead broker again and again.
+// Dial opens a dedicated connection to a broker. The caller must close it. Dial has no backoff, so the caller must
+// limit its own retries.
 func (c *Client) Dial(ctx context.Context, broker int32) (*Conn, error) {
 	b, err := c.find(ctx, broker)
 	if err != nil {
@@ -120,11 +122,11 @@ func (c *Client) Dial(ctx context.Context, broker int32) (*Conn, error) {
 	return c.dial(ctx, broker, b.Addr, c.cfg.DialTimeout)
 }
 
-// Request asks one broker over the client's control connection to it, in the newest version that both speak. Broker -1 asks any: another
-// one if the first can't be reached, so the request must be one that may be sent twice.
+// Request sends req over the shared control connection to a broker, using the highest version that both sides support.
+// If broker is -1, Request tries several brokers in turn, so req must be safe to send twice.
 func (c *Client) Request(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	if broker < 0 {
-		return c.askAny(ctx, req, func(kmsg.Response) error { return nil })
+		return c.requestAny(ctx, req, func(kmsg.Response) error { return nil })
 	}
 	b, err := c.find(ctx, broker)
 	if err != nil {
@@ -137,7 +139,7 @@ func (c *Client) Request(ctx context.Context, broker int32, req kmsg.Request) (k
 	return conn.Call(ctx, req)
 }
 
-// find gives a broker's address, from a fresh Metadata if it is not known.
+// find returns a broker's address. It refreshes the metadata once if the broker is unknown.
 func (c *Client) find(ctx context.Context, id int32) (Broker, error) {
 	for try := range 2 {
 		c.mu.Lock()
@@ -150,70 +152,71 @@ func (c *Client) find(ctx context.Context, id int32) (Broker, error) {
 			break
 		}
 		if _, err := c.metadata(ctx, []string{}); err != nil {
-			return Broker{}, fmt.Errorf("find broker %d: %w", id, err)
+			return Broker{}, err
 		}
 	}
-	return Broker{}, &LinkError{Op: "find broker", Cluster: c.cluster.Label(), Broker: id, Addr: "unknown", Err: errUnknownBroker}
+	return Broker{}, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: id, Err: errUnknownBroker}
 }
 
-// askAny asks brokers in turn until one answers what accept takes.
-func (c *Client) askAny(ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error) (kmsg.Response, error) {
-	var faults []error
+// requestAny tries brokers in turn until one returns a response for which accept returns nil.
+func (c *Client) requestAny(ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error) (kmsg.Response, error) {
+	var errs []error
 	for _, b := range c.candidates() {
-		r, err := c.ask(ctx, b, req)
+		r, err := c.tryBroker(ctx, b, req)
 		if err == nil {
 			if err = accept(r); err == nil {
 				return r, nil
 			}
-			err = fmt.Errorf("refuse answer of %s: %w", b.Addr, err)
+			err = &responseError{peer: describePeer(c.cluster.Label(), b.ID, b.Addr), key: req.Key(), err: err}
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
-	if len(faults) == 0 {
-		return nil, &LinkError{Op: "ask any broker", Cluster: c.cluster.Label(), Broker: -1, Addr: "all", Err: errNobody}
+	if len(errs) == 0 {
+		return nil, &LinkError{Op: "cannot send request", Cluster: c.cluster.Label(), Broker: -1, Err: errAllOverdue}
 	}
-	return nil, errors.Join(faults...)
+	return nil, allFailedError(errs)
 }
 
-// ask asks one of several who would do, so it does not wait long. How long is learnt: over a thin link the answer about many topics takes
-// its time, and so do the ten round trips of a connection with TLS and SCRAM.
-func (c *Client) ask(ctx context.Context, b Broker, req kmsg.Request) (kmsg.Response, error) {
-	patience := time.Duration(c.patience.Load())
-	conn, err := c.control(ctx, b, min(patience, c.cfg.DialTimeout))
+// tryBroker sends req with a short timeout, because other brokers can serve it too. The timeout adapts: it doubles
+// after a timeout and is four times the response time after a success. On a slow network, a large Metadata response or
+// the roughly ten round trips of a TLS and SCRAM handshake can exceed any fixed short timeout.
+func (c *Client) tryBroker(ctx context.Context, b Broker, req kmsg.Request) (kmsg.Response, error) {
+	limit := time.Duration(c.probeTimeout.Load())
+	conn, err := c.control(ctx, b, min(limit, c.cfg.DialTimeout))
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-			c.setPatience(2 * patience)
+			c.setProbeTimeout(2 * limit)
 		}
 		return nil, err
 	}
-	short, cancel := context.WithTimeout(ctx, patience)
+	short, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	started := time.Now()
 	r, err := conn.Call(short, req)
 	switch {
 	case err == nil:
-		patience = 4 * time.Since(started)
+		limit = 4 * time.Since(started)
 	case short.Err() != nil && ctx.Err() == nil:
-		patience *= 2
-		err = &LinkError{Op: "await answer to " + kmsg.NameForKey(req.Key()), Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: err}
+		limit *= 2
+		err = &LinkError{Op: opNoResponse(req.Key()), Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: &timeoutError{err}}
 	}
-	c.setPatience(patience)
+	c.setProbeTimeout(limit)
 	return r, err
 }
 
-func (c *Client) setPatience(d time.Duration) {
-	c.patience.Store(int64(min(max(d, c.cfg.ProbeTimeout), c.cfg.RequestTimeout)))
+func (c *Client) setProbeTimeout(d time.Duration) {
+	c.probeTimeout.Store(int64(min(max(d, c.cfg.ProbeTimeout), c.cfg.RequestTimeout)))
 }
 
-// candidates lists whom to ask when any broker will do: those we are connected to, some others that we know, then the bootstrap
-// addresses. Who lets us wait already is left out.
+// candidates lists the brokers to try for a request that any broker can serve: connected brokers, other known brokers,
+// then the bootstrap addresses. It skips brokers with an overdue response.
 func (c *Client) candidates() []Broker {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.turn++
+	c.rotation++
 	var live, idle []Broker
 	seen := make(map[string]bool)
 	sort := func(b Broker) {
@@ -226,24 +229,24 @@ func (c *Client) candidates() []Broker {
 		switch {
 		case conn == nil:
 			idle = append(idle, b)
-		case conn.OldestWait() < time.Duration(c.patience.Load()):
+		case conn.OldestWait() < time.Duration(c.probeTimeout.Load()):
 			live = append(live, b)
 		}
 	}
 	for i := range c.order {
-		sort(c.brokers[c.order[(i+c.turn)%len(c.order)]])
+		sort(c.brokers[c.order[(i+c.rotation)%len(c.order)]])
 	}
 	out := slices.Concat(live[:min(len(live), triesPerKind)], idle[:min(len(idle), triesPerKind)])
 	live, idle = nil, nil
 	for i := range c.cluster.Bootstrap {
-		sort(Broker{ID: -1, Addr: c.cluster.Bootstrap[(i+c.turn)%len(c.cluster.Bootstrap)]})
+		sort(Broker{ID: -1, Addr: c.cluster.Bootstrap[(i+c.rotation)%len(c.cluster.Bootstrap)]})
 	}
 	return slices.Concat(out, live, idle)
 }
 
-// belongs refuses an answer from another cluster than the first one: an address may have gone to a broker of a stranger, and what is
-// forwarded must not end up there.
-func (c *Client) belongs(id *string) error {
+// checkClusterID pins the first cluster ID and returns a *ClusterError for any other ID. A broker's address may be
+// reassigned to a broker of another cluster, and records must not be produced there.
+func (c *Client) checkClusterID(id *string) error {
 	if id == nil {
 		return nil
 	}
@@ -256,8 +259,9 @@ func (c *Client) belongs(id *string) error {
 	return nil
 }
 
-// learn takes over the brokers of a Metadata answer, and closes control connections to addresses that are no more.
-func (c *Client) learn(order []int32, brokers map[int32]Broker) {
+// setBrokers stores the brokers from a Metadata response and closes control connections to addresses that are no longer
+// in use.
+func (c *Client) setBrokers(order []int32, brokers map[int32]Broker) {
 	wanted := make(map[string]bool, len(brokers))
 	for _, b := range brokers {
 		wanted[b.Addr] = true
@@ -265,17 +269,17 @@ func (c *Client) learn(order []int32, brokers map[int32]Broker) {
 	for _, addr := range c.cluster.Bootstrap {
 		wanted[addr] = true
 	}
-	var gone []*control
+	var unused []*control
 	c.mu.Lock()
 	c.brokers, c.order = brokers, order
 	for addr, ctl := range c.controls {
 		if !wanted[addr] {
-			gone = append(gone, ctl)
+			unused = append(unused, ctl)
 			delete(c.controls, addr)
 		}
 	}
 	c.mu.Unlock()
-	for _, ctl := range gone {
+	for _, ctl := range unused {
 		ctl.close()
 	}
 }

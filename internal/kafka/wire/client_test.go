@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// fetchOne fetches from offset 0 of one partition.
+// fetchRequest builds a request for offset 0 of one partition.
 func fetchRequest(topic string, id route.TopicID, partition int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 100, 1, 1<<20
@@ -38,7 +38,7 @@ func TestProduceAndFetchThroughRealFrames(t *testing.T) {
 		version int16
 	}{
 		{name: "newest", byID: true, version: maxFetch},
-		{name: "no topic ids at hand", version: maxFetchByName},
+		{name: "without topic IDs", version: maxFetchByName},
 		{name: "Kafka 1.0", opts: []kfake.Opt{kfake.MaxVersions(kversion.V1_0_0())}, byID: true, version: 6},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -71,10 +71,10 @@ func TestProduceAndFetchThroughRealFrames(t *testing.T) {
 			require.Equal(t, "a", got.Topics[0].Topic)
 			require.NoError(t, kerr.ErrorForCode(got.Topics[0].Partitions[0].ErrorCode))
 			records := got.Topics[0].Partitions[0].RecordBatches
-			require.Equal(t, want[16:], records[16:], "all but offset, length and leader epoch")
+			require.Equal(t, want[16:], records[16:], "everything after the offset, length and leader epoch must be unchanged")
 			require.Equal(t, int64(len(s.Bytes())), pool.Budget().Used())
 			s.Release()
-			require.Equal(t, byte(0xdb), records[30], "the batch is no slice of the slab")
+			require.Equal(t, byte(0xdb), records[30], "the batch must be a slice of the slab")
 			require.Zero(t, pool.Budget().Used())
 		})
 	}
@@ -110,7 +110,7 @@ func TestQueries(t *testing.T) {
 		require.NoError(t, got[p0].Err)
 		require.Equal(t, row.want, got[p0].Offset)
 	}
-	kc.ControlKey(int16(kmsg.DescribeProducers), func(req kmsg.Request) (kmsg.Response, error, bool) { // kfake tells of transactions only
+	kc.ControlKey(int16(kmsg.DescribeProducers), func(req kmsg.Request) (kmsg.Response, error, bool) { // kfake reports only transactional producers
 		resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
 		rp := kmsg.NewDescribeProducersResponseTopicPartition()
 		rp.ActiveProducers = []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{{ProducerID: id, ProducerEpoch: 7, LastSequence: 4, LastTimestamp: 99}}
@@ -134,7 +134,7 @@ func idempotent(b []byte, id int64, epoch int16, sequence int32) []byte {
 		panic(err)
 	}
 	patched.ProducerID, patched.ProducerEpoch, patched.FirstSequence = id, epoch, sequence
-	return sealed(patched.AppendTo(nil))
+	return withCRC(patched.AppendTo(nil))
 }
 
 func TestProducerIDIsAskedForAgainWhileTheBrokerLoads(t *testing.T) {
@@ -186,7 +186,7 @@ func TestListOffsetsFailsPerPartition(t *testing.T) {
 	require.Equal(t, int32(77), link.Broker)
 }
 
-// A partition that an answer leaves out must not look as if the broker had said that it remembers nothing of it.
+// A partition that is missing from the response must not look like a partition without producer state.
 func TestDescribeProducersFailsWhereTheAnswerSaysNothing(t *testing.T) {
 	t.Parallel()
 	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "a"))
@@ -226,7 +226,7 @@ func TestMetadataOfUnknownTopicCreatesNothing(t *testing.T) {
 	}
 }
 
-// silentAddr is a listener that accepts and says nothing, as a paused broker does.
+// silentAddr returns the address of a listener that never responds, like a paused broker.
 func silentAddr(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -281,24 +281,24 @@ func TestKnownBrokersServeWhenBootstrapIsGone(t *testing.T) {
 	}
 }
 
-// The address of a broker goes to a broker of another cluster.
+// A broker's address is reassigned to a broker of another cluster.
 func TestStrangersAreRefused(t *testing.T) {
 	t.Parallel()
-	stranger := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.ClusterID("stranger"))
-	ours := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.ClusterID("ours"))
-	c := newClient(t, cluster.Config{Bootstrap: ours.ListenAddrs()}, quick())
+	otherCluster := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.ClusterID("stranger"))
+	original := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.ClusterID("ours"))
+	c := newClient(t, cluster.Config{Bootstrap: original.ListenAddrs()}, quick())
 	m, err := c.Metadata(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "ours", m.ClusterID)
-	c.learn([]int32{0}, map[int32]Broker{0: {ID: 0, Addr: stranger.ListenAddrs()[0]}})
+	c.setBrokers([]int32{0}, map[int32]Broker{0: {ID: 0, Addr: otherCluster.ListenAddrs()[0]}})
 	_, err = c.Dial(t.Context(), 0)
 	var wrong *ClusterError
 	require.ErrorAs(t, err, &wrong)
 	require.Equal(t, ClusterError{Want: "ours", Got: "stranger"}, *wrong)
 	m, err = c.Metadata(t.Context(), "a")
-	require.NoError(t, err, "the bootstrap address still leads to our cluster")
+	require.NoError(t, err, "the bootstrap address still belongs to the original cluster")
 	require.Equal(t, "ours", m.ClusterID)
-	require.Equal(t, ours.ListenAddrs()[0], m.Brokers[0].Addr)
+	require.Equal(t, original.ListenAddrs()[0], m.Brokers[0].Addr)
 }
 
 func TestDeadBrokerIsNotStormed(t *testing.T) {
@@ -332,16 +332,16 @@ func TestRequestSharesOneConnectionAndRedials(t *testing.T) {
 	t.Parallel()
 	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
-	ask := func() error {
+	send := func() error {
 		_, err := c.Request(t.Context(), 0, kmsg.NewPtrMetadataRequest())
 		return err
 	}
-	require.NoError(t, ask())
+	require.NoError(t, send())
 	first := c.controls[kc.ListenAddrs()[0]].live()
-	require.NoError(t, ask())
+	require.NoError(t, send())
 	require.Same(t, first, c.controls[kc.ListenAddrs()[0]].live())
 	first.Close()
-	require.NoError(t, ask())
+	require.NoError(t, send())
 	require.NotSame(t, first, c.controls[kc.ListenAddrs()[0]].live())
 }
 
@@ -363,7 +363,7 @@ func TestClosedClientRefuses(t *testing.T) {
 	case err := <-got:
 		require.ErrorIs(t, err, ErrClosed)
 	case <-time.After(2 * time.Second):
-		t.Fatal("closing a client leaves a dial waiting")
+		t.Fatal("Close did not cancel the dial in progress")
 	}
 	_, err := c.Metadata(t.Context())
 	require.ErrorIs(t, err, ErrClosed)
@@ -377,12 +377,12 @@ func TestPatienceGrowsWithSilenceAndEndsWithAnAnswer(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := c.Metadata(t.Context())
 		require.Error(t, err)
-		return time.Duration(c.patience.Load()) >= 4*cfg.ProbeTimeout
+		return time.Duration(c.probeTimeout.Load()) >= 4*cfg.ProbeTimeout
 	}, 20*time.Second, cfg.RedialLimit)
 	kc := newCluster(t, kfake.NumBrokers(1))
-	c.setPatience(cfg.RequestTimeout)
-	c.learn([]int32{0}, map[int32]Broker{0: {Addr: kc.ListenAddrs()[0]}})
+	c.setProbeTimeout(cfg.RequestTimeout)
+	c.setBrokers([]int32{0}, map[int32]Broker{0: {Addr: kc.ListenAddrs()[0]}})
 	_, err := c.Metadata(t.Context())
 	require.NoError(t, err)
-	require.Less(t, time.Duration(c.patience.Load()), cfg.RequestTimeout)
+	require.Less(t, time.Duration(c.probeTimeout.Load()), cfg.RequestTimeout)
 }

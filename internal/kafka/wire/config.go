@@ -7,25 +7,34 @@ import (
 )
 
 const (
-	readBufferBytes = 64 << 10 // larger reads bypass it, straight into a slab
-	keepBufferBytes = 1 << 20  // a request buffer that grew larger is not kept
-	pieceBytes      = 1 << 20  // an answer's deadline is renewed for each piece that arrives: a slow link is not a dead one
+	readBufferBytes = 64 << 10 // larger reads bypass the buffer and go directly into a slab
+	keepBufferBytes = 1 << 20  // a larger request buffer is not reused
+	readChunkBytes  = 1 << 20  // the read deadline is extended after each chunk of this size
 )
 
-// Config bounds what a client and its connections wait for. The defaults serve; tests shorten them.
+// Config holds the timeouts and limits of a client and its connections. Tests use shorter timeouts than the defaults.
 type Config struct {
-	RequestTimeout time.Duration // from when a request is the oldest unanswered one to its answer; a request's own waiting comes on top
-	ProduceMargin  time.Duration // the same for a Produce, on top of its own Timeout
-	DialTimeout    time.Duration // for a connection, with TLS, versions and authentication
-	ProbeTimeout   time.Duration // the same, and the time for an answer at first, when any broker will do and the next may be tried instead
-	WriteGrace     time.Duration // for a write to end after its own answer has come
-	RenewalGap     time.Duration // least time between two authentications of a connection: brokers refuse more than one a second
-	RedialBackoff  time.Duration // between two tries to reach the same address, at first; doubles up to RedialLimit
-	RedialLimit    time.Duration
-	MaxFrameBytes  int // largest answer
+	// RequestTimeout limits the wait for a response, counted from when the request becomes the oldest in flight. The
+	// request's own broker-side wait, such as a Fetch's max wait, is added.
+	RequestTimeout time.Duration
+	// ProduceMargin replaces RequestTimeout for Produce requests. It is added to Produce.Timeout.
+	ProduceMargin time.Duration
+	// DialTimeout limits connecting, including TLS, version negotiation and authentication.
+	DialTimeout time.Duration
+	// ProbeTimeout is the initial timeout for connecting and for the response when any broker can serve a request.
+	ProbeTimeout time.Duration
+	// WriteGrace is how long a write may continue after the response to that request has arrived.
+	WriteGrace time.Duration
+	// ReauthInterval is the minimum time between authentications on a connection. Brokers allow one per second.
+	ReauthInterval time.Duration
+	// RedialBackoff is the initial delay between connection attempts to an address. It doubles up to RedialLimit.
+	RedialBackoff time.Duration
+	RedialLimit   time.Duration
+	// MaxFrameBytes is the maximum size of a response.
+	MaxFrameBytes int
 }
 
-// DefaultConfig gives the values that are used everywhere but in tests.
+// DefaultConfig returns the production values.
 func DefaultConfig() Config {
 	return Config{
 		RequestTimeout: 30 * time.Second,
@@ -33,16 +42,16 @@ func DefaultConfig() Config {
 		DialTimeout:    10 * time.Second,
 		ProbeTimeout:   3 * time.Second,
 		WriteGrace:     5 * time.Second,
-		RenewalGap:     1100 * time.Millisecond,
+		ReauthInterval: 1100 * time.Millisecond,
 		RedialBackoff:  200 * time.Millisecond,
 		RedialLimit:    10 * time.Second,
 		MaxFrameBytes:  256 << 20,
 	}
 }
 
-// Validate names every value that is out of bounds.
+// Validate returns an error that lists every invalid value.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	for _, d := range []struct {
 		name  string
 		value time.Duration
@@ -52,18 +61,18 @@ func (c Config) Validate() error {
 		{"DialTimeout", c.DialTimeout},
 		{"ProbeTimeout", c.ProbeTimeout},
 		{"WriteGrace", c.WriteGrace},
-		{"RenewalGap", c.RenewalGap},
+		{"ReauthInterval", c.ReauthInterval},
 		{"RedialBackoff", c.RedialBackoff},
 	} {
 		if d.value <= 0 {
-			faults = append(faults, fmt.Errorf("%s %s: must be positive", d.name, d.value))
+			errs = append(errs, fmt.Errorf("%s %s: must be positive", d.name, d.value))
 		}
 	}
 	if c.RedialLimit < c.RedialBackoff {
-		faults = append(faults, fmt.Errorf("RedialLimit %s: must not be below RedialBackoff", c.RedialLimit))
+		errs = append(errs, fmt.Errorf("RedialLimit %s: must not be below RedialBackoff", c.RedialLimit))
 	}
 	if c.MaxFrameBytes < 1<<10 {
-		faults = append(faults, fmt.Errorf("MaxFrameBytes %d: must be at least 1024", c.MaxFrameBytes))
+		errs = append(errs, fmt.Errorf("MaxFrameBytes %d: must be at least 1024", c.MaxFrameBytes))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -13,39 +13,39 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// Conn is one connection to one broker. Its methods may be called from any goroutine but from a done callback (see Produce), with the
-// exceptions that are named there.
+// Conn is a pipelined connection to one broker. It is safe for concurrent use. Some methods must not be called from a
+// Produce callback; see [Conn.Produce].
 //
-// Lock order: sem before mu. Nothing is written without sem, nothing blocks while mu is held.
+// Lock order: sem before mu. Writing to the socket requires sem. No code blocks while it holds mu.
 type Conn struct {
-	client   *Client
-	stage    atomic.Int32 // a cluster.Stage
-	broker   int32
-	addr     string
-	cfg      Config
-	format   *kmsg.RequestFormatter
-	versions versions
-	nc       net.Conn
-	in       *bufio.Reader
-	answer   []byte // scratch of the reading goroutine
+	client     *Client
+	stage      atomic.Int32 // a cluster.Stage
+	broker     int32
+	addr       string
+	cfg        Config
+	format     *kmsg.RequestFormatter
+	versions   versions
+	nc         net.Conn
+	in         *bufio.Reader
+	produceBuf []byte // reused for Produce responses; owned by the reader goroutine
 
-	sem   chan struct{} // held by whoever writes
+	sem   chan struct{} // held while writing a request
 	out   writer        // guarded by sem
 	corr  int32         // guarded by sem
 	login login         // guarded by sem
 
 	mu             sync.Mutex
-	cond           *sync.Cond // a write has returned, a request was answered, or the connection failed
+	cond           *sync.Cond // signaled when a write returns, a request completes or the connection fails
 	waiting        queue
 	throttledUntil time.Time
-	sessions       map[int32]int16 // fetch session id → version that the session was opened with
+	sessions       map[int32]int16 // fetch session ID → Fetch version that opened the session
 	err            error
 
 	failed chan struct{} // closed at the first failure
-	done   chan struct{} // closed when the reading goroutine is gone
+	done   chan struct{} // closed when the reader goroutine has exited
 }
 
-// waiter is one request that has no answer yet.
+// waiter is an in-flight request.
 type waiter struct {
 	next    *waiter
 	corr    int32
@@ -55,19 +55,19 @@ type waiter struct {
 	resp    kmsg.Response
 	written bool // guarded by Conn.mu
 
-	produced func(*kmsg.ProduceResponse, error) // of a Produce
-	ready    chan struct{}                      // of all others: closed when err and resp are final
+	produced func(*kmsg.ProduceResponse, error) // Produce only
+	ready    chan struct{}                      // other requests: closed when err and resp are final
 	err      error
 
-	pool      *slab.Pool // of a Fetch
+	pool      *slab.Pool // Fetch only
 	reserved  int64
 	body      *slab.Slab
-	abandoned bool // nobody waits any more; guarded by Conn.mu
-	taken     bool // the reservation has gone into body; guarded by Conn.mu
+	abandoned bool // the caller stopped waiting; guarded by Conn.mu
+	taken     bool // body now holds the reservation; guarded by Conn.mu
 	finished  bool // err, resp and body are final; guarded by Conn.mu
 }
 
-// queue is the unanswered requests, oldest first.
+// queue holds the in-flight requests, oldest first.
 type queue struct {
 	head, tail *waiter
 	requests   int
@@ -98,13 +98,13 @@ func (q *queue) pop() {
 	q.since = time.Now()
 }
 
-// login is how a connection's session is renewed.
+// login holds the SASL re-authentication state of a connection.
 type login struct {
 	renew func() error // nil without SASL
 	due   time.Time
 }
 
-// newConn starts the goroutine that reads answers. The connection is not negotiated yet.
+// newConn starts the reader goroutine. The caller must still negotiate API versions.
 func newConn(nc net.Conn, broker int32, addr string, client *Client) *Conn {
 	clientID := client.clientID()
 	c := &Conn{
@@ -118,18 +118,18 @@ func newConn(nc net.Conn, broker int32, addr string, client *Client) *Conn {
 	c.stage.Store(int32(cluster.StageAPIVersions))
 	c.cond = sync.NewCond(&c.mu)
 	c.out = newWriter(nc, clientID)
-	go c.read() // owned by the connection: Close waits for done
+	go c.read() // Close waits for this goroutine through c.done
 	return c
 }
 
-// Addr is the host:port at the other end.
+// Addr returns the broker's host:port.
 func (c *Conn) Addr() string { return c.addr }
 
-// MaxVersion is the newest version of a request that both ends speak, -1 when there is none.
+// MaxVersion returns the highest version of an API that both sides support, or -1 if there is none.
 func (c *Conn) MaxVersion(key int16) int16 { return c.versions.max(key) }
 
-// OldestWait is for how long the oldest unanswered request has been the oldest, 0 when everything is answered. What the broker throttles us for
-// does not count: it does not read before then (KIP-219).
+// OldestWait returns how long the oldest in-flight request has been at the head of the queue, or 0 if no request is in
+// flight. Throttle time is excluded, because a broker does not read from a throttled connection (KIP-219).
 func (c *Conn) OldestWait() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -143,41 +143,42 @@ func (c *Conn) OldestWait() time.Duration {
 	return max(time.Since(from), 1)
 }
 
-// Unanswered counts requests that have no answer yet, and the bytes of them.
+// InFlight returns the number and total size of the requests that are waiting for a response.
 func (c *Conn) Unanswered() (requests int, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.waiting.requests, c.waiting.bytes
 }
 
-// Throttled is for how long the broker asked us to send nothing more (KIP-219), counted from now.
+// Throttled returns the remaining time for which the broker has throttled this connection (KIP-219).
 func (c *Conn) Throttled() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(time.Until(c.throttledUntil), 0)
 }
 
-// Done is closed when the connection has ended and every request on it was told so.
+// Done returns a channel that is closed when the connection has ended and all its requests have completed.
 func (c *Conn) Done() <-chan struct{} { return c.done }
 
-// Err is why the connection ended, nil while it lives.
+// Err returns the reason why the connection ended, or nil while it is open.
 func (c *Conn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
 }
 
-// Close ends the connection: whatever is unanswered fails, and its done callbacks have returned when Close does. So it must not be called
-// from one of them; Cut may.
+// Close closes the connection, fails all in-flight requests and waits for their callbacks to return. Calling it from a
+// callback deadlocks; use Abort there.
 func (c *Conn) Close() {
 	c.Cut()
 	<-c.done
 }
 
-// Cut is Close without waiting.
-func (c *Conn) Cut() { c.fail("close connection", ErrClosed) }
+// Abort closes the connection without waiting for the callbacks.
+func (c *Conn) Cut() { c.fail("connection closed", ErrClosed) }
 
-// fail keeps the first failure and closes the socket, which wakes the reader and a writer. The reader tells everyone.
+// fail records the first failure and closes the socket, which unblocks the reader and any writer. The reader then fails
+// the in-flight requests.
 func (c *Conn) fail(op string, err error) {
 	c.mu.Lock()
 	if c.err != nil {
@@ -196,7 +197,7 @@ func (c *Conn) fail(op string, err error) {
 	_ = c.nc.Close()
 }
 
-// push makes w the youngest unanswered request. It fails when the connection has ended.
+// push appends w to the in-flight queue. It returns an error if the connection has ended.
 func (c *Conn) push(w *waiter) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -205,12 +206,13 @@ func (c *Conn) push(w *waiter) error {
 	}
 	c.waiting.push(w)
 	if c.waiting.head == w {
-		_ = c.armLocked() // fails on a closed socket only, which the write will find too: w is queued
+		_ = c.setDeadlineLocked() // fails only on a closed socket, which the write also detects
 	}
 	return nil
 }
 
-// pop removes the oldest request once its write has returned: before that, its memory must not go back to its owner.
+// pop removes the oldest request. It first waits for the request's write to return, because the owner may reuse the
+// request's memory as soon as the request completes.
 func (c *Conn) pop() *waiter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -219,15 +221,16 @@ func (c *Conn) pop() *waiter {
 		return nil
 	}
 	if !w.written && c.err == nil {
-		// The answer overtook the end of the write. A broker that has read everything lets it end at once; anything else is
-		// out of step, and nobody reads while we wait here, so the write must end in its own time.
+		// The response arrived before the write returned. If the broker has read the whole request, the write returns
+		// immediately. Otherwise the peer is violating the protocol and the write could block forever, because the read
+		// deadline has no effect while the reader waits here. A write deadline prevents that.
 		_ = c.nc.SetWriteDeadline(time.Now().Add(c.cfg.WriteGrace))
 	}
-	graced := !w.written
+	writePending := !w.written
 	for !w.written {
 		c.cond.Wait()
 	}
-	if graced {
+	if writePending {
 		_ = c.nc.SetWriteDeadline(time.Time{})
 	}
 	c.waiting.pop()
@@ -235,22 +238,22 @@ func (c *Conn) pop() *waiter {
 	return w
 }
 
-// armLocked sets the moment at which the oldest request's answer is late. The same moment ends a write that the broker does not read: each
-// unanswered request is the oldest at some time.
-func (c *Conn) armLocked() error {
+// setDeadlineLocked sets the read deadline for the oldest request. This deadline also ends a blocked write, because
+// every in-flight request eventually becomes the oldest and a timeout closes the socket.
+func (c *Conn) setDeadlineLocked() error {
 	if c.waiting.head == nil {
 		return c.nc.SetReadDeadline(time.Time{})
 	}
 	from := time.Now()
 	if c.throttledUntil.After(from) {
-		from = c.throttledUntil // the broker does not read before then (KIP-219)
+		from = c.throttledUntil // the broker does not read while it throttles (KIP-219)
 	}
 	return c.nc.SetReadDeadline(from.Add(c.waiting.head.timeout))
 }
 
-// arm is armLocked for the reader, after it has told a request's owner.
-func (c *Conn) arm() error {
+// setDeadline is called by the reader after each response.
+func (c *Conn) setDeadline() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.armLocked()
+	return c.setDeadlineLocked()
 }

@@ -21,7 +21,7 @@ func oneBatch(records []byte) *Produce {
 	return &Produce{Acks: -1, Batches: []ProduceBatch{{Topic: "t", Records: records}}}
 }
 
-// outcomes collects what done callbacks were told, in order.
+// outcomes records the results passed to done callbacks, in order.
 type outcomes struct {
 	mu   sync.Mutex
 	ids  []int
@@ -55,10 +55,10 @@ func TestAnswersThatEndTheConnection(t *testing.T) {
 		{"undersized", []byte{0, 0, 0, 3, 0, 0, 0, 1}, "out of bounds"},
 		{"negative size", []byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 1}, "out of bounds"},
 		{"HTTP", []byte("HTTP/1.1 400 Bad Request\r\n\r\n"), "out of bounds"},
-		{"another correlation id", answer(2, good), "out of order"},
+		{"wrong correlation ID", encodeResponse(2, good), "out of order"},
 		{"not decodable", []byte{0, 0, 0, 8, 0, 0, 0, 1, 0, 1, 2, 3}, "decode"},
-		{"header cut short", []byte{0, 0, 0, 5, 0, 0, 0, 1, 0x80}, "cut short"},
-		{"twice", append(answer(1, good), answer(1, good)...), "nobody asked for"},
+		{"truncated header", []byte{0, 0, 0, 5, 0, 0, 0, 1, 0x80}, "truncated"},
+		{"duplicate response", append(encodeResponse(1, good), encodeResponse(1, good)...), "no request is in flight"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -75,7 +75,7 @@ func TestAnswersThatEndTheConnection(t *testing.T) {
 			require.Equal(t, int32(1), link.Broker)
 			_, err := c.Call(t.Context(), kmsg.NewPtrMetadataRequest())
 			require.Equal(t, c.Err(), err)
-			require.Equal(t, c.Err(), c.Produce(oneBatch(nil), func(*kmsg.ProduceResponse, error) { t.Error("done of what was not queued") }))
+			require.Equal(t, c.Err(), c.Produce(oneBatch(nil), func(*kmsg.ProduceResponse, error) { t.Error("done was called for a request that was not queued") }))
 		})
 	}
 }
@@ -104,13 +104,13 @@ func TestDeadlineRunsFromBeingTheOldest(t *testing.T) {
 		for i := range requests {
 			calls.Go(func() { _, errs[i] = c.Call(t.Context(), kmsg.NewPtrMetadataRequest()) })
 		}
-		var asked [requests]frame
-		for i := range asked {
+		var received [requests]frame
+		for i := range received {
 			f, err := p.receive()
 			require.NoError(t, err)
-			asked[i] = f
+			received[i] = f
 		}
-		for i, f := range asked {
+		for i, f := range received {
 			time.Sleep(cfg.RequestTimeout - 1)
 			n, _ := c.Unanswered()
 			require.Equal(t, requests-i, n)
@@ -186,13 +186,13 @@ func TestCloseTellsEveryone(t *testing.T) {
 	require.ErrorIs(t, c.Err(), ErrClosed)
 }
 
-// A callback that gives the records' memory away must not do so while the socket still reads them.
+// The callback may release the records, so it must not run while the socket write is still reading them.
 func TestDoneWaitsForTheWrite(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name  string
-		reads bool // whether the peer reads the rest of the request after it has answered early
-	}{{"early answer", true}, {"answer without reading", false}} {
+		reads bool // whether the peer reads the rest of the request after its early response
+	}{{"early response", true}, {"response without reading", false}} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			cfg := DefaultConfig()
@@ -214,7 +214,7 @@ func TestDoneWaitsForTheWrite(t *testing.T) {
 				}
 				resp := kmsg.NewPtrProduceResponse()
 				resp.Version = int16(binary.BigEndian.Uint16(h[6:]))
-				_, _ = p.Write(answer(int32(binary.BigEndian.Uint32(h[8:])), resp))
+				_, _ = p.Write(encodeResponse(int32(binary.BigEndian.Uint32(h[8:])), resp))
 				if !row.reads {
 					return
 				}
@@ -223,12 +223,12 @@ func TestDoneWaitsForTheWrite(t *testing.T) {
 				_, _ = io.ReadFull(p, rest)
 				got <- rest
 			}()
-			told := make(chan struct{})
+			completed := make(chan struct{})
 			require.NoError(t, c.Produce(oneBatch(records), func(*kmsg.ProduceResponse, error) {
 				clear(records)
-				close(told)
+				close(completed)
 			}))
-			<-told
+			<-completed
 			if row.reads {
 				rest := <-got
 				require.True(t, slices.Equal(want, rest[len(rest)-len(want)-3:len(rest)-3]), "records changed while they were written")
@@ -238,7 +238,7 @@ func TestDoneWaitsForTheWrite(t *testing.T) {
 	}
 }
 
-// Whatever happens to the link, each queued request is told once, in order, and its records are untouched until then.
+// However the connection fails, each queued request completes exactly once and in order.
 func TestRandomCuts(t *testing.T) {
 	t.Parallel()
 	for round := range 20 {
@@ -290,7 +290,7 @@ func TestThrottleDelaysTheNextSend(t *testing.T) {
 	})
 }
 
-// A broker that throttles reads nothing for a while, and what is unanswered meanwhile was taken for late.
+// A broker does not read while it throttles. Requests in flight during that time must not count as overdue.
 func TestThrottleIsNoWaitForAnAnswer(t *testing.T) {
 	t.Parallel()
 	c, p := connected(t, DefaultConfig())
@@ -300,7 +300,7 @@ func TestThrottleIsNoWaitForAnAnswer(t *testing.T) {
 	calls.Go(func() { _, _ = c.Call(t.Context(), kmsg.NewPtrMetadataRequest()) })
 	first, err := p.receive()
 	require.NoError(t, err)
-	calls.Go(func() { _, _ = c.Call(t.Context(), kmsg.NewPtrMetadataRequest()) }) // written before the throttle is known
+	calls.Go(func() { _, _ = c.Call(t.Context(), kmsg.NewPtrMetadataRequest()) }) // sent before the client knows about the throttle
 	_, err = p.receive()
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return c.OldestWait() > time.Millisecond }, 20*time.Second, time.Millisecond)
@@ -311,7 +311,7 @@ func TestThrottleIsNoWaitForAnAnswer(t *testing.T) {
 	}))
 	require.Eventually(t, func() bool { return c.Throttled() > 0 }, 20*time.Second, time.Millisecond)
 	require.Never(t, func() bool { return c.OldestWait() > time.Millisecond }, 100*time.Millisecond, 10*time.Millisecond)
-	require.Positive(t, c.OldestWait(), "it is unanswered")
+	require.Positive(t, c.OldestWait(), "the second request is still in flight")
 }
 
 func TestThrottleEndsWithItsCaller(t *testing.T) {
@@ -330,7 +330,7 @@ func TestThrottleEndsWithItsCaller(t *testing.T) {
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	failed := make(chan error, 1)
 	go func() {
-		failed <- c.Produce(oneBatch(nil), func(*kmsg.ProduceResponse, error) { t.Error("done of what was not queued") })
+		failed <- c.Produce(oneBatch(nil), func(*kmsg.ProduceResponse, error) { t.Error("done was called for a request that was not queued") })
 	}()
 	c.Close()
 	require.ErrorIs(t, <-failed, ErrClosed)
@@ -362,14 +362,14 @@ func TestProduceRefuses(t *testing.T) {
 		req  *Produce
 	}{
 		{"acks 0", &Produce{Batches: []ProduceBatch{{Topic: "t"}}}},
-		{"nothing", &Produce{Acks: -1}},
+		{"no batches", &Produce{Acks: -1}},
 		{"no topic", &Produce{Acks: -1, Batches: []ProduceBatch{{}}}},
 		{"long topic", &Produce{Acks: -1, Batches: []ProduceBatch{{Topic: string(make([]byte, 40_000))}}}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			c, _ := connected(t, DefaultConfig())
-			require.Error(t, c.Produce(row.req, func(*kmsg.ProduceResponse, error) { t.Error("done of what was not queued") }))
+			require.Error(t, c.Produce(row.req, func(*kmsg.ProduceResponse, error) { t.Error("done was called for a request that was not queued") }))
 			require.NoError(t, c.Err())
 		})
 	}

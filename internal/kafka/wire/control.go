@@ -9,10 +9,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// control is the client's shared connection to one address. One caller at a time dials it; the others wait and use what it got. After a
-// failure it is not dialled again for a while, and callers get that failure at once.
+// control is the client's shared connection to one address. One caller dials at a time, and the others wait for the
+// result. After a failed dial, callers get the same error immediately until the backoff ends.
 type control struct {
-	turn chan struct{} // held while dialling; guards wait, until and last
+	dialLock chan struct{} // held while dialing; guards wait, until and last
 
 	wait  *backoff.Backoff
 	until time.Time
@@ -20,23 +20,23 @@ type control struct {
 
 	mu     sync.Mutex
 	conn   *Conn
-	cancel context.CancelFunc // of a dial that is going on
+	cancel context.CancelFunc // cancels the dial in progress
 	closed bool
 }
 
 func newControl(cfg Config) *control {
 	return &control{
-		turn: make(chan struct{}, 1),
-		wait: backoff.New(cfg.RedialBackoff, cfg.RedialLimit),
+		dialLock: make(chan struct{}, 1),
+		wait:     backoff.New(cfg.RedialBackoff, cfg.RedialLimit),
 	}
 }
 
-// control gives the connection to a broker, dialled if there is none.
+// control returns the shared connection to a broker, and dials if necessary.
 func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (*Conn, error) {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		return nil, &LinkError{Op: "use client", Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
+		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
 	}
 	ctl := c.controls[b.Addr]
 	if ctl == nil {
@@ -48,8 +48,8 @@ func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (
 		return conn, nil
 	}
 	select {
-	case ctl.turn <- struct{}{}:
-		defer func() { <-ctl.turn }()
+	case ctl.dialLock <- struct{}{}:
+		defer func() { <-ctl.dialLock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -66,15 +66,15 @@ func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.Is(err, ErrClosed):
-		return nil, &LinkError{Op: "open connection", Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
+		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
 	default:
 		ctl.last, ctl.until = err, time.Now().Add(ctl.wait.Next())
-		c.log.Debug("broker not reached", "broker", b.ID, "addr", b.Addr, "err", err, "failures", ctl.wait.Failures())
+		c.log.Debug("failed to connect to broker", "broker", b.ID, "addr", b.Addr, "error", err, "failures", ctl.wait.Failures())
 	}
 	return conn, err
 }
 
-// open dials so that close can end it.
+// open dials with a context that close can cancel.
 func (k *control) open(ctx context.Context, dial func(context.Context) (*Conn, error)) (*Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -102,7 +102,7 @@ func (k *control) open(ctx context.Context, dial func(context.Context) (*Conn, e
 	return nil, ErrClosed
 }
 
-// live gives the connection if there is one that works.
+// live returns the connection if it is open, and nil otherwise.
 func (k *control) live() *Conn {
 	if k == nil {
 		return nil
@@ -115,7 +115,7 @@ func (k *control) live() *Conn {
 	return k.conn
 }
 
-// close ends the connection, or the dial that would make one, and waits for it.
+// close closes the connection or cancels the dial in progress, and waits for it to end.
 func (k *control) close() {
 	k.mu.Lock()
 	k.closed = true
@@ -124,8 +124,8 @@ func (k *control) close() {
 	}
 	conn := k.conn
 	k.mu.Unlock()
-	k.turn <- struct{}{} // whoever dials has let go
-	<-k.turn
+	k.dialLock <- struct{}{} // wait for a dial in progress to return
+	<-k.dialLock
 	if conn != nil {
 		conn.Close()
 	}

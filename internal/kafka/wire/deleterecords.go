@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// DeleteRecords asks the leader of a partition to move its log start offset to before (KIP-107).
+// DeleteRecords advances the log start offset of a partition to before (KIP-107). The request goes to the given leader.
 func (c *Client) DeleteRecords(ctx context.Context, leader int32, p route.Partition, before route.Offset) error {
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout / 2)

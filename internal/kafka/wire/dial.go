@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// dial makes a connection that is ready for requests: TLS, versions and authentication are done. An error is a *LinkError.
+// dial connects to addr and completes the TLS handshake, version negotiation and authentication. Errors are of type
+// *LinkError.
 func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout time.Duration) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -17,7 +18,7 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 	}
 	nc, err := c.cluster.Dial(ctx, addr)
 	if err != nil {
-		return nil, link("open connection", err)
+		return nil, link(opConnect, err)
 	}
 	identity := c.cluster.Identity() // the client certificate may have been replaced since the last connection
 	c.identity.Store(&identity)
@@ -26,7 +27,7 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 		err = c.authenticate(ctx, conn)
 	}
 	if err == nil {
-		err = c.identify(ctx, conn)
+		err = c.verifyCluster(ctx, conn)
 	}
 	if err == nil {
 		return conn, nil
@@ -36,12 +37,13 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 	if errors.As(err, &known) {
 		return nil, err
 	}
-	return nil, link("open connection", err)
+	return nil, link(opConnect, err)
 }
 
-// identify makes sure that the broker belongs to the cluster that the client has come to know: addresses are used again, and a batch for a
-// stranger's topic of the same name would be taken there. Brokers before 2.8 can't be asked without asking for metadata; they pass.
-func (c *Client) identify(ctx context.Context, conn *Conn) error {
+// verifyCluster checks that the broker belongs to the pinned cluster. Addresses get reused, and another cluster would
+// accept batches for a topic with the same name. The check is skipped for brokers before Kafka 2.8, which do not
+// support DescribeCluster.
+func (c *Client) verifyCluster(ctx context.Context, conn *Conn) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	c.mu.Lock()
 	known := c.id != ""
@@ -55,10 +57,10 @@ func (c *Client) identify(ctx context.Context, conn *Conn) error {
 	}
 	resp, ok := r.(*kmsg.DescribeClusterResponse)
 	if !ok {
-		panic("BUG: DescribeCluster is answered by something else")
+		panic("BUG: unexpected response type for DescribeCluster")
 	}
 	if resp.ErrorCode != 0 {
-		return nil // one that may not tell us is no stranger for that
+		return nil // a rejected request is no evidence of a different cluster
 	}
-	return c.belongs(&resp.ClusterID)
+	return c.checkClusterID(&resp.ClusterID)
 }

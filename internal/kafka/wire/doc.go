@@ -1,11 +1,14 @@
-// Package wire is the data path's Kafka client: pipelined connections and a small client that knows the brokers of one cluster.
+// Package wire is the Kafka client of the data path. It sends and receives record batches without copying them.
 //
-// A Conn carries requests in the order in which they were given to it, and answers come back in that order; batches go out and come in
-// without being copied. The first failure of a connection ends it and everything that waits on it: nothing is retried here, because only
-// the caller knows whether a request may be sent twice. A Client finds brokers, keeps one control connection to each, and asks the few
-// questions that the data path has (metadata, offsets, leader epochs, producer ids).
+// A [Conn] is a pipelined connection to one broker. Requests are sent, and complete, in the order of the calls. The
+// first failure closes the connection and fails all in-flight requests. A Conn never retries, because only the caller
+// knows whether a request is safe to send twice.
 //
-// Each Conn owns one goroutine, which reads answers; Close waits for it. A Client starts none beyond those of its connections.
+// A [Client] discovers the brokers of one cluster and keeps one shared control connection to each. It uses them for
+// metadata, offsets, leader epochs and producer IDs.
 //
-// It must not import any package above the adapters, and no other adapter but cluster, which owns the configuration.
+// Each Conn has one reader goroutine, and Close waits for it. A Client has no other long-running goroutines.
+//
+// This package must not import higher layers. The only adapter that it may import is cluster, which defines the
+// configuration.
 package wire

@@ -1,87 +1,150 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 var (
-	// ErrUnsupported is the answer when the broker does not know a request, or not in a version that serves.
+	// ErrUnsupported means that the broker supports no usable version of a request.
 	ErrUnsupported = errors.New("the broker does not support this request")
 
-	// ErrClosed is the cause in a LinkError when the connection or the client was closed on our side.
-	ErrClosed = errors.New("closed on our side")
-	// ErrTooLarge says that a topic takes no batch of that size.
-	ErrTooLarge = errors.New("the batch is larger than the topic takes")
-	// ErrRefused says that a topic does not take a batch for what it is.
-	ErrRefused = errors.New("the topic does not take the batch")
+	// ErrClosed is the cause in a LinkError when this process closed the connection or the client.
+	ErrClosed = errors.New("closed by this process")
+	// ErrTooLarge means that a batch exceeds a size limit of the topic.
+	ErrTooLarge = errors.New("the batch exceeds the topic's size limit")
+	// ErrRejected means that the broker rejected a batch with a non-retriable error.
+	ErrRefused = errors.New("the broker rejected the batch")
 )
 
-// LinkError is a failure of the connection to a broker. Whether the broker did what it was asked for is not known.
+// opConnect is the LinkError.Op of every failure to open a connection.
+const opConnect = "cannot connect"
+
+// opNoResponse returns the LinkError.Op for a request that received no response.
+func opNoResponse(key int16) string { return "no response to " + kmsg.NameForKey(key) + " request" }
+
+// LinkError is a failure of the connection to a broker. The broker may or may not have processed the request.
 type LinkError struct {
-	Op      string // what was being done
+	Op      string // the failure, such as "cannot connect"
 	Cluster string // as returned by cluster.Config.Label; may be empty
 	Broker  int32  // -1 for a bootstrap address
-	Addr    string // host:port
+	Addr    string // host:port; empty if unknown
 	Err     error
 }
 
-// Error names the broker as well as its address: the address alone says little behind a load balancer.
+// Error names the cluster, the broker and the cause, each once. For example:
+//
+//	source cluster sjc1, broker 2 (kafka-b:9092): cannot connect: connection refused (check the address and ...)
 func (e *LinkError) Error() string {
-	peer := e.Addr
-	if e.Broker >= 0 {
-		peer = fmt.Sprintf("broker %d, %s", e.Broker, peer)
+	cause := cluster.WithoutAddresses(e.Err)
+	if dial, ok := errors.AsType[*cluster.DialError](e.Err); ok && dial.Address == e.Addr {
+		cause = dial.Reason()
 	}
-	if e.Cluster != "" {
-		peer = e.Cluster + ", " + peer
-	}
-	return fmt.Sprintf("%s (%s): %v", e.Op, peer, e.Err)
+	return describePeer(e.Cluster, e.Broker, e.Addr) + ": " + e.Op + ": " + cause
 }
 
-// Unwrap gives the cause.
+// describePeer includes the broker ID because several brokers may share the address of a load balancer.
+func describePeer(label string, broker int32, addr string) string {
+	peer := "bootstrap server " + addr
+	switch {
+	case broker >= 0 && addr != "":
+		peer = fmt.Sprintf("broker %d (%s)", broker, addr)
+	case broker >= 0:
+		peer = fmt.Sprintf("broker %d", broker)
+	case addr == "":
+		return label
+	}
+	if label == "" {
+		return peer
+	}
+	return label + ", " + peer
+}
+
+// Unwrap returns the cause.
 func (e *LinkError) Unwrap() error { return e.Err }
 
-// AuthError says that the cluster refused our credentials, or that we could not make any: trying again without a change is of no use. It
-// is found with errors.As in what Dial, Request and a connection's Err return.
+// allFailedError holds one error for each broker that was tried for a request. It is never empty.
+type allFailedError []error
+
+// Error returns a single line. It prefers an authentication failure or similar to an unreachable broker, because such
+// a failure affects all brokers. Ties are broken alphabetically so that the message is stable across retries.
+func (e allFailedError) Error() string {
+	rank := func(err error) int {
+		if cluster.Classify(err) == cluster.Unreachable {
+			return 1
+		}
+		return 0
+	}
+	shown := slices.MinFunc(e, func(a, b error) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Error(), b.Error()))
+	})
+	return shown.Error() + cluster.OtherFailures(len(e)-1)
+}
+
+func (e allFailedError) Unwrap() []error { return e }
+
+// responseError is a response that was received but cannot be used.
+type responseError struct {
+	peer string
+	key  int16
+	err  error
+}
+
+func (e *responseError) Error() string {
+	return fmt.Sprintf("%s: %s request failed: %v", e.peer, kmsg.NameForKey(e.key), e.err)
+}
+
+func (e *responseError) Unwrap() error { return e.err }
+
+// timeoutError replaces the message of an expired deadline with one that says what to check.
+type timeoutError struct{ err error }
+
+func (e *timeoutError) Error() string { return "timed out (check the broker's load and the network)" }
+
+func (e *timeoutError) Unwrap() error { return e.err }
+
+// AuthError reports that the broker rejected the credentials, or that the SASL mechanism could not produce any.
+// Retrying helps only after the credentials have changed. Use errors.As to find it in the errors from Dial, Request and
+// Conn.Err.
 type AuthError struct {
 	Mechanism string
-	Message   string // what the broker added, may be empty
+	User      string // empty if the mechanism has no user name
+	Message   string // the broker's explanation; may be empty
 	Err       error  // kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, or the mechanism's own error
 }
 
-// Error never holds a secret: brokers don't send them back, and mechanisms don't print them.
+// Error names the user and the settings to check. It contains no secret, because neither brokers nor mechanisms put
+// secrets in their messages.
 func (e *AuthError) Error() string {
-	if errors.Is(e.Err, kerr.IllegalSaslState) {
-		return fmt.Sprintf("authenticate with %s: the listener probably does not use SASL (remove the sasl settings or use "+
-			"the SASL port): %v", e.Mechanism, e.Err)
-	}
-	if e.Message == "" {
-		return fmt.Sprintf("authenticate with %s: %v", e.Mechanism, e.Err)
-	}
-	return fmt.Sprintf("authenticate with %s: %v: %s", e.Mechanism, e.Err, e.Message)
+	return cluster.DescribeSASLFailure(e.Mechanism, e.User, e.Err, e.Message)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *AuthError) Unwrap() error { return e.Err }
 
-// ClusterError says that an address which was a broker of our cluster, or should lead to it, belongs to another cluster now.
+// ClusterError reports that a broker or bootstrap address now belongs to a different cluster.
 type ClusterError struct {
 	Want string
 	Got  string
 }
 
-// Error names both cluster ids.
+// Error names both cluster IDs.
 func (e *ClusterError) Error() string {
-	return fmt.Sprintf("the broker belongs to cluster %s and not to %s", e.Got, e.Want)
+	return fmt.Sprintf("the broker has cluster ID %s, expected %s (check the bootstrap address and DNS)", e.Got, e.Want)
 }
 
-// FrameError is an answer that cannot be one: the peer is no Kafka broker, expects TLS, or the stream is out of step.
+// FrameError reports an invalid response frame. The peer is not a Kafka broker, expects TLS, or is out of sync with the
+// client.
 type FrameError struct {
 	Reason string
 	Value  int64
 }
 
-// Error says what did not fit.
+// Error returns the reason and the invalid value.
 func (e *FrameError) Error() string { return fmt.Sprintf("%s: %d", e.Reason, e.Value) }

@@ -11,22 +11,24 @@ import (
 
 const (
 	minFetch, maxFetch = 4, 17
-	maxFetchByName     = 12 // from 13 on topics are named by id (KIP-516)
+	maxFetchByName     = 12 // version 13 and later identify topics by ID (KIP-516)
 )
 
-// Fetch sends a fetch and waits for its answer, which is read into a slab from pool: record batches are slices of it, and the caller
-// releases it. reserved bytes of the pool's budget are taken over whatever happens: the slab holds them or they are returned.
+// Fetch sends a Fetch request and reads the response into a slab from pool. The record batches are slices of the slab,
+// which the caller must release. Fetch always takes ownership of the reserved bytes of the pool's budget: it either
+// moves them to the slab or returns them.
 //
-// The version is the newest that both ends speak between 4 and 17, at most 12 when a topic in the request has no TopicID, and that of the
-// session when the request continues one. The answer's Version says which. From 13 on topics come back by id alone: their names are
-// filled in where the request has them, and are empty for other topics of the session.
+// Fetch uses the highest version from 4 to 17 that both sides support. It uses at most version 12 if a topic in the
+// request has no TopicID, and an incremental request keeps the version of its session. From version 13, the response
+// contains only topic IDs. Fetch fills in the names of the topics in the request; other topics of the session have
+// empty names.
 //
-// When ctx ends first the answer is still waited for by the connection: it comes before the next one's.
+// If ctx ends first, the connection stays usable and discards the response when it arrives.
 func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Pool, reserved int64) (*kmsg.FetchResponse, *slab.Slab, error) {
 	v := c.fetchVersion(req)
 	if v < minFetch {
 		pool.Budget().Return(reserved)
-		return nil, nil, fmt.Errorf("send Fetch: %w: %w", ErrUnsupported, ErrBrokerTooOld)
+		return nil, nil, fmt.Errorf("cannot send Fetch request: %w: %w", ErrUnsupported, ErrBrokerTooOld)
 	}
 	req.Version = v
 	w := c.newWaiter(req)
@@ -41,9 +43,9 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Poo
 	}
 	resp, ok := r.(*kmsg.FetchResponse)
 	if !ok {
-		panic("BUG: a Fetch is answered by something else")
+		panic("BUG: unexpected response type for Fetch")
 	}
-	c.keepSession(req, resp)
+	c.trackSession(req, resp)
 	nameTopics(req, resp)
 	return resp, w.body, nil
 }
@@ -77,9 +79,10 @@ func allHaveIDs(req *kmsg.FetchRequest) bool {
 	return true
 }
 
-// keepSession remembers in which version a session was opened. A broker refuses to go on with one that was opened by names in a version
-// with ids, and a request that changes nothing in the session names no topics to tell by.
-func (c *Conn) keepSession(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
+// trackSession records the Fetch version that opened a session. A broker rejects a request with topic IDs in a session
+// that was opened with topic names. An incremental request may contain no topics, so the version cannot be derived from
+// the request.
+func (c *Conn) trackSession(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 	if req.SessionEpoch > 0 && resp.ErrorCode == 0 {
 		return
 	}

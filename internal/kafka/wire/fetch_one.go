@@ -11,25 +11,25 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-var errOther = errors.New("the answer to a Fetch is about something else than what was asked for")
+var errWrongPartition = errors.New("the Fetch response does not contain exactly the requested partition")
 
-// oneWaitMillis bounds how long a broker waits for a first record.
-const oneWaitMillis = 1000
+// singleFetchWaitMillis is the max wait of a single-partition fetch.
+const singleFetchWaitMillis = 1000
 
-// One is a fetch of one partition, outside any session.
+// SingleFetch describes a fetch of one partition without a fetch session.
 type One struct {
 	Partition     route.Partition
 	At            route.Offset
 	ReadCommitted bool
 	Pool          *slab.Pool
-	Bytes         int32 // at most about so many; they are waited for in the pool's budget
+	Bytes         int32 // soft limit on the response size; FetchOne first reserves it in the pool's budget
 }
 
-// FetchOne sends it. The answer's batches are slices of the slab, which the caller releases. What the broker says against the request or the
-// partition is the error (kerr).
+// FetchOne fetches from one partition. The batches are slices of the returned slab, which the caller must release. A
+// top-level or partition error code is returned as an error that matches the kerr value.
 func (c *Conn) FetchOne(ctx context.Context, o One) (*kmsg.FetchResponseTopicPartition, *slab.Slab, error) {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = oneWaitMillis, 1, o.Bytes, -1
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = singleFetchWaitMillis, 1, o.Bytes, -1
 	if o.ReadCommitted {
 		req.IsolationLevel = 1
 	}
@@ -47,7 +47,7 @@ func (c *Conn) FetchOne(ctx context.Context, o One) (*kmsg.FetchResponseTopicPar
 	}
 	err = kerr.ErrorForCode(resp.ErrorCode)
 	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1) {
-		err = errOther
+		err = errWrongPartition
 	}
 	if err == nil {
 		err = c.client.topicError("Read", o.Partition.Topic, resp.Topics[0].Partitions[0].ErrorCode)

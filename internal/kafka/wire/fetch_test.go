@@ -34,9 +34,9 @@ func TestFetchVersionFollowsIDsAndSession(t *testing.T) {
 	require.Equal(t, int16(maxFetch), fetch(0, 0, 11, id))
 	require.Equal(t, int16(maxFetchByName), fetch(0, 0, 12, [16]byte{}, id))
 	require.Equal(t, int16(maxFetch), fetch(11, 1, 11))
-	require.Equal(t, int16(maxFetchByName), fetch(12, 1, 12), "names no topic, but the session was opened by name")
+	require.Equal(t, int16(maxFetchByName), fetch(12, 1, 12), "the request has no topics, but the session was opened with topic names")
 	require.Equal(t, int16(maxFetchByName), fetch(12, 2, 12, id))
-	require.Equal(t, int16(maxFetch), fetch(12, 0, 13, id), "opens anew")
+	require.Equal(t, int16(maxFetch), fetch(12, 0, 13, id), "epoch 0 opens a new session")
 	require.Equal(t, map[int32]int16{11: maxFetch, 13: maxFetch}, c.sessions)
 
 	req := kmsg.NewPtrFetchRequest()
@@ -80,7 +80,7 @@ func TestReservationIsTakenOver(t *testing.T) {
 			cancel()
 			require.ErrorIs(t, fetch(ctx), context.Canceled)
 		}},
-		{"cut before the answer", func(t *testing.T, _ *Conn, p *peer, fetch func(context.Context) error) {
+		{"disconnect before the response", func(t *testing.T, _ *Conn, p *peer, fetch func(context.Context) error) {
 			t.Helper()
 			go func() {
 				_, _ = p.receive()
@@ -89,7 +89,7 @@ func TestReservationIsTakenOver(t *testing.T) {
 			var link *LinkError
 			require.ErrorAs(t, fetch(t.Context()), &link)
 		}},
-		{"cut in the answer", func(t *testing.T, _ *Conn, p *peer, fetch func(context.Context) error) {
+		{"disconnect during the response", func(t *testing.T, _ *Conn, p *peer, fetch func(context.Context) error) {
 			t.Helper()
 			go func() {
 				f, _ := p.receive()
@@ -107,7 +107,7 @@ func TestReservationIsTakenOver(t *testing.T) {
 			}()
 			require.ErrorContains(t, fetch(t.Context()), "decode")
 		}},
-		{"given up before the answer", func(t *testing.T, c *Conn, p *peer, fetch func(context.Context) error) {
+		{"canceled before the response", func(t *testing.T, c *Conn, p *peer, fetch func(context.Context) error) {
 			t.Helper()
 			ctx, cancel := context.WithCancel(t.Context())
 			var f frame
@@ -124,7 +124,7 @@ func TestReservationIsTakenOver(t *testing.T) {
 			_, err := c.Call(t.Context(), kmsg.NewPtrMetadataRequest())
 			require.NoError(t, err)
 		}},
-		{"given up in the answer", func(t *testing.T, c *Conn, p *peer, fetch func(context.Context) error) {
+		{"canceled during the response", func(t *testing.T, c *Conn, p *peer, fetch func(context.Context) error) {
 			t.Helper()
 			ctx, cancel := context.WithCancel(t.Context())
 			var f frame
@@ -132,7 +132,7 @@ func TestReservationIsTakenOver(t *testing.T) {
 			whole := func() []byte {
 				resp := kmsg.NewPtrFetchResponse()
 				resp.Version = f.version
-				return answer(f.corr, resp)
+				return encodeResponse(f.corr, resp)
 			}
 			go func() {
 				defer close(got)
@@ -170,7 +170,8 @@ func TestReservationIsTakenOver(t *testing.T) {
 	}
 }
 
-// A link that is thin but alive must not be taken for dead in the middle of a large answer: it would be fetched again for ever.
+// A large response on a slow connection must not time out while data is arriving. Otherwise it would be refetched
+// forever.
 func TestSlowLargeAnswerIsNotLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
@@ -183,7 +184,7 @@ func TestSlowLargeAnswerIsNotLate(t *testing.T) {
 			resp := kmsg.NewPtrFetchResponse()
 			resp.Version = f.version
 			resp.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: make([]byte, 4<<20)}}}}
-			for b := answer(f.corr, resp); len(b) > 0; {
+			for b := encodeResponse(f.corr, resp); len(b) > 0; {
 				time.Sleep(cfg.RequestTimeout * 2 / 5)
 				n := min(len(b), 1<<20)
 				if _, err = p.Write(b[:n]); err != nil {

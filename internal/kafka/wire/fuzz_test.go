@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// script is a peer that takes everything, and once the test says so sends given bytes and goes.
+// script is a peer that discards all writes. When start is closed, it sends the given bytes and then EOF.
 type script struct {
 	net.Conn
 	start chan struct{}
@@ -26,33 +26,33 @@ func (*script) Close() error                     { return nil }
 func (*script) SetReadDeadline(time.Time) error  { return nil }
 func (*script) SetWriteDeadline(time.Time) error { return nil }
 
-// FuzzAnswers feeds foreign bytes as answers to one request of each kind that a mirror sends.
+// FuzzResponses sends arbitrary bytes as the response to each request type that the mirror uses.
 func FuzzAnswers(f *testing.F) {
 	kinds := []int16{keyProduce, keyFetch, 2, 3, keyAPIVersions, 22, 23, 36, 61}
 	for i, key := range kinds {
 		for _, version := range []int16{0, kmsg.RequestForKey(key).MaxVersion()} {
 			resp := kmsg.ResponseForKey(key)
 			resp.SetVersion(version)
-			f.Add(uint8(i), version, answer(1, resp))
+			f.Add(uint8(i), version, encodeResponse(1, resp))
 		}
 	}
 	whole := kmsg.NewPtrFetchResponse()
 	whole.Version = maxFetch
 	whole.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: someBatch(2, 20)}}}}
-	f.Add(uint8(1), int16(maxFetch), answer(1, whole))
+	f.Add(uint8(1), int16(maxFetch), encodeResponse(1, whole))
 	f.Fuzz(func(t *testing.T, kind uint8, version int16, b []byte) {
 		cfg := DefaultConfig()
 		cfg.MaxFrameBytes = 1 << 20
 		peer := &script{start: make(chan struct{}), in: bytes.NewReader(b)}
 		c := newConn(peer, 1, "", offlineClient(cfg))
 		pool := newPool(1 << 20)
-		told := make(chan struct{})
+		completed := make(chan struct{})
 		req := kmsg.RequestForKey(kinds[int(kind)%len(kinds)])
 		req.SetVersion(min(max(version, 0), req.MaxVersion()))
 		w := c.newWaiter(req)
 		switch req.Key() {
 		case keyProduce:
-			w.produced = func(*kmsg.ProduceResponse, error) { close(told) }
+			w.produced = func(*kmsg.ProduceResponse, error) { close(completed) }
 		case keyFetch:
 			w.pool = pool
 		}
@@ -60,11 +60,11 @@ func FuzzAnswers(f *testing.F) {
 		close(peer.start)
 		<-c.Done()
 		if w.produced != nil {
-			<-told
+			<-completed
 		} else {
 			<-w.ready
 		}
-		require.ErrorAs(t, c.Err(), new(*LinkError), "the script ends in any case")
+		require.ErrorAs(t, c.Err(), new(*LinkError), "the connection always ends with the script's EOF")
 		if w.body != nil {
 			w.body.Release()
 		}

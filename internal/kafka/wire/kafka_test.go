@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// Real brokers of both kinds take our frames, in the clear and over TLS with a session that is renewed, and answer our questions.
+// Runs against Kafka 3 and Kafka 4, over plaintext and over TLS with SASL re-authentication.
 func TestRealBrokers(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -29,7 +29,7 @@ func TestRealBrokers(t *testing.T) {
 					Mechanism: "SCRAM-SHA-512", Username: secure.User, Password: cluster.Secret(secure.Password),
 				}},
 			} {
-				kc.CreateTopic(t, name, 2, map[string]string{"retention.ms": "-1"}) // our records are from 1970
+				kc.CreateTopic(t, name, 2, map[string]string{"retention.ms": "-1"}) // the test records have timestamps in 1970
 				exercise(t, newClient(t, cl, DefaultConfig()), name, name == "secure")
 			}
 			_, err := newClient(t, cluster.Config{Bootstrap: secure.Bootstrap, TLS: cluster.TLS{CAFile: secure.CAFile, CertFile: secure.CertFile, KeyFile: secure.KeyFile}, SASL: cluster.SASL{
@@ -43,7 +43,8 @@ func TestRealBrokers(t *testing.T) {
 	}
 }
 
-// exercise pipelines idempotent batches, until the session was renewed if there is one, fetches them within a session, and asks everything that a mirror asks.
+// exercise pipelines idempotent batches, reads them back in a fetch session, and sends every other request that the
+// mirror uses. If renewed is true, it keeps producing until the connection has re-authenticated.
 func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	t.Helper()
 	m, err := c.Metadata(t.Context(), topic)
@@ -62,7 +63,7 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	if renewed {
 		enough = time.Until(due) + time.Second
 	}
-	var told outcomes
+	var completed outcomes
 	for stop := time.Now().Add(enough); time.Now().Before(stop); {
 		batch := idempotent(someBatch(3, 1000), id, epoch, sequence)
 		n := int(sequence)
@@ -74,15 +75,15 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 				if err == nil && r.Topics[0].Partitions[0].BaseOffset != int64(n) {
 					err = kerr.OutOfOrderSequenceNumber
 				}
-				told.of(n)(r, err)
+				completed.of(n)(r, err)
 			}))
 		sequence += 3
 		for requests, _ := conn.Unanswered(); requests > 10; requests, _ = conn.Unanswered() {
 			<-time.After(time.Millisecond)
 		}
 	}
-	require.Eventually(t, func() bool { return told.count() == int(sequence)/3 }, 10*time.Second, time.Millisecond)
-	for _, err := range told.errs {
+	require.Eventually(t, func() bool { return completed.count() == int(sequence)/3 }, 10*time.Second, time.Millisecond)
+	for _, err := range completed.errs {
 		require.NoError(t, err)
 	}
 
@@ -109,7 +110,7 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	require.NoError(t, conn.Err())
 }
 
-// readThrough fetches a partition to its end within one session.
+// readThrough fetches a partition up to end in one fetch session.
 func readThrough(t *testing.T, conn *Conn, req *kmsg.FetchRequest, end int64) {
 	t.Helper()
 	pool := newPool(64 << 20)
@@ -129,7 +130,7 @@ func readThrough(t *testing.T, conn *Conn, req *kmsg.FetchRequest, end int64) {
 		for b := resp.Topics[0].Partitions[0].RecordBatches; len(b) > 0; {
 			var batch kmsg.RecordBatch
 			if batch.ReadFrom(b) != nil {
-				break // cut short
+				break // truncated batch
 			}
 			require.Equal(t, next, batch.FirstOffset)
 			next += int64(batch.NumRecords)
@@ -138,7 +139,7 @@ func readThrough(t *testing.T, conn *Conn, req *kmsg.FetchRequest, end int64) {
 		req.Topics[0].Partitions[0].FetchOffset = next
 		s.Release()
 	}
-	req.Topics = nil // changes nothing in the session
+	req.Topics = nil // an incremental request without changes
 	resp, s, err := conn.Fetch(t.Context(), req, pool, 0)
 	require.NoError(t, err)
 	require.NoError(t, kerr.ErrorForCode(resp.ErrorCode))

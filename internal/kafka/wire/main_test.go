@@ -20,12 +20,12 @@ import (
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-// quick is for tests in which something is dialled, asked or authenticated again.
+// quick returns a configuration with short delays, for tests that redial, retry or re-authenticate.
 func quick() Config {
 	cfg := DefaultConfig()
 	cfg.ProbeTimeout = 2 * time.Second
 	cfg.WriteGrace = 200 * time.Millisecond
-	cfg.RenewalGap = 10 * time.Millisecond
+	cfg.ReauthInterval = 10 * time.Millisecond
 	cfg.RedialBackoff = 10 * time.Millisecond
 	cfg.RedialLimit = 50 * time.Millisecond
 	return cfg
@@ -62,7 +62,7 @@ func newPool(budget int64) *slab.Pool { return newPoolUnpoisoned(budget).Poison(
 
 func newPoolUnpoisoned(budget int64) *slab.Pool { return slab.NewPool(slab.NewBudget(budget), budget) }
 
-// someBatch is a batch of n records with values of size bytes.
+// someBatch builds a batch of n records whose values have size bytes.
 func someBatch(n, size int) []byte {
 	var records []byte
 	for i := range n {
@@ -71,7 +71,7 @@ func someBatch(n, size int) []byte {
 			r.Value[j] = byte(i + j)
 		}
 		r.Length = int32(len(r.AppendTo(nil)) - 1)
-		for have := len(r.AppendTo(nil)); ; have = len(r.AppendTo(nil)) { // the length's own varint counts not
+		for have := len(r.AppendTo(nil)); ; have = len(r.AppendTo(nil)) { // the length excludes its own varint
 			if want := have - varintSize(r.Length); int(r.Length) == want {
 				break
 			}
@@ -84,33 +84,33 @@ func someBatch(n, size int) []byte {
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: int32(n), Records: records,
 	}
 	b.Length = int32(49 + len(records))
-	return sealed(b.AppendTo(nil))
+	return withCRC(b.AppendTo(nil))
 }
 
-// sealed sets the checksum.
-func sealed(out []byte) []byte {
+// withCRC sets the batch's checksum.
+func withCRC(out []byte) []byte {
 	binary.BigEndian.PutUint32(out[17:], crc32.Checksum(out[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return out
 }
 
 func varintSize(n int32) int { return len(binary.AppendVarint(nil, int64(n))) }
 
-// produce sends and waits.
+// produce sends a request and waits for the response.
 func produce(t testing.TB, c *Conn, p *Produce) (*kmsg.ProduceResponse, error) {
 	t.Helper()
-	type answer struct {
+	type result struct {
 		resp *kmsg.ProduceResponse
 		err  error
 	}
-	got := make(chan answer, 1)
-	if err := c.Produce(p, func(r *kmsg.ProduceResponse, err error) { got <- answer{r, err} }); err != nil {
+	got := make(chan result, 1)
+	if err := c.Produce(p, func(r *kmsg.ProduceResponse, err error) { got <- result{r, err} }); err != nil {
 		return nil, err
 	}
 	a := <-got
 	return a.resp, a.err
 }
 
-// pipe copies both ways until one side ends.
+// pipe copies data in both directions until one side closes.
 func pipe(a, b net.Conn) {
 	done := make(chan struct{}, 2)
 	for _, p := range [][2]net.Conn{{a, b}, {b, a}} {

@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strconv"
 
@@ -19,10 +18,10 @@ const metadataVersion011 = 4
 // ErrBrokerTooOld means that a broker has neither record batches nor idempotent producers.
 var ErrBrokerTooOld = errors.New("the broker is older than 0.11, the oldest supported Kafka release; upgrade the brokers")
 
-var errNoBrokers = errors.New("the answer lists no brokers: the one asked has not joined its cluster yet")
+var errNoBrokers = errors.New("the response lists no brokers; the broker has not joined its cluster yet")
 
-// Metadata asks who leads which partition, of the topics named or of all. It asks brokers in turn until one answers: those connected
-// first, bootstrap addresses last. No topic is created by asking.
+// Metadata returns the brokers and the partition leaders of the given topics, or of all topics if none is given. It
+// tries connected brokers first and bootstrap addresses last. It never triggers automatic topic creation.
 func (c *Client) Metadata(ctx context.Context, topics ...string) (*Metadata, error) {
 	return c.metadata(ctx, topics)
 }
@@ -36,7 +35,7 @@ func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	return m.ClusterID, nil
 }
 
-// metadata takes nil for all topics and an empty list for none.
+// metadata requests all topics if topics is nil, and no topics if it is empty.
 func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	if topics != nil {
@@ -48,10 +47,10 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 		req.Topics = append(req.Topics, t)
 	}
 	var resp *kmsg.MetadataResponse
-	_, err := c.askAny(ctx, req, func(r kmsg.Response) error {
+	_, err := c.requestAny(ctx, req, func(r kmsg.Response) error {
 		var ok bool
 		if resp, ok = r.(*kmsg.MetadataResponse); !ok {
-			panic("BUG: Metadata is answered by something else")
+			panic("BUG: unexpected response type for Metadata")
 		}
 		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 			return err
@@ -59,10 +58,10 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 		if len(resp.Brokers) == 0 {
 			return errNoBrokers
 		}
-		return c.belongs(resp.ClusterID)
+		return c.checkClusterID(resp.ClusterID)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("ask for metadata: %w", err)
+		return nil, withRequestName(req, err)
 	}
 	m := &Metadata{Brokers: make(map[int32]Broker, len(resp.Brokers)), Topics: make(map[string]TopicMetadata, len(resp.Topics))}
 	if resp.Version < metadataVersion011 {
@@ -82,7 +81,7 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 		brokers[b.NodeID] = known
 		order = append(order, b.NodeID)
 	}
-	c.learn(order, brokers)
+	c.setBrokers(order, brokers)
 	for i := range resp.Topics {
 		if t := &resp.Topics[i]; t.Topic != nil {
 			m.Topics[*t.Topic] = c.topicMetadata(t)
@@ -91,9 +90,9 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 	return m, nil
 }
 
-// withoutAutoCreation keeps a Metadata request from creating topics. Before version 4 (Kafka 0.11) the request has no
-// flag for that, and a broker with auto.create.topics.enable creates each named topic with its defaults. Such a broker
-// is asked for all topics instead.
+// withoutAutoCreation prevents a Metadata request from creating topics. Before version 4 (Kafka 0.11) the request has
+// no flag for that, and a broker with auto.create.topics.enable creates each named topic. For such a broker, the
+// returned request lists all topics instead.
 func withoutAutoCreation(req kmsg.Request) kmsg.Request {
 	named, ok := req.(*kmsg.MetadataRequest)
 	if !ok || named.Version >= 4 || len(named.Topics) == 0 {

@@ -13,13 +13,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// peer is the broker's end of a connection, played by the test.
+// peer is the broker side of a connection, controlled by the test.
 type peer struct {
 	net.Conn
 	in *bufio.Reader
 }
 
-// connected gives a connection over real TCP that speaks every version, and its other end.
+// connected returns a TCP connection that supports every API version, and its peer.
 func connected(t testing.TB, cfg Config) (*Conn, *peer) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -30,19 +30,19 @@ func connected(t testing.TB, cfg Config) (*Conn, *peer) {
 	other, err := l.Accept()
 	require.NoError(t, err)
 	c := newConn(nc, 1, l.Addr().String(), offlineClient(cfg))
-	c.versions.learn(everyVersion())
+	c.versions.update(everyVersion())
 	t.Cleanup(c.Close)
 	t.Cleanup(func() { _ = other.Close() })
 	return c, &peer{Conn: other, in: bufio.NewReaderSize(other, 1<<16)}
 }
 
-// piped is connected without a socket, for a synctest bubble: there time stands still while anybody computes, so that no slow machine makes an
-// answer late.
+// piped is like connected, but uses net.Pipe so that it works in a synctest bubble. The fake clock prevents timeouts on
+// a slow machine.
 func piped(t testing.TB, cfg Config) (*Conn, *peer) {
 	t.Helper()
 	nc, other := net.Pipe()
 	c := newConn(nc, 1, "pipe", offlineClient(cfg))
-	c.versions.learn(everyVersion())
+	c.versions.update(everyVersion())
 	t.Cleanup(c.Close)
 	t.Cleanup(func() { _ = other.Close() })
 	return c, &peer{Conn: other, in: bufio.NewReaderSize(other, 1<<16)}
@@ -56,11 +56,11 @@ func everyVersion() []kmsg.ApiVersionsResponseApiKey {
 	return keys
 }
 
-// frame is one request as it came.
+// frame is a request as received by the peer.
 type frame struct {
 	key, version int16
 	corr         int32
-	all          []byte // with the size
+	all          []byte // including the size field
 }
 
 // receive reads one request.
@@ -79,8 +79,8 @@ func (p *peer) receive() (frame, error) {
 	return f, nil
 }
 
-// answer encodes a response.
-func answer(corr int32, resp kmsg.Response) []byte {
+// encodeResponse encodes a response frame.
+func encodeResponse(corr int32, resp kmsg.Response) []byte {
 	b := binary.BigEndian.AppendUint32([]byte{0, 0, 0, 0}, uint32(corr))
 	if resp.IsFlexible() && resp.Key() != keyAPIVersions {
 		b = append(b, 0)
@@ -90,18 +90,18 @@ func answer(corr int32, resp kmsg.Response) []byte {
 	return b
 }
 
-// reply answers a request with what fill makes of its response.
+// reply responds to a request. fill, if not nil, populates the response.
 func (p *peer) reply(f frame, fill func(kmsg.Response)) error {
 	resp := kmsg.ResponseForKey(f.key)
 	resp.SetVersion(f.version)
 	if fill != nil {
 		fill(resp)
 	}
-	_, err := p.Write(answer(f.corr, resp))
+	_, err := p.Write(encodeResponse(f.corr, resp))
 	return err
 }
 
-// serve answers every request until the connection ends.
+// serve responds to every request until the connection ends.
 func (p *peer) serve(fill func(kmsg.Response)) {
 	for {
 		f, err := p.receive()
@@ -115,7 +115,7 @@ func newReader(r io.Reader) *bufio.Reader { return bufio.NewReaderSize(r, 1<<16)
 
 func newCork(w io.Writer) *bufio.Writer { return bufio.NewWriterSize(w, readBufferBytes) }
 
-// offlineClient is the client of a connection that a test opens itself.
+// offlineClient returns a client for connections that a test opens itself.
 func offlineClient(cfg Config) *Client {
 	c := &Client{cluster: cluster.Config{ClientID: "id"}, cfg: cfg}
 	c.identity.Store(&cluster.Identity{})

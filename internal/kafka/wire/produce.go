@@ -9,32 +9,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const minProduce, maxProduce = 3, 12 // 13 names topics by id and gives us nothing
+const minProduce, maxProduce = 3, 12 // version 13 only replaces topic names with IDs
 
-// Produce is one Produce request. Batches of one topic stand together.
+// Produce is a Produce request. Batches for the same topic must be adjacent.
 type Produce struct {
-	Acks    int16         // 1 or -1; 0 has no answer and is refused
-	Timeout time.Duration // the broker's wait for replicas
+	Acks    int16         // 1 or -1; 0 is not supported because it has no response
+	Timeout time.Duration // how long the broker waits for replication
 	Batches []ProduceBatch
 }
 
-// ProduceBatch is the records of one partition, one whole batch as a rule.
+// ProduceBatch holds the records for one partition, normally one complete record batch.
 type ProduceBatch struct {
 	Topic     string
 	Partition int32
 	Records   []byte
 }
 
-// Produce sends a request behind those that are unanswered. It returns when the request is written, which may take as long as the broker
-// does not read, and waits out a throttle. An error means that nothing was queued, and done is not called.
+// Produce pipelines a request and returns when it has been written. It blocks while the connection is throttled or the
+// broker is not reading. If it returns an error, the request was not queued and done is not called.
 //
-// Otherwise done is called exactly once, in the order of requests, from the goroutine that reads answers, and only when the connection no
-// longer refers to the request's bytes: the write has returned, however it ended. done must not block and must not call Close, Call,
-// Fetch or Produce of this connection, since they wait for the goroutine that it runs in. The answer is done's to keep.
+// Otherwise the reader goroutine calls done exactly once, in request order. By then the write has returned, so done may
+// release the batches. done owns the response. It must not block, and it must not call Close, Call, Fetch or Produce on
+// this connection, because those methods wait for the reader goroutine.
 func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) error {
 	v := c.MaxVersion(keyProduce)
 	if v < 0 {
-		return fmt.Errorf("send Produce: %w: %w", ErrUnsupported, ErrBrokerTooOld)
+		return fmt.Errorf("cannot send Produce request: %w: %w", ErrUnsupported, ErrBrokerTooOld)
 	}
 	if err := req.check(); err != nil {
 		return err
@@ -56,8 +56,8 @@ func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) er
 }
 
 var (
-	errAcks  = errors.New("encode Produce: acks must be 1 or -1")
-	errEmpty = errors.New("encode Produce: no batches")
+	errAcks  = errors.New("invalid Produce request: acks must be 1 or -1")
+	errEmpty = errors.New("invalid Produce request: no batches")
 )
 
 func (p *Produce) check() error {
@@ -69,7 +69,7 @@ func (p *Produce) check() error {
 	}
 	for i := range p.Batches {
 		if n := len(p.Batches[i].Topic); n == 0 || n > math.MaxInt16 {
-			return fmt.Errorf("encode Produce: topic name of %d bytes", n)
+			return fmt.Errorf("invalid Produce request: the topic name has %d bytes", n)
 		}
 	}
 	return nil

@@ -15,15 +15,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Times that ListOffsets takes besides milliseconds.
+// Special timestamps for ListOffsets.
 const (
-	AtEnd   int64 = -1 // after the last record: the high watermark, or the last stable offset
-	AtStart int64 = -2 // the first record that is still there
+	AtEnd   int64 = -1 // the high watermark, or the last stable offset
+	AtStart int64 = -2 // the log start offset
 )
 
-// ListOffsets asks each partition's broker, given in leaders, for the offset at a time: AtEnd, AtStart, or the first record not older
-// than so many milliseconds since 1970. With committed, open transactions count as not there. What fails, fails for its partitions
-// alone, in their Err; the error is for the end of ctx. Each partition asked for is in the result.
+// ListOffsets looks up an offset for each partition in leaders, which maps partitions to broker IDs. at is AtEnd,
+// AtStart or a timestamp in Unix milliseconds. If committed is true, the isolation level is read_committed.
+//
+// The result has an entry for every requested partition, and failures are reported in that entry's Err. The returned
+// error is non-nil only if ctx has ended.
 func (c *Client) ListOffsets(ctx context.Context, leaders map[route.Partition]int32, at int64, committed bool) (map[route.Partition]ListedOffset, error) {
 	byBroker := make(map[int32][]route.Partition)
 	for p, b := range leaders {
@@ -36,7 +38,7 @@ func (c *Client) ListOffsets(ctx context.Context, leaders map[route.Partition]in
 		wg.Go(func() {
 			got, err := c.listOffsets(ctx, broker, parts, at, committed)
 			if err == nil {
-				err = kerr.UnknownServerError // for those that the answer leaves out
+				err = kerr.UnknownServerError // for partitions that are missing from the response
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -58,7 +60,7 @@ func (c *Client) listOffsets(ctx context.Context, broker int32, parts []route.Pa
 		return nil, kerr.LeaderNotAvailable
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout) // where the answer is in tiered storage
+	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout) // applies to lookups in tiered storage
 	if committed {
 		req.IsolationLevel = 1
 	}
@@ -88,14 +90,14 @@ func (c *Client) listOffsets(ctx context.Context, broker int32, parts []route.Pa
 	return out, nil
 }
 
-// OffsetsForLeaderEpoch asks one broker where leader epochs end, to find out whether a log was truncated (KIP-320). ErrUnsupported when
-// the broker does not say which epoch it answers for (before Kafka 2.0).
-func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, asks []EpochAsk) (map[route.Partition]EpochEnd, error) {
-	const answersEpoch = 1
+// OffsetsForLeaderEpoch returns the end offsets of leader epochs, which callers use to detect log truncation (KIP-320).
+// It returns ErrUnsupported for brokers before Kafka 2.0, whose response does not include the epoch.
+func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, queries []EpochAsk) (map[route.Partition]EpochEnd, error) {
+	const firstVersionWithEpoch = 1
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
 	index := make(map[string]int)
-	for _, a := range asks {
+	for _, a := range queries {
 		i, ok := index[a.Partition.Topic]
 		if !ok {
 			i = len(req.Topics)
@@ -112,10 +114,10 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, asks [
 	if err != nil {
 		return nil, err
 	}
-	if resp.Version < answersEpoch {
-		return nil, fmt.Errorf("ask for leader epochs: %w", ErrUnsupported)
+	if resp.Version < firstVersionWithEpoch {
+		return nil, fmt.Errorf("cannot use OffsetForLeaderEpoch: %w", ErrUnsupported)
 	}
-	out := make(map[route.Partition]EpochEnd, len(asks))
+	out := make(map[route.Partition]EpochEnd, len(queries))
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = EpochEnd{
@@ -126,8 +128,9 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, asks [
 	return out, nil
 }
 
-// DescribeProducers asks one broker for the idempotent producers that it remembers of each partition (KIP-664). ErrUnsupported when it
-// can't (before Kafka 2.8). Followers answer too, and what they say may be old: it is a hint. Each partition asked for is in the result.
+// DescribeProducers returns a broker's producer state for each partition (KIP-664). The result has an entry for every
+// requested partition. Followers also serve this request, so the state may be stale and is only a hint. It returns
+// ErrUnsupported for brokers before Kafka 2.8.
 func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []route.Partition) (map[route.Partition]Producers, error) {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for topic, parts := range byTopic(parts) {
@@ -152,21 +155,21 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 		}
 	}
 	for _, p := range parts {
-		if _, ok := out[p]; !ok { // that nothing is said of it does not mean that nothing is there
+		if _, ok := out[p]; !ok { // a missing partition must not look like a partition without producers
 			out[p] = Producers{Err: kerr.UnknownServerError}
 		}
 	}
 	return out, nil
 }
 
-// InitProducerID takes a new producer id, without transactions, from any broker. A broker that has to get a block of ids first says that
-// it is loading; it is asked again a few times.
+// InitProducerID obtains a new non-transactional producer ID from any broker. It retries a few times on
+// COORDINATOR_LOAD_IN_PROGRESS, which a broker returns while it allocates a block of IDs.
 func (c *Client) InitProducerID(ctx context.Context) (id int64, epoch int16, err error) {
 	const tries = 6
 	wait := backoff.New(c.cfg.RedialBackoff, c.cfg.RedialLimit)
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
-		req.TransactionTimeoutMillis = math.MaxInt32 // means nothing without a transactional id, but must be valid
+		req.TransactionTimeoutMillis = math.MaxInt32 // unused without a transactional ID, but must be valid
 		resp, err := request[*kmsg.InitProducerIDResponse](ctx, c, -1, req)
 		if err != nil {
 			return 0, 0, err
@@ -175,7 +178,7 @@ func (c *Client) InitProducerID(ctx context.Context) (id int64, epoch int16, err
 			return resp.ProducerID, resp.ProducerEpoch, nil
 		}
 		if !errors.Is(err, kerr.CoordinatorLoadInProgress) || wait.Failures() == tries {
-			return 0, 0, fmt.Errorf("take producer id: %w", c.Denied(cluster.ACLOnCluster("IdempotentWrite"), err))
+			return 0, 0, fmt.Errorf("cannot obtain a producer ID: %w", c.Denied(cluster.ACLOnCluster("IdempotentWrite"), err))
 		}
 		if err := wait.Wait(ctx); err != nil {
 			return 0, 0, err
@@ -183,10 +186,11 @@ func (c *Client) InitProducerID(ctx context.Context) (id int64, epoch int16, err
 	}
 }
 
-var errUnanswered = errors.New("the answer does not name the partition")
+var errPartitionMissing = errors.New("the partition is missing from the response")
 
-// Write writes one batch to a partition over the control connection to the broker that leads it, and returns when all replicas in sync have it. It is
-// for what is rare: the data path has connections of its own ([Conn.Produce]). Errors: ErrTooLarge, ErrRefused, *LinkError, and the broker's others.
+// Write produces one batch with acks=all over the control connection to the given leader. It is meant for occasional
+// writes; the data path uses [Conn.Produce] on dedicated connections. The error matches ErrTooLarge, ErrRejected, a
+// *LinkError or a retriable kerr value.
 func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, records []byte) error {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, int32(c.cfg.RequestTimeout.Milliseconds())
@@ -198,7 +202,7 @@ func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, rec
 		return err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return fmt.Errorf("write to %s: %w", p, errUnanswered)
+		return fmt.Errorf("write to %s: %w", p, errPartitionMissing)
 	}
 	err = c.ProduceError(p.Topic, resp.Topics[0].Partitions[0].ErrorCode)
 	switch {
@@ -212,17 +216,29 @@ func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, rec
 	return fmt.Errorf("write to %s: %w", p, err)
 }
 
-// request is Request with the answer's type.
+// request calls Request and converts the response to its concrete type.
 func request[R kmsg.Response](ctx context.Context, c *Client, broker int32, req kmsg.Request) (resp R, err error) {
 	r, err := c.Request(ctx, broker, req)
 	if err != nil {
-		return resp, fmt.Errorf("ask %s: %w", kmsg.NameForKey(req.Key()), err)
+		return resp, withRequestName(req, err)
 	}
 	resp, ok := r.(R)
 	if !ok {
-		panic("BUG: " + kmsg.NameForKey(req.Key()) + " is answered by something else")
+		panic("BUG: unexpected response type for " + kmsg.NameForKey(req.Key()))
 	}
 	return resp, nil
+}
+
+// withRequestName adds the request's name to a context error. All other errors already describe what failed.
+func withRequestName(req kmsg.Request, err error) error {
+	if _, described := errors.AsType[*LinkError](err); described || !isContextError(err) {
+		return err
+	}
+	return fmt.Errorf("%s request: %w", kmsg.NameForKey(req.Key()), err)
+}
+
+func isContextError(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
 func byTopic(parts []route.Partition) map[string][]int32 {

@@ -18,11 +18,11 @@ import (
 
 const keyProduce, keyFetch, keyAPIVersions = 0, 1, 18
 
-// read takes answers from the socket until it fails, and then tells everyone who still waits.
+// read reads responses until the connection fails, and then fails all in-flight requests.
 func (c *Conn) read() {
 	defer close(c.done)
 	for {
-		if op, err := c.readAnswer(); err != nil {
+		if op, err := c.readResponse(); err != nil {
 			c.fail(op, err)
 			break
 		}
@@ -33,41 +33,41 @@ func (c *Conn) read() {
 	}
 }
 
-// readAnswer reads one answer and gives it to the oldest request. It always reads, also when nothing is expected, so that a link that
-// ends is noticed at once and not by the next request.
-func (c *Conn) readAnswer() (op string, err error) {
+// readResponse reads one response and completes the oldest request. It also runs when no request is in flight, so a
+// closed idle connection is detected immediately.
+func (c *Conn) readResponse() (op string, err error) {
 	h, err := c.in.Peek(8)
 	if cluster.Stage(c.stage.Load()) == cluster.StageAPIVersions {
 		if cause := cluster.FirstBytesCause(h); cause != cluster.CauseUnknown {
 			if err == nil {
 				err = &FrameError{"response size is out of bounds", int64(binary.BigEndian.Uint32(h))}
 			}
-			return "read the first response", &cluster.DisconnectError{Cause: cause, Err: lateness(err)}
+			return "cannot connect", &cluster.DisconnectError{Cause: cause, Err: explainReadError(err)}
 		}
 	}
 	if err != nil {
-		return c.await(), lateness(err)
+		return c.readFailureOp(), explainReadError(err)
 	}
 	size, corr := int64(binary.BigEndian.Uint32(h)), int32(binary.BigEndian.Uint32(h[4:]))
 	if _, err = c.in.Discard(8); err != nil {
-		return c.await(), err
+		return c.readFailureOp(), err
 	}
 	w := c.oldest()
 	switch {
 	case size < 4 || size > int64(c.cfg.MaxFrameBytes):
-		return "read answer", &FrameError{"size of the answer is out of bounds (is the peer a Kafka broker, and TLS set as there?)", size}
+		return "invalid response", &FrameError{"response size is out of bounds (check the port and the TLS settings)", size}
 	case w == nil:
-		return "read answer", &FrameError{"answer that nobody asked for, correlation id", int64(corr)}
+		return "invalid response", &FrameError{"no request is in flight for correlation ID", int64(corr)}
 	case w.corr != corr:
-		return "read answer", &FrameError{fmt.Sprintf("answer out of order, expected correlation id %d, got", w.corr), int64(corr)}
+		return "invalid response", &FrameError{fmt.Sprintf("out of order: expected correlation ID %d, got", w.corr), int64(corr)}
 	}
 	body, err := c.readBody(w, int(size-4))
 	if err != nil {
-		return "read answer to " + kmsg.NameForKey(w.key), lateness(err)
+		return "cannot read " + kmsg.NameForKey(w.key) + " response", explainReadError(err)
 	}
 	if body != nil {
 		if err := decode(w, body); err != nil {
-			return "read answer to " + kmsg.NameForKey(w.key), err
+			return "invalid " + kmsg.NameForKey(w.key) + " response", err
 		}
 		c.throttle(w.resp)
 	}
@@ -77,15 +77,15 @@ func (c *Conn) readAnswer() (op string, err error) {
 		c.stage.Store(int32(cluster.StageEstablished))
 	}
 	c.finish(c.pop(), nil)
-	return "set deadline", c.arm()
+	return "cannot set the read deadline", c.setDeadline()
 }
 
-// await says what the connection was waiting for when it broke.
-func (c *Conn) await() string {
+// readFailureOp returns the LinkError.Op for a failed read.
+func (c *Conn) readFailureOp() string {
 	if w := c.oldest(); w != nil {
-		return "await answer to " + kmsg.NameForKey(w.key)
+		return opNoResponse(w.key)
 	}
-	return "idle connection"
+	return "idle connection lost"
 }
 
 func (c *Conn) oldest() *waiter {
@@ -94,8 +94,9 @@ func (c *Conn) oldest() *waiter {
 	return c.waiting.head
 }
 
-// readBody reads the rest of an answer: a Fetch's into a slab of its own, a Produce's into scratch memory since nothing in it stays. The
-// others may hold on to bytes and get new memory. It is nil, and skipped, when nobody waits for a Fetch any more.
+// readBody reads the n bytes after the response header. A Fetch response goes into a slab. A Produce response goes into
+// a reused buffer, because the decoded response does not reference it. Other responses get new memory. The body of an
+// abandoned Fetch is discarded, and the result is nil.
 func (c *Conn) readBody(w *waiter, n int) ([]byte, error) {
 	switch {
 	case w.pool != nil:
@@ -107,22 +108,22 @@ func (c *Conn) readBody(w *waiter, n int) ([]byte, error) {
 		}
 		w.body = w.pool.Get(n, w.reserved)
 		return w.body.Bytes(), c.readFull(w.body.Bytes(), w.timeout)
-	case n > pieceBytes: // believed only as far as it arrives
+	case n > readChunkBytes: // the size field is untrusted, so allocate only as data arrives
 		return c.readGrowing(n, w.timeout)
 	case w.key != keyProduce:
 		b := make([]byte, n)
 		return b, c.readFull(b, w.timeout)
 	}
-	if n > cap(c.answer) {
-		c.answer = make([]byte, n+n/2)
+	if n > cap(c.produceBuf) {
+		c.produceBuf = make([]byte, n+n/2)
 	}
-	b := c.answer[:n]
+	b := c.produceBuf[:n]
 	return b, c.readFull(b, w.timeout)
 }
 
 func (c *Conn) readFull(b []byte, timeout time.Duration) error {
 	for {
-		n := min(len(b), pieceBytes)
+		n := min(len(b), readChunkBytes)
 		if _, err := io.ReadFull(c.in, b[:n]); err != nil {
 			return err
 		}
@@ -139,7 +140,7 @@ func (c *Conn) readGrowing(n int, timeout time.Duration) ([]byte, error) {
 	var b []byte
 	for n > len(b) {
 		at := len(b)
-		b = append(b, make([]byte, min(n-at, pieceBytes))...)
+		b = append(b, make([]byte, min(n-at, readChunkBytes))...)
 		if err := c.readFull(b[at:], timeout); err != nil {
 			return nil, err
 		}
@@ -152,7 +153,7 @@ func (c *Conn) readGrowing(n int, timeout time.Duration) ([]byte, error) {
 
 func (c *Conn) skip(n int, timeout time.Duration) error {
 	for n > 0 {
-		k, err := c.in.Discard(min(n, pieceBytes))
+		k, err := c.in.Discard(min(n, readChunkBytes))
 		if err != nil {
 			return err
 		}
@@ -164,34 +165,36 @@ func (c *Conn) skip(n int, timeout time.Duration) error {
 	return nil
 }
 
-// decode parses an answer's body. Bytes in the result are slices of it, strings are not.
+// decode parses a response body. Byte slices in the result alias b; strings are copied.
 func decode(w *waiter, b []byte) error {
 	if w.key == keyAPIVersions {
-		// Its header is never flexible, and a broker that does not know the version answers in version 0 (KIP-511).
+		// The ApiVersions response header is never flexible. A broker that does not support the request version
+		// responds with version 0 (KIP-511).
 		if len(b) >= 2 && int16(binary.BigEndian.Uint16(b)) == kerr.UnsupportedVersion.Code {
 			w.resp.SetVersion(0)
 		}
 	} else if w.resp.IsFlexible() {
 		header := kbin.Reader{Src: b}
 		if kmsg.SkipTags(&header); !header.Ok() {
-			return errors.New("header is cut short")
+			return errors.New("the response header is truncated")
 		}
 		b = header.Src
 	}
 	if err := w.resp.ReadFrom(b); err != nil {
-		return fmt.Errorf("decode %d bytes, version %d: %w", len(b), w.resp.GetVersion(), err)
+		return fmt.Errorf("cannot decode %d bytes as version %d: %w", len(b), w.resp.GetVersion(), err)
 	}
 	return nil
 }
 
-// throttle notes for how long the broker wants nothing from us. Before KIP-219 it delays the answer itself, and there is nothing to do.
+// throttle records the throttle time of a response. Brokers before KIP-219 delay the response instead, so the client
+// does not have to wait.
 func (c *Conn) throttle(resp kmsg.Response) {
 	t, ok := resp.(kmsg.ThrottleResponse)
 	if !ok {
 		return
 	}
-	ms, ours := t.Throttle()
-	if !ours || ms <= 0 {
+	ms, clientSide := t.Throttle()
+	if !clientSide || ms <= 0 {
 		return
 	}
 	until := time.Now().Add(time.Duration(ms) * time.Millisecond)
@@ -202,7 +205,7 @@ func (c *Conn) throttle(resp kmsg.Response) {
 	}
 }
 
-// finish tells a request's owner. The request is no longer counted as unanswered.
+// finish delivers the result of a request that has been removed from the queue.
 func (c *Conn) finish(w *waiter, err error) {
 	if w.produced != nil {
 		if resp, ok := w.resp.(*kmsg.ProduceResponse); ok && err == nil {
@@ -215,30 +218,30 @@ func (c *Conn) finish(w *waiter, err error) {
 	c.mu.Lock()
 	w.err, w.finished = err, true
 	drop := w.body != nil && (w.abandoned || err != nil)
-	giveBack := w.pool != nil && err != nil && !w.taken && !w.abandoned
+	returnReservation := w.pool != nil && err != nil && !w.taken && !w.abandoned
 	c.mu.Unlock()
 	if drop {
 		w.body.Release()
 		w.body = nil
 	}
-	if giveBack {
+	if returnReservation {
 		w.pool.Budget().Return(w.reserved)
 	}
 	close(w.ready)
 }
 
-// lateness makes clear that it was the answer that did not come in time.
-func lateness(err error) error {
+// explainReadError gives timeouts and EOFs a clearer message.
+func explainReadError(err error) error {
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("no answer in time: %w", err)
+		return &timeoutError{err}
 	case errors.Is(err, io.EOF):
 		return fmt.Errorf("the broker closed the connection: %w", io.ErrUnexpectedEOF)
 	}
 	return err
 }
 
-// clampMillis converts for a request's int32 field.
+// clampMillis converts d to milliseconds in the range of a non-negative int32.
 func clampMillis(d time.Duration) int32 {
 	return int32(max(0, min(d.Milliseconds(), math.MaxInt32)))
 }

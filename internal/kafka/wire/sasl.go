@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 )
 
-var errExchange = errors.New("the broker ended the exchange before the mechanism did")
+var errExchange = errors.New("the broker ended the SASL exchange before it was complete")
 
-// authenticate logs in if the cluster has SASL, and arranges that the connection does so again when four fifths of the session that the
-// broker grants have passed (KIP-368).
+// authenticate runs the SASL exchange if SASL is configured. It also sets up re-authentication after 80% of the session
+// lifetime (KIP-368).
 func (c *Client) authenticate(ctx context.Context, conn *Conn) error {
 	if c.mechanism == nil {
 		return nil
@@ -29,7 +29,7 @@ func (c *Client) authenticate(ctx context.Context, conn *Conn) error {
 	}
 	later := context.WithoutCancel(ctx) // the connection outlives the caller's context
 	conn.login.renew = func() error {
-		if err := conn.drainLocked(); err != nil { // nothing may stand between handshake and authentication
+		if err := conn.drainLocked(); err != nil { // no other request may be in flight during the exchange
 			return err
 		}
 		ctx, cancel := context.WithTimeout(later, conn.cfg.RequestTimeout)
@@ -39,10 +39,10 @@ func (c *Client) authenticate(ctx context.Context, conn *Conn) error {
 	return nil
 }
 
-// loginLocked runs one exchange. It sets when the next one is due.
+// loginLocked runs one SASL exchange and sets the time of the next one.
 func (c *Conn) loginLocked(ctx context.Context, m sasl.Mechanism) error {
-	refused := func(err error, message *string) error {
-		e := &AuthError{Mechanism: m.Name(), Err: err}
+	authError := func(err error, message *string) error {
+		e := &AuthError{Mechanism: m.Name(), User: c.client.cluster.SASL.Username, Err: err}
 		if message != nil {
 			e.Message = *message
 		}
@@ -53,7 +53,7 @@ func (c *Conn) loginLocked(ctx context.Context, m sasl.Mechanism) error {
 	}
 	session, out, err := m.Authenticate(ctx, c.addr)
 	if err != nil {
-		return refused(err, nil)
+		return authError(err, nil)
 	}
 	var lifetime time.Duration
 	started := time.Now()
@@ -67,34 +67,34 @@ func (c *Conn) loginLocked(ctx context.Context, m sasl.Mechanism) error {
 		}
 		resp, ok := r.(*kmsg.SASLAuthenticateResponse)
 		if !ok {
-			panic("BUG: SaslAuthenticate is answered by something else")
+			panic("BUG: unexpected response type for SaslAuthenticate")
 		}
 		if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
-			return refused(err, resp.ErrorMessage)
+			return authError(err, resp.ErrorMessage)
 		}
 		lifetime = time.Duration(resp.SessionLifetimeMillis) * time.Millisecond
 		if done {
-			break // that was the mechanism's last word
+			break // the mechanism has sent its final message
 		}
 		if done, out, err = session.Challenge(resp.SASLAuthBytes); err != nil {
-			return refused(err, nil)
+			return authError(err, nil)
 		}
 		if !done && len(out) == 0 {
-			return refused(errExchange, nil)
+			return authError(errExchange, nil)
 		}
 	}
-	c.login.due = dueIn(started, lifetime, c.cfg.RenewalGap)
+	c.login.due = dueIn(started, lifetime, c.cfg.ReauthInterval)
 	return nil
 }
 
-// never is when a session without a lifetime must be renewed.
+// never is the re-authentication delay for a session without a lifetime.
 const never = 100 * 365 * 24 * time.Hour
 
 func dueIn(started time.Time, lifetime, gap time.Duration) time.Time {
 	if lifetime <= 0 {
 		return started.Add(never)
 	}
-	return started.Add(max(lifetime/5*4, gap)) // a session that is over can still be renewed, as long as nothing else is sent
+	return started.Add(max(lifetime/5*4, gap)) // an expired session can still be renewed if no other request is sent first
 }
 
 func (c *Conn) handshakeLocked(ctx context.Context, mechanism string) error {
@@ -102,7 +102,7 @@ func (c *Conn) handshakeLocked(ctx context.Context, mechanism string) error {
 	req.Mechanism = mechanism
 	req.Version = c.MaxVersion(req.Key())
 	if req.Version < 1 || c.MaxVersion((*kmsg.SASLAuthenticateRequest)(nil).Key()) < 0 {
-		return fmt.Errorf("authenticate: %w (Kafka 1.0 is the oldest that serves)", ErrUnsupported)
+		return fmt.Errorf("cannot use SaslAuthenticate: %w (SASL requires Kafka 1.0 or later)", ErrUnsupported)
 	}
 	r, err := c.callLocked(ctx, req)
 	if err != nil {
@@ -110,10 +110,10 @@ func (c *Conn) handshakeLocked(ctx context.Context, mechanism string) error {
 	}
 	resp, ok := r.(*kmsg.SASLHandshakeResponse)
 	if !ok {
-		panic("BUG: SaslHandshake is answered by something else")
+		panic("BUG: unexpected response type for SaslHandshake")
 	}
 	if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return &AuthError{Mechanism: mechanism, Message: "the broker knows " + strings.Join(resp.SupportedMechanisms, ", "), Err: err}
+		return &AuthError{Mechanism: mechanism, Message: "the broker supports " + strings.Join(resp.SupportedMechanisms, ", "), Err: err}
 	}
 	return nil
 }

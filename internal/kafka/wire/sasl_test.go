@@ -69,7 +69,7 @@ func TestRefusedCredentialsAreTyped(t *testing.T) {
 			h := r.(*kmsg.SASLHandshakeResponse)
 			h.ErrorCode, h.SupportedMechanisms = kerr.UnsupportedSaslMechanism.Code, []string{"GSSAPI", "AWS"}
 		}, "PLAIN", kerr.UnsupportedSaslMechanism, "GSSAPI, AWS"},
-		{"server that can't prove itself", kmsg.SASLAuthenticate, func(r kmsg.Response) {
+		{"invalid SCRAM server message", kmsg.SASLAuthenticate, func(r kmsg.Response) {
 			r.(*kmsg.SASLAuthenticateResponse).SASLAuthBytes = []byte("r=nonsense")
 		}, "SCRAM-SHA-256", nil, "SCRAM-SHA-256"},
 	} {
@@ -97,13 +97,14 @@ func TestRefusedCredentialsAreTyped(t *testing.T) {
 	}
 }
 
-// The session ends many times while requests of several goroutines are in the pipeline; kfake refuses a handshake out of turn.
+// The SASL session expires several times while multiple goroutines pipeline requests. kfake rejects a handshake at the
+// wrong time.
 func TestSessionIsRenewedUnderLoad(t *testing.T) {
 	t.Parallel()
 	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "me", "secret"),
 		kfake.BrokerConfigs(map[string]string{"connections.max.reauth.ms": "50"}))
 	cfg := DefaultConfig()
-	cfg.RenewalGap = time.Millisecond
+	cfg.ReauthInterval = time.Millisecond
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs(), SASL: user("SCRAM-SHA-256", "secret")}, cfg)
 	conn := dialBroker(t, c, 0)
 	var handshakes atomic.Int32
@@ -128,20 +129,20 @@ func TestSessionIsRenewedUnderLoad(t *testing.T) {
 		})
 	}
 	batch := someBatch(1, 10)
-	var told outcomes
+	var completed outcomes
 	sent := 0
 	for ; !enough(); sent++ {
 		for n, _ := conn.Unanswered(); n > 20; n, _ = conn.Unanswered() {
 			runtime.Gosched()
 		}
-		require.NoError(t, conn.Produce(&Produce{Acks: -1, Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: batch}}}, told.of(sent)))
+		require.NoError(t, conn.Produce(&Produce{Acks: -1, Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: batch}}}, completed.of(sent)))
 	}
 	wg.Wait()
-	require.Eventually(t, func() bool { return told.count() == sent }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return completed.count() == sent }, 5*time.Second, time.Millisecond)
 	require.GreaterOrEqual(t, handshakes.Load(), int32(5))
 	require.NoError(t, conn.Err())
-	require.True(t, slices.IsSorted(told.ids))
-	for _, err := range told.errs {
+	require.True(t, slices.IsSorted(completed.ids))
+	for _, err := range completed.errs {
 		require.NoError(t, err)
 	}
 }
@@ -176,7 +177,7 @@ func TestDueIn(t *testing.T) {
 	require.True(t, dueIn(now, 0, time.Second).After(now.Add(24*365*time.Hour)))
 }
 
-// authority signs certificates for 127.0.0.1 and writes its own to a file.
+// authority creates a CA, writes its certificate to a file, and issues a server certificate for 127.0.0.1.
 func authority(t *testing.T) (caFile string, server tls.Certificate) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -219,7 +220,7 @@ func TestTLS(t *testing.T) {
 	require.True(t, slices.Equal(want[16:], resp.Topics[0].Partitions[0].RecordBatches[16:len(want)]))
 	s.Release()
 
-	for name, config := range map[string]cluster.TLS{"another authority": {CAFile: otherCA}, "another name": {CAFile: caFile, ServerName: "example.org"}, "plaintext": {}} {
+	for name, config := range map[string]cluster.TLS{"wrong CA": {CAFile: otherCA}, "wrong server name": {CAFile: caFile, ServerName: "example.org"}, "plaintext": {}} {
 		c = newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs(), TLS: config, SASL: sasl}, quick())
 		_, err = c.Metadata(t.Context())
 		var link *LinkError

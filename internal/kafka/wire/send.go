@@ -9,21 +9,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errCancelled stands for the end of a caller's context, which lock does not know.
+// errCancelled is returned by lock, which has no context, when the caller's cancel channel is closed.
 var errCancelled = errors.New("cancelled")
 
-// Call sends a request in the newest version that both ends speak and waits for its answer. When ctx ends first the answer is dropped as
-// it comes; the connection lives on. Protocol error codes are the caller's to look at.
+// Call sends a request in the highest version that both sides support and waits for the response. If ctx ends first,
+// the connection stays usable and discards the response. The caller must check the error codes in the response.
 func (c *Conn) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	v := c.MaxVersion(req.Key())
 	if v < 0 {
-		return nil, fmt.Errorf("send %s: %w", kmsg.NameForKey(req.Key()), ErrUnsupported)
+		return nil, fmt.Errorf("cannot send %s request: %w", kmsg.NameForKey(req.Key()), ErrUnsupported)
 	}
 	req.SetVersion(v)
 	return c.call(ctx, withoutAutoCreation(req))
 }
 
-// call is Call in the version that the request has.
+// call is like Call, but uses the version that is set in req.
 func (c *Conn) call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	w := c.newWaiter(req)
 	if err := c.submit(ctx, w, req); err != nil {
@@ -32,7 +32,7 @@ func (c *Conn) call(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 	return c.wait(ctx, w)
 }
 
-// callLocked is call for who holds sem already.
+// callLocked is like call, but the caller holds sem.
 func (c *Conn) callLocked(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	w := c.newWaiter(req)
 	if err := c.sendLocked(w, req); err != nil {
@@ -73,7 +73,8 @@ func (c *Conn) sendLocked(w *waiter, req kmsg.Request) error {
 	return c.writeLocked(w)
 }
 
-// writeLocked queues w and writes what c.out holds. Once queued, a failure reaches w through the reader, in its turn, so it is no error here.
+// writeLocked queues w and writes the request in c.out. A write error is not returned: once w is queued, the reader
+// delivers the failure in request order.
 func (c *Conn) writeLocked(w *waiter) error {
 	if err := c.push(w); err != nil {
 		c.out.reset()
@@ -81,7 +82,7 @@ func (c *Conn) writeLocked(w *waiter) error {
 	}
 	err := c.out.flush()
 	if err != nil {
-		c.fail("write "+kmsg.NameForKey(w.key), err)
+		c.fail("cannot send "+kmsg.NameForKey(w.key)+" request", err)
 	}
 	c.mu.Lock()
 	w.written = true
@@ -105,7 +106,7 @@ func (c *Conn) wait(ctx context.Context, w *waiter) (kmsg.Response, error) {
 	return w.resp, nil
 }
 
-// abandon says that nobody waits for w any more. It is false when the answer came in the same moment.
+// abandon records that the caller has stopped waiting for w. It returns false if w has already completed.
 func (c *Conn) abandon(w *waiter) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,8 +120,8 @@ func (c *Conn) abandon(w *waiter) bool {
 	return true
 }
 
-// lock takes the right to write: its turn, the end of a throttle, and a session that is not about to end. Without an error the caller
-// must unlock.
+// lock acquires sem, waits for any throttle to end, and re-authenticates if that is due. If lock returns nil, the
+// caller must call unlock.
 func (c *Conn) lock(cancel <-chan struct{}) error {
 	select {
 	case c.sem <- struct{}{}:
@@ -151,7 +152,7 @@ func (c *Conn) readyLocked(cancel <-chan struct{}) error {
 		return nil
 	}
 	if err := c.login.renew(); err != nil {
-		c.fail("re-authenticate", err)
+		c.fail("cannot re-authenticate", err)
 		return c.Err()
 	}
 	return nil
@@ -170,7 +171,7 @@ func (c *Conn) pause(d time.Duration, cancel <-chan struct{}) error {
 	}
 }
 
-// drainLocked waits until everything is answered. The answers' deadlines bound it.
+// drainLocked waits until no request is in flight. The request timeouts limit the wait.
 func (c *Conn) drainLocked() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

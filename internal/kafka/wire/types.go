@@ -4,7 +4,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Metadata is what one broker says of its cluster. It may be old: whoever acts on it must be ready to be refused.
+// Metadata is one broker's view of its cluster. It may be stale, so callers must handle errors such as
+// NOT_LEADER_OR_FOLLOWER.
 type Metadata struct {
 	ClusterID string
 	Brokers   map[int32]Broker
@@ -13,8 +14,8 @@ type Metadata struct {
 	Unsupported error
 }
 
-// OneCluster says that both ends are the same cluster, whatever addresses were given: it has one id, and a broker in common. (Clusters that were
-// set up from one image may share an id.)
+// SameCluster reports whether source and target have the same cluster ID and at least one broker in common. The ID
+// alone is not enough, because clusters that were created from the same image can share it.
 func OneCluster(source, target *Metadata) bool {
 	if source.ClusterID == "" || source.ClusterID != target.ClusterID {
 		return false
@@ -27,14 +28,14 @@ func OneCluster(source, target *Metadata) bool {
 	return false
 }
 
-// Broker is where a broker can be reached.
+// Broker is a broker's ID and advertised address.
 type Broker struct {
 	ID   int32
 	Addr string // host:port
 	Rack string
 }
 
-// TopicMetadata is one topic. ID is zero where the broker gives none (before Kafka 2.8).
+// TopicMetadata describes a topic. ID is zero for brokers before Kafka 2.8.
 type TopicMetadata struct {
 	Name       string
 	ID         route.TopicID
@@ -43,7 +44,8 @@ type TopicMetadata struct {
 	Partitions []PartitionMetadata
 }
 
-// PartitionMetadata is one partition. Leader is -1 while there is none; LeaderEpoch is -1 where the broker gives none.
+// PartitionMetadata describes a partition. Leader is -1 if there is no leader. LeaderEpoch is -1 if the broker does not
+// report it.
 type PartitionMetadata struct {
 	Partition   int32
 	Leader      int32
@@ -53,7 +55,8 @@ type PartitionMetadata struct {
 	Err         error
 }
 
-// ListedOffset is the answer to ListOffsets for one partition. Offset is -1 when no record is as young as the time that was asked for.
+// ListedOffset is the ListOffsets result for one partition. Offset is -1 if all records are older than the requested
+// timestamp.
 type ListedOffset struct {
 	Offset      route.Offset
 	LeaderEpoch int32
@@ -61,30 +64,32 @@ type ListedOffset struct {
 	Err         error
 }
 
-// EpochAsk asks where the given leader epoch ends. CurrentLeaderEpoch is what the asker takes for current, -1 if it does not know.
+// EpochQuery requests the end offset of LeaderEpoch. CurrentLeaderEpoch is the current epoch according to the client,
+// or -1 if unknown.
 type EpochAsk struct {
 	Partition          route.Partition
 	CurrentLeaderEpoch int32
 	LeaderEpoch        int32
 }
 
-// EpochEnd is the largest epoch up to the one asked for that the leader knows, and the offset after its last record.
+// EpochEnd is the highest epoch in the leader's log that does not exceed the requested epoch, and the offset after its
+// last record.
 type EpochEnd struct {
 	LeaderEpoch int32
 	End         route.Offset
 	Err         error
 }
 
-// Producers is what a leader remembers of the idempotent producers of one partition.
+// Producers is a broker's producer state for one partition.
 type Producers struct {
 	Active []ActiveProducer
 	Err    error
 }
 
-// ActiveProducer is one producer's last batch. It counts what was appended, not what was replicated.
+// ActiveProducer describes the last batch that a producer appended. That batch may not be replicated yet.
 type ActiveProducer struct {
 	ID            int64
-	Epoch         int16 // 32 bits wide in the answer, 16 everywhere else
+	Epoch         int16 // int32 in this response, but int16 everywhere else in the protocol
 	LastSequence  int32
-	LastTimestamp int64 // milliseconds since 1970
+	LastTimestamp int64 // Unix milliseconds
 }

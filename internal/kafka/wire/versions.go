@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// versions is what both ends of a connection speak.
+// versions holds the highest version of each API that both sides of a connection support.
 type versions struct {
-	newest [kmsg.MaxKey + 1]int16 // plus one, so that the zero value knows nothing
+	newest [kmsg.MaxKey + 1]int16 // version plus one, so that zero means unsupported
 }
 
 func (v *versions) max(key int16) int16 {
@@ -20,20 +20,21 @@ func (v *versions) max(key int16) int16 {
 	return v.newest[key] - 1
 }
 
-// learn takes over what a broker says. A range that does not meet ours counts as unsupported.
-func (v *versions) learn(keys []kmsg.ApiVersionsResponseApiKey) {
+// update stores the result of an ApiVersions response. An API is unsupported if the broker's and the client's version
+// ranges do not overlap.
+func (v *versions) update(keys []kmsg.ApiVersionsResponseApiKey) {
 	for _, k := range keys {
 		if k.ApiKey < 0 || int(k.ApiKey) >= len(v.newest) {
 			continue
 		}
-		oldest, newest := ours(k.ApiKey)
+		oldest, newest := clientVersions(k.ApiKey)
 		if newest = min(newest, k.MaxVersion); newest >= max(oldest, k.MinVersion) {
 			v.newest[k.ApiKey] = newest + 1
 		}
 	}
 }
 
-func ours(key int16) (oldest, newest int16) {
+func clientVersions(key int16) (oldest, newest int16) {
 	switch key {
 	case keyProduce:
 		return minProduce, maxProduce
@@ -46,8 +47,8 @@ func ours(key int16) (oldest, newest int16) {
 	return 0, -1
 }
 
-// negotiate asks the broker what it speaks. Version 3 first, which tells the broker who we are; one that does not know it says so in
-// version 0 (KIP-511).
+// negotiate sends ApiVersions. It tries version 3 first, which includes the client software name. A broker that does
+// not support version 3 returns UNSUPPORTED_VERSION (KIP-511), and negotiate falls back to version 0.
 func (c *Conn) negotiate(ctx context.Context) error {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "causeway", "1"
@@ -58,16 +59,16 @@ func (c *Conn) negotiate(ctx context.Context) error {
 		}
 		resp, ok := r.(*kmsg.ApiVersionsResponse)
 		if !ok {
-			panic("BUG: ApiVersions is answered by something else")
+			panic("BUG: unexpected response type for ApiVersions")
 		}
 		if resp.ErrorCode == kerr.UnsupportedVersion.Code && req.Version > 0 {
 			continue
 		}
 		if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
-			return fmt.Errorf("ask for versions: %w", err)
+			return fmt.Errorf("ApiVersions request failed: %w", err)
 		}
-		c.versions.learn(resp.ApiKeys)
+		c.versions.update(resp.ApiKeys)
 		return nil
 	}
-	return fmt.Errorf("ask for versions: %w", ErrUnsupported)
+	return fmt.Errorf("ApiVersions request failed: %w", ErrUnsupported)
 }

@@ -10,14 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// writer holds the bytes of one request at a time: pieces of a reused header buffer, and between them batches where they lie.
+// writer holds one encoded request as a list of slices: parts of a reused header buffer, alternating with the caller's
+// batches.
 type writer struct {
 	nc       net.Conn
 	clientID string
-	cork     *bufio.Writer // nil where writev works; else gathers the pieces, so that TLS does not make a record of each
+	cork     *bufio.Writer // nil for plain TCP, which uses writev; otherwise avoids one TLS record per piece
 	head     []byte
-	cuts     []int    // where in head the batches stand
-	pieces   [][]byte // backs out, which loses what is written
+	cuts     []int    // offsets in head at which the batches are inserted
+	pieces   [][]byte // backing array for out, which WriteTo consumes
 	out      net.Buffers
 }
 
@@ -29,24 +30,24 @@ func newWriter(nc net.Conn, clientID string) writer {
 	return w
 }
 
-// request makes req what flush writes, and gives its size.
+// request encodes req for the next flush and returns its size in bytes.
 func (w *writer) request(f *kmsg.RequestFormatter, req kmsg.Request, corr int32) int64 {
 	w.head = f.AppendRequest(w.head[:0], req, corr)
 	w.pieces = append(w.pieces[:0], w.head)
 	return int64(len(w.head))
 }
 
-// produce makes a Produce request what flush writes, and gives its size. The frame equals what kmsg would encode; it is written here
-// because kmsg copies the batches.
+// produce encodes a Produce request for the next flush and returns its size in bytes. The frame is identical to kmsg's
+// encoding, but the batches are not copied.
 func (w *writer) produce(p *Produce, version int16, corr int32) (int64, error) {
 	flexible := version >= 9
 	b := w.head[:0]
-	b = append(b, 0, 0, 0, 0, 0, keyProduce) // the size follows
+	b = append(b, 0, 0, 0, 0, 0, keyProduce) // the size is filled in below
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
 	b = binary.BigEndian.AppendUint32(b, uint32(corr))
-	b = appendString(b, w.clientID, false) // never compact
+	b = appendString(b, w.clientID, false) // the client ID is never a compact string
 	if flexible {
-		b = append(b, 0, 0) // no tags; transactional id null
+		b = append(b, 0, 0) // no tagged fields; null transactional ID
 	} else {
 		b = append(b, 0xff, 0xff)
 	}
@@ -68,13 +69,13 @@ func (w *writer) produce(p *Produce, version int16, corr int32) (int64, error) {
 	}
 	if total-4 > math.MaxInt32 {
 		w.reset()
-		return 0, fmt.Errorf("encode Produce: %d bytes do not fit a frame", total)
+		return 0, fmt.Errorf("invalid Produce request: %d bytes exceed the maximum frame size", total)
 	}
 	binary.BigEndian.PutUint32(b, uint32(total-4))
 	return total, nil
 }
 
-// appendTopics encodes all but the batches themselves and notes where in b each belongs.
+// appendTopics encodes everything except the batches, and appends the offset in b of each batch to cuts.
 func appendTopics(b []byte, cuts []int, batches []ProduceBatch, flexible bool) ([]byte, []int) {
 	topics := 0
 	for i := range batches {
@@ -108,7 +109,7 @@ func appendTopics(b []byte, cuts []int, batches []ProduceBatch, flexible bool) (
 	return b, cuts
 }
 
-// appendLength writes the length of an array or of bytes.
+// appendLength appends the length prefix of an array or a byte string.
 func appendLength(b []byte, n int, flexible bool) []byte {
 	if flexible {
 		return binary.AppendUvarint(b, uint64(n)+1)
@@ -125,8 +126,8 @@ func appendString(b []byte, s string, flexible bool) []byte {
 	return append(b, s...)
 }
 
-// flush writes the request and lets go of its batches, also when it fails. What bounds it is the deadline of the request's answer, which
-// closes the socket.
+// flush writes the request and drops the references to its batches, even on failure. If the write blocks, the request's
+// timeout closes the socket.
 func (w *writer) flush() error {
 	defer w.reset()
 	if w.cork == nil {

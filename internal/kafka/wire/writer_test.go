@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The second implementation is kmsg's.
+// kmsg serves as the reference encoder.
 func TestProduceFrameEqualsKmsg(t *testing.T) {
 	t.Parallel()
-	long := strings.Repeat("x", 249) // compact lengths of two bytes
+	long := strings.Repeat("x", 249) // needs a two-byte compact length
 	many := &Produce{Acks: 1, Timeout: 12345 * time.Millisecond}
 	for i := range 300 {
 		many.Batches = append(many.Batches, ProduceBatch{Topic: fmt.Sprintf("t%d", i/150), Partition: int32(i), Records: make([]byte, i)})
@@ -41,7 +41,7 @@ func TestProduceFrameEqualsKmsg(t *testing.T) {
 					}
 					sent := make(chan error, 2)
 					go func() {
-						for range 2 { // the second one uses the buffers of the first
+						for range 2 { // the second request reuses the buffers of the first
 							sent <- c.Produce(p, func(*kmsg.ProduceResponse, error) {})
 						}
 					}()
@@ -66,7 +66,7 @@ func kmsgProduce(p *Produce, version int16) *kmsg.ProduceRequest {
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		if b.Records == nil {
-			b.Records = []byte{} // ours has no null
+			b.Records = []byte{} // the writer never encodes null records
 		}
 		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: b.Partition, Records: b.Records})
 	}

@@ -1,0 +1,119 @@
+package cluster
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/IBM/sarama"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// DialError reports that the TCP connection or the TLS handshake to an address failed.
+type DialError struct {
+	Address string // host:port
+	Err     error
+}
+
+// Error names the address, the cause and what to check.
+func (e *DialError) Error() string { return "cannot connect to " + e.Address + ": " + e.Reason() }
+
+// Unwrap returns the cause.
+func (e *DialError) Unwrap() error { return e.Err }
+
+// Reason returns the cause and what to check, for callers that already print the address.
+func (e *DialError) Reason() string {
+	if dns, ok := errors.AsType[*net.DNSError](e.Err); ok {
+		return "DNS lookup failed: " + dns.Err + " (check the bootstrap address and the broker's advertised.listeners)"
+	}
+	if certificate, ok := errors.AsType[*tls.CertificateVerificationError](e.Err); ok {
+		return "cannot verify the broker's TLS certificate: " + certificate.Err.Error() +
+			" (check tls.ca_file and tls.server_name)"
+	}
+	switch {
+	case errors.Is(e.Err, syscall.ECONNREFUSED):
+		return "connection refused (check the address and that the broker is running)"
+	case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, os.ErrDeadlineExceeded):
+		return "connection timed out (check the address, firewall rules and that the broker is running)"
+	case errors.Is(e.Err, syscall.EHOSTUNREACH), errors.Is(e.Err, syscall.ENETUNREACH):
+		return WithoutAddresses(e.Err) + " (check the address and the network route to the broker)"
+	}
+	return WithoutAddresses(e.Err)
+}
+
+// WithoutAddresses returns the message of err without the socket addresses and the system call that package net adds.
+// For example, "read tcp A->B: read: connection reset by peer" becomes "connection reset by peer".
+func WithoutAddresses(err error) string {
+	socket, ok := errors.AsType[*net.OpError](err)
+	if !ok || socket.Addr == nil { // TLS alerts have no address
+		return err.Error()
+	}
+	cause := socket.Err
+	if call, ok := errors.AsType[*os.SyscallError](cause); ok {
+		cause = call.Err
+	}
+	return strings.Replace(err.Error(), socket.Error(), cause.Error(), 1)
+}
+
+// DescribeSASLFailure formats a failed SASL exchange, so that the admin client and the data path report it in the same
+// words. cause is a *kerr.Error or the mechanism's own error. user and brokerMessage may be empty.
+func DescribeSASLFailure(mechanism, user string, cause error, brokerMessage string) string {
+	text := "SASL " + strings.ToUpper(mechanism) + " authentication failed"
+	if user != "" {
+		text += " for user " + user
+	}
+	code, ok := errors.AsType[*kerr.Error](cause)
+	if !ok {
+		return fmt.Sprintf("%s: %v (check the sasl settings)", text, cause)
+	}
+	text += ": " + code.Message
+	advice := "check sasl.username and the password"
+	switch {
+	case errors.Is(code, kerr.IllegalSaslState):
+		return text + ": the listener probably does not use SASL (remove the sasl settings or use the SASL port)"
+	case errors.Is(code, kerr.UnsupportedSaslMechanism):
+		advice = "check sasl.mechanism"
+	case strings.EqualFold(mechanism, mechanismOAuth):
+		advice = "check the token settings"
+	}
+	if brokerMessage != "" {
+		text += ": " + strings.TrimPrefix(brokerMessage, "Authentication failed: ")
+	}
+	return text + " (" + advice + ")"
+}
+
+// explainConnect shortens the error of sarama.NewClient, which lists one failure for each bootstrap address, to a single
+// cause. errors.Is and errors.As still find all the failures.
+func (c Config) explainConnect(err error) error {
+	if code, ok := protocolCode(err); ok && classOfCode(code) == Authentication {
+		_, rest, _ := strings.Cut(err.Error(), sarama.KError(code).Error()+": ")
+		brokerMessage, _, _ := strings.Cut(rest, "\n")
+		failure := DescribeSASLFailure(c.SASL.Mechanism, c.SASL.Username, kerr.ErrorForCode(code), brokerMessage)
+		return &rewordedError{message: "cannot connect to " + strings.Join(c.Bootstrap, ",") + ": " + failure, err: err}
+	}
+	var cause error
+	if broker, ok := errors.AsType[*BrokerError](err); ok {
+		cause = broker
+	} else if dial, ok := errors.AsType[*DialError](err); ok && Classify(dial) == Classify(err) {
+		cause = dial
+	} else {
+		return fmt.Errorf("cannot connect: %w", err)
+	}
+	return &rewordedError{message: cause.Error() + OtherFailures(len(c.Bootstrap)-1), err: err}
+}
+
+// OtherFailures returns the suffix for an error message that describes only one of several failed addresses.
+func OtherFailures(others int) string {
+	switch {
+	case others <= 0:
+		return ""
+	case others == 1:
+		return "; 1 other address also failed"
+	}
+	return fmt.Sprintf("; %d other addresses also failed", others)
+}
