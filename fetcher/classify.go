@@ -68,7 +68,7 @@ func (e *DivergedError) Error() string {
 		", the end of leader epoch " + strconv.Itoa(int(e.Epoch))
 }
 
-// Divergence returns Epoch and End. It lets other packages match this error through an interface.
+// DivergingEpoch returns Epoch and End. It lets other packages match this error through an interface.
 func (e *DivergedError) Parting() (epoch int32, end route.Offset) { return e.Epoch, e.End }
 
 // codeName returns the name of a Kafka error code, for use as a metric label.
