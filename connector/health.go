@@ -57,7 +57,7 @@ func (h *health) update(problem string, now time.Time, degradedAfter time.Durati
 func (c *Connector) checkHealth() {
 	side, problem := c.unreachable()
 	if _, err := c.producer.Reachable(); err != nil && side != "source" {
-		problem = "target: " + err.Error()
+		problem = withSide("target", err)
 	}
 	now, records := time.Now(), c.mirror.Records()
 	c.mu.Lock()

@@ -84,7 +84,7 @@ func TestTargetThatTakesNoNewConnectionsShowsSoon(t *testing.T) {
 	o.target.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) { return nil, net.ErrClosed, true })
 	o.produce(1)
 	require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 30*time.Second, 20*time.Millisecond)
-	require.Contains(t, c.Status().Reason, "target: ")
+	require.Contains(t, c.Status().Reason, "target cluster")
 	d.shut.Store(false)
 	o.exact()
 	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)

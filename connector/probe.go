@@ -3,7 +3,7 @@ package connector
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"strings"
 	"sync/atomic"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -22,7 +22,7 @@ func (p *probe) check(ctx context.Context, client *wire.Client) {
 	if _, err := client.Metadata(request, []string{}...); err == nil { // nil would list all topics
 		p.failure.Store(nil)
 	} else if ctx.Err() == nil {
-		p.failure.Store(new(fmt.Errorf("%s is unreachable: %w", client.Label(), err)))
+		p.failure.Store(&err)
 	}
 }
 
@@ -40,10 +40,18 @@ func (p *probe) err() error {
 // broker shows in the states and the lag of its partitions.
 func (c *Connector) unreachable() (side, reason string) {
 	if err := cmp.Or(c.fetchers.Reachable(), c.sourceProbe.err()); err != nil {
-		return "source", "source: " + err.Error()
+		return "source", withSide("source", err)
 	}
 	if err := c.targetProbe.err(); err != nil {
-		return "target", "target: " + err.Error()
+		return "target", withSide("target", err)
 	}
 	return "", ""
+}
+
+// withSide returns the message of err, prefixed with the side unless it already starts with it, as connection errors do.
+func withSide(side string, err error) string {
+	if strings.HasPrefix(err.Error(), side) {
+		return err.Error()
+	}
+	return side + ": " + err.Error()
 }

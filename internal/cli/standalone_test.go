@@ -162,7 +162,7 @@ func TestStandaloneKeepsTryingAndSaysWhy(t *testing.T) {
 	api := p.api(t)
 	require.Eventually(t, func() bool {
 		code, body := get(t, api+"/readyz")
-		return code == http.StatusServiceUnavailable && strings.Contains(body, `: source (`+address+`): unreachable: dial tcp `+address+`: connect: connection refused"`)
+		return code == http.StatusServiceUnavailable && strings.Contains(body, `source cluster, bootstrap server `+address+`: cannot connect: connection refused (check `)
 	}, 30*time.Second, 20*time.Millisecond)
 	code, _ := get(t, api+"/healthz")
 	require.Equal(t, http.StatusOK, code)

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -89,6 +90,9 @@ func (k *kafka) metadata(ctx context.Context, topics ...string) (*wire.Client, *
 	if err != nil {
 		if len(k.at.cluster.Bootstrap) == 0 && ctx.Err() == nil && k.client.CompareAndSwap(client, nil) {
 			client.Close()
+		}
+		if _, namesCluster := errors.AsType[*wire.LinkError](err); namesCluster {
+			return nil, nil, err
 		}
 		return nil, nil, fmt.Errorf("%s: %s: %w", k, cluster.Classify(err), err)
 	}

@@ -167,7 +167,11 @@ func (c *Client) requestAny(ctx context.Context, req kmsg.Request, accept func(k
 			if err = accept(r); err == nil {
 				return r, nil
 			}
-			err = &responseError{peer: describePeer(c.cluster.Label(), b.ID, b.Addr), key: req.Key(), err: err}
+			err = &requestError{peer: describePeer(c.cluster.Label(), b.ID, b.Addr), key: req.Key(), err: err}
+		}
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			peer := describePeer(c.cluster.Label(), b.ID, b.Addr)
+			return nil, &requestError{peer: peer, key: req.Key(), err: &timeoutError{ctx.Err()}}
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()

@@ -89,23 +89,25 @@ func (e allFailedError) Error() string {
 
 func (e allFailedError) Unwrap() []error { return e }
 
-// responseError is a response that was received but cannot be used.
-type responseError struct {
+// requestError reports that a response cannot be used, or did not arrive before the caller's deadline.
+type requestError struct {
 	peer string
 	key  int16
 	err  error
 }
 
-func (e *responseError) Error() string {
+func (e *requestError) Error() string {
 	return fmt.Sprintf("%s: %s request failed: %v", e.peer, kmsg.NameForKey(e.key), e.err)
 }
 
-func (e *responseError) Unwrap() error { return e.err }
+func (e *requestError) Unwrap() error { return e.err }
 
 // timeoutError replaces the message of an expired deadline with one that says what to check.
 type timeoutError struct{ err error }
 
-func (e *timeoutError) Error() string { return "timed out (check the broker's load and the network)" }
+func (e *timeoutError) Error() string {
+	return "timed out (check that the broker is running, its load and the network)"
+}
 
 func (e *timeoutError) Unwrap() error { return e.err }
 

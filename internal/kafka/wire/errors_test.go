@@ -4,6 +4,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -37,4 +38,17 @@ func TestConnectionErrorsAreOneActionableLine(t *testing.T) {
 		"password (check sasl.username and the password)"
 	require.EqualError(t, err, "source cluster sjc1, bootstrap server "+addr+": cannot connect: "+failure+
 		"; 1 other address also failed")
+
+	denied.Bootstrap = []string{addr}
+	for cfg, want := range map[*cluster.Config]string{
+		&denied: "cannot connect to " + addr + ": " + failure,
+		&down:   ": connection refused (check the address and that the broker is running); 1 other address also failed",
+	} {
+		admin := cluster.NewAdmin(*cfg, hclog.NewNullLogger())
+		_, err = admin.Topics(t.Context())
+		admin.Close()
+		require.ErrorContains(t, err, want)
+		require.NotContains(t, err.Error(), "dial")
+		t.Log(err)
+	}
 }

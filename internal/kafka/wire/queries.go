@@ -229,16 +229,12 @@ func request[R kmsg.Response](ctx context.Context, c *Client, broker int32, req 
 	return resp, nil
 }
 
-// withRequestName adds the request's name to a context error. All other errors already describe what failed.
+// withRequestName adds the request's name to a bare context error. All other errors already describe what failed.
 func withRequestName(req kmsg.Request, err error) error {
-	if _, described := errors.AsType[*LinkError](err); described || !isContextError(err) {
+	if err != context.Canceled && err != context.DeadlineExceeded { //nolint:errorlint // wrapped ones are described
 		return err
 	}
 	return fmt.Errorf("%s request: %w", kmsg.NameForKey(req.Key()), err)
-}
-
-func isContextError(err error) bool {
-	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
 func byTopic(parts []route.Partition) map[string][]int32 {
