@@ -32,7 +32,7 @@ type Tail struct {
 	timestampsVary bool
 }
 
-// Tail finds the last record whose producer ID is accepted. It reads the log backward and gives up after about limit bytes.
+// Tail finds the last record whose producer ID is accepted. It reads the log backward and stops after about limit bytes.
 func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit int64) (Tail, error) {
 	first, last := route.NoOffset, route.NoOffset // of the last accepted batch
 	err := l.scanBackward(ctx, l.End, func(b batch.Batch) (bool, error) {
