@@ -41,7 +41,7 @@ func TestOutageOfEitherClusterShowsSoon(t *testing.T) {
 				produce(t, cl, kgo.StringRecord("y"))
 			}
 			require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 8*time.Second, 20*time.Millisecond)
-			require.True(t, strings.HasPrefix(c.Status().Reason, side+": "), c.Status().Reason)
+			require.True(t, strings.HasPrefix(c.Status().Reason, side+" cluster "), c.Status().Reason)
 		})
 	}
 }

@@ -181,7 +181,7 @@ func (c *Client) requestAny(ctx context.Context, req kmsg.Request, accept func(k
 	if len(errs) == 0 {
 		return nil, &LinkError{Op: "cannot send request", Cluster: c.cluster.Label(), Broker: -1, Err: errAllOverdue}
 	}
-	return nil, allFailedError(errs)
+	return nil, &allFailedError{errs}
 }
 
 // tryBroker sends req with a short timeout, because other brokers can serve it too. The timeout adapts: it doubles

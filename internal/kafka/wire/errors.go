@@ -70,24 +70,24 @@ func describePeer(label string, broker int32, addr string) string {
 func (e *LinkError) Unwrap() error { return e.Err }
 
 // allFailedError holds one error for each broker that was tried for a request. It is never empty.
-type allFailedError []error
+type allFailedError struct{ errs []error }
 
 // Error returns a single line. It prefers an authentication failure or similar to an unreachable broker, because such
 // a failure affects all brokers. Ties are broken alphabetically so that the message is stable across retries.
-func (e allFailedError) Error() string {
+func (e *allFailedError) Error() string {
 	rank := func(err error) int {
 		if cluster.Classify(err) == cluster.Unreachable {
 			return 1
 		}
 		return 0
 	}
-	shown := slices.MinFunc(e, func(a, b error) int {
+	shown := slices.MinFunc(e.errs, func(a, b error) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Error(), b.Error()))
 	})
-	return shown.Error() + cluster.OtherFailures(len(e)-1)
+	return shown.Error() + cluster.OtherFailures(len(e.errs)-1)
 }
 
-func (e allFailedError) Unwrap() []error { return e }
+func (e *allFailedError) Unwrap() []error { return e.errs }
 
 // requestError reports that a response cannot be used, or did not arrive before the caller's deadline.
 type requestError struct {
