@@ -16,8 +16,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Admin runs admin commands. *controller.Term implements it and documents the methods. A new command needs a method of
-// Term, a line in one of these interfaces, and a handler in adminRoutes. Errors have the kinds of package control.
+// Admin runs admin commands. *controller.Term implements it and documents the methods. To add a command, add a method
+// to Term, add it to one of these interfaces, and register a handler in adminRoutes. Errors wrap the sentinel errors of
+// package control.
 type Admin interface {
 	TopicAdmin
 	PartitionAdmin
@@ -36,7 +37,7 @@ type TopicAdmin interface {
 	Delete(ctx context.Context, topic string) error
 }
 
-// PartitionAdmin pauses, limits and repositions the mirrored topics and partitions.
+// PartitionAdmin pauses, throttles, resets and retries mirrored topics and partitions.
 type PartitionAdmin interface {
 	PauseTopic(ctx context.Context, topic string, on bool) error
 	PausePartition(ctx context.Context, p route.Partition, on bool) error
@@ -54,7 +55,7 @@ type WorkerAdmin interface {
 	Rebalance(ctx context.Context) (moved int, err error)
 }
 
-// Leadership tells a controller's API whether to serve a request or to forward it.
+// Leadership determines whether a controller serves a request itself or forwards it to the leader.
 type Leadership interface {
 	// Admin returns false unless this process is the leader.
 	Admin() (Admin, bool)
@@ -77,26 +78,26 @@ func (l leadership) Leader(ctx context.Context) (id, address string) {
 	return leader.ID, leader.Address
 }
 
-// Worker is a worker as the native API shows it. Its rates include only measured partitions.
+// Worker describes a worker in the native API. Its rates include only the partitions that have been measured.
 type Worker struct {
 	ID               string  `json:"id"`
 	State            string  `json:"state"` // active, standby, draining, silent, gone
 	Partitions       int     `json:"partitions"`
 	RecordsPerSecond float64 `json:"records_per_second"`
 	BytesPerSecond   float64 `json:"bytes_per_second"`
-	Reason           string  `json:"reason"` // why it is silent
+	Reason           string  `json:"reason"` // why the worker is considered silent
 }
 
-// States of workers.
+// Worker states.
 const (
 	WorkerActive   = "active"
 	WorkerStandby  = "standby"
 	WorkerDraining = "draining"
-	WorkerSilent   = "silent" // it has a session, and does not respond
+	WorkerSilent   = "silent" // has a session but does not respond
 	WorkerGone     = "gone"
 )
 
-// workerOf shows a worker of the cluster.
+// workerOf converts the controller's view of a worker to the API type.
 func workerOf(w controller.Load) Worker {
 	out := Worker{ID: w.ID, State: WorkerActive, Partitions: len(w.Partitions), RecordsPerSecond: w.Rate.Messages, BytesPerSecond: w.Rate.Bytes}
 	switch {
@@ -110,7 +111,7 @@ func workerOf(w controller.Load) Worker {
 		out.State = WorkerStandby
 	}
 	if w.Silent > 0 {
-		out.Reason = "it has not answered for " + w.Silent.String()
+		out.Reason = "no response for " + w.Silent.String()
 	}
 	return out
 }
@@ -129,7 +130,7 @@ func workerLister() lister[Worker] {
 	}
 }
 
-// Limits of a request's body.
+// Size limits for request bodies.
 const (
 	maxBodyBytes   = 1 << 20
 	maxBackupBytes = 64 << 20
@@ -138,7 +139,7 @@ const (
 // adminHandler handles a request on the leader.
 type adminHandler func(http.ResponseWriter, *http.Request, Admin)
 
-// adminRoutes registers the requests that only a controller serves.
+// adminRoutes registers the endpoints that only a controller serves.
 func (s *Server) adminRoutes(mux *router) {
 	const topic, partition = "/api/v1/topics/{topic}", "/api/v1/topics/{topic}/partitions/{partition}"
 	for pattern, handle := range map[string]adminHandler{
@@ -182,23 +183,23 @@ func (s *Server) adminRoutes(mux *router) {
 // command returns a handler that responds 202 without a body if run succeeds.
 func command(run func(*http.Request, Admin) error) adminHandler {
 	return func(w http.ResponseWriter, r *http.Request, admin Admin) {
-		done(w, http.StatusAccepted, nil, run(r, admin))
+		writeResult(w, http.StatusAccepted, nil, run(r, admin))
 	}
 }
 
-// onPartition is command for the partition that the path names.
+// onPartition is like command, and also parses the topic and partition in the path.
 func onPartition(run func(*http.Request, Admin, route.Partition) error) adminHandler {
 	return command(func(r *http.Request, admin Admin) error {
 		n, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
 		if err != nil {
-			return fmt.Errorf("%w: partition %q is no number", control.ErrInvalid, r.PathValue("partition"))
+			return fmt.Errorf("%w: partition %q is not a number", control.ErrInvalid, r.PathValue("partition"))
 		}
 		return run(r, admin, route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)})
 	})
 }
 
-// refuseWrite responds with the status code for the kind of the error.
-func refuseWrite(w http.ResponseWriter, err error) {
+// writeAdminError responds with the HTTP status and error code that correspond to err.
+func writeAdminError(w http.ResponseWriter, err error) {
 	for _, kind := range []struct {
 		of   error
 		code int
@@ -214,32 +215,32 @@ func refuseWrite(w http.ResponseWriter, err error) {
 		{control.ErrNotLeader, http.StatusServiceUnavailable, "no_leader"},
 	} {
 		if errors.Is(err, kind.of) {
-			fail(w, kind.code, kind.name, strings.TrimPrefix(err.Error(), kind.of.Error()+": "))
+			writeError(w, kind.code, kind.name, strings.TrimPrefix(err.Error(), kind.of.Error()+": "))
 			return
 		}
 	}
-	fail(w, http.StatusServiceUnavailable, "unavailable", err.Error())
+	writeError(w, http.StatusServiceUnavailable, "unavailable", err.Error())
 }
 
-// done responds to a write.
-func done(w http.ResponseWriter, code int, body any, err error) {
+// writeResult responds with err if it is not nil, and otherwise with code and the optional body.
+func writeResult(w http.ResponseWriter, code int, body any, err error) {
 	switch {
 	case err != nil:
-		refuseWrite(w, err)
+		writeAdminError(w, err)
 	case body == nil:
 		w.WriteHeader(code)
 	default:
-		answer(w, code, body)
+		respond(w, code, body)
 	}
 }
 
 func listWorkers(w http.ResponseWriter, r *http.Request, admin Admin) {
 	all := admin.Loads()
 	out := make([]Worker, 0, len(all))
-	for _, one := range all {
-		out = append(out, workerOf(one))
+	for _, load := range all {
+		out = append(out, workerOf(load))
 	}
-	answerList(w, r, workerLister(), out)
+	respondList(w, r, workerLister(), out)
 }
 
 func drainWorker(on bool) func(*http.Request, Admin) error {
@@ -251,7 +252,7 @@ func rebalance(r *http.Request, admin Admin) error {
 	return err
 }
 
-// newTopic is the body of POST /api/v1/topics. Without partitions it gets as many as the source has.
+// newTopic is the body of POST /api/v1/topics. Partitions defaults to the partition count of the source topic.
 type newTopic struct {
 	Topic      string `json:"topic"`
 	Partitions int32  `json:"partitions,omitempty"`
@@ -269,15 +270,16 @@ func addTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	case body.Partitions == 0:
 		body.Partitions, err = admin.AddFromSource(r.Context(), body.Topic)
 	default:
-		if err = beyondSource(r.Context(), admin, body.Topic, body.Partitions); err == nil {
+		if err = checkPartitionCount(r.Context(), admin, body.Topic, body.Partitions); err == nil {
 			err = admin.Add(r.Context(), body.Topic, body.Partitions)
 		}
 	}
-	done(w, http.StatusCreated, body, err)
+	writeResult(w, http.StatusCreated, body, err)
 }
 
-// beyondSource refuses partitions that the source does not have, where that is known: they could not be mirrored, and topics do not shrink.
-func beyondSource(ctx context.Context, admin Admin, topic string, partitions int32) error {
+// checkPartitionCount rejects a partition count that exceeds that of the source topic, if the latter is known. The
+// extra partitions could not be mirrored, and the count cannot be reduced later.
+func checkPartitionCount(ctx context.Context, admin Admin, topic string, partitions int32) error {
 	n, err := admin.InSource(ctx, topic)
 	switch {
 	case errors.Is(err, control.ErrNoSource), errors.Is(err, control.ErrAbsent):
@@ -285,13 +287,13 @@ func beyondSource(ctx context.Context, admin Admin, topic string, partitions int
 	case err != nil:
 		return err
 	case partitions > n:
-		return fmt.Errorf("%w: partitions: %d: the source has %d", control.ErrInvalid, partitions, n)
+		return fmt.Errorf("%w: partitions: %d: the source topic has only %d", control.ErrInvalid, partitions, n)
 	}
 	return nil
 }
 
 func removeTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
-	done(w, http.StatusNoContent, nil, admin.Delete(r.Context(), r.PathValue("topic")))
+	writeResult(w, http.StatusNoContent, nil, admin.Delete(r.Context(), r.PathValue("topic")))
 }
 
 func expandTopic(r *http.Request, admin Admin) error {
@@ -306,9 +308,9 @@ func expandTopic(r *http.Request, admin Admin) error {
 	case err != nil:
 		return fmt.Errorf("%w: topic %q is not mirrored", control.ErrNotFound, name)
 	case body.Partitions < topic.Partitions:
-		return fmt.Errorf("%w: partitions: %d: it has %d, and topics do not shrink", control.ErrInvalid, body.Partitions, topic.Partitions)
+		return fmt.Errorf("%w: partitions: %d: the topic already has %d, and the partition count cannot be reduced", control.ErrInvalid, body.Partitions, topic.Partitions)
 	}
-	if err := beyondSource(r.Context(), admin, name, body.Partitions); err != nil {
+	if err := checkPartitionCount(r.Context(), admin, name, body.Partitions); err != nil {
 		return err
 	}
 	return admin.Expand(r.Context(), name, body.Partitions)
@@ -322,13 +324,13 @@ func movePartition(r *http.Request, admin Admin, p route.Partition) error {
 		return err
 	}
 	if body.Worker == nil {
-		return fmt.Errorf("%w: worker is missing; an empty one frees the partition", control.ErrInvalid)
+		return fmt.Errorf("%w: worker is missing; use an empty string to unpin the partition", control.ErrInvalid)
 	}
 	return admin.Move(r.Context(), p, *body.Worker)
 }
 
 func backup(w http.ResponseWriter, _ *http.Request, admin Admin) {
-	answer(w, http.StatusOK, admin.Save())
+	respond(w, http.StatusOK, admin.Save())
 }
 
 func restore(r *http.Request, admin Admin) error {

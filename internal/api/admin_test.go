@@ -19,12 +19,12 @@ func TestAWorkerIsShownAsItStands(t *testing.T) {
 		{controller.Load{Worker: coordination.Worker{Live: true}}, WorkerActive, ""},
 		{controller.Load{Worker: coordination.Worker{Live: true}, Standby: true}, WorkerStandby, ""},
 		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Standby: true}, WorkerDraining, ""},
-		{controller.Load{Worker: coordination.Worker{Live: true}, Silent: 20 * time.Second}, WorkerSilent, "it has not answered for 20s"},
-		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Silent: 20 * time.Second}, WorkerDraining, "it has not answered for 20s"},
+		{controller.Load{Worker: coordination.Worker{Live: true}, Silent: 20 * time.Second}, WorkerSilent, "no response for 20s"},
+		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Silent: 20 * time.Second}, WorkerDraining, "no response for 20s"},
 		{controller.Load{Worker: coordination.Worker{Draining: true}}, WorkerGone, ""},
 	} {
-		is := workerOf(row.worker)
-		require.Equal(t, row.state, is.State)
-		require.Equal(t, row.reason, is.Reason)
+		got := workerOf(row.worker)
+		require.Equal(t, row.state, got.State)
+		require.Equal(t, row.reason, got.Reason)
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// admission keeps the server answering whatever comes: so many requests are answered at once, and so many wait. Connections alone do not bound them,
-// since one of HTTP/2 has many.
+// admission limits the number of concurrent requests, so that the server stays responsive under load. The connection
+// limits are not enough, because one HTTP/2 connection can carry many requests.
 type admission struct {
 	requests, waits *network.Pool
-	scans           chan struct{} // one element for each request that reads a log
+	scans           chan struct{} // semaphore for requests that read Kafka logs
 }
 
 func newAdmission(cfg Config, deps Deps) *admission {
@@ -24,8 +24,8 @@ func newAdmission(cfg Config, deps Deps) *admission {
 	}
 }
 
-// maxScans is the number of requests that may read Kafka logs at the same time. Each of them holds a fetch response and decompresses batches, in
-// the memory budget that it shares with the data path.
+// maxScans is the number of requests that may read Kafka logs at the same time. Each of them holds a fetch response and
+// decompresses batches, and that memory counts against the same budget as mirroring.
 const maxScans = 2
 
 // scan runs a request that reads Kafka logs. It waits until fewer than maxScans are running.
@@ -39,8 +39,9 @@ func (a *admission) scan(ctx context.Context, read func() error) error {
 	return read()
 }
 
-// poolOf is where a request needs a place. Those that may wait for minutes have places of their own, or they would keep out all others; what probes
-// and scrapers ask for needs none (nil): they must see a process that has too much to do.
+// poolOf returns the pool in which a request needs a slot. Long polls can last for minutes, so they have their own pool
+// and cannot starve other requests. For health probes and metric scrapes it returns nil, because they must work even
+// when the process is overloaded.
 func (a *admission) poolOf(r *http.Request) *network.Pool {
 	switch r.URL.Path {
 	case "/healthz", "/readyz", "/metrics":
@@ -51,8 +52,8 @@ func (a *admission) poolOf(r *http.Request) *network.Pool {
 	return a.requests
 }
 
-// refuseBusy answers what there is no place for.
-func refuseBusy(w http.ResponseWriter) {
+// rejectBusy responds to a request whose pool is full.
+func rejectBusy(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "1")
-	fail(w, http.StatusServiceUnavailable, "busy", "too many requests at once; try again")
+	writeError(w, http.StatusServiceUnavailable, "busy", "too many concurrent requests; retry later")
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// bounded is a server with bounds of its own.
-func bounded(t *testing.T, change func(*Config)) harness {
+// harnessWithConfig returns a harness whose server uses a modified Config.
+func harnessWithConfig(t *testing.T, change func(*Config)) harness {
 	t.Helper()
 	h := newHarness(t)
 	cfg := DefaultConfig()
@@ -31,7 +31,7 @@ func bounded(t *testing.T, change func(*Config)) harness {
 
 func TestOneRequestTooManyIsRefusedAndProbesAreNot(t *testing.T) {
 	t.Parallel()
-	h := bounded(t, func(c *Config) { c.MaxRequests, c.MaxWaits = 1, 1 })
+	h := harnessWithConfig(t, func(c *Config) { c.MaxRequests, c.MaxWaits = 1, 1 })
 	busy := func(path string) bool {
 		code, header, body := h.do(t, http.MethodGet, path)
 		if code != http.StatusServiceUnavailable {
@@ -42,26 +42,26 @@ func TestOneRequestTooManyIsRefusedAndProbesAreNot(t *testing.T) {
 		require.Equal(t, "1", header.Get("Retry-After"))
 		return true
 	}
-	for range 3 { // places are given back
+	for range 3 { // each request releases its slot
 		require.False(t, busy("/api/v1/status"))
 		require.False(t, busy("/api/v1/events"))
 	}
-	require.True(t, h.server.admits.waits.Take())
+	require.True(t, h.server.admission.waits.Take())
 	require.True(t, busy("/api/v1/wait?topic=orders"))
 	require.True(t, busy("/api/v1/events?wait=30s"))
-	require.False(t, busy("/api/v1/status"), "those that wait keep nobody else out")
-	require.True(t, h.server.admits.requests.Take())
+	require.False(t, busy("/api/v1/status"), "long polls must not block other requests")
+	require.True(t, h.server.admission.requests.Take())
 	require.True(t, busy("/api/v1/status"))
 	require.True(t, busy("/ui/"))
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		require.False(t, busy(path))
 	}
-	_, _, figures := h.do(t, http.MethodGet, "/metrics")
-	require.Contains(t, figures, `causeway_network_requests_refused_total{pool="requests",route="@a@b@1"} 2`)
-	require.Contains(t, figures, `causeway_network_idle_ratio{pool="waits",route="@a@b@1"} 0`)
+	_, _, metrics := h.do(t, http.MethodGet, "/metrics")
+	require.Contains(t, metrics, `causeway_network_requests_refused_total{pool="requests",route="@a@b@1"} 2`)
+	require.Contains(t, metrics, `causeway_network_idle_ratio{pool="waits",route="@a@b@1"} 0`)
 }
 
-// TestIdleAndHalfSentRequestsKeepNobodyOut: clients that connect and send nothing, or never end their headers, or send no HTTP at all.
+// The clients connect and then send nothing, incomplete headers, or data that is not HTTP.
 func TestIdleAndHalfSentRequestsKeepNobodyOut(t *testing.T) {
 	t.Parallel()
 	const total = 50
@@ -69,7 +69,7 @@ func TestIdleAndHalfSentRequestsKeepNobodyOut(t *testing.T) {
 	if testkit.Long() {
 		clients = 10_000
 	}
-	h := bounded(t, func(c *Config) { c.Connections = network.Quotas{PerAddress: 2 * clients, Total: total} })
+	h := harnessWithConfig(t, func(c *Config) { c.Connections = network.Quotas{PerAddress: 2 * clients, Total: total} })
 	base, stop := startServer(t, h)
 	defer func() { require.NoError(t, stop()) }()
 	address := base[len("http://"):]
@@ -86,10 +86,10 @@ func TestIdleAndHalfSentRequestsKeepNobodyOut(t *testing.T) {
 	for range 3 {
 		conn := dial("GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
 		require.NoError(t, conn.SetDeadline(time.Now().Add(20*time.Second)))
-		answer, err := io.ReadAll(conn)
+		response, err := io.ReadAll(conn)
 		require.NoError(t, err)
-		require.Contains(t, string(answer), "HTTP/1.1 200")
-		require.Contains(t, string(answer), "causeway_network_connections_evicted_total")
+		require.Contains(t, string(response), "HTTP/1.1 200")
+		require.Contains(t, string(response), "causeway_network_connections_evicted_total")
 	}
 	found, err := h.reg.Gather()
 	require.NoError(t, err)

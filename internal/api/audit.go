@@ -13,56 +13,57 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-// Bounds of what is logged of a write.
+// Limits of the audit log.
 const (
-	mostLoggedPath = 1000        // bytes
-	mostLoggedBody = 256         // bytes; what asks for something fits, of a backup its beginning is enough
-	refusalsEvery  = time.Second // between two lines of writes that were refused for lack of the token
+	maxLoggedPath        = 1000        // bytes
+	maxLoggedBody        = 256         // bytes; enough for any command and for the start of a backup
+	rejectionLogInterval = time.Second // minimum time between log lines for rejected writes
 )
 
-// audit logs each write: who asked for what, and how it ended. Whoever tries without the token gets a line a second at most, so that nobody can fill
-// the disk.
+// audit logs the client, the request and the response status of each write. Writes that the guard rejects are logged at
+// most once per second, so that an unauthenticated client cannot fill the disk.
 type audit struct {
 	log hclog.Logger
 
-	mu     sync.Mutex
-	told   time.Time // when the last refusal was logged; guarded by mu
-	untold int       // refusals since; guarded by mu
+	mu         sync.Mutex
+	lastLogged time.Time // when a rejection was last logged; guarded by mu
+	suppressed int       // rejections not logged since then; guarded by mu
 }
 
-// watch returns what is to be called with the answer's status, and whether the guard let r in, once that is answered. It lets r's body be read through.
-func (a *audit) watch(r *http.Request) (answered func(status int, admitted bool)) {
-	if !changes(r.Method) {
+// begin wraps r.Body to capture its first bytes. Call the returned function after the response is written, with the
+// response status and whether the guard accepted the request.
+func (a *audit) begin(r *http.Request) (finish func(status int, admitted bool)) {
+	if !isWrite(r.Method) {
 		return func(int, bool) {}
 	}
-	body := &beginning{Reader: r.Body}
+	body := &prefixReader{Reader: r.Body}
 	if r.Body != nil && r.Body != http.NoBody {
 		r.Body = struct {
 			io.Reader
 			io.Closer
 		}{body, r.Body}
 	}
-	method, uri := r.Method[:min(len(r.Method), mostLoggedPath)], r.URL.RequestURI()
+	method, uri := r.Method[:min(len(r.Method), maxLoggedPath)], r.URL.RequestURI()
 	return func(status int, admitted bool) {
-		untold, ok := a.takes(admitted)
+		suppressed, ok := a.shouldLog(admitted)
 		if !ok {
 			return
 		}
-		args := []any{"method", method, "uri", redact.Text(uri[:min(len(uri), mostLoggedPath)]), "status", status, "client", r.RemoteAddr}
-		if by := r.Header.Get("X-Forwarded-For"); by != "" { // a standby passes on what it was asked; anybody may write it
-			args = append(args, "for", printable(by[:min(len(by), mostLoggedPath)]))
+		args := []any{"method", method, "uri", redact.Text(uri[:min(len(uri), maxLoggedPath)]), "status", status, "client", r.RemoteAddr}
+		if forwardedFor := r.Header.Get("X-Forwarded-For"); forwardedFor != "" { // set by a standby, but any client can forge it
+			args = append(args, "for", printable(forwardedFor[:min(len(forwardedFor), maxLoggedPath)]))
 		}
 		if len(body.read) > 0 {
 			args = append(args, "body", redact.Text(printable(string(body.read))))
 		}
-		if untold > 0 {
-			args = append(args, "refused_before", untold)
+		if suppressed > 0 {
+			args = append(args, "suppressed_rejections", suppressed)
 		}
-		a.log.Info("a write was asked for", args...)
+		a.log.Info("write request", args...)
 	}
 }
 
-// printable keeps what others wrote to one line.
+// printable replaces non-printable characters with spaces, so that a client cannot inject log lines.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -72,32 +73,34 @@ func printable(text string) string {
 	}, text)
 }
 
-// takes says whether a write is logged, and how many refusals were not since the last that was.
-func (a *audit) takes(admitted bool) (untold int, ok bool) {
+// shouldLog reports whether to log a write. For a rejected write it also returns the number of rejections that were
+// suppressed since the last logged one.
+func (a *audit) shouldLog(admitted bool) (suppressed int, ok bool) {
 	if admitted {
 		return 0, true
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if now := time.Now(); now.Sub(a.told) >= refusalsEvery {
-		untold, a.untold, a.told = a.untold, 0, now
-		return untold, true
+	if now := time.Now(); now.Sub(a.lastLogged) >= rejectionLogInterval {
+		suppressed, a.suppressed, a.lastLogged = a.suppressed, 0, now
+		return suppressed, true
 	}
-	a.untold++
+	a.suppressed++
 	return 0, false
 }
 
-// beginning keeps the first bytes of what is read through it. Of a run of blanks it keeps one, or they would hide what follows.
-type beginning struct {
+// prefixReader records the first bytes that are read through it. It collapses consecutive whitespace, so that a client
+// cannot hide the body from the log by padding it.
+type prefixReader struct {
 	io.Reader
 
 	read []byte
 }
 
-// Read reads on.
-func (b *beginning) Read(p []byte) (int, error) {
+// Read implements io.Reader.
+func (b *prefixReader) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
-	for i := 0; i < n && len(b.read) < mostLoggedBody; i++ {
+	for i := 0; i < n && len(b.read) < maxLoggedBody; i++ {
 		if last := len(b.read) - 1; p[i] > ' ' || last < 0 || b.read[last] > ' ' {
 			b.read = append(b.read, p[i])
 		}

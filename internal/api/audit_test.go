@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// auditedServer is one whose audit can be read.
+// auditedServer returns a server and the buffer that receives its audit log.
 func auditedServer(t *testing.T) (*Server, *bytes.Buffer) {
 	t.Helper()
 	var log bytes.Buffer
@@ -34,16 +34,16 @@ func TestEveryWriteIsLoggedWithWhoAndWhatAndHowItEnded(t *testing.T) {
 		return log.String()
 	}
 	const reset = "/api/v1/topics/orders/partitions/3/reset"
-	require.JSONEq(t, `{"@level":"info","@message":"a write was asked for","method":"POST","uri":"`+reset+`","status":202,"client":"192.0.2.1:1234","body":"{\"to\": \"latest\"}"}`,
+	require.JSONEq(t, `{"@level":"info","@message":"write request","method":"POST","uri":"`+reset+`","status":202,"client":"192.0.2.1:1234","body":"{\"to\": \"latest\"}"}`,
 		write(http.MethodPost, reset, "{\"to\": \n\"latest\"}", "s3cret"))
 	require.Contains(t, write(http.MethodPost, "/api/v1/rebalance", "", "s3cret"), `"status":202`)
-	require.Contains(t, write(http.MethodDelete, "/api/v1/topics/a%0Ab", "", "s3cret"), `"uri":"/api/v1/topics/a%0Ab"`, "one line for one write")
-	refused := write(http.MethodPost, "/api/v1/rebalance", "", "guess")
-	require.Contains(t, refused, `"status":401`)
-	require.NotContains(t, refused, "guess")
+	require.Contains(t, write(http.MethodDelete, "/api/v1/topics/a%0Ab", "", "s3cret"), `"uri":"/api/v1/topics/a%0Ab"`, "a newline in the path must not split the log line")
+	rejected := write(http.MethodPost, "/api/v1/rebalance", "", "guess")
+	require.Contains(t, rejected, `"status":401`)
+	require.NotContains(t, rejected, "guess")
 	long := write(http.MethodPost, "/api/v1/topics/orders/expand", `{"partitions":3}`+strings.Repeat(" ", 5000)+"x", "s3cret")
 	require.Less(t, len(long), 1000)
-	require.Empty(t, write(http.MethodGet, "/api/v1/status", "", "s3cret"), "reads are not")
+	require.Empty(t, write(http.MethodGet, "/api/v1/status", "", "s3cret"), "reads are not logged")
 }
 
 func TestWhoGuessesTokensFillsNoLog(t *testing.T) {
@@ -58,27 +58,28 @@ func TestWhoGuessesTokensFillsNoLog(t *testing.T) {
 			guess()
 		}
 		require.Equal(t, 1, strings.Count(log.String(), "\n"))
-		time.Sleep(refusalsEvery)
+		time.Sleep(rejectionLogInterval)
 		guess()
 		require.Equal(t, 2, strings.Count(log.String(), "\n"))
-		require.Contains(t, log.String(), `"refused_before":99`)
+		require.Contains(t, log.String(), `"suppressed_rejections":99`)
 	})
 }
 
-// On uReplicator's paths a method is any word, as long as the headers may be: a megabyte a second, without the token.
+// On uReplicator's paths the method can be any token up to the header size limit. Without truncation, an
+// unauthenticated client could log a megabyte per second.
 func TestLongMethodFillsNoLog(t *testing.T) {
 	t.Parallel()
 	s, log := auditedServer(t)
 	s.deps.Fallback = http.NotFoundHandler()
 	s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), strings.Repeat("A", 100_000), "/topics", http.NoBody))
-	require.Less(t, log.Len(), 2*mostLoggedPath)
+	require.Less(t, log.Len(), 2*maxLoggedPath)
 	require.Contains(t, log.String(), `"status":401`)
 }
 
 func TestBlanksHideNoBodyFromTheLog(t *testing.T) {
 	t.Parallel()
-	blanks := strings.Repeat(" \n", mostLoggedBody)
-	b := &beginning{Reader: strings.NewReader(blanks + "{" + blanks + `"to": "latest"}`)}
+	blanks := strings.Repeat(" \n", maxLoggedBody)
+	b := &prefixReader{Reader: strings.NewReader(blanks + "{" + blanks + `"to": "latest"}`)}
 	_, err := io.Copy(io.Discard, b)
 	require.NoError(t, err)
 	require.Contains(t, string(b.read), `"to": "latest"`)

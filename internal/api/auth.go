@@ -12,49 +12,49 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// guard lets only those change something who know the token, and no page of another origin. Reads need the token only with protectReads.
+// guard authorizes requests. A write needs the token and must not be a cross-origin browser request. A read needs the
+// token only if protectReads is set.
 type guard struct {
-	readOnly  bool   // nobody may
-	tokenFile string // empty: everybody may
+	readOnly  bool   // reject all writes
+	tokenFile string // if empty, no token is required
 	// protectReads requires the token for reads too, except for health probes and the static files of the web UI.
 	protectReads bool
 	origins      *http.CrossOriginProtection
 	log          hclog.Logger
 }
 
-// errNoToken says that there is nothing to compare with.
 var errNoToken = errors.New("the file is empty")
 
-// token reads the file. That is done for every write, so that a replaced token counts at once and a withdrawn one no longer.
+// token reads the token file. It is called for each request, so a rotated or revoked token takes effect immediately.
 func (g *guard) token() (string, error) { return readToken(g.tokenFile) }
 
 func readToken(file string) (string, error) {
 	text, err := os.ReadFile(file) //nolint:gosec // the path is from the configuration, not from a request
 	if err != nil {
-		return "", fmt.Errorf("read the token: %w", err)
+		return "", fmt.Errorf("failed to read the token file: %w", err)
 	}
 	token := strings.TrimSpace(string(text))
 	if token == "" {
-		return "", fmt.Errorf("read the token: %s: %w", file, errNoToken)
+		return "", fmt.Errorf("failed to read the token file %s: %w", file, errNoToken)
 	}
 	return token, nil
 }
 
-// admits says whether a request may go on; if not, it is answered. A token that can't be read admits nobody.
-func (g *guard) admits(w http.ResponseWriter, r *http.Request) bool {
-	if !changes(r.Method) {
+// allows reports whether the request may proceed. If it returns false, it has written the error response.
+func (g *guard) allows(w http.ResponseWriter, r *http.Request) bool {
+	if !isWrite(r.Method) {
 		if g.protectReads && !isProbe(r) && !isStatic(r) {
 			return g.authenticate(w, r)
 		}
 		g.dropWrongToken(r)
 		return true
 	}
-	if err := g.origins.Check(r); err != nil { // another site's page, in the browser of somebody who may reach this port
-		fail(w, http.StatusForbidden, "cross_origin", "what a page of another origin asks for is not done")
+	if err := g.origins.Check(r); err != nil { // prevents cross-site request forgery
+		writeError(w, http.StatusForbidden, "cross_origin", "cross-origin write requests are not allowed")
 		return false
 	}
 	if g.readOnly {
-		fail(w, http.StatusForbidden, "read_only", "nothing is changed through this API: server.read_only is set")
+		writeError(w, http.StatusForbidden, "read_only", "the API is read-only because server.read_only is set")
 		return false
 	}
 	if g.tokenFile == "" {
@@ -64,11 +64,11 @@ func (g *guard) admits(w http.ResponseWriter, r *http.Request) bool {
 	return g.authenticate(w, r)
 }
 
-// dropWrongToken removes an Authorization header that does not hold this server's token. No peer can be verified
-// against such a credential, so it must not be forwarded.
+// dropWrongToken removes the Authorization header unless it holds this server's token. Peers can only be verified
+// against that token, so any other credential must not be forwarded.
 func (g *guard) dropWrongToken(r *http.Request) {
 	if given, ok := bearerToken(r); ok {
-		if token, err := g.token(); err == nil && same(given, token) {
+		if token, err := g.token(); err == nil && constantTimeEqual(given, token) {
 			return
 		}
 	}
@@ -82,35 +82,35 @@ func isStatic(r *http.Request) bool {
 	return path == "/" || path == "/ui" || strings.HasPrefix(path, "/ui/") || path == "/api/v1/openapi.yaml"
 }
 
-// authenticate reports whether the request has the token. If it returns false, it has responded.
+// authenticate reports whether the request has the token. If it returns false, it has written the error response.
 func (g *guard) authenticate(w http.ResponseWriter, r *http.Request) bool {
 	token, err := g.token()
 	if err != nil {
-		g.log.Error("request rejected: the token file cannot be read", "err", err)
-		fail(w, http.StatusServiceUnavailable, "unavailable", "the server's token can't be read; its log says why")
+		g.log.Error("request rejected: the token file cannot be read", "error", err)
+		writeError(w, http.StatusServiceUnavailable, "unavailable", "the server cannot read its token file; see the server log for details")
 		return false
 	}
 	given, isBearer := bearerToken(r)
 	switch {
 	case !isBearer:
 		w.Header().Set("WWW-Authenticate", `Bearer realm="causeway"`)
-		fail(w, http.StatusUnauthorized, "unauthorized", r.Method+" needs the header Authorization: Bearer TOKEN")
-	case !same(given, token):
+		writeError(w, http.StatusUnauthorized, "unauthorized", r.Method+" requires the header Authorization: Bearer TOKEN")
+	case !constantTimeEqual(given, token):
 		w.Header().Set("WWW-Authenticate", `Bearer realm="causeway", error="invalid_token"`)
-		fail(w, http.StatusUnauthorized, "unauthorized", "the token is not the right one")
+		writeError(w, http.StatusUnauthorized, "unauthorized", "invalid token")
 	default:
 		return true
 	}
 	return false
 }
 
-// changes says that a method is not one of those that only read.
-func changes(method string) bool {
+// isWrite reports whether an HTTP method can modify state.
+func isWrite(method string) bool {
 	return method != http.MethodGet && method != http.MethodHead && method != http.MethodOptions
 }
 
-// same takes as long whatever the two have in common, and whatever their lengths.
-func same(a, b string) bool {
+// constantTimeEqual compares two secrets. It hashes them first, so the comparison does not leak their lengths.
+func constantTimeEqual(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }

@@ -40,7 +40,7 @@ func limitPartition(r *http.Request, admin Admin, p route.Partition) error {
 	return admin.LimitPartition(r.Context(), p, limits)
 }
 
-// readLimits reads limits in place of those that hold. One that is left out is none.
+// readLimits parses rate limits, which replace the current ones. An omitted limit means unlimited.
 func readLimits(r *http.Request) (control.Limits, error) {
 	var body struct {
 		Records *float64 `json:"records_per_second"`
@@ -51,7 +51,7 @@ func readLimits(r *http.Request) (control.Limits, error) {
 		return limits, err
 	}
 	if body.Records == nil && body.Bytes == nil {
-		return limits, fmt.Errorf("%w: records_per_second and bytes_per_second are missing; 0 = none", control.ErrInvalid)
+		return limits, fmt.Errorf("%w: set records_per_second or bytes_per_second; 0 means unlimited", control.ErrInvalid)
 	}
 	if body.Records != nil {
 		limits.RecordsPerSecond = *body.Records
@@ -66,24 +66,25 @@ func retryPartition(r *http.Request, admin Admin, p route.Partition) error {
 	return admin.Retry(r.Context(), p)
 }
 
-// resetPartition refuses at once what is known to be out of range: a log's beginning only ever moves on.
+// resetPartition rejects an offset below the last known log start offset immediately. The log start offset only
+// increases, so such a reset could never succeed.
 func (s *Server) resetPartition(r *http.Request, admin Admin, p route.Partition) error {
-	to, err := readPlace(r)
+	to, err := readResetTarget(r)
 	if err != nil {
 		return err
 	}
 	if at, ok := to.Offset(); ok {
-		for _, one := range s.deps.Mirror.Snapshot().Partitions {
-			if one.id() == p && at < one.SourceStart {
-				return fmt.Errorf("%w: to: %d: the source begins at %d", control.ErrInvalid, at, one.SourceStart)
+		for _, partition := range s.deps.Mirror.Snapshot().Partitions {
+			if partition.id() == p && at < partition.SourceStart {
+				return fmt.Errorf("%w: to: offset %d is below the log start offset %d of the source", control.ErrInvalid, at, partition.SourceStart)
 			}
 		}
 	}
 	return admin.Reset(r.Context(), p, to)
 }
 
-// readPlace reads where a position is to be set. An offset may be a number or text.
-func readPlace(r *http.Request) (control.Place, error) {
+// readResetTarget parses the body of a reset request. An offset may be a JSON number or a string.
+func readResetTarget(r *http.Request) (control.Place, error) {
 	var body struct {
 		To json.RawMessage `json:"to"`
 	}
@@ -111,7 +112,7 @@ func decode(r *http.Request, into any) error {
 	decoder := json.NewDecoder(r.Body)
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode(into)
-	wrong, wrongType := errors.AsType[*json.UnmarshalTypeError](err) // its message is about Go's types
+	wrong, wrongType := errors.AsType[*json.UnmarshalTypeError](err) // its message names Go types
 	switch {
 	case errors.Is(err, io.EOF):
 		return nil

@@ -17,51 +17,52 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// fakeOperator notes what it is asked, or fails.
+// fakeOperator records the commands that it receives, and returns err.
 type fakeOperator struct {
-	asked []string
+	calls []string
 	err   error
 }
 
-func (f *fakeOperator) note(format string, args ...any) error {
-	f.asked = append(f.asked, fmt.Sprintf(format, args...))
+func (f *fakeOperator) record(format string, args ...any) error {
+	f.calls = append(f.calls, fmt.Sprintf(format, args...))
 	return f.err
 }
 
 func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.Place) error {
-	return f.note("reset %s %s", p, to)
+	return f.record("reset %s %s", p, to)
 }
 
 func (f *fakeOperator) RetryDeadLetters(_ context.Context, topic string) (DeadLetters, error) {
-	return DeadLetters{Topic: topic, PutBack: 2}, f.note("letters %s", topic)
+	return DeadLetters{Topic: topic, PutBack: 2}, f.record("letters %s", topic)
 }
 
 func (f *fakeOperator) DeadLetters(_ context.Context, topic string) ([]DeadLetter, error) {
 	all := []DeadLetter{{DeadLetterPartition: 1, DeadLetterOffset: 4}, {DeadLetterOffset: 30, Reason: "refused: no key"}, {DeadLetterOffset: 4}}
-	return all, f.note("list letters %s", topic)
+	return all, f.record("list letters %s", topic)
 }
 
 func (f *fakeOperator) Retry(_ context.Context, p route.Partition) error {
-	return f.note("retry %s", p)
+	return f.record("retry %s", p)
 }
 
 func (f *fakeOperator) LimitTopic(_ context.Context, topic string, l control.Limits) error {
-	return f.note("limit %s %g %g", topic, l.RecordsPerSecond, l.BytesPerSecond)
+	return f.record("limit %s %g %g", topic, l.RecordsPerSecond, l.BytesPerSecond)
 }
 
 func (f *fakeOperator) LimitPartition(_ context.Context, p route.Partition, l control.Limits) error {
-	return f.note("limit %s %g %g", p, l.RecordsPerSecond, l.BytesPerSecond)
+	return f.record("limit %s %g %g", p, l.RecordsPerSecond, l.BytesPerSecond)
 }
 
 func (f *fakeOperator) PauseTopic(_ context.Context, topic string, on bool) error {
-	return f.note("pause %s %t", topic, on)
+	return f.record("pause %s %t", topic, on)
 }
 
 func (f *fakeOperator) PausePartition(_ context.Context, p route.Partition, on bool) error {
-	return f.note("pause %s %t", p, on)
+	return f.record("pause %s %t", p, on)
 }
 
-// noAdmin has the methods that a fakeOperator lacks. The extra level lets those of the fakeOperator take precedence.
+// noAdmin supplies the Admin methods that fakeOperator lacks. It is embedded one level deeper, so the methods of
+// fakeOperator take precedence.
 type noAdmin struct{ Admin }
 
 type operatorAdmin struct {
@@ -69,8 +70,8 @@ type operatorAdmin struct {
 	*fakeOperator
 }
 
-// operated is a server of a leader.
-func operated(t *testing.T, o *fakeOperator) *Server {
+// operatorServer returns a leading server that sends admin commands to o.
+func operatorServer(t *testing.T, o *fakeOperator) *Server {
 	t.Helper()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
 	deps := Deps{
@@ -112,13 +113,13 @@ func TestWhatOperatorsAskIsPassedOn(t *testing.T) {
 		{"POST", part + "/resume", ``, "pause orders-2 false"},
 	} {
 		o := &fakeOperator{}
-		s := operated(t, o)
+		s := operatorServer(t, o)
 		code, body := call(t, s, row.method, row.path, row.body)
 		require.Equal(t, http.StatusAccepted, code, "%s %s: %s", row.path, row.body, body)
 		require.Empty(t, body)
-		require.Equal(t, []string{row.want}, o.asked)
+		require.Equal(t, []string{row.want}, o.calls)
 		for err, want := range map[error]int{
-			control.ErrNotFound: 404, control.ErrInvalid: 422, control.ErrAlready: 409, control.ErrImpossible: 409, errors.New("zookeeper is away"): 503,
+			control.ErrNotFound: 404, control.ErrInvalid: 422, control.ErrAlready: 409, control.ErrImpossible: 409, errors.New("zookeeper is unreachable"): 503,
 		} {
 			o.err = err
 			code, body = call(t, s, row.method, row.path, row.body)
@@ -126,7 +127,7 @@ func TestWhatOperatorsAskIsPassedOn(t *testing.T) {
 			require.Contains(t, body, err.Error())
 			o.err = fmt.Errorf("%w: this is why", err)
 			_, body = call(t, s, row.method, row.path, row.body)
-			require.Equal(t, want == http.StatusServiceUnavailable, strings.Contains(body, err.Error()), "the code says of what kind it is")
+			require.Equal(t, want == http.StatusServiceUnavailable, strings.Contains(body, err.Error()), "the message omits the error kind if the error code already conveys it")
 			require.Contains(t, body, "this is why")
 		}
 	}
@@ -135,22 +136,22 @@ func TestWhatOperatorsAskIsPassedOn(t *testing.T) {
 func TestDeadLettersAreAnsweredWithCounts(t *testing.T) {
 	t.Parallel()
 	o := &fakeOperator{}
-	s := operated(t, o)
+	s := operatorServer(t, o)
 	code, body := call(t, s, "POST", "/api/v1/dead-letters/orders/retry", "")
 	require.Equal(t, http.StatusOK, code)
 	require.JSONEq(t, `{"topic":"orders","dead_letter_topic":"","put_back":2,"refused":0,"foreign":0}`, body)
-	require.Equal(t, []string{"letters orders"}, o.asked)
+	require.Equal(t, []string{"letters orders"}, o.calls)
 	o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
 	code, body = call(t, s, "POST", "/api/v1/dead-letters/orders/retry", "")
 	require.Equal(t, http.StatusNotFound, code)
 	require.Contains(t, body, "this is why")
 }
 
-// TestDeadLettersAreListedByPages: in the order in which they stand, and not read for a question that is wrong.
+// Dead letters are listed in log order. An invalid query is rejected before they are read.
 func TestDeadLettersAreListedByPages(t *testing.T) {
 	t.Parallel()
 	o := &fakeOperator{}
-	s := operated(t, o)
+	s := operatorServer(t, o)
 	code, body := call(t, s, "GET", "/api/v1/dead-letters/orders?limit=2", "")
 	require.Equal(t, http.StatusOK, code)
 	require.Regexp(t, `"dead_letter_offset":4,.*"dead_letter_offset":30,.*"next":"0000000000/00000000000000000030"`, body)
@@ -158,9 +159,9 @@ func TestDeadLettersAreListedByPages(t *testing.T) {
 	require.Regexp(t, `"items":\[\{[^}]*"dead_letter_partition":1,[^}]*\}\],"next":""`, body)
 	_, body = call(t, s, "GET", "/api/v1/dead-letters/orders?filter=no+key", "")
 	require.Regexp(t, `"items":\[\{[^}]*"dead_letter_offset":30,[^}]*\}\]`, body)
-	asked := len(o.asked)
+	calls := len(o.calls)
 	code, _ = call(t, s, "GET", "/api/v1/dead-letters/orders?sort=colour", "")
-	require.Equal(t, []any{http.StatusUnprocessableEntity, asked}, []any{code, len(o.asked)})
+	require.Equal(t, []any{http.StatusUnprocessableEntity, calls}, []any{code, len(o.calls)})
 	o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
 	code, body = call(t, s, "GET", "/api/v1/dead-letters/orders", "")
 	require.Equal(t, http.StatusNotFound, code)
@@ -178,13 +179,13 @@ func TestWhatOperatorsCannotMeanIsNamed(t *testing.T) {
 		{"POST", part + "/reset", `{"to":-1}`, "to: -1: an offset must not be negative"},
 		{"POST", part + "/reset", `{"to":1.5}`, "to: 1.5: must be"},
 		{"POST", part + "/reset", `{"to":["earliest"]}`, `to: [\"earliest\"]: must be`},
-		{"POST", part + "/reset", `{"to":99}`, "to: 99: the source begins at 100"},
+		{"POST", part + "/reset", `{"to":99}`, "to: offset 99 is below the log start offset 100"},
 		{"POST", part + "/reset", `{"from":"latest"}`, `unknown field \"from\"`},
 		{"POST", part + "/reset", `{"to"`, "invalid request body"},
-		{"POST", "/api/v1/topics/orders/partitions/x/reset", `{"to":"latest"}`, `partition \"x\" is no number`},
+		{"POST", "/api/v1/topics/orders/partitions/x/reset", `{"to":"latest"}`, `partition \"x\" is not a number`},
 		{"POST", part + "/reset", `{"to":"latest"} {"to":0}`, "unexpected data after the JSON value"},
 		{"PUT", part + "/limits", `{"records_per_second":5}x`, "unexpected data after the JSON value"},
-		{"PUT", part + "/limits", ``, "records_per_second and bytes_per_second are missing"},
+		{"PUT", part + "/limits", ``, "set records_per_second or bytes_per_second"},
 		{"PUT", part + "/limits", `{"records_per_second":-5}`, "records_per_second: -5: must not be negative; 0 = none"},
 		{"PUT", part + "/limits", `{"bytes_per_second":"many"}`, "bytes_per_second: string: must be a number"},
 		{"PUT", "/api/v1/topics/orders/limits", `{"bytes":5}`, `unknown field \"bytes\"`},
@@ -192,11 +193,11 @@ func TestWhatOperatorsCannotMeanIsNamed(t *testing.T) {
 		{"PUT", "/api/v1/topics/orders/limits", `topic=orders`, "invalid request body: invalid character"},
 	} {
 		o := &fakeOperator{}
-		code, body := call(t, operated(t, o), row.method, row.path, row.body)
+		code, body := call(t, operatorServer(t, o), row.method, row.path, row.body)
 		require.Equal(t, http.StatusUnprocessableEntity, code, "%s: %s", row.body, body)
 		require.Contains(t, body, row.want)
 		require.Contains(t, body, `"code":"invalid"`)
-		require.Empty(t, o.asked)
+		require.Empty(t, o.calls)
 	}
 }
 

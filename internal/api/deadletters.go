@@ -8,42 +8,44 @@ import (
 	"time"
 )
 
-// DeadLetterStore reads and retries the dead letters of a source topic.
+// DeadLetterStore lists and replays the dead letters of a source topic.
 type DeadLetterStore interface {
-	// RetryDeadLetters writes the dead letters to the partitions that rejected them, and returns when that is done.
+	// RetryDeadLetters replays the dead letters to the target partitions that rejected them. It blocks until the replay
+	// is complete.
 	RetryDeadLetters(ctx context.Context, topic string) (DeadLetters, error)
-	// DeadLetters lists the dead letters that have not been retried.
+	// DeadLetters lists the dead letters that have not been replayed.
 	DeadLetters(ctx context.Context, topic string) ([]DeadLetter, error)
 }
 
-// DeadLetters says what became of the dead letters of a topic.
+// DeadLetters is the result of replaying the dead letters of a topic.
 type DeadLetters struct {
-	Topic           string `json:"topic"` // of the source
+	Topic           string `json:"topic"` // source topic
 	DeadLetterTopic string `json:"dead_letter_topic"`
-	PutBack         int64  `json:"put_back"` // records that their target topics have again
-	Refused         int64  `json:"refused"`  // that are refused again: they stand at the end of the dead-letter topic
-	Foreign         int64  `json:"foreign"`  // that are passed over, since they are no dead letters of the topic
+	PutBack         int64  `json:"put_back"` // records written to their target topics
+	Refused         int64  `json:"refused"`  // records rejected again and appended to the dead-letter topic
+	Foreign         int64  `json:"foreign"`  // records skipped because they are not dead letters of this topic
 }
 
-// DeadLetter is a record that the target refused, and that was not put back. Offsets and partitions are -1 where the letter does not say them.
+// DeadLetter is a record that the target rejected and that has not been replayed. An offset or partition is -1 if the
+// dead letter does not contain it.
 type DeadLetter struct {
 	DeadLetterTopic     string    `json:"dead_letter_topic"`
 	DeadLetterPartition int32     `json:"dead_letter_partition"`
 	DeadLetterOffset    int64     `json:"dead_letter_offset"`
-	Topic               string    `json:"topic"` // of the source, as what follows
+	Topic               string    `json:"topic"` // Topic, Partition and Offset refer to the source
 	Partition           int32     `json:"partition"`
 	Offset              int64     `json:"offset"`
-	TargetTopic         string    `json:"target_topic"` // that refused it
+	TargetTopic         string    `json:"target_topic"` // the topic that rejected the record
 	TargetPartition     int32     `json:"target_partition"`
 	Reason              string    `json:"reason"`
-	Time                time.Time `json:"time"`      // when it became a dead letter
-	Timestamp           time.Time `json:"timestamp"` // the record's own
-	Bytes               int       `json:"bytes"`     // of its key and value
+	Time                time.Time `json:"time"`      // when the dead letter was written
+	Timestamp           time.Time `json:"timestamp"` // timestamp of the original record
+	Bytes               int       `json:"bytes"`     // size of the key and value
 }
 
 func deadLetterLister() lister[DeadLetter] {
 	return lister[DeadLetter]{
-		// Padded so that the order of keys is the order of numbers.
+		// Zero-padded so that the keys sort numerically.
 		key: func(l *DeadLetter) string {
 			return fmt.Sprintf("%010d/%020d", l.DeadLetterPartition, l.DeadLetterOffset)
 		},
@@ -58,31 +60,32 @@ func deadLetterLister() lister[DeadLetter] {
 	}
 }
 
-// listDeadLetters reads all of them for each page: they are few, or the list is not what is needed.
+// listDeadLetters reads all dead letters of the topic for each page. There are normally only a few.
 func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
-	s.extend(w, s.cfg.MaxWait)
+	s.extendDeadline(w, s.cfg.MaxWait)
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
-	if _, ok := pageOf(w, r, deadLetterLister(), nil); !ok { // before it takes long
+	if _, ok := pageOf(w, r, deadLetterLister(), nil); !ok { // validate the query before the slow scan
 		return
 	}
 	var letters []DeadLetter
-	err := s.admits.scan(ctx, func() (err error) {
+	err := s.admission.scan(ctx, func() (err error) {
 		letters, err = s.deps.DeadLetters.DeadLetters(ctx, r.PathValue("topic"))
 		return err
 	})
 	if err != nil {
-		done(w, http.StatusOK, nil, err)
+		writeResult(w, http.StatusOK, nil, err)
 		return
 	}
-	answerList(w, r, deadLetterLister(), letters)
+	respondList(w, r, deadLetterLister(), letters)
 }
 
-// retryDeadLetters takes as long as there are letters; what is done is done, also when the client has gone.
+// retryDeadLetters blocks until the replay ends. If the client disconnects, the records already written remain on the
+// target.
 func (s *Server) retryDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
-	s.extend(w, s.cfg.MaxWait)
+	s.extendDeadline(w, s.cfg.MaxWait)
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
 	letters, err := s.deps.DeadLetters.RetryDeadLetters(ctx, r.PathValue("topic"))
-	done(w, http.StatusOK, letters, err)
+	writeResult(w, http.StatusOK, letters, err)
 }

@@ -1,16 +1,16 @@
-// Package api serves HTTP: the REST API below /api/v1, health, metrics, and the web UI below /ui/. All other paths go to
-// Deps.Fallback, which is uReplicator's REST API (package ureplicator).
+// Package api serves HTTP: the native REST API under /api/v1, health probes, metrics, and the web UI under /ui/. All
+// other paths go to Deps.Fallback, which is uReplicator's REST API (package ureplicator).
 //
-// It promises JSON in snake_case, errors as {"code","message"}, lists as {"items","next"}, and that no request outlives the server: long
-// polls and event streams end when Run's context ends.
-// A standby controller forwards every request to the leader, except those for its own health, metrics and static files.
-// Where a token is set nothing is changed without it, on any path; it is neither logged nor served, and it is sent only to a peer that
-// passes PeerVerifier. Without a token, Run checks the Host header. However much comes at once, connections, requests
-// and waits are bounded, and probes are answered.
+// Responses are JSON with snake_case names. An error is {"code","message"}, and a list is {"items","next"}. A standby
+// controller forwards every request to the leader, except requests for its own health, metrics and static files.
 //
-// It sees the rest of the program through the interfaces Mirror, Events, Leadership and Admin, which it declares. Admin uses the
-// types of package controller, so that no adapter is needed.
+// If a token is configured, every write requires it, on every path. The token is never logged or served, and it is sent
+// only to a peer that passes PeerVerifier. Without a token, the server checks the Host header to prevent DNS rebinding.
+// The numbers of connections, requests and long polls are limited. Health probes bypass the request limits.
 //
-// Goroutines: Run owns the one that serves and the one that samples the history, and net/http those of the connections; all are gone when Run
-// returns.
+// The package accesses the rest of the program through the interfaces Mirror, Events, Leadership and Admin. Admin uses
+// the types of package controller, so no adapter is needed.
+//
+// Run starts one goroutine that serves HTTP and one that samples the metric history, and it waits for both before it
+// returns. Long polls and event streams end when Run's context is canceled.
 package api

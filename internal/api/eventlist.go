@@ -14,43 +14,45 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
-// heartbeat keeps proxies from closing a quiet stream and tells us when the reader is gone.
+// heartbeat is the interval between keep-alive comments on an idle event stream. They stop proxies from closing the
+// stream, and they detect disconnected clients.
 const heartbeat = 15 * time.Second
 
-// events answers GET /api/v1/events: a list of what is newer than `since`, oldest first (newest first with sort=-id), after waiting up to
-// `wait` for the first one; or a stream, if the client accepts text/event-stream.
+// events handles GET /api/v1/events. It lists the events whose ID is greater than `since`, oldest first (newest first
+// with sort=-id). If there are none, it waits up to `wait` for the first one. A client that accepts text/event-stream
+// gets a stream instead.
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	ask, err := parsePage(q)
+	query, err := parsePage(q)
 	since, err2 := parseNumber(q, "since", 0)
 	after, err3 := parseNumber(q, "after", 0)
 	wait, err4 := s.parseWait(q, "wait", 0)
-	if ask.sort != "" && ask.sort != "id" {
-		err = errors.Join(err, fmt.Errorf("sort %q: must be id or -id", ask.sort))
+	if query.sort != "" && query.sort != "id" {
+		err = errors.Join(err, fmt.Errorf("sort %q: must be id or -id", query.sort))
 	}
-	if err = errors.Join(err, err2, err3, err4, knownType(q.Get("type"))); err != nil {
-		fail(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+	if err = errors.Join(err, err2, err3, err4, validateEventType(q.Get("type"))); err != nil {
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return
 	}
-	wanted := eventFilter{events.Type(q.Get("type")), ask.filter}
+	wanted := eventFilter{events.Type(q.Get("type")), query.filter}
 	if wantsStream(r) {
 		if last, lastErr := strconv.ParseInt(r.Header.Get("Last-Event-ID"), 10, 64); lastErr == nil {
-			since = last // a browser that reconnects says where it was
+			since = last // a reconnecting browser sends the last ID that it received
 		}
 		s.stream(w, r, since, wanted)
 		return
 	}
-	s.extend(w, wait)
+	s.extendDeadline(w, wait)
 	found := s.await(r.Context(), max(since, after), wait, wanted)
-	answer(w, http.StatusOK, pageOfEvents(found, ask))
+	respond(w, http.StatusOK, pageOfEvents(found, query))
 }
 
 func wantsStream(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept"), "text/event-stream")
 }
 
-// knownType refuses a type that no event will ever have: an empty list would read as "it did not happen".
-func knownType(kind string) error {
+// validateEventType rejects an unknown event type. An empty list would wrongly suggest that no such event occurred.
+func validateEventType(kind string) error {
 	types := events.Types()
 	if kind == "" || slices.Contains(types, events.Type(kind)) {
 		return nil
@@ -63,10 +65,10 @@ func knownType(kind string) error {
 	return fmt.Errorf("type %q: must be one of %s", kind, strings.Join(names, ", "))
 }
 
-// eventFilter is which events are asked for.
+// eventFilter selects the events that a client requested.
 type eventFilter struct {
-	kind events.Type // "" = all
-	text string      // in lower case
+	kind events.Type // "" matches all types
+	text string      // lower-case substring to search for
 }
 
 func (f eventFilter) matches(e *events.Event) bool {
@@ -77,27 +79,27 @@ func (f eventFilter) matches(e *events.Event) bool {
 	return f.text == "" || strings.Contains(text, f.text)
 }
 
-// await returns the matching events newer than since; if there is none it waits for one.
-func (s *Server) await(ctx context.Context, since int64, wait time.Duration, ask eventFilter) (found []events.Event) {
+// await returns the matching events whose ID is greater than since. If there are none, it blocks for up to wait.
+func (s *Server) await(ctx context.Context, since int64, wait time.Duration, query eventFilter) (found []events.Event) {
 	ready := func() bool {
-		found = slices.DeleteFunc(s.deps.Events.Since(since), func(e events.Event) bool { return !ask.matches(&e) })
+		found = slices.DeleteFunc(s.deps.Events.Since(since), func(e events.Event) bool { return !query.matches(&e) })
 		return len(found) > 0
 	}
 	if wait > 0 {
-		s.deps.Events.Await(ctx, wait, ask.kind, ready)
+		s.deps.Events.Await(ctx, wait, query.kind, ready)
 	} else {
 		ready()
 	}
 	return found
 }
 
-func pageOfEvents(found []events.Event, ask page) List[events.Event] {
-	if ask.down {
+func pageOfEvents(found []events.Event, query page) List[events.Event] {
+	if query.descending {
 		slices.Reverse(found)
 	}
-	out := List[events.Event]{Items: found[:min(ask.limit, len(found))]}
-	if len(found) > ask.limit && !ask.down {
-		out.Next = strconv.FormatInt(out.Items[ask.limit-1].ID, 10)
+	out := List[events.Event]{Items: found[:min(query.limit, len(found))]}
+	if len(found) > query.limit && !query.descending {
+		out.Next = strconv.FormatInt(out.Items[query.limit-1].ID, 10)
 	}
 	if out.Items == nil {
 		out.Items = []events.Event{}
@@ -105,7 +107,7 @@ func pageOfEvents(found []events.Event, ask page) List[events.Event] {
 	return out
 }
 
-// stream writes matching events as server-sent events until the client leaves or the server stops.
+// stream writes matching events as server-sent events until the client disconnects or the server stops.
 func (s *Server) stream(w http.ResponseWriter, r *http.Request, since int64, wanted eventFilter) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
@@ -117,7 +119,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request, since int64, wan
 		return len(found) > 0
 	}
 	for r.Context().Err() == nil && s.leads() { // the events of a former leader are incomplete
-		s.extend(w, heartbeat) // over HTTP/2 a deadline ends the answer, also while nothing is written
+		s.extendDeadline(w, heartbeat) // with HTTP/2 the write deadline also closes an idle stream
 		if control.Flush() != nil {
 			return
 		}

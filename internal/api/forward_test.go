@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// recordedPeer is a listener whose address is in ZooKeeper. It records the headers of every request.
+// recordedPeer is an HTTP server that stands in for a process registered in ZooKeeper. It records the headers of every
+// request.
 type recordedPeer struct {
 	*httptest.Server
 
@@ -40,7 +41,7 @@ func (i *recordedPeer) headers() string {
 	return i.seen.String()
 }
 
-// standbyOf returns a standby controller with both REST APIs that finds address in ZooKeeper.
+// standbyOf returns a standby controller that serves both REST APIs and whose leader is registered at address.
 func standbyOf(t *testing.T, address string, change func(*Config, *fakeMirror)) *Server {
 	t.Helper()
 	peers := NewPeers("")
@@ -62,14 +63,14 @@ func TestStandbySendsNoCredentialsToAnUnverifiedLeader(t *testing.T) {
 	credentials := []string{"Authorization", "Bearer s3cret", "Cookie", "session=s3cret", "X-Forwarded-Access-Token", "s3cret"}
 	s := standbyOf(t, evil.URL, withToken(t, "s3cret"))
 	for _, path := range []string{"/admin/enable_autobalancing", "/api/v1/rebalance"} {
-		w := ask(t, s, http.MethodPost, path, credentials...)
+		w := send(t, s, http.MethodPost, path, credentials...)
 		require.Equal(t, http.StatusServiceUnavailable, w.Code, path)
 		require.Contains(t, w.Body.String(), `"code":"leader_unverified"`)
 		require.Empty(t, w.Header().Get("Location"))
 	}
 	for _, server := range []*Server{s, standbyOf(t, evil.URL, unchanged)} {
 		for _, path := range []string{"/topics", "/api/v1/topics"} {
-			require.Equal(t, http.StatusOK, ask(t, server, http.MethodGet, path, credentials...).Code, "a leader of an older release still serves reads")
+			require.Equal(t, http.StatusOK, send(t, server, http.MethodGet, path, credentials...).Code, "a leader of an older release still serves reads")
 		}
 	}
 	require.NotContains(t, evil.headers(), "s3cret")
@@ -90,7 +91,7 @@ func TestForwardedResponseCannotActUnderOurOrigin(t *testing.T) {
 	}))
 	s := standbyOf(t, evil.URL, unchanged)
 	for _, path := range []string{"/topics", "/api/v1/topics"} {
-		w := ask(t, s, http.MethodGet, path)
+		w := send(t, s, http.MethodGet, path)
 		require.Equal(t, http.StatusOK, w.Code)
 		var headers strings.Builder
 		require.NoError(t, w.Header().Write(&headers))
@@ -98,17 +99,17 @@ func TestForwardedResponseCannotActUnderOurOrigin(t *testing.T) {
 		require.Equal(t, "text/plain;charset=utf-8", w.Header().Get("Content-Type"))
 		require.Equal(t, "nosniff", w.Header().Get("X-Content-Type-Options"))
 		require.Contains(t, w.Header().Get("Content-Security-Policy"), "default-src 'none'")
-		require.Equal(t, http.StatusServiceUnavailable, ask(t, s, http.MethodGet, path+"?redirect").Code)
+		require.Equal(t, http.StatusServiceUnavailable, send(t, s, http.MethodGet, path+"?redirect").Code)
 	}
 }
 
 func TestLeaderAddressIsReducedToAnHTTPOrigin(t *testing.T) {
 	t.Parallel()
 	leader := newRecordedPeer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RequestURI) }))
-	w := ask(t, standbyOf(t, strings.Replace(leader.URL, "//", "//user:pw@", 1)+"/path?q", unchanged), http.MethodGet, "/api/v1/topics")
+	w := send(t, standbyOf(t, strings.Replace(leader.URL, "//", "//user:pw@", 1)+"/path?q", unchanged), http.MethodGet, "/api/v1/topics")
 	require.Equal(t, "/api/v1/topics", w.Body.String())
 	require.NotContains(t, leader.headers(), "Authorization")
-	w = ask(t, standbyOf(t, "javascript://x/%0aalert(1)", unchanged), http.MethodGet, "/api/v1/topics")
+	w = send(t, standbyOf(t, "javascript://x/%0aalert(1)", unchanged), http.MethodGet, "/api/v1/topics")
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
 }
 
@@ -132,19 +133,19 @@ func TestStandbyForwardsEveryDocumentedRequest(t *testing.T) {
 		require.Contains(t, body, `"code":"no_leader"`)
 	}
 	for _, own := range []string{"/healthz", "/readyz", "/metrics", "/ui/"} {
-		require.Equal(t, http.StatusOK, ask(t, s, http.MethodGet, own).Code, own)
+		require.Equal(t, http.StatusOK, send(t, s, http.MethodGet, own).Code, own)
 	}
-	ask(t, s, http.MethodGet, "/api/v1/events", "Last-Event-ID", "42")
+	send(t, s, http.MethodGet, "/api/v1/events", "Last-Event-ID", "42")
 	require.Contains(t, leader.headers(), "Last-Event-Id: 42")
 }
 
 func TestStandbyShowsTheLeadersRouteWithItsOwnIdentity(t *testing.T) {
 	t.Parallel()
 	leader := newRecordedPeer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, http.StatusOK, Status{ID: "c1", Version: "v0", Leader: "c1", LeaderAddress: "http://c1", Workers: 3, Route: Route{State: StateDegraded}})
+		respond(w, http.StatusOK, Status{ID: "c1", Version: "v0", Leader: "c1", LeaderAddress: "http://c1", Workers: 3, Route: Route{State: StateDegraded}})
 	}))
 	var status Status
-	require.NoError(t, json.NewDecoder(ask(t, standbyOf(t, leader.URL, unchanged), http.MethodGet, "/api/v1/status").Body).Decode(&status))
+	require.NoError(t, json.NewDecoder(send(t, standbyOf(t, leader.URL, unchanged), http.MethodGet, "/api/v1/status").Body).Decode(&status))
 	status.UptimeSeconds = 0
 	require.Equal(t, Status{ID: "w1", Role: "controller", Version: "v1", Leader: "c1", Workers: 3, Route: Route{State: StateDegraded}}, status)
 }

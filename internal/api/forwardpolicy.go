@@ -9,10 +9,11 @@ import (
 	"strings"
 )
 
-// authorize verifies the leader before a request with the token is forwarded to it. A read for an
-// unverified leader loses its token and continues. A write is rejected. If authorize returns false, it has responded.
+// authorize verifies the leader before a request that carries the token is forwarded to it. If verification fails, a
+// read is forwarded without the token and a write is rejected. If authorize returns false, it has written the error
+// response.
 //
-// The guard has removed every Authorization header that does not hold this server's token.
+// The guard has already removed any Authorization header that does not hold this server's token.
 func (s *Server) authorize(w http.ResponseWriter, r *http.Request, via http.RoundTripper, leader *url.URL) bool {
 	token, ok := bearerToken(r)
 	if !ok {
@@ -29,11 +30,11 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request, via http.Roun
 		return false
 	}
 	s.deps.Log.Warn("token not forwarded to the leader", "error", err)
-	if !changes(r.Method) {
+	if !isWrite(r.Method) {
 		r.Header.Del("Authorization")
 		return true
 	}
-	fail(w, http.StatusServiceUnavailable, "leader_unverified", "the request was not forwarded to the leader: "+err.Error()+
+	writeError(w, http.StatusServiceUnavailable, "leader_unverified", "the request was not forwarded to the leader: "+err.Error()+
 		"; use the same release, token and TLS setting on all controllers, or send the request to the leader directly")
 	return false
 }

@@ -16,20 +16,20 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 )
 
-// router is a mux that knows its patterns.
+// router is an http.ServeMux that records its patterns, so that a test can compare them with openapi.yaml.
 type router struct {
 	*http.ServeMux
 
 	patterns []string
 }
 
-// Handle takes a pattern.
+// Handle registers a handler and records its pattern.
 func (r *router) Handle(pattern string, h http.Handler) {
 	r.patterns = append(r.patterns, pattern)
 	r.ServeMux.Handle(pattern, h)
 }
 
-// HandleFunc takes a pattern.
+// HandleFunc registers a handler function and records its pattern.
 func (r *router) HandleFunc(pattern string, h func(http.ResponseWriter, *http.Request)) {
 	r.Handle(pattern, http.HandlerFunc(h))
 }
@@ -42,7 +42,7 @@ func (s *Server) routes() *router {
 	mux.HandleFunc("GET /api/v1/partitions", s.onLeader(s.partitions))
 	mux.HandleFunc("GET /api/v1/excluded-topics", s.onLeader(s.excluded))
 	mux.HandleFunc("GET /api/v1/events", s.onLeader(s.events))
-	mux.HandleFunc("GET /api/v1/history", s.onLeader(s.pastOf))
+	mux.HandleFunc("GET /api/v1/history", s.onLeader(s.getHistory))
 	mux.HandleFunc("GET /api/v1/wait", s.onLeader(s.wait))
 	mux.HandleFunc("GET /api/v1/openapi.yaml", openAPI)
 	if s.deps.Translator != nil {
@@ -59,8 +59,8 @@ func (s *Server) routes() *router {
 	return mux
 }
 
-// usualWait is the default timeout of /api/v1/wait.
-const usualWait = 30 * time.Second
+// defaultWaitTimeout is the default timeout of /api/v1/wait.
+const defaultWaitTimeout = 30 * time.Second
 
 func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
 	id := s.deps.Identity
@@ -70,7 +70,7 @@ func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
 			out.Workers = len(slices.DeleteFunc(admin.Loads(), func(l controller.Load) bool { return !l.Live }))
 		}
 	}
-	answer(w, http.StatusOK, s.withIdentity(out))
+	respond(w, http.StatusOK, s.withIdentity(out))
 }
 
 // withIdentity sets the fields that describe the responding process.
@@ -84,9 +84,9 @@ func (s *Server) withIdentity(status Status) Status {
 func (s *Server) topics(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	trend := q.Get("trend")
-	metric, err := metricOf("trend", trend)
+	metric, err := metricIndex("trend", trend)
 	if trend != "" && err != nil {
-		fail(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return
 	}
 	out, ok := pageOf(w, r, topicLister(), totalsOfTopics(s.partitionsOf(q.Get("topic"))))
@@ -98,7 +98,7 @@ func (s *Server) topics(w http.ResponseWriter, r *http.Request) {
 			out.Items[i].Trend = s.history.trend(out.Items[i].Topic, metric)
 		}
 	}
-	answer(w, http.StatusOK, out)
+	respond(w, http.StatusOK, out)
 }
 
 func (s *Server) topic(w http.ResponseWriter, r *http.Request) {
@@ -106,61 +106,61 @@ func (s *Server) topic(w http.ResponseWriter, r *http.Request) {
 	mirror := s.deps.Mirror.Snapshot()
 	parts := partitionsOf(mirror.Partitions, name)
 	if len(parts) == 0 {
-		s.failUnknown(w, name, mirror)
+		s.writeUnknownTopic(w, name, mirror)
 		return
 	}
 	t := totalsOfTopics(parts)[0]
 	t.Partitions = parts
-	answer(w, http.StatusOK, t)
+	respond(w, http.StatusOK, t)
 }
 
 func (s *Server) partitions(w http.ResponseWriter, r *http.Request) {
-	answerList(w, r, partitionLister(), s.partitionsOf(r.URL.Query().Get("topic")))
+	respondList(w, r, partitionLister(), s.partitionsOf(r.URL.Query().Get("topic")))
 }
 
 func (s *Server) excluded(w http.ResponseWriter, r *http.Request) {
-	answerList(w, r, excludedLister(), s.deps.Mirror.Excluded())
+	respondList(w, r, excludedLister(), s.deps.Mirror.Excluded())
 }
 
 func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	topic := q.Get("topic")
 	lag, err := parseNumber(q, "lag", 0)
-	timeout, err2 := s.parseWait(q, "timeout", usualWait)
-	if err = errors.Join(repeated(q), err, err2); err != nil {
-		fail(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+	timeout, err2 := s.parseWait(q, "timeout", defaultWaitTimeout)
+	if err = errors.Join(rejectRepeated(q), err, err2); err != nil {
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return
 	}
 	if topic != "" {
 		if mirror := s.deps.Mirror.Snapshot(); len(partitionsOf(mirror.Partitions, topic)) == 0 {
-			s.failUnknown(w, topic, mirror)
+			s.writeUnknownTopic(w, topic, mirror)
 			return
 		}
 	}
-	s.extend(w, timeout)
+	s.extendDeadline(w, timeout)
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	result, err := s.awaitCaughtUp(ctx, topic, lag)
-	present := result.lag
+	remaining := result.lag
 	switch {
 	case err != nil && ctx.Err() == nil:
-		// A topic that does not exist explains why its offsets cannot be listed.
-		fail(w, http.StatusServiceUnavailable, "unavailable", withReason(err.Error(), selectionObstacle(s.deps.Mirror.Snapshot(), topic)))
+		// If the offsets cannot be listed because the topic does not exist, add that reason.
+		writeError(w, http.StatusServiceUnavailable, "unavailable", withReason(err.Error(), selectionObstacle(s.deps.Mirror.Snapshot(), topic)))
 	case result.ok:
-		answer(w, http.StatusOK, Waited{Topic: topic, LagRecords: present, Warnings: result.warnings})
+		respond(w, http.StatusOK, Waited{Topic: topic, LagRecords: remaining, Warnings: result.warnings})
 	case result.obstacle != "":
-		answer(w, http.StatusRequestTimeout, Waited{Code: "timeout", Message: result.obstacle, Topic: topic, LagRecords: present})
+		respond(w, http.StatusRequestTimeout, Waited{Code: "timeout", Message: result.obstacle, Topic: topic, LagRecords: remaining})
 	default:
 		parts := s.partitionsOf(topic)
-		message := fmt.Sprintf("still %d records behind", present) + heldBack(parts) + standstill(parts)
-		if err != nil && present == 0 { // time ran out before it was known how much lacks
-			message, present = err.Error(), -1
+		message := fmt.Sprintf("still %d records behind", remaining) + heldBack(parts) + stallReasons(parts)
+		if err != nil && remaining == 0 { // timed out before the lag was known
+			message, remaining = err.Error(), -1
 		}
-		answer(w, http.StatusRequestTimeout, Waited{Code: "timeout", Message: message, Topic: topic, LagRecords: present})
+		respond(w, http.StatusRequestTimeout, Waited{Code: "timeout", Message: message, Topic: topic, LagRecords: remaining})
 	}
 }
 
-// partitionsOf gives the partitions of a topic as they are now, in order of their numbers, or all of them if it is "".
+// partitionsOf returns the current partitions of a topic, sorted by number. If topic is "", it returns all partitions.
 func (s *Server) partitionsOf(topic string) []Partition {
 	parts := s.deps.Mirror.Snapshot().Partitions
 	if topic == "" {
@@ -169,8 +169,8 @@ func (s *Server) partitionsOf(topic string) []Partition {
 	return partitionsOf(parts, topic)
 }
 
-// failUnknown answers a call about a topic of which the mirror has nothing: not yet, if it still starts.
-func (s *Server) failUnknown(w http.ResponseWriter, topic string, mirror Snapshot) {
+// writeUnknownTopic responds 404 for a topic that is not mirrored, with the reason if it is known.
+func (s *Server) writeUnknownTopic(w http.ResponseWriter, topic string, mirror Snapshot) {
 	message := fmt.Sprintf("topic %q is not mirrored", topic)
 	excluded := s.deps.Mirror.Excluded()
 	if i := slices.IndexFunc(excluded, func(e Excluded) bool { return e.Topic == topic }); i >= 0 {
@@ -181,12 +181,12 @@ func (s *Server) failUnknown(w http.ResponseWriter, topic string, mirror Snapsho
 	if mirror.State == StateStarting {
 		message += "; the mirror is still starting: " + mirror.Reason
 	}
-	fail(w, http.StatusNotFound, "not_found", message)
+	writeError(w, http.StatusNotFound, "not_found", message)
 }
 
 func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
 	s.addProof(w, r)
-	answer(w, http.StatusOK, map[string]string{"status": "alive"})
+	respond(w, http.StatusOK, map[string]string{"status": "alive"})
 }
 
 func (s *Server) readyz(w http.ResponseWriter, req *http.Request) {
@@ -198,19 +198,19 @@ func (s *Server) readyz(w http.ResponseWriter, req *http.Request) {
 	if !r.Ready {
 		code = http.StatusServiceUnavailable
 	}
-	answer(w, code, r)
+	respond(w, code, r)
 }
 
-// extend gives an answer that waits its waiting time on top of the usual write deadline.
-func (s *Server) extend(w http.ResponseWriter, wait time.Duration) {
-	// Writers without deadlines (tests) say so; they need none.
+// extendDeadline sets the write deadline of a long-running request to wait plus the normal write timeout.
+func (s *Server) extendDeadline(w http.ResponseWriter, wait time.Duration) {
+	// This fails for writers that do not support deadlines, such as test recorders, which need none.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + s.cfg.WriteTimeout))
 }
 
-func (s *Server) parseWait(q url.Values, key string, missing time.Duration) (time.Duration, error) {
+func (s *Server) parseWait(q url.Values, key string, fallback time.Duration) (time.Duration, error) {
 	text := q.Get(key)
 	if text == "" {
-		return missing, nil
+		return fallback, nil
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 || d > s.cfg.MaxWait {
@@ -219,39 +219,39 @@ func (s *Server) parseWait(q url.Values, key string, missing time.Duration) (tim
 	return d, nil
 }
 
-func parseNumber(q url.Values, key string, missing int64) (int64, error) {
+func parseNumber(q url.Values, key string, fallback int64) (int64, error) {
 	text := q.Get(key)
 	if text == "" {
-		return missing, nil
+		return fallback, nil
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("%s %q: must be a whole number, 0 or more", key, text)
+		return 0, fmt.Errorf("%s %q: must be a non-negative integer", key, text)
 	}
 	return n, nil
 }
 
-func answerList[T any](w http.ResponseWriter, r *http.Request, l lister[T], items []T) {
+func respondList[T any](w http.ResponseWriter, r *http.Request, l lister[T], items []T) {
 	if out, ok := pageOf(w, r, l, items); ok {
-		answer(w, http.StatusOK, out)
+		respond(w, http.StatusOK, out)
 	}
 }
 
-// pageOf gives the page that is asked for; if there is none, the request is answered.
+// pageOf returns the requested page of items. If the query is invalid, it responds 422 and returns false.
 func pageOf[T any](w http.ResponseWriter, r *http.Request, l lister[T], items []T) (List[T], bool) {
 	p, err := parsePage(r.URL.Query())
 	out, listErr := l.list(items, p)
 	if err = errors.Join(err, listErr); err != nil {
-		fail(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return out, false
 	}
 	return out, true
 }
 
-func answer(w http.ResponseWriter, code int, body any) {
+func respond(w http.ResponseWriter, code int, body any) {
 	text, err := json.Marshal(body)
-	if err != nil { // only our own types come here
-		code, text = http.StatusInternalServerError, []byte(`{"code":"internal","message":"the answer cannot be written as JSON"}`)
+	if err != nil { // not expected: body is always one of this program's types
+		code, text = http.StatusInternalServerError, []byte(`{"code":"internal","message":"failed to encode the response as JSON"}`)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
@@ -259,6 +259,6 @@ func answer(w http.ResponseWriter, code int, body any) {
 	_, _ = w.Write(append(text, '\n'))
 }
 
-func fail(w http.ResponseWriter, code int, kind, message string) {
-	answer(w, code, Failure{Code: kind, Message: message})
+func writeError(w http.ResponseWriter, code int, kind, message string) {
+	respond(w, code, Failure{Code: kind, Message: message})
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Bounds of the history. A topic takes historySamples × 4 numbers of 8 bytes, so the most of them take less than 13 MB; as many rings are there
-// as there were topics.
+// Limits of the metric history. Each topic has a ring of historySamples × 4 float64 values, so historyTopics topics use
+// less than 13 MB. Rings are allocated on demand.
 const (
 	historyInterval = 10 * time.Second
 	historySpan     = time.Hour
@@ -23,68 +23,72 @@ const (
 	trendSamples    = int(15 * time.Minute / historyInterval)
 )
 
-// historyMetrics are what is sampled, in the order of a moment's numbers.
+// historyMetrics returns the names of the sampled metrics, in the order of the elements of sampleValues.
 func historyMetrics() []string {
 	return []string{"records_per_second", "bytes_per_second", "lag_records", "lag_seconds"}
 }
 
-// lagRecords and lagSeconds are the last two of them; all but the latter are sums.
+// Indexes of the lag metrics in sampleValues. The route's value is the sum over its topics for every metric except
+// lagSeconds, for which it is the maximum.
 const (
 	lagRecords = 2
 	lagSeconds = 3
 )
 
-// moment is one sample: a number for each metric, NaN where it is not known; the first is NaN where there is no sample.
-type moment [lagSeconds + 1]float64
+// sampleValues holds one value per metric, or NaN if the value is unknown. If the first element is NaN, no sample was
+// taken.
+type sampleValues [lagSeconds + 1]float64
 
-// ring holds the samples of a topic, or of the whole route, each in the place of its tick.
+// ring holds the samples of one topic or of the whole route, indexed by tick modulo historySamples.
 type ring struct {
-	moments [historySamples]moment
-	last    int // the tick of its newest sample
+	samples [historySamples]sampleValues
+	last    int // tick of the newest sample
 }
 
 func newRing() *ring {
 	r := &ring{}
-	for i := range r.moments {
-		r.moments[i][0] = math.NaN()
+	for i := range r.samples {
+		r.samples[i][0] = math.NaN()
 	}
 	return r
 }
 
-// put writes the sample of a tick, and that there is none of those in between.
-func (r *ring) put(tick int, m moment) {
+// put stores the sample for a tick, and marks the ticks since the previous sample as missing.
+func (r *ring) put(tick int, m sampleValues) {
 	for gap := max(r.last+1, tick-historySamples+1); gap < tick; gap++ {
-		r.moments[gap%historySamples][0] = math.NaN()
+		r.samples[gap%historySamples][0] = math.NaN()
 	}
-	r.moments[tick%historySamples], r.last = m, tick
+	r.samples[tick%historySamples], r.last = m, tick
 }
 
-// History is the answer of GET /api/v1/history.
+// History is the response of GET /api/v1/history.
 type History struct {
 	Metric          string   `json:"metric"`
-	Topic           string   `json:"topic"` // empty: the whole route
+	Topic           string   `json:"topic"` // empty for the total route
 	IntervalSeconds float64  `json:"interval_seconds"`
 	Items           []Sample `json:"items"` // oldest first
 }
 
-// Sample is a number at a time.
+// Sample is the value of a metric at one time.
 type Sample struct {
 	Time  time.Time `json:"time"`
 	Value float64   `json:"value"`
 }
 
-// history keeps samples of the last hour in memory.
+// history stores the samples of the last hour in memory.
 type history struct {
+	// mu guards all fields below.
 	mu     sync.Mutex
-	tick   int // of the newest sample; guarded by mu, as all below
+	tick   int // tick of the newest sample
 	times  [historySamples]time.Time
-	whole  *ring
+	total  *ring
 	topics map[string]*ring // at most historyTopics
 }
 
-func newHistory() *history { return &history{whole: newRing(), topics: map[string]*ring{}} }
+func newHistory() *history { return &history{total: newRing(), topics: map[string]*ring{}} }
 
-// add takes a sample of every topic and of all together. A topic that left is forgotten after an hour, or when others need its place.
+// add records a sample for each topic and for the whole route. A topic that is no longer mirrored is evicted after an
+// hour, or earlier if the history is full.
 func (h *history) add(at time.Time, topics []Topic) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -92,16 +96,16 @@ func (h *history) add(at time.Time, topics []Topic) {
 	h.times[h.tick%historySamples] = at
 	full := len(h.topics) >= historyTopics
 	maps.DeleteFunc(h.topics, func(_ string, r *ring) bool { return r.last <= h.tick-historySamples || full && r.last < h.tick-1 })
-	var whole moment
+	var total sampleValues
 	lag := lagSum{known: len(topics) == 0} // an empty route has no lag
 	for i := range topics {
 		t := &topics[i]
-		m := moment{t.RecordsPerSecond, t.BytesPerSecond, float64(max(t.LagRecords, 0)), t.LagSeconds}
+		m := sampleValues{t.RecordsPerSecond, t.BytesPerSecond, float64(max(t.LagRecords, 0)), t.LagSeconds}
 		for k := range lagSeconds {
-			whole[k] += m[k]
+			total[k] += m[k]
 		}
-		whole[lagSeconds] = max(whole[lagSeconds], m[lagSeconds]) // as late as its latest topic
-		m.know(t.LagRecords >= 0)
+		total[lagSeconds] = max(total[lagSeconds], m[lagSeconds])
+		m.setLagKnown(t.LagRecords >= 0)
 		lag.add(t.LagRecords, t.States[StateDegraded] > 0)
 		r := h.topics[t.Topic]
 		if r == nil && len(h.topics) < historyTopics {
@@ -112,13 +116,14 @@ func (h *history) add(at time.Time, topics []Topic) {
 			r.put(h.tick, m)
 		}
 	}
-	whole.know(lag.total() >= 0)
-	h.whole.put(h.tick, whole)
+	total.setLagKnown(lag.total() >= 0)
+	h.total.put(h.tick, total)
 }
 
-// know turns an unknown lag into a gap. The lag in seconds stays if it is not 0: it may be known without the records.
-func (m *moment) know(lag bool) {
-	if lag {
+// setLagKnown sets the lag to NaN unless known is true. A non-zero lag in seconds is preserved, because it can be
+// measured even when the lag in records is unknown.
+func (m *sampleValues) setLagKnown(known bool) {
+	if known {
 		return
 	}
 	m[lagRecords] = math.NaN()
@@ -127,11 +132,12 @@ func (m *moment) know(lag bool) {
 	}
 }
 
-// read gives what is known of a topic ("" means all together) from a time on, oldest first; false if it has no samples.
+// read returns the samples of a topic ("" means the whole route) taken at or after since, oldest first. It returns
+// false if the topic has no history.
 func (h *history) read(topic string, metric int, since time.Time) ([]Sample, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r := h.whole
+	r := h.total
 	if topic != "" {
 		if r = h.topics[topic]; r == nil {
 			return nil, false
@@ -139,7 +145,7 @@ func (h *history) read(topic string, metric int, since time.Time) ([]Sample, boo
 	}
 	out := []Sample{}
 	for tick := max(1, h.tick-historySamples+1); tick <= r.last; tick++ {
-		m, at := r.moments[tick%historySamples], h.times[tick%historySamples]
+		m, at := r.samples[tick%historySamples], h.times[tick%historySamples]
 		if !math.IsNaN(m[0]) && !math.IsNaN(m[metric]) && !at.Before(since) {
 			out = append(out, Sample{Time: at, Value: m[metric]})
 		}
@@ -147,7 +153,8 @@ func (h *history) read(topic string, metric int, since time.Time) ([]Sample, boo
 	return out, true
 }
 
-// trend gives the newest samples of a topic, oldest first, nil where nothing was known; nothing if the topic has no samples.
+// trend returns the last trendSamples values of a topic, oldest first, with nil for unknown values. It returns nil if
+// the topic has no history.
 func (h *history) trend(topic string, metric int) []*float64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -157,7 +164,7 @@ func (h *history) trend(topic string, metric int) []*float64 {
 	}
 	out := make([]*float64, 0, trendSamples)
 	for tick := max(1, h.tick-trendSamples+1); tick <= h.tick; tick++ {
-		m := &r.moments[tick%historySamples]
+		m := &r.samples[tick%historySamples]
 		if tick > r.last || math.IsNaN(m[0]) || math.IsNaN(m[metric]) {
 			out = append(out, nil)
 			continue
@@ -168,8 +175,8 @@ func (h *history) trend(topic string, metric int) []*float64 {
 	return out
 }
 
-// metricOf is the place of a metric in a moment.
-func metricOf(key, name string) (int, error) {
+// metricIndex returns the index of a metric in sampleValues. key is the query parameter to name in the error.
+func metricIndex(key, name string) (int, error) {
 	metric := slices.Index(historyMetrics(), name)
 	if metric < 0 {
 		return 0, fmt.Errorf("%s %q: must be one of %s", key, name, strings.Join(historyMetrics(), ", "))
@@ -177,7 +184,7 @@ func metricOf(key, name string) (int, error) {
 	return metric, nil
 }
 
-// sample takes samples until ctx ends. A process that does not lead its cluster knows too little and takes none.
+// sample records samples until ctx is canceled. A standby controller has no partition data and records nothing.
 func (s *Server) sample(ctx context.Context) {
 	ticker := time.NewTicker(historyInterval)
 	defer ticker.Stop()
@@ -193,32 +200,33 @@ func (s *Server) sample(ctx context.Context) {
 	}
 }
 
-// pastOf answers GET /api/v1/history.
-func (s *Server) pastOf(w http.ResponseWriter, r *http.Request) {
+// getHistory handles GET /api/v1/history.
+func (s *Server) getHistory(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	name, topic, now := q.Get("metric"), q.Get("topic"), time.Now()
-	metric, err := metricOf("metric", name)
+	metric, err := metricIndex("metric", name)
 	since, sinceErr := parseSince(q.Get("since"), now)
-	if err = errors.Join(repeated(q), err, sinceErr); err != nil {
-		fail(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+	if err = errors.Join(rejectRepeated(q), err, sinceErr); err != nil {
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return
 	}
 	if hourAgo := now.Add(-historySpan); since.Before(hourAgo) {
-		since = hourAgo // after a pause of sampling the rings hold older ones, too
+		since = hourAgo // the rings can hold older samples if sampling was interrupted
 	}
-	items, kept := s.history.read(topic, metric, since)
+	items, found := s.history.read(topic, metric, since)
 	switch {
-	case kept:
-		answer(w, http.StatusOK, History{Metric: name, Topic: topic, IntervalSeconds: historyInterval.Seconds(), Items: items})
+	case found:
+		respond(w, http.StatusOK, History{Metric: name, Topic: topic, IntervalSeconds: historyInterval.Seconds(), Items: items})
 	case len(partitionsOf(s.deps.Mirror.Snapshot().Partitions, topic)) == 0:
-		fail(w, http.StatusNotFound, "not_found", fmt.Sprintf("topic %q is not mirrored", topic))
+		writeError(w, http.StatusNotFound, "not_found", fmt.Sprintf("topic %q is not mirrored", topic))
 	default:
-		message := fmt.Sprintf("topic %q has no samples yet, or is one of more than %d topics; those of the first %d are kept", topic, historyTopics, historyTopics)
-		fail(w, http.StatusNotFound, "not_kept", message)
+		message := fmt.Sprintf("topic %q has no samples yet, or history is not recorded for it (the limit is %d topics)",
+			topic, historyTopics)
+		writeError(w, http.StatusNotFound, "not_kept", message)
 	}
 }
 
-// parseSince reads a time, or a duration before now; the zero time where nothing is said.
+// parseSince parses an RFC 3339 time or a duration before now. It returns the zero time for "".
 func parseSince(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -229,5 +237,5 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	if back, err := time.ParseDuration(text); err == nil && back >= 0 {
 		return now.Add(-back), nil
 	}
-	return time.Time{}, fmt.Errorf("since %q: must be a time (RFC 3339) or a duration back such as 15m", text)
+	return time.Time{}, fmt.Errorf("since %q: must be an RFC 3339 time or a duration such as 15m", text)
 }

@@ -18,21 +18,21 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// changing is a mirror whose partitions a test replaces.
-type changing struct {
+// mutableMirror is a Mirror whose partitions the test can replace.
+type mutableMirror struct {
 	fakeMirror
 
 	now atomic.Pointer[[]Partition]
 }
 
-func (c *changing) Snapshot() Snapshot {
+func (c *mutableMirror) Snapshot() Snapshot {
 	return Snapshot{State: StateMirroring, Partitions: *c.now.Load()}
 }
 
-func (c *changing) set(parts ...Partition) { c.now.Store(&parts) }
+func (c *mutableMirror) set(parts ...Partition) { c.now.Store(&parts) }
 
-// past asks for a history.
-func past(t *testing.T, s *Server, query string) (int, History) {
+// queryHistory sends GET /api/v1/history.
+func queryHistory(t *testing.T, s *Server, query string) (int, History) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/api/v1/history?"+query, http.NoBody))
@@ -52,7 +52,7 @@ func values(h History) (out []float64) {
 
 func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &changing{}
+		m := &mutableMirror{}
 		s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -61,54 +61,54 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 		m.set(Partition{Topic: "a", LagRecords: 4, LagSeconds: 9, RecordsPerSecond: 1}, Partition{Topic: "a", Partition: 1, LagRecords: -1, RecordsPerSecond: 2},
 			Partition{Topic: "b", LagRecords: 5, LagSeconds: 3, BytesPerSecond: 7})
 		go s.sample(ctx)
-		began := time.Now()
-		time.Sleep(historyInterval) // of the bubble
+		start := time.Now()
+		time.Sleep(historyInterval) // fake time
 		synctest.Wait()
 		for query, want := range map[string]float64{
 			"metric=records_per_second": 3, "metric=bytes_per_second": 7, "metric=lag_records": 9, "metric=lag_seconds": 9,
 			"metric=records_per_second&topic=a": 3, "metric=lag_records&topic=a": 4, "metric=lag_seconds&topic=b": 3, "metric=bytes_per_second&topic=b": 7,
 		} {
-			code, h := past(t, s, query)
+			code, h := queryHistory(t, s, query)
 			require.Equal(t, http.StatusOK, code, query)
 			require.Equal(t, []float64{want}, values(h), query)
 			require.InDelta(t, 10, h.IntervalSeconds, 0)
-			require.True(t, h.Items[0].Time.Equal(began.Add(historyInterval)))
+			require.True(t, h.Items[0].Time.Equal(start.Add(historyInterval)))
 		}
 
-		m.set(Partition{Topic: "b", LagRecords: 6}) // a has left
+		m.set(Partition{Topic: "b", LagRecords: 6}) // topic a is removed
 		time.Sleep(2 * historyInterval)
 		synctest.Wait()
-		_, h := past(t, s, "metric=lag_records&topic=b")
+		_, h := queryHistory(t, s, "metric=lag_records&topic=b")
 		require.Equal(t, []float64{5, 6, 6}, values(h))
-		_, h = past(t, s, "metric=lag_records&since=15s")
+		_, h = queryHistory(t, s, "metric=lag_records&since=15s")
 		require.Equal(t, []float64{6, 6}, values(h))
-		_, h = past(t, s, "metric=lag_records&since="+url.QueryEscape(began.Add(20*time.Second).Format(time.RFC3339)))
+		_, h = queryHistory(t, s, "metric=lag_records&since="+url.QueryEscape(start.Add(20*time.Second).Format(time.RFC3339)))
 		require.Equal(t, []float64{6, 6}, values(h))
-		_, h = past(t, s, "metric=lag_records&topic=a")
-		require.Equal(t, []float64{4}, values(h), "what a topic was stays")
+		_, h = queryHistory(t, s, "metric=lag_records&topic=a")
+		require.Equal(t, []float64{4}, values(h), "the history of a removed topic is retained")
 
-		m.set(Partition{Topic: "a", LagRecords: 1}, Partition{Topic: "b", LagRecords: 7}) // and comes back
+		m.set(Partition{Topic: "a", LagRecords: 1}, Partition{Topic: "b", LagRecords: 7}) // topic a is added again
 		time.Sleep(historyInterval)
 		synctest.Wait()
-		_, h = past(t, s, "metric=lag_records&topic=a")
+		_, h = queryHistory(t, s, "metric=lag_records&topic=a")
 		require.Equal(t, []float64{4, 1}, values(h))
 		require.Equal(t, 3*historyInterval, h.Items[1].Time.Sub(h.Items[0].Time))
 
 		m.set(Partition{Topic: "b", LagRecords: 8})
 		time.Sleep(historySpan)
 		synctest.Wait()
-		_, h = past(t, s, "metric=lag_records")
+		_, h = queryHistory(t, s, "metric=lag_records")
 		require.Len(t, h.Items, historySamples)
 		require.InDelta(t, 8, h.Items[0].Value, 0)
-		code, _ := past(t, s, "metric=lag_records&topic=a")
+		code, _ := queryHistory(t, s, "metric=lag_records&topic=a")
 		require.Equal(t, http.StatusNotFound, code)
 	})
 }
 
-// A lag that nobody knew was drawn as none.
+// Regression test: an unknown lag was charted as zero.
 func TestALagThatIsNotKnownIsAGapInItsHistory(t *testing.T) {
 	t.Parallel()
-	m := &changing{}
+	m := &mutableMirror{}
 	s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
 	require.NoError(t, err)
 	m.set()
@@ -120,7 +120,7 @@ func TestALagThatIsNotKnownIsAGapInItsHistory(t *testing.T) {
 		"metric=lag_records": {7, 4, 0}, "metric=lag_records&topic=a": {3}, "metric=lag_seconds&topic=a": {0}, "metric=lag_seconds&topic=b": {2, 2, 2},
 		"metric=records_per_second&topic=a": {1, 1, 1}, "metric=lag_seconds": {2, 2, 2, 0},
 	} {
-		_, h := past(t, s, query)
+		_, h := queryHistory(t, s, query)
 		require.Equal(t, want, values(h), query)
 	}
 	trend := s.history.trend("a", lagRecords)
@@ -130,7 +130,7 @@ func TestALagThatIsNotKnownIsAGapInItsHistory(t *testing.T) {
 
 func TestWhoDoesNotLeadTakesNoSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &changing{}
+		m := &mutableMirror{}
 		m.set(Partition{Topic: "a"})
 		s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry(), Leadership: standby{""}})
 		require.NoError(t, err)
@@ -138,8 +138,8 @@ func TestWhoDoesNotLeadTakesNoSamples(t *testing.T) {
 		go s.sample(ctx)
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		items, kept := s.history.read("", 0, time.Time{})
-		require.True(t, kept)
+		items, found := s.history.read("", 0, time.Time{})
+		require.True(t, found)
 		require.Empty(t, items)
 		cancel()
 		synctest.Wait()
@@ -156,7 +156,7 @@ func TestHistoryRefusesWhatItCannotTell(t *testing.T) {
 	}{
 		{"", 422, []string{`metric \"\": must be one of records_per_second, bytes_per_second, lag_records, lag_seconds`}},
 		{"metric=lag", 422, []string{`metric \"lag\"`}},
-		{"metric=lag&since=soon", 422, []string{`metric \"lag\"`, `since \"soon\": must be a time (RFC 3339) or a duration back such as 15m`}},
+		{"metric=lag&since=soon", 422, []string{`metric \"lag\"`, `since \"soon\": must be an RFC 3339 time or a duration such as 15m`}},
 		{"metric=lag_records&since=-5m", 422, []string{`since \"-5m\"`}},
 		{"metric=lag_records&topic=nosuch", 404, []string{`topic \"nosuch\" is not mirrored`, `"code":"not_found"`}},
 		{"metric=lag_records&topic=orders", 404, []string{`has no samples yet`, `"code":"not_kept"`}},
@@ -170,7 +170,7 @@ func TestHistoryRefusesWhatItCannotTell(t *testing.T) {
 	}
 }
 
-// namedTopics are so many topics, from a number on.
+// namedTopics returns n topics that are numbered starting at from.
 func namedTopics(from, n int) []Topic {
 	out := make([]Topic, n)
 	for i := range out {
@@ -202,19 +202,19 @@ func TestAPlaceOfATopicThatLeftIsTaken(t *testing.T) {
 	h := newHistory()
 	at := time.Unix(0, 0)
 	h.add(at, namedTopics(0, historyTopics))
-	h.add(at, namedTopics(5, historyTopics)) // five have left, five are new
-	_, kept := h.read(fmt.Sprintf("topic-%06d", historyTopics), 0, time.Time{})
-	require.False(t, kept, "full, and nobody knows yet who has left")
+	h.add(at, namedTopics(5, historyTopics)) // five topics are removed and five are added
+	_, found := h.read(fmt.Sprintf("topic-%06d", historyTopics), 0, time.Time{})
+	require.False(t, found, "the history is full, and removed topics are evicted only at the next sample")
 	h.add(at, namedTopics(5, historyTopics))
-	items, kept := h.read(fmt.Sprintf("topic-%06d", historyTopics+4), 2, time.Time{})
-	require.True(t, kept)
+	items, found := h.read(fmt.Sprintf("topic-%06d", historyTopics+4), 2, time.Time{})
+	require.True(t, found)
 	require.Len(t, items, 1)
 	require.InDelta(t, historyTopics+4, items[0].Value, 0)
-	_, kept = h.read("topic-000000", 0, time.Time{})
-	require.False(t, kept)
+	_, found = h.read("topic-000000", 0, time.Time{})
+	require.False(t, found)
 }
 
-// A list of topics may bring the newest samples of each along, so that a page with a line for each topic asks once.
+// The topic list can include recent samples, so that the web UI draws all sparklines with one request.
 func TestTopicsComeWithTheirTrend(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// OpenWrites is the reason that the log and `causeway check` give for a writable API without a token that other hosts
-// can reach. OpenWritesFix lists the ways to fix it.
+// OpenWrites is the warning that the log and `causeway check` print if other hosts can write to the API without a
+// token. OpenWritesFix lists the ways to fix it.
 const (
 	OpenWrites    = "the API accepts writes without a token on a non-loopback address"
 	OpenWritesFix = "set server.auth.token_file or server.read_only in the --config file, or listen on 127.0.0.1"
@@ -41,7 +41,7 @@ func (s *Server) protect(addr net.Addr) http.Handler {
 		default:
 			s.deps.Log.Warn("request rejected: the host is not in server.allowed_hosts", "host", hostOf(r), "client", r.RemoteAddr)
 			s.metrics.count("guard", http.StatusForbidden)
-			fail(w, http.StatusForbidden, "host_not_allowed",
+			writeError(w, http.StatusForbidden, "host_not_allowed",
 				fmt.Sprintf("host %q is not allowed; add it to server.allowed_hosts, or use an IP address", hostOf(r)))
 		}
 	})
@@ -94,12 +94,12 @@ func isLoopback(addr net.Addr) bool {
 func isProbe(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/healthz", "/readyz", "/health", "/health/":
-		return !changes(r.Method)
+		return !isWrite(r.Method)
 	}
 	return false
 }
 
-// mayRead reports whether the sender of a probe may also see details, such as topic names and broker addresses.
+// mayRead reports whether the response to a probe may include details, such as topic names and broker addresses.
 func (s *Server) mayRead(r *http.Request) bool {
 	_, authenticated := bearerToken(r) // the guard has removed a wrong token
 	return r.Context().Value(foreignHostKey{}) == nil && (authenticated || !s.cfg.ProtectReads)

@@ -27,11 +27,11 @@ func TestHostIsCheckedWithoutAToken(t *testing.T) {
 		"xmirror.example.com": false, machine + ".evil.example": false,
 	} {
 		for _, row := range [][2]string{{"GET", "/api/v1/status"}, {"GET", "/topics"}, {"POST", "/api/v1/rebalance"}, {"POST", "/topics"}} {
-			require.Equal(t, allowed, ask(t, h, row[0], "http://"+host+row[1]).Code != http.StatusForbidden, "%s %v", host, row)
+			require.Equal(t, allowed, send(t, h, row[0], "http://"+host+row[1]).Code != http.StatusForbidden, "%s %v", host, row)
 		}
 	}
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
-		w := ask(t, h, http.MethodGet, "http://any.example"+path)
+		w := send(t, h, http.MethodGet, "http://any.example"+path)
 		require.Equal(t, http.StatusOK, w.Code, path)
 		require.NotContains(t, w.Body.String(), "orders-")
 	}
@@ -41,7 +41,7 @@ func TestHostIsCheckedWithATokenOnlyIfHostsAreListed(t *testing.T) {
 	t.Parallel()
 	for want, hosts := range map[int][]string{http.StatusOK: nil, http.StatusForbidden: {"mirror"}} {
 		s := serverOf(t, "standalone", nil, func(c *Config, _ *fakeMirror) { c.TokenFile, c.AllowedHosts = tokenFile(t, "s3cret"), hosts })
-		require.Equal(t, want, ask(t, s.protect(&net.TCPAddr{}), http.MethodGet, "http://other/api/v1/status").Code)
+		require.Equal(t, want, send(t, s.protect(&net.TCPAddr{}), http.MethodGet, "http://other/api/v1/status").Code)
 	}
 }
 
@@ -57,14 +57,14 @@ func TestProtectedReadsNeedTheToken(t *testing.T) {
 				continue
 			}
 			path := strings.ReplaceAll(o.path, "{topic}", "orders")
-			w := ask(t, s, o.method, path, "Authorization", "Bearer guess")
+			w := send(t, s, o.method, path, "Authorization", "Bearer guess")
 			require.Equal(t, slices.Contains(open, path), w.Code != http.StatusUnauthorized, "%s: %s", role, path)
 		}
-		require.NotContains(t, ask(t, s, http.MethodGet, "/readyz", "Authorization", "Bearer guess").Body.String(), "orders")
-		require.Contains(t, ask(t, s, http.MethodGet, "/readyz", "Authorization", "Bearer s3cret").Body.String(), "orders")
-		require.Equal(t, http.StatusOK, ask(t, s, http.MethodGet, "/metrics", "Authorization", "Bearer s3cret").Code)
+		require.NotContains(t, send(t, s, http.MethodGet, "/readyz", "Authorization", "Bearer guess").Body.String(), "orders")
+		require.Contains(t, send(t, s, http.MethodGet, "/readyz", "Authorization", "Bearer s3cret").Body.String(), "orders")
+		require.Equal(t, http.StatusOK, send(t, s, http.MethodGet, "/metrics", "Authorization", "Bearer s3cret").Code)
 	}
 	s := standbyOf(t, "", protect)
-	require.Equal(t, http.StatusUnauthorized, ask(t, s, http.MethodGet, "/topics").Code)
-	require.NotEqual(t, http.StatusUnauthorized, ask(t, s, http.MethodGet, "/health").Code)
+	require.Equal(t, http.StatusUnauthorized, send(t, s, http.MethodGet, "/topics").Code)
+	require.NotEqual(t, http.StatusUnauthorized, send(t, s, http.MethodGet, "/health").Code)
 }

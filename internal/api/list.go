@@ -12,21 +12,21 @@ import (
 
 const (
 	defaultLimit = 100
-	maxLimit     = 100_000 // more than a worker has: each page costs a list of all
+	maxLimit     = 100_000 // high enough to list everything at once, since each page rebuilds the whole list
 )
 
-// page is what a client asked of a list.
+// page holds the pagination, sort and filter parameters of a list request.
 type page struct {
-	limit  int
-	after  string
-	sort   string
-	down   bool
-	filter string
+	limit      int
+	after      string
+	sort       string
+	descending bool
+	filter     string
 }
 
 func parsePage(q url.Values) (page, error) {
 	p := page{limit: defaultLimit, after: q.Get("after"), filter: strings.ToLower(q.Get("filter"))}
-	p.sort, p.down = strings.CutPrefix(q.Get("sort"), "-")
+	p.sort, p.descending = strings.CutPrefix(q.Get("sort"), "-")
 	if text := q.Get("limit"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 || n > maxLimit {
@@ -34,27 +34,27 @@ func parsePage(q url.Values) (page, error) {
 		}
 		p.limit = n
 	}
-	return p, repeated(q)
+	return p, rejectRepeated(q)
 }
 
-// repeated refuses a query in which a name stands twice: which one was meant is not known.
-func repeated(q url.Values) error {
+// rejectRepeated returns an error if a query parameter occurs more than once, which would be ambiguous.
+func rejectRepeated(q url.Values) error {
 	for name, values := range q {
 		if len(values) > 1 {
-			return fmt.Errorf("%s stands %d times, may stand once", name, len(values))
+			return fmt.Errorf("query parameter %s occurs %d times; it is allowed only once", name, len(values))
 		}
 	}
 	return nil
 }
 
-// lister knows how one kind of item is listed.
+// lister defines how items of one type are identified, filtered and sorted.
 type lister[T any] struct {
-	key   func(*T) string              // unique; its order is the default order
-	text  func(*T) []string            // what filter looks into
-	sorts map[string]func(a, b *T) int // by JSON name
+	key   func(*T) string              // unique key, which defines the default order
+	text  func(*T) []string            // the fields that the filter searches
+	sorts map[string]func(a, b *T) int // by JSON field name
 }
 
-// list cuts one page out of items. A filter keeps the items of which one text contains it, without regard to case.
+// list returns one page of items. The filter is a case-insensitive substring match on the fields that l.text returns.
 func (l lister[T]) list(items []T, p page) (List[T], error) {
 	order := func(_, _ *T) int { return 0 }
 	if p.sort != "" {
@@ -63,20 +63,20 @@ func (l lister[T]) list(items []T, p page) (List[T], error) {
 			return List[T]{}, fmt.Errorf("sort %q: must be one of %s", p.sort, strings.Join(l.sortNames(), ", "))
 		}
 	}
-	kept := make([]keyed[T], 0, len(items))
+	matching := make([]keyed[T], 0, len(items))
 	for i := range items {
 		if item := &items[i]; l.matches(item, p.filter) {
-			kept = append(kept, keyed[T]{item, l.key(item)})
+			matching = append(matching, keyed[T]{item, l.key(item)})
 		}
 	}
-	slices.SortStableFunc(kept, func(a, b keyed[T]) int {
+	slices.SortStableFunc(matching, func(a, b keyed[T]) int {
 		c := order(a.item, b.item)
-		if p.down {
+		if p.descending {
 			c = -c
 		}
 		return cmp.Or(c, cmp.Compare(a.key, b.key))
 	})
-	rest, err := after(kept, p)
+	rest, err := after(matching, p)
 	if err != nil {
 		return List[T]{}, err
 	}
@@ -91,13 +91,14 @@ func (l lister[T]) list(items []T, p page) (List[T], error) {
 	return out, nil
 }
 
-// keyed is an item with its key, which is made once: a list of ten thousand is sorted with a hundred thousand comparisons.
+// keyed caches the key of an item, so that sorting does not rebuild the key for every comparison.
 type keyed[T any] struct {
 	item *T
 	key  string
 }
 
-// after drops what stands up to and including the item that `after` names. In the default order the item need not exist any more.
+// after returns the items that follow the item with the key p.after. In the default order, this works even if that item
+// has been removed since the previous page.
 func after[T any](items []keyed[T], p page) ([]keyed[T], error) {
 	if p.after == "" {
 		return items, nil
@@ -111,7 +112,7 @@ func after[T any](items []keyed[T], p page) ([]keyed[T], error) {
 	}
 	at := slices.IndexFunc(items, func(k keyed[T]) bool { return k.key == p.after })
 	if at < 0 {
-		return nil, fmt.Errorf("after %q: no such item in this list; begin again", p.after)
+		return nil, fmt.Errorf("after %q: the item is not in the list; start again from the first page", p.after)
 	}
 	return items[at+1:], nil
 }
@@ -143,7 +144,7 @@ func topicLister() lister[Topic] {
 
 func partitionLister() lister[Partition] {
 	return lister[Partition]{
-		// Padded so that the order of keys is the order of numbers.
+		// Zero-padded so that the keys sort numerically.
 		key:  func(p *Partition) string { return p.Topic + "/" + strconv.FormatInt(1e10+int64(p.Partition), 10)[1:] },
 		text: func(p *Partition) []string { return []string{p.id().String(), p.TargetTopic, p.State} },
 		sorts: map[string]func(a, b *Partition) int{

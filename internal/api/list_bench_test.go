@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// What a controller asks each worker for every few seconds.
+// The controller requests this list from each worker every few seconds.
 func BenchmarkListOf10000Partitions(b *testing.B) {
 	parts := make([]Partition, 0, 10_000)
 	for i := range cap(parts) {

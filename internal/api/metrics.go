@@ -19,20 +19,20 @@ func newMetrics(reg prometheus.Registerer, id Identity) *metrics {
 	labels := prometheus.Labels{"route": id.Route.String()}
 	auto := promauto.With(reg)
 	auto.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "causeway_build_info", Help: "Always 1; the labels say which build this is.", ConstLabels: labels,
+		Name: "causeway_build_info", Help: "Always 1. The labels identify the build.", ConstLabels: labels,
 	}, []string{"version", "revision", "goversion"}).WithLabelValues(id.Version, id.Revision, runtime.Version()).Set(1)
 	return &metrics{
 		requests: auto.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_http_requests_total", Help: "Answered HTTP requests by pattern and status.", ConstLabels: labels,
+			Name: "causeway_http_requests_total", Help: "Completed HTTP requests by route pattern and status code.", ConstLabels: labels,
 		}, []string{"pattern", "code"}),
 		listener: network.NewMetrics("api", id.Route.String(), reg),
 	}
 }
 
-// watchCertificate tells how long the server's own certificate still holds.
+// watchCertificate exports the time until the server certificate expires.
 func watchCertificate(reg prometheus.Registerer, id Identity, c *certificate) {
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "causeway_server_certificate_expiry_seconds", Help: "Seconds until the certificate of the API ends; negative once it has.",
+		Name: "causeway_server_certificate_expiry_seconds", Help: "Seconds until the API server certificate expires. Negative if it has expired.",
 		ConstLabels: prometheus.Labels{"route": id.Route.String()},
 	}, c.secondsLeft)
 }
@@ -67,7 +67,8 @@ func (c healthCollector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// count notes one answer. The label is the pattern and never the path: paths are the clients' and unbounded.
+// count records one response. The label is the route pattern, because clients control the path and could create an
+// unlimited number of series.
 func (m *metrics) count(pattern string, code int) {
 	m.requests.WithLabelValues(pattern, strconv.Itoa(code)).Inc()
 }

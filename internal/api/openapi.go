@@ -5,12 +5,12 @@ import (
 	"net/http"
 )
 
-// document describes the native API; a test holds it against the handlers.
+// document is the OpenAPI description of the native API. A test checks it against the handlers.
 //
 //go:embed openapi.yaml
 var document []byte
 
-// openAPI answers GET /api/v1/openapi.yaml.
+// openAPI handles GET /api/v1/openapi.yaml.
 func openAPI(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/yaml")
 	w.Header().Set("Cache-Control", "no-store")

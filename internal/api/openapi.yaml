@@ -3,13 +3,13 @@ info:
   title: Causeway
   version: v1
   description: |
-    The native API of Causeway's processes. Each path says in `x-roles` which of them have it: `standalone`, `worker`, `controller`.
+    The native REST API of Causeway. For each operation, `x-roles` lists the roles that serve it: `standalone`, `worker`, `controller`.
 
-    Answers are JSON in snake_case. An answer that is an error is a `Failure`. Beside the statuses that a path lists, every path answers 404 where
-    nothing is, 405 to a method that it does not have, and 503 with `Retry-After` while too many requests come at once.
+    Responses are JSON with snake_case names. The body of an error response is a `Failure`. In addition to the listed statuses, the server returns
+    404 for an unknown path, 405 for an unsupported method, and 503 with `Retry-After` if there are too many concurrent requests.
 
-    A standby controller forwards every request below `/api/v1` to the leader, and responds 503 `no_leader` while there is no leader or the
-    leader is unreachable. It never redirects. Where the server has a token, everything but GET and HEAD needs it.
+    A standby controller forwards every request under `/api/v1` to the leader, and responds 503 `no_leader` while there is no leader or the
+    leader is unreachable. It never redirects. If a token is configured, every write requires it.
 
     With `server.auth.protect_reads`, reads need the token too and return 401 without it, except for `/`, `/ui/`, `/healthz`, `/readyz` and this
     document. A request whose `Host` header is not allowed (`server.allowed_hosts`) returns 403 `host_not_allowed`. A controller that cannot verify
@@ -17,58 +17,58 @@ info:
   license: {name: Apache-2.0}
 servers: [{url: /}]
 tags:
-  - {name: look, description: How the mirror is.}
-  - {name: change, description: What it shall do.}
-  - {name: process, description: 'Health, metrics and pages.'}
+  - {name: read, description: Read the state of the mirror.}
+  - {name: write, description: Change the state of the mirror.}
+  - {name: process, description: 'Health probes, metrics and the web UI.'}
 
 paths:
   /:
     get:
       operationId: getRoot
-      summary: Leads browsers to the page. On a controller and a worker only those that ask for text/html; others reach uReplicator's REST.
+      summary: Redirect to the web UI. A controller or worker redirects only requests that accept text/html, and passes others to uReplicator's REST API.
       tags: [process]
       x-roles: [standalone, worker, controller]
       responses:
-        '302': {description: The page., headers: {Location: {schema: {type: string}}}}
+        '302': {description: Redirect to the web UI., headers: {Location: {schema: {type: string}}}}
   /ui/:
     get:
       operationId: getPage
-      summary: A page with the route's state.
+      summary: Get the web UI.
       tags: [process]
       x-roles: [standalone, worker, controller]
       responses:
-        '200': {description: The page., content: {text/html: {schema: {type: string}}}}
+        '200': {description: The web UI., content: {text/html: {schema: {type: string}}}}
   /healthz:
     get:
       operationId: getHealth
-      summary: Says that the process lives.
+      summary: Check that the process is alive.
       tags: [process]
       x-roles: [standalone, worker, controller]
       responses:
         '200':
-          description: It lives.
+          description: The process is alive.
           content: {application/json: {schema: {type: object, required: [status], properties: {status: {type: string, enum: [alive]}}}}}
   /readyz:
     get:
       operationId: getReadiness
-      summary: Says whether the process does its work, or why not.
+      summary: Check whether the process is ready, and get the reason if it is not.
       tags: [process]
       x-roles: [standalone, worker, controller]
       responses:
-        '200': {description: It does; single halted partitions are listed., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
-        '503': {description: It does not., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
+        '200': {description: The process is ready. Any halted partitions are listed., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
+        '503': {description: The process is not ready., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
   /metrics:
     get:
       operationId: getMetrics
-      summary: Metrics for Prometheus.
+      summary: Get Prometheus metrics.
       tags: [process]
       x-roles: [standalone, worker, controller]
       responses:
-        '200': {description: Prometheus' text format., content: {text/plain: {schema: {type: string}}}}
+        '200': {description: Metrics in the Prometheus text format., content: {text/plain: {schema: {type: string}}}}
   /api/v1/openapi.yaml:
     get:
       operationId: getOpenAPI
-      summary: This document.
+      summary: Get this OpenAPI document.
       tags: [process]
       x-roles: [standalone, worker, controller]
       responses:
@@ -77,8 +77,8 @@ paths:
   /api/v1/status:
     get:
       operationId: getStatus
-      summary: The process and its route with totals. Every controller shows the route as the leader sees it.
-      tags: [look]
+      summary: Get the status of the process and the totals of its route. Every controller returns the leader's view of the route.
+      tags: [read]
       x-roles: [standalone, worker, controller]
       responses:
         '200': {description: The status., content: {application/json: {schema: {$ref: '#/components/schemas/Status'}}}}
@@ -86,21 +86,21 @@ paths:
   /api/v1/topics:
     get:
       operationId: listTopics
-      summary: Topics with totals. A worker lists those of which it has partitions.
-      tags: [look]
+      summary: List topics with their totals. A worker lists only the topics of its own partitions.
+      tags: [read]
       x-roles: [standalone, worker, controller]
       parameters:
-        - {name: topic, in: query, description: Only this one., schema: {type: string}}
+        - {name: topic, in: query, description: Return only this topic., schema: {type: string}}
         - name: trend
           in: query
-          description: A metric of which each topic gets the samples of the last 15 minutes.
+          description: Include the last 15 minutes of this metric for each topic.
           allowEmptyValue: true
           schema: {type: string, enum: [records_per_second, bytes_per_second, lag_records, lag_seconds]}
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
         - name: sort
           in: query
-          description: Name of a field; with - before it the greatest first.
+          description: The field to sort by. Prefix it with - for descending order.
           allowEmptyValue: true
           schema:
             type: string
@@ -114,13 +114,13 @@ paths:
         '503': {$ref: '#/components/responses/NoLeader'}
     post:
       operationId: addTopic
-      summary: Mirrors a topic. Without a number of partitions it gets as many as the source has.
-      tags: [change]
+      summary: Start mirroring a topic. The partition count defaults to that of the source topic.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/NewTopic'}}}}
       responses:
-        '201': {description: It is mirrored from now on., content: {application/json: {schema: {$ref: '#/components/schemas/NewTopic'}}}}
+        '201': {description: The topic was added., content: {application/json: {schema: {$ref: '#/components/schemas/NewTopic'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
@@ -130,8 +130,8 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}]
     get:
       operationId: getTopic
-      summary: One topic with its partitions.
-      tags: [look]
+      summary: Get one topic with its partitions.
+      tags: [read]
       x-roles: [standalone, worker, controller]
       responses:
         '200': {description: The topic., content: {application/json: {schema: {$ref: '#/components/schemas/Topic'}}}}
@@ -139,12 +139,12 @@ paths:
         '503': {$ref: '#/components/responses/NoLeader'}
     delete:
       operationId: removeTopic
-      summary: Mirrors a topic no longer. Its positions stay.
-      tags: [change]
+      summary: Stop mirroring a topic. Its checkpoints are retained.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '204': {description: It is not mirrored any more.}
+        '204': {description: The topic was removed.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -152,15 +152,15 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}]
     post:
       operationId: expandTopic
-      summary: Lets a topic have at least so many partitions, but no more than the source has if that is known.
-      tags: [change]
+      summary: Increase the number of mirrored partitions of a topic, up to the partition count of the source topic if that is known.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, required: [partitions], properties: {partitions: {type: integer, format: int32}}, additionalProperties: false}}}
       responses:
-        '202': {description: It will have them.}
+        '202': {description: The expansion was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -169,12 +169,12 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}]
     post:
       operationId: pauseTopic
-      summary: Stops a topic's partitions where they are.
-      tags: [change]
+      summary: Pause all partitions of a topic.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '202': {description: They will stop.}
+        '202': {description: The pause was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -182,12 +182,12 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}]
     post:
       operationId: resumeTopic
-      summary: Lets a topic's partitions go on.
-      tags: [change]
+      summary: Resume all partitions of a topic.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '202': {description: They will go on.}
+        '202': {description: The resume was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -195,12 +195,12 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/partition'}]
     post:
       operationId: pausePartition
-      summary: Stops a partition where it is.
-      tags: [change]
+      summary: Pause a partition.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '202': {description: It will stop.}
+        '202': {description: The pause was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -209,12 +209,12 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/partition'}]
     post:
       operationId: resumePartition
-      summary: Lets a partition go on.
-      tags: [change]
+      summary: Resume a partition.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '202': {description: It will go on.}
+        '202': {description: The resume was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -223,13 +223,13 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}]
     put:
       operationId: limitTopic
-      summary: Bounds what is taken of a topic from the source, in place of the bounds that hold.
-      tags: [change]
+      summary: Limit the rate at which a topic is fetched from the source. This replaces the current limits.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Limits'}}}}
       responses:
-        '202': {description: They will hold.}
+        '202': {description: The limits were accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -238,13 +238,13 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/partition'}]
     put:
       operationId: limitPartition
-      summary: Bounds what is taken of a partition from the source, in place of the bounds that hold.
-      tags: [change]
+      summary: Limit the rate at which a partition is fetched from the source. This replaces the current limits.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Limits'}}}}
       responses:
-        '202': {description: They will hold.}
+        '202': {description: The limits were accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -253,12 +253,12 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/partition'}]
     post:
       operationId: retryPartition
-      summary: Has a partition that stands still tried at once.
-      tags: [change]
+      summary: Retry a halted partition immediately.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '202': {description: It will be tried.}
+        '202': {description: The retry was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -266,19 +266,19 @@ paths:
   /api/v1/offsets/translate:
     get:
       operationId: translateOffsets
-      summary: Where source offsets stand on the target, of one partition or of all that a consumer group has committed. A controller covers all partitions, and a worker only its own.
-      tags: [look]
+      summary: Translate a source offset, or the committed offsets of a consumer group, to target offsets. A controller covers all partitions, and a worker only its own.
+      tags: [read]
       x-roles: [standalone, worker, controller]
       parameters:
-        - {name: topic, in: query, description: Of the source., allowEmptyValue: true, schema: {type: string}}
+        - {name: topic, in: query, description: The source topic., allowEmptyValue: true, schema: {type: string}}
         - {name: partition, in: query, allowEmptyValue: true, schema: {type: integer, format: int32, minimum: 0}}
-        - {name: offset, in: query, description: Of the source., allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0}}
-        - {name: group, in: query, description: 'A consumer group of the source, in place of the other three.', allowEmptyValue: true, schema: {type: string}}
+        - {name: offset, in: query, description: The source offset., allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0}}
+        - {name: group, in: query, description: 'A consumer group on the source. Cannot be combined with topic, partition or offset.', allowEmptyValue: true, schema: {type: string}}
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
         - name: sort
           in: query
-          description: Name of a field; with - before it the greatest first.
+          description: The field to sort by. Prefix it with - for descending order.
           allowEmptyValue: true
           schema:
             type: string
@@ -286,7 +286,7 @@ paths:
               [topic, -topic]
         - {$ref: '#/components/parameters/filter'}
       responses:
-        '200': {description: A page of them., content: {application/json: {schema: {$ref: '#/components/schemas/TranslationList'}}}}
+        '200': {description: A page of translations., content: {application/json: {schema: {$ref: '#/components/schemas/TranslationList'}}}}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -294,15 +294,15 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}]
     get:
       operationId: listDeadLetters
-      summary: The dead letters of a source topic that were not put back. They are read anew for each page.
-      tags: [look]
+      summary: List the dead letters of a source topic that have not been replayed. The dead-letter topic is read again for each page.
+      tags: [read]
       x-roles: [standalone, controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
         - name: sort
           in: query
-          description: Name of a field; with - before it the greatest first.
+          description: The field to sort by. Prefix it with - for descending order.
           allowEmptyValue: true
           schema:
             type: string
@@ -310,7 +310,7 @@ paths:
               [time, -time, offset, -offset, bytes, -bytes]
         - {$ref: '#/components/parameters/filter'}
       responses:
-        '200': {description: A page of them., content: {application/json: {schema: {$ref: '#/components/schemas/DeadLetterList'}}}}
+        '200': {description: A page of dead letters., content: {application/json: {schema: {$ref: '#/components/schemas/DeadLetterList'}}}}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/NoLeader'}
@@ -318,12 +318,12 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}]
     post:
       operationId: retryDeadLetters
-      summary: Writes the dead letters of a source topic to where they were refused. It answers when that is done.
-      tags: [change]
+      summary: Replay the dead letters of a source topic to the target partitions that rejected them. The request blocks until the replay is complete.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '200': {description: What became of them., content: {application/json: {schema: {$ref: '#/components/schemas/DeadLetters'}}}}
+        '200': {description: The result of the replay., content: {application/json: {schema: {$ref: '#/components/schemas/DeadLetters'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
@@ -332,13 +332,13 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/partition'}]
     post:
       operationId: resetPartition
-      summary: Sets a partition's position. What lies behind it on the target is copied again, what lies before it is not copied.
-      tags: [change]
+      summary: Reset the source offset from which a partition is mirrored. Moving backward copies records again, and moving forward skips records.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Reset'}}}}
       responses:
-        '202': {description: It will be set.}
+        '202': {description: The reset was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
@@ -348,15 +348,15 @@ paths:
     parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/partition'}]
     post:
       operationId: movePartition
-      summary: Brings a partition to a worker and keeps it there; an empty name frees it.
-      tags: [change]
+      summary: Move a partition to a worker and pin it there. An empty worker name unpins the partition.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, required: [worker], properties: {worker: {type: string}}, additionalProperties: false}}}
       responses:
-        '202': {description: It will move.}
+        '202': {description: The move was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -364,16 +364,16 @@ paths:
   /api/v1/partitions:
     get:
       operationId: listPartitions
-      summary: Partitions, of all topics or of one. A worker lists its own.
-      tags: [look]
+      summary: List the partitions of all topics or of one topic. A worker lists only its own partitions.
+      tags: [read]
       x-roles: [standalone, worker, controller]
       parameters:
-        - {name: topic, in: query, description: Only of this one., schema: {type: string}}
+        - {name: topic, in: query, description: Return only the partitions of this topic., schema: {type: string}}
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
         - name: sort
           in: query
-          description: Name of a field; with - before it the greatest first.
+          description: The field to sort by. Prefix it with - for descending order.
           allowEmptyValue: true
           schema:
             type: string
@@ -388,15 +388,15 @@ paths:
   /api/v1/excluded-topics:
     get:
       operationId: listExcludedTopics
-      summary: Topics of the source that are not mirrored, and why. A worker has none; its controller decides.
-      tags: [look]
+      summary: List the source topics that are not mirrored, with the reasons. A worker returns an empty list, because the controller selects the topics.
+      tags: [read]
       x-roles: [standalone, worker, controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
         - name: sort
           in: query
-          description: Name of a field; with - before it the greatest first.
+          description: The field to sort by. Prefix it with - for descending order.
           allowEmptyValue: true
           schema:
             type: string
@@ -404,26 +404,26 @@ paths:
               [topic, -topic, reason, -reason]
         - {$ref: '#/components/parameters/filter'}
       responses:
-        '200': {description: A page of them., content: {application/json: {schema: {$ref: '#/components/schemas/ExcludedList'}}}}
+        '200': {description: A page of excluded topics., content: {application/json: {schema: {$ref: '#/components/schemas/ExcludedList'}}}}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/NoLeader'}
   /api/v1/events:
     get:
       operationId: listEvents
-      summary: Events newer than an id, oldest first (newest first with sort=-id); a stream for who accepts text/event-stream.
-      tags: [look]
+      summary: List events, oldest first (newest first with sort=-id). A client that accepts text/event-stream receives a stream.
+      tags: [read]
       x-roles: [standalone, worker, controller]
       parameters:
-        - {name: since, in: query, description: The id after which they begin., allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807, default: 0}}
-        - {name: type, in: query, description: Only of this type; empty for all., allowEmptyValue: true, schema: {$ref: '#/components/schemas/EventType'}}
-        - {name: wait, in: query, description: 'How long to wait for the first one, such as 30s; at most 10m.', schema: {type: string, default: 0s}}
+        - {name: since, in: query, description: Return only events with a greater ID., allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807, default: 0}}
+        - {name: type, in: query, description: Return only events of this type. Empty means all types., allowEmptyValue: true, schema: {$ref: '#/components/schemas/EventType'}}
+        - {name: wait, in: query, description: 'How long to wait for the first event, such as 30s. The maximum is 10m.', schema: {type: string, default: 0s}}
         - {name: sort, in: query, description: id or -id., allowEmptyValue: true, schema: {type: string, enum: [id, -id]}}
         - {$ref: '#/components/parameters/limit'}
-        - {name: after, in: query, description: The same as since., allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807}}
+        - {name: after, in: query, description: An alias of since., allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807}}
         - {$ref: '#/components/parameters/filter'}
       responses:
         '200':
-          description: A page of events, or a stream of them.
+          description: A page of events, or a stream of server-sent events.
           content:
             application/json: {schema: {$ref: '#/components/schemas/EventList'}}
             text/event-stream: {schema: {type: string}}
@@ -432,13 +432,13 @@ paths:
   /api/v1/history:
     get:
       operationId: getHistory
-      summary: A metric of the last hour, of one topic or the whole route, sampled every 10 s and kept in memory.
-      tags: [look]
+      summary: Get the last hour of a metric for one topic or the whole route. Samples are taken every 10 s and stored in memory.
+      tags: [read]
       x-roles: [standalone, worker, controller]
       parameters:
         - {name: metric, in: query, required: true, schema: {type: string, enum: [records_per_second, bytes_per_second, lag_records, lag_seconds]}}
-        - {name: topic, in: query, description: Without it the whole route., schema: {type: string}}
-        - {name: since, in: query, description: 'From when on: a time (RFC 3339), or a duration back such as 15m.', schema: {type: string}}
+        - {name: topic, in: query, description: The source topic. Defaults to the whole route., schema: {type: string}}
+        - {name: since, in: query, description: 'The start of the range: an RFC 3339 time, or a duration before now such as 15m.', schema: {type: string}}
       responses:
         '200': {description: The samples., content: {application/json: {schema: {$ref: '#/components/schemas/History'}}}}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -447,36 +447,36 @@ paths:
   /api/v1/wait:
     get:
       operationId: waitForLag
-      summary: Waits until what was in the source at the call is on the target.
+      summary: Wait until the target has all records that were in the source at the time of the request.
       description: >-
         The wait does not succeed while a partition is at risk, has an unknown lag, or is in a state other than mirroring.
         A paused partition without lag is caught up. Without topic, the wait also does not succeed while no topic is selected
         or a literally named topic is not mirrored. Records of open transactions count as lag.
-      tags: [look]
+      tags: [read]
       x-roles: [standalone, worker, controller]
       parameters:
-        - {name: topic, in: query, description: Without it all are waited for., schema: {type: string}}
-        - {name: lag, in: query, description: How many records may lack., allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807, default: 0}}
-        - {name: timeout, in: query, description: At most 10m., schema: {type: string, default: 30s}}
+        - {name: topic, in: query, description: The source topic. Defaults to all topics., schema: {type: string}}
+        - {name: lag, in: query, description: 'The maximum acceptable lag, in records.', allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807, default: 0}}
+        - {name: timeout, in: query, description: How long to wait. The maximum is 10m., schema: {type: string, default: 30s}}
       responses:
-        '200': {description: It is., content: {application/json: {schema: {$ref: '#/components/schemas/Waited'}}}}
+        '200': {description: The mirror has caught up., content: {application/json: {schema: {$ref: '#/components/schemas/Waited'}}}}
         '404': {$ref: '#/components/responses/NotFound'}
-        '408': {description: Time ran out., content: {application/json: {schema: {$ref: '#/components/schemas/Waited'}}}}
+        '408': {description: The wait timed out., content: {application/json: {schema: {$ref: '#/components/schemas/Waited'}}}}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
 
   /api/v1/workers:
     get:
       operationId: listWorkers
-      summary: The cluster's workers, also those that are gone.
-      tags: [look]
+      summary: List the workers of the cluster, including those that have left.
+      tags: [read]
       x-roles: [standalone, controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
         - name: sort
           in: query
-          description: Name of a field; with - before it the greatest first.
+          description: The field to sort by. Prefix it with - for descending order.
           allowEmptyValue: true
           schema:
             type: string
@@ -492,12 +492,12 @@ paths:
     parameters: [{$ref: '#/components/parameters/worker'}]
     post:
       operationId: drainWorker
-      summary: Takes every partition from a worker.
-      tags: [change]
+      summary: Move all partitions off a worker.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '202': {description: They will move.}
+        '202': {description: The drain was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -505,72 +505,72 @@ paths:
     parameters: [{$ref: '#/components/parameters/worker'}]
     post:
       operationId: enableWorker
-      summary: Lets a worker have its share again.
-      tags: [change]
+      summary: Allow partitions to be assigned to a drained worker again.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '202': {description: It will have it.}
+        '202': {description: The worker was enabled.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/rebalance:
     post:
       operationId: rebalance
-      summary: Decides anew who mirrors what.
-      tags: [change]
+      summary: Recompute the assignment of partitions to workers.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       responses:
-        '202': {description: It is decided.}
+        '202': {description: The new assignment was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/backup:
     get:
       operationId: getBackup
-      summary: The assignment and its settings.
-      tags: [look]
+      summary: Export the partition assignment and its settings.
+      tags: [read]
       x-roles: [standalone, controller]
       responses:
-        '200': {description: What restore takes., content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
+        '200': {description: 'A backup, which POST /api/v1/restore accepts.', content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
         '503': {$ref: '#/components/responses/NoLeader'}
   /api/v1/restore:
     post:
       operationId: restoreBackup
-      summary: Brings back what a backup has and is missing; takes nothing away.
-      tags: [change]
+      summary: Restore missing topics and assignments from a backup. Nothing is deleted.
+      tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
       responses:
-        '202': {description: It is brought back.}
+        '202': {description: The backup was restored.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
 
 components:
   securitySchemes:
-    token: {type: http, scheme: bearer, description: What the file of server.auth.token_file holds. Where none is set writes need nothing.}
+    token: {type: http, scheme: bearer, description: 'The contents of server.auth.token_file. If that key is not set, no token is required.'}
 
   parameters:
-    topic: {name: topic, in: path, required: true, description: A topic of the source., example: orders, schema: {type: string}}
-    partition: {name: partition, in: path, required: true, description: Its number., example: 0, schema: {type: integer, format: int32, minimum: 0, maximum: 2147483647}}
-    worker: {name: id, in: path, required: true, description: A worker's name., example: mirror-1, schema: {type: string}}
-    limit: {name: limit, in: query, description: How many items., allowEmptyValue: true, schema: {type: integer, minimum: 1, maximum: 100000, default: 100}}
-    after: {name: after, in: query, description: What next of the page before was., schema: {type: string}}
-    filter: {name: filter, in: query, description: 'Keeps what contains the text, in whatever case.', schema: {type: string}}
+    topic: {name: topic, in: path, required: true, description: The source topic., example: orders, schema: {type: string}}
+    partition: {name: partition, in: path, required: true, description: The partition number., example: 0, schema: {type: integer, format: int32, minimum: 0, maximum: 2147483647}}
+    worker: {name: id, in: path, required: true, description: The worker ID., example: mirror-1, schema: {type: string}}
+    limit: {name: limit, in: query, description: The maximum number of items to return., allowEmptyValue: true, schema: {type: integer, minimum: 1, maximum: 100000, default: 100}}
+    after: {name: after, in: query, description: The value of next from the previous page., schema: {type: string}}
+    filter: {name: filter, in: query, description: Return only items that contain this text (case-insensitive)., schema: {type: string}}
 
   responses:
     Unauthorized:
       description: The token is missing or wrong.
       headers: {WWW-Authenticate: {schema: {type: string}}}
       content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}
-    NotFound: {description: There is no such thing., content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
-    Conflict: {description: 'It is so already, or an earlier reset is still under way.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
-    Invalid: {description: 'What is wrong with query or body: key, value and reason.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
-    NoLeader: {description: A controller does not know the leader or does not reach it., content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
+    NotFound: {description: 'The topic, partition or other resource does not exist.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
+    Conflict: {description: 'The request conflicts with the current state. For example, the topic is already mirrored, or an earlier reset is still in progress.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
+    Invalid: {description: 'The query or body is invalid. The message names the key, the value and the reason.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
+    NoLeader: {description: The leading controller is unknown or unreachable., content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     Unavailable:
-      description: ZooKeeper or Kafka does not answer, nobody leads, or the server's token can't be read.
+      description: ZooKeeper or Kafka is unavailable, there is no leader, or the server cannot read its token file.
       content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}
 
   schemas:
@@ -578,27 +578,27 @@ components:
       type: object
       required: [code, message]
       properties:
-        code: {type: string, description: For programs., example: not_found}
-        message: {type: string, description: For people.}
+        code: {type: string, description: A machine-readable error code., example: not_found}
+        message: {type: string, description: A human-readable message.}
     TranslationList:
       type: object
       required: [items, next]
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/Translation'}}
-        partial: {type: boolean, description: 'True if a worker responds for a group. The partitions of other workers are missing.'}
+        partial: {type: boolean, description: True if a worker translated a group. The partitions of other workers are then missing.}
         next: {$ref: '#/components/schemas/Next'}
     Translation:
       type: object
       required: [topic, partition, offset, target_topic, target_partition, target_offset, exact, reason]
       properties:
-        topic: {type: string, description: Of the source.}
+        topic: {type: string, description: The source topic.}
         partition: {type: integer, format: int32}
-        offset: {type: integer, format: int64, description: Of the source.}
+        offset: {type: integer, format: int64, description: The source offset.}
         target_topic: {type: string}
         target_partition: {type: integer, format: int32}
         target_offset: {$ref: '#/components/schemas/Offset'}
-        exact: {type: boolean, description: 'Whether the first record from the offset on stands there, or will next; else it may be an earlier offset, never a later one.'}
-        reason: {type: string, description: Why the target offset is not known.}
+        exact: {type: boolean, description: 'True if target_offset is exactly the offset of the first record at or after the source offset (or of the next record to be written). If false, target_offset may be too low but is never too high.'}
+        reason: {type: string, description: Why the target offset is unknown.}
     DeadLetterList:
       type: object
       required: [items, next]
@@ -609,46 +609,46 @@ components:
       type: object
       required: [dead_letter_topic, dead_letter_partition, dead_letter_offset, topic, partition, offset, target_topic, target_partition, reason, time, timestamp, bytes]
       properties:
-        dead_letter_topic: {type: string, description: 'Of the target, where it stands.'}
+        dead_letter_topic: {type: string, description: The topic on the target cluster that stores the dead letter.}
         dead_letter_partition: {type: integer, format: int32}
         dead_letter_offset: {type: integer, format: int64}
-        topic: {type: string, description: Of the source.}
-        partition: {type: integer, format: int32, description: 'Of the source; -1 where the letter does not say it.'}
+        topic: {type: string, description: The source topic.}
+        partition: {type: integer, format: int32, description: 'The source partition, or -1 if the dead letter does not contain it.'}
         offset: {$ref: '#/components/schemas/Offset'}
-        target_topic: {type: string, description: That refused it.}
+        target_topic: {type: string, description: The target topic that rejected the record.}
         target_partition: {type: integer, format: int32}
         reason: {type: string}
-        time: {type: string, format: date-time, description: When it became a dead letter.}
-        timestamp: {type: string, format: date-time, description: The record's own.}
-        bytes: {type: integer, description: Of its key and value.}
+        time: {type: string, format: date-time, description: When the dead letter was written.}
+        timestamp: {type: string, format: date-time, description: The timestamp of the original record.}
+        bytes: {type: integer, description: The size of the key and value.}
     DeadLetters:
       type: object
       required: [topic, dead_letter_topic, put_back, refused, foreign]
       properties:
-        topic: {type: string, description: Of the source.}
-        dead_letter_topic: {type: string, description: Of the target.}
-        put_back: {type: integer, description: Records that their target topics have again.}
-        refused: {type: integer, description: 'Records that are refused again: they stand at the end of the dead-letter topic.'}
-        foreign: {type: integer, description: 'Records that are passed over, since they are no dead letters of the topic.'}
+        topic: {type: string, description: The source topic.}
+        dead_letter_topic: {type: string, description: The dead-letter topic on the target cluster.}
+        put_back: {type: integer, description: Records that were written to their target topics.}
+        refused: {type: integer, description: Records that were rejected again and appended to the dead-letter topic.}
+        foreign: {type: integer, description: Records that were skipped because they are not dead letters of this topic.}
     Readiness:
       type: object
       required: [ready, reason, halted]
       properties:
         ready: {type: boolean}
-        reason: {type: string, description: Why not.}
+        reason: {type: string, description: Why the process is not ready.}
         halted: {type: array, description: Partitions that are halted., items: {type: string}}
-        at_risk: {type: array, description: Partitions that are not halted and have a risk. Absent if there are none., items: {type: string}}
+        at_risk: {type: array, description: Partitions that are at risk but not halted. Absent if there are none., items: {type: string}}
     Status:
       type: object
       required: [id, role, version, leader, leader_address, route, workers, uptime_seconds]
       properties:
-        id: {type: string, description: 'The responding process. Role, version and uptime are its own too.'}
+        id: {type: string, description: 'The ID of the responding process. The role, version and uptime also describe this process.'}
         role: {type: string, enum: [standalone, worker, controller]}
         version: {type: string}
-        leader: {type: string, description: 'Who answers for the route: the leading controller, or the process itself.'}
+        leader: {type: string, description: The ID of the leading controller. A worker or standalone process returns its own ID.}
         leader_address: {type: string, description: Always empty. Older releases referred clients to the leader.}
         route: {$ref: '#/components/schemas/Route'}
-        workers: {type: integer, description: That live.}
+        workers: {type: integer, description: The number of live workers.}
         uptime_seconds: {type: number}
     Route:
       type: object
@@ -658,11 +658,11 @@ components:
         state: {$ref: '#/components/schemas/RouteState'}
         reason: {type: string}
         unreachable: {type: string, enum: [source, target], description: The cluster that a worker cannot reach. Absent otherwise.}
-        partitions: {type: object, description: How many are in each state., additionalProperties: {type: integer}}
-        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
+        partitions: {type: object, description: The number of partitions in each state., additionalProperties: {type: integer}}
+        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. It is -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
-        spilled_bytes: {type: integer, format: int64, minimum: 0, description: What waits for the target on disk.}
+        spilled_bytes: {type: integer, format: int64, minimum: 0, description: Bytes spilled to disk that have not been written to the target yet.}
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         warnings: {type: array, description: Why data may be missing from the target although the route runs., items: {type: string}}
     RouteState: {type: string, enum: [starting, mirroring, standby, suspended, degraded, draining, stopped, halted, unassigned]}
@@ -683,15 +683,15 @@ components:
           enum: [discovered, manual, unknown]
           description: Whether a pattern or an operator added the topic; unknown if an older release or uReplicator added it. Workers omit it.
         partition_count: {type: integer}
-        states: {type: object, description: How many partitions are in each state., additionalProperties: {type: integer}}
-        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
-        lag_seconds: {type: number, description: Of the partition that is furthest behind.}
+        states: {type: object, description: The number of partitions in each state., additionalProperties: {type: integer}}
+        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. It is -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
+        lag_seconds: {type: number, description: The maximum over the partitions.}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
-        partitions: {type: array, description: Only when one topic is asked for., items: {$ref: '#/components/schemas/Partition'}}
+        partitions: {type: array, description: Present only in the response for a single topic., items: {$ref: '#/components/schemas/Partition'}}
         trend:
           type: array
-          description: Only when asked for; oldest first, null where no sample was taken.
+          description: Present only if requested. Values are ordered oldest first, with null for missing samples.
           items: {type: number, nullable: true}
     PartitionList:
       type: object
@@ -701,7 +701,7 @@ components:
         next: {$ref: '#/components/schemas/Next'}
     Partition:
       type: object
-      description: Offsets that are not known are -1.
+      description: Unknown offsets are -1.
       required:
         [topic, partition, target_topic, target_partition, worker, state, reason, source_start, source_end, source_last_stable, position, acked,
          committed, target_end, lag_records, lag_bytes, lag_seconds, records_per_second, bytes_per_second, spilled_bytes, path,
@@ -722,16 +722,16 @@ components:
         acked: {$ref: '#/components/schemas/Offset'}
         committed: {$ref: '#/components/schemas/Offset'}
         target_end: {$ref: '#/components/schemas/Offset'}
-        lag_records: {type: integer, format: int64, description: -1 where it is not known.}
-        lag_bytes: {type: integer, format: int64, description: 'About what these records take, by the mean of those that were copied; -1 where that is not known.'}
+        lag_records: {type: integer, format: int64, description: 'The lag in records, or -1 if it is unknown.'}
+        lag_bytes: {type: integer, format: int64, description: 'An estimate based on the average size of the mirrored records, or -1 if it is unknown.'}
         lag_seconds: {type: number}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
-        spilled_bytes: {type: integer, format: int64, minimum: 0, description: What its worker has on disk of it while the target takes nothing.}
+        spilled_bytes: {type: integer, format: int64, minimum: 0, description: Bytes that the worker has spilled to disk while the target is unavailable.}
         path: {type: string, description: 'raw or rewrite; empty before the first batch.', enum: ['', raw, rewrite]}
         last_error: {type: string}
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
-        risk: {type: string, description: 'Why the data is not safe on the target although the partition may run; usually empty.'}
+        risk: {type: string, description: Why data may be missing from the target even if the partition is running. Usually empty.}
     Offset: {type: integer, format: int64, minimum: -1}
     ExcludedList:
       type: object
@@ -751,7 +751,7 @@ components:
       type: object
       required: [id, time, type, severity, route, message]
       properties:
-        id: {type: integer, format: int64, description: 'Grows for ever, also across restarts.'}
+        id: {type: integer, format: int64, description: 'Always increases, even across restarts.'}
         time: {type: string, format: date-time}
         type: {$ref: '#/components/schemas/EventType'}
         severity: {type: string, enum: [info, warning, error]}
@@ -787,10 +787,10 @@ components:
       type: object
       required: [topic, lag_records]
       properties:
-        code: {type: string, description: 'timeout, with 408.'}
+        code: {type: string, description: Set to timeout if the status is 408.}
         message: {type: string}
         topic: {type: string}
-        lag_records: {type: integer, format: int64, description: 'What lacks now; -1 if that is not known.'}
+        lag_records: {type: integer, format: int64, description: 'The remaining lag, or -1 if it is unknown.'}
         warnings: {type: array, description: Topics and patterns that are ignored or match nothing. Absent if there are none., items: {type: string}}
     NewTopic:
       type: object
@@ -801,7 +801,7 @@ components:
       additionalProperties: false
     Limits:
       type: object
-      description: At least one of them; one that is left out is no limit, as is 0.
+      description: Set at least one limit. An omitted limit or 0 means unlimited.
       minProperties: 1
       properties:
         records_per_second: {type: number, minimum: 0, nullable: true}
@@ -828,6 +828,6 @@ components:
         partitions: {type: integer}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
-        reason: {type: string, description: Of a silent one for how long it has not answered; else empty.}
-    Backup: {type: object, description: 'Its field v is the version of the form.', required: [v], properties: {v: {type: integer}}, additionalProperties: {}}
-    Next: {type: string, description: The value of after for the next page; empty on the last one.}
+        reason: {type: string, description: 'For a silent worker, how long it has not responded. Otherwise empty.'}
+    Backup: {type: object, description: The field v is the version of the backup format., required: [v], properties: {v: {type: integer}}, additionalProperties: {}}
+    Next: {type: string, description: The value of the after parameter for the next page. Empty on the last page.}

@@ -29,14 +29,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// operation is a method of a path as the document has it.
+// operation is one method of one path in the OpenAPI document.
 type operation struct {
 	method, path string
 	roles        []string
 	node         map[string]any
 }
 
-// roles are the processes that serve the API.
+// roles returns the process roles that serve the API.
 func roles() []string { return []string{"standalone", "worker", "controller"} }
 
 func readDescription(t *testing.T) (description, []operation) {
@@ -60,7 +60,7 @@ func readDescription(t *testing.T) (description, []operation) {
 	return d, all
 }
 
-// fakeAdmin succeeds in everything, or fails with err in everything.
+// fakeAdmin returns err from every command.
 type fakeAdmin struct {
 	err error
 }
@@ -108,10 +108,10 @@ func (fakeAdmin) Loads() []controller.Load {
 	}
 }
 
-// dictionary translates offsets of one topic.
-type dictionary struct{}
+// fakeTranslator translates the offsets of the topic orders.
+type fakeTranslator struct{}
 
-func (dictionary) Translate(_ context.Context, p route.Partition, offset route.Offset) (Translation, error) {
+func (fakeTranslator) Translate(_ context.Context, p route.Partition, offset route.Offset) (Translation, error) {
 	t := Translation{Topic: p.Topic, Partition: p.Partition, Offset: int64(offset), TargetTopic: p.Topic, TargetPartition: p.Partition, TargetOffset: int64(offset) - 1, Exact: true}
 	if p.Topic != "orders" {
 		return t, control.ErrNotFound
@@ -119,7 +119,7 @@ func (dictionary) Translate(_ context.Context, p route.Partition, offset route.O
 	return t, nil
 }
 
-func (d dictionary) TranslateGroup(ctx context.Context, group string) (all []Translation, err error) {
+func (d fakeTranslator) TranslateGroup(ctx context.Context, group string) (all []Translation, err error) {
 	for p := range int32(3) {
 		one, _ := d.Translate(ctx, route.Partition{Topic: "orders", Partition: p}, route.Offset(10*p+int32(len(group))))
 		all = append(all, one)
@@ -127,13 +127,13 @@ func (d dictionary) TranslateGroup(ctx context.Context, group string) (all []Tra
 	return all, nil
 }
 
-// leader leads with a fleet.
-type leader struct{ fleet Admin }
+// leader is the Leadership of a leading controller.
+type leader struct{ admin Admin }
 
-func (l leader) Admin() (Admin, bool)                      { return l.fleet, true }
+func (l leader) Admin() (Admin, bool)                      { return l.admin, true }
 func (leader) Leader(context.Context) (id, address string) { return "c1", "http://c1:8080" }
 
-// serverOf builds the server of a role with something of everything to show.
+// serverOf returns a server for a role, with sample partitions, events and history.
 func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *fakeMirror)) *Server {
 	t.Helper()
 	h := newHarness(t)
@@ -146,9 +146,9 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	if role != "worker" {
 		deps.Leadership = cmp.Or[Leadership](lead, leader{fakeAdmin{}})
 		l, _ := deps.Leadership.(leader)
-		deps.DeadLetters, _ = l.fleet.(DeadLetterStore)
+		deps.DeadLetters, _ = l.admin.(DeadLetterStore)
 	}
-	deps.Translator = dictionary{}
+	deps.Translator = fakeTranslator{}
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
 	s.history.add(time.Now(), totalsOfTopics(h.mirror.snapshot.Partitions))
@@ -183,9 +183,9 @@ func TestTheDocumentIsWellFormed(t *testing.T) {
 		require.NotEmpty(t, o.node["summary"], o.path)
 		require.NotEmpty(t, o.roles, o.path)
 		require.Subset(t, roles(), o.roles, o.path)
-		require.False(t, names[o.node["operationId"]], "twice: %v", o.node["operationId"])
+		require.False(t, names[o.node["operationId"]], "duplicate operationId: %v", o.node["operationId"])
 		names[o.node["operationId"]] = true
-		require.Equal(t, changes(o.method), o.node["security"] != nil, "%s %s", o.method, o.path)
+		require.Equal(t, isWrite(o.method), o.node["security"] != nil, "%s %s", o.method, o.path)
 		declared := map[string]bool{}
 		own, _ := o.node["parameters"].([]any)
 		shared, _ := table(table(d.root, "paths"), o.path)["parameters"].([]any)
@@ -214,7 +214,7 @@ func TestTheDocumentIsWellFormed(t *testing.T) {
 	require.Equal(t, types, table(table(table(d.root, "components"), "schemas"), "EventType")["enum"])
 }
 
-// request is one that gets a documented answer.
+// request describes the setup and the request that produce one documented response.
 type request struct {
 	lead   Leadership
 	change func(*Config, *fakeMirror)
@@ -222,7 +222,7 @@ type request struct {
 	body   string
 }
 
-// bodies are what a successful write brings.
+// bodies returns a valid request body for each write that needs one.
 func bodies() map[string]string {
 	return map[string]string{
 		"POST /api/v1/topics":                                      `{"topic":"orders"}`,
@@ -235,7 +235,7 @@ func bodies() map[string]string {
 	}
 }
 
-// queries are what a successful read needs, or what makes one fail.
+// queries returns the query string that makes a read respond with status.
 func queries(path string, status int) string {
 	switch {
 	case status == http.StatusUnprocessableEntity:
@@ -254,8 +254,8 @@ func queries(path string, status int) string {
 	return ""
 }
 
-// causing makes a request that is answered with a status.
-func causing(t *testing.T, o operation, status int) request {
+// requestFor returns a request to which the server responds with status.
+func requestFor(t *testing.T, o operation, status int) request {
 	t.Helper()
 	topic := "orders"
 	if status == http.StatusNotFound && o.method == http.MethodGet {
@@ -292,7 +292,7 @@ func causing(t *testing.T, o operation, status int) request {
 	return r
 }
 
-// TestEveryDocumentedAnswerIsGivenAsDocumented has a handler give each answer of the document once for each role that has it.
+// The test triggers every documented response for every role and validates it against the document.
 func TestEveryDocumentedAnswerIsGivenAsDocumented(t *testing.T) {
 	t.Parallel()
 	d, operations := readDescription(t)
@@ -308,7 +308,7 @@ func TestEveryDocumentedAnswerIsGivenAsDocumented(t *testing.T) {
 				}
 				t.Run(role+" "+o.method+" "+o.path+" "+text, func(t *testing.T) {
 					t.Parallel()
-					in := causing(t, o, status)
+					in := requestFor(t, o, status)
 					r := httptest.NewRequestWithContext(t.Context(), o.method, in.path, strings.NewReader(in.body))
 					w := httptest.NewRecorder()
 					serverOf(t, role, in.lead, in.change).ServeHTTP(w, r)
@@ -323,16 +323,17 @@ func TestEveryDocumentedAnswerIsGivenAsDocumented(t *testing.T) {
 	}
 }
 
-// needsLeader says that an answer tells of another leader, which only a controller has.
+// needsLeader reports whether a response means that the leader is unavailable. Only a controller returns such a
+// response.
 func needsLeader(o operation, status int) bool {
 	return status == http.StatusServiceUnavailable && o.path != "/readyz"
 }
 
-// compare holds an answer against what is documented of its content.
+// compare validates a response against its documented content.
 func (d description) compare(t *testing.T, content map[string]any, w *httptest.ResponseRecorder) {
 	t.Helper()
 	if len(content) == 0 {
-		if w.Code != http.StatusFound { // a redirect of net/http has a line for people
+		if w.Code != http.StatusFound { // net/http adds an HTML body to redirects
 			require.Empty(t, w.Body.String())
 		}
 		return
@@ -348,7 +349,7 @@ func (d description) compare(t *testing.T, content map[string]any, w *httptest.R
 	decoder := json.NewDecoder(w.Body)
 	decoder.UseNumber()
 	require.NoError(t, decoder.Decode(&value))
-	require.Empty(t, d.check(table(table(content, kind), "schema"), value, "answer"))
+	require.Empty(t, d.check(table(table(content, kind), "schema"), value, "response"))
 }
 
 func TestTheCheckerFindsWhatIsWrong(t *testing.T) {
@@ -357,25 +358,25 @@ func TestTheCheckerFindsWhatIsWrong(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"code":"x","message":"y"}`:          "",
 		`{"code":"x"}`:                        "message is missing",
-		`{"code":1,"message":"y"}`:            "answer.code: 1 is no string",
+		`{"code":1,"message":"y"}`:            "response.code: 1 is not of type string",
 		`{"code":"x","message":"y","more":0}`: "more is not described",
-		`[]`:                                  "is no object",
+		`[]`:                                  "is not an object",
 	} {
-		faults := d.check(map[string]any{"$ref": "#/components/schemas/Failure"}, decoded(t, text), "answer")
+		errs := d.check(map[string]any{"$ref": "#/components/schemas/Failure"}, decoded(t, text), "response")
 		if want == "" {
-			require.Empty(t, faults)
+			require.Empty(t, errs)
 			continue
 		}
-		require.Len(t, faults, 1, text)
-		require.Contains(t, faults[0], want)
+		require.Len(t, errs, 1, text)
+		require.Contains(t, errs[0], want)
 	}
 	for name, text := range map[string]string{
 		"Offset": "-2", "EventType": `"nosuch"`, "Next": "3", "Status": `{}`, "TopicList": `{"items":[3],"next":""}`, "RouteState": `"x"`, "Nosuch": "1",
 	} {
-		require.NotEmpty(t, d.check(map[string]any{"$ref": "#/components/schemas/" + name}, decoded(t, text), "answer"), name)
+		require.NotEmpty(t, d.check(map[string]any{"$ref": "#/components/schemas/" + name}, decoded(t, text), "response"), name)
 	}
-	require.NotEmpty(t, d.check(map[string]any{"type": "integer"}, decoded(t, "1.5"), "answer"))
-	require.NotEmpty(t, d.check(map[string]any{"type": "string", "format": "date-time"}, decoded(t, `"today"`), "answer"))
+	require.NotEmpty(t, d.check(map[string]any{"type": "integer"}, decoded(t, "1.5"), "response"))
+	require.NotEmpty(t, d.check(map[string]any{"type": "string", "format": "date-time"}, decoded(t, `"today"`), "response"))
 }
 
 func decoded(t *testing.T, text string) (value any) {
@@ -386,7 +387,6 @@ func decoded(t *testing.T, text string) (value any) {
 	return value
 }
 
-// TestListsAreSortedByWhatTheDocumentNames holds the document's words against the lists'.
 func TestListsAreSortedByWhatTheDocumentNames(t *testing.T) {
 	t.Parallel()
 	_, operations := readDescription(t)

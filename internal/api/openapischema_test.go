@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// description is the OpenAPI document as far as its test needs it.
+// description is the parsed OpenAPI document.
 type description struct{ root map[string]any }
 
-// table gives a part of a mapping that is one itself; an empty one if there is none.
+// table returns the nested mapping under key, or nil if there is none.
 func table(m map[string]any, key string) map[string]any {
 	inner, _ := m[key].(map[string]any)
 	return inner
 }
 
-// resolve follows a reference, if it is one.
+// resolve follows $ref. It returns node itself if node is not a reference.
 func (d description) resolve(node map[string]any) (map[string]any, error) {
 	ref, ok := node["$ref"].(string)
 	if !ok {
@@ -26,20 +26,21 @@ func (d description) resolve(node map[string]any) (map[string]any, error) {
 	at := d.root
 	for part := range strings.SplitSeq(strings.TrimPrefix(ref, "#/"), "/") {
 		if at = table(at, part); at == nil {
-			return nil, fmt.Errorf("%s leads nowhere", ref)
+			return nil, fmt.Errorf("cannot resolve %s", ref)
 		}
 	}
 	return d.resolve(at)
 }
 
-// keywords are those that check knows. Others would promise something that nobody looks at.
+// keywords returns the schema keywords that the document may use. check would silently ignore any others.
 func keywords() []string {
 	return []string{
 		"$ref", "type", "format", "enum", "minimum", "maximum", "default", "description", "example", "properties", "required", "additionalProperties", "items", "nullable", "minProperties",
 	}
 }
 
-// check tells where a value is not as a schema says. It is stricter than OpenAPI: a property that is not described is a fault.
+// check returns the ways in which value violates schema. It is stricter than OpenAPI: an undocumented property is an
+// error.
 func (d description) check(schema map[string]any, value any, at string) []string {
 	schema, err := d.resolve(schema)
 	if err != nil {
@@ -49,23 +50,23 @@ func (d description) check(schema map[string]any, value any, at string) []string
 		return nil
 	}
 	if allowed, ok := schema["enum"].([]any); ok && !slices.Contains(allowed, value) {
-		return []string{fmt.Sprintf("%s: %v is none of %v", at, value, allowed)}
+		return []string{fmt.Sprintf("%s: %v is not one of %v", at, value, allowed)}
 	}
 	switch kind := schema["type"]; kind {
 	case nil:
-		return nil // anything
+		return nil // any value is valid
 	case "object":
 		return d.checkObject(schema, value, at)
 	case "array":
 		items, ok := value.([]any)
 		if !ok {
-			return []string{fmt.Sprintf("%s: %v is no array", at, value)}
+			return []string{fmt.Sprintf("%s: %v is not an array", at, value)}
 		}
-		var faults []string
+		var errs []string
 		for i, item := range items {
-			faults = append(faults, d.check(table(schema, "items"), item, fmt.Sprintf("%s[%d]", at, i))...)
+			errs = append(errs, d.check(table(schema, "items"), item, fmt.Sprintf("%s[%d]", at, i))...)
 		}
-		return faults
+		return errs
 	case "string":
 		text, ok := value.(string)
 		if ok && schema["format"] == "date-time" {
@@ -73,11 +74,11 @@ func (d description) check(schema map[string]any, value any, at string) []string
 			ok = err == nil
 		}
 		if !ok {
-			return []string{fmt.Sprintf("%s: %v is no %v %v", at, value, kind, schema["format"])}
+			return []string{fmt.Sprintf("%s: %v is not of type %v %v", at, value, kind, schema["format"])}
 		}
 	case "boolean":
 		if _, ok := value.(bool); !ok {
-			return []string{fmt.Sprintf("%s: %v is no boolean", at, value)}
+			return []string{fmt.Sprintf("%s: %v is not a boolean", at, value)}
 		}
 	default:
 		return checkNumber(schema, value, at)
@@ -88,13 +89,13 @@ func (d description) check(schema map[string]any, value any, at string) []string
 func (d description) checkObject(schema map[string]any, value any, at string) []string {
 	object, ok := value.(map[string]any)
 	if !ok {
-		return []string{fmt.Sprintf("%s: %v is no object", at, value)}
+		return []string{fmt.Sprintf("%s: %v is not an object", at, value)}
 	}
-	var faults []string
+	var errs []string
 	required, _ := schema["required"].([]any)
 	for _, name := range required {
 		if _, ok := object[name.(string)]; !ok {
-			faults = append(faults, fmt.Sprintf("%s: %v is missing", at, name))
+			errs = append(errs, fmt.Sprintf("%s: %v is missing", at, name))
 		}
 	}
 	for name, inner := range object {
@@ -103,21 +104,21 @@ func (d description) checkObject(schema map[string]any, value any, at string) []
 			described, known = schema["additionalProperties"].(map[string]any)
 		}
 		if !known {
-			faults = append(faults, fmt.Sprintf("%s: %s is not described", at, name))
+			errs = append(errs, fmt.Sprintf("%s: %s is not described", at, name))
 			continue
 		}
-		faults = append(faults, d.check(described, inner, at+"."+name)...)
+		errs = append(errs, d.check(described, inner, at+"."+name)...)
 	}
-	return faults
+	return errs
 }
 
 func checkNumber(schema map[string]any, value any, at string) []string {
 	number, ok := value.(json.Number)
 	if !ok {
-		return []string{fmt.Sprintf("%s: %v is no number", at, value)}
+		return []string{fmt.Sprintf("%s: %v is not a number", at, value)}
 	}
 	if _, err := number.Int64(); err != nil && schema["type"] == "integer" {
-		return []string{fmt.Sprintf("%s: %v is no integer", at, value)}
+		return []string{fmt.Sprintf("%s: %v is not an integer", at, value)}
 	}
 	n, err := number.Float64()
 	if least, ok := schema["minimum"].(int); err != nil || ok && n < float64(least) {
@@ -126,7 +127,7 @@ func checkNumber(schema map[string]any, value any, at string) []string {
 	return nil
 }
 
-// schemas calls visit for every schema of the document, with its place.
+// schemas calls visit with the path and contents of every schema in the document.
 func (d description) schemas(visit func(at string, schema map[string]any)) {
 	var walk func(at string, node any, isSchema bool)
 	walk = func(at string, node any, isSchema bool) {

@@ -65,7 +65,7 @@ func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *
 	}
 	_, _ = io.CopyN(io.Discard, resp.Body, maxHealthBody)
 	_ = resp.Body.Close()
-	if !same(resp.Header.Get(proofHeader), v.mac(token, proofHeader, address, nonce)) {
+	if !constantTimeEqual(resp.Header.Get(proofHeader), v.mac(token, proofHeader, address, nonce)) {
 		return fmt.Errorf("%w %s: the process there did not prove that it has the same token", ErrUnverified, address)
 	}
 	return nil
@@ -76,7 +76,7 @@ func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *
 // an anonymous caller gets nothing to guess the token against.
 func (v *PeerVerifier) prove(challenge, token, address string) string {
 	nonce, mac, _ := strings.Cut(challenge, ".")
-	if !same(mac, v.mac(token, challengeHeader, address, nonce)) {
+	if !constantTimeEqual(mac, v.mac(token, challengeHeader, address, nonce)) {
 		return ""
 	}
 	return v.mac(token, proofHeader, address, nonce)
@@ -85,7 +85,7 @@ func (v *PeerVerifier) prove(challenge, token, address string) string {
 // mac includes the purpose so that a challenge cannot be returned as its own proof.
 func (v *PeerVerifier) mac(token, purpose, address, nonce string) string {
 	derived := v.last.Load()
-	if derived == nil || !same(derived.token, token) {
+	if derived == nil || !constantTimeEqual(derived.token, token) {
 		key, err := pbkdf2.Key(sha256.New, token, []byte("causeway peer verification v1"), keyIterations, sha256.Size)
 		if err != nil {
 			panic("BUG: the constant PBKDF2 parameters are invalid: " + err.Error())

@@ -63,9 +63,9 @@ func TestStandbyForwardsTheTokenToAVerifiedLeader(t *testing.T) {
 	member := memberWith(t, "s3cret")
 	s := standbyOf(t, member.URL, withToken(t, "s3cret"))
 	token := []string{"Authorization", "Bearer s3cret"}
-	require.Equal(t, http.StatusUnauthorized, ask(t, s, http.MethodGet, "/api/v1/topics").Code, "the standby must not lend its own token")
-	require.Equal(t, http.StatusOK, ask(t, s, http.MethodGet, "/api/v1/topics", token...).Code)
-	require.Equal(t, http.StatusAccepted, ask(t, s, http.MethodPost, "/api/v1/rebalance", token...).Code)
+	require.Equal(t, http.StatusUnauthorized, send(t, s, http.MethodGet, "/api/v1/topics").Code, "the standby must not lend its own token")
+	require.Equal(t, http.StatusOK, send(t, s, http.MethodGet, "/api/v1/topics", token...).Code)
+	require.Equal(t, http.StatusAccepted, send(t, s, http.MethodPost, "/api/v1/rebalance", token...).Code)
 }
 
 func TestTokenIsNotForwardedFromTLSToPlainHTTP(t *testing.T) {

@@ -15,12 +15,12 @@ import (
 	"time"
 )
 
-// forwardedHeader marks a forwarded request. Such a request is never forwarded again, so two controllers that each take
-// the other for the leader cannot form a loop.
+// forwardedHeader marks a forwarded request. Such a request is never forwarded again. This prevents a loop between two
+// controllers that each consider the other to be the leader.
 const forwardedHeader = "Causeway-Passed-On"
 
 const (
-	// forwardTimeout limits a forwarded request, in addition to the time for which it waits on purpose.
+	// forwardTimeout is the timeout for a forwarded request. For a long poll, the requested wait time is added.
 	forwardTimeout = 30 * time.Second
 	// lookupTimeout limits the lookup of the leader's address, so that a request fails soon while ZooKeeper is down.
 	lookupTimeout = 2 * time.Second
@@ -49,8 +49,8 @@ func (s *Server) onLeader(handle http.HandlerFunc) http.HandlerFunc {
 // rejectLeaderless responds to a request that no controller can serve.
 func (s *Server) rejectLeaderless(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Retry-After", "1")
-	message := "no controller that serves this API leads the cluster at the moment"
-	fail(w, http.StatusServiceUnavailable, "no_leader", withReason(message, s.deps.Mirror.Snapshot().Reason))
+	message := "no leading controller is available to serve this request"
+	writeError(w, http.StatusServiceUnavailable, "no_leader", withReason(message, s.deps.Mirror.Snapshot().Reason))
 }
 
 // forward proxies a request to the leader. It calls leaderless instead if the leader's address is unknown.
@@ -61,7 +61,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 		return
 	}
 	timeout := s.waitTime(r) + forwardTimeout
-	s.extend(w, timeout)
+	s.extendDeadline(w, timeout)
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	proxy := &httputil.ReverseProxy{
@@ -95,15 +95,16 @@ func (s *Server) leaderURL(r *http.Request) (*url.URL, bool) {
 	return parseOrigin(address)
 }
 
-// waitTime returns for how long the leader may delay its response on purpose. The leader rejects invalid parameters.
+// waitTime returns how long the leader may block before it responds. Invalid parameters are ignored here, because the
+// leader rejects them.
 func (s *Server) waitTime(r *http.Request) (wait time.Duration) {
 	switch path := r.URL.Path; {
 	case path == "/api/v1/wait":
-		wait, _ = s.parseWait(r.URL.Query(), "timeout", usualWait)
+		wait, _ = s.parseWait(r.URL.Query(), "timeout", defaultWaitTimeout)
 	case path == "/api/v1/events" && !wantsStream(r):
 		wait, _ = s.parseWait(r.URL.Query(), "wait", 0)
 	case path == "/api/v1/events", path == "/api/v1/offsets/translate", strings.HasPrefix(path, "/api/v1/dead-letters/"):
-		wait = s.cfg.MaxWait // a stream is closed then, and its client reconnects with Last-Event-ID
+		wait = s.cfg.MaxWait // a stream is closed after this time, and the client reconnects with Last-Event-ID
 	}
 	return wait
 }
@@ -116,7 +117,7 @@ func (s *Server) identify(resp *http.Response) error {
 	var status Status
 	err := json.NewDecoder(io.LimitReader(resp.Body, maxBodyBytes)).Decode(&status)
 	if err = errors.Join(err, resp.Body.Close()); err != nil {
-		return fmt.Errorf("read the status: %w", err)
+		return fmt.Errorf("failed to read the leader's status response: %w", err)
 	}
 	text, err := json.Marshal(s.withIdentity(status))
 	resp.Body = io.NopCloser(bytes.NewReader(append(text, '\n')))
@@ -130,9 +131,9 @@ func (s *Server) rejectUnreachable(w http.ResponseWriter, r *http.Request, err e
 		s.deps.Log.Warn("failed to forward a request to the leader", "error", err)
 	}
 	message := "failed to forward the request to the leading controller: " + err.Error()
-	if changes(r.Method) {
+	if isWrite(r.Method) {
 		message += "; the change may have been made, so check before you retry"
 	}
 	w.Header().Set("Retry-After", "1")
-	fail(w, http.StatusServiceUnavailable, "no_leader", message)
+	writeError(w, http.StatusServiceUnavailable, "no_leader", message)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
-// standby is a process that does not lead.
+// standby is the Leadership of a standby controller.
 type standby struct{ leader string }
 
 func (standby) Admin() (Admin, bool) { return nil, false }
@@ -59,7 +59,7 @@ func TestTwoStandbysDoNotPlayACallBackAndForth(t *testing.T) {
 	defer server.Close()
 	second = standbyOf(t, server.URL, unchanged)
 	for _, c := range []http.Handler{
-		second, // takes the other one for the leader, which takes itself for none
+		second, // forwards to itself, and must not forward a second time
 		standbyOf(t, "", unchanged),
 		standbyOf(t, "http://127.0.0.1:1", unchanged),
 		standbyOf(t, "no url", unchanged),
@@ -70,115 +70,117 @@ func TestTwoStandbysDoNotPlayACallBackAndForth(t *testing.T) {
 	}
 }
 
-// A controller that was elected and did not know its cluster yet, or no longer, sent writes to itself, in circles.
+// Regression test: at the start or end of its term, the registered leader forwarded writes to itself in a loop.
 func TestNobodyIsSentToWhereHeIs(t *testing.T) {
-	s := serverOf(t, "controller", leads{"w1", "http://me:8080"}, unchanged)
+	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8080"}, unchanged)
 	s.deps.Address = "http://me:8080"
 	for _, row := range [][2]string{{"DELETE", "/api/v1/topics/x"}, {"POST", "/api/v1/topics/x/pause"}, {"GET", "/api/v1/topics"}} {
-		w := ask(t, s, row[0], row[1])
+		w := send(t, s, row[0], row[1])
 		require.Equal(t, http.StatusServiceUnavailable, w.Code, row)
 		require.Empty(t, w.Header().Get("Location"))
 		require.Contains(t, w.Body.String(), `"code":"no_leader"`)
 	}
 }
 
-// leads is a process that names a leader and is none.
-type leads struct{ id, address string }
+// registeredLeader is a Leadership that returns a leader's ID and address but does not serve admin commands.
+type registeredLeader struct{ id, address string }
 
-func (leads) Admin() (Admin, bool) { return nil, false }
+func (registeredLeader) Admin() (Admin, bool) { return nil, false }
 
-func (l leads) Leader(context.Context) (id, address string) { return l.id, l.address }
+func (l registeredLeader) Leader(context.Context) (id, address string) { return l.id, l.address }
 
-// patient keeps the deadlines that an answer was given, here and at the leader.
-type patient struct {
+// deadlineRecorder records the write deadline on the standby and the deadline of the forwarded request.
+type deadlineRecorder struct {
 	*httptest.ResponseRecorder
 
-	here, there time.Duration
+	writeTimeout, forwardTimeout time.Duration
 }
 
-func (p *patient) SetWriteDeadline(at time.Time) error {
-	p.here = time.Until(at)
+func (p *deadlineRecorder) SetWriteDeadline(at time.Time) error {
+	p.writeTimeout = time.Until(at)
 	return nil
 }
 
-func (p *patient) RoundTrip(r *http.Request) (*http.Response, error) {
+func (p *deadlineRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	at, _ := r.Context().Deadline()
-	p.there = time.Until(at)
-	return nil, errors.New("cut")
+	p.forwardTimeout = time.Until(at)
+	return nil, errors.New("connection closed")
 }
 
-// A long wait through a standby ended after half a minute with "no controller leads".
+// Regression test: a long wait through a standby failed with no_leader after 30 seconds.
 func TestAWaitThroughAStandbyLastsAsLongAsItWasAskedTo(t *testing.T) {
 	for query, least := range map[string]time.Duration{
-		"wait?topic=x&timeout=5m": 5 * time.Minute, "wait?topic=x": usualWait, "wait?topic=x&timeout=long": forwardTimeout - time.Second,
+		"wait?topic=x&timeout=5m": 5 * time.Minute, "wait?topic=x": defaultWaitTimeout, "wait?topic=x&timeout=long": forwardTimeout - time.Second,
 		"topics?timeout=5m": forwardTimeout - time.Second, "events?wait=2m": 2 * time.Minute, "dead-letters/x": DefaultConfig().MaxWait,
 	} {
-		p := &patient{ResponseRecorder: httptest.NewRecorder()}
+		p := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
 		s := serverOf(t, "controller", standby{"http://leader"}, unchanged)
 		s.deps.Peers = p
 		s.ServeHTTP(p, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/"+query, http.NoBody))
-		require.GreaterOrEqual(t, p.there, least, query)
-		require.Greater(t, p.here, p.there, query)
+		require.GreaterOrEqual(t, p.forwardTimeout, least, query)
+		require.Greater(t, p.writeTimeout, p.forwardTimeout, query)
 	}
 }
 
 func TestErrorsThatAStandbyMeetsAreJSON(t *testing.T) {
 	s := serverOf(t, "controller", standby{"http://127.0.0.1:1"}, unchanged)
-	w := ask(t, s, "GET", "/api/v1/topics")
+	w := send(t, s, "GET", "/api/v1/topics")
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
 	require.Equal(t, "application/json", w.Header().Get("Content-Type"), w.Body.String())
 }
 
 func TestRequestToADeposedLeaderIsUnavailable(t *testing.T) {
 	s := serverOf(t, "controller", leader{fakeAdmin{err: control.ErrNotLeader}}, unchanged)
-	w := ask(t, s, "DELETE", "/api/v1/topics/x")
+	w := send(t, s, "DELETE", "/api/v1/topics/x")
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
 	require.Contains(t, w.Body.String(), "no_leader")
 }
 
-// small is a fleet whose source has three partitions of each topic but one.
-type small struct {
+// threePartitionAdmin is an Admin whose source topics have three partitions. The topic "absent" does not exist, and the
+// lookup of "unreachable" fails.
+type threePartitionAdmin struct {
 	Admin
 
-	did *[]string
+	calls *[]string
 }
 
-func (small) Topic(string) (coordination.Topic, coordination.Assignment, error) {
+func (threePartitionAdmin) Topic(string) (coordination.Topic, coordination.Assignment, error) {
 	return coordination.Topic{Partitions: 2}, nil, nil
 }
 
-func (small) InSource(_ context.Context, topic string) (int32, error) {
+func (threePartitionAdmin) InSource(_ context.Context, topic string) (int32, error) {
 	switch topic {
 	case "absent":
 		return 0, control.ErrAbsent
-	case "away":
-		return 0, errors.New("the source does not answer")
+	case "unreachable":
+		return 0, errors.New("the source is unreachable")
 	}
 	return 3, nil
 }
 
-func (s small) Add(_ context.Context, topic string, n int32) error {
-	*s.did = append(*s.did, fmt.Sprintf("add %s %d", topic, n))
+func (s threePartitionAdmin) Add(_ context.Context, topic string, n int32) error {
+	*s.calls = append(*s.calls, fmt.Sprintf("add %s %d", topic, n))
 	return nil
 }
 
-func (s small) Expand(_ context.Context, topic string, n int32) error {
-	*s.did = append(*s.did, fmt.Sprintf("expand %s %d", topic, n))
+func (s threePartitionAdmin) Expand(_ context.Context, topic string, n int32) error {
+	*s.calls = append(*s.calls, fmt.Sprintf("expand %s %d", topic, n))
 	return nil
 }
 
-// Partitions that the source does not have halted their whole topic, and topics do not shrink.
+// Regression test: partitions that did not exist on the source halted the whole topic, and the partition count could
+// not be reduced.
 func TestATopicIsNotGivenMorePartitionsThanItsSourceHas(t *testing.T) {
-	var did []string
-	s := serverOf(t, "controller", leader{small{did: &did}}, unchanged)
+	var calls []string
+	s := serverOf(t, "controller", leader{threePartitionAdmin{calls: &calls}}, unchanged)
 	for _, row := range []struct {
 		path, body string
 		code       int
 		message    string
 	}{
-		{"/api/v1/topics", `{"topic":"orders","partitions":50}`, 422, "partitions: 50: the source has 3"},
-		{"/api/v1/topics/orders/expand", `{"partitions":99}`, 422, "partitions: 99: the source has 3"},
-		{"/api/v1/topics", `{"topic":"away","partitions":1}`, 503, "the source does not answer"},
+		{"/api/v1/topics", `{"topic":"orders","partitions":50}`, 422, "partitions: 50: the source topic has only 3"},
+		{"/api/v1/topics/orders/expand", `{"partitions":99}`, 422, "partitions: 99: the source topic has only 3"},
+		{"/api/v1/topics", `{"topic":"unreachable","partitions":1}`, 503, "the source is unreachable"},
 		{"/api/v1/topics", `{"topic":"absent","partitions":9}`, 201, ""},
 		{"/api/v1/topics", `{"topic":"orders","partitions":3}`, 201, ""},
 		{"/api/v1/topics/orders/expand", `{"partitions":3}`, 202, ""},
@@ -188,12 +190,12 @@ func TestATopicIsNotGivenMorePartitionsThanItsSourceHas(t *testing.T) {
 		require.Equal(t, row.code, w.Code, w.Body)
 		require.Contains(t, w.Body.String(), row.message)
 	}
-	require.Equal(t, []string{"add absent 9", "add orders 3", "expand orders 3"}, did)
+	require.Equal(t, []string{"add absent 9", "add orders 3", "expand orders 3"}, calls)
 }
 
 // Two controllers on one host have the same default ID.
 func TestStandbyForwardsToALeaderWithTheSameID(t *testing.T) {
-	s := serverOf(t, "controller", leads{"w1", "http://me:8081"}, unchanged)
+	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8081"}, unchanged)
 	require.Equal(t, "w1", s.deps.Identity.Worker)
 	s.deps.Address = "http://me:8080"
 	leader, ok := s.leaderURL(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/status", http.NoBody))

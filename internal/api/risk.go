@@ -10,8 +10,8 @@ func (p *Partition) DegradedOnlyByRisk() bool {
 	return p.State == StateDegraded && p.Risk != "" && p.Reason == p.Risk
 }
 
-// AllAtRisk returns the reason of a route that is degraded only because all of its n partitions are at risk.
-func AllAtRisk(n int) string { return "the data of " + all(n) + " is at risk" }
+// AllAtRisk returns the status reason for a route that is degraded only because all of its n partitions are at risk.
+func AllAtRisk(n int) string { return "the data of " + allPartitions(n) + " is at risk" }
 
 // riskWarnings counts the partitions that are at risk, and returns one warning for each of their topics.
 func riskWarnings(parts []Partition) (atRisk int, warnings []string) {

@@ -18,21 +18,22 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// Config are the server's bounds. The zero value is not useful; begin with DefaultConfig.
+// Config holds the server's timeouts, limits and security settings. The zero value is invalid; start from
+// DefaultConfig.
 type Config struct {
-	HeaderTimeout time.Duration // from the connection's first byte to the end of the request's headers
-	WriteTimeout  time.Duration // for an answer that does not wait; waits add their own time
-	IdleTimeout   time.Duration // a kept connection without a request is closed after this
-	MaxWait       time.Duration // the longest wait that a client may ask for
-	DrainTimeout  time.Duration // how long open answers may go on after Run's context has ended
+	HeaderTimeout time.Duration // time allowed for reading the request headers
+	WriteTimeout  time.Duration // time allowed for writing a response; long polls add their wait time
+	IdleTimeout   time.Duration // an idle keep-alive connection is closed after this time
+	MaxWait       time.Duration // longest wait time that a client may request
+	DrainTimeout  time.Duration // time that in-flight requests get to finish on shutdown
 
 	Connections       network.Quotas
-	MaxRequests       int    // answered at the same time, but for those that wait
-	MaxWaits          int    // requests that wait for something at the same time
-	CertFile, KeyFile string // PEM, read again when they are replaced; without them connections are not encrypted
-	TokenFile         string // without what it holds nothing is changed; empty: whoever reaches the port may
-	ReadOnly          bool   // nobody may
-	ProtectReads      bool   // reads need the token too
+	MaxRequests       int    // maximum concurrent requests, excluding long polls
+	MaxWaits          int    // maximum concurrent long polls and event streams
+	CertFile, KeyFile string // PEM files, reloaded when they change; if empty, TLS is disabled
+	TokenFile         string // file with the bearer token for writes; if empty, no token is required
+	ReadOnly          bool   // reject all writes
+	ProtectReads      bool   // require the token for reads too
 
 	// AllowedHosts are the patterns for NewHostFilter. The Host header is checked if there is no token or if the list is
 	// not empty.
@@ -40,7 +41,7 @@ type Config struct {
 	ListenHost   string // the host of the configured listen address, which is always allowed
 }
 
-// DefaultConfig returns bounds that suit browsers, scrapers and scripts.
+// DefaultConfig returns limits that suit browsers, Prometheus and scripts.
 func DefaultConfig() Config {
 	return Config{
 		HeaderTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 5 * time.Minute,
@@ -49,15 +50,15 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate names every bound that is not positive. Files are read by New.
+// Validate returns an error for every timeout or limit that is not positive. It does not read any files.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	for name, d := range map[string]time.Duration{
 		"header_timeout": c.HeaderTimeout, "write_timeout": c.WriteTimeout, "idle_timeout": c.IdleTimeout,
 		"max_wait": c.MaxWait, "drain_timeout": c.DrainTimeout,
 	} {
 		if d <= 0 {
-			faults = append(faults, fmt.Errorf("server.%s: %s: must be more than 0", name, d))
+			errs = append(errs, fmt.Errorf("server.%s: %s: must be greater than 0", name, d))
 		}
 	}
 	for name, n := range map[string]int{
@@ -65,59 +66,60 @@ func (c Config) Validate() error {
 		"max_requests": c.MaxRequests, "max_waits": c.MaxWaits,
 	} {
 		if n <= 0 {
-			faults = append(faults, fmt.Errorf("server.%s: %d: must be at least 1", name, n))
+			errs = append(errs, fmt.Errorf("server.%s: %d: must be at least 1", name, n))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// Deps are what the server shows and where it registers its own metrics.
+// Deps are the dependencies of a Server.
 type Deps struct {
 	Log      hclog.Logger
 	Identity Identity
 	Mirror   Mirror
 	Events   Events
 	Registry *prometheus.Registry // served at /metrics; the server's own metrics are registered here too
-	Fallback http.Handler         // answers what is none of the server's own paths; nil: that is refused
+	Fallback http.Handler         // handles all non-native paths; if nil, they return 404
 	// Leadership is set on a controller, and in standalone mode.
 	Leadership Leadership
-	Peers      http.RoundTripper // the way to the leader, see NewPeers; needed beside Leadership
-	// DeadLetters is needed with Leadership.
+	Peers      http.RoundTripper // transport to the leader (see NewPeerTransport); required with Leadership
+	// DeadLetters is required if Leadership is set.
 	DeadLetters DeadLetterStore
-	// Translator finds source offsets on the target; nil: that is not served.
+	// Translator translates source offsets to target offsets. If it is nil, the endpoint is not registered.
 	Translator Translator
-	// Session is the one with ZooKeeper in which a worker is a member of its cluster, empty while it is none; it goes with each answer. nil: there
-	// is no cluster.
+	// Session returns the worker's current ZooKeeper session, or "" while the worker is not a cluster member. Every
+	// response carries it in SessionHeader. Session is nil outside a cluster.
 	Session func() string
 	// Address is the base URL that this process publishes to the cluster. It is empty in standalone mode.
 	Address string
 }
 
-// SessionHeader names a worker's session. What answers at an address may be another process than the one that told others of it.
+// SessionHeader carries a worker's ZooKeeper session. It lets a caller detect that the process at an address is not the
+// one that registered the address.
 const SessionHeader = "Causeway-Session"
 
-// Server answers HTTP.
+// Server serves the HTTP APIs and the web UI.
 type Server struct {
-	cfg     Config
-	deps    Deps
-	metrics *metrics
-	admits  *admission
-	mux     *router
-	guard   *guard
-	audit   *audit
-	cert    *certificate // nil: connections are not encrypted
-	history *history
+	cfg       Config
+	deps      Deps
+	metrics   *metrics
+	admission *admission
+	mux       *router
+	guard     *guard
+	audit     *audit
+	cert      *certificate // nil if TLS is disabled
+	history   *history
 
 	verifier PeerVerifier
 }
 
-// New builds the server and reads the files that the config names; nothing is opened before Run.
+// New validates cfg, loads the TLS certificate if there is one, and returns a server. It opens no sockets.
 func New(cfg Config, deps Deps) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	s := &Server{
-		cfg: cfg, deps: deps, metrics: newMetrics(deps.Registry, deps.Identity), admits: newAdmission(cfg, deps),
+		cfg: cfg, deps: deps, metrics: newMetrics(deps.Registry, deps.Identity), admission: newAdmission(cfg, deps),
 		guard: &guard{
 			readOnly: cfg.ReadOnly, tokenFile: cfg.TokenFile, protectReads: cfg.ProtectReads,
 			origins: http.NewCrossOriginProtection(), log: deps.Log,
@@ -137,12 +139,12 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	return s, nil
 }
 
-// Run serves on l, and samples the history, until ctx ends, lets open answers finish within the drain time and returns. It closes l. Waiting
-// requests are answered at once when ctx ends. A listener that fails is an error.
+// Run serves HTTP on l and samples the metric history until ctx is canceled. Long polls then return immediately, and
+// other in-flight requests get DrainTimeout to finish. Run closes l. It returns an error if the listener fails.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	sampling, stopSampling := context.WithCancel(ctx)
 	sampled := make(chan struct{})
-	go func() { // owned by Run, which waits for it
+	go func() {
 		defer close(sampled)
 		s.sample(sampling)
 	}()
@@ -165,23 +167,23 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	srv.ConnState = func(c net.Conn, state http.ConnState) {
 		bounded.SetIdle(c, state == http.StateNew || state == http.StateIdle)
 	}
-	go func() { served <- s.serve(srv, bounded) }() // owned by Run: it returns after Shutdown or Close, and Run reads its answer
+	go func() { served <- s.serve(srv, bounded) }() // returns after Shutdown or Close
 	select {
 	case err := <-served:
-		return fmt.Errorf("serve http on %s: %w", l.Addr(), errors.Join(err, srv.Close()))
+		return fmt.Errorf("failed to serve HTTP on %s: %w", l.Addr(), errors.Join(err, srv.Close()))
 	case <-ctx.Done():
 	}
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.DrainTimeout)
 	defer cancel()
 	err := srv.Shutdown(drain)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = srv.Close() // a client that does not read must not hold the process
+		err = srv.Close() // a client that stops reading must not block the shutdown
 	}
 	<-served
 	return err
 }
 
-// serve takes connections, encrypted if there is a certificate.
+// serve accepts connections, with TLS if a certificate is configured.
 func (s *Server) serve(srv *http.Server, l net.Listener) error {
 	if s.cert == nil {
 		return srv.Serve(l)
@@ -190,7 +192,7 @@ func (s *Server) serve(srv *http.Server, l net.Listener) error {
 	return srv.ServeTLS(l, "", "")
 }
 
-// ServeHTTP makes the server usable without a listener.
+// ServeHTTP implements http.Handler. It does not check the Host header; Run adds that check.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.deps.Session != nil {
 		w.Header().Set(SessionHeader, cmp.Or(s.deps.Session(), "none"))
@@ -198,32 +200,32 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	counted := &countingWriter{ResponseWriter: w}
 	w = counted
 	h, pattern := s.mux.Handler(r)
-	other := s.deps.Fallback != nil && !native(r)
-	if pattern == "" && !other { // a method or a path that is not there is not there for anybody
-		s.refuse(w, r, h)
+	useFallback := s.deps.Fallback != nil && !isNative(r)
+	if pattern == "" && !useFallback { // 404 and 405 do not require authentication
+		s.rejectUnrouted(w, r, h)
 		s.metrics.count("none", counted.status())
 		return
 	}
-	answered := s.audit.watch(r)
-	admitted := s.guard.admits(w, r)
-	defer func() { answered(counted.status(), admitted) }()
+	finishAudit := s.audit.begin(r)
+	admitted := s.guard.allows(w, r)
+	defer func() { finishAudit(counted.status(), admitted) }()
 	if !admitted {
 		s.metrics.count("guard", counted.status())
 		return
 	}
-	if pool := s.admits.poolOf(r); pool != nil {
+	if pool := s.admission.poolOf(r); pool != nil {
 		if !pool.Take() {
-			refuseBusy(w)
+			rejectBusy(w)
 			s.metrics.count("busy", counted.status())
 			return
 		}
 		defer pool.Give()
 	}
-	if other {
+	if useFallback {
 		if s.leads() {
 			s.deps.Fallback.ServeHTTP(w, r)
 		} else {
-			s.forward(w, r, s.deps.Fallback.ServeHTTP) // without a leader it responds 404, 405 or 503 in its own format
+			s.forward(w, r, s.deps.Fallback.ServeHTTP) // without a leader, Fallback writes the error in uReplicator's format
 		}
 		s.metrics.count("compatible", counted.status())
 		return
@@ -233,8 +235,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.metrics.count(pattern, counted.status())
 }
 
-// native says that a path is the server's own. The root is for browsers; everybody else always found nothing there.
-func native(r *http.Request) bool {
+// isNative reports whether a request is for this package rather than for Deps.Fallback. The root path is native only
+// for browsers. Other clients get the same 404 as from uReplicator.
+func isNative(r *http.Request) bool {
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	switch first {
 	case "api", "healthz", "readyz", "metrics", "ui":
@@ -243,45 +246,46 @@ func native(r *http.Request) bool {
 	return r.URL.Path == "/" && PreferredType(r) == "text/html"
 }
 
-// refuse answers a request that no pattern takes. The mux decides between 404 and 405 (and names the methods); the body becomes ours.
-func (*Server) refuse(w http.ResponseWriter, r *http.Request, h http.Handler) {
-	verdict := &headOnly{header: http.Header{}}
-	h.ServeHTTP(verdict, r)
-	switch verdict.code {
+// rejectUnrouted responds to a request that matches no pattern. The mux chooses between 404 and 405 and lists the
+// allowed methods. Its plain-text body is replaced with a JSON error.
+func (*Server) rejectUnrouted(w http.ResponseWriter, r *http.Request, h http.Handler) {
+	recorded := &headerRecorder{header: http.Header{}}
+	h.ServeHTTP(recorded, r)
+	switch recorded.code {
 	case http.StatusMethodNotAllowed:
-		allow := verdict.header.Get("Allow")
+		allow := recorded.header.Get("Allow")
 		w.Header().Set("Allow", allow)
-		fail(w, verdict.code, "method_not_allowed", r.Method+" is not possible here; possible: "+allow)
+		writeError(w, recorded.code, "method_not_allowed", r.Method+" is not allowed for this path; allowed methods: "+allow)
 	case http.StatusNotFound:
-		fail(w, verdict.code, "not_found", "nothing is at "+r.URL.Path)
+		writeError(w, recorded.code, "not_found", "no such path: "+r.URL.Path)
 	default: // a redirect to the clean path
 		h.ServeHTTP(w, r)
 	}
 }
 
-// headOnly keeps an answer's status and headers and drops its body.
-type headOnly struct {
+// headerRecorder records the status and headers of a response and discards the body.
+type headerRecorder struct {
 	header http.Header
 	code   int
 }
 
-// Header gives the headers that were set.
-func (h *headOnly) Header() http.Header { return h.header }
+// Header implements http.ResponseWriter.
+func (h *headerRecorder) Header() http.Header { return h.header }
 
-// WriteHeader keeps the status.
-func (h *headOnly) WriteHeader(code int) { h.code = code }
+// WriteHeader records the status.
+func (h *headerRecorder) WriteHeader(code int) { h.code = code }
 
-// Write drops the body.
-func (*headOnly) Write(body []byte) (int, error) { return len(body), nil }
+// Write discards the body.
+func (*headerRecorder) Write(body []byte) (int, error) { return len(body), nil }
 
-// countingWriter remembers the status for the metrics.
+// countingWriter records the response status for the metrics and the audit log.
 type countingWriter struct {
 	http.ResponseWriter
 
 	code int
 }
 
-// WriteHeader remembers the first status.
+// WriteHeader records the first status and writes it.
 func (c *countingWriter) WriteHeader(code int) {
 	if c.code == 0 {
 		c.code = code
@@ -299,7 +303,8 @@ func (c *countingWriter) status() int {
 	return c.code
 }
 
-// PreferredType returns the best known media type of the Accept header (RFC 9110 §12.5.1). The default is JSON.
+// PreferredType returns the supported media type that the Accept header ranks highest (RFC 9110 §12.5.1). The default
+// is JSON.
 func PreferredType(r *http.Request) string {
 	type choice struct {
 		kind string

@@ -28,7 +28,8 @@ import (
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-// fakeMirror answers from its fields. lag falls by one at each look, so that waits end or time out by what the test sets.
+// fakeMirror returns the values of its fields. WaitCaughtUp succeeds immediately if lag is low enough, and otherwise
+// blocks until it times out.
 type fakeMirror struct {
 	snapshot Snapshot
 	excluded []Excluded
@@ -103,11 +104,11 @@ func TestAnswers(t *testing.T) {
 		has, lacks         []string
 	}{
 		{"status", "GET", "/api/v1/status", 200, []string{`"role":"standalone"`, `"leader":"w1","leader_address":""`, `"name":"@a@b@1"`, `"state":"mirroring"`, `"partitions":{"halted":1,"mirroring":2,"starting":1}`, `"lag_records":12`, `"records_per_second":3`, `"bytes_per_second":12`, `"workers":1`, `"uptime_seconds":`}, nil},
-		{"topics in order of names", "GET", "/api/v1/topics?limit=2", 200, []string{`{"items":[{"topic":"bills","target_topic":"a.bills","partition_count":1,`, `{"topic":"orders"`, `"next":"orders"`}, []string{`zebra`, `"partitions":`}},
+		{"topics sorted by name", "GET", "/api/v1/topics?limit=2", 200, []string{`{"items":[{"topic":"bills","target_topic":"a.bills","partition_count":1,`, `{"topic":"orders"`, `"next":"orders"`}, []string{`zebra`, `"partitions":`}},
 		{"next page", "GET", "/api/v1/topics?limit=2&after=orders", 200, []string{`"topic":"zebra"`, `"next":""`}, []string{`"orders"`}},
-		{"page after a topic that left", "GET", "/api/v1/topics?after=c", 200, []string{`{"items":[{"topic":"orders"`}, []string{"bills"}},
+		{"page after a removed topic", "GET", "/api/v1/topics?after=c", 200, []string{`{"items":[{"topic":"orders"`}, []string{"bills"}},
 		{"page after the end", "GET", "/api/v1/topics?after=zzz", 200, []string{`{"items":[],"next":""}`}, nil},
-		{"sorted down", "GET", "/api/v1/topics?sort=-lag_records", 200, []string{`{"items":[{"topic":"orders"`}, nil},
+		{"descending order", "GET", "/api/v1/topics?sort=-lag_records", 200, []string{`{"items":[{"topic":"orders"`}, nil},
 		{"sorted, second page", "GET", "/api/v1/topics?sort=-lag_records&after=orders", 200, []string{`{"items":[{"topic":"zebra"`}, []string{`"orders"`}},
 		{"filter by name", "GET", "/api/v1/topics?filter=ORD", 200, []string{`"orders"`}, []string{"bills"}},
 		{"filter by state", "GET", "/api/v1/partitions?filter=halted", 200, []string{`"record too large"`}, []string{"bills"}},
@@ -115,11 +116,11 @@ func TestAnswers(t *testing.T) {
 		{"one topic", "GET", "/api/v1/topics/orders", 200, []string{`"partition_count":2`, `"partitions":[{"topic":"orders","partition":2,`, `"lag_seconds":4`, `"path":"raw"`, `"source_last_stable":0`, `"last_error":""`}, nil},
 		{"unknown topic", "GET", "/api/v1/topics/nope", 404, []string{`"code":"not_found"`, `nope`}, nil},
 		{"excluded", "GET", "/api/v1/excluded-topics", 200, []string{`{"topic":"gone","reason":"does not exist"}`}, nil},
-		{"a name twice", "GET", "/api/v1/topics?limit=1&limit=2", 422, []string{`"code":"invalid"`, `limit stands 2 times`}, nil},
-		{"a name twice, to wait for", "GET", "/api/v1/wait?lag=1&lag=2", 422, []string{`lag stands 2 times`}, nil},
+		{"repeated parameter", "GET", "/api/v1/topics?limit=1&limit=2", 422, []string{`"code":"invalid"`, `limit occurs 2 times`}, nil},
+		{"repeated parameter of wait", "GET", "/api/v1/wait?lag=1&lag=2", 422, []string{`lag occurs 2 times`}, nil},
 		{"bad limit", "GET", "/api/v1/topics?limit=x", 422, []string{`"code":"invalid"`, `limit`}, nil},
 		{"bad sort", "GET", "/api/v1/topics?sort=colour", 422, []string{`colour`, `lag_records`}, nil},
-		{"sorted page after nothing", "GET", "/api/v1/topics?sort=lag_records&after=nope", 422, []string{`nope`}, nil},
+		{"sorted page after an unknown item", "GET", "/api/v1/topics?sort=lag_records&after=nope", 422, []string{`nope`}, nil},
 		{"wait for a topic with a halted partition", "GET", "/api/v1/wait?topic=orders&timeout=1ms", 408, []string{`orders-2 is halted`}, nil},
 		{"wait for an unknown topic", "GET", "/api/v1/wait?topic=nope", 404, []string{`not_found`}, nil},
 		{"wait with bad numbers", "GET", "/api/v1/wait?topic=orders&lag=-1&timeout=soon", 422, []string{`lag`, `timeout`}, nil},
@@ -127,13 +128,13 @@ func TestAnswers(t *testing.T) {
 		{"bad since", "GET", "/api/v1/events?since=x&wait=y&sort=type", 422, []string{`since`, `wait`, `sort`}, nil},
 		{"bad after", "GET", "/api/v1/events?after=x", 422, []string{`after`}, nil},
 		{"unknown type", "GET", "/api/v1/events?type=partition_haltd&limit=x", 422, []string{`"code":"invalid"`, `type \"partition_haltd\": must be one of acl_synced, `, `partition_halted`, `limit \"x\"`}, nil},
-		{"known type of which there is none", "GET", "/api/v1/events?type=lease_lost", 200, []string{`"items":[]`}, nil},
-		{"two faults", "GET", "/api/v1/topics?limit=x&sort=colour", 422, []string{`limit`, `colour`}, nil},
+		{"known type without events", "GET", "/api/v1/events?type=lease_lost", 200, []string{`"items":[]`}, nil},
+		{"two errors", "GET", "/api/v1/topics?limit=x&sort=colour", 422, []string{`limit`, `colour`}, nil},
 		{"no such path", "GET", "/api/v1/nothing", 404, []string{`"code":"not_found"`}, nil},
 		{"no such method", "POST", "/api/v1/status", 405, []string{`"code":"method_not_allowed"`, `GET`}, nil},
 		{"healthz", "GET", "/healthz", 200, []string{`alive`}, nil},
 		{"readyz lists halted partitions", "GET", "/readyz", 200, []string{`{"ready":true,"reason":"","halted":["orders-2"]}`}, nil},
-		{"page", "GET", "/ui/", 200, []string{`<title>Causeway</title>`}, nil},
+		{"web UI", "GET", "/ui/", 200, []string{`<title>Causeway</title>`}, nil},
 		{"script", "GET", "/ui/app.js", 200, []string{`../api/v1/`}, nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -185,21 +186,20 @@ func TestWaitTimesOutWithPresentLag(t *testing.T) {
 	require.Contains(t, body, "source unreachable")
 }
 
-// TestWaitClaimsNoLagThatItDoesNotKnow: time may run out while the source is still asked for its ends.
+// The wait can time out before the source has returned its log end offsets.
 func TestWaitClaimsNoLagThatItDoesNotKnow(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.mirror.lag.Store(42)
 	_, _, body := h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=10ms")
-	require.Contains(t, body, `"message":"still 42 records behind; 1 of 2 partitions is halted, orders-2: record too large"`, "for how long was waited, the caller knows")
-	h.mirror.err = fmt.Errorf("read the source's ends: dial a:9092: %w", context.DeadlineExceeded)
+	require.Contains(t, body, `"message":"still 42 records behind; 1 of 2 partitions is halted, orders-2: record too large"`, "the message does not repeat the timeout")
+	h.mirror.err = fmt.Errorf("list source offsets: dial a:9092: %w", context.DeadlineExceeded)
 	code, _, body := h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=0s")
 	require.Equal(t, http.StatusRequestTimeout, code)
-	require.Contains(t, body, `"message":"read the source's ends: dial a:9092: context deadline exceeded"`)
+	require.Contains(t, body, `"message":"list source offsets: dial a:9092: context deadline exceeded"`)
 	require.Contains(t, body, `"lag_records":-1`)
 }
 
-// TestATopicMayNotBeMirroredYet: nobody knows while the mirror is starting.
 func TestTopicOfUnknownLagIsNotSaidToHaveNone(t *testing.T) {
 	t.Parallel()
 	topics := totalsOfTopics([]Partition{
@@ -214,7 +214,7 @@ func TestTopicOfUnknownLagIsNotSaidToHaveNone(t *testing.T) {
 	require.Equal(t, int64(3), topics[1].LagRecords)
 }
 
-// TestRouteOfUnknownLagIsNotSaidToHaveNone: `lag 0` stood beside clusters that could not be reached, and beside partitions that were all halted.
+// Regression test: the status showed `lag 0` while a cluster was unreachable or all partitions were halted.
 func TestRouteOfUnknownLagIsNotSaidToHaveNone(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -222,18 +222,18 @@ func TestRouteOfUnknownLagIsNotSaidToHaveNone(t *testing.T) {
 		in   Snapshot
 		want int64
 	}{
-		{"not begun", Snapshot{State: StateStarting}, -1},
+		{"starting", Snapshot{State: StateStarting}, -1},
 		{"nothing to mirror", Snapshot{State: StateMirroring}, 0},
-		{"none is known", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: -1}, {LagRecords: -1}}}, -1},
-		{"one is known", Snapshot{State: StateDegraded, Partitions: []Partition{{LagRecords: -1}, {LagRecords: 3}}}, 3},
-		{"only the caught-up one is known", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: -1}, {LagRecords: 0}}}, -1},
-		{"none", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: 0}}}, 0},
+		{"no lag is known", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: -1}, {LagRecords: -1}}}, -1},
+		{"one lag is known", Snapshot{State: StateDegraded, Partitions: []Partition{{LagRecords: -1}, {LagRecords: 3}}}, 3},
+		{"the only known lag is 0", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: -1}, {LagRecords: 0}}}, -1},
+		{"zero lag", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: 0}}}, 0},
 	} {
 		require.Equal(t, row.want, totalsOfRoute("r", row.in).LagRecords, row.name)
 	}
 }
 
-// TestRouteOfWhichNothingMovesIsNotMirroring: all ten partitions were halted, or had no worker, and the route was `mirroring`.
+// Regression test: the route was `mirroring` although all of its partitions were halted or unassigned.
 func TestRouteOfWhichNothingMovesIsNotMirroring(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -242,13 +242,13 @@ func TestRouteOfWhichNothingMovesIsNotMirroring(t *testing.T) {
 		state, reason string
 	}{
 		{"all halted", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateHalted}}}, "halted", "all 2 partitions"},
-		{"the only one halted", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}}}, "halted", "its only partition"},
+		{"single partition halted", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}}}, "halted", "its only partition"},
 		{"no worker", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateUnassigned}, {State: StateUnassigned}}}, "unassigned", "all 2 partitions"},
-		{"one moves", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateMirroring}}}, "mirroring", ""},
-		{"each has something else", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateUnassigned}}}, "mirroring", ""},
+		{"one partition mirroring", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateMirroring}}}, "mirroring", ""},
+		{"halted and unassigned", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateUnassigned}}}, "mirroring", ""},
 		{"paused", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StatePaused}}}, "mirroring", ""},
-		{"it has a reason of its own", Snapshot{State: StateDegraded, Reason: "target b", Partitions: []Partition{{State: StateHalted}}}, "degraded", "target b"},
-		{"stands by", Snapshot{State: StateStandby, Reason: "c1 leads"}, "standby", "c1 leads"},
+		{"route already degraded", Snapshot{State: StateDegraded, Reason: "target b", Partitions: []Partition{{State: StateHalted}}}, "degraded", "target b"},
+		{"standby", Snapshot{State: StateStandby, Reason: "c1 leads"}, "standby", "c1 leads"},
 	} {
 		got := totalsOfRoute("r", row.in)
 		require.Equal(t, row.state, got.State, row.name)
@@ -256,7 +256,7 @@ func TestRouteOfWhichNothingMovesIsNotMirroring(t *testing.T) {
 	}
 }
 
-// TestWaitThatRunsOutSaysWhatIsHalted: "still 79051 records behind" did not tell that nothing moved any more.
+// Regression test: "still 79051 records behind" did not mention that the partitions were halted.
 func TestWaitThatRunsOutSaysWhatIsHalted(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
@@ -278,7 +278,7 @@ func TestWaitThatRunsOutSaysWhatIsHalted(t *testing.T) {
 	}
 }
 
-// TestATopicThatIsNotMirroredHasItsReason: it is known to who asks for the topics that are left out, and was kept from who waits for one.
+// Regression test: /api/v1/excluded-topics showed the reason, but the 404 responses for the topic did not.
 func TestATopicThatIsNotMirroredHasItsReason(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
@@ -295,10 +295,10 @@ func TestATopicMayNotBeMirroredYet(t *testing.T) {
 		h.mirror.snapshot.State = StateMirroring
 		_, _, body := h.do(t, "GET", path)
 		require.Contains(t, body, `"message":"topic \"nope\" is not mirrored"`)
-		h.mirror.snapshot.State, h.mirror.snapshot.Reason = StateStarting, "asking both clusters for their topics"
+		h.mirror.snapshot.State, h.mirror.snapshot.Reason = StateStarting, "listing the topics of both clusters"
 		code, _, body := h.do(t, "GET", path)
 		require.Equal(t, http.StatusNotFound, code)
-		require.Contains(t, body, `is not mirrored; the mirror is still starting: asking both clusters for their topics"`)
+		require.Contains(t, body, `is not mirrored; the mirror is still starting: listing the topics of both clusters"`)
 	}
 }
 
@@ -363,19 +363,19 @@ func TestEventList(t *testing.T) {
 func TestEventLongPollWakes(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	answered := make(chan string, 1)
+	responses := make(chan string, 1)
 	go func() {
 		_, _, body := h.do(t, "GET", "/api/v1/events?type=disk_full&wait=1m")
-		answered <- body
+		responses <- body
 	}()
 	h.log.Emit(events.Event{Type: events.TopicDiscovered, Severity: events.Info, Message: "not this"})
 	h.log.Emit(events.Event{Type: events.DiskFull, Severity: events.Error, Message: "this"})
 	select {
-	case body := <-answered:
+	case body := <-responses:
 		require.Contains(t, body, `"message":"this"`)
 		require.NotContains(t, body, "not this")
 	case <-time.After(10 * time.Second):
-		t.Fatal("the long poll did not wake")
+		t.Fatal("the long poll did not return")
 	}
 }
 
@@ -415,9 +415,9 @@ func TestEventStreamAndShutdown(t *testing.T) {
 	}
 	require.Contains(t, text.String(), "event: route_recovered\n")
 	require.NotContains(t, text.String(), "old")
-	began := time.Now()
+	start := time.Now()
 	require.NoError(t, stop())
-	require.Less(t, time.Since(began), 2*time.Second, "an open stream must not hold the shutdown")
+	require.Less(t, time.Since(start), 2*time.Second, "an open stream must not delay the shutdown")
 	_, err = io.ReadAll(lines)
 	require.NoError(t, err, "the stream ends cleanly")
 }
@@ -449,7 +449,7 @@ func TestConfigNamesEveryFault(t *testing.T) {
 
 func id10(n int64) string { return strconv.FormatInt(n, 10) }
 
-// A server whose listener had failed went on serving the connections that it had.
+// Regression test: after its listener failed, the server continued to serve existing connections.
 func TestListenerThatFailsLeavesNoConnection(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)

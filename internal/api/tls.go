@@ -16,19 +16,21 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// certificate is what the server shows. Its files are read at each handshake, so that replaced ones count for every new connection; they are
-// replaced one after the other, so as long as they are no pair the last good one is shown.
+// certificate is the server's TLS certificate. Its files are read at each handshake, so a renewed certificate applies
+// to every new connection. The certificate and key files are not replaced atomically, so the last valid pair is used
+// while they do not match.
 type certificate struct {
 	certFile, keyFile string
 	log               hclog.Logger
 
-	mu   sync.Mutex
-	text [2][]byte // the files as they were read last; guarded by mu, as all below
-	pair *tls.Certificate
-	told string // the fault that was told last
+	// mu guards all fields below.
+	mu        sync.Mutex
+	text      [2][]byte // contents of the files from which pair was loaded
+	pair      *tls.Certificate
+	lastError string // the last reload error that was logged
 }
 
-// newCertificate reads the files for the first time.
+// newCertificate loads the key pair.
 func newCertificate(certFile, keyFile string, log hclog.Logger) (*certificate, error) {
 	c := &certificate{certFile: certFile, keyFile: keyFile, log: log}
 	if err := c.reload(); err != nil {
@@ -37,27 +39,27 @@ func newCertificate(certFile, keyFile string, log hclog.Logger) (*certificate, e
 	return c, nil
 }
 
-// current gives the newest good pair. A fault is told once and not at each handshake.
+// current returns the newest valid key pair. A reload error is logged once, not at every handshake.
 func (c *certificate) current() *tls.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	told := ""
+	message := ""
 	if err := c.reload(); err != nil {
-		if told = err.Error(); told != c.told {
-			c.log.Warn("the server's certificate can't be read anew; the last one is shown", "err", err)
+		if message = err.Error(); message != c.lastError {
+			c.log.Warn("failed to reload the server certificate; using the previous one", "error", err)
 		}
 	}
-	c.told = told
+	c.lastError = message
 	return c.pair
 }
 
-// reload reads the files and, if they changed, the pair in them.
+// reload reads the files, and parses them if their contents have changed.
 func (c *certificate) reload() error {
 	var text [2][]byte
 	for i, path := range []string{c.certFile, c.keyFile} {
 		var err error
 		if text[i], err = os.ReadFile(path); err != nil {
-			return fmt.Errorf("read the server's certificate: %w", err)
+			return fmt.Errorf("failed to read the server certificate: %w", err)
 		}
 	}
 	if bytes.Equal(text[0], c.text[0]) && bytes.Equal(text[1], c.text[1]) {
@@ -65,16 +67,15 @@ func (c *certificate) reload() error {
 	}
 	pair, err := tls.X509KeyPair(text[0], text[1])
 	if err != nil {
-		return fmt.Errorf("read the server's certificate: %s and %s: %w", c.certFile, c.keyFile, err)
+		return fmt.Errorf("failed to load the server certificate from %s and %s: %w", c.certFile, c.keyFile, err)
 	}
 	if c.pair != nil {
-		c.log.Info("the server's certificate was replaced", "file", c.certFile, "ends", pair.Leaf.NotAfter)
+		c.log.Info("reloaded the server certificate", "file", c.certFile, "expires", pair.Leaf.NotAfter)
 	}
 	c.pair, c.text = &pair, text
 	return nil
 }
 
-// config is how connections are encrypted.
 func (c *certificate) config() *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
@@ -82,19 +83,19 @@ func (c *certificate) config() *tls.Config {
 	}
 }
 
-// secondsLeft is until the certificate ends; negative once it has.
+// secondsLeft returns the time until the certificate expires. It is negative for an expired certificate.
 func (c *certificate) secondsLeft() float64 { return time.Until(c.current().Leaf.NotAfter).Seconds() }
 
-// Bounds of the connections to other processes.
+// Limits for connections to other processes of the cluster.
 const (
-	peerDialTimeout = 5 * time.Second
-	peerIdleTimeout = 90 * time.Second
-	peerIdleMost    = 4 // connections kept for each process
+	peerDialTimeout  = 5 * time.Second
+	peerIdleTimeout  = 90 * time.Second
+	peerMaxIdleConns = 4 // idle connections per peer
 )
 
-// NewPeers gives the way to the APIs of the cluster's other processes, encrypted or not as their addresses say. A certificate that one of them
-// shows must be signed by an authority in caFile, which is read for every new connection; without a file the system's authorities count. The
-// caller closes idle connections at the end.
+// NewPeerTransport returns a transport for requests to the other processes of the cluster. It uses TLS for https
+// addresses. A peer's certificate must be signed by a CA in caFile, which is read for every new connection. If caFile
+// is empty, the system CAs are used. The caller must close idle connections on shutdown.
 func NewPeers(caFile string) *http.Transport {
 	dialer := &net.Dialer{Timeout: peerDialTimeout}
 	return &http.Transport{
@@ -102,13 +103,13 @@ func NewPeers(caFile string) *http.Transport {
 		DialTLSContext: func(ctx context.Context, protocol, address string) (net.Conn, error) {
 			roots, err := network.ReadCertPool(caFile)
 			if err != nil {
-				return nil, fmt.Errorf("read the authorities: %s: %w", caFile, err)
+				return nil, fmt.Errorf("failed to read CA certificates from %s: %w", caFile, err)
 			}
 			ctx, cancel := context.WithTimeout(ctx, peerDialTimeout)
 			defer cancel()
 			secure := &tls.Dialer{NetDialer: dialer, Config: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}}
 			return secure.DialContext(ctx, protocol, address)
 		},
-		MaxIdleConnsPerHost: peerIdleMost, IdleConnTimeout: peerIdleTimeout,
+		MaxIdleConnsPerHost: peerMaxIdleConns, IdleConnTimeout: peerIdleTimeout,
 	}
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// secured runs a server with a certificate that the test may replace, and gives its address.
-func secured(t *testing.T, ca *testkit.Authority, log hclog.Logger) (address, certFile, keyFile string) {
+// startTLSServer runs a TLS server and returns its address and its certificate files, which the test may replace.
+func startTLSServer(t *testing.T, ca *testkit.Authority, log hclog.Logger) (address, certFile, keyFile string) {
 	t.Helper()
 	h := newHarness(t)
 	cfg := DefaultConfig()
@@ -38,8 +38,8 @@ func secured(t *testing.T, ca *testkit.Authority, log hclog.Logger) (address, ce
 	return base[len("http://"):], cfg.CertFile, cfg.KeyFile
 }
 
-// shown is the certificate that a server shows in a new connection.
-func shown(t *testing.T, address string, cfg *tls.Config) (*x509.Certificate, error) {
+// serverCertificate opens a new connection and returns the certificate that the server presents.
+func serverCertificate(t *testing.T, address string, cfg *tls.Config) (*x509.Certificate, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -55,10 +55,10 @@ func TestCertificatesAreReplacedWithoutARestart(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
 	ca := testkit.NewAuthority(t)
-	address, certFile, keyFile := secured(t, ca, hclog.New(&hclog.LoggerOptions{Output: &log}))
+	address, certFile, keyFile := startTLSServer(t, ca, hclog.New(&hclog.LoggerOptions{Output: &log}))
 	trust := &tls.Config{RootCAs: ca.Pool(), MinVersion: tls.VersionTLS12}
 	name := func() string {
-		cert, err := shown(t, address, trust)
+		cert, err := serverCertificate(t, address, trust)
 		require.NoError(t, err)
 		return cert.Subject.CommonName
 	}
@@ -70,17 +70,17 @@ func TestCertificatesAreReplacedWithoutARestart(t *testing.T) {
 	require.Equal(t, "first", name())
 	ca.Issue(t, "third", certFile, keyFile)
 	require.Equal(t, "third", name())
-	require.Equal(t, 2, bytes.Count(log.Bytes(), []byte("can't be read anew")), "each fault once: %s", log.String())
+	require.Equal(t, 2, bytes.Count(log.Bytes(), []byte("failed to reload")), "each error is logged once: %s", log.String())
 	require.NotContains(t, log.String(), "BEGIN")
 }
 
 func TestOldTLSAndPlainHTTPAreRefused(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
-	address, _, _ := secured(t, ca, hclog.NewNullLogger())
-	_, err := shown(t, address, &tls.Config{RootCAs: ca.Pool(), MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11})
+	address, _, _ := startTLSServer(t, ca, hclog.NewNullLogger())
+	_, err := serverCertificate(t, address, &tls.Config{RootCAs: ca.Pool(), MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11})
 	require.Error(t, err)
-	_, err = shown(t, address, &tls.Config{MinVersion: tls.VersionTLS12})
+	_, err = serverCertificate(t, address, &tls.Config{MinVersion: tls.VersionTLS12})
 	require.ErrorContains(t, err, "unknown authority")
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+"/healthz", http.NoBody)
@@ -94,7 +94,7 @@ func TestOldTLSAndPlainHTTPAreRefused(t *testing.T) {
 func TestPeersTrustTheAuthorityAndFollowItsRotation(t *testing.T) {
 	t.Parallel()
 	ca, other := testkit.NewAuthority(t), testkit.NewAuthority(t)
-	address, _, _ := secured(t, ca, hclog.NewNullLogger())
+	address, _, _ := startTLSServer(t, ca, hclog.NewNullLogger())
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	trust := func(a *testkit.Authority) {
 		text, err := os.ReadFile(a.File)
@@ -113,7 +113,7 @@ func TestPeersTrustTheAuthorityAndFollowItsRotation(t *testing.T) {
 		}
 		return err
 	}
-	require.ErrorContains(t, get(), "read the authorities")
+	require.ErrorContains(t, get(), "failed to read CA certificates")
 	trust(other)
 	require.ErrorContains(t, get(), "unknown authority")
 	trust(ca)
@@ -126,7 +126,7 @@ func TestPeersTrustTheAuthorityAndFollowItsRotation(t *testing.T) {
 func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
-	address, _, _ := secured(t, ca, hclog.NewNullLogger())
+	address, _, _ := startTLSServer(t, ca, hclog.NewNullLogger())
 	peers := NewPeers(ca.File)
 	defer peers.CloseIdleConnections()
 	h := newHarness(t)
@@ -135,7 +135,7 @@ func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 		Leadership: standby{"https://" + address}, Peers: peers,
 	})
 	require.NoError(t, err)
-	w := ask(t, s, http.MethodGet, "/api/v1/topics/orders")
+	w := send(t, s, http.MethodGet, "/api/v1/topics/orders")
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	require.Contains(t, w.Body.String(), `"topic":"orders"`)
 }
@@ -161,24 +161,24 @@ func TestAnAddressWithTooManyConnectionsIsRefusedAndOthersAreNot(t *testing.T) {
 	base, stop := startServer(t, h)
 	defer func() { require.NoError(t, stop()) }()
 	address := base[len("http://"):]
-	// healthy says whether a new connection is served; it stays open.
+	// healthy reports whether a new connection is served. It leaves the connection open.
 	healthy := func(from string) (net.Conn, bool) {
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 		conn, err := dialer.DialContext(t.Context(), "tcp", address)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		require.NoError(t, conn.SetDeadline(time.Now().Add(10*time.Second)))
-		_, _ = conn.Write([]byte("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")) // a refused one is closed by now, or on its way to be
-		answer := make([]byte, 12)
-		_, err = conn.Read(answer)
-		return conn, err == nil && string(answer) == "HTTP/1.1 200"
+		_, _ = conn.Write([]byte("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")) // may fail if the server rejected the connection
+		response := make([]byte, 12)
+		_, err = conn.Read(response)
+		return conn, err == nil && string(response) == "HTTP/1.1 200"
 	}
 	first, ok := healthy("127.0.0.1")
 	require.True(t, ok)
 	_, ok = healthy("127.0.0.1")
 	require.True(t, ok)
 	_, ok = healthy("127.0.0.1")
-	require.False(t, ok, "the third")
+	require.False(t, ok, "the third connection exceeds the limit")
 	_, ok = healthy("127.0.0.2")
 	require.True(t, ok, "another address")
 	w := httptest.NewRecorder()
@@ -188,7 +188,7 @@ func TestAnAddressWithTooManyConnectionsIsRefusedAndOthersAreNot(t *testing.T) {
 	require.NoError(t, first.Close())
 	for deadline := time.Now().Add(10 * time.Second); ; {
 		if _, ok = healthy("127.0.0.1"); ok {
-			break // its place is free again
+			break // the closed connection has released its slot
 		}
 		require.True(t, time.Now().Before(deadline))
 	}
@@ -216,7 +216,7 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 	require.Contains(t, all.String(), "200 OK")
 }
 
-// Over TLS clients speak HTTP/2, in which deadlines are a stream's.
+// With TLS, clients negotiate HTTP/2, where deadlines apply per stream.
 func TestLongPollsAndStreamsWorkOverHTTP2(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
@@ -242,21 +242,21 @@ func TestLongPollsAndStreamsWorkOverHTTP2(t *testing.T) {
 		require.Equal(t, http.StatusOK, resp.StatusCode)
 		return resp
 	}
-	began := time.Now()
+	start := time.Now()
 	resp := get("application/json")
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
 	require.Contains(t, string(body), `"items":[]`)
-	require.GreaterOrEqual(t, time.Since(began), 600*time.Millisecond)
+	require.GreaterOrEqual(t, time.Since(start), 600*time.Millisecond)
 
 	resp = get("text/event-stream")
 	defer resp.Body.Close()
-	timer := time.NewTimer(3 * cfg.WriteTimeout) // longer than an answer that does not stream may take
+	timer := time.NewTimer(3 * cfg.WriteTimeout) // outlast the write timeout of a normal response
 	<-timer.C
 	h.log.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "new"})
 	line, err := bufio.NewReader(resp.Body).ReadString('\n')
 	require.NoError(t, err)
 	require.Contains(t, line, "id: ")
-	require.NoError(t, ended(), "an open stream does not hold the shutdown")
+	require.NoError(t, ended(), "an open stream must not delay the shutdown")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// totalsOfRoute sums a snapshot up.
+// totalsOfRoute aggregates the partitions of a snapshot.
 func totalsOfRoute(name string, s Snapshot) Route {
 	r := Route{Name: name, State: s.State, Reason: s.Reason, Unreachable: s.Unreachable, Partitions: map[string]int{}}
 	var lag lagSum
@@ -34,21 +34,22 @@ func totalsOfRoute(name string, s Snapshot) Route {
 		return r
 	}
 	if n == 0 {
-		r.LagRecords = 0 // there is nothing that could lack
+		r.LagRecords = 0 // a route without partitions has no lag
 	} else if atRisk == n {
 		r.State, r.Reason = StateDegraded, AllAtRisk(n)
 	}
 	for _, state := range []string{StateHalted, StateUnassigned} {
 		if n > 0 && r.Partitions[state] == n {
-			r.State, r.Reason = state, all(n)
+			r.State, r.Reason = state, allPartitions(n)
 		}
 	}
 	return r
 }
 
-// lagSum adds up lags. It skips an unknown lag, such as that of a partition that is starting, with two exceptions. A sum
-// of 0 must mean that the target has everything. And if the lag of a degraded partition is unknown, the rest would hide
-// an outage.
+// lagSum adds up the lags of partitions. It skips an unknown lag, such as that of a partition that is starting. In two
+// cases an unknown lag makes the whole sum unknown:
+//   - The known lags add up to 0. A sum of 0 must mean that the target has all records.
+//   - The partition is degraded. A partial sum would hide an outage.
 type lagSum struct {
 	records                 int64
 	known, skipped, tainted bool
@@ -69,33 +70,35 @@ func (s *lagSum) total() int64 {
 	return s.records
 }
 
-// all names all partitions of a route or a topic, of which there are n.
-func all(n int) string {
+// allPartitions returns a phrase that refers to all n partitions of a route or topic.
+func allPartitions(n int) string {
 	if n == 1 {
 		return "its only partition"
 	}
 	return "all " + strconv.Itoa(n) + " partitions"
 }
 
-// standstill says what keeps some partitions from catching up, as a sentence goes on; "" if nothing is known.
-func standstill(parts []Partition) string {
+// stallReasons explains why partitions are not catching up. It returns clauses that each start with "; ", or "" if no
+// reason is known.
+func stallReasons(parts []Partition) string {
 	var text strings.Builder
 	for _, state := range []string{StateHalted, StatePaused, StateSuspended, StateDegraded, StateUnassigned} {
-		text.WriteString(thoseIn(state, parts))
+		text.WriteString(describeState(state, parts))
 	}
 	if text.Len() > 0 {
 		return text.String()
 	}
 	for i := range parts {
-		if p := &parts[i]; p.LagRecords != 0 && p.Reason != "" { // such as a limit
+		if p := &parts[i]; p.LagRecords != 0 && p.Reason != "" { // for example, a rate limit
 			return fmt.Sprintf("; %s: %s", p.id(), p.Reason)
 		}
 	}
 	return ""
 }
 
-// thoseIn says which of some partitions are in a state, as a sentence goes on; "" if none is.
-func thoseIn(state string, parts []Partition) string {
+// describeState returns a clause, starting with "; ", that counts the partitions in a state and gives the reason of the
+// first one. It returns "" if there are none.
+func describeState(state string, parts []Partition) string {
 	found, first := 0, -1
 	for i := range parts {
 		if parts[i].State == state {
@@ -109,9 +112,9 @@ func thoseIn(state string, parts []Partition) string {
 	case found == 0:
 		return ""
 	case found == n && n > 1:
-		which = all(n) + " are"
+		which = allPartitions(n) + " are"
 	case found == n:
-		which = all(n) + " is"
+		which = allPartitions(n) + " is"
 	case found == 1:
 		which = fmt.Sprintf("1 of %d partitions is", n)
 	default:
@@ -120,7 +123,7 @@ func thoseIn(state string, parts []Partition) string {
 	return fmt.Sprintf("; %s %s, %s: %s", which, state, parts[first].id(), parts[first].Reason)
 }
 
-// totalsOfTopics groups partitions by topic, in order of names.
+// totalsOfTopics aggregates partitions by topic. The result is sorted by topic name.
 func totalsOfTopics(parts []Partition) []Topic {
 	byName, lags := map[string]*Topic{}, map[string]*lagSum{}
 	for i := range parts {
@@ -146,7 +149,7 @@ func totalsOfTopics(parts []Partition) []Topic {
 	return topics
 }
 
-// partitionsOf returns the partitions of one topic in order of their numbers.
+// partitionsOf returns the partitions of one topic, sorted by partition number.
 func partitionsOf(parts []Partition, topic string) []Partition {
 	var found []Partition
 	for i := range parts {
@@ -158,9 +161,9 @@ func partitionsOf(parts []Partition, topic string) []Partition {
 	return found
 }
 
-// readiness says whether traffic and roll-outs may rely on this process. One halted partition must not take the others' process out of
-// service, so it is listed only; when all are halted nothing moves and the process is not ready. A partition at risk counts
-// like a halted one.
+// readiness determines whether load balancers and rolling updates may treat this process as ready. One halted partition
+// must not take the process out of service, so halted partitions are only listed. If all partitions are halted, the
+// process is not ready. A partition at risk is treated like a halted one.
 func readiness(s Snapshot) Readiness {
 	r := Readiness{Halted: []string{}}
 	for i := range s.Partitions {
@@ -190,9 +193,9 @@ func readiness(s Snapshot) Readiness {
 		_, warnings := riskWarnings(s.Partitions)
 		r.Reason = "every partition is halted or at risk; " + warnings[0]
 	case n == 1:
-		r.Reason = all(n) + " is halted"
+		r.Reason = allPartitions(n) + " is halted"
 	default:
-		r.Reason = all(n) + " are halted"
+		r.Reason = allPartitions(n) + " are halted"
 	}
 	return r
 }

@@ -10,22 +10,23 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Translator finds source offsets on the target. Errors: ErrNotFound where a partition does not run here, and whatever keeps it from being found out.
+// Translator translates source offsets to target offsets. It returns control.ErrNotFound for a partition that is not
+// mirrored by this process or its cluster.
 type Translator interface {
 	Translate(ctx context.Context, p route.Partition, offset route.Offset) (Translation, error)
-	// TranslateGroup translates what a consumer group of the source has committed.
+	// TranslateGroup translates the committed offsets of a consumer group on the source.
 	TranslateGroup(ctx context.Context, group string) ([]Translation, error)
 }
 
-// Translation is where readers of the target go on who would read the source from an offset on.
+// Translation maps a source offset to the target offset at which a consumer should resume.
 type Translation struct {
 	Topic           string `json:"topic"`
 	Partition       int32  `json:"partition"`
 	Offset          int64  `json:"offset"`
 	TargetTopic     string `json:"target_topic"`
 	TargetPartition int32  `json:"target_partition"`
-	TargetOffset    int64  `json:"target_offset"` // -1 if Reason says why it is not known
-	Exact           bool   `json:"exact"`         // else it may be an earlier one, never a later one
+	TargetOffset    int64  `json:"target_offset"` // -1 if unknown; see Reason
+	Exact           bool   `json:"exact"`         // if false, TargetOffset may be too low but is never too high
 	Reason          string `json:"reason"`
 }
 
@@ -46,44 +47,44 @@ func translationLister() lister[Translation] {
 	}
 }
 
-// translate answers with a list also where one offset is asked for.
+// translate handles GET /api/v1/offsets/translate. The response is always a list, even for a single offset.
 func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	group, topic := q.Get("group"), q.Get("topic")
 	partition, err := parseNumber(q, "partition", 0)
 	offset, err2 := parseNumber(q, "offset", -1)
-	switch alone := topic != "" && offset >= 0; {
+	switch singleOffset := topic != "" && offset >= 0; {
 	case err != nil || err2 != nil:
-	case group == "" && !alone:
-		err = errors.New("group, or topic and offset: must be given") //nolint:err113 // only ever shown
+	case group == "" && !singleOffset:
+		err = errors.New("either group, or topic and offset, is required") //nolint:err113 // only used as a message
 	case group != "" && (topic != "" || offset >= 0 || q.Has("partition")):
-		err = errors.New("group: goes without topic, partition and offset") //nolint:err113 // only ever shown
+		err = errors.New("group cannot be combined with topic, partition or offset") //nolint:err113 // only used as a message
 	}
-	if err = errors.Join(err, err2, repeated(q)); err != nil {
-		fail(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+	if err = errors.Join(err, err2, rejectRepeated(q)); err != nil {
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return
 	}
 	if _, ok := pageOf(w, r, translationLister(), nil); !ok {
 		return
 	}
-	s.extend(w, s.cfg.MaxWait)
+	s.extendDeadline(w, s.cfg.MaxWait)
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
 	var all []Translation
-	err = s.admits.scan(ctx, func() (err error) {
+	err = s.admission.scan(ctx, func() (err error) {
 		if group != "" {
 			all, err = s.deps.Translator.TranslateGroup(ctx, group)
 			return err
 		}
-		one, err := s.deps.Translator.Translate(ctx, route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
-		all = []Translation{one}
+		translation, err := s.deps.Translator.Translate(ctx, route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
+		all = []Translation{translation}
 		return err
 	})
 	if err != nil {
-		done(w, http.StatusOK, nil, err)
+		writeResult(w, http.StatusOK, nil, err)
 		return
 	}
 	if page, ok := pageOf(w, r, translationLister(), all); ok {
-		answer(w, http.StatusOK, translations{page, group != "" && s.deps.Identity.Role == "worker"})
+		respond(w, http.StatusOK, translations{page, group != "" && s.deps.Identity.Role == "worker"})
 	}
 }

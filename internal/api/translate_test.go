@@ -27,7 +27,8 @@ func TestOffsetsAreTranslated(t *testing.T) {
 		require.JSONEq(t, want, body)
 	}
 	for query, want := range map[string]string{
-		"": "must be given", "?topic=orders": "must be given", "?offset=5": "must be given", "?group=a&topic=b": "goes without", "?topic=orders&offset=-1": "0 or more",
+		"": "is required", "?topic=orders": "is required", "?offset=5": "is required",
+		"?group=a&topic=b": "cannot be combined", "?topic=orders&offset=-1": "non-negative",
 		"?group=a&limit=0": "limit",
 	} {
 		code, body := call(t, s, "GET", "/api/v1/offsets/translate"+query, "")
@@ -36,9 +37,9 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	}
 }
 
-// blockedTranslator counts the translations that have started. They end when release is closed.
+// blockedTranslator counts the translations that have started. They block until release is closed.
 type blockedTranslator struct {
-	dictionary
+	fakeTranslator
 	started atomic.Int32
 	release chan struct{}
 }

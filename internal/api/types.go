@@ -9,30 +9,31 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// Mirror is what the API needs to know of the running mirror.
+// Mirror gives the API read access to the running mirror.
 type Mirror interface {
-	// Snapshot returns the route's state and every partition's as they are now. The caller owns the answer.
+	// Snapshot returns the current state of the route and of every partition. The caller owns the result.
 	Snapshot() Snapshot
-	// Excluded lists the topics of the source that are not mirrored, each with the reason.
+	// Excluded lists the source topics that are not mirrored, each with the reason.
 	Excluded() []Excluded
-	// WaitCaughtUp returns once the acked positions of a topic ("" means all) lie within lag records of the source's ends as they were at the
-	// call. When ctx ends first, ok is false and present is the lag that remained; an error says why that is not known.
-	WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error)
+	// WaitCaughtUp blocks until the acknowledged offsets of a topic ("" means all topics) are within lag records of the
+	// source's log end offsets at the time of the call. If ctx ends first, ok is false and remaining is the current
+	// lag. An error means that the lag could not be determined.
+	WaitCaughtUp(ctx context.Context, topic string, lag int64) (remaining int64, ok bool, err error)
 }
 
 // Events is the part of an event log that the API reads.
 type Events interface {
-	// Since returns the kept events with a greater id, oldest first.
+	// Since returns the retained events whose ID is greater than id, oldest first.
 	Since(id int64) []events.Event
-	// Await returns true as soon as ready says so, which is asked at the call and at each event of a type ("" = of any); false if ctx ends first, or
-	// after limit (0 = none).
+	// Await calls ready immediately and after each event of the given type ("" means any type). It returns true as soon
+	// as ready does. It returns false if ctx ends or limit elapses first. A limit of 0 means no timeout.
 	Await(ctx context.Context, limit time.Duration, of events.Type, ready func() bool) bool
 }
 
 // Snapshot is the state of a route at one moment.
 type Snapshot struct {
 	State      string // one of the State constants
-	Reason     string // why, when State is not StateMirroring
+	Reason     string // the cause, if State is not StateMirroring
 	Partitions []Partition
 	// Unreachable is "source" or "target" if the route is degraded because a worker cannot reach that cluster.
 	Unreachable string
@@ -44,18 +45,18 @@ type Snapshot struct {
 const (
 	StateStarting  = "starting"
 	StateMirroring = "mirroring"
-	StatePaused    = "paused" // of partitions alone
+	StatePaused    = "paused" // partitions only
 	StateSuspended = "suspended"
 	StateHalted    = "halted"
 	StateDegraded  = "degraded"
 	StateDraining  = "draining"
 	StateStopped   = "stopped"
-	StateStandby   = "standby" // of routes alone, on a controller that another one leads
+	StateStandby   = "standby" // routes only, on a standby controller
 
-	StateUnassigned = "unassigned" // in a cluster: no worker has it
+	StateUnassigned = "unassigned" // cluster mode only: not assigned to any worker
 )
 
-// Partition is one source partition as the API shows it. Offsets are -1 where they are not known.
+// Partition describes one source partition. Unknown offsets are -1.
 type Partition struct {
 	Topic           string `json:"topic"`
 	Partition       int32  `json:"partition"`
@@ -64,7 +65,7 @@ type Partition struct {
 	Worker          string `json:"worker"`
 	State           string `json:"state"`
 	Reason          string `json:"reason"`
-	Risk            string `json:"risk"` // why its data is not safe on the target although it may run; usually empty
+	Risk            string `json:"risk"` // why data may be missing from the target; usually empty
 
 	SourceTopicID string `json:"source_topic_id,omitempty"` // empty if it is unknown
 	TopicOrigin   string `json:"-"`                         // see Topic.Origin
@@ -76,24 +77,24 @@ type Partition struct {
 	Committed        route.Offset `json:"committed"`
 	TargetEnd        route.Offset `json:"target_end"`
 	LagRecords       int64        `json:"lag_records"`
-	LagBytes         int64        `json:"lag_bytes"`         // about
-	HeldBackRecords  int64        `json:"held_back_records"` // by open transactions on the source; not part of the lag
+	LagBytes         int64        `json:"lag_bytes"`         // estimate
+	HeldBackRecords  int64        `json:"held_back_records"` // held back by open source transactions; not part of the lag
 	LagSeconds       float64      `json:"lag_seconds"`
 	RecordsPerSecond float64      `json:"records_per_second"`
 	BytesPerSecond   float64      `json:"bytes_per_second"`
-	SpilledBytes     int64        `json:"spilled_bytes"` // on its worker's disk
+	SpilledBytes     int64        `json:"spilled_bytes"` // on the worker's disk
 	Path             string       `json:"path"`          // raw or rewrite
 	LastError        string       `json:"last_error"`
 }
 
-// Extent is what the source has of a partition.
+// LogOffsets holds the log start offset, log end offset and last stable offset of a source partition.
 type Extent struct {
 	SourceStart      route.Offset `json:"source_start"`
 	SourceEnd        route.Offset `json:"source_end"`
 	SourceLastStable route.Offset `json:"source_last_stable"`
 }
 
-// Topic is the sum of a topic's partitions.
+// Topic holds the totals of a topic's partitions.
 type Topic struct {
 	Topic            string         `json:"topic"`
 	TargetTopic      string         `json:"target_topic"`
@@ -101,16 +102,16 @@ type Topic struct {
 	PartitionCount   int            `json:"partition_count"`
 	States           map[string]int `json:"states"`
 	LagRecords       int64          `json:"lag_records"` // -1 = unknown; see lagSum
-	LagSeconds       float64        `json:"lag_seconds"` // of the partition that is furthest behind
+	LagSeconds       float64        `json:"lag_seconds"` // maximum over the partitions
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
-	Partitions       []Partition    `json:"partitions,omitempty"` // only when one topic is asked for
-	Trend            []*float64     `json:"trend,omitempty"`      // only when asked for
+	Partitions       []Partition    `json:"partitions,omitempty"` // only in the response for a single topic
+	Trend            []*float64     `json:"trend,omitempty"`      // only if requested
 }
 
-// Status is the answer of GET /api/v1/status.
+// Status is the response of GET /api/v1/status.
 type Status struct {
-	ID            string  `json:"id"` // of the responding process, like Role, Version and UptimeSeconds
+	ID            string  `json:"id"` // ID, Role, Version and UptimeSeconds describe the responding process
 	Role          string  `json:"role"`
 	Version       string  `json:"version"`
 	Leader        string  `json:"leader"`
@@ -126,34 +127,35 @@ type Route struct {
 	State            string         `json:"state"`
 	Reason           string         `json:"reason"`
 	Unreachable      string         `json:"unreachable,omitempty"` // see Snapshot
-	Partitions       map[string]int `json:"partitions"`            // by state
+	Partitions       map[string]int `json:"partitions"`            // partition count by state
 	LagRecords       int64          `json:"lag_records"`           // -1 = unknown; see lagSum
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
 	SpilledBytes     int64          `json:"spilled_bytes"`     // on the workers' disks
-	HeldBackRecords  int64          `json:"held_back_records"` // by open transactions on the source; not part of the lag
+	HeldBackRecords  int64          `json:"held_back_records"` // held back by open source transactions; not part of the lag
 	Warnings         []string       `json:"warnings"`          // why data may be missing from the target although the route runs
 }
 
-// Excluded is a topic of the source that is not mirrored.
+// Excluded is a source topic that is not mirrored.
 type Excluded struct {
 	Topic  string `json:"topic"`
 	Reason string `json:"reason"`
 }
 
-// List is the answer of every list. Next is the value of `after` for the next page, empty on the last one.
+// List is the response of every list endpoint. Next is the value of `after` for the next page. It is empty on the last
+// page.
 type List[T any] struct {
 	Items []T    `json:"items"`
 	Next  string `json:"next"`
 }
 
-// Failure is the body of every answer that is an error.
+// ErrorResponse is the body of every error response.
 type Failure struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
 
-// Waited is the answer of GET /api/v1/wait; with status 408 Code and Message are set too.
+// WaitResponse is the response of GET /api/v1/wait. Code and Message are set only with status 408.
 type Waited struct {
 	Code       string   `json:"code,omitempty"`
 	Message    string   `json:"message,omitempty"`
@@ -162,19 +164,19 @@ type Waited struct {
 	Warnings   []string `json:"warnings,omitempty"` // topics and patterns that are ignored or match nothing
 }
 
-// Readiness is the answer of GET /readyz.
+// Readiness is the response of GET /readyz.
 type Readiness struct {
 	Ready  bool     `json:"ready"`
 	Reason string   `json:"reason"`
-	Halted []string `json:"halted"`            // partitions that are halted, also when the rest is fine
-	AtRisk []string `json:"at_risk,omitempty"` // partitions with a risk, also when the rest is fine
+	Halted []string `json:"halted"`            // halted partitions, listed even if Ready is true
+	AtRisk []string `json:"at_risk,omitempty"` // partitions at risk, listed even if Ready is true
 }
 
-// Identity says who answers.
+// Identity describes the process that serves the API.
 type Identity struct {
 	Role     string // standalone, worker, controller
 	Version  string
-	Revision string // of the source, as git names it
+	Revision string // Git commit of the build
 	Worker   string
 	Route    route.Route
 	Started  time.Time

@@ -12,22 +12,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestThePageIsWhatItsSourcesGive compares sources and built files with what the last build noted of both, so that neither is changed without
-// the other. That the build itself gives these files is checked where Node is: npm run check.
+// The test compares the UI sources and the built files with the checksums from the last build, so that neither changes
+// without the other. `make ui-check`, which needs Node.js, verifies that the build reproduces the files.
 func TestThePageIsWhatItsSourcesGive(t *testing.T) {
 	t.Parallel()
-	const folder = "ui"
-	text, err := os.ReadFile(filepath.Join(folder, "built.sha256"))
+	const uiDir = "ui"
+	text, err := os.ReadFile(filepath.Join(uiDir, "built.sha256"))
 	require.NoError(t, err)
-	noted := map[string]string{}
+	recorded := map[string]string{}
 	for line := range strings.Lines(string(text)) {
 		sum, path, ok := strings.Cut(strings.TrimSpace(line), "  ")
 		require.True(t, ok, line)
-		noted[path] = sum
+		recorded[path] = sum
 	}
 	present := map[string]string{}
 	sum := func(path string) {
-		content, readErr := os.ReadFile(filepath.Join(folder, path))
+		content, readErr := os.ReadFile(filepath.Join(uiDir, path))
 		require.NoError(t, readErr)
 		digest := sha256.Sum256(content)
 		present[path] = hex.EncodeToString(digest[:])
@@ -36,13 +36,13 @@ func TestThePageIsWhatItsSourcesGive(t *testing.T) {
 		sum(name)
 	}
 	for _, dir := range []string{"src", "../web"} {
-		files, dirErr := os.ReadDir(filepath.Join(folder, dir))
+		files, dirErr := os.ReadDir(filepath.Join(uiDir, dir))
 		require.NoError(t, dirErr)
 		for _, file := range files {
 			sum(dir + "/" + file.Name())
 		}
 	}
-	require.Equal(t, noted, present, "run make ui")
+	require.Equal(t, recorded, present, "run make ui")
 }
 
 func TestThePageAsksNobodyElse(t *testing.T) {
@@ -55,7 +55,7 @@ func TestThePageAsksNobodyElse(t *testing.T) {
 		name := strings.TrimSuffix(strings.TrimPrefix(path, "web/"), "index.html")
 		code, header, body := h.do(t, "GET", "/ui/"+name)
 		require.Equal(t, 200, code, name)
-		require.Equal(t, pagePolicy, header.Get("Content-Security-Policy"), name)
+		require.Equal(t, uiContentPolicy, header.Get("Content-Security-Policy"), name)
 		require.Equal(t, "nosniff", header.Get("X-Content-Type-Options"), name)
 		require.NotEmpty(t, body, name)
 		if strings.HasSuffix(path, ".html") || strings.HasSuffix(path, ".css") {

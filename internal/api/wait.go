@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// The pause between two checks of a wait whose offsets are reached while an obstacle remains. It grows, because each
-// check sends requests to the source.
+// Backoff between checks when the offsets have been reached but an obstacle remains. Each check sends requests to the
+// source cluster.
 const (
 	minRecheck = 50 * time.Millisecond
 	maxRecheck = 2 * time.Second
@@ -32,15 +32,15 @@ type waitResult struct {
 func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (waitResult, error) {
 	var last waitResult
 	for pause := minRecheck; ; pause = min(2*pause, maxRecheck) {
-		present, ok, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, lag)
+		remaining, ok, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, lag)
 		if err != nil && ctx.Err() != nil && last.obstacle != "" {
 			return last, nil // the timeout interrupted a repeated check
 		}
 		if err != nil || !ok {
-			return waitResult{lag: present}, err
+			return waitResult{lag: remaining}, err
 		}
 		snapshot := s.deps.Mirror.Snapshot()
-		last = waitResult{lag: present, obstacle: Obstacle(snapshot, topic), warnings: selectionWarnings(snapshot)}
+		last = waitResult{lag: remaining, obstacle: Obstacle(snapshot, topic), warnings: selectionWarnings(snapshot)}
 		if last.ok = last.obstacle == ""; last.ok {
 			return last, nil
 		}
@@ -52,8 +52,8 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (wa
 	}
 }
 
-// Obstacle returns why a topic ("" means all topics) is not caught up, whatever its offsets are. It returns "" if there
-// is no such reason.
+// Obstacle returns a reason why a topic ("" means all topics) must not be reported as caught up, regardless of its
+// offsets. It returns "" if there is no such reason.
 func Obstacle(s Snapshot, topic string) string {
 	// A route can be degraded by the partitions of another topic.
 	if s.State != StateMirroring && (topic == "" || s.State != StateDegraded) {
@@ -83,7 +83,8 @@ func Obstacle(s Snapshot, topic string) string {
 	return first
 }
 
-// selectionObstacle returns why a topic that the operator asked for ("" means any) is not completely mirrored, or "".
+// selectionObstacle returns why a topic that the operator selected ("" means any topic) is not completely mirrored, or
+// "".
 func selectionObstacle(s Snapshot, topic string) string {
 	for _, problem := range s.Selection {
 		if problem.Blocking && (topic == "" || topic == problem.Text) {
@@ -102,7 +103,7 @@ func unknownTopicHint(s Snapshot, topic string) string {
 	return selection.NameHint(topic, slices.Compact(names))
 }
 
-// obstacle returns why the partition is not caught up, whatever its offsets are, or "".
+// obstacle returns why the partition must not be reported as caught up, regardless of its offsets, or "".
 func (p *Partition) obstacle() string {
 	switch {
 	case p.State != StateMirroring && (p.State != StatePaused || p.LagRecords != 0):

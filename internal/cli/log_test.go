@@ -34,7 +34,7 @@ func TestAQuietLogStillHasEveryWrite(t *testing.T) {
 			server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/topics", http.NoBody))
 		}
 		log.Info("chatter")
-		require.Equal(t, want, strings.Count(text.String(), "causeway.api.audit: a write was asked for"), level)
+		require.Equal(t, want, strings.Count(text.String(), "causeway.api.audit: write request"), level)
 		require.NotContains(t, text.String(), "chatter")
 	}
 }

@@ -21,23 +21,23 @@ import (
 const (
 	// pageSize is the number of items that All requests at once.
 	pageSize = "1000"
-	// dialTimeout bounds connecting, and again the TLS handshake.
+	// dialTimeout applies separately to the TCP connect and to the TLS handshake.
 	dialTimeout = 10 * time.Second
-	// idleTimeout is how long a connection is kept for the next request.
+	// idleTimeout is how long an idle connection stays open.
 	idleTimeout = 30 * time.Second
 )
 
-// Config says where the API is and how to authenticate.
+// Config holds the address of the API and the credentials.
 type Config struct {
 	// URL is the scheme, host and port of the API, without a trailing slash.
 	URL string
 	// Token returns the bearer token, or "" for none. It is called for each request, so a rotated token takes effect.
 	Token func() (string, error)
-	// RootCAs verify the server's certificate. If it is nil, the system's authorities do.
+	// RootCAs are used to verify the server's certificate. If it is nil, the system CAs are used.
 	RootCAs *x509.CertPool
 }
 
-// Client calls one mirror. It is safe for concurrent use.
+// Client calls the API of one Causeway process. It is safe for concurrent use.
 type Client struct {
 	cfg  Config
 	http *http.Client
@@ -63,11 +63,11 @@ func New(cfg Config, log hclog.Logger) *Client {
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Waiting returns a client for long requests, such as a long poll. It allows each response d more time.
+// Waiting returns a copy of the client for slow requests, such as long polls. Its response timeout is longer by d.
 func (c *Client) Waiting(d time.Duration) *Client {
-	patient := *c
-	patient.wait = d
-	return &patient
+	slow := *c
+	slow.wait = d
+	return &slow
 }
 
 // Get decodes the JSON response into v. An error response is returned as an *Error.
@@ -80,7 +80,7 @@ func (c *Client) Send(ctx context.Context, method, path string, body, v any) (er
 	req := request{method: method, path: path}
 	if body != nil {
 		if req.body, err = json.Marshal(body); err != nil {
-			return fmt.Errorf("encode request for %s: %w", path, err)
+			return fmt.Errorf("failed to encode the request for %s: %w", path, err)
 		}
 	}
 	return c.ExplainRole(ctx, c.do(ctx, req, v))
@@ -103,7 +103,8 @@ func All[T any](ctx context.Context, c *Client, path string, query url.Values) (
 	}
 }
 
-// ExplainRole adds advice to the error of a request that only a controller serves, if another process received it.
+// ExplainRole adds a hint to a 404 or 405 error if the server is a worker, because only a controller serves admin
+// requests. It returns other errors unchanged.
 func (c *Client) ExplainRole(ctx context.Context, err error) error {
 	failed, ok := errors.AsType[*Error](err)
 	if !ok || (failed.Status != http.StatusNotFound && failed.Status != http.StatusMethodNotAllowed) {
@@ -111,13 +112,13 @@ func (c *Client) ExplainRole(ctx context.Context, err error) error {
 	}
 	var status api.Status
 	if c.Get(ctx, "/api/v1/status", nil, &status) == nil && status.Role == "worker" {
-		return fmt.Errorf("this is a worker; ask the controller: %w", err)
+		return fmt.Errorf("this process is a worker; send the request to a controller: %w", err)
 	}
 	return err
 }
 
-// Retriable reports whether a later request may succeed: the mirror is not up yet, has not discovered the topic yet,
-// or a long poll has ended.
+// Retriable reports whether a retry may succeed. That is the case if the mirror is not running yet, the topic has not
+// been discovered yet, or a long poll timed out.
 func Retriable(err error) bool {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Status == http.StatusNotFound || e.Status == http.StatusServiceUnavailable || e.Status == http.StatusRequestTimeout

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// maxResponseBytes bounds what a wrong address can make the client read.
+	// maxResponseBytes limits memory use if the address belongs to an unrelated server.
 	maxResponseBytes = 256 << 20
-	// responseTimeout bounds a request that waits for nothing. Servers give up sooner.
+	// responseTimeout is the timeout for a normal request. It is longer than the server's own timeouts.
 	responseTimeout = time.Minute
 )
 
@@ -71,12 +71,12 @@ func (c *Client) do(ctx context.Context, req request, v any) error {
 		return nil
 	}
 	if err = json.Unmarshal(got.body, v); err != nil {
-		return fmt.Errorf("decode response of %s: %w", req.path, err)
+		return fmt.Errorf("failed to decode the response from %s: %w", req.path, err)
 	}
 	return nil
 }
 
-// transportError describes a request without a response, with advice if the connection failed.
+// transportError describes a request that got no response. It adds a hint if the connection could not be established.
 func transportError(server string, err error) error {
 	dial, ok := errors.AsType[*net.OpError](err)
 	if !ok || dial.Op != "dial" {
@@ -86,7 +86,7 @@ func transportError(server string, err error) error {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		err = errno
 	}
-	return fmt.Errorf("cannot reach %s: %w; is the controller, or the mirror, running there? try another --api URL", server, err)
+	return fmt.Errorf("cannot reach %s: %w; check that the controller or mirror is running, or use another --api URL", server, err)
 }
 
 // exchange sends one request and reads the whole response.
@@ -131,7 +131,7 @@ func (a *response) asError(target *url.URL, token string) error {
 		}
 	}
 	if a.status == http.StatusUnauthorized && token == "" {
-		failed.Message += "; name the file of the token by --token-file or CAUSEWAY_TOKEN_FILE"
+		failed.Message += "; pass the token file with --token-file or CAUSEWAY_TOKEN_FILE"
 	}
 	return failed
 }
@@ -139,7 +139,8 @@ func (a *response) asError(target *url.URL, token string) error {
 // withoutUserinfo returns a URL for messages and logs.
 func withoutUserinfo(u *url.URL) string { return u.Scheme + "://" + u.Host + u.RequestURI() }
 
-// unwrapURL drops the method and address that net/http puts before a cause; our messages name the address already.
+// unwrapURL removes the method and URL that net/http adds to an error, because the caller's message already names the
+// address.
 func unwrapURL(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err

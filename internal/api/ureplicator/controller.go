@@ -28,12 +28,13 @@ type Controller struct {
 	log  hclog.Logger
 }
 
-// NewController returns the handler. term is controller.Controller.Term; while it fails, the response is 503.
+// NewController returns the handler. Pass controller.Controller.Term as term. While term returns an error, requests get
+// status 503.
 func NewController(cfg Config, term func() (*controller.Term, error), log hclog.Logger) *Controller {
 	return &Controller{cfg: cfg, term: term, log: log}
 }
 
-// request is one call to a resource, with the parts of the path behind the resource's name.
+// request is a request to a resource. args holds the path segments after the resource name.
 type request struct {
 	*http.Request
 
@@ -41,7 +42,7 @@ type request struct {
 	args []string
 }
 
-// arg gives a part of the path; empty if there is none.
+// arg returns path segment i, or "" if there is none.
 func (c request) arg(i int) string {
 	if i < len(c.args) {
 		return c.args[i]
@@ -49,17 +50,18 @@ func (c request) arg(i int) string {
 	return ""
 }
 
-// resource is what stands behind the first part of a path.
+// resource describes the endpoints that share a first path segment.
 type resource struct {
-	counts     []int // of further parts that a path may have
-	slash      bool  // a trailing slash changes nothing
-	negotiated bool  // responses say that they might vary
-	bare       bool  // POST takes no body
+	counts     []int // allowed numbers of further path segments
+	slash      bool  // a trailing slash is ignored
+	negotiated bool  // responses have a Vary header
+	noPostBody bool  // POST rejects a request body
 	allow      []string
 	methods    map[string]func(http.ResponseWriter, request)
 }
 
-// resources are those of the controller. The order of allow is the one that clients saw.
+// resources returns the controller's resources. The methods in allow are in the same order as in uReplicator's Allow
+// header.
 func (c *Controller) resources() map[string]resource {
 	get := []string{http.MethodGet}
 	return map[string]resource{
@@ -79,7 +81,7 @@ func (c *Controller) resources() map[string]resource {
 			methods: map[string]func(http.ResponseWriter, request){http.MethodGet: c.getValidation},
 		},
 		"admin": {
-			counts: []int{0, 1}, negotiated: true, bare: true, allow: []string{http.MethodGet, http.MethodPost},
+			counts: []int{0, 1}, negotiated: true, noPostBody: true, allow: []string{http.MethodGet, http.MethodPost},
 			methods: map[string]func(http.ResponseWriter, request){http.MethodGet: c.getAdmin, http.MethodPost: c.postAdmin},
 		},
 		"instances": {
@@ -97,14 +99,14 @@ func (c *Controller) resources() map[string]resource {
 			methods: map[string]func(http.ResponseWriter, request){http.MethodGet: c.getNoProgress},
 		},
 		"blacklist": {
-			counts: []int{0}, negotiated: true, bare: true, allow: []string{http.MethodGet, http.MethodPost},
+			counts: []int{0}, negotiated: true, noPostBody: true, allow: []string{http.MethodGet, http.MethodPost},
 			methods: map[string]func(http.ResponseWriter, request){http.MethodGet: c.getBlacklist, http.MethodPost: c.postBlacklist},
 		},
 	}
 }
 
-// mostBody bounds what a call may bring.
-const mostBody = 1 << 20
+// maxBodyBytes limits the size of a request body.
+const maxBodyBytes = 1 << 20
 
 // ServeHTTP implements http.Handler.
 func (c *Controller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -133,8 +135,8 @@ func (c *Controller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		noLeader(w)
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, mostBody)
-	if res.bare && method == http.MethodPost && hasBody(r) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+	if res.noPostBody && method == http.MethodPost && hasBody(r) {
 		writeStatus(w, r, http.StatusUnsupportedMediaType)
 		return
 	}
@@ -144,12 +146,12 @@ func (c *Controller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	handle(w, request{Request: r, term: term, args: args})
 }
 
-// hasBody says whether a call brings anything.
+// hasBody reports whether the request has a body. If the length is unknown, it consumes one byte.
 func hasBody(r *http.Request) bool {
 	if r.ContentLength >= 0 {
 		return r.ContentLength > 0
 	}
-	one := make([]byte, 1)
-	n, _ := io.ReadFull(r.Body, one)
+	first := make([]byte, 1)
+	n, _ := io.ReadFull(r.Body, first)
 	return n > 0
 }

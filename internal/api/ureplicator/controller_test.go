@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// deposed is a coordinator whose leader does not know yet that its term has ended: every write fails.
+// deposed is a coordinator whose leader has lost leadership but has not noticed yet. Every write fails.
 type deposed struct {
 	coordination.Coordinator
 	coordination.Cluster

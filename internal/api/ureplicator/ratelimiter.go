@@ -7,11 +7,11 @@ import (
 	"strconv"
 )
 
-// errNoRate is what uReplicator's limiter says of rates that are none.
-var errNoRate = errors.New("rate must be positive")
+// errInvalidRate has the message that uReplicator's rate limiter uses for an invalid rate.
+var errInvalidRate = errors.New("rate must be positive")
 
-// NewRateLimiter is the REST of uReplicator's worker: PUT /ratelimiter?messagerate=R with R in records a second. set receives a valid rate; its
-// error goes to the client.
+// NewRateLimiter returns the REST API of uReplicator's worker: PUT /ratelimiter?messagerate=R, with R in records per
+// second. set is called only with a positive, finite rate. If it returns an error, the client receives the message.
 func NewRateLimiter(set func(recordsPerSecond float64) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -33,7 +33,7 @@ func limitRate(w http.ResponseWriter, text string, set func(float64) error) {
 	}
 	rate, err := strconv.ParseFloat(text, 64)
 	if err == nil && (!(rate > 0) || math.IsInf(rate, 0)) {
-		err = errNoRate
+		err = errInvalidRate
 	}
 	if err == nil {
 		err = set(rate)
@@ -42,5 +42,5 @@ func limitRate(w http.ResponseWriter, text string, set func(float64) error) {
 		writeText(w, http.StatusBadRequest, "Failed to add new topic, with exception: %s\n", err)
 		return
 	}
-	writeText(w, http.StatusOK, "Successfully set rate: %s\n", text) // as it was typed
+	writeText(w, http.StatusOK, "Successfully set rate: %s\n", text) // echo the rate exactly as the client wrote it
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
-// writeText responds as uReplicator does: everything is plain text, JSON too.
+// writeText writes a text/plain response. uReplicator uses that content type even for JSON.
 func writeText(w http.ResponseWriter, code int, format string, args ...any) {
 	text := format
 	if len(args) > 0 {
@@ -34,7 +34,7 @@ func writeFailure(w http.ResponseWriter, err error, format string, args ...any) 
 // writeJSON responds 200 with JSON.
 func writeJSON(w http.ResponseWriter, body any) {
 	text, err := json.Marshal(body)
-	if err != nil { // only our own types come here
+	if err != nil { // not expected: body is always built by this package
 		text = []byte("{}")
 	}
 	writeText(w, http.StatusOK, "%s", text)
@@ -42,13 +42,13 @@ func writeJSON(w http.ResponseWriter, body any) {
 
 func write(w http.ResponseWriter, code int, kind string, body []byte) {
 	w.Header().Set("Content-Type", kind)
-	w.Header().Set("X-Content-Type-Options", "nosniff") // what clients sent stands in responses
+	w.Header().Set("X-Content-Type-Options", "nosniff") // responses can echo client input
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(code)
 	_, _ = bytes.NewReader(body).WriteTo(w) // plain text or JSON, which nosniff keeps browsers from rendering
 }
 
-// statusText is what the HTTP framework of uReplicator said of a status: clients parse it.
+// statusText holds the texts that uReplicator's HTTP framework returns for a status code. Clients parse them.
 type statusText struct{ reason, description, section string }
 
 func statusTextOf(code int) statusText {
@@ -69,7 +69,7 @@ func statusTextOf(code int) statusText {
 	return statusText{"Internal Server Error", "The server encountered an unexpected condition which prevented it from fulfilling the request", "10.5.1"}
 }
 
-// writeStatus responds with an error that is none of a resource's own, in the form that the client prefers.
+// writeStatus writes the framework's generic error response, in the media type that the client prefers.
 func writeStatus(w http.ResponseWriter, r *http.Request, code int) {
 	f := statusTextOf(code)
 	uri := "http://www.w3.org/Protocols/rfc2616/rfc2616-sec10.html#sec" + f.section
@@ -91,7 +91,7 @@ func writeStatus(w http.ResponseWriter, r *http.Request, code int) {
 	}
 }
 
-// statusPage is the page of a status, as browsers got it.
+// statusPage returns the HTML error page that uReplicator sends to browsers.
 func statusPage(f statusText, uri string) string {
 	return "<html>\n<head>\n   <title>Status page</title>\n</head>\n<body style=\"font-family: sans-serif;\">\n" +
 		"<p style=\"font-size: 1.2em;font-weight: bold;margin: 1em 0px;\">" + f.reason + "</p>\n<p>" + f.description + "</p>\n" +

@@ -16,10 +16,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func (*Controller) getTopics(w http.ResponseWriter, call request) {
-	name := call.arg(0)
+func (*Controller) getTopics(w http.ResponseWriter, req request) {
+	name := req.arg(0)
 	if name == "" {
-		topics := call.term.Topics()
+		topics := req.term.Topics()
 		if len(topics) == 0 {
 			writeText(w, http.StatusOK, "No topic is added in MirrorMaker Controller!")
 			return
@@ -27,7 +27,7 @@ func (*Controller) getTopics(w http.ResponseWriter, call request) {
 		writeText(w, http.StatusOK, "Current serving topics: [%s]", strings.Join(topics, ", "))
 		return
 	}
-	topic, view, err := call.term.Topic(name)
+	topic, view, err := req.term.Topic(name)
 	if err != nil {
 		writeText(w, http.StatusNotFound, "Failed to get ExternalView for topic: %s, it is not existed!", name)
 		return
@@ -35,7 +35,7 @@ func (*Controller) getTopics(w http.ResponseWriter, call request) {
 	writeJSON(w, topicView(name, topic.Assigned, view))
 }
 
-// topicView is a topic in the form of GET /topics/{t}.
+// topicView returns the response body of GET /topics/{topic}.
 func topicView(name string, ideal, external coordination.Assignment) map[string]any {
 	type states map[string]string
 	servers, online := map[string]states{}, map[string]int{}
@@ -52,33 +52,32 @@ func topicView(name string, ideal, external coordination.Assignment) map[string]
 		}
 	}
 	return map[string]any{
-		"topic": name, "idealState": present(ideal), "externalView": present(external),
+		"topic": name, "idealState": orEmpty(ideal), "externalView": orEmpty(external),
 		"serverToPartitionMapping": servers, "serverToNumPartitionsMapping": online,
 	}
 }
 
-// present makes a map that is not there an empty one, which JSON shows as {}.
-func present(m map[int32]map[string]string) map[int32]map[string]string {
+// orEmpty replaces a nil map with an empty one, so that it is encoded as {} instead of null.
+func orEmpty(m map[int32]map[string]string) map[int32]map[string]string {
 	if m == nil {
 		return map[int32]map[string]string{}
 	}
 	return m
 }
 
-// topicBody is what a client asks for. A count may be a number or text.
+// topicBody is the body of POST and PUT /topics. The partition count may be a JSON number or a string.
 type topicBody struct {
 	topic      string
 	partitions int32
 }
 
-// errNoBody: the call brought nothing.
 var errNoBody = errors.New("the request has no body")
 
-// parseTopic reads {"topic":…,"numPartitions":…}.
+// parseTopic parses {"topic":…,"numPartitions":…}.
 func parseTopic(r *http.Request) (topicBody, error) {
 	text, err := io.ReadAll(r.Body)
 	if err != nil {
-		return topicBody{}, fmt.Errorf("read the request: %w", err)
+		return topicBody{}, fmt.Errorf("failed to read the request body: %w", err)
 	}
 	if len(strings.TrimSpace(string(text))) == 0 {
 		return topicBody{}, errNoBody
@@ -87,7 +86,7 @@ func parseTopic(r *http.Request) (topicBody, error) {
 	decoder := json.NewDecoder(strings.NewReader(string(text)))
 	decoder.UseNumber()
 	if err = decoder.Decode(&fields); err != nil {
-		return topicBody{}, fmt.Errorf("the body is no JSON object: %w", err)
+		return topicBody{}, fmt.Errorf("the body is not a JSON object: %w", err)
 	}
 	if _, err = decoder.Token(); !errors.Is(err, io.EOF) {
 		return topicBody{}, errors.New("invalid request body: unexpected data after the JSON value")
@@ -104,24 +103,24 @@ func parseTopic(r *http.Request) (topicBody, error) {
 	return topicBody{topic: fmt.Sprint(fields["topic"]), partitions: int32(n)}, nil
 }
 
-// describe is how responses name what was done.
+// describe formats a topic in the same way as uReplicator's success responses.
 func describe(topic string, partitions int32) string {
 	return fmt.Sprintf("{topic: %s, partition: %d, pipeline: null}", topic, partitions)
 }
 
-func (c *Controller) postTopic(w http.ResponseWriter, call request) {
-	body, err := parseTopic(call.Request)
+func (c *Controller) postTopic(w http.ResponseWriter, req request) {
+	body, err := parseTopic(req.Request)
 	switch {
-	case errors.Is(err, errNoBody) && call.arg(0) != "" && c.cfg.UseSource:
-		body.topic = call.arg(0)
-		body.partitions, err = call.term.AddFromSource(call.Context(), body.topic)
+	case errors.Is(err, errNoBody) && req.arg(0) != "" && c.cfg.UseSource:
+		body.topic = req.arg(0)
+		body.partitions, err = req.term.AddFromSource(req.Context(), body.topic)
 	case err != nil:
-		writeStatus(w, call.Request, http.StatusInternalServerError)
+		writeStatus(w, req.Request, http.StatusInternalServerError)
 		return
 	case body.partitions < 0:
 		err = control.ErrInvalid
 	default:
-		err = call.term.Add(call.Context(), body.topic, body.partitions)
+		err = req.term.Add(req.Context(), body.topic, body.partitions)
 	}
 	switch {
 	case err == nil:
@@ -132,16 +131,16 @@ func (c *Controller) postTopic(w http.ResponseWriter, call request) {
 	case errors.Is(err, control.ErrExists):
 		writeText(w, http.StatusNotFound, "Failed to add new topic: %s, it is already existed!", body.topic)
 	case errors.Is(err, control.ErrInvalid), errors.Is(err, control.ErrNoSource):
-		writeStatus(w, call.Request, http.StatusInternalServerError)
+		writeStatus(w, req.Request, http.StatusInternalServerError)
 	default:
 		writeFailure(w, err, "Failed to add new topic, with exception: %s", err)
 	}
 }
 
-func (*Controller) putTopic(w http.ResponseWriter, call request) {
-	body, err := parseTopic(call.Request)
+func (*Controller) putTopic(w http.ResponseWriter, req request) {
+	body, err := parseTopic(req.Request)
 	if err == nil {
-		err = call.term.Expand(call.Context(), body.topic, body.partitions)
+		err = req.term.Expand(req.Context(), body.topic, body.partitions)
 	}
 	switch {
 	case err == nil:
@@ -153,13 +152,13 @@ func (*Controller) putTopic(w http.ResponseWriter, call request) {
 	}
 }
 
-func (*Controller) deleteTopic(w http.ResponseWriter, call request) {
-	name := call.arg(0)
+func (*Controller) deleteTopic(w http.ResponseWriter, req request) {
+	name := req.arg(0)
 	if name == "" {
 		writeText(w, http.StatusNotFound, "Failed to delete not existed topic: null")
 		return
 	}
-	switch err := call.term.Delete(call.Context(), name); {
+	switch err := req.term.Delete(req.Context(), name); {
 	case err == nil:
 		writeText(w, http.StatusOK, "Successfully finished delete topic: %s", name)
 	case errors.Is(err, control.ErrNotFound):
@@ -169,10 +168,10 @@ func (*Controller) deleteTopic(w http.ResponseWriter, call request) {
 	}
 }
 
-func (c *Controller) getHealth(w http.ResponseWriter, call request) {
-	measured, _ := call.term.LagRun()
+func (c *Controller) getHealth(w http.ResponseWriter, req request) {
+	measured, _ := req.term.LagRun()
 	if measured.IsZero() { // the first measurement may not be due yet
-		measured = call.term.Began()
+		measured = req.term.Began()
 	}
 	if c.cfg.MaxLagAge == 0 || time.Since(measured) < c.cfg.MaxLagAge {
 		writeText(w, http.StatusOK, "OK\n")
@@ -181,11 +180,11 @@ func (c *Controller) getHealth(w http.ResponseWriter, call request) {
 	writeText(w, http.StatusServiceUnavailable, "Unhealthy\n")
 }
 
-func (c *Controller) getValidation(w http.ResponseWriter, call request) {
-	if call.arg(0) == "srcKafka" {
+func (c *Controller) getValidation(w http.ResponseWriter, req request) {
+	if req.arg(0) == "srcKafka" {
 		d, err := controller.Discrepancy{}, control.ErrNoSource
 		if c.cfg.UseSource {
-			d, err = call.term.Compare(call.Context())
+			d, err = req.term.Compare(req.Context())
 		}
 		switch {
 		case errors.Is(err, control.ErrNoSource):
@@ -200,7 +199,7 @@ func (c *Controller) getValidation(w http.ResponseWriter, call request) {
 		}
 		return
 	}
-	v := call.term.Validate()
+	v := req.term.Validate()
 	writeJSON(w, map[string]any{
 		"numTopics": v.Topics, "numTopicPartitions": v.Partitions, "numOnlineTopicPartitions": v.Online, "numOfflineTopicPartitions": v.Offline,
 		"numErrorTopicPartitions": v.Error, "numErrorTopics": v.ErrorTopics, "IdealState": v.Ideal, "ExternalView": v.External,
@@ -215,70 +214,70 @@ func lagOf(t *controller.Term, p route.Partition) (controller.Sample, bool) {
 	return t.Lag(p)
 }
 
-// lagBody is a partition's lag as /offset gives it.
+// lagBody returns a partition's lag in the format of GET /offset.
 func lagBody(l controller.Sample) map[string]any {
 	return map[string]any{
 		"latestOffset": l.End, "commitOffset": l.Committed, "timeStamp": l.At.UnixMilli(), "lag": l.Records, "lagTime": int64(l.Time.Seconds()),
 	}
 }
 
-func (*Controller) getOffset(w http.ResponseWriter, call request) {
-	if len(call.args) == 0 {
+func (*Controller) getOffset(w http.ResponseWriter, req request) {
+	if len(req.args) == 0 {
 		all := map[string]any{}
-		for _, p := range call.term.State().Partitions() {
-			if lag, ok := lagOf(call.term, p); ok {
+		for _, p := range req.term.State().Partitions() {
+			if lag, ok := lagOf(req.term, p); ok {
 				all[p.String()] = lagBody(lag)
 			}
 		}
 		writeJSON(w, all)
 		return
 	}
-	n, err := strconv.ParseInt(call.arg(1), 10, 32)
+	n, err := strconv.ParseInt(req.arg(1), 10, 32)
 	if err != nil {
-		writeStatus(w, call.Request, http.StatusInternalServerError)
+		writeStatus(w, req.Request, http.StatusInternalServerError)
 		return
 	}
-	lag, ok := lagOf(call.term, route.Partition{Topic: call.arg(0), Partition: int32(n)})
+	lag, ok := lagOf(req.term, route.Partition{Topic: req.arg(0), Partition: int32(n)})
 	if !ok {
 		const text = "Failed to get offset for topic partition: %s:%d, with exception: it was not measured"
-		writeText(w, http.StatusInternalServerError, text, call.arg(0), n)
+		writeText(w, http.StatusInternalServerError, text, req.arg(0), n)
 		return
 	}
 	writeJSON(w, lagBody(lag))
 }
 
-func (*Controller) getNoProgress(w http.ResponseWriter, call request) {
-	still := call.term.Still()
-	if len(still) == 0 {
+func (*Controller) getNoProgress(w http.ResponseWriter, req request) {
+	stalled := req.term.Still()
+	if len(stalled) == 0 {
 		writeJSON(w, map[string]any{})
 		return
 	}
 	var topics []map[string]any
-	for _, p := range still {
-		one := map[string]any{"topic": p.Topic, "partition": p.Partition}
-		if topic, view, err := call.term.Topic(p.Topic); err == nil {
+	for _, p := range stalled {
+		entry := map[string]any{"topic": p.Topic, "partition": p.Partition}
+		if topic, view, err := req.term.Topic(p.Topic); err == nil {
 			for worker := range topic.Assigned[p.Partition] {
-				one["idealWorker"] = worker
+				entry["idealWorker"] = worker
 			}
 			for worker := range view[p.Partition] {
-				one["actualWorker"] = worker
+				entry["actualWorker"] = worker
 			}
 		}
-		topics = append(topics, one)
+		topics = append(topics, entry)
 	}
 	writeJSON(w, map[string]any{"topics": topics})
 }
 
-func (*Controller) getBlacklist(w http.ResponseWriter, call request) {
+func (*Controller) getBlacklist(w http.ResponseWriter, req request) {
 	list := []map[string]any{}
-	for _, p := range call.term.Off() {
+	for _, p := range req.term.Off() {
 		list = append(list, map[string]any{"topic": p.Topic, "partition": p.Partition})
 	}
 	writeJSON(w, map[string]any{"blacklist": list})
 }
 
-func (*Controller) postBlacklist(w http.ResponseWriter, call request) {
-	q := call.URL.Query()
+func (*Controller) postBlacklist(w http.ResponseWriter, req request) {
+	q := req.URL.Query()
 	topic, partition, opt := q.Get("topic"), q.Get("partition"), q.Get("opt")
 	if topic == "" || partition == "" || opt == "" {
 		writeText(w, http.StatusBadRequest, "Parameter topic, partition and opt are required.")
@@ -297,7 +296,7 @@ func (*Controller) postBlacklist(w http.ResponseWriter, call request) {
 			return
 		}
 	}
-	switch err = call.term.TakeOff(call.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off); {
+	switch err = req.term.TakeOff(req.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off); {
 	case err == nil:
 		writeText(w, http.StatusOK, "OK")
 	case errors.Is(err, control.ErrAlready):

@@ -18,7 +18,7 @@ const (
 	unmeasuredMessages = 1.0
 )
 
-// rateOf is a partition's rate as the responses show it.
+// rateOf returns the measured rate of a partition, or uReplicator's default if there is no current measurement.
 func rateOf(t *controller.Term, w controller.Load, p route.Partition) controller.Rate {
 	if rate, ok := t.Rate(p); ok && w.Silent == 0 {
 		return rate
@@ -26,13 +26,13 @@ func rateOf(t *controller.Term, w controller.Load, p route.Partition) controller
 	return controller.Rate{Bytes: unmeasuredBytes, Messages: unmeasuredMessages}
 }
 
-// serving says that a worker is there for work.
+// serving reports whether partitions can be assigned to a worker.
 func serving(w controller.Load) bool { return w.Live && !w.Draining && !w.Standby }
 
-func (*Controller) getInstances(w http.ResponseWriter, call request) {
-	only := call.arg(0)
+func (*Controller) getInstances(w http.ResponseWriter, req request) {
+	only := req.arg(0)
 	all, draining, instances := []string{}, []string{}, map[string][]string{}
-	for _, worker := range call.term.Loads() {
+	for _, worker := range req.term.Loads() {
 		if worker.Live {
 			all = append(all, worker.ID)
 		}
@@ -45,7 +45,7 @@ func (*Controller) getInstances(w http.ResponseWriter, call request) {
 		list := make([]string, 0, len(worker.Partitions)+1)
 		total := 0.0
 		for _, p := range worker.Partitions {
-			rate := rateOf(call.term, worker, p)
+			rate := rateOf(req.term, worker, p)
 			total += rate.Bytes
 			list = append(list, fmt.Sprintf("%s.%d:%.0f", p.Topic, p.Partition, rate.Bytes))
 		}
@@ -54,35 +54,35 @@ func (*Controller) getInstances(w http.ResponseWriter, call request) {
 	writeJSON(w, map[string]any{"instances": instances, "blacklisted": draining, "allInstances": all})
 }
 
-func (c *Controller) postInstance(w http.ResponseWriter, call request) {
-	worker := call.arg(0)
+func (c *Controller) postInstance(w http.ResponseWriter, req request) {
+	worker := req.arg(0)
 	if worker == "" {
-		switch _, err := call.term.Rebalance(call.Context()); {
+		switch _, err := req.term.Rebalance(req.Context()); {
 		case errors.Is(err, control.ErrNotLeader):
 			noLeader(w)
 			return
 		case err != nil:
-			c.log.Warn("a rebalance that was asked for failed", "error", err)
+			c.log.Warn("requested rebalance failed", "error", err)
 			writeText(w, http.StatusOK, "Skipped rebalancing cluster\n")
 			return
 		}
 		writeText(w, http.StatusOK, "Cluster is rebalanced\n")
 		return
 	}
-	if err := call.term.Drain(call.Context(), worker, false); err != nil {
+	if err := req.term.Drain(req.Context(), worker, false); err != nil {
 		writeFailure(w, err, "Failed to whitelist instance %s, with exception: %s", worker, c.workerError(worker, err))
 		return
 	}
 	writeText(w, http.StatusOK, "Instance %s is whitelisted", worker)
 }
 
-func (c *Controller) deleteInstance(w http.ResponseWriter, call request) {
-	worker := call.arg(0)
+func (c *Controller) deleteInstance(w http.ResponseWriter, req request) {
+	worker := req.arg(0)
 	if worker == "" {
 		writeText(w, http.StatusOK, "Instance name is required to blacklist")
 		return
 	}
-	if err := call.term.Drain(call.Context(), worker, true); err != nil {
+	if err := req.term.Drain(req.Context(), worker, true); err != nil {
 		writeFailure(w, err, "Failed to blacklist instance %s, with exception: %s", worker, c.workerError(worker, err))
 		return
 	}
@@ -99,33 +99,33 @@ func (c *Controller) workerError(worker string, err error) string {
 // noOption responds to an unknown option of /admin.
 func noOption(w http.ResponseWriter) { writeJSON(w, map[string]any{"opt": "No valid input!"}) }
 
-func (c *Controller) getAdmin(w http.ResponseWriter, call request) {
-	switch strings.ToLower(call.arg(0)) {
+func (c *Controller) getAdmin(w http.ResponseWriter, req request) {
+	switch strings.ToLower(req.arg(0)) {
 	case "autobalancing_status":
-		writeJSON(w, map[string]any{"auto_balancing": call.term.Balancing()})
+		writeJSON(w, map[string]any{"auto_balancing": req.term.Balancing()})
 	case "workloadinfo":
-		writeJSON(w, c.workload(call.term))
+		writeJSON(w, c.workload(req.term))
 	default:
 		noOption(w)
 	}
 }
 
-func (*Controller) postAdmin(w http.ResponseWriter, call request) {
-	opt := strings.ToLower(call.arg(0))
+func (*Controller) postAdmin(w http.ResponseWriter, req request) {
+	opt := strings.ToLower(req.arg(0))
 	on := opt == "enable_autobalancing"
 	if !on && opt != "disable_autobalancing" {
 		noOption(w)
 		return
 	}
-	switch err := call.term.SetBalancing(call.Context(), on); {
+	switch err := req.term.SetBalancing(req.Context(), on); {
 	case errors.Is(err, control.ErrNotLeader):
 		noLeader(w)
 		return
 	case err != nil:
-		writeStatus(w, call.Request, http.StatusInternalServerError)
+		writeStatus(w, req.Request, http.StatusInternalServerError)
 		return
 	}
-	writeJSON(w, map[string]any{"opt": opt, "auto_balancing": call.term.Balancing()})
+	writeJSON(w, map[string]any{"opt": opt, "auto_balancing": req.term.Balancing()})
 }
 
 // load is a sum of rates.
@@ -140,7 +140,7 @@ func (l *load) add(r controller.Rate) {
 	l.partitions++
 }
 
-// body is a load as workloadinfo shows it.
+// body returns the load in the format of GET /admin/workloadinfo.
 func (l *load) body() map[string]any {
 	perBytes, perMessages := unmeasuredBytes, unmeasuredMessages
 	if l.partitions > 0 {
@@ -152,7 +152,7 @@ func (l *load) body() map[string]any {
 	}
 }
 
-// workload is the load by worker, and how many workers it would take.
+// workload returns the load of each worker and an estimate of the number of workers needed.
 func (c *Controller) workload(term *controller.Term) map[string]any {
 	var total load
 	workers := []map[string]any{}
@@ -162,22 +162,22 @@ func (c *Controller) workload(term *controller.Term) map[string]any {
 			continue
 		}
 		var own load
-		late := []map[string]any{}
+		laggingPartitions := []map[string]any{}
 		for _, p := range worker.Partitions {
 			rate := rateOf(term, worker, p)
 			own.add(rate)
 			total.add(rate)
 			if lag, ok := term.Lagging(p); ok {
-				one := lagBody(lag)
-				one["topicName"], one["partitionId"] = p.Topic, p.Partition
-				late = append(late, one)
+				entry := lagBody(lag)
+				entry["topicName"], entry["partitionId"] = p.Topic, p.Partition
+				laggingPartitions = append(laggingPartitions, entry)
 			}
 		}
-		if len(late) > 0 {
+		if len(laggingPartitions) > 0 {
 			lagging++
 		}
 		workers = append(workers, map[string]any{
-			"workerId": worker.ID, "numberOfTopicPartitions": len(worker.Partitions), "totalWorkload": own.body(), "laggingTopicPartition": late,
+			"workerId": worker.ID, "numberOfTopicPartitions": len(worker.Partitions), "totalWorkload": own.body(), "laggingTopicPartition": laggingPartitions,
 		})
 	}
 	expected := 1
