@@ -11,20 +11,21 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// TestClusterIsSteeredFromThePage presses the buttons of a real controller's page; workers and brokers tell what came of it.
+// TestWebUIControlsCluster clicks the buttons in the web UI of a real controller, and checks the effects on the workers
+// and brokers.
 func TestClusterIsSteeredFromThePage(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	chromium := testkit.Browser(t)
 	l, b, workers := crew(t, 2)
 	d := &desk{lab: l, boss: b, topic: "steered"}
-	press := func(view string, what ...string) {
-		act := exec.CommandContext(t.Context(), "node", append([]string{"../ui/act.mjs", b.base + "/ui/#/" + view}, what...)...)
+	press := func(view string, args ...string) {
+		act := exec.CommandContext(t.Context(), "node", append([]string{"../ui/act.mjs", b.base + "/ui/#/" + view}, args...)...)
 		act.Env = append(os.Environ(), "CHROMIUM="+chromium)
 		out, err := act.CombinedOutput()
 		require.NoError(t, err, string(out))
 	}
-	secondHasBoth := func(state string) {
+	awaitSecondWorker := func(state string) {
 		require.Eventually(t, func() bool {
 			states, _ := shown(t, workers[1].api(t), d.topic)
 			return slices.Equal(states, []string{state, state})
@@ -38,10 +39,10 @@ func TestClusterIsSteeredFromThePage(t *testing.T) {
 	d.awaitCopied(t, 100)
 
 	press("workers", "Drain w_1")
-	secondHasBoth("mirroring")
+	awaitSecondWorker("mirroring")
 
 	press("topics/steered", "Pause steered")
-	secondHasBoth("paused")
+	awaitSecondWorker("paused")
 	d.load(t, 100, 100)
 
 	press("topics/steered", "Resume steered")

@@ -1,37 +1,37 @@
-// What a browser must see of each page. One line a check: its name, a tab, and what was wrong with it (nothing: all is well).
+// Browser checks for the web UI. Each check prints one line: its name, a tab, and the error message (empty on success).
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { launch } from "./launch.mjs";
 
-const { DEMO, CLUSTER, TROUBLE, STANDBY, LEADERLESS, WORKER, MANY, PRIVATE, CAUSEWAY_PICTURES } = process.env;
-const only = new RegExp(process.env.CAUSEWAY_CHECKS ?? ""); // of their names, for who works on the page
-const patience = 60_000; // a machine under load is slow
+const { DEMO, CLUSTER, UNHEALTHY, STANDBY, LEADERLESS, WORKER, MANY, PRIVATE, CAUSEWAY_PICTURES } = process.env;
+const only = new RegExp(process.env.CAUSEWAY_CHECKS ?? ""); // runs only the checks whose names match
+const timeoutMs = 60_000; // generous, for overloaded CI machines
 
 const browser = await launch();
 
-const desk = { width: 1280, height: 800 };
+const desktop = { width: 1280, height: 800 };
 const phone = { width: 390, height: 844 };
 
-// Opens a page of its own, has it looked at, and fails for anything that the browser complains of or that is asked of another host.
-async function check(name, site, hash, look, { viewport = desk, colorScheme = "light" } = {}) {
+// Runs one check in a new browser context. The check also fails on a console error or a request to another host.
+async function check(name, site, hash, run, { viewport = desktop, colorScheme = "light" } = {}) {
   if (!only.test(name)) return;
   const context = await browser.newContext({ viewport, colorScheme, reducedMotion: "reduce" });
   const page = await context.newPage();
-  page.setDefaultTimeout(patience);
-  const complaints = [];
-  const expected = (text) => / (401|404|409|422|503) /.test(text) || text.includes("ERR_FAILED"); // refusals that the page itself tells of
-  page.on("console", (m) => m.type() === "error" && !expected(m.text()) && complaints.push(m.text()));
-  page.on("pageerror", (e) => complaints.push(e.message));
-  page.on("request", (r) => r.url().startsWith(site) || r.url().startsWith("data:") || complaints.push("asked elsewhere: " + r.url()));
-  let fault = "";
+  page.setDefaultTimeout(timeoutMs);
+  const errors = [];
+  const expected = (text) => / (401|404|409|422|503) /.test(text) || text.includes("ERR_FAILED"); // request errors that the checks provoke
+  page.on("console", (m) => m.type() === "error" && !expected(m.text()) && errors.push(m.text()));
+  page.on("pageerror", (e) => errors.push(e.message));
+  page.on("request", (r) => r.url().startsWith(site) || r.url().startsWith("data:") || errors.push("request to another host: " + r.url()));
+  let failure = "";
   try {
     await page.goto(`${site}/ui/#/${hash}`);
-    await look(page);
-    assert.deepEqual(complaints, []);
+    await run(page);
+    assert.deepEqual(errors, []);
   } catch (err) {
-    fault = String(err.message ?? err);
+    failure = String(err.message ?? err);
   }
-  console.log(name + "\t" + fault.replaceAll("\n", "\\n"));
+  console.log(name + "\t" + failure.replaceAll("\n", "\\n"));
   await context.close();
 }
 
@@ -40,13 +40,13 @@ const dialog = (page) => page.getByRole("dialog");
 const fill = (page, field, text) => dialog(page).getByLabel(field, { exact: true }).fill(text);
 const press = (page, name, exact = true) => page.getByRole("button", { name, exact }).click();
 const fits = async (page) => {
-  const { wide, room } = await page.evaluate(() => ({ wide: document.documentElement.scrollWidth, room: innerWidth }));
-  assert.ok(wide <= room, `the page is ${wide} px wide, the screen ${room}`);
+  const { pageWidth, viewportWidth } = await page.evaluate(() => ({ pageWidth: document.documentElement.scrollWidth, viewportWidth: innerWidth }));
+  assert.ok(pageWidth <= viewportWidth, `the page is ${pageWidth} px wide, but the viewport is only ${viewportWidth} px`);
 };
 
 await check("a live mirror: rates, events, topics", DEMO, "", async (page) => {
-  await see(page, /All is well: \d+ partitions/);
-  await page.waitForFunction(() => /[1-9]\d* \/s/.test(document.querySelector(".figures")?.textContent ?? ""));
+  await see(page, /Healthy: \d+ partitions/);
+  await page.waitForFunction(() => /[1-9]\d* \/s/.test(document.querySelector(".stats")?.textContent ?? ""));
   await see(page, "topic_discovered");
   await page.getByRole("navigation", { name: "Views" }).getByRole("link", { name: "Topics" }).click();
   await page.locator("tbody tr").first().waitFor();
@@ -57,40 +57,40 @@ await check("a live mirror: pause and resume", DEMO, "topics", async (page) => {
   await page.getByRole("button", { name: /^Pause/ }).click();
   await dialog(page).getByRole("button", { name: "Pause" }).click();
   await see(page, /is paused\./);
-  await page.locator(".verdict.odd", { hasText: "paused by an operator" }).waitFor();
+  await page.locator(".health.warn", { hasText: "paused by an operator" }).waitFor();
   await page.getByRole("button", { name: /^Resume/ }).click();
   await dialog(page).getByRole("button", { name: "Resume" }).click();
-  await page.locator(".verdict.good").waitFor();
+  await page.locator(".health.good").waitFor();
 });
 
-await check("a live mirror: what it can't do it says", DEMO, "topics", async (page) => {
+await check("a live mirror: a rejected action shows the error", DEMO, "topics", async (page) => {
   await page.locator("tbody th a").first().click();
-  await page.getByLabel("Actions of partition 0").click();
+  await page.getByLabel("Actions for partition 0").click();
   await page.getByRole("button", { name: /^Reset .*-0$/ }).click();
   await fill(page, "To", "earliest");
   await dialog(page).getByRole("button", { name: "Reset" }).click();
-  await see(page, /Refused \(409\)/);
+  await see(page, /Rejected \(409\)/);
 });
 
-await check("trouble is seen at once", CLUSTER, "", async (page) => {
-  await page.locator(".verdict.bad", { hasText: "1 halted, 2 degraded" }).waitFor();
-  const row = page.locator(".trouble li", { hasText: "topic-0001-2" });
+await check("the overview lists halted and degraded partitions", CLUSTER, "", async (page) => {
+  await page.locator(".health.bad", { hasText: "1 halted, 2 degraded" }).waitFor();
+  const row = page.locator(".problems li", { hasText: "topic-0001-2" });
   await row.getByText("MESSAGE_TOO_LARGE").waitFor();
   await see(page, "partition_halted");
   await see(page, "mirror-3");
 });
 
-await check("a write needs the token, and says so", CLUSTER, "", async (page) => {
+await check("a write prompts for the token", CLUSTER, "", async (page) => {
   await press(page, "Retry topic-0001-2");
   await press(page, "Retry");
-  await see(page, "This server changes nothing without its token.");
+  await see(page, "This action requires the API token.");
   await fill(page, "Token", "wrong");
   await press(page, "Retry");
-  await see(page, "The server does not take this token.");
+  await see(page, "The server rejected this token.");
   await fill(page, "Token", "s3cret");
   await press(page, "Retry");
-  await see(page, "topic-0001-2 is being tried.");
-  await page.locator(".verdict.odd", { hasText: "2 degraded" }).waitFor();
+  await see(page, "Retrying topic-0001-2.");
+  await page.locator(".health.warn", { hasText: "2 degraded" }).waitFor();
   assert.ok(!(await page.content()).includes("s3cret"));
 });
 
@@ -104,19 +104,19 @@ await check("protected reads prompt for the token", PRIVATE, "topics", async (pa
   assert.ok(!(await page.content()).includes("s3cret"));
 });
 
-// The token is given once; the next writes of this page have it.
+// Enters the token and submits the dialog. Later writes from the same page reuse the token.
 const withToken = async (page) => {
   await fill(page, "Token", "s3cret");
   await dialog(page).locator("button[type=submit]").click();
 };
 
-await check("a cluster is changed", CLUSTER, "topics", async (page) => {
+await check("add, move, reset and remove", CLUSTER, "topics", async (page) => {
   await press(page, "Add a topic");
   await fill(page, "Topic", "audit");
   await press(page, "Add");
   await withToken(page);
   await page.getByRole("link", { name: "audit" }).click();
-  await page.getByLabel("Actions of partition 1").click();
+  await page.getByLabel("Actions for partition 1").click();
   await press(page, "Move audit-1");
   await dialog(page).getByLabel("Worker", { exact: true }).selectOption("mirror-2");
   await press(page, "Move");
@@ -124,17 +124,17 @@ await check("a cluster is changed", CLUSTER, "topics", async (page) => {
   await press(page, "Reset audit-1");
   await fill(page, "To", "nowhere");
   await press(page, "Reset");
-  await see(page, /Refused \(422\)/);
+  await see(page, /Rejected \(422\)/);
   await fill(page, "To", "latest");
   await press(page, "Reset");
   await press(page, "Remove audit");
   await press(page, "Remove");
   await see(page, "is not mirrored here");
   await page.getByRole("link", { name: "Events", exact: true }).click();
-  await see(page, "an operator has set the position: latest");
+  await see(page, "offset reset by an operator: latest");
 });
 
-await check("workers are drained, and what moved is told", CLUSTER, "workers", async (page) => {
+await check("drain and enable a worker, and list rebalances", CLUSTER, "workers", async (page) => {
   await press(page, "Drain mirror-2");
   await press(page, "Drain");
   await withToken(page);
@@ -142,38 +142,38 @@ await check("workers are drained, and what moved is told", CLUSTER, "workers", a
   await press(page, "Enable mirror-2");
   await press(page, "Enable");
   await page.getByRole("button", { name: "Drain mirror-2" }).waitFor();
-  await see(page, "worker mirror-4 left or was lost");
-  const moves = page.locator(".event", { hasText: "rebalance_started" }).last().locator(".why");
+  await see(page, "worker mirror-4 left the cluster");
+  const moves = page.locator(".event", { hasText: "rebalance_started" }).last().locator(".reason");
   assert.deepEqual((await moves.allTextContents()).slice(-1), ["topic-0002-3 from mirror-1 to mirror-3 (balance)"]);
   assert.equal(await moves.count(), 4);
   await press(page, "Rebalance");
   await dialog(page).getByRole("button", { name: "Rebalance" }).click();
-  await see(page, "2 partitions get another owner"); // comes by itself
+  await see(page, "reassigning 2 partitions"); // appears without a reload
 });
 
-await check("topics are sorted and filtered, and the address says so", CLUSTER, "topics?filter=paused", async (page) => {
+await check("the URL holds the sort order and the filter", CLUSTER, "topics?filter=paused", async (page) => {
   await page.getByRole("link", { name: "topic-0005" }).waitFor();
   assert.equal(await page.locator("tbody tr").count(), 1);
   await page.getByLabel("Filter").fill("");
   await page.getByRole("link", { name: "topic-0000" }).waitFor();
-  await page.getByRole("button", { name: /^Behind/ }).click();
+  await page.getByRole("button", { name: /^Lag time/ }).click();
   await page.locator("tbody tr").first().getByRole("link", { name: "topic-0001" }).waitFor();
   assert.match(page.url(), /sort=-lag_seconds/);
   await page.goBack();
   await page.locator("tbody tr").first().getByRole("link", { name: "topic-0000" }).waitFor();
 });
 
-await check("a lag that is not known is not 0", CLUSTER, "topics/topic-0006", async (page) => {
+await check("an unknown lag is not shown as 0", CLUSTER, "topics/topic-0006", async (page) => {
   const row = page.locator("tr:has(td[data-label=Lag])").first();
   await row.waitFor();
-  assert.deepEqual(await row.locator("td[data-label=Lag], td[data-label=Behind]").allTextContents(), ["unknown", "unknown"]);
+  assert.deepEqual(await row.locator("td[data-label=Lag], td[data-label='Lag time']").allTextContents(), ["unknown", "unknown"]);
 });
 
-await check("by keyboard alone", CLUSTER, "", async (page) => {
+await check("keyboard navigation", CLUSTER, "", async (page) => {
   await see(page, "Needs attention");
   const focused = () => page.evaluate(() => document.activeElement.textContent.trim());
   await page.keyboard.press("Tab");
-  assert.equal(await focused(), "To the content");
+  assert.equal(await focused(), "Skip to content");
   for (let i = 0; i < 40 && (await page.evaluate(() => document.activeElement.getAttribute("href"))) !== "#/workers"; i++) await page.keyboard.press("Tab");
   await page.keyboard.press("Enter");
   await page.getByRole("button", { name: "Drain mirror-1" }).waitFor();
@@ -186,7 +186,7 @@ await check("by keyboard alone", CLUSTER, "", async (page) => {
   assert.equal(await focused(), "Drain");
 });
 
-await check("a standby serves the whole page", STANDBY, "topics", async (page) => {
+await check("a standby serves the whole UI", STANDBY, "topics", async (page) => {
   await press(page, "Add a topic");
   await fill(page, "Topic", "forwarded");
   await press(page, "Add");
@@ -194,12 +194,12 @@ await check("a standby serves the whole page", STANDBY, "topics", async (page) =
   assert.equal(await page.getByRole("link", { name: /leader/ }).count(), 0);
 });
 
-await check("without a leader the page shows no totals", LEADERLESS, "", async (page) => {
-  await page.locator(".verdict.bad", { hasText: "leading controller" }).waitFor();
-  assert.equal(await page.locator(".figures").count(), 0);
+await check("without a leader the UI shows no totals", LEADERLESS, "", async (page) => {
+  await page.locator(".health.bad", { hasText: "leading controller" }).waitFor();
+  assert.equal(await page.locator(".stats").count(), 0);
 });
 
-// Changes the route in every response to /api/v1/status.
+// Overrides fields of the route in every response from /api/v1/status.
 const changeRoute = (page, change) =>
   page.route(/\/api\/v1\/status/, async (r) => {
     const status = await (await r.fetch()).json();
@@ -208,50 +208,50 @@ const changeRoute = (page, change) =>
 
 await check("an outage shows its reason and no lag", WORKER, "", async (page) => {
   await changeRoute(page, { state: "degraded", reason: "source: connection refused", unreachable: "source", lag_records: -1 });
-  await page.locator(".verdict.bad", { hasText: "degraded: source: connection refused" }).waitFor();
-  await page.locator(".figure", { hasText: /Lag\s*unknown/ }).waitFor();
+  await page.locator(".health.bad", { hasText: "degraded: source: connection refused" }).waitFor();
+  await page.locator(".stat", { hasText: /Lag\s*unknown/ }).waitFor();
   await page.getByText("The lag is unknown.").waitFor({ timeout: 10_000 });
-  assert.equal(await page.getByText(/has everything|No topic is behind/).count(), 0);
+  assert.equal(await page.getByText(/caught up|All topics lag by less/).count(), 0);
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
 await check("a degraded partition that is not listed yet is counted", WORKER, "", async (page) => {
   await changeRoute(page, { partitions: { mirroring: 5, degraded: 1 } });
-  const line = page.locator(".trouble li", { hasText: "degraded" });
+  const line = page.locator(".problems li", { hasText: "degraded" });
   assert.match(await line.textContent(), /1 partition is degraded/);
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
 await check("idle rates are 0", WORKER, "", async (page) => {
   await changeRoute(page, { records_per_second: 1.2e-24, bytes_per_second: 3e-20, spilled_bytes: 1 });
-  await page.locator(".figure", { hasText: "Spilled" }).waitFor();
-  assert.match(await page.locator(".figures").textContent(), /Records\s*0 \/s\s*Bytes\s*0 B\/s/);
+  await page.locator(".stat", { hasText: "Spilled" }).waitFor();
+  assert.match(await page.locator(".stats").textContent(), /Records\s*0 \/s\s*Bytes\s*0 B\/s/);
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("a worker offers no changes", WORKER, "topics/topic-0000", async (page) => {
+await check("a worker offers no actions", WORKER, "topics/topic-0000", async (page) => {
   await page.locator("tbody tr").first().waitFor();
   assert.equal(await page.getByRole("button", { name: /Pause/ }).count(), 0);
   assert.equal(await page.locator("details.menu").count(), 0);
 });
 
-await check("what is spilled is shown", WORKER, "", async (page) => {
+await check("spilled bytes are shown", WORKER, "", async (page) => {
   await page.route(/\/api\/v1\/(status|partitions)/, async (r) => {
     const response = await r.fetch();
     await r.fulfill({ contentType: "application/json", body: (await response.text()).replaceAll('"spilled_bytes":0', '"spilled_bytes":2500000') });
   });
-  await page.locator(".figure", { hasText: /Spilled\s*2\.5 MB/ }).waitFor();
+  await page.locator(".stat", { hasText: /Spilled\s*2\.5 MB/ }).waitFor();
   await page.goto(`${WORKER}/ui/#/topics/topic-0000`);
   await see(page, "2.5 MB spilled to disk");
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("a process that does not answer is told of", WORKER, "", async (page) => {
-  await see(page, "All is well");
+await check("an unreachable server is reported", WORKER, "", async (page) => {
+  await see(page, "Healthy");
   await page.route("**/api/v1/**", (r) => r.abort());
-  await see(page, /No answer: the process can't be reached/);
+  await see(page, /Status unavailable: cannot reach the server/);
   await page.unroute("**/api/v1/**");
-  await see(page, "All is well");
+  await see(page, "Healthy");
 });
 
 for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "topics/topic-0001"], ["workers", "workers"], ["events", "events"]]) {
@@ -265,32 +265,59 @@ for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "t
 await check("2,000 topics with 20,000 partitions", MANY, "topics", async (page) => {
   await page.locator("tbody tr").first().waitFor();
   assert.equal(await page.locator("tbody tr").count(), 50);
-  await press(page, "More →");
+  await press(page, "Next →");
   await page.getByRole("link", { name: "topic-0050" }).waitFor();
   await page.getByLabel("Filter").fill("topic-1999");
   await page.locator("tbody th", { hasText: "topic-1999" }).waitFor();
 });
 
-if (CAUSEWAY_PICTURES) await pictures(CAUSEWAY_PICTURES);
+if (CAUSEWAY_PICTURES) await screenshots(CAUSEWAY_PICTURES);
 
-// The pictures of docs/web.md: of the mirror that lives and of the cluster in trouble.
-async function pictures(folder) {
+// Takes the screenshots for the documentation. The overviews show the live demo, and the others show the fake cluster.
+async function screenshots(directory) {
+  const demo = process.env.CAUSEWAY_PICTURES_DEMO ?? DEMO; // a demo that has run long enough to have history
   for (const [name, site, hash, options] of [
-    ["overview", DEMO, "", {}],
-    ["overview-dark", DEMO, "", { colorScheme: "dark" }],
-    ["trouble", TROUBLE, "", {}],
-    ["trouble-phone", TROUBLE, "", { viewport: phone }],
-    ["topics", TROUBLE, "topics", {}],
-    ["topic", TROUBLE, "topics/topic-0001", {}],
-    ["workers", TROUBLE, "workers", {}],
-    ["events", TROUBLE, "events", {}],
+    ["overview", demo, "", {}],
+    ["overview-dark", demo, "", { colorScheme: "dark" }],
+    ["problems", UNHEALTHY, "", {}],
+    ["problems-phone", UNHEALTHY, "", { viewport: phone }],
+    ["topics", UNHEALTHY, "topics", {}],
+    ["topic", UNHEALTHY, "topics/topic-0001", {}],
+    ["workers", UNHEALTHY, "workers", {}],
+    ["events", UNHEALTHY, "events", {}],
   ]) {
-    await check("picture: " + name, site, hash, async (page) => {
+    await check("screenshot: " + name, site, hash, async (page) => {
+      if (site === UNHEALTHY) await fakeHistory(page);
       await page.locator(".panel").first().waitFor();
-      await page.waitForTimeout(Number(process.env.CAUSEWAY_PICTURES_AFTER ?? 4000)); // for a curve of what is live
-      await page.screenshot({ path: join(folder, name + ".png"), fullPage: true });
+      await page.waitForTimeout(4000); // let the charts load
+      await page.screenshot({ path: join(directory, name + ".png"), fullPage: true });
+      await page.unrouteAll({ behavior: "ignoreErrors" });
     }, options);
   }
+}
+
+// Gives the fake cluster 15 minutes of history that ends at its current values. The lag of a stalled partition has
+// grown steadily for lag_seconds, and the partition had a typical throughput before that.
+async function fakeHistory(page) {
+  const { items: partitions } = await (await fetch(UNHEALTHY + "/api/v1/partitions")).json();
+  const ages = Array.from({ length: 90 }, (_, i) => (89 - i) * 10); // seconds
+  const value = (metric, p, age) => {
+    const noise = Math.sin(age * (1 + p.partition + Number(p.topic.slice(-1))));
+    if (metric === "bytes_per_second") return (age > p.lag_seconds ? 40_000 : p.bytes_per_second) * (1 + noise / 10);
+    return p.lag_seconds > 1 && age < p.lag_seconds ? p.lag_records * (1 - age / p.lag_seconds) : 10 + 5 * noise;
+  };
+  const series = (metric, topic) =>
+    ages.map((age) => partitions.reduce((sum, p) => sum + (!topic || p.topic === topic ? value(metric, p, age) : 0), 0));
+  await page.route(/\/api\/v1\/history/, (r) => {
+    const query = new URL(r.request().url()).searchParams;
+    const values = series(query.get("metric"), query.get("topic"));
+    return r.fulfill({ json: { items: values.map((v, i) => ({ time: new Date(Date.now() - ages[i] * 1000), value: v })) } });
+  });
+  await page.route(/\/api\/v1\/topics\?.*trend=/, async (r) => {
+    const list = await (await r.fetch()).json();
+    await r.fulfill({ json: { ...list, items: list.items.map((t) => ({ ...t, trend: series("lag_records", t.topic) })) } });
+  });
+  await page.reload();
 }
 
 await browser.close();

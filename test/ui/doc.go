@@ -1,7 +1,8 @@
-// Package ui holds the tests of the page below /ui/ in a real browser: Chromium, driven by playwright-core from Node. The page is looked at
-// beside a live mirror (causeway demo), and beside the API's own server with a cluster that a test makes up: workers, trouble, a token, thousands
-// of topics. There is nothing in it but tests.
+// Package ui tests the web UI in Chromium, driven by playwright-core. It contains only tests. They run against a live
+// mirror (causeway demo), and against the real API server with a fake cluster that has workers, failing partitions, a
+// token and thousands of topics.
 //
-// Where Chromium, Node or what npm installs is missing the tests are skipped with a loud line, unless CAUSEWAY_REQUIRE_BROWSER=1 makes that a
-// failure. CAUSEWAY_PICTURES=FOLDER has the pictures of docs/web.md taken, too.
+// If Chromium, Node.js or the npm packages are missing, the tests are skipped with a warning. Set
+// CAUSEWAY_REQUIRE_BROWSER=1 to make them fail instead. Set CAUSEWAY_PICTURES to a directory to also take the
+// screenshots for docs/web.md.
 package ui

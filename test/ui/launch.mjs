@@ -1,4 +1,4 @@
-// Starts Chromium, without a download: the system's, driven by the playwright-core that npm ci put below ui.
+// Launches the system's Chromium with the playwright-core package from internal/api/ui. Nothing is downloaded.
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,5 +8,5 @@ const { chromium } = createRequire(join(dirname(fileURLToPath(import.meta.url)),
 export const launch = () =>
   chromium.launch({
     executablePath: process.env.CHROMIUM,
-    args: [...(process.getuid() === 0 ? ["--no-sandbox"] : []), "--disable-gpu"], // root can have no sandbox
+    args: [...(process.getuid() === 0 ? ["--no-sandbox"] : []), "--disable-gpu"], // the sandbox does not work as root
   });

@@ -1,5 +1,5 @@
-// Opens the topics of a site anew for each of ROUNDS, and prints for each the milliseconds until something was painted, until the topics were there,
-// and until the next page of them was.
+// Loads the topic list of SITE with an empty cache, ROUNDS times. Each round prints three times in milliseconds: until
+// the first paint, until the topics appear, and from a click on Next until the next page appears.
 import { launch } from "./launch.mjs";
 
 const { SITE, ROUNDS } = process.env;
@@ -10,7 +10,7 @@ for (let i = 0; i < Number(ROUNDS); i++) {
   await page.addInitScript(() => {
     const watch = new MutationObserver(() => {
       if (!globalThis.listed && document.querySelector("tbody tr")) globalThis.listed = performance.now();
-      if (!globalThis.turned && document.querySelector("tbody a")?.textContent === "topic-0050") globalThis.turned = performance.now();
+      if (!globalThis.nextPage && document.querySelector("tbody a")?.textContent === "topic-0050") globalThis.nextPage = performance.now();
     });
     watch.observe(document, { childList: true, subtree: true, characterData: true });
   });
@@ -21,13 +21,13 @@ for (let i = 0; i < Number(ROUNDS); i++) {
     [...document.querySelectorAll(".pager button")].at(-1).click();
     return at;
   });
-  await page.waitForFunction(() => globalThis.turned);
-  const [painted, listed, turned] = await page.evaluate(() => [
+  await page.waitForFunction(() => globalThis.nextPage);
+  const [painted, listed, nextPage] = await page.evaluate(() => [
     performance.getEntriesByName("first-contentful-paint")[0].startTime,
     globalThis.listed,
-    globalThis.turned,
+    globalThis.nextPage,
   ]);
-  console.log([painted, listed, turned - pressed].join(" "));
+  console.log([painted, listed, nextPage - pressed].join(" "));
   await context.close();
 }
 await browser.close();

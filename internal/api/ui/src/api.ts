@@ -1,4 +1,4 @@
-// The API as this page asks it. Paths are relative to /ui/, so that a proxy may put the whole below a prefix.
+// The REST API client. Paths are relative to /ui/, so the UI also works behind a proxy that adds a path prefix.
 
 export type State = "starting" | "mirroring" | "paused" | "suspended" | "draining" | "halted" | "degraded" | "stopped" | "unassigned";
 
@@ -51,7 +51,7 @@ export interface Partition {
   acked: number;
   committed: number;
   target_end: number;
-  lag_records: number; // -1: not known
+  lag_records: number; // -1 if unknown
   lag_seconds: number;
   records_per_second: number;
   bytes_per_second: number;
@@ -62,7 +62,7 @@ export interface Partition {
   last_error: string;
 }
 
-export interface Happening {
+export interface MirrorEvent {
   id: number;
   time: string;
   type: string;
@@ -93,8 +93,8 @@ export interface History {
   items: { time: string; value: number }[];
 }
 
-/** An answer that is an error: what the server says, or why there was no answer (status 0). */
-export class Refusal extends Error {
+/** An error response from the server, or a network error (status 0). */
+export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
@@ -107,44 +107,44 @@ export class Refusal extends Error {
 /** The API token. It is kept only in the page's memory, so a reload discards it. */
 export const session = { token: "" };
 
-let skew = 0; // milliseconds from this machine's clock to the server's
+let skew = 0; // server clock minus browser clock, in milliseconds
 
-/** The server's time in milliseconds; small differences are none. */
+/** Returns the server's time in milliseconds. A clock skew of up to three seconds is ignored. */
 export const now = (): number => Date.now() + skew;
 
-const patience = 15_000;
+const requestTimeoutMs = 15_000;
 
 async function call(method: string, path: string, init: RequestInit, wait = 0): Promise<Response> {
-  let answer: Response;
-  const limits = [AbortSignal.timeout(patience + wait)];
-  if (init.signal) limits.push(init.signal);
+  let response: Response;
+  const signals = [AbortSignal.timeout(requestTimeoutMs + wait)];
+  if (init.signal) signals.push(init.signal);
   const token = session.token;
   const headers = { ...init.headers, ...(token !== "" && { Authorization: "Bearer " + token }) };
   try {
     // Redirects are not followed, so the token is sent only to the server of this page.
-    answer = await fetch("../api/v1/" + path, { ...init, method, headers, redirect: "error", cache: "no-store", signal: AbortSignal.any(limits) });
+    response = await fetch("../api/v1/" + path, { ...init, method, headers, redirect: "error", cache: "no-store", signal: AbortSignal.any(signals) });
   } catch (err) {
-    throw new Refusal(0, err instanceof DOMException && err.name === "TimeoutError" ? "no answer in time" : "the process can't be reached");
+    throw new ApiError(0, err instanceof DOMException && err.name === "TimeoutError" ? "the request timed out" : "cannot reach the server");
   }
-  const told = Date.parse(answer.headers.get("Date") ?? "");
-  if (!Number.isNaN(told)) skew = Math.abs(told - Date.now()) > 3000 ? told - Date.now() : 0;
-  if (answer.ok) return answer;
-  let message = `${answer.status} ${answer.statusText}`;
+  const serverTime = Date.parse(response.headers.get("Date") ?? "");
+  if (!Number.isNaN(serverTime)) skew = Math.abs(serverTime - Date.now()) > 3000 ? serverTime - Date.now() : 0;
+  if (response.ok) return response;
+  let message = `${response.status} ${response.statusText}`;
   try {
-    message = ((await answer.json()) as { message: string }).message;
+    message = ((await response.json()) as { message: string }).message;
   } catch {
-    // A proxy's answer need not be JSON.
+    // An error response from a proxy may not be JSON.
   }
-  throw new Refusal(answer.status, message, token !== "");
+  throw new ApiError(response.status, message, token !== "");
 }
 
-/** Reads; `wait` is how long in milliseconds the server may keep the answer back by what was asked. */
+/** Sends a GET request. For a long poll, `wait` extends the timeout by that many milliseconds. */
 export async function read<T>(path: string, signal?: AbortSignal, wait = 0): Promise<T> {
-  const answer = await call("GET", path, { signal: signal ?? null }, wait);
-  return (await answer.json()) as T;
+  const response = await call("GET", path, { signal: signal ?? null }, wait);
+  return (await response.json()) as T;
 }
 
-/** Changes something. The token goes along if there is one. */
+/** Sends a write request, with the token if one has been entered. */
 export async function write(method: string, path: string, body: unknown): Promise<void> {
   const headers: Record<string, string> = {};
   if (body !== undefined) headers["Content-Type"] = "application/json";

@@ -1,30 +1,30 @@
-// A metric over time.
+// A time series chart of one metric.
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { type History, now } from "./api";
 import { minute } from "./format";
-import { type Moment, seen, usePoll } from "./live";
+import { type RouteSample, recentSamples, usePoll } from "./polling";
 
 interface Props {
   metric: "lag_records" | "lag_seconds" | "records_per_second" | "bytes_per_second";
   topic?: string;
   name: string;
   format: (n: number) => string;
-  live?: (m: Moment) => number; // of the whole route: goes on where the server's samples end
+  live?: (m: RouteSample) => number; // route charts only: adds points after the server's last sample
 }
 
 const height = 150;
 const span = 15 * 60;
 const scale = Array.from({ length: 13 }, (_, k) => [1, 2, 2.5, 5].map((m) => m * 10 ** k)).flat();
-const steps = scale.filter(Number.isInteger); // half a record would be written as one
+const steps = scale.filter(Number.isInteger); // integer ticks only, because fractions would be rounded in the labels
 
-const colour = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue(name);
+const color = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue(name);
 
 function options(p: Props, width: number): uPlot.Options {
-  const grid = { stroke: colour("--line"), width: 1 };
-  const axis = { stroke: colour("--quiet"), grid, ticks: grid, font: "12px system-ui, sans-serif" };
+  const grid = { stroke: color("--line"), width: 1 };
+  const axis = { stroke: color("--quiet"), grid, ticks: grid, font: "12px system-ui, sans-serif" };
   return {
     width,
     height,
@@ -39,13 +39,13 @@ function options(p: Props, width: number): uPlot.Options {
       { ...axis, values: (_u, at) => at.map(p.format), incrs: steps, size: 76, space: 24 },
     ],
     series: [
-      { label: "at", value: (u, at) => newest(u, 0, at, (s) => new Date(s * 1000).toLocaleTimeString("en-GB")) },
-      { label: p.name, stroke: colour("--accent"), fill: colour("--wash"), width: 2, points: { show: false }, value: (u, v) => newest(u, 1, v, p.format) },
+      { label: "Time", value: (u, at) => newest(u, 0, at, (s) => new Date(s * 1000).toLocaleTimeString("en-GB")) },
+      { label: p.name, stroke: color("--accent"), fill: color("--accent-tint"), width: 2, points: { show: false }, value: (u, v) => newest(u, 1, v, p.format) },
     ],
   };
 }
 
-/** The value below the cursor; without one the newest. */
+/** Formats the value under the cursor, or the newest value if the cursor is outside the chart. */
 function newest(u: uPlot, row: number, at: number | null, format: (n: number) => string): string {
   const value = at ?? u.data[row]!.at(-1);
   return value === undefined || value === null ? "–" : format(value);
@@ -60,34 +60,34 @@ function points(p: Props, history: History | undefined): uPlot.AlignedData {
   }
   const last = at.at(-1) ?? 0;
   if (p.live) {
-    for (const m of seen()) {
+    for (const m of recentSamples()) {
       if (m.at <= last) continue;
       const value = p.live(m);
       at.push(m.at);
-      values.push(value < 0 ? null : value); // a lag that is not known is a gap
+      values.push(value < 0 ? null : value); // draw an unknown lag as a gap
     }
   }
   return [at, values];
 }
 
-/** The last 15 minutes of a metric: of the route, or of one topic. */
+/** Charts the last 15 minutes of a metric for the route or for one topic. */
 export function Chart(p: Props): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   const topic = p.topic === undefined ? "" : "&topic=" + encodeURIComponent(p.topic);
-  const { data, fault } = usePoll<History>(`history?metric=${p.metric}&since=15m${topic}`, 10_000);
+  const { data, error } = usePoll<History>(`history?metric=${p.metric}&since=15m${topic}`, 10_000);
   const drawn = points(p, data);
   const at = drawn[0];
   useEffect(() => {
-    const place = box.current!; // the reference is empty before this effect is cleaned up
+    const container = box.current!; // box.current is already null when the cleanup runs
     const dark = matchMedia("(prefers-color-scheme: dark)");
     const draw = (): void => {
       plot.current?.destroy();
-      plot.current = new uPlot(options(p, place.clientWidth), points(p, data), place);
+      plot.current = new uPlot(options(p, container.clientWidth), points(p, data), container);
     };
-    const sizes = new ResizeObserver(() => plot.current?.setSize({ width: place.clientWidth, height }));
+    const sizes = new ResizeObserver(() => plot.current?.setSize({ width: container.clientWidth, height }));
     draw();
-    sizes.observe(place);
+    sizes.observe(container);
     dark.addEventListener("change", draw);
     return () => {
       sizes.disconnect();
@@ -101,7 +101,7 @@ export function Chart(p: Props): JSX.Element {
   return (
     <figure class="chart">
       <div ref={box} role="img" aria-label={`${p.name} over the last 15 minutes; now ${last === undefined || last === null ? "unknown" : p.format(last)}`} />
-      {at.length < 2 && <figcaption class="quiet">{fault ? fault.message : "Samples are taken every 10 s; the first ones are awaited."}</figcaption>}
+      {at.length < 2 && <figcaption class="quiet">{error ? error.message : "Waiting for data. Samples are taken every 10 s."}</figcaption>}
     </figure>
   );
 }

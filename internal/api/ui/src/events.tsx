@@ -1,31 +1,31 @@
-// What happened, newest first, as it happens.
+// The events view: a live list of events, newest first.
 import type { JSX } from "preact";
-import type { Happening } from "./api";
+import type { MirrorEvent } from "./api";
 import { plural } from "./format";
-import type { Answer } from "./live";
-import { EventLine, Missing, Panel } from "./parts";
-import { type Place, setQuery } from "./place";
+import type { PollResult } from "./polling";
+import { EventLine, Placeholder, Panel } from "./components";
+import { type ViewLocation, setQuery } from "./router";
 
 const shown = 200;
 const ranks = ["info", "warning", "error"];
 
-export function Events({ events, place }: { events: Answer<Happening[]>; place: Place }): JSX.Element {
-  const filter = place.query.get("filter") ?? "";
-  const least = place.query.get("severity") ?? "info";
+export function Events({ events, loc }: { events: PollResult<MirrorEvent[]>; loc: ViewLocation }): JSX.Element {
+  const filter = loc.query.get("filter") ?? "";
+  const minSeverity = loc.query.get("severity") ?? "info";
   const text = filter.toLowerCase();
   const all = events.data ?? [];
   const found = all.filter(
-    (e) => ranks.indexOf(e.severity) >= ranks.indexOf(least) && `${e.type} ${e.topic ?? ""} ${e.worker ?? ""} ${e.message} ${e.reason ?? ""}`.toLowerCase().includes(text),
+    (e) => ranks.indexOf(e.severity) >= ranks.indexOf(minSeverity) && `${e.type} ${e.topic ?? ""} ${e.worker ?? ""} ${e.message} ${e.reason ?? ""}`.toLowerCase().includes(text),
   );
   return (
     <Panel title="Events" id="events">
       <div class="filter">
         <label>
-          Filter <input type="search" value={filter} placeholder="type, topic, text" onInput={(e) => setQuery(place, { filter: e.currentTarget.value }, true)} />
+          Filter <input type="search" value={filter} placeholder="type, topic, text" onInput={(e) => setQuery(loc, { filter: e.currentTarget.value }, true)} />
         </label>
         <label>
           Severity{" "}
-          <select value={least} onChange={(e) => setQuery(place, { severity: e.currentTarget.value === "info" ? "" : e.currentTarget.value }, true)}>
+          <select value={minSeverity} onChange={(e) => setQuery(loc, { severity: e.currentTarget.value === "info" ? "" : e.currentTarget.value }, true)}>
             <option value="info">all</option>
             <option value="warning">warnings and errors</option>
             <option value="error">errors</option>
@@ -33,7 +33,7 @@ export function Events({ events, place }: { events: Answer<Happening[]>; place: 
         </label>
         {events.data && <span class="quiet">{found.length > shown ? `the newest ${shown} of ` : ""}{plural(found.length, "event")}</span>}
       </div>
-      {events.fault && <p class="fault">New events are missed at the moment: {events.fault.message}. It is tried again.</p>}
+      {events.error && <p class="error-text">Failed to load new events: {events.error.message}. Retrying.</p>}
       {found.length > 0 ? (
         <ul class="events" aria-live="off">
           {found.slice(0, shown).map((e) => (
@@ -41,7 +41,7 @@ export function Events({ events, place }: { events: Answer<Happening[]>; place: 
           ))}
         </ul>
       ) : (
-        <Missing fault={undefined} empty={events.data && (all.length > 0 ? "None of the newest is like that." : "None since this process started.")} />
+        <Placeholder error={undefined} empty={events.data && (all.length > 0 ? "No recent events match the filter." : "No events since this process started.")} />
       )}
     </Panel>
   );

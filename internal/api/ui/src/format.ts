@@ -1,9 +1,9 @@
-// How numbers and times are written.
+// Formatting of numbers, durations and times.
 
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const significant = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
 
-/** Three significant digits, but at most two decimals: a rate that decays must end at 0. */
+/** Formats three significant digits and at most two decimals, so that a decaying rate eventually shows as 0. */
 const short = (n: number): string => significant.format(Math.round(n * 100) / 100);
 
 function scaled(n: number, step: number, units: string[]): string {
@@ -12,13 +12,13 @@ function scaled(n: number, step: number, units: string[]): string {
   return short(n) + units[i];
 }
 
-/** 9,999 · 12.3 k · 4.56 M; "unknown" below 0. */
+/** Formats a count, such as "9,999", "12.3 k" or "4.56 M". A negative count is "unknown". */
 export function count(n: number): string {
   if (n < 0) return "unknown";
   return n < 10_000 ? whole.format(n) : scaled(n, 1000, ["", " k", " M", " G", " T"]);
 }
 
-/** 1 record · 12.3 k records; "unknown" below 0. */
+/** Formats a record count, such as "1 record" or "12.3 k records". A negative count is "unknown". */
 export const records = (n: number): string => (n < 0 ? "unknown" : `${count(n)} ${n === 1 ? "record" : "records"}`);
 
 export const exact = (n: number): string => (n < 0 ? "unknown" : whole.format(n));
@@ -26,7 +26,7 @@ export const perSecond = (n: number): string => (n > 0 && n < 10 ? short(n) : co
 export const bytes = (n: number): string => scaled(n, 1000, [" B", " kB", " MB", " GB", " TB"]);
 export const bytesPerSecond = (n: number): string => bytes(n) + "/s";
 
-/** 0.4 s · 12 s · 3 min · 2 h 5 min · 4 d. */
+/** Formats a duration, such as "0.4 s", "12 s", "3 min", "2 h 5 min" or "4 d". */
 export function duration(seconds: number): string {
   if (seconds < 1) return seconds <= 0 ? "0 s" : short(Math.round(seconds * 10) / 10) + " s";
   if (seconds < 120) return Math.round(seconds) + " s";
@@ -35,12 +35,12 @@ export function duration(seconds: number): string {
   return Math.floor(seconds / 86_400) + " d";
 }
 
-/** For how long something is behind; of a lag that is not known (-1) nobody can say that it is 0. */
-export const behind = (lag: number, seconds: number): string => (lag < 0 && seconds === 0 ? "unknown" : duration(seconds));
+/** Formats the lag in seconds. If the lag in records is unknown (-1), a time of 0 is shown as "unknown". */
+export const lagTime = (lag: number, seconds: number): string => (lag < 0 && seconds === 0 ? "unknown" : duration(seconds));
 
 const two = (n: number): string => String(n).padStart(2, "0");
 
-/** The browser's time zone; with the date unless it is today's. */
+/** Formats a time in the browser's time zone. The date is omitted for today. */
 export function clock(text: string, today: Date): string {
   const t = new Date(text);
   const time = `${two(t.getHours())}:${two(t.getMinutes())}:${two(t.getSeconds())}`;

@@ -1,7 +1,7 @@
 // The token prompt for a server that requires the token for reads.
 import type { JSX } from "preact";
 import { session } from "./api";
-import { refresh } from "./live";
+import { refresh } from "./polling";
 
 /** Prompts for the token. `rejected` is true if the server rejected the token of the last request. */
 export function Login({ rejected }: { rejected: boolean }): JSX.Element {
@@ -19,7 +19,7 @@ export function Login({ rejected }: { rejected: boolean }): JSX.Element {
         <input id="login-token" name="token" type="password" autocomplete="off" required pattern="\s*[!-~]+\s*" aria-describedby="login-hint" />
         <small id="login-hint">The token is kept in memory until this page is closed or reloaded.</small>
       </div>
-      <p class="fault" role="alert">
+      <p class="error-text" role="alert">
         {rejected ? "The server rejected this token." : ""}
       </p>
       <button type="submit" class="main">

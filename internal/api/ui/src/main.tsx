@@ -1,17 +1,17 @@
-// The page: who answers, how it is, and the view that the address names.
+// The application shell: header, health banner, footer, and the view that the URL selects.
 import type { JSX } from "preact";
 import { render } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { Actions } from "./action";
+import { ActionDialog } from "./dialog";
 import type { List, Status, Worker } from "./api";
 import { Events } from "./events";
 import { duration, plural } from "./format";
-import { type Answer, useEvents, usePoll, useStatus } from "./live";
+import { type PollResult, useEvents, usePoll, useStatus } from "./polling";
 import { Login } from "./login";
 import { Overview } from "./overview";
-import { clusters } from "./picture";
-import { Missing, troubled } from "./parts";
-import { type Place, usePlace } from "./place";
+import { clusters } from "./diagram";
+import { Placeholder, attentionStates } from "./components";
+import { type ViewLocation, useLocation } from "./router";
 import "./style.css";
 import { Topic } from "./topic";
 import { Topics } from "./topics";
@@ -26,11 +26,11 @@ const views: [string, string][] = [
 ];
 
 function Page(): JSX.Element {
-  const place = usePlace();
-  const { data: status, fault, since } = useStatus();
-  const locked = fault?.status === 401;
-  const view = place.path[0] ?? "";
-  const title = place.path[1] ?? views.find(([path]) => path === view)?.[1] ?? "Nothing here";
+  const loc = useLocation();
+  const { data: status, error, since } = useStatus();
+  const locked = error?.status === 401;
+  const view = loc.path[0] ?? "";
+  const title = loc.path[1] ?? views.find(([path]) => path === view)?.[1] ?? "Not found";
   const heading = useRef<HTMLHeadingElement>(null);
   const first = useRef(true);
   const [source, target] = status ? clusters(status.route.name) : ["", ""];
@@ -38,13 +38,13 @@ function Page(): JSX.Element {
     document.title = `${title} · ${status ? `${source} → ${target} · ` : ""}Causeway`;
   }, [title, source, target]);
   useEffect(() => {
-    if (!first.current) heading.current?.focus(); // who does not see is told where the link led
+    if (!first.current) heading.current?.focus(); // makes screen readers announce the new view
     first.current = false;
   }, [title]);
   return (
     <>
       <a class="skip" href="#main" onClick={(e) => (e.preventDefault(), heading.current?.focus())}>
-        To the content
+        Skip to content
       </a>
       <header class="top">
         <strong class="brand">Causeway</strong>
@@ -63,71 +63,71 @@ function Page(): JSX.Element {
       </header>
       <main id="main">
         {locked ? (
-          <p>This server requires its token to show the route.</p>
+          <p>Enter the API token to view this mirror.</p>
         ) : (
-          <Verdict status={status} silent={fault ? `${fault.message}; the last answer came ${duration((now() - since) / 1000)} ago` : ""} />
+          <HealthBanner status={status} loadError={error ? `${error.message}; last updated ${duration((now() - since) / 1000)} ago` : ""} />
         )}
-        <h1 ref={heading} tabIndex={-1} class={place.path.length > 1 ? undefined : "unseen"}>
+        <h1 ref={heading} tabIndex={-1} class={loc.path.length > 1 ? undefined : "visually-hidden"}>
           {title}
         </h1>
-        {locked ? <Login rejected={fault.sentToken} /> : status ? <View status={status} place={place} /> : <Missing fault={undefined} />}
+        {locked ? <Login rejected={error.sentToken} /> : status ? <View status={status} loc={loc} /> : <Placeholder error={undefined} />}
       </main>
       <footer>
-        <a href="../api/v1/openapi.yaml">API</a> <a href="../metrics">Metrics</a> <a href="../readyz">Readiness</a> <a href="licenses.txt">Licences of what this page uses</a>
+        <a href="../api/v1/openapi.yaml">API</a> <a href="../metrics">Metrics</a> <a href="../readyz">Readiness</a> <a href="licenses.txt">Third-party licenses</a>
         {status && (
           <span>
             {status.role} {status.version}
           </span>
         )}
       </footer>
-      <Actions />
+      <ActionDialog />
     </>
   );
 }
 
-/** The one line that says whether all is well. It stands on every view. */
-function Verdict({ status, silent }: { status: Status | undefined; silent: string }): JSX.Element {
-  const [kind, text] = silent ? ["bad", "No answer: " + silent + "."] : status ? judge(status) : ["soon", "Asking …"];
+/** A one-line summary of the route's health. It appears on every view. */
+function HealthBanner({ status, loadError }: { status: Status | undefined; loadError: string }): JSX.Element {
+  const [kind, text] = loadError ? ["bad", "Status unavailable: " + loadError + "."] : status ? healthSummary(status) : ["pending", "Loading…"];
   return (
-    <div class={"verdict " + kind} role="status">
-      <span aria-hidden="true">{{ good: "✓", bad: "✕", soon: "…", odd: "!" }[kind]}</span> {text}
+    <div class={"health " + kind} role="status">
+      <span aria-hidden="true">{{ good: "✓", bad: "✕", pending: "…", warn: "!" }[kind]}</span> {text}
     </div>
   );
 }
 
-function judge(s: Status): [string, string] {
+function healthSummary(s: Status): [string, string] {
   const { route } = s;
   const total = Object.values(route.partitions).reduce((a, b) => a + b, 0);
-  const because = route.reason ? ": " + route.reason : "";
-  if (route.state === "halted" || route.state === "degraded" || route.state === "stopped" || route.state === "suspended") return ["bad", `The route is ${route.state}${because}.`];
-  const wrong = troubled.filter((t) => route.partitions[t]).map((t) => `${route.partitions[t]} ${t}`);
-  if (wrong.length > 0) return [route.partitions.halted ? "bad" : "odd", `Of ${plural(total, "partition")}: ${wrong.join(", ")}.`];
-  if (route.state !== "mirroring") return ["soon", `The route is ${route.state}${because}.`];
+  const reason = route.reason ? ": " + route.reason : "";
+  if (route.state === "halted" || route.state === "degraded" || route.state === "stopped" || route.state === "suspended") return ["bad", `The route is ${route.state}${reason}.`];
+  const problems = attentionStates.filter((t) => route.partitions[t]).map((t) => `${route.partitions[t]} ${t}`);
+  if (problems.length > 0) return [route.partitions.halted ? "bad" : "warn", `Partitions need attention: ${problems.join(", ")} (of ${total}).`];
+  if (route.state !== "mirroring") return ["pending", `The route is ${route.state}${reason}.`];
   const paused = route.partitions.paused ?? 0;
-  if (paused > 0) return ["odd", `${plural(paused, "partition")} of ${total} paused by an operator; nothing else is wrong.`];
-  return ["good", `All is well: ${plural(total, "partition")}.`];
+  if (paused > 0) return ["warn", `${paused} of ${plural(total, "partition")} paused by an operator. No other problems.`];
+  return ["good", `Healthy: ${plural(total, "partition")}.`];
 }
 
-function View({ status, place }: { status: Status; place: Place }): JSX.Element {
+function View({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Element {
   const workers = useWorkers(status);
   const events = useEvents();
-  const [view = "", name] = place.path;
+  const [view = "", name] = loc.path;
   if (view === "") return <Overview status={status} events={events} workers={workers.data ?? []} />;
-  if (view === "topics" && name !== undefined) return <Topic key={name} name={name} status={status} workers={workers.data ?? []} place={place} />;
-  if (view === "topics") return <Topics status={status} place={place} />;
-  if (view === "events") return <Events events={events} place={place} />;
+  if (view === "topics" && name !== undefined) return <Topic key={name} name={name} status={status} workers={workers.data ?? []} loc={loc} />;
+  if (view === "topics") return <Topics status={status} loc={loc} />;
+  if (view === "events") return <Events events={events} loc={loc} />;
   if (view === "workers") return <Workers status={status} workers={workers} events={events} />;
-  return <p>There is no such view.</p>;
+  return <p>This page does not exist.</p>;
 }
 
-/** The workers of the cluster; where there is none, the process itself. */
-function useWorkers(status: Status): Answer<Worker[]> {
-  const { data, fault } = usePoll<List<Worker>>(status.role === "controller" ? "workers?limit=1000" : null);
-  if (status.role === "controller") return { data: data?.items, fault };
+/** Returns the cluster's workers on a controller. A worker or standalone process returns only itself. */
+function useWorkers(status: Status): PollResult<Worker[]> {
+  const { data, error } = usePoll<List<Worker>>(status.role === "controller" ? "workers?limit=1000" : null);
+  if (status.role === "controller") return { data: data?.items, error };
   const { route, leader } = status;
   const partitions = Object.values(route.partitions).reduce((a, b) => a + b, 0);
-  const itself: Worker = { id: leader, state: "active", partitions, records_per_second: route.records_per_second, bytes_per_second: route.bytes_per_second };
-  return { data: [itself], fault: undefined };
+  const thisProcess: Worker = { id: leader, state: "active", partitions, records_per_second: route.records_per_second, bytes_per_second: route.bytes_per_second };
+  return { data: [thisProcess], error: undefined };
 }
 
 render(<Page />, document.getElementById("app")!);

@@ -1,42 +1,42 @@
-// What an operator sees first: is anything wrong, what, and since when.
+// The overview: current problems first, then the route's totals, charts and recent events.
 import type { JSX } from "preact";
-import { Act } from "./action";
-import { type Happening, type List, type Partition, type Status, type Topic, type Worker } from "./api";
+import { ActionButton } from "./dialog";
+import { type MirrorEvent, type List, type Partition, type Status, type Topic, type Worker } from "./api";
 import { Chart } from "./chart";
-import { powers, retryPartition } from "./deeds";
+import { capabilities, retryPartition } from "./actions";
 import { bytes, bytesPerSecond, count, duration, perSecond, plural, records } from "./format";
-import { type Answer, usePoll } from "./live";
-import { Badge, EventLine, Figure, Missing, Panel, StateBar, troubled } from "./parts";
-import { Picture } from "./picture";
+import { type PollResult, usePoll } from "./polling";
+import { Badge, EventLine, Stat, Placeholder, Panel, StateBar, attentionStates } from "./components";
+import { RouteDiagram } from "./diagram";
 
-export function Overview({ status, events, workers }: { status: Status; events: Answer<Happening[]>; workers: Worker[] }): JSX.Element {
+export function Overview({ status, events, workers }: { status: Status; events: PollResult<MirrorEvent[]>; workers: Worker[] }): JSX.Element {
   const { route } = status;
   return (
     <>
-      <Trouble status={status} />
+      <Problems status={status} />
       <Panel title="Route" id="route">
-        <Picture status={status} workers={workers} />
-        <dl class="figures">
-          <Figure name="Lag" value={records(route.lag_records)} />
-          {route.held_back_records > 0 && <Figure name="Held back" value={records(route.held_back_records)} note="by open transactions on the source" />}
-          {route.spilled_bytes > 0 && <Figure name="Spilled" value={bytes(route.spilled_bytes)} note="waits on disk for the target" />}
-          <Figure name="Records" value={perSecond(route.records_per_second)} />
-          <Figure name="Bytes" value={bytesPerSecond(route.bytes_per_second)} note="as they go over the wire, compressed" />
-          <Figure name="Up" value={duration(status.uptime_seconds)} note={`${status.role} ${status.version}`} />
+        <RouteDiagram status={status} workers={workers} />
+        <dl class="stats">
+          <Stat name="Lag" value={records(route.lag_records)} />
+          {route.held_back_records > 0 && <Stat name="Held back" value={records(route.held_back_records)} note="by open transactions on the source" />}
+          {route.spilled_bytes > 0 && <Stat name="Spilled" value={bytes(route.spilled_bytes)} note="on disk, waiting for the target" />}
+          <Stat name="Records" value={perSecond(route.records_per_second)} />
+          <Stat name="Bytes" value={bytesPerSecond(route.bytes_per_second)} note="compressed size" />
+          <Stat name="Uptime" value={duration(status.uptime_seconds)} note={`${status.role} ${status.version}`} />
         </dl>
       </Panel>
       <div class="columns">
         <Panel title="Lag" id="lag">
-          <Chart metric="lag_records" name="records behind" format={count} live={(m) => m.lag} />
+          <Chart metric="lag_records" name="Lag (records)" format={count} live={(m) => m.lag} />
         </Panel>
         <Panel title="Throughput" id="throughput">
-          <Chart metric="bytes_per_second" name="bytes" format={bytesPerSecond} live={(m) => m.bytes} />
+          <Chart metric="bytes_per_second" name="Throughput" format={bytesPerSecond} live={(m) => m.bytes} />
         </Panel>
       </div>
       <div class="columns">
         <Panel title="Partitions" id="partitions">
           <StateBar of={route.partitions} />
-          {route.lag_records < 0 ? <p class="quiet">The lag is unknown.</p> : <Behind />}
+          {route.lag_records < 0 ? <p class="quiet">The lag is unknown.</p> : <HighestLag />}
         </Panel>
         <Panel title="Recent events" id="recent" aside={<a href="#/events">All events</a>}>
           {events.data && events.data.length > 0 ? (
@@ -46,7 +46,7 @@ export function Overview({ status, events, workers }: { status: Status; events: 
               ))}
             </ul>
           ) : (
-            <Missing fault={events.fault} empty={events.data && "None since this process started."} />
+            <Placeholder error={events.error} empty={events.data && "No events since this process started."} />
           )}
         </Panel>
       </div>
@@ -54,23 +54,23 @@ export function Overview({ status, events, workers }: { status: Status; events: 
   );
 }
 
-const shown = 10; // partitions of each kind of trouble
+const maxListed = 10; // partitions listed per state
 
-/** The partitions that need somebody, each with its reason, and the warnings of the route. Nothing, if there are none. */
-function Trouble({ status }: { status: Status }): JSX.Element | null {
-  const kinds = troubled.filter((s) => status.route.partitions[s]);
+/** Lists the partitions that need attention, with their reasons, and the route's warnings. It is hidden if there are none. */
+function Problems({ status }: { status: Status }): JSX.Element | null {
+  const kinds = attentionStates.filter((s) => status.route.partitions[s]);
   const { warnings } = status.route;
   if (kinds.length === 0 && warnings.length === 0) return null;
   return (
-    <Panel title="Needs attention" id="trouble">
-      <ul class="trouble">
+    <Panel title="Needs attention" id="problems">
+      <ul class="problems">
         {kinds.map((s) => (
-          <Kind key={s} state={s} n={status.route.partitions[s] ?? 0} can={powers(status).topics} />
+          <PartitionsInState key={s} state={s} n={status.route.partitions[s] ?? 0} can={capabilities(status).topics} />
         ))}
         {warnings.map((warning) => (
           <li key={warning}>
             <Badge state="warning" />
-            <span class="why">{warning}</span>
+            <span class="reason">{warning}</span>
           </li>
         ))}
       </ul>
@@ -78,10 +78,10 @@ function Trouble({ status }: { status: Status }): JSX.Element | null {
   );
 }
 
-function Kind({ state, n, can }: { state: (typeof troubled)[number]; n: number; can: boolean }): JSX.Element {
-  // A filter finds names, too; in this order those in the state stand first.
+function PartitionsInState({ state, n, can }: { state: (typeof attentionStates)[number]; n: number; can: boolean }): JSX.Element {
+  // The filter also matches topic names. This sort order puts the partitions that are in the state first.
   const order = state === "halted" || state === "degraded" ? "state" : "-state";
-  const { data, fault } = usePoll<List<Partition>>(`partitions?filter=${state}&sort=${order}&limit=${shown}`);
+  const { data, error } = usePoll<List<Partition>>(`partitions?filter=${state}&sort=${order}&limit=${maxListed}`);
   const found = data?.items.filter((p) => p.state === state) ?? [];
   return (
     <>
@@ -91,17 +91,17 @@ function Kind({ state, n, can }: { state: (typeof troubled)[number]; n: number; 
           <a href={"#/topics/" + encodeURIComponent(p.topic)}>
             {p.topic}-{p.partition}
           </a>
-          <span class="why">
-            {p.reason || p.last_error || "no reason is known"}
-            {p.lag_seconds > 0 && `; behind for ${duration(p.lag_seconds)}`}
+          <span class="reason">
+            {p.reason || p.last_error || "unknown reason"}
+            {p.lag_seconds > 0 && `; lagging for ${duration(p.lag_seconds)}`}
             {p.worker && `; on ${p.worker}`}
           </span>
-          {can && state === "halted" && <Act label="Retry" of={`${p.topic}-${p.partition}`} action={() => retryPartition(p)} />}
+          {can && state === "halted" && <ActionButton label="Retry" of={`${p.topic}-${p.partition}`} action={() => retryPartition(p)} />}
         </li>
       ))}
       {!data && (
         <li>
-          <Missing fault={fault} />
+          <Placeholder error={error} />
         </li>
       )}
       {n > found.length && data && (
@@ -114,23 +114,23 @@ function Kind({ state, n, can }: { state: (typeof troubled)[number]; n: number; 
   );
 }
 
-/** The count and the list come from different requests, so the list may have none of the counted partitions. */
+/** Describes the partitions that are counted but not listed. The count and the list come from separate requests, so the list may be empty. */
 function unlisted(state: string, n: number, listed: number): string {
   const rest = `${n - listed === 1 ? "is" : "are"} ${state}`;
   return listed === 0 ? `${plural(n, "partition")} ${rest}` : `and ${count(n - listed)} more that ${rest}`;
 }
 
-/** The topics that are furthest behind. */
-function Behind(): JSX.Element {
-  const { data, fault } = usePoll<List<Topic>>("topics?sort=-lag_seconds&limit=5");
-  const late = data?.items.filter((t) => t.lag_seconds >= 1) ?? [];
-  if (!data) return <Missing fault={fault} />;
-  if (late.length === 0) return <p class="quiet">No topic is behind for a second or more.</p>;
+/** Lists the topics with the highest lag in seconds. */
+function HighestLag(): JSX.Element {
+  const { data, error } = usePoll<List<Topic>>("topics?sort=-lag_seconds&limit=5");
+  const lagging = data?.items.filter((t) => t.lag_seconds >= 1) ?? [];
+  if (!data) return <Placeholder error={error} />;
+  if (lagging.length === 0) return <p class="quiet">All topics lag by less than one second.</p>;
   return (
     <>
-      <h3>Furthest behind</h3>
-      <ul class="behind">
-        {late.map((t) => (
+      <h3>Highest lag</h3>
+      <ul class="lagging">
+        {lagging.map((t) => (
           <li key={t.topic}>
             <a href={"#/topics/" + encodeURIComponent(t.topic)}>{t.topic}</a>
             <span>

@@ -1,58 +1,58 @@
-// All topics: a page of them at a time, sorted and filtered by the server, so that thousands are as quick as ten.
+// The topic list. The server sorts, filters and paginates it, so it stays fast with thousands of topics.
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { Act } from "./action";
+import { ActionButton } from "./dialog";
 import type { List, Status, Topic } from "./api";
-import { addTopic, powers } from "./deeds";
-import { behind, bytesPerSecond, count, exact, perSecond } from "./format";
-import { usePoll } from "./live";
-import { Missing, Pager, Panel, Spark, StateCounts, states } from "./parts";
-import { type Place, setQuery } from "./place";
+import { addTopic, capabilities } from "./actions";
+import { lagTime, bytesPerSecond, count, exact, perSecond } from "./format";
+import { usePoll } from "./polling";
+import { Placeholder, Pager, Panel, Spark, StateCounts, states } from "./components";
+import { type ViewLocation, setQuery } from "./router";
 
 const size = 50;
 
-/** Headers of columns; those with a key can be sorted by. */
+/** Column titles, each with its sort key if the column is sortable. */
 const columns: [string, string?][] = [
   ["Topic", "topic"],
   ["Partitions"],
   ["Lag", "-lag_records"],
-  ["15 min"],
-  ["Behind", "-lag_seconds"],
+  ["Lag (15 min)"],
+  ["Lag time", "-lag_seconds"],
   ["Records", "-records_per_second"],
   ["Bytes", "-bytes_per_second"],
 ];
 
-export function Topics({ status, place }: { status: Status; place: Place }): JSX.Element {
-  const filter = place.query.get("filter") ?? "";
-  const sort = place.query.get("sort") ?? "";
-  const pages = (place.query.get("after") ?? "").split("\n").filter(Boolean); // the cursors that led here
-  const ask = new URLSearchParams({ limit: String(size), trend: "lag_records", filter, sort, after: pages.at(-1) ?? "" });
-  const { data, fault } = usePoll<List<Topic>>("topics?" + ask.toString());
+export function Topics({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Element {
+  const filter = loc.query.get("filter") ?? "";
+  const sort = loc.query.get("sort") ?? "";
+  const pages = (loc.query.get("after") ?? "").split("\n").filter(Boolean); // cursors of the pages visited so far
+  const query = new URLSearchParams({ limit: String(size), trend: "lag_records", filter, sort, after: pages.at(-1) ?? "" });
+  const { data, error } = usePoll<List<Topic>>("topics?" + query.toString());
   return (
-    <Panel title="Topics" id="topics" aside={powers(status).topics && <Act label="Add a topic" action={addTopic} />}>
-      <Filter place={place} value={filter} />
-      {fault && data && <Missing fault={fault} />}
+    <Panel title="Topics" id="topics" aside={capabilities(status).topics && <ActionButton label="Add a topic" action={addTopic} />}>
+      <Filter loc={loc} value={filter} />
+      {error && data && <Placeholder error={error} />}
       {data && data.items.length > 0 ? (
-        <Table place={place} sort={sort} topics={data.items} />
+        <Table loc={loc} sort={sort} topics={data.items} />
       ) : (
-        <Missing fault={fault} empty={data && (filter ? "No topic has this in its name or a partition in this state." : "Nothing is mirrored yet.")} />
+        <Placeholder error={error} empty={data && (filter ? "No topics match the filter." : "No topics are mirrored yet.")} />
       )}
       <Pager
         back={pages.length > 0}
         next={Boolean(data?.next)}
-        onBack={() => setQuery(place, { after: pages.slice(0, -1).join("\n") })}
-        onNext={() => setQuery(place, { after: [...pages, data!.next].join("\n") })}
+        onBack={() => setQuery(loc, { after: pages.slice(0, -1).join("\n") })}
+        onNext={() => setQuery(loc, { after: [...pages, data!.next].join("\n") })}
       />
     </Panel>
   );
 }
 
-function Filter({ place, value }: { place: Place; value: string }): JSX.Element {
+function Filter({ loc, value }: { loc: ViewLocation; value: string }): JSX.Element {
   const [text, setText] = useState(value);
   useEffect(() => setText(value), [value]);
   useEffect(() => {
     if (text === value) return;
-    const typed = setTimeout(() => setQuery(place, { filter: text, after: "" }, true), 200);
+    const typed = setTimeout(() => setQuery(loc, { filter: text, after: "" }, true), 200);
     return () => clearTimeout(typed);
   }, [text]);
   const state = (states as string[]).includes(text) ? text : "";
@@ -74,14 +74,14 @@ function Filter({ place, value }: { place: Place; value: string }): JSX.Element 
   );
 }
 
-function Table({ place, sort, topics }: { place: Place; sort: string; topics: Topic[] }): JSX.Element {
+function Table({ loc, sort, topics }: { loc: ViewLocation; sort: string; topics: Topic[] }): JSX.Element {
   return (
     <div class="scroll">
       <table class="wide">
         <thead>
           <tr>
             {columns.map(([name, key]) => (
-              <Header key={name} name={name} sorts={key} sort={sort} onSort={(to) => setQuery(place, { sort: to, after: "" })} />
+              <Header key={name} name={name} sorts={key} sort={sort} onSort={(to) => setQuery(loc, { sort: to, after: "" })} />
             ))}
           </tr>
         </thead>
@@ -91,7 +91,7 @@ function Table({ place, sort, topics }: { place: Place; sort: string; topics: To
               <th scope="row">
                 <a href={"#/topics/" + encodeURIComponent(t.topic)}>{t.topic}</a>
                 {t.target_topic && t.target_topic !== t.topic && <small>→ {t.target_topic}</small>}
-                {t.origin === "manual" && <small>added by hand</small>}
+                {t.origin === "manual" && <small>added manually</small>}
               </th>
               <td data-label="Partitions" class="whole">
                 <StateCounts of={t.states} />
@@ -99,11 +99,11 @@ function Table({ place, sort, topics }: { place: Place; sort: string; topics: To
               <td data-label="Lag" class="number" title={exact(t.lag_records)}>
                 {count(t.lag_records)}
               </td>
-              <td data-label="15 min">
+              <td data-label="Lag (15 min)">
                 <Spark of={t.trend ?? []} />
               </td>
-              <td data-label="Behind" class="number">
-                {behind(t.lag_records, t.lag_seconds)}
+              <td data-label="Lag time" class="number">
+                {lagTime(t.lag_records, t.lag_seconds)}
               </td>
               <td data-label="Records" class="number">
                 {perSecond(t.records_per_second)}
@@ -119,15 +119,15 @@ function Table({ place, sort, topics }: { place: Place; sort: string; topics: To
   );
 }
 
-/** A column's header: a button if the list can be sorted by it, a second press turns the order around. */
+/** A column header. For a sortable column it is a button, and a second click reverses the order. */
 export function Header(p: { name: string; sorts: string | undefined; sort: string; onSort: (to: string) => void }): JSX.Element {
   if (p.sorts === undefined) return <th scope="col">{p.name}</th>;
   const field = p.sorts.replace("-", "");
   const sorted = p.sort === "" ? (field === "topic" ? "ascending" : "none") : p.sort === field ? "ascending" : p.sort === "-" + field ? "descending" : "none";
-  const turned = p.sort === p.sorts ? (p.sorts.startsWith("-") ? field : "-" + field) : p.sorts;
+  const nextSort = p.sort === p.sorts ? (p.sorts.startsWith("-") ? field : "-" + field) : p.sorts;
   return (
     <th scope="col" aria-sort={sorted}>
-      <button type="button" onClick={() => p.onSort(turned)}>
+      <button type="button" onClick={() => p.onSort(nextSort)}>
         {p.name} <span aria-hidden="true">{sorted === "ascending" ? "▲" : sorted === "descending" ? "▼" : "↕"}</span>
       </button>
     </th>

@@ -1,22 +1,22 @@
-// Who copies what, who left whom, and why.
+// The workers view: the load of each worker, and recent membership changes and rebalances.
 import type { JSX } from "preact";
-import { Act } from "./action";
-import type { Happening, Status, Worker } from "./api";
-import { drainWorker, enableWorker, powers, rebalance } from "./deeds";
+import { ActionButton } from "./dialog";
+import type { MirrorEvent, Status, Worker } from "./api";
+import { drainWorker, enableWorker, capabilities, rebalance } from "./actions";
 import { bytesPerSecond, count, perSecond } from "./format";
-import type { Answer } from "./live";
-import { Badge, EventLine, Missing, Panel } from "./parts";
+import type { PollResult } from "./polling";
+import { Badge, EventLine, Placeholder, Panel } from "./components";
 
-const moves = new Set(["rebalance_started", "rebalance_finished", "worker_joined", "worker_lost", "leader_changed", "lease_lost", "drain_incomplete"]);
+const membershipEvents = new Set(["rebalance_started", "rebalance_finished", "worker_joined", "worker_lost", "leader_changed", "lease_lost", "drain_incomplete"]);
 const shown = 50;
 
-export function Workers({ status, workers, events }: { status: Status; workers: Answer<Worker[]>; events: Answer<Happening[]> }): JSX.Element {
-  const can = powers(status).fleet;
-  const happened = (events.data ?? []).filter((e) => moves.has(e.type)).slice(0, shown);
-  const most = Math.max(1, ...(workers.data ?? []).map((w) => w.partitions));
+export function Workers({ status, workers, events }: { status: Status; workers: PollResult<Worker[]>; events: PollResult<MirrorEvent[]> }): JSX.Element {
+  const can = capabilities(status).workers;
+  const recent = (events.data ?? []).filter((e) => membershipEvents.has(e.type)).slice(0, shown);
+  const maxPartitions = Math.max(1, ...(workers.data ?? []).map((w) => w.partitions));
   return (
     <>
-      <Panel title="Workers" id="workers" aside={can && <Act label="Rebalance" action={rebalance} />}>
+      <Panel title="Workers" id="workers" aside={can && <ActionButton label="Rebalance" action={rebalance} />}>
         {workers.data && workers.data.length > 0 ? (
           <div class="scroll">
             <table class="wide">
@@ -37,7 +37,7 @@ export function Workers({ status, workers, events }: { status: Status; workers: 
                       <Badge state={w.state} />
                     </td>
                     <td data-label="Partitions">
-                      <meter min={0} max={most} value={w.partitions} aria-hidden="true" /> {count(w.partitions)}
+                      <meter min={0} max={maxPartitions} value={w.partitions} aria-hidden="true" /> {count(w.partitions)}
                     </td>
                     <td data-label="Records" class="number">
                       {perSecond(w.records_per_second)}
@@ -47,7 +47,7 @@ export function Workers({ status, workers, events }: { status: Status; workers: 
                     </td>
                     {can && (
                       <td data-label="Actions">
-                        {w.state === "draining" ? <Act label="Enable" of={w.id} action={() => enableWorker(w.id)} /> : <Act label="Drain" of={w.id} action={() => drainWorker(w.id)} />}
+                        {w.state === "draining" ? <ActionButton label="Enable" of={w.id} action={() => enableWorker(w.id)} /> : <ActionButton label="Drain" of={w.id} action={() => drainWorker(w.id)} />}
                       </td>
                     )}
                   </tr>
@@ -56,24 +56,26 @@ export function Workers({ status, workers, events }: { status: Status; workers: 
             </table>
           </div>
         ) : (
-          <Missing fault={workers.fault} empty={workers.data && "No worker has joined this cluster yet."} />
+          <Placeholder error={workers.error} empty={workers.data && "No worker has joined this cluster yet."} />
         )}
         {status.role !== "controller" && (
           <p class="quiet">
-            {status.role === "standalone" ? "One process copies everything." : "This is one worker of a cluster; its controller's page has the others, and what can be changed."}
+            {status.role === "standalone"
+              ? "In standalone mode, this process mirrors all partitions."
+              : "This is one worker of a cluster. Open a controller's web UI to see all workers and to make changes."}
           </p>
         )}
       </Panel>
       {status.role === "controller" && (
         <Panel title="Rebalances" id="rebalances">
-          {happened.length > 0 ? (
+          {recent.length > 0 ? (
             <ul class="events">
-              {happened.map((e) => (
+              {recent.map((e) => (
                 <EventLine key={e.id} of={e} />
               ))}
             </ul>
           ) : (
-            <Missing fault={events.fault} empty={events.data && "Nobody came, went or moved since this process started."} />
+            <Placeholder error={events.error} empty={events.data && "No workers have joined or left, and no partitions have moved, since this process started."} />
           )}
         </Panel>
       )}

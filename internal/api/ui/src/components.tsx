@@ -1,16 +1,16 @@
-// The small parts that all views share.
+// Small components that several views share.
 import type { ComponentChildren, JSX } from "preact";
-import type { Happening, Refusal, State } from "./api";
+import type { MirrorEvent, ApiError, State } from "./api";
 import { clock, count, plural } from "./format";
 import { now } from "./api";
 
-/** States in the order in which they worry. */
+/** Partition states, most severe first. */
 export const states: State[] = ["halted", "degraded", "unassigned", "suspended", "stopped", "starting", "draining", "paused", "mirroring"];
 
-/** What needs somebody, or will soon. */
-export const troubled: State[] = ["halted", "degraded", "unassigned", "suspended"];
+/** The states that need an operator's attention. */
+export const attentionStates: State[] = ["halted", "degraded", "unassigned", "suspended"];
 
-const signs: Record<string, string> = {
+const symbols: Record<string, string> = {
   halted: "✕",
   error: "✕",
   gone: "✕",
@@ -28,11 +28,11 @@ const signs: Record<string, string> = {
   info: "·",
 };
 
-/** A state as sign and word: colour alone tells nobody anything. */
+/** Shows a state as a symbol and a word, so that it does not depend on color alone. */
 export function Badge({ state, n }: { state: string; n?: number | undefined }): JSX.Element {
   return (
     <span class={"badge " + state}>
-      <span aria-hidden="true">{signs[state] ?? "·"}</span> {n !== undefined && count(n) + " "}
+      <span aria-hidden="true">{symbols[state] ?? "·"}</span> {n !== undefined && count(n) + " "}
       {state}
     </span>
   );
@@ -46,7 +46,7 @@ export function StateCounts({ of }: { of: Partial<Record<State, number>> }): JSX
   );
 }
 
-/** Partitions by state: a bar, and the same in words. */
+/** Shows the partition counts by state as a stacked bar with labels. */
 export function StateBar({ of }: { of: Partial<Record<State, number>> }): JSX.Element {
   const shown = states.filter((s) => of[s]);
   return (
@@ -61,9 +61,9 @@ export function StateBar({ of }: { of: Partial<Record<State, number>> }): JSX.El
   );
 }
 
-export function Figure({ name, value, note }: { name: string; value: string; note?: string | undefined }): JSX.Element {
+export function Stat({ name, value, note }: { name: string; value: string; note?: string | undefined }): JSX.Element {
   return (
-    <div class="figure">
+    <div class="stat">
       <dt>{name}</dt>
       <dd>{value}</dd>
       {note !== undefined && <dd class="quiet">{note}</dd>}
@@ -83,25 +83,25 @@ export function Panel({ title, id, children, aside }: { title: string; id: strin
   );
 }
 
-/** What takes the place of something that is not there yet, or could not be had. */
-export function Missing({ fault, empty }: { fault: Refusal | undefined; empty?: string | undefined }): JSX.Element {
-  if (fault) return <p class="fault">{fault.message}</p>;
-  return <p class="quiet">{empty ?? "Asking …"}</p>;
+/** Shows an error, an empty-state message, or a loading message in place of content. */
+export function Placeholder({ error, empty }: { error: ApiError | undefined; empty?: string | undefined }): JSX.Element {
+  if (error) return <p class="error-text">{error.message}</p>;
+  return <p class="quiet">{empty ?? "Loading…"}</p>;
 }
 
-/** What stands below an event: its reason; of a rebalance a line for each kind of move, who gave what to whom and why. */
-function reasons(e: Happening): string[] {
+/** Returns the detail lines of an event. The reason of a rebalance is split into one line per group of moves. */
+function reasons(e: MirrorEvent): string[] {
   if (!e.reason) return [];
   return e.type === "rebalance_started" ? e.reason.split("; ") : [e.reason];
 }
 
-/** One event as a line of a list. */
-export function EventLine({ of: e }: { of: Happening }): JSX.Element {
+/** Renders one event as a list item. */
+export function EventLine({ of: e }: { of: MirrorEvent }): JSX.Element {
   return (
     <li class={"event " + e.severity}>
       <time dateTime={e.time}>{clock(e.time, new Date(now()))}</time>
       <Badge state={e.severity} />
-      <span class="what">
+      <span class="event-text">
         <code>{e.type}</code>{" "}
         {e.topic && (
           <a href={"#/topics/" + encodeURIComponent(e.topic)}>
@@ -112,7 +112,7 @@ export function EventLine({ of: e }: { of: Happening }): JSX.Element {
         {e.message}
         {e.first_offset !== undefined && ` (offsets ${e.first_offset} to ${e.last_offset})`}
         {reasons(e).map((reason) => (
-          <span key={reason} class="why">
+          <span key={reason} class="reason">
             {reason}
           </span>
         ))}
@@ -121,11 +121,11 @@ export function EventLine({ of: e }: { of: Happening }): JSX.Element {
   );
 }
 
-/** A sparkline of numbers, oldest first; null where there is none. */
+/** A sparkline. Values are ordered oldest first, and null is drawn as a gap. */
 export function Spark({ of }: { of: (number | null)[] }): JSX.Element {
   const known = of.filter((v): v is number => v !== null);
   if (known.length < 2) return <span class="quiet">–</span>;
-  const most = Math.max(...known);
+  const max = Math.max(...known);
   const [width, height] = [96, 22];
   let path = "";
   let pen = "M";
@@ -134,26 +134,26 @@ export function Spark({ of }: { of: (number | null)[] }): JSX.Element {
       pen = "M";
       return;
     }
-    path += `${pen}${((i / (of.length - 1)) * width).toFixed(1)} ${(height - 1 - (most > 0 ? v / most : 0) * (height - 3)).toFixed(1)}`;
+    path += `${pen}${((i / (of.length - 1)) * width).toFixed(1)} ${(height - 1 - (max > 0 ? v / max : 0) * (height - 3)).toFixed(1)}`;
     pen = "L";
   });
   return (
-    <svg class="spark" viewBox={`0 0 ${width} ${height}`} role="img" aria-label={`up to ${plural(Math.round(most), "record")} behind in the last 15 minutes`}>
+    <svg class="spark" viewBox={`0 0 ${width} ${height}`} role="img" aria-label={`maximum lag in the last 15 minutes: ${plural(Math.round(max), "record")}`}>
       <path d={path} />
     </svg>
   );
 }
 
-/** The pages of a list: back over the cursors that were used, forth by the answer's. */
+/** Buttons for the previous and next page of a list. */
 export function Pager({ back, next, onBack, onNext }: { back: boolean; next: boolean; onBack: () => void; onNext: () => void }): JSX.Element | null {
   if (!back && !next) return null;
   return (
     <nav class="pager" aria-label="Pages">
       <button type="button" disabled={!back} onClick={onBack}>
-        ← Back
+        ← Previous
       </button>
       <button type="button" disabled={!next} onClick={onNext}>
-        More →
+        Next →
       </button>
     </nav>
   );

@@ -1,34 +1,35 @@
-// What changes something: asked back first, sent with the token if the server wants one, and its result shown.
+// The confirmation dialog for admin actions. It sends the request, prompts for the token if necessary, and shows the
+// result.
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Refusal, session, write } from "./api";
-import { refresh } from "./live";
+import { ApiError, session, write } from "./api";
+import { refresh } from "./polling";
 
 export interface Field {
   name: string;
   label: string;
   hint?: string;
-  options?: string[]; // a choice of these
+  options?: string[]; // shown as a drop-down list
   required?: boolean;
 }
 
 export interface Action {
-  title: string; // a question's worth: "Pause orders"
-  explain: string; // what it does to the mirror
-  verb: string; // on the button
-  grave?: boolean; // it can't simply be undone
+  title: string; // dialog title, such as "Pause orders"
+  description: string; // the effect on the mirror
+  verb: string; // label of the submit button
+  destructive?: boolean; // cannot easily be undone
   method: "POST" | "PUT" | "DELETE";
   path: string;
   fields?: Field[];
   body?: (values: Record<string, string>) => unknown;
-  done: string; // the result in words
+  done: string; // message shown on success
 }
 
 let open: (a: Action) => void = () => undefined;
-let say: (text: string) => void = () => undefined;
+let showToast: (text: string) => void = () => undefined;
 
-/** A button that asks whether to do something. */
-export function Act({ label, action, of }: { label: string; action: () => Action; of?: string }): JSX.Element {
+/** A button that opens the confirmation dialog for an action. */
+export function ActionButton({ label, action, of }: { label: string; action: () => Action; of?: string }): JSX.Element {
   return (
     <button type="button" aria-label={of === undefined ? undefined : `${label} ${of}`} onClick={() => open(action())}>
       {label}
@@ -36,25 +37,25 @@ export function Act({ label, action, of }: { label: string; action: () => Action
   );
 }
 
-/** The one dialogue, and the line that tells of results. Both are there once. */
-export function Actions(): JSX.Element {
+/** The confirmation dialog and the success message. Render this component only once. */
+export function ActionDialog(): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   const [action, setAction] = useState<Action | undefined>();
-  const [fault, setFault] = useState("");
-  const [asksToken, setAsksToken] = useState(false);
+  const [error, setError] = useState("");
+  const [needsToken, setNeedsToken] = useState(false);
   const [busy, setBusy] = useState(false);
-  const [told, setTold] = useState("");
+  const [toast, setToast] = useState("");
   useEffect(() => {
     let fade: ReturnType<typeof setTimeout> | undefined;
-    say = (text) => {
+    showToast = (text) => {
       clearTimeout(fade);
-      setTold(text);
-      fade = setTimeout(() => setTold(""), 8000);
+      setToast(text);
+      fade = setTimeout(() => setToast(""), 8000);
     };
     open = (a) => {
       setAction(a);
-      setFault("");
-      setAsksToken(false);
+      setError("");
+      setNeedsToken(false);
       dialog.current?.showModal();
     };
     return () => clearTimeout(fade);
@@ -63,23 +64,27 @@ export function Actions(): JSX.Element {
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     if (!action || busy) return;
-    const given = Object.fromEntries([...new FormData(event.target as HTMLFormElement)].map(([k, v]) => [k, String(v).trim()]));
-    if (given["token"]) session.token = given["token"];
+    const values = Object.fromEntries([...new FormData(event.target as HTMLFormElement)].map(([k, v]) => [k, String(v).trim()]));
+    if (values["token"]) session.token = values["token"];
     setBusy(true);
-    setFault("");
+    setError("");
     try {
-      await write(action.method, action.path, action.body?.(given));
+      await write(action.method, action.path, action.body?.(values));
       dialog.current?.close();
-      say(action.done);
+      showToast(action.done);
       refresh();
     } catch (err) {
-      const refusal = err as Refusal;
-      if (refusal.status === 401) {
-        setAsksToken(true);
-        setFault(session.token === "" ? "This server changes nothing without its token." : "The server does not take this token.");
+      const apiError = err as ApiError;
+      if (apiError.status === 401) {
+        setNeedsToken(true);
+        setError(session.token === "" ? "This action requires the API token." : "The server rejected this token.");
         session.token = "";
       } else {
-        setFault(refusal.status === 0 ? `Not known whether it was done: ${refusal.message}.` : `Refused (${refusal.status}): ${refusal.message}`);
+        setError(
+          apiError.status === 0
+            ? `The request failed: ${apiError.message}. The change may have been made, so check before you retry.`
+            : `Rejected (${apiError.status}): ${apiError.message}`,
+        );
       }
     } finally {
       setBusy(false);
@@ -92,27 +97,27 @@ export function Actions(): JSX.Element {
         {action && (
           <form onSubmit={(e) => void submit(e)}>
             <h2 id="act-title">{action.title}?</h2>
-            <p>{action.explain}</p>
+            <p>{action.description}</p>
             {action.fields?.map((f) => (
               <Input key={f.name} of={f} />
             ))}
-            {asksToken && <Input of={{ name: "token", label: "Token", required: true, hint: "Kept until this page is closed or loaded anew." }} secret />}
-            <p class="fault" role="alert">
-              {fault}
+            {needsToken && <Input of={{ name: "token", label: "Token", required: true, hint: "The token is kept in memory until this page is closed or reloaded." }} secret />}
+            <p class="error-text" role="alert">
+              {error}
             </p>
             <div class="buttons">
               <button type="button" onClick={() => dialog.current?.close()}>
                 Cancel
               </button>
-              <button type="submit" class={action.grave ? "grave" : "main"} disabled={busy}>
-                {busy ? "Asking …" : action.verb}
+              <button type="submit" class={action.destructive ? "destructive" : "main"} disabled={busy}>
+                {busy ? "Sending…" : action.verb}
               </button>
             </div>
           </form>
         )}
       </dialog>
-      <p class="told" role="status">
-        {told}
+      <p class="toast" role="status">
+        {toast}
       </p>
     </>
   );

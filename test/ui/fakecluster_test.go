@@ -25,32 +25,33 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// crew is a cluster of workers that is made up: what the API asks of a mirror and of a fleet, in memory. It does at once what it is told.
-type crew struct {
-	api.Admin // what no call of the page needs
+// fakeCluster is an in-memory api.Mirror and api.Admin. Commands take effect immediately.
+type fakeCluster struct {
+	api.Admin // nil; supplies the methods that the web UI does not call
 
 	log *events.Log
 
+	// mu guards all fields below.
 	mu      sync.Mutex
-	parts   []api.Partition // guarded by mu, as all below
+	parts   []api.Partition
 	workers []controller.Load
 }
 
-// Snapshot gives a copy.
-func (c *crew) Snapshot() api.Snapshot {
+// Snapshot returns a copy of the partitions.
+func (c *fakeCluster) Snapshot() api.Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return api.Snapshot{State: api.StateMirroring, Partitions: slices.Clone(c.parts)}
 }
 
-// Excluded has none.
-func (*crew) Excluded() []api.Excluded { return nil }
+// Excluded returns no topics.
+func (*fakeCluster) Excluded() []api.Excluded { return nil }
 
-// WaitCaughtUp does not wait.
-func (*crew) WaitCaughtUp(context.Context, string, int64) (int64, bool, error) { return 0, true, nil }
+// WaitCaughtUp succeeds immediately.
+func (*fakeCluster) WaitCaughtUp(context.Context, string, int64) (int64, bool, error) { return 0, true, nil }
 
-// Loads counts each worker's partitions.
-func (c *crew) Loads() []controller.Load {
+// Loads returns each worker with its partitions and their total rate.
+func (c *fakeCluster) Loads() []controller.Load {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := slices.Clone(c.workers)
@@ -67,8 +68,8 @@ func (c *crew) Loads() []controller.Load {
 	return out
 }
 
-// each changes the partitions that match, and fails if there are none.
-func (c *crew) each(match func(*api.Partition) bool, change func(*api.Partition)) error {
+// each applies change to the matching partitions. It returns an error if none match.
+func (c *fakeCluster) each(match func(*api.Partition) bool, change func(*api.Partition)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	found := false
@@ -79,7 +80,7 @@ func (c *crew) each(match func(*api.Partition) bool, change func(*api.Partition)
 		}
 	}
 	if !found {
-		return fmt.Errorf("%w: nothing is like that", control.ErrNotFound)
+		return fmt.Errorf("%w: no matching partition", control.ErrNotFound)
 	}
 	return nil
 }
@@ -97,43 +98,43 @@ func paused(on bool) func(*api.Partition) {
 	}
 }
 
-// RetryDeadLetters finds none.
-func (*crew) RetryDeadLetters(_ context.Context, topic string) (api.DeadLetters, error) {
+// RetryDeadLetters replays nothing.
+func (*fakeCluster) RetryDeadLetters(_ context.Context, topic string) (api.DeadLetters, error) {
 	return api.DeadLetters{Topic: topic}, nil
 }
 
-// DeadLetters has none.
-func (*crew) DeadLetters(context.Context, string) ([]api.DeadLetter, error) { return nil, nil }
+// DeadLetters returns an empty list.
+func (*fakeCluster) DeadLetters(context.Context, string) ([]api.DeadLetter, error) { return nil, nil }
 
-// PauseTopic pauses at once.
-func (c *crew) PauseTopic(_ context.Context, topic string, on bool) error {
+// PauseTopic sets the state of the topic's partitions.
+func (c *fakeCluster) PauseTopic(_ context.Context, topic string, on bool) error {
 	return c.each(func(p *api.Partition) bool { return p.Topic == topic }, paused(on))
 }
 
-// PausePartition pauses at once.
-func (c *crew) PausePartition(_ context.Context, p route.Partition, on bool) error {
+// PausePartition sets the state of the partition.
+func (c *fakeCluster) PausePartition(_ context.Context, p route.Partition, on bool) error {
 	return c.each(only(p), paused(on))
 }
 
-// Retry mends.
-func (c *crew) Retry(_ context.Context, p route.Partition) error {
+// Retry returns the partition to the mirroring state.
+func (c *fakeCluster) Retry(_ context.Context, p route.Partition) error {
 	return c.each(only(p), func(q *api.Partition) { q.State, q.Reason = api.StateMirroring, "" })
 }
 
-// Reset tells where to.
-func (c *crew) Reset(_ context.Context, p route.Partition, to control.Place) error {
+// Reset emits an event that names the requested offset.
+func (c *fakeCluster) Reset(_ context.Context, p route.Partition, to control.Place) error {
 	return c.each(only(p), func(*api.Partition) {
-		c.log.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "an operator has set the position: "+to.String()))
+		c.log.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "offset reset by an operator: "+to.String()))
 	})
 }
 
-// Move moves at once.
-func (c *crew) Move(_ context.Context, p route.Partition, worker string) error {
+// Move sets the worker of the partition.
+func (c *fakeCluster) Move(_ context.Context, p route.Partition, worker string) error {
 	return c.each(only(p), func(q *api.Partition) { q.Worker = worker })
 }
 
 // AddFromSource adds three partitions.
-func (c *crew) AddFromSource(_ context.Context, topic string) (int32, error) {
+func (c *fakeCluster) AddFromSource(_ context.Context, topic string) (int32, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for n := range int32(3) {
@@ -142,16 +143,16 @@ func (c *crew) AddFromSource(_ context.Context, topic string) (int32, error) {
 	return 3, nil
 }
 
-// Delete removes at once.
-func (c *crew) Delete(_ context.Context, topic string) error {
+// Delete removes the topic's partitions.
+func (c *fakeCluster) Delete(_ context.Context, topic string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.parts = slices.DeleteFunc(c.parts, func(p api.Partition) bool { return p.Topic == topic })
 	return nil
 }
 
-// Drain marks.
-func (c *crew) Drain(_ context.Context, worker string, on bool) error {
+// Drain sets the worker's draining flag.
+func (c *fakeCluster) Drain(_ context.Context, worker string, on bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at := slices.IndexFunc(c.workers, func(w controller.Load) bool { return w.ID == worker })
@@ -159,37 +160,38 @@ func (c *crew) Drain(_ context.Context, worker string, on bool) error {
 	return nil
 }
 
-// Rebalance tells of it.
-func (c *crew) Rebalance(context.Context) (int, error) {
-	c.log.Emit(events.Event{Type: events.RebalanceStarted, Severity: events.Info, Message: "2 partitions get another owner"})
+// Rebalance emits an event and moves nothing.
+func (c *fakeCluster) Rebalance(context.Context) (int, error) {
+	c.log.Emit(events.Event{Type: events.RebalanceStarted, Severity: events.Info, Message: "reassigning 2 partitions"})
 	return 2, nil
 }
 
-// leads is the controller that leads a crew.
-type leads struct{ crew *crew }
+// leader is the api.Leadership of a leading controller.
+type leader struct{ cluster *fakeCluster }
 
-// Admin is the crew.
-func (l leads) Admin() (api.Admin, bool) { return l.crew, true }
+// Admin returns the fake cluster.
+func (l leader) Admin() (api.Admin, bool) { return l.cluster, true }
 
-// Leader is this process.
-func (leads) Leader(context.Context) (id, address string) {
+// Leader returns this controller.
+func (leader) Leader(context.Context) (id, address string) {
 	return "controller-1", "http://controller-1:8080"
 }
 
-// standby is a controller that knows its leader and nothing else.
+// standby is the api.Leadership of a standby controller.
 type standby struct{ leader string }
 
-// Admin is the leader's.
+// Admin returns false, so that requests are forwarded.
 func (standby) Admin() (api.Admin, bool) { return nil, false }
 
-// Leader is somewhere else.
+// Leader returns the configured leader address.
 func (s standby) Leader(context.Context) (id, address string) {
 	return "controller-1", s.leader
 }
 
-// newCrew makes topics with partitions each, on three workers; with trouble, some of them are not well.
-func newCrew(topics, partitions int, trouble bool) *crew {
-	c := &crew{}
+// newFakeCluster returns a cluster of three workers with the given number of topics and partitions per topic. If
+// unhealthy is set, some partitions are halted, degraded or paused, and one has an unknown lag.
+func newFakeCluster(topics, partitions int, unhealthy bool) *fakeCluster {
+	c := &fakeCluster{}
 	for _, id := range []string{"mirror-1", "mirror-2", "mirror-3"} {
 		c.workers = append(c.workers, controller.Load{Worker: coordination.Worker{ID: id, Live: true}})
 	}
@@ -201,15 +203,15 @@ func newCrew(topics, partitions int, trouble bool) *crew {
 				Extent: api.Extent{SourceEnd: 1_000_000}, Acked: 999_990, LagRecords: 10, LagSeconds: .2, RecordsPerSecond: float64(100 + t%50), BytesPerSecond: float64(40_000 + 100*t), Path: "raw",
 			}
 			switch {
-			case trouble && t == 1 && n == 2:
-				p.State, p.Reason, p.LagRecords, p.LagSeconds = api.StateHalted, "MESSAGE_TOO_LARGE: a batch of 1204331 bytes; the target takes 1048588", 45_000, 340
+			case unhealthy && t == 1 && n == 2:
+				p.State, p.Reason, p.LagRecords, p.LagSeconds = api.StateHalted, "MESSAGE_TOO_LARGE: a batch of 1204331 bytes exceeds the target's limit of 1048588", 45_000, 340
 				p.Acked, p.RecordsPerSecond, p.BytesPerSecond = 955_000, 0, 0
-			case trouble && t == 3 && n < 2:
+			case unhealthy && t == 3 && n < 2:
 				p.State, p.Reason, p.LagSeconds = api.StateDegraded, "target broker 2: connection refused", 95
 				p.Acked, p.LagRecords, p.RecordsPerSecond, p.BytesPerSecond = 991_000, 9000, 0, 0
-			case trouble && t == 5:
+			case unhealthy && t == 5:
 				p.State, p.RecordsPerSecond, p.BytesPerSecond = api.StatePaused, 0, 0
-			case trouble && t == 6 && n == 0:
+			case unhealthy && t == 6 && n == 0:
 				p.SourceEnd, p.LagRecords, p.LagSeconds = -1, -1, 0
 			}
 			c.parts = append(c.parts, p)
@@ -218,25 +220,25 @@ func newCrew(topics, partitions int, trouble bool) *crew {
 	return c
 }
 
-// access is how a site is protected. The zero value needs no token.
+// access holds the authentication settings of a server. The zero value requires no token.
 type access struct {
 	token        string
 	protectReads bool
 }
 
-// serve runs the API's own server until the test ends, and gives the page's address.
-func serve(t testing.TB, c *crew, role string, lead api.Leadership, access access) string {
+// serve runs an api.Server until the test ends, and returns its base URL.
+func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, access access) string {
 	t.Helper()
 	r := route.Route{Source: "sjc1", Target: "dca1", ID: "1"}
 	reg := prometheus.NewRegistry()
 	c.log = events.NewLog(r, "controller-1", 1000, hclog.NewNullLogger(), reg)
-	c.log.Emit(events.Event{Type: events.WorkerLost, Severity: events.Warning, Message: "worker mirror-4 left or was lost"})
+	c.log.Emit(events.Event{Type: events.WorkerLost, Severity: events.Warning, Message: "worker mirror-4 left the cluster"})
 	c.log.Emit(events.Event{
-		Type: events.RebalanceStarted, Severity: events.Info, Message: "16 partitions get another owner",
+		Type: events.RebalanceStarted, Severity: events.Info, Message: "reassigning 16 partitions",
 		Reason: "6 from mirror-4 to mirror-1 (owner_gone); 5 from mirror-4 to mirror-2 (owner_gone); 4 from mirror-4 to mirror-3 (owner_gone); topic-0002-3 from mirror-1 to mirror-3 (balance)",
 	})
-	c.log.Emit(events.Event{Type: events.RebalanceFinished, Severity: events.Info, Message: "16 partitions got another owner"})
-	c.log.Emit(events.Of(route.Partition{Topic: "topic-0001", Partition: 2}, events.PartitionHalted, events.Error, "it stands still").Because("MESSAGE_TOO_LARGE"))
+	c.log.Emit(events.Event{Type: events.RebalanceFinished, Severity: events.Info, Message: "reassigned 16 partitions"})
+	c.log.Emit(events.Of(route.Partition{Topic: "topic-0001", Partition: 2}, events.PartitionHalted, events.Error, "partition halted").Because("MESSAGE_TOO_LARGE"))
 	cfg := api.DefaultConfig()
 	if access.token != "" {
 		cfg.TokenFile = filepath.Join(t.TempDir(), "token")
@@ -248,7 +250,7 @@ func serve(t testing.TB, c *crew, role string, lead api.Leadership, access acces
 		Identity: api.Identity{Role: role, Version: "v1", Worker: "mirror-1", Route: r, Started: time.Now()},
 	}
 	if role == "standalone" {
-		deps.Leadership = leads{c}
+		deps.Leadership = leader{c}
 	} else {
 		peers := api.NewPeers("")
 		t.Cleanup(peers.CloseIdleConnections)
@@ -260,7 +262,7 @@ func serve(t testing.TB, c *crew, role string, lead api.Leadership, access acces
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	done := make(chan error, 1)
-	go func() { done <- server.Run(ctx, listener) }() // owned by the test, whose end waits for it
+	go func() { done <- server.Run(ctx, listener) }() // the cleanup waits for it
 	t.Cleanup(func() {
 		stop()
 		require.NoError(t, <-done)
@@ -268,8 +270,8 @@ func serve(t testing.TB, c *crew, role string, lead api.Leadership, access acces
 	return "http://" + listener.Addr().String()
 }
 
-// answers waits until an address serves.
-func answers(t testing.TB, url string) {
+// awaitReady waits until /readyz returns 200.
+func awaitReady(t testing.TB, url string) {
 	t.Helper()
 	client := &http.Client{Timeout: time.Second}
 	defer client.CloseIdleConnections()
