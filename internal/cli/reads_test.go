@@ -123,7 +123,7 @@ func TestReadsTakeTheAddressFromAFile(t *testing.T) {
 	require.Contains(t, stderr, `"url":"http://127.0.0.1:`+port+`/api/v1/status"`)
 	code, _, stderr = command(t.Context(), "status", "--config", file, "--api", "127.0.0.1:1")
 	require.Equal(t, exitFailure, code, "a flag wins over the file")
-	require.Contains(t, stderr, "causeway: cannot reach the mirror at --api http://127.0.0.1:1: connection refused; is the controller, or the mirror, running there? try another --api URL\n")
+	require.Contains(t, stderr, "causeway: cannot reach the mirror at --api http://127.0.0.1:1: connection refused; check that the controller or mirror is running, or use another --api URL\n")
 	code, _, stderr = command(t.Context(), "status", "--api", "http://nobody.invalid:8080")
 	require.Equal(t, exitFailure, code)
 	require.Regexp(t, `cannot reach the mirror at --api http://nobody\.invalid:8080: lookup nobody\.invalid.*; is the controller`, stderr)

@@ -163,7 +163,7 @@ func TestVerbsAreRefused(t *testing.T) {
 		"topics add nope":                               `topic "nope" does not exist in the source cluster (not_found, http 404)`,
 		"topics remove nope":                            `topic "nope" is not known (not_found, http 404)`,
 		"topics expand nope --partitions 2":             `topic "nope" is not mirrored (not_found, http 404)`,
-		"topics expand orders --partitions 2":           `partitions: 2: it has 4, and topics do not shrink (invalid, http 422)`,
+		"topics expand orders --partitions 2":           `partitions: 2: the topic already has 4, and the partition count cannot be reduced (invalid, http 422)`,
 		"topics pause nope":                             `topic "nope" is not known (not_found, http 404)`,
 		"topics resume nope":                            `topic "nope" is not known (not_found, http 404)`,
 		"partitions pause --topic orders --partition 9": `partition "orders-9" is not known (not_found, http 404)`,
@@ -228,7 +228,7 @@ func TestAWorkerSaysThatTheControllerIsToBeAsked(t *testing.T) {
 	} {
 		code, _, stderr := command(t.Context(), append(words(line), "--api", worker)...)
 		require.Equal(t, exitFailure, code, line)
-		require.Contains(t, stderr, "causeway: this is a worker; ask the controller: ", line)
+		require.Contains(t, stderr, "causeway: this process is a worker; send the request to a controller: ", line)
 	}
 }
 
@@ -247,7 +247,7 @@ func TestAStandbyLeadsToTheLeader(t *testing.T) {
 	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", standby)
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "unauthorized, http 401")
-	require.Contains(t, stderr, "name the file of the token by --token-file or CAUSEWAY_TOKEN_FILE")
+	require.Contains(t, stderr, "pass the token file with --token-file or CAUSEWAY_TOKEN_FILE")
 	require.Equal(t, "audit: added with 3 partitions", told(t, standby, "topics add audit --token-file "+file))
 	require.Equal(t, int32(3), fleet.topics["audit"])
 	require.Equal(t, "orders: mirrored no more; its positions are kept, and what is on the target stays there", told(t, standby, "topics remove orders --token-file "+file))
@@ -373,7 +373,7 @@ func TestTheMirrorsFileSaysWhatIsNeeded(t *testing.T) {
 	require.Equal(t, "audit: added with 3 partitions\n", stdout)
 	code, _, stderr = command(t.Context(), "topics", "add", "audit", "--config", file, "--token-file", writeFile(t, "other"))
 	require.Equal(t, exitFailure, code, "a flag wins over the file")
-	require.Contains(t, stderr, "the token is not the right one (unauthorized, http 401)")
+	require.Contains(t, stderr, "invalid token (unauthorized, http 401)")
 }
 
 func TestOffsetsAreShownSavedAndSet(t *testing.T) {

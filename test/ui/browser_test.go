@@ -26,7 +26,7 @@ func TestThePageInABrowser(t *testing.T) {
 	sites := map[string]string{
 		"DEMO":       demo(t),
 		"CLUSTER":    serve(t, modified, "controller", leader{modified}, access{token: "s3cret"}),
-		"UNHEALTHY":    serve(t, unhealthy, "controller", leader{unhealthy}, access{}),
+		"UNHEALTHY":  serve(t, unhealthy, "controller", leader{unhealthy}, access{}),
 		"STANDBY":    serve(t, newFakeCluster(0, 0, false), "controller", standby{serve(t, remote, "controller", leader{remote}, access{})}, access{}),
 		"LEADERLESS": serve(t, newFakeCluster(0, 0, false), "controller", standby{"http://127.0.0.1:1"}, access{}),
 		"WORKER":     serve(t, newFakeCluster(2, 3, false), "worker", nil, access{}),

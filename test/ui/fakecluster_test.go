@@ -18,9 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -48,7 +48,9 @@ func (c *fakeCluster) Snapshot() api.Snapshot {
 func (*fakeCluster) Excluded() []api.Excluded { return nil }
 
 // WaitCaughtUp succeeds immediately.
-func (*fakeCluster) WaitCaughtUp(context.Context, string, int64) (int64, bool, error) { return 0, true, nil }
+func (*fakeCluster) WaitCaughtUp(context.Context, string, int64) (int64, bool, error) {
+	return 0, true, nil
+}
 
 // Loads returns each worker with its partitions and their total rate.
 func (c *fakeCluster) Loads() []controller.Load {
