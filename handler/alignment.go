@@ -2,14 +2,14 @@ package handler
 
 import "fmt"
 
-// AlignmentError says that a target topic has fewer partitions than its source topic, so that some would have no place of their own.
+// AlignmentError means that a target topic has fewer partitions than its source topic.
 type AlignmentError struct {
 	Topic, Target    string // source topic, target topic
 	SourcePartitions int32
 	TargetPartitions int32
 }
 
-// Error names both counts and the cure.
+// Error reports both partition counts and how to fix the mismatch.
 func (e *AlignmentError) Error() string {
 	return fmt.Sprintf("topic %s has %d partitions, target topic %s has %d: add partitions to %s until it has %d, or set partition_mismatch: %s",
 		e.Topic, e.SourcePartitions, e.Target, e.TargetPartitions, e.Target, e.SourcePartitions, Modulo)
@@ -18,21 +18,23 @@ func (e *AlignmentError) Error() string {
 // Alignment maps the partitions of one source topic to those of its target topic.
 type Alignment struct {
 	source, target int32
-	topicShared    bool // another source topic goes to the same target topic
+	topicShared    bool // another source topic is mapped to the same target topic
 }
 
-// Target gives the target partition of source partition p, which must be in the source topic. Shared says that other source partitions may
-// write there too: p needs a producer id of its own, or their sequences would collide. It depends on configuration and counts only, and
-// errs on the side of true. Topics grow, so it holds for this Alignment: who is alone may get company later, which is shared then, and p may go
-// to another target partition.
+// Target returns the target partition of source partition p, which must exist in the source topic.
+//
+// shared is true if other source partitions may write to the same target partition. p then needs its own producer ID,
+// because a broker tracks one sequence per producer ID and partition. shared depends only on the configuration and the
+// partition counts, so it can be true although no other partition writes there. Both results can change when partitions
+// are added to either topic; call Align again in that case.
 func (a Alignment) Target(p int32) (target int32, shared bool) {
 	target = p % a.target
 	alone := p < a.target && int64(p)+int64(a.target) >= int64(a.source)
 	return target, a.topicShared || !alone
 }
 
-// Align maps partition i to partition i. A target with more partitions is as good; one with fewer is refused with an *AlignmentError, or
-// taken modulo if so configured.
+// Align maps source partition i to target partition i. The target topic may have more partitions than the source topic.
+// If it has fewer, Align returns an *AlignmentError, unless PartitionMismatch is Modulo.
 func (h *Handler) Align(topic string, sourcePartitions, targetPartitions int32) (Alignment, error) {
 	r := h.rules.Load()
 	target, err := r.mapping.target(topic)

@@ -13,46 +13,51 @@ import (
 
 // The values of Config.PartitionMismatch.
 const (
-	// Halt refuses a target topic that has fewer partitions than the source topic.
+	// Halt rejects a target topic that has fewer partitions than the source topic.
 	Halt = "halt"
-	// Modulo sends partition p to p modulo the target's count, as uReplicator does. Records of several source partitions mix in one target
-	// partition; each keeps its own order.
+	// Modulo copies partition p to p modulo the target's partition count, as uReplicator does. Records of several
+	// source partitions are then interleaved in one target partition, but each source partition keeps its order.
 	Modulo = "modulo"
 )
 
-// Config says what is mapped and changed. It is the part of a route's `topics` that concerns records.
+// Config is the part of route.topics that maps topics, and filters and transforms records.
 type Config struct {
-	// Rename is the target's name with {source} and {target} (cluster names) and {topic}; it must hold {topic}. Empty is "{topic}".
+	// Rename is the pattern for target topic names. It must contain {topic}, and may contain the cluster names {source}
+	// and {target}. Empty means "{topic}".
 	Rename string `yaml:"rename"`
-	// Mapping is source topic → target topic. It goes before MappingFile, which goes before Rename.
+	// Mapping maps source topics to target topics. It takes precedence over MappingFile, which takes precedence over
+	// Rename.
 	Mapping map[string]string `yaml:"mapping"`
-	// MappingFile is a file of Java properties, source=target, as uReplicator has it. Blank targets are ignored. It is read at the start and on SIGHUP.
+	// MappingFile is a Java properties file with source=target lines, in uReplicator's format. Blank targets are
+	// ignored. The file is read at startup and on SIGHUP.
 	MappingFile string `yaml:"mapping_file"`
-	// PartitionMismatch is "halt" (also when empty) or "modulo", where the target has fewer partitions.
+	// PartitionMismatch is the policy for a target topic with fewer partitions than its source: "halt" (also when
+	// empty) or "modulo".
 	PartitionMismatch string `yaml:"partition_mismatch"`
-	// Overrides is by source topic, whole name.
+	// Overrides holds per-topic settings. Each key is the exact name of a source topic.
 	Overrides map[string]TopicConfig `yaml:"overrides"`
 }
 
-// TopicConfig is what is done with the records of one topic. First the filter, then the transform.
+// TopicConfig holds the settings of one source topic. The filter is applied before the transform.
 type TopicConfig struct {
 	Filter    *FilterConfig    `yaml:"filter"`
 	Transform *TransformConfig `yaml:"transform"`
 	// Replicas is how many workers of a cluster mirror each partition at once: 1 (also when 0), or 2 for a hot standby.
-	Replicas int `yaml:"replicas" json:"-"` // no part of what is done with records
-	// Limits are what each worker takes of the topic at most. A rate that an operator sets for the topic goes before the same one here.
-	Limits Limits `yaml:"limits" json:"-"` // no part of what is done with records
+	Replicas int `yaml:"replicas" json:"-"` // not part of the fingerprint
+	// Limits are the rate limits of the topic on each worker. A limit that an operator sets at runtime takes
+	// precedence.
+	Limits Limits `yaml:"limits" json:"-"` // not part of the fingerprint
 }
 
-// Limits bound what one worker takes of one topic.
+// Limits are the rate limits of one topic on one worker.
 type Limits struct {
-	// RecordsPerSecond is how many records are fetched in a second at most; 0 = no limit.
+	// RecordsPerSecond is the maximum number of records fetched per second; 0 = no limit.
 	RecordsPerSecond float64 `yaml:"records_per_second"`
-	// BytesPerSecond is how many bytes are fetched in a second at most, compressed as they come; 0 = no limit.
+	// BytesPerSecond is the maximum number of compressed bytes fetched per second; 0 = no limit.
 	BytesPerSecond conf.Bytes `yaml:"bytes_per_second"`
 }
 
-const mostReplicas = 2
+const maxReplicas = 2
 
 // FilterConfig keeps the records that match all of its conditions and drops the others.
 type FilterConfig struct {
@@ -66,44 +71,45 @@ type FilterConfig struct {
 
 // The values of FilterConfig.Tombstones.
 const (
-	// KeepTombstones judges a record without value by its key alone: deletes seldom carry headers, and a filter that lost them would leave
-	// deleted keys on a compacted target for ever.
+	// KeepTombstones applies only the key condition to tombstones (records with a null value). Tombstones rarely have
+	// headers, and dropping them would leave deleted keys on a compacted target topic forever.
 	KeepTombstones = "keep"
-	// DropTombstones drops every record without value.
+	// DropTombstones drops every record with a null value.
 	DropTombstones = "drop"
 )
 
-// HeaderMatch is a condition on a header. Matches is RE2 and may match anywhere in the value: write ^ and $ for the whole.
+// HeaderMatch is a condition on a header. Matches is an RE2 expression that may match anywhere in the value; use ^ and
+// $ to match the whole value.
 type HeaderMatch struct {
 	Name    string `yaml:"name"`    // the header's name
 	Matches string `yaml:"matches"` // RE2, anywhere in its value
 }
 
-// KeyMatch is a condition on the key. Matches is as in HeaderMatch.
+// KeyMatch is a condition on the record key. Matches has the same syntax as in HeaderMatch.
 type KeyMatch struct {
 	Matches string `yaml:"matches"` // RE2, anywhere in the key
 }
 
 // TransformConfig changes records.
 type TransformConfig struct {
-	// AddHeaders is appended to each record's headers, sorted by name; what is there stays.
+	// AddHeaders lists headers to append to each record, in order of their names. Existing headers are kept.
 	AddHeaders map[string]string `yaml:"add_headers"`
 }
 
-// DefaultConfig keeps names and refuses a target with too few partitions.
+// DefaultConfig keeps topic names unchanged and rejects a target topic with too few partitions.
 func DefaultConfig() Config {
 	return Config{Rename: "{topic}", PartitionMismatch: Halt}
 }
 
-// ConfigError is one fault of the configuration.
+// ConfigError describes one invalid config value.
 type ConfigError struct {
-	Key    string // below `topics`
+	Key    string // relative to route.topics
 	Value  string // empty if there is none
 	Reason string
-	Err    error // what lies behind it, if anything
+	Err    error // the underlying error, or nil
 }
 
-// Error is one line.
+// Error returns the key, the value and the reason on one line.
 func (e *ConfigError) Error() string {
 	text := e.Key
 	if e.Value != "" {
@@ -118,72 +124,72 @@ func (e *ConfigError) Error() string {
 // Unwrap returns the cause.
 func (e *ConfigError) Unwrap() error { return e.Err }
 
-// Validate reports all faults at once (*ConfigError, *MappingError), each with key, value and reason. It does not read MappingFile and does not
-// know the clusters' names; ValidateNames does.
+// Validate reports all errors at once, as *ConfigError or *MappingError. It does not read MappingFile or check the
+// cluster names; ValidateNames does that.
 func (c Config) Validate() error {
-	faults := []error{validateRename(c.Rename)}
+	errs := []error{validateRename(c.Rename)}
 	switch c.PartitionMismatch {
 	case "", Halt, Modulo:
 	default:
-		faults = append(faults, &ConfigError{Key: "partition_mismatch", Value: c.PartitionMismatch, Reason: "is neither " + Halt + " nor " + Modulo})
+		errs = append(errs, &ConfigError{Key: "partition_mismatch", Value: c.PartitionMismatch, Reason: "must be " + Halt + " or " + Modulo})
 	}
-	faults = append(faults, validateMapping("mapping", c.Mapping))
+	errs = append(errs, validateMapping("mapping", c.Mapping))
 	for _, topic := range slices.Sorted(maps.Keys(c.Overrides)) {
-		if reason := illegal(topic); reason != "" {
-			faults = append(faults, &ConfigError{Key: "overrides", Value: topic, Reason: "must be the whole name of one topic: " + reason})
+		if reason := invalidNameReason(topic); reason != "" {
+			errs = append(errs, &ConfigError{Key: "overrides", Value: topic, Reason: "must be the exact name of one topic: it " + reason})
 		}
-		if n := c.Overrides[topic].Replicas; n < 0 || n > mostReplicas {
-			faults = append(faults, &ConfigError{Key: "overrides." + topic + ".replicas", Value: strconv.Itoa(n), Reason: "must be 1, or 2 for a hot standby"})
+		if n := c.Overrides[topic].Replicas; n < 0 || n > maxReplicas {
+			errs = append(errs, &ConfigError{Key: "overrides." + topic + ".replicas", Value: strconv.Itoa(n), Reason: "must be 1, or 2 for a hot standby"})
 		}
 		if rate := c.Overrides[topic].Limits.RecordsPerSecond; rate < 0 || math.IsNaN(rate) || math.IsInf(rate, 1) {
-			faults = append(faults, &ConfigError{
+			errs = append(errs, &ConfigError{
 				Key: "overrides." + topic + ".limits.records_per_second", Value: strconv.FormatFloat(rate, 'f', -1, 64),
-				Reason: "must be a number that is not negative; 0 = none",
+				Reason: "must be a non-negative number; 0 = no limit",
 			})
 		}
 		if _, err := compile("overrides."+topic, c.Overrides[topic]); err != nil {
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// ValidateNames reports what Validate cannot know: faults of the mapping file, and of Rename with the clusters' names in it.
+// ValidateNames checks the mapping file, and checks Rename with the cluster names substituted.
 func (c Config) ValidateNames(source, target string) error {
 	_, err := newMapping(c, source, target)
 	return err
 }
 
-// validateRename refuses a pattern that gives no topic a name that Kafka takes.
+// validateRename rejects a pattern that cannot produce a valid topic name.
 func validateRename(pattern string) error {
 	if pattern == "" {
 		return nil
 	}
-	wrong := func(reason string) error { return &ConfigError{Key: "rename", Value: pattern, Reason: reason} }
+	invalid := func(reason string) error { return &ConfigError{Key: "rename", Value: pattern, Reason: reason} }
 	if !strings.Contains(pattern, "{topic}") {
-		return wrong("has no {topic}, every topic would land in one")
+		return invalid("must contain {topic}; otherwise all topics would be copied to the same target topic")
 	}
-	const shortest = "x" // stands for any name
+	const shortest = "x" // the shortest possible name
 	name := strings.NewReplacer("{topic}", shortest, "{source}", shortest, "{target}", shortest).Replace(pattern)
 	if strings.ContainsAny(name, "{}") {
-		return wrong("has a placeholder other than {source}, {target} and {topic}")
+		return invalid("has a placeholder other than {source}, {target} and {topic}")
 	}
-	if reason := illegal(name); reason != "" {
-		return wrong("gives no topic a name that Kafka takes: it " + reason)
+	if reason := invalidNameReason(name); reason != "" {
+		return invalid("cannot produce a valid topic name: the result " + reason)
 	}
 	return nil
 }
 
-// validateMapping checks both sides of a table; place names it in the faults.
-func validateMapping(place string, table map[string]string) error {
-	var faults []error
+// validateMapping checks the source and target names of a mapping. configKey identifies the mapping in errors.
+func validateMapping(configKey string, table map[string]string) error {
+	var errs []error
 	for _, source := range slices.Sorted(maps.Keys(table)) {
-		if reason := illegal(source); reason != "" {
-			faults = append(faults, &ConfigError{Key: place, Value: source, Reason: "is no source topic: it " + reason})
+		if reason := invalidNameReason(source); reason != "" {
+			errs = append(errs, &ConfigError{Key: configKey, Value: source, Reason: "is not a valid source topic name: it " + reason})
 		}
-		if reason := illegal(table[source]); reason != "" {
-			faults = append(faults, &MappingError{Topic: source, Key: place + "." + source, Value: table[source], Reason: reason})
+		if reason := invalidNameReason(table[source]); reason != "" {
+			errs = append(errs, &MappingError{Topic: source, Key: configKey + "." + source, Value: table[source], Reason: reason})
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -36,6 +36,6 @@ overrides:
 
 func TestVerdictsAreOrdered(t *testing.T) {
 	t.Parallel()
-	require.Less(t, batch.Keep, batch.Changed, "chained takes the larger of two verdicts")
+	require.Less(t, batch.Keep, batch.Changed, "chained returns the greater of two verdicts")
 	require.Less(t, batch.Changed, batch.Drop)
 }

@@ -1,10 +1,10 @@
-// Package handler decides where a partition's records go and which of them, in what form: topic mapping, partition alignment, filters and
-// transforms.
+// Package handler decides which records are copied, in which form, and to which target partition. It implements topic
+// mapping, partition alignment, filters and transforms.
 //
-// It promises that its answers depend on the configuration alone, never on what it saw before: every worker computes the same target for a
-// partition, and for a record the same verdict, so that sequences counted by one worker hold for the next. A topic without filter and
-// transform has no record function: its batches go raw.
+// All results depend only on the configuration, never on earlier records. Every worker therefore computes the same
+// target for a partition and keeps the same records, so the sequence numbers counted by one worker are valid for the
+// next owner. A topic without a filter or transform has no record function, and its batches are forwarded raw.
 //
-// A Handler never changes after New and may be used by any number of goroutines; it starts none. The package must not import the ends of
-// the data path, the loop, or any client; it sees batches and records only.
+// A Handler is safe for concurrent use and starts no goroutines. The package works on batches and records only: it must
+// not import the fetcher, the mirror, the producer or a Kafka client.
 package handler

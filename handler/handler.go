@@ -19,33 +19,35 @@ type Handler struct{ rules atomic.Pointer[rules] }
 type rules struct {
 	mapping *mapping
 	modulo  bool
-	topics  map[string]work
+	topics  map[string]processing
 	limits  map[string]Limits
 }
 
-// work is what is done with a topic's records.
-type work struct {
+// processing is the compiled filter and transform of one topic.
+type processing struct {
 	records     func(*batch.Record) (batch.Verdict, error)
 	fingerprint string
 }
 
-// Topic is what a route does with one source topic.
+// Topic describes how a route copies one source topic.
 type Topic struct {
 	Source, Target string
-	// Records judges and changes one record. It is nil when nothing looks at records: batches go raw.
+	// Records filters and transforms one record. It is nil if the topic has no filter or transform, in which case
+	// batches are forwarded raw.
 	Records func(*batch.Record) (batch.Verdict, error)
-	// Fingerprint stands for everything that decides what is sent for an offset: equal configuration gives equal text, in every process
-	// and version. It is empty when batches go raw.
+	// Fingerprint is a hash of the filter and transform configuration. The same configuration has the same fingerprint
+	// in every process and release. It is empty if batches are forwarded raw.
 	Fingerprint string
 }
 
-// New builds the handler of a route between the named clusters. It reads the mapping file, and reports all faults of the configuration.
+// New returns the handler of a route between the named clusters. It reads the mapping file, and reports all
+// configuration errors at once.
 func New(cfg Config, source, target string) (*Handler, error) {
 	m, err := newMapping(cfg, source, target)
 	if err = errors.Join(cfg.Validate(), err); err != nil {
 		return nil, err
 	}
-	r := &rules{mapping: m, modulo: cfg.PartitionMismatch == Modulo, topics: map[string]work{}, limits: map[string]Limits{}}
+	r := &rules{mapping: m, modulo: cfg.PartitionMismatch == Modulo, topics: map[string]processing{}, limits: map[string]Limits{}}
 	for topic, tc := range cfg.Overrides {
 		if tc.Limits != (Limits{}) {
 			r.limits[topic] = tc.Limits
@@ -61,7 +63,7 @@ func New(cfg Config, source, target string) (*Handler, error) {
 		if err != nil {
 			return nil, fmt.Errorf("fingerprint topic %s: %w", topic, err)
 		}
-		r.topics[topic] = work{records: chained(chain), fingerprint: hash}
+		r.topics[topic] = processing{records: chained(chain), fingerprint: hash}
 	}
 	h := &Handler{}
 	h.rules.Store(r)
@@ -90,7 +92,8 @@ func (h *Handler) ChangedKey(next *Handler, topic string) string {
 	return ""
 }
 
-// Topic says what to do with a source topic, or refuses its mapping with a *MappingError.
+// Topic returns the target and the record processing of a source topic. It returns a *MappingError if the target name
+// is invalid.
 func (h *Handler) Topic(topic string) (Topic, error) {
 	r := h.rules.Load()
 	target, err := r.mapping.target(topic)
@@ -111,20 +114,20 @@ func (h *Handler) TargetName(topic string) string {
 // an explicit mapping, and the one that the rename pattern maps to it, if any.
 func (h *Handler) Sources(target string) (mapped, renamed []string) {
 	m := h.rules.Load().mapping
-	if source, ok := m.unrenamed(target); ok && m.table[source] == "" {
+	if source, ok := m.reverseRename(target); ok && m.table[source] == "" {
 		renamed = []string{source}
 	}
 	return slices.Clone(m.sources[target]), renamed
 }
 
-// Limits are those of the configuration, by source topic. The caller does not change the map.
+// Limits returns the configured rate limits by source topic. The caller must not modify the map.
 func (h *Handler) Limits() map[string]Limits { return h.rules.Load().limits }
 
-// fingerprintVersion changes when the meaning of an unchanged configuration does.
+// fingerprintVersion must be incremented when a release changes the meaning of an existing configuration.
 const fingerprintVersion = "1:"
 
-// fingerprint hashes what compile reads. JSON sorts the keys of maps, and defaults are written out, so that saying a default changes
-// nothing.
+// fingerprint hashes the fields that compile reads. The hash is stable because encoding/json sorts map keys. Defaults
+// are filled in first, so that writing a default explicitly does not change the hash.
 func fingerprint(cfg TopicConfig) (string, error) {
 	if f := cfg.Filter; f != nil && f.Tombstones == "" {
 		explicit := *f

@@ -28,28 +28,28 @@ func TestTargetTopic(t *testing.T) {
 	t.Parallel()
 	file := mappingFile(t, "# uReplicator's\nfromFile=file.target\nspaced target2\ncolon : target3\nblank=\nboth=lost\ntwice=first\ntwice=second\nnoexpand=a\\u002eb\n")
 	tests := []struct {
-		name    string
-		cfg     Config
-		topic   string
-		want    string
-		refused string
+		name     string
+		cfg      Config
+		topic    string
+		want     string
+		rejected string
 	}{
 		{"nothing configured", Config{}, "orders", "orders", ""},
 		{"default", DefaultConfig(), "orders", "orders", ""},
 		{"renamed", Config{Rename: "{source}.{topic}"}, "orders", "sjc1.orders", ""},
 		{"all placeholders", Config{Rename: "{source}-{target}-{topic}_x"}, "orders", "sjc1-dca1-orders_x", ""},
-		{"a topic that looks like a placeholder is not replaced again", Config{Rename: "{topic}.{topic}"}, "a", "a.a", ""},
+		{"repeated placeholder", Config{Rename: "{topic}.{topic}"}, "a", "a.a", ""},
 		{"table before rename", Config{Rename: "x.{topic}", Mapping: map[string]string{"orders": "bestellungen"}}, "orders", "bestellungen", ""},
 		{"table before file", Config{MappingFile: file, Mapping: map[string]string{"both": "won"}}, "both", "won", ""},
 		{"file before rename", Config{MappingFile: file, Rename: "x.{topic}"}, "fromFile", "file.target", ""},
-		{"file, blank for equals", Config{MappingFile: file}, "spaced", "target2", ""},
-		{"file, colon for equals", Config{MappingFile: file}, "colon", "target3", ""},
+		{"file, space as separator", Config{MappingFile: file}, "spaced", "target2", ""},
+		{"file, colon as separator", Config{MappingFile: file}, "colon", "target3", ""},
 		{"file, blank target is ignored", Config{MappingFile: file}, "blank", "blank", ""},
-		{"file, the last counts", Config{MappingFile: file}, "twice", "second", ""},
+		{"file, last duplicate wins", Config{MappingFile: file}, "twice", "second", ""},
 		{"file, escapes", Config{MappingFile: file}, "noexpand", "a.b", ""},
 		{"not in file", Config{MappingFile: file, Rename: "x.{topic}"}, "other", "x.other", ""},
 		{"longest name", Config{}, strings.Repeat("a", 249), strings.Repeat("a", 249), ""},
-		{"too long by rename", Config{Rename: "x{topic}"}, strings.Repeat("a", 249), "", "has 250 characters of at most 249"},
+		{"too long by rename", Config{Rename: "x{topic}"}, strings.Repeat("a", 249), "", "has 250 characters, but the maximum is 249"},
 		{"reserved", Config{}, "..", "", "reserved"},
 		{"empty", Config{}, "", "", "is empty"},
 	}
@@ -57,15 +57,15 @@ func TestTargetTopic(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			got, err := build(t, test.cfg).Topic(test.topic)
-			if test.refused != "" {
-				var refused *MappingError
-				require.ErrorAs(t, err, &refused)
-				require.Equal(t, test.topic, refused.Topic)
-				require.ErrorContains(t, err, test.refused)
+			if test.rejected != "" {
+				var rejected *MappingError
+				require.ErrorAs(t, err, &rejected)
+				require.Equal(t, test.topic, rejected.Topic)
+				require.ErrorContains(t, err, test.rejected)
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, Topic{Source: test.topic, Target: test.want}, got, "raw: no record function, no fingerprint")
+			require.Equal(t, Topic{Source: test.topic, Target: test.want}, got, "a raw topic has no record function and no fingerprint")
 		})
 	}
 }
@@ -79,32 +79,32 @@ func TestConfigFaults(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		{"rename without topic", Config{Rename: "all"}, `rename "all": has no {topic}`},
-		{"rename with a blank", Config{Rename: "{topic} x"}, `rename "{topic} x": gives no topic a name that Kafka takes: it has the character ' '`},
-		{"rename with a slash", Config{Rename: "{topic}x/y"}, `rename "{topic}x/y": gives no topic a name that Kafka takes: it has the character '/'`},
-		{"rename that leaves no room", Config{Rename: "{topic}" + strings.Repeat("x", 249)}, "has 250 characters of at most 249"},
-		{"override of a pattern", Config{Overrides: map[string]TopicConfig{"(": {}}}, `overrides "(": must be the whole name of one topic: has the character '('`},
+		{"rename without topic", Config{Rename: "all"}, `rename "all": must contain {topic}`},
+		{"rename with a blank", Config{Rename: "{topic} x"}, `rename "{topic} x": cannot produce a valid topic name: the result contains the character ' '`},
+		{"rename with a slash", Config{Rename: "{topic}x/y"}, `rename "{topic}x/y": cannot produce a valid topic name: the result contains the character '/'`},
+		{"rename that is always too long", Config{Rename: "{topic}" + strings.Repeat("x", 249)}, "has 250 characters, but the maximum is 249"},
+		{"override of a pattern", Config{Overrides: map[string]TopicConfig{"(": {}}}, `overrides "(": must be the exact name of one topic: it contains the character '('`},
 		{"unknown placeholder", Config{Rename: "{topic}.{dc}"}, `rename "{topic}.{dc}": has a placeholder other than`},
-		{"mismatch", Config{PartitionMismatch: "wrap"}, `partition_mismatch "wrap": is neither halt nor modulo`},
-		{"illegal target", Config{Mapping: map[string]string{"a": "b c"}}, `mapping.a: topic "a" maps to "b c", which has the character ' '`},
+		{"mismatch", Config{PartitionMismatch: "wrap"}, `partition_mismatch "wrap": must be halt or modulo`},
+		{"illegal target", Config{Mapping: map[string]string{"a": "b c"}}, `mapping.a: topic "a" maps to "b c", which contains the character ' '`},
 		{"empty target", Config{Mapping: map[string]string{"a": ""}}, `mapping.a: topic "a" maps to "", which is empty`},
-		{"illegal source", Config{Mapping: map[string]string{"ä": "b"}}, `mapping "ä": is no source topic: it has the character 'ä'`},
+		{"illegal source", Config{Mapping: map[string]string{"ä": "b"}}, `mapping "ä": is not a valid source topic name: it contains the character 'ä'`},
 		{"no file", Config{MappingFile: "/nowhere/x"}, `mapping_file "/nowhere/x": cannot be read: no such file`},
-		{"illegal in file", Config{MappingFile: mappingFile(t, "a=b/c")}, `maps to "b/c", which has the character '/'`},
-		{"header pattern", filtered(FilterConfig{Header: &HeaderMatch{Name: "h", Matches: "("}}), `overrides.orders.filter.header.matches "(": is no RE2 expression`},
+		{"illegal in file", Config{MappingFile: mappingFile(t, "a=b/c")}, `maps to "b/c", which contains the character '/'`},
+		{"header pattern", filtered(FilterConfig{Header: &HeaderMatch{Name: "h", Matches: "("}}), `overrides.orders.filter.header.matches "(": is not a valid RE2 expression`},
 		{"backreference", filtered(FilterConfig{Key: &KeyMatch{Matches: `(a)\1`}}), `overrides.orders.filter.key.matches`},
 		{"empty pattern", filtered(FilterConfig{Key: &KeyMatch{}}), `overrides.orders.filter.key.matches: is empty`},
 		{"header without name", filtered(FilterConfig{Header: &HeaderMatch{Matches: "x"}}), `overrides.orders.filter.header.name: is empty`},
-		{"tombstones", filtered(FilterConfig{Key: &KeyMatch{Matches: "x"}, Tombstones: "bury"}), `overrides.orders.filter.tombstones "bury": is neither keep nor drop`},
+		{"tombstones", filtered(FilterConfig{Key: &KeyMatch{Matches: "x"}, Tombstones: "hide"}), `overrides.orders.filter.tombstones "hide": must be keep or drop`},
 		{"three replicas", over(TopicConfig{Replicas: 3}), `overrides.orders.replicas "3": must be 1, or 2 for a hot standby`},
-		{"replicas below none", over(TopicConfig{Replicas: -1}), `overrides.orders.replicas "-1"`},
+		{"negative replicas", over(TopicConfig{Replicas: -1}), `overrides.orders.replicas "-1"`},
 		{"negative limit", over(TopicConfig{Limits: Limits{RecordsPerSecond: -1}}), `overrides.orders.limits.records_per_second "-1"`},
-		{"empty filter", filtered(FilterConfig{}), `overrides.orders.filter: has neither`},
+		{"empty filter", filtered(FilterConfig{}), `overrides.orders.filter: must set header, key or tombstones`},
 		{"no headers", over(TopicConfig{Transform: &TransformConfig{}}), `overrides.orders.transform.add_headers: is empty`},
-		{"header without a name", over(TopicConfig{Transform: &TransformConfig{AddHeaders: map[string]string{"": "x"}}}), "a header without name"},
+		{"header without a name", over(TopicConfig{Transform: &TransformConfig{AddHeaders: map[string]string{"": "x"}}}), "a header with an empty name"},
 	}
 	_, err := New(Config{Rename: "{source}.{topic}", MappingFile: "/nowhere/x"}, "a b", "c")
-	require.ErrorContains(t, err, `rename "{source}.{topic}": gives "a b.{topic}", and so no topic a name that Kafka takes: it has the character ' '`)
+	require.ErrorContains(t, err, `rename "{source}.{topic}": expands to "a b.{topic}", which cannot produce a valid topic name`)
 	require.ErrorContains(t, err, "mapping_file")
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -116,7 +116,7 @@ func TestConfigFaults(t *testing.T) {
 	all := Config{Rename: "x", PartitionMismatch: "y", Mapping: map[string]string{"a": " "}, MappingFile: "/nowhere/x"}
 	_, err = New(all, "a", "b")
 	for _, want := range []string{"rename", "partition_mismatch", "mapping.a", "mapping_file"} {
-		require.ErrorContains(t, err, want, "all faults at once")
+		require.ErrorContains(t, err, want, "all errors are reported at once")
 	}
 }
 
@@ -127,12 +127,12 @@ func TestAlign(t *testing.T) {
 		name           string
 		source, target int32
 		ok             bool
-	}{{"equal", 4, 4, true}, {"more", 4, 9, true}, {"fewer", 4, 3, false}, {"none there", 4, 0, false}, {"none here", 0, 4, false}} {
+	}{{"equal", 4, 4, true}, {"more", 4, 9, true}, {"fewer", 4, 3, false}, {"no target partitions", 4, 0, false}, {"no source partitions", 0, 4, false}} {
 		a, err := h.Align("orders", row.source, row.target)
 		if !row.ok {
-			var refused *AlignmentError
-			require.ErrorAs(t, err, &refused, row.name)
-			require.Equal(t, AlignmentError{Topic: "orders", Target: "x.orders", SourcePartitions: row.source, TargetPartitions: row.target}, *refused)
+			var rejected *AlignmentError
+			require.ErrorAs(t, err, &rejected, row.name)
+			require.Equal(t, AlignmentError{Topic: "orders", Target: "x.orders", SourcePartitions: row.source, TargetPartitions: row.target}, *rejected)
 			continue
 		}
 		require.NoError(t, err, row.name)
@@ -145,11 +145,11 @@ func TestAlign(t *testing.T) {
 	_, err := h.Align("orders", 8, 6)
 	require.EqualError(t, err, "topic orders has 8 partitions, target topic x.orders has 6: add partitions to x.orders until it has 8, or set partition_mismatch: modulo")
 	_, err = h.Align("a b", 1, 1)
-	var refused *MappingError
-	require.ErrorAs(t, err, &refused)
+	var rejected *MappingError
+	require.ErrorAs(t, err, &rejected)
 }
 
-// TestModulo counts by hand who writes where.
+// TestModulo compares Alignment with a direct count of the source partitions in each target partition.
 func TestModulo(t *testing.T) {
 	t.Parallel()
 	h := build(t, Config{PartitionMismatch: Modulo})
@@ -184,19 +184,19 @@ func TestSharedTopics(t *testing.T) {
 		want  bool
 	}{
 		{"nothing mapped", Config{}, "a", false},
-		{"two in the table", Config{Mapping: map[string]string{"a": "x", "b": "x"}}, "a", true},
-		{"the table onto an unmapped name", Config{Mapping: map[string]string{"a": "x"}}, "x", true},
-		{"the one it is mapped onto", Config{Mapping: map[string]string{"a": "x"}}, "a", true},
-		{"onto a name that is mapped away", Config{Mapping: map[string]string{"a": "b", "b": "c"}}, "a", false},
+		{"two topics mapped to one", Config{Mapping: map[string]string{"a": "x", "b": "x"}}, "a", true},
+		{"unmapped topic that is the target of a mapping", Config{Mapping: map[string]string{"a": "x"}}, "x", true},
+		{"topic mapped to an unmapped name", Config{Mapping: map[string]string{"a": "x"}}, "a", true},
+		{"target name is itself mapped elsewhere", Config{Mapping: map[string]string{"a": "b", "b": "c"}}, "a", false},
 		{"swapped", Config{Mapping: map[string]string{"a": "b", "b": "a"}}, "a", false},
-		{"onto itself", Config{Mapping: map[string]string{"a": "a"}}, "a", false},
-		{"not the others", Config{Mapping: map[string]string{"a": "x", "b": "x"}}, "c", false},
-		{"rename keeps them apart", Config{Rename: "p.{topic}", Mapping: map[string]string{"a": "x"}}, "a", false},
-		{"rename leads there", Config{Rename: "p.{topic}", Mapping: map[string]string{"a": "p.b"}}, "b", true},
-		{"rename to the table's", Config{Rename: "p.{topic}.s", Mapping: map[string]string{"a": "p.b.s"}}, "a", true},
-		{"doubled name leads there", Config{Rename: "{topic}-{topic}", Mapping: map[string]string{"a": "b-b"}}, "a", true},
-		{"doubled name can't lead there", Config{Rename: "{topic}-{topic}", Mapping: map[string]string{"a": "b-c"}}, "a", false},
-		{"nothing is left for a topic", Config{Rename: "p.{topic}", Mapping: map[string]string{"a": "p."}}, "a", false},
+		{"mapped to itself", Config{Mapping: map[string]string{"a": "a"}}, "a", false},
+		{"unrelated topic", Config{Mapping: map[string]string{"a": "x", "b": "x"}}, "c", false},
+		{"rename avoids the collision", Config{Rename: "p.{topic}", Mapping: map[string]string{"a": "x"}}, "a", false},
+		{"renamed topic collides with a mapping", Config{Rename: "p.{topic}", Mapping: map[string]string{"a": "p.b"}}, "b", true},
+		{"mapped topic collides with a rename", Config{Rename: "p.{topic}.s", Mapping: map[string]string{"a": "p.b.s"}}, "a", true},
+		{"repeated placeholder collides", Config{Rename: "{topic}-{topic}", Mapping: map[string]string{"a": "b-b"}}, "a", true},
+		{"repeated placeholder cannot collide", Config{Rename: "{topic}-{topic}", Mapping: map[string]string{"a": "b-c"}}, "a", false},
+		{"collision would need an empty topic name", Config{Rename: "p.{topic}", Mapping: map[string]string{"a": "p."}}, "a", false},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -210,7 +210,7 @@ func TestSharedTopics(t *testing.T) {
 	}
 }
 
-// TestSharedModel: whatever the configuration, two topics that land on one target both know it.
+// For any configuration, two topics with the same target topic are both reported as shared.
 func TestSharedModel(t *testing.T) {
 	t.Parallel()
 	names := []string{"a", "b", "p.a", "p.b", "p.p.a"}
@@ -233,7 +233,7 @@ func TestSharedModel(t *testing.T) {
 				a, err := h.Align(x, 1, 1)
 				require.NoError(t, err)
 				_, shared := a.Target(0)
-				require.True(t, shared, "%s and %s both go to %s", x, y, tx.Target)
+				require.True(t, shared, "%s and %s both map to %s", x, y, tx.Target)
 			}
 		}
 	})

@@ -9,55 +9,58 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
-// Transform looks at one record and may change it. It must give the same verdict for the same record always and everywhere, because sequences are
-// counted by it. It is called from many goroutines, must not keep the record, and may replace its slices and append to its headers, but not
-// write into them, because they are the decoder's. An error halts the partition.
+// Transform inspects one record and may modify it. It must be deterministic, because sequence numbers count the records
+// that are kept, and the next owner of a partition must count the same records.
+//
+// Transform is called concurrently and must not retain the record. It may replace the record's slices and append
+// headers, but must not write into the slices, which belong to the decoder. An error halts the partition.
 type Transform interface {
 	Transform(r *batch.Record) (batch.Verdict, error)
 }
 
-// compile checks a topic's configuration and builds its chain. Place names it in the faults.
-func compile(place string, cfg TopicConfig) ([]Transform, error) {
+// compile validates a topic's configuration and builds its chain of transforms. configKey identifies the topic in
+// errors.
+func compile(configKey string, cfg TopicConfig) ([]Transform, error) {
 	var chain []Transform
-	var faults []error
+	var errs []error
 	if cfg.Filter != nil {
-		f, err := newFilter(place+".filter", *cfg.Filter)
-		chain, faults = append(chain, f), append(faults, err)
+		f, err := newFilter(configKey+".filter", *cfg.Filter)
+		chain, errs = append(chain, f), append(errs, err)
 	}
 	if cfg.Transform != nil {
-		a, err := newAddHeaders(place+".transform.add_headers", cfg.Transform.AddHeaders)
-		chain, faults = append(chain, a), append(faults, err)
+		a, err := newAddHeaders(configKey+".transform.add_headers", cfg.Transform.AddHeaders)
+		chain, errs = append(chain, a), append(errs, err)
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
 	return chain, nil
 }
 
-// filter keeps what matches.
+// filter keeps the records that match all of its conditions.
 type filter struct {
 	headerName     string
 	header, key    *regexp.Regexp // nil: no condition
 	dropTombstones bool
 }
 
-func newFilter(place string, cfg FilterConfig) (*filter, error) {
+func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 	f := &filter{dropTombstones: cfg.Tombstones == DropTombstones}
-	var faults []error
+	var errs []error
 	pattern := func(key, text string) *regexp.Regexp {
 		if text == "" {
-			faults = append(faults, &ConfigError{Key: place + "." + key + ".matches", Reason: "is empty"})
+			errs = append(errs, &ConfigError{Key: configKey + "." + key + ".matches", Reason: "is empty"})
 		}
 		r, err := regexp.Compile(text)
 		if err != nil {
-			faults = append(faults, &ConfigError{Key: place + "." + key + ".matches", Value: text, Reason: "is no RE2 expression", Err: err})
+			errs = append(errs, &ConfigError{Key: configKey + "." + key + ".matches", Value: text, Reason: "is not a valid RE2 expression", Err: err})
 		}
 		return r
 	}
 	if cfg.Header != nil {
 		f.headerName, f.header = cfg.Header.Name, pattern("header", cfg.Header.Matches)
 		if cfg.Header.Name == "" {
-			faults = append(faults, &ConfigError{Key: place + ".header.name", Reason: "is empty"})
+			errs = append(errs, &ConfigError{Key: configKey + ".header.name", Reason: "is empty"})
 		}
 	}
 	if cfg.Key != nil {
@@ -66,15 +69,15 @@ func newFilter(place string, cfg FilterConfig) (*filter, error) {
 	switch cfg.Tombstones {
 	case "", KeepTombstones, DropTombstones:
 	default:
-		faults = append(faults, &ConfigError{Key: place + ".tombstones", Value: cfg.Tombstones, Reason: "is neither " + KeepTombstones + " nor " + DropTombstones})
+		errs = append(errs, &ConfigError{Key: configKey + ".tombstones", Value: cfg.Tombstones, Reason: "must be " + KeepTombstones + " or " + DropTombstones})
 	}
 	if cfg.Header == nil && cfg.Key == nil && cfg.Tombstones != DropTombstones {
-		faults = append(faults, &ConfigError{Key: place, Reason: "has neither header nor key nor tombstones: " + DropTombstones})
+		errs = append(errs, &ConfigError{Key: configKey, Reason: "must set header, key or tombstones: " + DropTombstones})
 	}
-	return f, errors.Join(faults...)
+	return f, errors.Join(errs...)
 }
 
-// Transform keeps or drops.
+// Transform drops the record if it does not match the filter.
 func (f *filter) Transform(r *batch.Record) (batch.Verdict, error) {
 	tombstone := r.Value == nil
 	switch {
@@ -93,21 +96,21 @@ func (f *filter) matches(h batch.Header) bool {
 // addHeaders appends constant headers.
 type addHeaders struct{ headers []batch.Header }
 
-func newAddHeaders(place string, headers map[string]string) (*addHeaders, error) {
+func newAddHeaders(configKey string, headers map[string]string) (*addHeaders, error) {
 	a := &addHeaders{}
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		if name == "" {
-			return a, &ConfigError{Key: place, Reason: "has a header without name"}
+			return a, &ConfigError{Key: configKey, Reason: "has a header with an empty name"}
 		}
 		a.headers = append(a.headers, batch.Header{Key: name, Value: []byte(headers[name])})
 	}
 	if len(headers) == 0 {
-		return a, &ConfigError{Key: place, Reason: "is empty"}
+		return a, &ConfigError{Key: configKey, Reason: "is empty"}
 	}
 	return a, nil
 }
 
-// Transform puts its headers behind those of the record.
+// Transform appends the configured headers after the record's own headers.
 func (a *addHeaders) Transform(r *batch.Record) (batch.Verdict, error) {
 	r.Headers = append(r.Headers, a.headers...)
 	return batch.Changed, nil

@@ -33,22 +33,22 @@ func TestFilter(t *testing.T) {
 		keep   bool
 	}{
 		{"header matches", byHeader, batch.Record{Value: value, Headers: []batch.Header{eu}}, true},
-		{"header does not", byHeader, batch.Record{Value: value, Headers: []batch.Header{us}}, false},
-		{"any of that name", byHeader, batch.Record{Value: value, Headers: []batch.Header{us, eu}}, true},
+		{"header does not match", byHeader, batch.Record{Value: value, Headers: []batch.Header{us}}, false},
+		{"any header with that name", byHeader, batch.Record{Value: value, Headers: []batch.Header{us, eu}}, true},
 		{"no header", byHeader, batch.Record{Value: value}, false},
 		{"another header's value", byHeader, batch.Record{Value: value, Headers: []batch.Header{{Key: "x", Value: []byte("eu-west")}}}, false},
 		{"key matches bytes", byKey, batch.Record{Value: value, Key: []byte("a\x00\xff")}, true},
-		{"key does not", byKey, batch.Record{Value: value, Key: []byte("ba\x00")}, false},
+		{"key does not match", byKey, batch.Record{Value: value, Key: []byte("ba\x00")}, false},
 		{"null key", byKey, batch.Record{Value: value}, false},
-		{"null key and a pattern for everything", FilterConfig{Key: &KeyMatch{Matches: ".*"}}, batch.Record{Value: value}, false},
+		{"null key and a match-all pattern", FilterConfig{Key: &KeyMatch{Matches: ".*"}}, batch.Record{Value: value}, false},
 		{"anywhere in the key", FilterConfig{Key: &KeyMatch{Matches: "b"}}, batch.Record{Value: value, Key: []byte("abc")}, true},
 		{"both match", both, batch.Record{Value: value, Key: []byte("a\x00"), Headers: []batch.Header{eu}}, true},
-		{"one of both", both, batch.Record{Value: value, Key: []byte("a\x00"), Headers: []batch.Header{us}}, false},
+		{"only one condition matches", both, batch.Record{Value: value, Key: []byte("a\x00"), Headers: []batch.Header{us}}, false},
 		{"tombstone has no headers", byHeader, batch.Record{Key: []byte("k")}, true},
-		{"tombstone is judged by its key", byKey, batch.Record{Key: []byte("k")}, false},
+		{"tombstone is filtered by its key", byKey, batch.Record{Key: []byte("k")}, false},
 		{"tombstone of a matching key", both, batch.Record{Key: []byte("a\x00")}, true},
 		{"tombstones dropped", dropping, batch.Record{Key: []byte("k"), Headers: []batch.Header{eu}}, false},
-		{"an empty value is no tombstone", dropping, batch.Record{Value: []byte{}, Headers: []batch.Header{eu}}, true},
+		{"an empty value is not a tombstone", dropping, batch.Record{Value: []byte{}, Headers: []batch.Header{eu}}, true},
 		{"only tombstones are dropped", FilterConfig{Tombstones: DropTombstones}, batch.Record{Value: value}, true},
 	}
 	for _, test := range tests {
@@ -58,7 +58,7 @@ func TestFilter(t *testing.T) {
 			got, err := topicOf(t, TopicConfig{Filter: &test.filter}).Records(&r)
 			require.NoError(t, err)
 			require.Equal(t, map[bool]batch.Verdict{true: batch.Keep, false: batch.Drop}[test.keep], got)
-			require.Equal(t, test.record, r, "a filter changes nothing")
+			require.Equal(t, test.record, r, "a filter must not modify the record")
 		})
 	}
 }
@@ -110,34 +110,35 @@ func TestFingerprint(t *testing.T) {
 			Transform: &TransformConfig{AddHeaders: map[string]string{"a": "1", "b": "2", "c": "3", "d": "4"}},
 		}
 	}
-	// It stands in checkpoints: if this value changes without fingerprintVersion, an upgrade begins a new epoch everywhere.
+	// The fingerprint is stored in checkpoints. If this value changes, an upgrade bumps the epoch of every filtered
+	// partition.
 	require.Equal(t, golden, topicOf(t, base()).Fingerprint)
 	same := base()
 	same.Filter.Tombstones = KeepTombstones
-	require.Equal(t, golden, topicOf(t, same).Fingerprint, "the default, said aloud")
+	require.Equal(t, golden, topicOf(t, same).Fingerprint, "an explicit default must not change the fingerprint")
 	same.Replicas = 2
-	require.Equal(t, golden, topicOf(t, same).Fingerprint, "how many workers copy it")
+	require.Equal(t, golden, topicOf(t, same).Fingerprint, "replicas must not change the fingerprint")
 	same.Limits = Limits{RecordsPerSecond: 5, BytesPerSecond: 1000}
-	require.Equal(t, golden, topicOf(t, same).Fingerprint, "how fast it is copied")
+	require.Equal(t, golden, topicOf(t, same).Fingerprint, "limits must not change the fingerprint")
 
 	changes := map[string]func(*TopicConfig){
-		"header name":    func(c *TopicConfig) { c.Filter.Header.Name = "x" },
-		"header pattern": func(c *TopicConfig) { c.Filter.Header.Matches = "x" },
-		"no header":      func(c *TopicConfig) { c.Filter.Header = nil },
-		"key pattern":    func(c *TopicConfig) { c.Filter.Key.Matches = "x" },
-		"key for header": func(c *TopicConfig) { c.Filter.Key = nil },
-		"tombstones":     func(c *TopicConfig) { c.Filter.Tombstones = DropTombstones },
-		"no filter":      func(c *TopicConfig) { c.Filter = nil },
-		"no transform":   func(c *TopicConfig) { c.Transform = nil },
-		"a header more":  func(c *TopicConfig) { c.Transform.AddHeaders["e"] = "5" },
-		"a header's own": func(c *TopicConfig) { c.Transform.AddHeaders["d"] = "5" },
+		"header name":       func(c *TopicConfig) { c.Filter.Header.Name = "x" },
+		"header pattern":    func(c *TopicConfig) { c.Filter.Header.Matches = "x" },
+		"no header":         func(c *TopicConfig) { c.Filter.Header = nil },
+		"key pattern":       func(c *TopicConfig) { c.Filter.Key.Matches = "x" },
+		"no key":            func(c *TopicConfig) { c.Filter.Key = nil },
+		"tombstones":        func(c *TopicConfig) { c.Filter.Tombstones = DropTombstones },
+		"no filter":         func(c *TopicConfig) { c.Filter = nil },
+		"no transform":      func(c *TopicConfig) { c.Transform = nil },
+		"additional header": func(c *TopicConfig) { c.Transform.AddHeaders["e"] = "5" },
+		"header value":      func(c *TopicConfig) { c.Transform.AddHeaders["d"] = "5" },
 	}
 	seen := map[string]string{golden: "base"}
 	for name, change := range changes {
 		cfg := base()
 		change(&cfg)
 		got := topicOf(t, cfg).Fingerprint
-		require.NotContains(t, seen, got, "%s gives the same as %s", name, seen[got])
+		require.NotContains(t, seen, got, "%s has the same fingerprint as %s", name, seen[got])
 		seen[got] = name
 	}
 }
