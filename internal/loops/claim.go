@@ -9,10 +9,12 @@ import (
 	"time"
 )
 
-// claim says that a route writes what it takes from a topic with a producer id. The workers of a cluster overwrite each other's markers, since
-// offsets have no compare-and-set; so each id that they use is stored apart too, as a marker in a group of its own.
+// claim records that a route copies a source topic with a producer ID. Committed offsets have no compare-and-set, so
+// the workers of a cluster can overwrite each other's markers. Each producer ID is therefore also stored as a separate
+// marker in its own consumer group.
 //
-// Invariant: the group and the target topic decide the text, and it is never taken away. So no write can lose an id, however late it comes.
+// The content of a claim depends only on its group and target topic, and a claim is never deleted. A delayed write
+// therefore cannot remove a producer ID.
 type claim struct {
 	route  string
 	from   Place
@@ -20,39 +22,42 @@ type claim struct {
 	id     int64
 }
 
-// claimMark stands between a route's group and the id. No route's name has it: its parts are not empty.
-const claimMark = "@@"
+// claimSeparator separates the route's group name from the producer ID. It cannot occur in a route name, whose parts
+// are never empty.
+const claimSeparator = "@@"
 
 func (c claim) group() string {
-	name := Group(c.route) + claimMark + strconv.FormatInt(c.id, 10)
-	if c.from.Topic != c.target { // several topics may go to one, and must not share its offset
+	name := Group(c.route) + claimSeparator + strconv.FormatInt(c.id, 10)
+	if c.from.Topic != c.target { // source topics that are merged into one target topic need separate groups
 		name += "@" + c.from.Topic
 	}
 	return name
 }
 
-// text has no times: so it is the same whoever writes it, and stale to who looks for rings.
+// text returns the claim as a marker without timestamps. Every worker therefore writes the same text, and loop
+// detection ignores it as stale.
 func (c claim) text() string {
 	return encode(Marker{Version: version, Hops: []Hop{{Route: c.route, Cluster: c.from.Cluster, Topic: c.from.Topic, Producers: ids{c.id}, Drop: true}}})
 }
 
-func (c claim) store(ctx context.Context, target Notes) error {
+func (c claim) store(ctx context.Context, target MarkerStore) error {
 	if err := target.SaveGroupNotes(ctx, c.group(), map[string]string{c.target: c.text()}); err != nil {
-		return fmt.Errorf("loops: drop: claim producer id %d of topic %s on the target: %w", c.id, c.from.Topic, err)
+		return fmt.Errorf("loops: drop: failed to claim producer ID %d for topic %s on the target: %w", c.id, c.from.Topic, err)
 	}
 	return nil
 }
 
-// Claim is Announce for who writes records of a source topic beside a route's workers, as the controller does with dead letters. The route's markers
-// tell where the topic comes from and goes to; where none does, the error is ErrUnannounced.
-func Claim(ctx context.Context, target Notes, route, topic string, id int64) error {
+// Claim is the equivalent of Announce for a process that writes a source topic's records but is not a worker, such as
+// the controller when it replays dead letters. It takes the source cluster and the target topic from the route's
+// markers, and returns ErrUnannounced if no marker lists the topic.
+func Claim(ctx context.Context, target MarkerStore, route, topic string, id int64) error {
 	texts, err := target.GroupNotes(ctx, Group(route))
 	if err != nil {
 		return fmt.Errorf("loops: drop: read this route's markers on the target: %w", err)
 	}
 	found := false
 	for to, text := range texts {
-		m, _ := Parse(text) // what can't be read has no hops
+		m, _ := Parse(text) // an invalid marker has no hops
 		for _, h := range m.Hops {
 			if h.Topic != topic {
 				continue
@@ -64,20 +69,21 @@ func Claim(ctx context.Context, target Notes, route, topic string, id int64) err
 		}
 	}
 	if !found {
-		return fmt.Errorf("%w: no worker has left one of topic %s", ErrUnannounced, topic)
+		return fmt.Errorf("%w: no worker has written a marker for topic %s", ErrUnannounced, topic)
 	}
 	return nil
 }
 
-// needless says that a group holds claims of an id that nobody asks for. There may be as many as partitions, too many to read at each look.
-func needless(group string, asked map[string]map[int64]bool) bool {
-	_, behind, _ := strings.Cut(group, claimMark)
-	number, _, _ := strings.Cut(behind, "@")
+// isUnrequestedClaim reports whether a group holds the claims of a producer ID that no filter is looking up. There can
+// be one such group per partition, which is too many to read every time.
+func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool {
+	_, suffix, _ := strings.Cut(group, claimSeparator)
+	number, _, _ := strings.Cut(suffix, "@")
 	id, err := strconv.ParseInt(number, 10, 64)
 	if err != nil {
 		return false
 	}
-	for _, ofTopic := range asked {
+	for _, ofTopic := range requested {
 		if ofTopic[id] {
 			return false
 		}
@@ -85,53 +91,56 @@ func needless(group string, asked map[string]map[int64]bool) bool {
 	return true
 }
 
-// claims says that the route's marker can't be relied on to keep the ids that the route back needs.
-func (w *Watch) claims() bool { return w.cfg.Drop && !w.cfg.Alone }
+// usesClaims reports whether producer IDs need claims: the reverse route needs the IDs, and other workers can overwrite
+// this route's markers.
+func (w *Watch) usesClaims() bool { return w.cfg.Drop && !w.cfg.Alone }
 
-// maybeClaim stores claims, also those that were stored before: who makes a topic anew has taken them away.
+// maybeClaim stores a claim for each producer ID. It also rewrites existing claims, because deleting and recreating the
+// target topic deletes them.
 func (w *Watch) maybeClaim(ctx context.Context, topic, target string, producers ids) error {
-	if !w.claims() {
+	if !w.usesClaims() {
 		return nil
 	}
 	for _, id := range producers.with() {
 		c := claim{route: w.cfg.Route, from: Place{w.ends.Source, topic}, target: target, id: id}
-		if err := c.store(ctx, w.target); !w.answered(unclaimed, err) {
+		if err := c.store(ctx, w.target); !w.recordResult(msgClaim, err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// maybeRenewClaims keeps brokers from forgetting the route's claims. It renews all, since who has made one may be gone, and outside of the rounds,
-// which partitions wait for.
+// maybeRenewClaims rewrites the route's claims before the brokers expire them. It renews the claims of all workers,
+// because the worker that created a claim may no longer exist. It does not hold ioMu during requests, because starting
+// partitions wait for that lock.
 func (w *Watch) maybeRenewClaims(ctx context.Context) {
-	w.rounds.Lock()
-	due := w.claims() && len(w.topics) > 0 && time.Since(w.kept) >= renewAfter
-	groups := w.unkept
-	w.rounds.Unlock()
+	w.ioMu.Lock()
+	due := w.usesClaims() && len(w.topics) > 0 && time.Since(w.claimsRenewedAt) >= renewAfter
+	groups := w.unrenewedGroups
+	w.ioMu.Unlock()
 	if !due && len(groups) == 0 {
 		return
 	}
 	var err error
 	if due {
-		groups, err = w.target.Groups(ctx, Group(w.cfg.Route)+claimMark)
+		groups, err = w.target.Groups(ctx, Group(w.cfg.Route)+claimSeparator)
 	}
 	listed := due && err == nil
-	var unkept []string
+	var unrenewedGroups []string
 	for _, group := range groups {
-		notes, failed := w.target.GroupNotes(ctx, group)
+		markers, failed := w.target.GroupNotes(ctx, group)
 		if failed == nil {
-			failed = w.target.SaveGroupNotes(ctx, group, notes)
+			failed = w.target.SaveGroupNotes(ctx, group, markers)
 		}
-		if failed != nil { // the others shall not expire for it
-			unkept, err = append(unkept, group), cmp.Or(err, failed)
+		if failed != nil { // continue, so that the other claims do not expire
+			unrenewedGroups, err = append(unrenewedGroups, group), cmp.Or(err, failed)
 		}
 	}
-	w.rounds.Lock()
-	defer w.rounds.Unlock()
-	w.answered(unrenewed, err)
-	w.unkept = unkept
+	w.ioMu.Lock()
+	defer w.ioMu.Unlock()
+	w.recordResult(msgRenewClaims, err)
+	w.unrenewedGroups = unrenewedGroups
 	if listed {
-		w.kept = time.Now()
+		w.claimsRenewedAt = time.Now()
 	}
 }

@@ -14,66 +14,67 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// line is a process's way to a cluster, on which things can happen.
-type line struct {
-	*board
+// hookedStore is one process's connection to a fake cluster, with hooks for reads and writes.
+type hookedStore struct {
+	*fakeCluster
 
-	saving  func(group string, notes map[string]string) error // before each write, which an error ends
+	saving  func(group string, markers map[string]string) error // called before each write; an error fails the write
 	reading func(group string)
 }
 
-func (l *line) SaveGroupNotes(ctx context.Context, group string, notes map[string]string) error {
+func (l *hookedStore) SaveGroupNotes(ctx context.Context, group string, markers map[string]string) error {
 	if l.saving != nil {
-		if err := l.saving(group, notes); err != nil {
+		if err := l.saving(group, markers); err != nil {
 			return err
 		}
 	}
-	return l.board.SaveGroupNotes(ctx, group, notes)
+	return l.fakeCluster.SaveGroupNotes(ctx, group, markers)
 }
 
-func (l *line) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
+func (l *hookedStore) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
 	if l.reading != nil {
 		l.reading(group)
 	}
-	return l.board.GroupNotes(ctx, group)
+	return l.fakeCluster.GroupNotes(ctx, group)
 }
 
-// worker is one of several of the route from A to B, which drops. It has begun to copy a topic to t.
-func (w world) worker(t *testing.T, topic string) (*mirror, *line) {
+// worker starts one of several workers of the route from A to B, with Drop. It copies a topic to target topic t.
+func (w clusters) worker(t *testing.T, topic string) (*mirror, *hookedStore) {
 	t.Helper()
 	m := w.dropper("A", "B", topic)
 	m.cfg.Alone, m.topics[topic] = false, "t"
-	target := &line{board: w["B"]}
+	target := &hookedStore{fakeCluster: w["B"]}
 	m.Watch = NewWatch(m.cfg, w["A"], target, hclog.NewNullLogger(), m.events)
-	require.Empty(t, m.begin(t.Context()))
+	require.Empty(t, m.start(t.Context()))
 	return m, target
 }
 
-// back is the route that copies t from B to A, just begun: it remembers nothing.
-func (w world) back(t *testing.T) (*mirror, *line) {
+// reverse starts a new route that copies topic t from B to A, with Drop.
+func (w clusters) reverse(t *testing.T) (*mirror, *hookedStore) {
 	t.Helper()
 	m := w.dropper("B", "A", "t")
-	source := &line{board: w["B"]}
+	source := &hookedStore{fakeCluster: w["B"]}
 	m.Watch = NewWatch(m.cfg, source, w["A"], hclog.NewNullLogger(), m.events)
-	require.Empty(t, m.begin(t.Context()))
-	go m.Sift(t.Context()) // owned by the bubble
+	require.Empty(t, m.start(t.Context()))
+	go m.Sift(t.Context()) // synctest waits for it
 	return m, source
 }
 
-// A worker is paused between reading and writing while another one announces an id. Neither lives to mend anything (#5).
+// One worker is paused between reading and writing the marker while another announces an ID. Neither runs a review
+// afterwards that could repair the marker.
 func TestRacingWorkersLoseNoID(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		name, topic string // of the paused one
+		name, topic string // the topic of the paused worker
 		id          int64
 	}{
-		{"of one topic", "t", 2},
-		{"of two topics with one target and one id", "u", 1},
+		{"same topic", "t", 2},
+		{"two topics with the same target and ID", "u", 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				w := world{}
+				w := clusters{}
 				quick, _ := w.worker(t, "t")
 				paused, target := w.worker(t, tc.topic)
 				target.saving = func(string, map[string]string) error {
@@ -81,24 +82,24 @@ func TestRacingWorkersLoseNoID(t *testing.T) {
 					return quick.Announce(t.Context(), "t", 1)
 				}
 				require.NoError(t, paused.Announce(t.Context(), tc.topic, tc.id))
-				back, _ := w.back(t)
-				require.True(t, back.verdict(t, "t", 1))
-				require.True(t, back.verdict(t, "t", tc.id))
-				require.False(t, back.verdict(t, "t", 3))
+				back, _ := w.reverse(t)
+				require.True(t, back.isMirrored(t, "t", 1))
+				require.True(t, back.isMirrored(t, "t", tc.id))
+				require.False(t, back.isMirrored(t, "t", 3))
 			})
 		})
 	}
 }
 
-// Whatever was written arrives once more, the oldest last, as requests do that were given up and repeated (#5).
+// Every write is delivered a second time in reverse order, as can happen to requests that timed out and were retried.
 func TestLateWritesLoseNoID(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := world{}
+		w := clusters{}
 		m, target := w.worker(t, "t")
 		var late []func() error
-		target.saving = func(group string, notes map[string]string) error {
-			late = append([]func() error{func() error { return w["B"].SaveGroupNotes(t.Context(), group, notes) }}, late...)
+		target.saving = func(group string, markers map[string]string) error {
+			late = append([]func() error{func() error { return w["B"].SaveGroupNotes(t.Context(), group, markers) }}, late...)
 			return nil
 		}
 		for id := range int64(3) {
@@ -108,40 +109,40 @@ func TestLateWritesLoseNoID(t *testing.T) {
 		for _, arrive := range late {
 			require.NoError(t, arrive())
 		}
-		back, _ := w.back(t)
+		back, _ := w.reverse(t)
 		for id := range int64(3) {
-			require.True(t, back.verdict(t, "t", id), id)
+			require.True(t, back.isMirrored(t, "t", id), id)
 		}
 	})
 }
 
 func TestIDThatCannotBeClaimedIsAnError(t *testing.T) {
 	t.Parallel()
-	m, target := world{}.worker(t, "t")
+	m, target := clusters{}.worker(t, "t")
 	target.saving = func(group string, _ map[string]string) error {
 		if group != Group("@A@B@1") {
 			return fmt.Errorf("%s: %w", group, kerr.GroupAuthorizationFailed)
 		}
 		return nil
 	}
-	for range 2 { // the second time the marker has it already
+	for range 2 { // the second time, the ID is already in the marker
 		require.ErrorIs(t, m.Announce(t.Context(), "t", 1), kerr.GroupAuthorizationFailed)
 	}
 }
 
-// Brokers forget what is not written again, and batches outlast the worker that sent them.
+// Brokers expire offsets that are not rewritten, and batches outlive the worker that sent them.
 func TestClaimsOfAWorkerThatIsGoneAreRenewed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := world{}
+		w := clusters{}
 		gone, _ := w.worker(t, "t")
 		require.NoError(t, gone.Announce(t.Context(), "t", 1))
-		delete(w["B"].notes, Group("@A@B@1"))
+		delete(w["B"].markers, Group("@A@B@1"))
 		m, target := w.worker(t, "t")
 		var renewed []string
-		target.saving = func(group string, notes map[string]string) error {
+		target.saving = func(group string, markers map[string]string) error {
 			if group == "__causeway.@A@B@1@@1" {
-				renewed = append(renewed, notes["t"])
+				renewed = append(renewed, markers["t"])
 			}
 			return nil
 		}
@@ -157,15 +158,15 @@ func TestClaimsOfAWorkerThatIsGoneAreRenewed(t *testing.T) {
 func TestClaimsCostNoReadingAndCloseNoRing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := world{}
+		w := clusters{}
 		m, _ := w.worker(t, "t")
 		require.NoError(t, m.Announce(t.Context(), "t", 1, 2, 3))
-		delete(w["B"].notes, Group("@A@B@1")) // as operators do with a route that is gone
-		require.Empty(t, w.mirror("B", "A", "t").begin(t.Context()))
-		back, source := w.back(t)
+		delete(w["B"].markers, Group("@A@B@1")) // as an operator does for a removed route
+		require.Empty(t, w.mirror("B", "A", "t").start(t.Context()))
+		back, source := w.reverse(t)
 		var read []string
 		source.reading = func(group string) { read = append(read, group) }
-		require.True(t, back.verdict(t, "t", 2))
+		require.True(t, back.isMirrored(t, "t", 2))
 		require.Equal(t, []string{"__causeway.@A@B@1@@2"}, read)
 	})
 }
@@ -173,26 +174,26 @@ func TestClaimsCostNoReadingAndCloseNoRing(t *testing.T) {
 func TestIDOfDeadLettersIsKnownToTheRouteBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := world{}
+		w := clusters{}
 		w.worker(t, "t")
 		require.NoError(t, Claim(t.Context(), w["B"], "@A@B@1", "t", 1))
 		require.ErrorIs(t, Claim(t.Context(), w["B"], "@A@B@1", "u", 2), ErrUnannounced)
-		back, _ := w.back(t)
-		require.True(t, back.verdict(t, "t", 1))
-		require.False(t, back.verdict(t, "t", 2))
+		back, _ := w.reverse(t)
+		require.True(t, back.isMirrored(t, "t", 1))
+		require.False(t, back.isMirrored(t, "t", 2))
 	})
 }
 
-// leaderless is a cluster on which some groups have no coordinator: who asks for them waits.
+// leaderless is a cluster on which some groups have no coordinator. Requests for those groups block.
 type leaderless struct {
-	*board
+	*fakeCluster
 
-	away   string // the end of their names
-	listed bool   // they are listed all the same
+	away   string // the suffix of their names
+	listed bool   // Groups still lists them
 }
 
 func (l *leaderless) Groups(ctx context.Context, prefix string) ([]string, error) {
-	groups, err := l.board.Groups(ctx, prefix)
+	groups, err := l.fakeCluster.Groups(ctx, prefix)
 	return slices.DeleteFunc(groups, func(g string) bool { return !l.listed && strings.HasSuffix(g, l.away) }), err
 }
 
@@ -203,22 +204,22 @@ func (l *leaderless) GroupNotes(ctx context.Context, group string) (map[string]s
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return l.board.GroupNotes(ctx, group)
+	return l.fakeCluster.GroupNotes(ctx, group)
 }
 
-// leaderless begins a mirror anew on clusters that may lose coordinators.
-func (w world) leaderless(t *testing.T, m *mirror) (source, target *leaderless) {
+// leaderless restarts a route on clusters that can lose group coordinators.
+func (w clusters) leaderless(t *testing.T, m *mirror) (source, target *leaderless) {
 	t.Helper()
 	source, target = &leaderless{w[m.ends.Source], "none", true}, &leaderless{w[m.ends.Target], "none", true}
 	m.Watch = NewWatch(m.cfg, source, target, hclog.NewNullLogger(), m.events)
-	require.Empty(t, m.begin(t.Context()))
+	require.Empty(t, m.start(t.Context()))
 	return source, target
 }
 
 func TestClaimWithoutCoordinatorHoldsNobodyUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := world{}
+		w := clusters{}
 		m, _ := w.worker(t, "t")
 		_, target := w.leaderless(t, m)
 		require.NoError(t, m.Announce(t.Context(), "t", 1, 2, 3))
@@ -229,29 +230,29 @@ func TestClaimWithoutCoordinatorHoldsNobodyUp(t *testing.T) {
 		require.NoError(t, ctx.Err())
 		target.away, target.writes = "none", 0
 		m.review(ctx)
-		require.Equal(t, 1, target.writes, "the others were renewed before")
+		require.Equal(t, 1, target.writes, "only the failed claim is retried")
 	})
 }
 
 func TestSilentSourceIsNotBlamedOnTheTarget(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := world{}
+		w := clusters{}
 		w.worker(t, "t")
 		back := w.dropper("B", "A", "t")
 		source, _ := w.leaderless(t, back)
 		source.away = "@A@B@1"
 		back.review(t.Context())
-		require.Contains(t, back.sides, unread)
-		require.NotContains(t, back.sides, ownUnread)
+		require.Contains(t, back.failures, msgSourceRead)
+		require.NotContains(t, back.failures, msgOwnRead)
 	})
 }
 
-// A mirror's new id was taken for an application's, and its records were copied back.
+// Regression test: a route's new producer ID was classified as an application's, and its records were copied back.
 func TestMarkerThatNoBrokerListsIsNotTakenForGone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := world{}
+		w := clusters{}
 		w.worker(t, "t")
 		back := w.dropper("B", "A", "t")
 		source, _ := w.leaderless(t, back)

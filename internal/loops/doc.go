@@ -1,14 +1,17 @@
-// Package loops keeps routes from copying topics in a circle.
+// Package loops detects replication loops, in which routes would copy the same records forever.
 //
-// Each route leaves a marker for every topic that it writes, on the target cluster alone: the metadata of an offset of the consumer group
-// [Group]. A marker says where the topic comes from, and carries on what the markers of the source said of that. So who reads a cluster's markers
-// sees all the ways on which its topics came there, and a ring of any length shows from each of its clusters.
+// For every topic that it writes, a route stores a marker on the target cluster. The marker is the metadata of a
+// committed offset in the consumer group [Group]. It names the source of the topic and includes the markers of that
+// source topic. The markers of a cluster thus show every path by which its topics were copied there, and a loop of any
+// length is visible from each of its clusters.
 //
-// It promises that of the routes of a ring exactly one is refused: the one that began last, of those that can see it (Judge). The others, and the
-// other topics of the refused route, are not disturbed. What was decided, and what was not chosen, stands in docs/adr/012-loop-markers.md.
+// Exactly one route of a loop rejects the topic: the newest of the routes that can read their source's markers (see
+// Detect). The other routes, and the other topics of that route, are not affected. docs/adr/012-loop-markers.md
+// explains the design.
 //
-// Where routes drop what comes back, no worker of a cluster can take away a producer id that another one has announced (claim.go).
+// With `loops: drop`, a route omits the batches that another route has copied from its target, and recognizes them by
+// producer ID. Claims (claim.go) ensure that no worker can overwrite a producer ID that another worker has announced.
 //
-// Marker, Hop and Judge are pure. Watch reads and writes through the interface Notes and starts no goroutine. The package must not import the data
-// path, wire, or anything above them.
+// Marker, Hop and Detect do no I/O. Watch reads and writes through a MarkerStore and starts no goroutines. The package
+// must not import the data path, wire, or any package that depends on them.
 package loops

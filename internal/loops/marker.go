@@ -12,35 +12,37 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// GroupPrefix begins the names of the consumer groups that hold markers.
+// GroupPrefix is the prefix of the consumer groups that hold markers.
 const GroupPrefix = "__causeway."
 
-// Group is the consumer group that holds the markers of a route.
+// Group returns the name of the consumer group that holds the markers of a route.
 func Group(route string) string { return GroupPrefix + route }
 
-// MaxBytes is how long a marker may be: the brokers' offset.metadata.max.bytes, as it is unless somebody changed it.
+// MaxBytes is the maximum size of a marker. It is the default of the broker config offset.metadata.max.bytes.
 const MaxBytes = 4096
 
-// maxDepth is how many hops a marker follows one behind the other. Longer chains of mirrors are not known; names that grow in a ring end here.
+// maxDepth is the longest chain of hops that a marker records. It also ends the search in a loop whose topic names grow
+// with each copy.
 const maxDepth = 16
 
-// version is that of the marker's form.
+// version is the version of the marker format.
 const version = 1
 
-// Place is a topic on a cluster.
+// ClusterTopic identifies a topic on a cluster.
 type Place struct {
-	Cluster string // its id
+	Cluster string // the cluster ID
 	Topic   string
 }
 
-// Selection is what a route takes of its source by name, and what it makes of the names.
+// Selection describes which source topics a route selects by name, and how it renames them.
 type Selection struct {
 	Include []string `json:"include"`           // RE2, whole name
 	Exclude []string `json:"exclude,omitempty"` // RE2, whole name
-	Rename  string   `json:"rename,omitempty"`  // a name with {topic} in it; empty: not known
+	Rename  string   `json:"rename,omitempty"`  // a pattern with {topic}; empty if unknown
 }
 
-// Takes says that a route with this selection copies a topic; of one that is not known (nil) that is assumed. Patterns that can't be read match.
+// Matches reports whether a route with this selection copies a topic. A nil selection is unknown and matches every
+// topic. So does an invalid include pattern.
 func (s *Selection) Takes(topic string) bool {
 	if s == nil {
 		return true
@@ -58,7 +60,7 @@ func (s *Selection) Takes(topic string) bool {
 	})
 }
 
-// renamed is what a topic is called behind a route; false if that is not known.
+// renamed returns the target name of a topic, or false if the rename pattern is unknown.
 func (s *Selection) renamed(topic string) (string, bool) {
 	if s == nil || s.Rename == "" {
 		return "", false
@@ -66,61 +68,65 @@ func (s *Selection) renamed(topic string) (string, bool) {
 	return strings.ReplaceAll(s.Rename, "{topic}", topic), true
 }
 
-// Hop is one route's copying of one topic.
+// Hop records that one route copies one topic.
 type Hop struct {
 	Route   string `json:"route"`
-	Cluster string `json:"cluster"` // the id of the cluster that it is copied from
-	Topic   string `json:"topic"`   // its name there
-	Since   int64  `json:"since"`   // when the route began, in ms since 1970
-	// Renewed is when the route was last known to want this, in ms since 1970; 0 in hops that were carried on.
+	Cluster string `json:"cluster"` // the ID of the source cluster
+	Topic   string `json:"topic"`   // the source topic
+	Since   int64  `json:"since"`   // when the route started to copy it, in Unix milliseconds
+	// Renewed is when the route last confirmed the hop, in Unix milliseconds. It is 0 in upstream hops.
 	Renewed int64 `json:"renewed,omitempty"`
-	// Producers are the ids under which the route writes, or has written, as far as they are known; with Drop all of them.
+	// Producers are the known producer IDs with which the route writes or has written the topic. With Drop, the list is
+	// complete.
 	Producers []int64 `json:"producers,omitempty"`
-	// Drop says that the route leaves out what another one has brought from where it copies to, if that one does so too.
+	// Drop is set if the route omits the batches that another route has copied from this route's target.
 	Drop bool `json:"drop,omitempty"`
-	// Leaves are the producer ids of what it leaves out, which it still knows when the marker that named them is gone.
-	Leaves []int64 `json:"leaves,omitempty"`
-	// Blind says that the route can't read the markers of its source, so that it will not see a ring.
-	Blind  bool       `json:"blind,omitempty"`
-	Takes  *Selection `json:"takes,omitempty"`  // nil: not known
-	Before []Hop      `json:"before,omitempty"` // how the topic came to where it is copied from
+	// DroppedIDs are the producer IDs whose batches the route omits. They are stored here because the other route's
+	// marker can expire before its batches do.
+	DroppedIDs []int64 `json:"leaves,omitempty"`
+	// CannotReadSource is set if the route cannot read the markers of its source, and therefore cannot detect a loop.
+	CannotReadSource bool       `json:"blind,omitempty"`
+	Selection        *Selection `json:"takes,omitempty"`  // nil if unknown
+	Upstream         []Hop      `json:"before,omitempty"` // the hops that copy into the source topic
 }
 
-// From is where the topic is copied from.
+// From returns the source of the hop.
 func (h *Hop) From() Place { return Place{h.Cluster, h.Topic} }
 
-// Marker says how a topic came to be where it is.
+// Marker lists the paths by which records are copied into one target topic.
 type Marker struct {
-	Version int   `json:"v"`
-	Hops    []Hop `json:"hops"`          // one for each source topic, in no order that means anything
-	Cut     bool  `json:"cut,omitempty"` // there is more behind the hops than fitted
+	Version   int   `json:"v"`
+	Hops      []Hop `json:"hops"`          // one for each source topic; the order has no meaning
+	Truncated bool  `json:"cut,omitempty"` // upstream hops were omitted to fit the size limit
 }
 
-// ErrMarker is that of a text which is no marker that this version knows.
-var ErrMarker = errors.New("no marker that this version knows")
+// ErrMarker means that a text is not a marker, or has an unsupported version.
+var ErrMarker = errors.New("invalid or unsupported loop marker")
 
-// Parse reads a marker. Fields that are not known are passed over: they are of a later version that says the same and more.
+// Parse decodes a marker. It ignores unknown fields, so that later releases can add fields. Errors wrap ErrMarker.
 func Parse(text string) (Marker, error) {
 	var m Marker
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
 		return Marker{}, fmt.Errorf("%w: %w", ErrMarker, err)
 	}
 	if m.Version != version {
-		return Marker{}, fmt.Errorf("%w: its version is %d, not %d", ErrMarker, m.Version, version)
+		return Marker{}, fmt.Errorf("%w: version is %d, expected %d", ErrMarker, m.Version, version)
 	}
 	for i := range m.Hops {
 		if h := &m.Hops[i]; h.Cluster == "" || h.Topic == "" || h.Route == "" {
-			return Marker{}, fmt.Errorf("%w: a hop without route, cluster or topic", ErrMarker)
+			return Marker{}, fmt.Errorf("%w: a hop has no route, cluster or topic", ErrMarker)
 		}
 	}
-	m.Hops = carried(m.Hops, nil, 0)
+	m.Hops = withoutCycles(m.Hops, nil, 0)
 	return m, nil
 }
 
-// Format writes a marker of these hops, in at most maxBytes. What is too long loses first the selections of the hops behind it, then its own: what
-// is not known is taken for "everything", which refuses rather than lets pass. Then it loses hops, the farthest first, and cut says so. The text is
-// empty where there is nothing to say, or not even that fits.
-func Format(hops []Hop, maxBytes int) (text string, cut bool) {
+// Format encodes hops as a marker of at most maxBytes. The text is empty if there are no hops or if nothing fits.
+//
+// If the marker is too long, Format first removes the selections of upstream hops, and then all selections. That is
+// safe: an unknown selection matches every topic, so no loop is missed. It then removes hops, the most distant first,
+// and returns truncated as true.
+func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 	if len(hops) == 0 {
 		return "", false
 	}
@@ -128,19 +134,19 @@ func Format(hops []Hop, maxBytes int) (text string, cut bool) {
 		func(h Hop, _ int) (Hop, bool) { return h, true },
 		func(h Hop, depth int) (Hop, bool) {
 			if depth > 0 {
-				h.Takes = nil
+				h.Selection = nil
 			}
 			return h, true
 		},
-		func(h Hop, _ int) (Hop, bool) { h.Takes = nil; return h, true },
+		func(h Hop, _ int) (Hop, bool) { h.Selection = nil; return h, true },
 	} {
-		if text = encode(Marker{Version: version, Hops: mapped(hops, shorten, 0)}); len(text) <= maxBytes {
+		if text = encode(Marker{Version: version, Hops: mapHops(hops, shorten, 0)}); len(text) <= maxBytes {
 			return text, false
 		}
 	}
-	for most := maxDepth - 1; most > 0; most-- {
-		short := mapped(hops, func(h Hop, depth int) (Hop, bool) { h.Takes = nil; return h, depth < most }, 0)
-		if text = encode(Marker{Version: version, Hops: short, Cut: true}); len(text) <= maxBytes {
+	for depthLimit := maxDepth - 1; depthLimit > 0; depthLimit-- {
+		short := mapHops(hops, func(h Hop, depth int) (Hop, bool) { h.Selection = nil; return h, depth < depthLimit }, 0)
+		if text = encode(Marker{Version: version, Hops: short, Truncated: true}); len(text) <= maxBytes {
 			return text, true
 		}
 	}
@@ -150,38 +156,40 @@ func Format(hops []Hop, maxBytes int) (text string, cut bool) {
 func encode(m Marker) string {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
-	e.SetEscapeHTML(false)  // routes and patterns are full of what HTML escapes
-	if e.Encode(m) != nil { // it has nothing that can't be encoded
+	e.SetEscapeHTML(false)  // routes and patterns contain characters that would be escaped
+	if e.Encode(m) != nil { // not possible for a Marker
 		return ""
 	}
 	return strings.TrimSuffix(out.String(), "\n")
 }
 
-// mapped is a tree of hops with each one changed, and those left out that change does not want.
-func mapped(hops []Hop, change func(h Hop, depth int) (Hop, bool), depth int) []Hop {
+// mapHops returns a copy of a tree of hops with change applied to each. It omits the hops for which change returns
+// false.
+func mapHops(hops []Hop, change func(h Hop, depth int) (Hop, bool), depth int) []Hop {
 	var out []Hop
 	for _, h := range hops {
 		h, keep := change(h, depth)
 		if !keep {
 			continue
 		}
-		h.Before = mapped(h.Before, change, depth+1)
+		h.Upstream = mapHops(h.Upstream, change, depth+1)
 		out = append(out, h)
 	}
 	return out
 }
 
-// carried is a tree of hops without those that come round: in a ring that runs already, each round would add its hops again.
-func carried(hops, on []Hop, depth int) []Hop {
+// withoutCycles returns a copy of a tree of hops in which no hop is its own ancestor. In a loop that is already
+// running, the markers would otherwise grow with every review.
+func withoutCycles(hops, ancestors []Hop, depth int) []Hop {
 	if depth == maxDepth {
 		return nil
 	}
 	var out []Hop
 	for _, h := range hops {
-		if slices.ContainsFunc(on, func(o Hop) bool { return o.Route == h.Route && o.From() == h.From() }) {
+		if slices.ContainsFunc(ancestors, func(o Hop) bool { return o.Route == h.Route && o.From() == h.From() }) {
 			continue
 		}
-		h.Before = carried(h.Before, slices.Concat(on, []Hop{h}), depth+1)
+		h.Upstream = withoutCycles(h.Upstream, slices.Concat(ancestors, []Hop{h}), depth+1)
 		out = append(out, h)
 	}
 	return out

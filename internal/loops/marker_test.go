@@ -8,15 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// full is a hop with everything in it.
+// full returns a hop with most fields set.
 func full(before ...Hop) Hop {
 	return Hop{
 		Route: "@sjc1@dca1@1", Cluster: "MkU3OEVBNTcwNTJENDM2Qk", Topic: "orders", Since: 1764525600000, Renewed: 1764525700000, Producers: []int64{4711},
-		Takes: &Selection{Include: []string{"orders", `pay\..*`}, Exclude: []string{"x"}, Rename: "{topic}"}, Before: before,
+		Selection: &Selection{Include: []string{"orders", `pay\..*`}, Exclude: []string{"x"}, Rename: "{topic}"}, Upstream: before,
 	}
 }
 
-// chain is one of so many hops, each of another route, with the longest names that Kafka takes.
+// chain returns a chain of n hops of different routes, with topic names of the maximum length.
 func chain(n int) []Hop {
 	if n == 0 {
 		return nil
@@ -29,8 +29,8 @@ func chain(n int) []Hop {
 func TestMarkerIsReadAsItWasWritten(t *testing.T) {
 	t.Parallel()
 	hops := []Hop{full(full2()), full2()}
-	text, cut := Format(hops, MaxBytes)
-	require.False(t, cut)
+	text, truncated := Format(hops, MaxBytes)
+	require.False(t, truncated)
 	got, err := Parse(text)
 	require.NoError(t, err)
 	require.Equal(t, Marker{Version: 1, Hops: hops}, got)
@@ -40,19 +40,19 @@ func TestMarkerIsReadAsItWasWritten(t *testing.T) {
 
 func full2() Hop {
 	h := full()
-	h.Route, h.Blind = "@x@sjc1@1", true
+	h.Route, h.CannotReadSource = "@x@sjc1@1", true
 	return h
 }
 
 func formatOf(t *testing.T, hops ...Hop) string {
 	t.Helper()
-	text, cut := Format(hops, MaxBytes)
-	require.False(t, cut)
+	text, truncated := Format(hops, MaxBytes)
+	require.False(t, truncated)
 	return text
 }
 
-// A broker refuses metadata of more than 4096 bytes by default, so nothing longer may be written, whatever there is to say. What goes first is what
-// makes the answer of others stricter, never what makes it laxer.
+// By default, a broker rejects offset metadata of more than 4096 bytes. Format first removes the fields whose absence
+// makes loop detection stricter.
 func TestMarkerFitsIntoAnOffsetsMetadata(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 5, 8, 12, maxDepth, 100} {
@@ -63,24 +63,24 @@ func TestMarkerFitsIntoAnOffsetsMetadata(t *testing.T) {
 		require.NotEmpty(t, m.Hops)
 	}
 	eight := chain(8)
-	eight[0].Takes.Include = []string{strings.Repeat("long", 1000)}
-	text, cut := Format(eight, MaxBytes)
-	require.False(t, cut, "eight hops with the longest names fit")
+	eight[0].Selection.Include = []string{strings.Repeat("long", 1000)}
+	text, truncated := Format(eight, MaxBytes)
+	require.False(t, truncated, "eight hops with the longest names fit")
 	m, err := Parse(text)
 	require.NoError(t, err)
-	require.Nil(t, m.Hops[0].Takes)
-	require.True(t, m.Hops[0].Takes.Takes("anything"))
+	require.Nil(t, m.Hops[0].Selection)
+	require.True(t, m.Hops[0].Selection.Takes("anything"))
 
-	many := make([]Hop, 100) // a hundred topics that flow into one: not even their names fit
+	many := make([]Hop, 100) // 100 topics merged into one: even their names do not fit
 	for i := range many {
 		many[i] = chain(1)[0]
 		many[i].Cluster = fmt.Sprint("c", i)
 	}
-	text, cut = Format(many, MaxBytes)
-	require.True(t, cut)
+	text, truncated = Format(many, MaxBytes)
+	require.True(t, truncated)
 	require.Empty(t, text)
-	text, cut = Format(nil, MaxBytes)
-	require.False(t, cut)
+	text, truncated = Format(nil, MaxBytes)
+	require.False(t, truncated)
 	require.Empty(t, text)
 }
 
@@ -89,13 +89,13 @@ func TestHopsThatComeRoundAreCarriedOnce(t *testing.T) {
 	a, b := Hop{Route: "@b@a@1", Cluster: "B", Topic: "t"}, Hop{Route: "@a@b@1", Cluster: "A", Topic: "t"}
 	inner := a
 	for range 10 {
-		b.Before = []Hop{inner}
+		b.Upstream = []Hop{inner}
 		inner = a
-		inner.Before = []Hop{b}
+		inner.Upstream = []Hop{b}
 	}
-	got := carried([]Hop{inner}, nil, 0)
-	require.Len(t, got[0].Before, 1)
-	require.Empty(t, got[0].Before[0].Before)
+	got := withoutCycles([]Hop{inner}, nil, 0)
+	require.Len(t, got[0].Upstream, 1)
+	require.Empty(t, got[0].Upstream[0].Upstream)
 }
 
 func TestTextsThatAreNoMarkers(t *testing.T) {
@@ -107,7 +107,7 @@ func TestTextsThatAreNoMarkers(t *testing.T) {
 		require.ErrorIs(t, err, ErrMarker, text)
 	}
 	m, err := Parse(`{"v":1,"hops":[{"route":"r","cluster":"c","topic":"t","later":true}],"more":1}`)
-	require.NoError(t, err, "a later version may say more")
+	require.NoError(t, err, "unknown fields are ignored")
 	require.Equal(t, Place{"c", "t"}, m.Hops[0].From())
 }
 
@@ -117,12 +117,12 @@ func TestSelectionTakesWholeNames(t *testing.T) {
 	for topic, want := range map[string]bool{"orders": true, "orders2": false, "pay.x": true, "pay.x.tmp": false, "__consumer_offsets": false} {
 		require.Equal(t, want, s.Takes(topic), topic)
 	}
-	require.False(t, (&Selection{}).Takes("t"), "topics are told by others")
-	require.True(t, (&Selection{Include: []string{"("}}).Takes("t"), "what can't be read is not taken for harmless")
+	require.False(t, (&Selection{}).Takes("t"), "an empty selection matches no topic")
+	require.True(t, (&Selection{Include: []string{"("}}).Takes("t"), "an invalid include pattern matches every topic")
 	require.True(t, (&Selection{Include: []string{".*"}, Exclude: []string{"("}}).Takes("t"))
 }
 
-// FuzzParse: whatever somebody wrote into the group, reading and judging ends, and what is written of it fits and is read as the same.
+// FuzzParse checks that Parse and Detect terminate for any text, and that the re-encoded marker fits and can be parsed.
 func FuzzParse(f *testing.F) {
 	for _, n := range []int{0, 1, 3} {
 		text, _ := Format(chain(n), MaxBytes)
@@ -134,12 +134,12 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		Judge(Copying{Hop: Hop{Route: "r", Cluster: "s", Topic: "t", Before: m.Hops}, Target: Place{"c", "t"}})
-		again, cut := Format(m.Hops, MaxBytes)
+		Detect(Candidate{Hop: Hop{Route: "r", Cluster: "s", Topic: "t", Upstream: m.Hops}, Target: Place{"c", "t"}})
+		again, truncated := Format(m.Hops, MaxBytes)
 		if len(again) > MaxBytes {
 			t.Fatalf("%d bytes", len(again))
 		}
-		if cut || again == "" {
+		if truncated || again == "" {
 			return
 		}
 		if _, err := Parse(again); err != nil {

@@ -18,130 +18,136 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// Notes keep markers on a cluster; *cluster.Admin is one.
-type Notes interface {
-	// Groups lists the consumer groups whose names begin with prefix.
+// MarkerStore stores markers on a cluster as committed offset metadata. *cluster.Admin implements it.
+type MarkerStore interface {
+	// Groups lists the consumer groups whose names start with prefix.
 	Groups(ctx context.Context, prefix string) ([]string, error)
 	// GroupNotes reads a group's markers, by topic.
 	GroupNotes(ctx context.Context, group string) (map[string]string, error)
-	// SaveGroupNotes stores markers, acknowledged on return. An empty one takes the marker of its topic away.
-	SaveGroupNotes(ctx context.Context, group string, notes map[string]string) error
+	// SaveGroupNotes stores markers by topic, and returns when the broker has acknowledged them. An empty text deletes
+	// the marker of its topic.
+	SaveGroupNotes(ctx context.Context, group string, markers map[string]string) error
 }
 
-// bounded gives up each call after patience. A group whose coordinator is away is asked for minutes, and partitions that begin wait behind it.
-type bounded struct{ notes Notes }
+// timeoutStore applies requestTimeout to each call. The client would otherwise retry for minutes while a group
+// coordinator is unavailable, and starting partitions would wait that long.
+type timeoutStore struct{ markers MarkerStore }
 
-// Groups implements [Notes].
-func (b bounded) Groups(ctx context.Context, prefix string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// Groups implements [MarkerStore].
+func (b timeoutStore) Groups(ctx context.Context, prefix string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return b.notes.Groups(ctx, prefix)
+	return b.markers.Groups(ctx, prefix)
 }
 
-// GroupNotes implements [Notes].
-func (b bounded) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// GroupNotes implements [MarkerStore].
+func (b timeoutStore) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return b.notes.GroupNotes(ctx, group)
+	return b.markers.GroupNotes(ctx, group)
 }
 
-// SaveGroupNotes implements [Notes].
-func (b bounded) SaveGroupNotes(ctx context.Context, group string, notes map[string]string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// SaveGroupNotes implements [MarkerStore].
+func (b timeoutStore) SaveGroupNotes(ctx context.Context, group string, markers map[string]string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return b.notes.SaveGroupNotes(ctx, group, notes)
+	return b.markers.SaveGroupNotes(ctx, group, markers)
 }
 
-// How long things last. Brokers keep such offsets for a week after they were written, by default.
+// Intervals and timeouts. By default, brokers expire the offsets of an empty group a week after the commit.
 const (
-	renewAfter = 12 * time.Hour
-	staleAfter = 3 * 24 * time.Hour // a marker that was not renewed for so long is of a route that is no more
-	patience   = 10 * time.Second   // with a cluster that does not answer, before the first topics begin unwatched
-	attempt    = 3 * time.Second    // what others, later, wait for it
-	again      = 200 * time.Millisecond
-	tellAfter  = 30 * time.Second // of what passes by itself, mostly
+	renewAfter     = 12 * time.Hour
+	staleAfter     = 3 * 24 * time.Hour // an older marker belongs to a route that no longer exists
+	requestTimeout = 10 * time.Second   // also how long the first topics wait for an unreachable cluster
+	minWait        = 3 * time.Second    // how long later topics wait for it
+	retryInterval  = 200 * time.Millisecond
+	reportAfter    = 30 * time.Second // how long a retriable error lasts before it is reported
 )
 
-// Config is what a Watch says of its route.
+// Config describes the route of a Watch.
 type Config struct {
 	Route string     // as in route.Route.String
-	Takes *Selection // nil: it may take anything
-	// Alone says that no other worker mirrors topics of this route. Then markers of topics that it no longer mirrors are taken away, and ids need no claims.
+	Takes *Selection // nil if the route may select any topic
+	// Standalone is set if the route has no other workers. The markers of topics that are no longer mirrored are then
+	// deleted, and producer IDs need no claims.
 	Alone bool
-	// Drop says that batches which another route has brought from where this one copies to are left out, instead of the topic.
+	// Drop omits the batches that another route has copied from this route's target, instead of rejecting the topic.
 	Drop bool
 }
 
-// Ends are the two clusters of a route, and who it is.
+// Identity holds the cluster IDs and the producer ID of a route.
 type Ends struct {
-	Source, Target string // cluster ids; what has none is not watched
-	Producer       int64  // the route's producer id on the target; -1: not known yet
+	Source, Target string // cluster IDs; loop detection is off if either is empty
+	Producer       int64  // the route's producer ID on the target; -1 if not known yet
 }
 
-// Watch keeps the markers of one route, and refuses topics that would come round. Its methods may be called concurrently; those with a
-// context do IO and take turns.
+// Watch maintains the markers of one route, and rejects topics that would be copied in a loop. It is safe for
+// concurrent use. Methods that take a context do I/O and run one at a time.
 type Watch struct {
-	cfg            Config
-	source, target Notes
-	events         *events.Log
-	log            hclog.Logger
-	takes          atomic.Pointer[Selection] // replaces cfg.Takes
+	cfg              Config
+	source, target   MarkerStore
+	events           *events.Log
+	log              hclog.Logger
+	currentSelection atomic.Pointer[Selection] // replaces the selection in cfg
 
-	rounds sync.Mutex // one round of IO at a time; guards what follows; taken before mu
-	ends   Ends
-	topics map[string]*copied  // by source topic
-	before map[string][]Hop    // by source topic: how they came there, as last seen, also long ago
-	stored map[string]Marker   // this route's own, by target topic, as last seen
-	texts  map[string]string   // of stored
-	sides  map[string]*failing // by what fails
-	cut    map[string]bool     // target topics whose marker did not fit
-	until  time.Time           // patience ends; zero before the first topic
-	kept   time.Time           // when the claims were last renewed
-	unkept []string            // groups of claims that could not be renewed then, nor since
-	sieves map[string]*Sieve   // by source topic
-	asked  chan struct{}       // has one if a sieve was asked
+	ioMu            sync.Mutex // serializes I/O and guards the fields below; taken before mu
+	ends            Ends
+	topics          map[string]*watchedTopic // by source topic
+	upstream        map[string][]Hop         // by source topic: the hops last read from the source, including stale ones
+	stored          map[string]Marker        // this route's markers as last read or written, by target topic
+	texts           map[string]string        // the encoded form of stored
+	failures        map[string]*failure      // the operations that are failing, by event message
+	truncated       map[string]bool          // target topics whose marker did not fit
+	waitUntil       time.Time                // when the initial wait for the clusters ends; zero before the first topic
+	claimsRenewedAt time.Time                // when the claims were last renewed
+	unrenewedGroups []string                 // claim groups whose renewal has failed and must be retried
+	filters         map[string]*Sieve        // by source topic
+	lookups         chan struct{}            // signals that a filter has a pending lookup
 
 	mu        sync.Mutex
-	refused   map[string]*RefusedError // by source topic; guarded by mu
+	rejected  map[string]*RefusedError // by source topic; guarded by mu
 	producers map[string]ids           // by source topic: the result of Producers; guarded by mu
 	announced map[string]ids           // by source topic: producer IDs that are not in topics yet; guarded by mu
 }
 
-// copied is a topic that the route mirrors, or would.
-type copied struct {
-	target   string
-	since    int64 // ms since 1970
-	declared bool  // its marker was written, or could not be
-	ids      ids   // producer ids that it is, or was, written with
-	leaves   ids   // those of what was left out
+// watchedTopic is a source topic that the route mirrors or is about to mirror.
+type watchedTopic struct {
+	target     string
+	since      int64 // in Unix milliseconds
+	declared   bool  // the target topic exists, so its marker may be written
+	ids        ids   // the producer IDs with which it is or was written
+	droppedIDs ids   // the producer IDs whose batches are dropped
 }
 
-// failing is something that can't be done.
-type failing struct {
-	since time.Time
-	told  bool
+// failure tracks an operation that keeps failing.
+type failure struct {
+	since    time.Time
+	reported bool
 }
 
-// NewWatch does no IO.
-func NewWatch(cfg Config, source, target Notes, log hclog.Logger, happened *events.Log) *Watch {
+// NewWatch returns a Watch. It does no I/O.
+func NewWatch(cfg Config, source, target MarkerStore, log hclog.Logger, eventLog *events.Log) *Watch {
 	w := &Watch{
-		cfg: cfg, source: bounded{source}, target: bounded{target}, events: happened, log: log,
-		topics: map[string]*copied{}, before: map[string][]Hop{},
-		stored: map[string]Marker{}, texts: map[string]string{}, sides: map[string]*failing{}, cut: map[string]bool{}, refused: map[string]*RefusedError{},
-		sieves: map[string]*Sieve{}, asked: make(chan struct{}, 1), announced: map[string]ids{},
+		cfg: cfg, source: timeoutStore{source}, target: timeoutStore{target}, events: eventLog, log: log,
+		topics: map[string]*watchedTopic{}, upstream: map[string][]Hop{},
+		stored: map[string]Marker{}, texts: map[string]string{}, failures: map[string]*failure{}, truncated: map[string]bool{}, rejected: map[string]*RefusedError{},
+		filters: map[string]*Sieve{}, lookups: make(chan struct{}, 1), announced: map[string]ids{},
 	}
 	w.SetSelection(cfg.Takes)
 	return w
 }
 
-// SetSelection replaces Config.Takes. The next Review updates the markers.
-func (w *Watch) SetSelection(s *Selection) { w.takes.Store(s) }
+// SetSelection replaces the route's selection. The next Review updates the markers.
+func (w *Watch) SetSelection(s *Selection) { w.currentSelection.Store(s) }
 
-// Admit judges topics before anything is done for them: source topic → target topic. Those that are new are looked at, for the others the last
-// answer holds. It waits a while for clusters that don't answer; what can't be found out stops nobody, and is told.
+// Admit checks topics for loops before their target topics are created, and returns the rejected ones. topics maps
+// source topics to target topics. The markers are read only if a topic is new; otherwise the previous result applies.
+//
+// Admit waits a limited time for an unreachable cluster. If the markers cannot be read, the topics are admitted and a
+// loops_unseen event is emitted.
 func (w *Watch) Admit(ctx context.Context, ends Ends, topics map[string]string) map[string]*RefusedError {
-	w.rounds.Lock()
-	defer w.rounds.Unlock()
+	w.ioMu.Lock()
+	defer w.ioMu.Unlock()
 	if ends.Source == "" || ends.Target == "" {
 		return nil
 	}
@@ -149,77 +155,80 @@ func (w *Watch) Admit(ctx context.Context, ends Ends, topics map[string]string) 
 	fresh := false
 	for topic, target := range topics {
 		if known := w.topics[topic]; known == nil || known.target != target {
-			w.topics[topic] = &copied{target: target, since: time.Now().UnixMilli()}
+			w.topics[topic] = &watchedTopic{target: target, since: time.Now().UnixMilli()}
 			fresh = true
 		}
 	}
 	if fresh {
-		w.patiently(ctx, w.look)
-		w.judge()
+		w.retry(ctx, w.readMarkers)
+		w.evaluate()
 	}
-	return w.among(topics)
+	return w.rejectedAmong(topics)
 }
 
-// Declare writes the markers of topics that were admitted and have none yet, once their targets exist. Who writes first and looks then can't miss
-// another one who does the same: so it judges again.
+// Declare writes the first markers of admitted topics, and returns the rejected topics. Call it after the target topics
+// exist. It reads the markers and checks again after writing, so that at least one of two routes that start at the same
+// time sees the other.
 func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[string]*RefusedError {
-	w.rounds.Lock()
-	defer w.rounds.Unlock()
+	w.ioMu.Lock()
+	defer w.ioMu.Unlock()
 	fresh := false
 	for topic := range topics {
 		if c := w.topics[topic]; c != nil && !c.declared {
 			c.declared, fresh = true, true
 		}
 	}
-	if !fresh || len(w.wanted(topics, false)) == 0 {
-		return w.among(topics)
+	if !fresh || len(w.changedMarkers(topics, false)) == 0 {
+		return w.rejectedAmong(topics)
 	}
-	w.patiently(ctx, func(ctx context.Context) error { return w.write(ctx, w.wanted(topics, false)) })
-	w.patiently(ctx, w.look)
-	w.judge()
-	if gone := w.wanted(topics, false); len(gone) > 0 { // refused now: the marker goes, or the others would think that it runs
-		_ = w.write(ctx, gone) // told there; Review tries again
+	w.retry(ctx, func(ctx context.Context) error { return w.write(ctx, w.changedMarkers(topics, false)) })
+	w.retry(ctx, w.readMarkers)
+	w.evaluate()
+	if gone := w.changedMarkers(topics, false); len(gone) > 0 { // remove the hops of topics that are now rejected
+		_ = w.write(ctx, gone) // write reports the error, and Review retries
 	}
-	return w.among(topics)
+	return w.rejectedAmong(topics)
 }
 
-// Review looks again at the topics that are still mirrored here, renews their markers, and tells which are refused now. Those that are not mirrored
-// here any more are forgotten; where another worker may go on with them, their markers stay until they are stale.
-func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[string]bool) (refused []string) {
+// Review checks the mirrored topics again, renews their markers, and returns the rejected topics. It forgets the topics
+// that are no longer mirrored on this worker. If another worker may have taken them over, their markers stay until they
+// are stale.
+func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[string]bool) (rejected []string) {
 	w.maybeRenewClaims(ctx)
-	w.rounds.Lock()
-	defer w.rounds.Unlock()
+	w.ioMu.Lock()
+	defer w.ioMu.Unlock()
 	here := mirrored()
-	maps.DeleteFunc(w.topics, func(topic string, _ *copied) bool { return !here[topic] })
+	maps.DeleteFunc(w.topics, func(topic string, _ *watchedTopic) bool { return !here[topic] })
 	if len(w.topics) == 0 {
 		return nil
 	}
 	w.ends.Producer = producer
-	_ = w.lookBack(ctx) // told there; what was seen last holds
-	// No partition begins during a round: one coordinator that is away is not waited for twice.
-	round, cancel := context.WithTimeout(ctx, patience)
+	_ = w.readSourceMarkers(ctx) // it reports the error and keeps the previous result
+	// Starting partitions wait for ioMu. One timeout covers both requests to the target, so that an unavailable
+	// coordinator delays them only once.
+	round, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_ = w.lookAtOwn(round) // told there too
+	_ = w.readOwnMarkers(round) // it reports the error
 	if ctx.Err() != nil {
 		return nil
 	}
-	w.judge()
+	w.evaluate()
 	all := make(map[string]string, len(w.topics))
 	for topic, c := range w.topics {
 		all[topic] = c.target
 	}
-	// A marker that names producer ids is needed as long as their batches are in the log.
-	if wanted := w.wanted(all, w.cfg.Alone && !w.cfg.Drop); len(wanted) > 0 {
-		_ = w.write(round, wanted) // told there, and tried again by the next
+	// With Drop, markers are never deleted: their producer IDs are needed as long as the batches are in the log.
+	if wanted := w.changedMarkers(all, w.cfg.Alone && !w.cfg.Drop); len(wanted) > 0 {
+		_ = w.write(round, wanted) // write reports the error, and the next Review retries
 	}
 	return slices.Sorted(maps.Keys(w.Refused()))
 }
 
-// Refused gives the topics that are refused, with the reasons.
+// Rejected returns the rejected source topics with their errors. It does no I/O.
 func (w *Watch) Refused() map[string]*RefusedError {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return maps.Clone(w.refused)
+	return maps.Clone(w.rejected)
 }
 
 // Producers returns the producer IDs with which this route has written a source topic, according to its marker as it was
@@ -230,104 +239,108 @@ func (w *Watch) Producers(topic string) []int64 {
 	return slices.Clone(w.producers[topic])
 }
 
-func (w *Watch) among(topics map[string]string) map[string]*RefusedError {
+func (w *Watch) rejectedAmong(topics map[string]string) map[string]*RefusedError {
 	found := w.Refused()
-	maps.DeleteFunc(found, func(topic string, _ *RefusedError) bool { _, asked := topics[topic]; return !asked })
+	maps.DeleteFunc(found, func(topic string, _ *RefusedError) bool { _, requested := topics[topic]; return !requested })
 	return found
 }
 
-// patiently tries until it succeeds, what fails would fail again, or patience is at its end.
-func (w *Watch) patiently(ctx context.Context, try func(context.Context) error) {
-	if w.until.IsZero() {
-		w.until = time.Now().Add(patience)
+// retry calls try until it succeeds, returns a non-retriable error, or the time limit expires.
+func (w *Watch) retry(ctx context.Context, try func(context.Context) error) {
+	if w.waitUntil.IsZero() {
+		w.waitUntil = time.Now().Add(requestTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(time.Until(w.until), attempt))
+	ctx, cancel := context.WithTimeout(ctx, max(time.Until(w.waitUntil), minWait))
 	defer cancel()
 	for {
 		err := try(ctx)
 		if class := cluster.Classify(err); err == nil || class != cluster.Unreachable && class != cluster.NotFound {
 			return
 		}
-		if !backoff.Sleep(ctx, again) {
+		if !backoff.Sleep(ctx, retryInterval) {
 			return
 		}
 	}
 }
 
-// look reads how the source's topics came there, and the route's own markers. What can't be read stays as it was seen last.
-func (w *Watch) look(ctx context.Context) error {
-	return cmp.Or(w.lookBack(ctx), w.lookAtOwn(ctx))
+// readMarkers reads the source's markers and this route's own markers. A failed read keeps the previous result.
+func (w *Watch) readMarkers(ctx context.Context) error {
+	return cmp.Or(w.readSourceMarkers(ctx), w.readOwnMarkers(ctx))
 }
 
-func (w *Watch) lookAtOwn(ctx context.Context) error {
+func (w *Watch) readOwnMarkers(ctx context.Context) error {
 	texts, err := w.target.GroupNotes(ctx, Group(w.cfg.Route))
-	if w.answered(ownUnread, err) {
-		w.recall(texts)
+	if w.recordResult(msgOwnRead, err) {
+		w.setStored(texts)
 	}
 	return err
 }
 
-// lookBack reads how the source's topics came there, and tells the sieves.
-func (w *Watch) lookBack(ctx context.Context) error {
-	asked := w.sought()
-	before, err := w.origins(ctx, asked)
-	if w.answered(unread, err) {
-		w.before = before
-		w.teach(asked)
+// readSourceMarkers reads the markers on the source and updates the filters.
+func (w *Watch) readSourceMarkers(ctx context.Context) error {
+	requested := w.pendingLookups()
+	before, err := w.fetchUpstream(ctx, requested)
+	if w.recordResult(msgSourceRead, err) {
+		w.upstream = before
+		w.updateFilters(requested)
 	}
 	return err
 }
 
-// recall takes over the route's own markers as they are stored, by target topic.
-func (w *Watch) recall(texts map[string]string) {
+// setStored replaces the cached markers of this route. texts is keyed by target topic.
+func (w *Watch) setStored(texts map[string]string) {
 	w.texts, w.stored = map[string]string{}, map[string]Marker{}
 	for topic, text := range texts {
 		w.texts[topic] = text
-		if m, err := Parse(text); err == nil { // else it is written anew
+		if m, err := Parse(text); err == nil { // an invalid marker is overwritten later
 			w.stored[topic] = m
 		}
 	}
 }
 
-// Preview judges topics, source topic → target topic, as Admit would for a route that began now, or goes on from its own markers. It writes
-// nothing, tells nothing and waits for nobody: what can't be read is the error. The Watch is for nothing else then.
+// Preview returns the topics that Admit would reject. topics maps source topics to target topics. Preview writes
+// nothing, emits no events and does not retry; a failed read is returned as an error. The Watch must not be used for
+// anything else afterwards.
 func (w *Watch) Preview(ctx context.Context, ends Ends, topics map[string]string) (map[string]*RefusedError, error) {
-	w.rounds.Lock()
-	defer w.rounds.Unlock()
+	w.ioMu.Lock()
+	defer w.ioMu.Unlock()
 	w.ends = ends
 	for topic, to := range topics {
-		w.topics[topic] = &copied{target: to, since: time.Now().UnixMilli()}
+		w.topics[topic] = &watchedTopic{target: to, since: time.Now().UnixMilli()}
 	}
 	var err error
-	if w.before, err = w.origins(ctx, nil); err != nil {
+	if w.upstream, err = w.fetchUpstream(ctx, nil); err != nil {
 		return nil, fmt.Errorf("read the markers on the source: %w", err)
 	}
-	if err = w.recallIfAny(ctx); err != nil {
+	if err = w.readOwnMarkersIfAny(ctx); err != nil {
 		return nil, fmt.Errorf("read this route's markers on the target: %w", err)
 	}
-	w.judge()
+	w.evaluate()
 	return w.Refused(), nil
 }
 
-// recallIfAny reads the route's own markers if it has left any. Brokers make room for a group's offsets once it is asked for.
-func (w *Watch) recallIfAny(ctx context.Context) error {
+// readOwnMarkersIfAny reads the route's own markers if its group exists. It lists the groups first, because looking up
+// a group's coordinator can make the brokers create __consumer_offsets.
+func (w *Watch) readOwnMarkersIfAny(ctx context.Context) error {
 	own := Group(w.cfg.Route)
 	groups, err := w.target.Groups(ctx, own)
 	if err != nil || !slices.Contains(groups, own) {
 		return err
 	}
 	texts, err := w.target.GroupNotes(ctx, own)
-	w.recall(texts)
+	w.setStored(texts)
 	return err
 }
 
-// origins reads all markers on the source, and the claims of the ids that are asked for.
-func (w *Watch) origins(ctx context.Context, asked map[string]map[int64]bool) (map[string][]Hop, error) {
+// fetchUpstream reads all markers on the source, and the claims of the requested producer IDs.
+func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int64]bool) (map[string][]Hop, error) {
 	groups, err := w.source.Groups(ctx, GroupPrefix)
 	if err != nil {
 		return nil, err
 	}
-	for _, hops := range w.before { // no broker lists a group whose coordinator is away, but asking for it fails
+	// ListGroups silently omits a group whose coordinator is unavailable. Reading the known groups explicitly turns
+	// that into an error, so their markers are not mistaken for deleted.
+	for _, hops := range w.upstream {
 		for _, h := range hops {
 			groups = append(groups, Group(h.Route))
 		}
@@ -335,17 +348,17 @@ func (w *Watch) origins(ctx context.Context, asked map[string]map[int64]bool) (m
 	slices.Sort(groups)
 	before := map[string][]Hop{}
 	for _, group := range slices.Compact(groups) {
-		if needless(group, asked) {
+		if isUnrequestedClaim(group, requested) {
 			continue
 		}
-		notes, err := w.source.GroupNotes(ctx, group)
+		markers, err := w.source.GroupNotes(ctx, group)
 		if err != nil {
 			return nil, err
 		}
-		for topic, text := range notes {
+		for topic, text := range markers {
 			m, err := Parse(text)
 			if err != nil {
-				w.log.Debug("a marker can't be read", "group", group, "topic", topic, "err", err)
+				w.log.Debug("ignoring an invalid loop marker", "group", group, "topic", topic, "error", err)
 				continue
 			}
 			before[topic] = append(before[topic], m.Hops...)
@@ -354,91 +367,93 @@ func (w *Watch) origins(ctx context.Context, asked map[string]map[int64]bool) (m
 	return before, nil
 }
 
-// fresh are the hops that were renewed lately. A clock that is ahead makes none stale.
+// fresh returns the hops that are not stale. A hop with a timestamp in the future is not stale.
 func fresh(hops []Hop) []Hop {
 	oldest := time.Now().Add(-staleAfter).UnixMilli()
 	return slices.DeleteFunc(slices.Clone(hops), func(h Hop) bool { return h.Renewed < oldest })
 }
 
-// own is the hop that says of a topic how this route copies it.
-func (w *Watch) own(topic string, c *copied) Hop {
+// ownHop returns the hop that describes how this route copies a topic.
+func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 	h := Hop{
-		Route: w.cfg.Route, Cluster: w.ends.Source, Topic: topic, Since: c.since, Takes: w.takes.Load(), Renewed: time.Now().UnixMilli(),
-		Blind: w.sides[unread] != nil, Drop: w.cfg.Drop, Producers: c.ids.with(), Leaves: c.leaves.with(),
+		Route: w.cfg.Route, Cluster: w.ends.Source, Topic: topic, Since: c.since, Selection: w.currentSelection.Load(), Renewed: time.Now().UnixMilli(),
+		CannotReadSource: w.failures[msgSourceRead] != nil, Drop: w.cfg.Drop, Producers: c.ids.with(), DroppedIDs: c.droppedIDs.with(),
 	}
 	if w.ends.Producer >= 0 {
 		h.Producers = c.ids.with(w.ends.Producer)
 	}
-	behind := mapped(fresh(w.before[topic]), func(h Hop, _ int) (Hop, bool) {
-		h.Renewed, h.Producers, h.Leaves = 0, nil, nil // they matter to who reads this hop's target alone
+	upstream := mapHops(fresh(w.upstream[topic]), func(h Hop, _ int) (Hop, bool) {
+		h.Renewed, h.Producers, h.DroppedIDs = 0, nil, nil // only the direct reader of a hop needs these
 		return h, true
 	}, 0)
-	h.Before = carried(behind, []Hop{h}, 1)
+	h.Upstream = withoutCycles(upstream, []Hop{h}, 1)
 	return h
 }
 
-// mine says that a stored hop is this route's own copying of a topic.
-func (w *Watch) mine(h Hop, topic string) bool {
+// isOwnHop reports whether a stored hop describes this route's copy of a topic.
+func (w *Watch) isOwnHop(h Hop, topic string) bool {
 	return h.Route == w.cfg.Route && h.Cluster == w.ends.Source && h.Topic == topic
 }
 
-// judge comes to an answer on every topic.
-func (w *Watch) judge() {
-	refused, producers := map[string]*RefusedError{}, map[string]ids{}
+// evaluate runs loop detection for every topic and publishes the results.
+func (w *Watch) evaluate() {
+	rejected, producers := map[string]*RefusedError{}, map[string]ids{}
 	for topic, c := range w.topics {
 		w.mu.Lock()
 		c.ids = c.ids.with(w.announced[topic]...)
 		delete(w.announced, topic)
 		w.mu.Unlock()
-		w.remember(topic, c)
+		w.restoreFromMarker(topic, c)
 		producers[topic] = c.ids
-		hop := w.own(topic, c)
-		hop.Before = fresh(w.before[topic])
-		if why := Judge(Copying{Hop: hop, Target: Place{w.ends.Target, c.target}}); why != nil {
-			refused[topic] = why
+		hop := w.ownHop(topic, c)
+		hop.Upstream = fresh(w.upstream[topic])
+		if why := Detect(Candidate{Hop: hop, Target: Place{w.ends.Target, c.target}}); why != nil {
+			rejected[topic] = why
 		}
 	}
 	w.mu.Lock()
-	w.refused, w.producers = refused, producers
+	w.rejected, w.producers = rejected, producers
 	w.mu.Unlock()
 }
 
-// remember takes over what an earlier process has said of a topic. What it began counts from then on, unless it did something else.
-func (w *Watch) remember(topic string, c *copied) {
+// restoreFromMarker merges the stored hop of a topic, which an earlier process may have written, into c. The earlier
+// start time is kept unless Drop has changed.
+func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
 	for _, h := range w.stored[c.target].Hops {
-		if !w.mine(h, topic) {
+		if !w.isOwnHop(h, topic) {
 			continue
 		}
 		if h.Drop == w.cfg.Drop {
 			c.since = min(c.since, h.Since)
 		}
-		c.ids, c.leaves = c.ids.with(h.Producers...), c.leaves.with(h.Leaves...)
+		c.ids, c.droppedIDs = c.ids.with(h.Producers...), c.droppedIDs.with(h.DroppedIDs...)
 	}
 }
 
-// wanted are the markers that must be written so that they say what holds for these topics; with tidy also of targets that are no longer written.
-func (w *Watch) wanted(topics map[string]string, tidy bool) map[string]string {
-	refused := w.Refused()
+// changedMarkers returns the markers of these topics that differ from the stored ones, by target topic. With prune, it
+// also removes the hops of topics that are no longer mirrored.
+func (w *Watch) changedMarkers(topics map[string]string, prune bool) map[string]string {
+	rejected := w.Refused()
 	hops := map[string][]Hop{}
 	for _, target := range topics {
 		hops[target] = nil
 	}
-	if tidy {
+	if prune {
 		for target := range w.stored {
 			hops[target] = nil
 		}
 	}
 	for target := range hops {
 		for _, h := range fresh(w.stored[target].Hops) {
-			if c := w.topics[h.Topic]; w.mine(h, h.Topic) && (c != nil && c.target == target || tidy && w.abandoned(h)) {
-				continue // it is made anew, or is to go
+			if c := w.topics[h.Topic]; w.isOwnHop(h, h.Topic) && (c != nil && c.target == target || prune && w.abandoned(h)) {
+				continue // the hop is rebuilt below, or removed
 			}
 			hops[target] = append(hops[target], h)
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(w.topics)) {
 		c := w.topics[topic]
-		if _, asked := hops[c.target]; asked && c.declared && refused[topic] == nil { // before, its target may not exist
+		if _, requested := hops[c.target]; requested && c.declared && rejected[topic] == nil { // only declared topics are known to have a target topic
 			hops[c.target] = append(hops[c.target], w.renewed(topic, c))
 		}
 	}
@@ -451,64 +466,67 @@ func (w *Watch) wanted(topics map[string]string, tidy bool) map[string]string {
 	return out
 }
 
-// marker is the text of a target's marker. That not all has room in it is told once.
+// marker encodes the marker of a target topic. It logs one warning if the marker has to be truncated.
 func (w *Watch) marker(target string, hops []Hop) string {
 	slices.SortFunc(hops, func(a, b Hop) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Topic, b.Topic)) })
-	text, cut := Format(hops, MaxBytes)
-	if cut && w.cfg.Drop {
-		text, cut = w.shorter(target, hops)
+	text, truncated := Format(hops, MaxBytes)
+	if truncated && w.cfg.Drop {
+		text, truncated = w.shrinkMarker(target, hops)
 	}
-	if cut && !w.cut[target] {
-		w.log.Warn("a topic came here on more ways than a marker can tell: loops of many clusters may not be noticed", "topic", target)
+	if truncated && !w.truncated[target] {
+		w.log.Warn("loop marker truncated; loops through many clusters may not be detected", "topic", target)
 	}
-	w.cut[target] = cut
+	w.truncated[target] = truncated
 	return text
 }
 
-// abandoned says that a stored hop of this source, of a topic that is not mirrored, was written with the positions that this process goes on from.
+// abandoned reports whether a stored hop has this route's current producer ID. If its topic is no longer mirrored, the
+// hop can be removed, because it does not belong to another deployment with the same route name.
 func (w *Watch) abandoned(h Hop) bool {
 	return w.ends.Producer >= 0 && slices.Contains(h.Producers, w.ends.Producer)
 }
 
-// renewed is a topic's own hop, with the time of the stored one as long as that is not old: what has not changed is not written.
-func (w *Watch) renewed(topic string, c *copied) Hop {
-	now := w.own(topic, c)
+// renewed returns a topic's own hop. It keeps the stored timestamp until a renewal is due, so that an unchanged marker
+// is not rewritten.
+func (w *Watch) renewed(topic string, c *watchedTopic) Hop {
+	now := w.ownHop(topic, c)
 	for _, h := range w.stored[c.target].Hops {
-		if w.mine(h, topic) && now.Renewed-h.Renewed < renewAfter.Milliseconds() {
+		if w.isOwnHop(h, topic) && now.Renewed-h.Renewed < renewAfter.Milliseconds() {
 			now.Renewed = h.Renewed
 		}
 	}
 	return now
 }
 
-func (w *Watch) write(ctx context.Context, notes map[string]string) error {
-	err := w.target.SaveGroupNotes(ctx, Group(w.cfg.Route), notes)
-	if !w.answered(unwritten, err) {
+func (w *Watch) write(ctx context.Context, markers map[string]string) error {
+	err := w.target.SaveGroupNotes(ctx, Group(w.cfg.Route), markers)
+	if !w.recordResult(msgWrite, err) {
 		return err
 	}
-	for topic, text := range notes {
+	for topic, text := range markers {
 		w.texts[topic] = text
-		w.stored[topic], _ = Parse(text) // an empty one is none
+		w.stored[topic], _ = Parse(text) // an empty text has no hops
 	}
 	return nil
 }
 
-// What may fail, as it is told.
+// The messages of loops_unseen events. Each also identifies an operation in Watch.failures.
 const (
-	unread    = "the markers on the source can't be read: topics that come from this route's target are not noticed"
-	ownUnread = "this route's markers on the target can't be read: after a restart it counts as the newest route of a loop"
-	unwritten = "this route's markers on the target can't be written: other routes don't notice loops through it"
-	unclaimed = "this route's producer ids can't be claimed on the target: its partitions do not begin"
-	unrenewed = "this route's claims of producer ids can't be renewed on the target: once they expire, what it brought may be copied back"
+	msgSourceRead  = "cannot read the loop markers on the source; this route cannot detect replication loops"
+	msgOwnRead     = "cannot read this route's loop markers on the target; after a restart it counts as the newest route of a loop"
+	msgWrite       = "cannot write this route's loop markers on the target; other routes cannot detect loops through this route"
+	msgClaim       = "cannot claim this route's producer IDs on the target; its partitions cannot start"
+	msgRenewClaims = "cannot renew this route's producer ID claims on the target; after they expire, its records may be copied back"
 )
 
-// answered notes whether something could be done, and tells when it can't, and when it can again. What passes by itself is told after a while.
-func (w *Watch) answered(what string, err error) bool {
-	was := w.sides[what]
+// recordResult tracks the result of an operation and reports whether it succeeded. It emits one event when the
+// operation starts to fail, and logs its recovery. A retriable error is reported only after reportAfter.
+func (w *Watch) recordResult(operation string, err error) bool {
+	was := w.failures[operation]
 	if err == nil {
-		delete(w.sides, what)
-		if was != nil && was.told {
-			w.log.Info("markers of loops work again", "was", what)
+		delete(w.failures, operation)
+		if was != nil && was.reported {
+			w.log.Info("loop markers are accessible again", "previous_problem", operation)
 		}
 		return true
 	}
@@ -516,13 +534,13 @@ func (w *Watch) answered(what string, err error) bool {
 		return false
 	}
 	if was == nil {
-		was = &failing{since: time.Now()}
-		w.sides[what] = was
+		was = &failure{since: time.Now()}
+		w.failures[operation] = was
 	}
 	class := cluster.Classify(err)
-	if passes := class == cluster.Unreachable || class == cluster.NotFound; !was.told && (!passes || time.Since(was.since) > tellAfter) {
-		was.told = true
-		w.events.Emit(events.Event{Type: events.LoopsUnseen, Severity: events.Warning, Message: what, Reason: err.Error()})
+	if retriable := class == cluster.Unreachable || class == cluster.NotFound; !was.reported && (!retriable || time.Since(was.since) > reportAfter) {
+		was.reported = true
+		w.events.Emit(events.Event{Type: events.LoopsUnseen, Severity: events.Warning, Message: operation, Reason: err.Error()})
 	}
 	return false
 }

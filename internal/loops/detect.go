@@ -1,0 +1,119 @@
+package loops
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Candidate is a topic that a route intends to copy.
+type Candidate struct {
+	Hop    // Upstream has the paths by which the source topic was copied
+	Target Place
+}
+
+// LoopError means that copying a topic would create a replication loop.
+type RefusedError struct {
+	Route  string // the route that rejects the topic
+	Drop   bool   // that route has `loops: drop`
+	Target Place  // the target of the rejected topic
+	Loop   []Hop  // the other routes of the loop, nearest first
+}
+
+// Error names all routes of the loop.
+func (e *RefusedError) Error() string {
+	routes := make([]string, len(e.Loop))
+	for i := range e.Loop {
+		routes[len(routes)-1-i] = e.Loop[i].Route
+	}
+	origin := e.Loop[len(e.Loop)-1]
+	if origin.From() == e.Target && len(e.Loop) == 1 && origin.Drop != e.Drop {
+		return e.describePath(origin, routes) + " would copy it back; set loops: drop on both routes, or on neither"
+	}
+	if origin.From() == e.Target {
+		return fmt.Sprintf("%s would copy it back; exclude the topic from one of the routes", e.describePath(origin, routes))
+	}
+	return fmt.Sprintf("%s would copy it back to that cluster as topic %s, which would be copied again; exclude that topic", e.describePath(origin, routes), e.Target.Topic)
+}
+
+// describePath returns the beginning that all messages share.
+func (e *RefusedError) describePath(origin Hop, routes []string) string {
+	return fmt.Sprintf("replication loop: the topic is copied from topic %s of cluster %s by %s, and this route, %s,",
+		origin.Topic, origin.Cluster, strings.Join(routes, " and "), e.Route)
+}
+
+// Detect returns an error if the candidate must not be copied, and nil otherwise.
+//
+// A loop is a path that leads back to its first topic, or to another topic of that cluster which the same routes would
+// copy again. Two routes in opposite directions are not a loop if both drop the batches that the other has copied.
+//
+// Only the newest route of a loop rejects the topic. Routes that cannot read their source's markers are not counted,
+// because they do not see the loop and would continue to copy. Every route that runs Detect reaches the same decision.
+func Detect(c Candidate) *RefusedError {
+	return c.walk(c.Upstream, nil)
+}
+
+func (c *Candidate) walk(hops, path []Hop) *RefusedError {
+	if len(path) == maxDepth {
+		return nil
+	}
+	for _, h := range hops {
+		if c.dropped(h, path) {
+			continue
+		}
+		extended := slices.Concat(path, []Hop{h})
+		if c.closesLoop(extended) && c.isNewest(extended) {
+			return &RefusedError{Route: c.Route, Drop: c.Drop, Target: c.Target, Loop: extended}
+		}
+		if rejected := c.walk(h.Upstream, extended); rejected != nil {
+			return rejected
+		}
+	}
+	return nil
+}
+
+// dropped reports whether the next route downstream drops all batches that hop h has copied, because that route copies
+// back to the source of h. The next route is the last hop of path, or the candidate if path is empty.
+func (c *Candidate) dropped(h Hop, path []Hop) bool {
+	next, to := &c.Hop, c.Target
+	if n := len(path); n == 1 {
+		next, to = &path[0], c.From()
+	} else if n > 1 {
+		next, to = &path[n-1], path[n-2].From()
+	}
+	return h.Drop && next.Drop && h.From() == to
+}
+
+// closesLoop reports whether a path and the candidate form a loop. The path lists the nearest hop first.
+func (c *Candidate) closesLoop(path []Hop) bool {
+	origin := path[len(path)-1]
+	if origin.Cluster != c.Target.Cluster {
+		return false
+	}
+	if origin.Topic == c.Target.Topic {
+		return true
+	}
+	// The topic returns under another name. If every route also selects that name, copies are copied again without end.
+	topic, known := c.Target.Topic, true
+	for i := len(path) - 1; i >= 0 && known; i-- {
+		if !path[i].Selection.Takes(topic) {
+			return false
+		}
+		topic, known = path[i].Selection.renamed(topic)
+	}
+	return !known || c.Selection.Takes(topic)
+}
+
+// isNewest reports whether the candidate started after every route on the path that can detect the loop.
+func (c *Candidate) isNewest(path []Hop) bool {
+	for i := range path {
+		h := &path[i]
+		later := cmp.Or(cmp.Compare(h.Since, c.Since), strings.Compare(h.Route, c.Route), strings.Compare(h.Cluster, c.Cluster),
+			strings.Compare(h.Topic, c.Topic)) > 0 // names break ties
+		if later && !h.CannotReadSource {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,260 @@
+package loops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+)
+
+// Filter identifies the batches of one source topic that another route has copied from this route's target topic. It
+// needs only the producer ID in the batch header.
+//
+// A route stores a producer ID in its marker or in a claim, and waits for the acknowledgement, before it sends anything
+// with that ID. A lookup that starts after a batch was fetched therefore always finds the ID, and its result is final.
+// Routes do not need to notify each other of new IDs.
+type Sieve struct {
+	wake chan<- struct{} // wakes Watch.RunLookups
+
+	mu        sync.Mutex // guards the fields below
+	mirrored  map[int64]bool
+	ordinary  map[int64]bool // IDs that were looked up and belong to ordinary producers
+	pending   map[int64]bool
+	callbacks []func() // called when no lookup is pending any more
+}
+
+// maxOrdinaryIDs limits the cached IDs of ordinary producers. An evicted ID is looked up again.
+const maxOrdinaryIDs = 100_000
+
+func newFilter(wake chan<- struct{}) *Sieve {
+	return &Sieve{wake: wake, mirrored: map[int64]bool{}, ordinary: map[int64]bool{}, pending: map[int64]bool{}}
+}
+
+// Copies reports whether a producer ID belongs to a route that copies from this route's target topic. known is false
+// until the ID has been looked up.
+func (s *Sieve) Copies(id int64) (copies, known bool) {
+	if id < 0 {
+		return false, true // routes with `loops: drop` always use a producer ID
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mirrored[id], s.mirrored[id] || s.ordinary[id]
+}
+
+// Ask requests a lookup of producer IDs. It does not block. done is called from another goroutine when the IDs are
+// known.
+func (s *Sieve) Ask(ids []int64, done func()) {
+	s.mu.Lock()
+	for _, id := range ids {
+		s.pending[id] = true
+	}
+	s.callbacks = append(s.callbacks, done)
+	s.mu.Unlock()
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// pendingIDs returns a copy of the IDs that are waiting for a lookup.
+func (s *Sieve) pendingIDs() map[int64]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.pending)
+}
+
+// update records the producer IDs of the other routes. requested has the IDs that were pending before the markers were
+// read. Those that are not among the routes' IDs belong to ordinary producers.
+func (s *Sieve) update(copies ids, requested map[int64]bool) {
+	s.mu.Lock()
+	for _, id := range copies {
+		s.mirrored[id] = true // never removed: the batches can outlive the marker
+	}
+	if len(s.ordinary)+len(requested) > maxOrdinaryIDs {
+		clear(s.ordinary)
+	}
+	for id := range requested {
+		s.ordinary[id] = true
+		delete(s.pending, id)
+	}
+	var done []func()
+	if len(s.pending) == 0 {
+		done, s.callbacks = s.callbacks, nil
+	}
+	s.mu.Unlock()
+	for _, callback := range done {
+		callback()
+	}
+}
+
+// ids is a sorted set of producer IDs.
+type ids []int64
+
+// with returns the union of i and more. It does not modify i.
+func (i ids) with(more ...int64) ids {
+	if len(i)+len(more) == 0 {
+		return nil
+	}
+	all := slices.Concat(i, more)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Filter returns the filter of an admitted source topic, or nil if the route does not drop batches.
+func (w *Watch) Sieve(topic string) *Sieve {
+	if !w.cfg.Drop {
+		return nil
+	}
+	w.ioMu.Lock()
+	defer w.ioMu.Unlock()
+	s := w.filters[topic]
+	if s == nil {
+		s = newFilter(w.lookups)
+		w.filters[topic] = s
+	}
+	w.updateFilters(nil)
+	return s
+}
+
+// pendingLookups returns the producer IDs that the filters are waiting for, by source topic.
+func (w *Watch) pendingLookups() map[string]map[int64]bool {
+	requested := make(map[string]map[int64]bool, len(w.filters))
+	for topic, s := range w.filters {
+		requested[topic] = s.pendingIDs()
+	}
+	return requested
+}
+
+// updateFilters passes to each filter the producer IDs of the routes that copy from its topic's target. requested has
+// the IDs that were pending before the markers were read. A route without Drop is included too; either that route or
+// this one rejects the topic.
+func (w *Watch) updateFilters(requested map[string]map[int64]bool) {
+	for topic, s := range w.filters {
+		c := w.topics[topic]
+		if c == nil {
+			continue // no longer mirrored; the IDs are looked up again if it is added back
+		}
+		for _, h := range w.upstream[topic] {
+			if h.From() == (Place{w.ends.Target, c.target}) {
+				c.droppedIDs = c.droppedIDs.with(h.Producers...)
+			}
+		}
+		s.update(c.droppedIDs, requested[topic])
+	}
+}
+
+// RunLookups looks up the producer IDs that filters request, until ctx ends. It retries failed lookups.
+func (w *Watch) Sift(ctx context.Context) {
+	for {
+		select {
+		case <-w.lookups:
+		case <-ctx.Done():
+			return
+		}
+		for !w.lookUp(ctx) {
+			if !backoff.Sleep(ctx, retryInterval) {
+				return
+			}
+		}
+	}
+}
+
+func (w *Watch) lookUp(ctx context.Context) bool {
+	w.ioMu.Lock()
+	defer w.ioMu.Unlock()
+	return w.readSourceMarkers(ctx) == nil
+}
+
+// ErrUnannounced means that the producer IDs of a topic cannot be stored in a marker. The reverse route could then not
+// recognize the batches that this route copies.
+var ErrUnannounced = errors.New("loops: drop: cannot store the producer IDs in a loop marker")
+
+// Announce adds producer IDs with which a source topic is about to be written. Nothing may be sent with an ID before
+// Announce has returned nil. With Drop, the IDs are then stored in the topic's marker, and also in claims if other
+// workers can overwrite the marker.
+//
+// A *LoopError or ErrUnannounced is permanent. Other errors are retriable.
+func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) error {
+	if !w.cfg.Drop { // the next review writes them; waiting for ioMu here would delay the partitions
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.announced[topic] = w.announced[topic].with(producers...)
+		return nil
+	}
+	w.ioMu.Lock()
+	defer w.ioMu.Unlock()
+	c := w.topics[topic]
+	var before ids
+	if c != nil {
+		before = c.ids
+		c.ids = c.ids.with(producers...)
+	}
+	if c == nil {
+		return fmt.Errorf("%w: loop detection does not cover topic %s; it requires both clusters to have a cluster ID", ErrUnannounced, topic)
+	}
+	if err := w.refreshMarkers(ctx); err != nil {
+		return err
+	}
+	w.evaluate()
+	if why := w.Refused()[topic]; why != nil {
+		return why
+	}
+	c.declared = true
+	if markers := w.changedMarkers(map[string]string{topic: c.target}, false); len(markers) > 0 {
+		if err := w.write(ctx, markers); err != nil {
+			return fmt.Errorf("loops: drop: failed to write the producer IDs of topic %s to the loop marker on the target: %w", topic, err)
+		}
+	}
+	wanted := c.ids
+	for _, h := range w.stored[c.target].Hops {
+		if !w.isOwnHop(h, topic) {
+			continue
+		}
+		if len(c.ids.with(h.Producers...)) == len(h.Producers) {
+			return w.maybeClaim(ctx, topic, c.target, producers)
+		}
+		before = before.with(h.Producers...)
+	}
+	c.ids = before // the new IDs will not be used
+	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the marker's size limit", ErrUnannounced, topic, len(wanted))
+}
+
+// shrinkMarker returns a smaller marker for a target topic whose full marker is too large. It omits the dropped
+// producer IDs. If the result would still lose one of this route's own producer IDs, it returns the stored marker
+// unchanged, because the reverse route would otherwise copy this route's batches back.
+func (w *Watch) shrinkMarker(target string, hops []Hop) (text string, truncated bool) {
+	for i := range hops {
+		hops[i].DroppedIDs = nil
+	}
+	text, truncated = Format(hops, MaxBytes)
+	m, _ := Parse(text) // an empty text has no hops
+	for _, h := range w.stored[target].Hops {
+		if c := w.topics[h.Topic]; c == nil || c.target != target || !w.isOwnHop(h, h.Topic) {
+			continue
+		}
+		if !slices.ContainsFunc(m.Hops, func(o Hop) bool {
+			return w.isOwnHop(o, h.Topic) && len(ids(h.Producers).with(o.Producers...)) == len(o.Producers)
+		}) {
+			return w.texts[target], true
+		}
+	}
+	return text, truncated
+}
+
+// refreshMarkers reads the markers that a topic with Drop needs before it starts. It reads the source's markers if the
+// last read failed. It always reads the route's own markers, because recreating a target topic deletes its marker.
+func (w *Watch) refreshMarkers(ctx context.Context) error {
+	if w.failures[msgSourceRead] != nil {
+		if err := w.readSourceMarkers(ctx); err != nil {
+			return fmt.Errorf("loops: drop: read the markers on the source: %w", err)
+		}
+	}
+	if err := w.readOwnMarkers(ctx); err != nil {
+		return fmt.Errorf("loops: drop: read this route's markers on the target: %w", err)
+	}
+	return nil
+}
