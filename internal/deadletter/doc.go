@@ -1,10 +1,13 @@
-// Package deadletter is the dead letters of a route: records that their target topic refuses, on topics of their own on the target, with where they
-// come from; and the way back.
+// Package deadletter encodes, lists and replays dead letters. A dead letter is a record that its target topic has
+// rejected. It is stored in a dead-letter topic on the target cluster, with headers that identify its source.
 //
-// A letter is acknowledged with acks=all before anything is told or stored of it. Whoever dies in between has it written again by the next owner: a
-// letter may come twice, and its headers say that it is the same. What is put back stands behind what its target topic has by then. How far that has
-// come is kept on the target itself, as metadata of a group, and noted after each fetch of at most 1 MiB: a process that dies in between puts what
-// it has put back since then back a second time.
+// A dead letter is acknowledged with acks=all before its event and the checkpoint are stored. After a crash in between,
+// the next owner writes it again. A dead letter can therefore appear twice, with the same source headers.
 //
-// It starts no goroutines. It must not import the data path: connector buries, the programs put back.
+// Replayed records are appended to the end of their target partition. The replay progress is stored on the target as
+// consumer group offset metadata, after about every 1 MiB. After a crash, the records since the last save are replayed
+// a second time.
+//
+// The package starts no goroutines and must not import the data path. The connector writes dead letters, and the admin
+// API replays them.
 package deadletter

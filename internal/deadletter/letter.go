@@ -10,21 +10,22 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Headers of a dead letter, behind those of the record. Numbers are decimal.
+// The headers that a dead letter has after the record's own headers. Numbers are in decimal.
 const (
 	headerCluster   = "causeway.source.cluster"
 	headerTopic     = "causeway.source.topic"
 	headerPartition = "causeway.source.partition"
 	headerOffset    = "causeway.source.offset"
-	// headerTimestamp is in ms since 1970. The dead letter's own is when it became one, since the old one may be what was refused.
+	// headerTimestamp is the original timestamp in Unix milliseconds. The dead letter itself has the time at which it
+	// was written, because the original timestamp may be the reason for the rejection.
 	headerTimestamp = "causeway.source.timestamp"
 	headerTarget    = "causeway.target.topic"
 	headerNumber    = "causeway.target.partition"
 	headerReason    = "causeway.reason"
 )
 
-// ours says whether Make adds a header of that key.
-func ours(key string) bool {
+// isDeadLetterHeader reports whether Make adds a header with this key.
+func isDeadLetterHeader(key string) bool {
 	switch key {
 	case headerCluster, headerTopic, headerPartition, headerOffset, headerTimestamp, headerTarget, headerNumber, headerReason:
 		return true
@@ -32,24 +33,24 @@ func ours(key string) bool {
 	return false
 }
 
-// placeholder stands for the source topic in the name of a dead-letter topic.
+// placeholder is replaced with the source topic in the name of a dead-letter topic.
 const placeholder = "{topic}"
 
-// Topic is the dead-letter topic of a source topic, by the pattern of the route.
+// Topic returns the dead-letter topic of a source topic, given the route's name pattern.
 func Topic(pattern, source string) string { return strings.ReplaceAll(pattern, placeholder, source) }
 
-// Origin is where a dead letter comes from.
+// Origin describes where a dead letter came from and why it was rejected.
 type Origin struct {
-	Cluster string // the source's name
+	Cluster string // the name of the source cluster
 	Source  route.Partition
 	Offset  route.Offset
-	Target  route.Partition // that refused it
+	Target  route.Partition // the partition that rejected the record
 	Reason  string
 }
 
-// Make is a batch of the record that stands alone in a batch, with where it comes from.
+// Make returns a new batch with the dead letter for a record. The input batch must contain exactly one record.
 func Make(record batch.Batch, from Origin) (batch.Batch, error) {
-	return alone(record, func(r *batch.Record) {
+	return rewriteSingle(record, func(r *batch.Record) {
 		r.Headers = append(r.Headers[:len(r.Headers):len(r.Headers)],
 			batch.Header{Key: headerCluster, Value: []byte(from.Cluster)},
 			batch.Header{Key: headerTopic, Value: []byte(from.Source.Topic)},
@@ -66,8 +67,8 @@ func Make(record batch.Batch, from Origin) (batch.Batch, error) {
 
 func decimal(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 
-// alone returns a changed copy of a batch that has one record.
-func alone(b batch.Batch, change func(*batch.Record)) (batch.Batch, error) {
+// rewriteSingle returns a modified copy of a batch that has one record.
+func rewriteSingle(b batch.Batch, change func(*batch.Record)) (batch.Batch, error) {
 	var w batch.Rewriter
 	pieces, err := w.Rewrite([]batch.Batch{b}, batch.Options{Map: func(r *batch.Record) (batch.Verdict, error) {
 		change(r)
@@ -77,48 +78,48 @@ func alone(b batch.Batch, change func(*batch.Record)) (batch.Batch, error) {
 		return nil, fmt.Errorf("rewrite a record: %w", err)
 	}
 	if len(pieces) != 1 {
-		return nil, fmt.Errorf("rewrite a record: it became %d batches", len(pieces)) //nolint:err113 // can't be decided on
+		return nil, fmt.Errorf("rewrite a record: got %d batches, expected 1", len(pieces)) //nolint:err113 // only displayed
 	}
 	return pieces[0].Batch, nil
 }
 
-// letter is what the headers of a dead letter say.
+// letter holds the parsed headers of a dead letter.
 type letter struct {
-	source    string
-	partition int32        // of the source; -1 where it is not said
-	offset    route.Offset // of the source; NoOffset where it is not said
-	reason    string
-	target    route.Partition
-	timestamp int64 // the record's own, ms since 1970
-	own       int   // how many headers are the record's own
+	source     string
+	partition  int32        // the source partition; -1 if the header is missing
+	offset     route.Offset // the source offset; NoOffset if the header is missing
+	reason     string
+	target     route.Partition
+	timestamp  int64 // the original timestamp, in Unix milliseconds
+	ownHeaders int   // the number of original headers
 }
 
-// open reads a record's headers; false if it is no dead letter.
-func open(r *batch.Record) (l letter, ok bool) {
-	says := map[string][]byte{}
-	l.own = len(r.Headers)
-	for l.own > 0 && ours(r.Headers[l.own-1].Key) {
-		h := r.Headers[l.own-1]
-		if _, again := says[h.Key]; again { // the record was a dead letter of its own before
+// parseLetter parses a record's headers. It returns false if the record is not a dead letter.
+func parseLetter(r *batch.Record) (l letter, ok bool) {
+	headers := map[string][]byte{}
+	l.ownHeaders = len(r.Headers)
+	for l.ownHeaders > 0 && isDeadLetterHeader(r.Headers[l.ownHeaders-1].Key) {
+		h := r.Headers[l.ownHeaders-1]
+		if _, again := headers[h.Key]; again { // the original record was itself a dead letter
 			break
 		}
-		says[h.Key] = h.Value
-		l.own--
+		headers[h.Key] = h.Value
+		l.ownHeaders--
 	}
-	number, named := says[headerNumber]
-	if !named { // older letters don't have it: it goes to the partition of the source's number, as nearly all do
-		number = says[headerPartition]
+	number, named := headers[headerNumber]
+	if !named { // older dead letters lack this header; assume the source's partition number
+		number = headers[headerPartition]
 	}
 	partition, err := strconv.ParseInt(string(number), 10, 32)
-	stamp, err2 := strconv.ParseInt(string(says[headerTimestamp]), 10, 64)
-	l.source, l.timestamp, l.reason = string(says[headerTopic]), stamp, string(says[headerReason])
+	stamp, err2 := strconv.ParseInt(string(headers[headerTimestamp]), 10, 64)
+	l.source, l.timestamp, l.reason = string(headers[headerTopic]), stamp, string(headers[headerReason])
 	l.partition, l.offset = -1, route.NoOffset
-	if n, err := strconv.ParseInt(string(says[headerPartition]), 10, 32); err == nil {
+	if n, err := strconv.ParseInt(string(headers[headerPartition]), 10, 32); err == nil {
 		l.partition = int32(n)
 	}
-	if n, err := strconv.ParseInt(string(says[headerOffset]), 10, 64); err == nil {
+	if n, err := strconv.ParseInt(string(headers[headerOffset]), 10, 64); err == nil {
 		l.offset = route.Offset(n)
 	}
-	l.target = route.Partition{Topic: string(says[headerTarget]), Partition: int32(partition)}
+	l.target = route.Partition{Topic: string(headers[headerTarget]), Partition: int32(partition)}
 	return l, err == nil && err2 == nil && partition >= 0 && l.source != "" && l.target.Topic != ""
 }

@@ -9,39 +9,40 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Letter is a dead letter that was not put back yet.
+// Letter describes a dead letter that has not been replayed yet.
 type Letter struct {
-	At     route.Partition // where it stands
-	Offset route.Offset    // there
-	Buried time.Time       // when it became one
-	Time   time.Time       // the record's own
-	From   Origin          // of which Cluster is left out
-	Bytes  int             // of key and value
+	At     route.Partition // its partition in the dead-letter topic
+	Offset route.Offset    // its offset in that partition
+	Buried time.Time       // when the dead letter was written
+	Time   time.Time       // the original timestamp of the record
+	From   Origin          // Cluster is not set
+	Bytes  int             // the size of the key and the value
 }
 
-// mostLetters bounds a list: each is kept in memory until it is answered.
-const mostLetters = 100_000
+// maxLetters limits the length of a list, which is held in memory.
+const maxLetters = 100_000
 
 // maxListText bounds the bytes that a list copies from record headers. Any producer of the dead-letter topic can set them.
 const maxListText = 24 << 20
 
-// List gives the letters of a source topic that stand on a dead-letter topic now and were not put back, the oldest of each partition first. It reads
-// them all, and leaves them where they are. Errors: ErrNone, what the brokers say.
+// List returns the dead letters of a source topic that have not been replayed, in offset order for each partition. It
+// reads all of them and does not change the replay progress. It returns ErrNoTopic, a broker error, or an error if the
+// list is too large.
 func (b *Box) List(ctx context.Context, source, topic string) (all []Letter, err error) {
-	w, err := b.begin(ctx, source, topic)
+	w, err := b.newPass(ctx, source, topic)
 	if err != nil {
 		return nil, err
 	}
-	w.looks = true
+	w.readOnly = true
 	text := 0
-	w.do = func(_ context.Context, p route.Partition, record batch.Piece) error {
+	w.handle = func(_ context.Context, p route.Partition, record batch.Piece) error {
 		return batch.Each(record.Batch, func(r *batch.Record) error {
-			l, ok := open(r)
+			l, ok := parseLetter(r)
 			if !ok || l.source != source {
 				return nil
 			}
-			if len(all) == mostLetters {
-				return fmt.Errorf("there are more than %d letters", mostLetters) //nolint:err113 // can't be decided on
+			if len(all) == maxLetters {
+				return fmt.Errorf("cannot list more than %d dead letters", maxLetters) //nolint:err113 // only displayed
 			}
 			if text += len(l.reason) + len(l.target.Topic); text > maxListText {
 				return fmt.Errorf("cannot list the dead letters: their reasons have more than %d bytes", maxListText) //nolint:err113 // only displayed

@@ -25,7 +25,7 @@ func TestRecordsOfABatchAreHandledOneByOne(t *testing.T) {
 		}
 		return nil
 	}))
-	w := &round{do: func(_ context.Context, _ route.Partition, record batch.Piece) error {
+	w := &pass{handle: func(_ context.Context, _ route.Partition, record batch.Piece) error {
 		require.EqualValues(t, 1, record.Batch.Records())
 		require.NotContains(t, got, record.First)
 		return batch.Each(record.Batch, func(r *batch.Record) error {
@@ -33,7 +33,7 @@ func TestRecordsOfABatchAreHandledOneByOne(t *testing.T) {
 			return nil
 		})
 	}}
-	next, err := w.batch(t.Context(), route.Partition{}, b, from)
+	next, err := w.processBatch(t.Context(), route.Partition{}, b, from)
 	require.NoError(t, err)
 	require.Equal(t, b.NextOffset(), next)
 	require.NotEmpty(t, want)

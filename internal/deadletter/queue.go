@@ -1,0 +1,384 @@
+package deadletter
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// GroupPrefix is the prefix of the consumer group whose offset metadata stores the replay progress. The route name
+// follows it.
+const GroupPrefix = "causeway.dead-letters."
+
+var (
+	// ErrBusy means that this process is already replaying dead letters.
+	ErrBusy = errors.New("a dead-letter replay is already in progress")
+	// ErrNoTopic means that the dead-letter topic does not exist.
+	ErrNone = errors.New("dead-letter topic not found")
+)
+
+// ProgressStore stores one text per topic in a consumer group's offset metadata on the target. *cluster.Admin
+// implements it.
+type ProgressStore interface {
+	GroupNotes(ctx context.Context, group string) (map[string]string, error)
+	SaveGroupNotes(ctx context.Context, group string, notes map[string]string) error
+}
+
+// Result counts the records that one replay has processed.
+type Result struct {
+	PutBack int64 // written to their target topics
+	Refused int64 // rejected again, and appended to the dead-letter topic again
+	Foreign int64 // skipped, because they are not dead letters of this source topic
+}
+
+// Queue lists and replays the dead letters of a route. It is safe for concurrent use.
+type Box struct {
+	group     string
+	client    *wire.Client // for the target cluster
+	announce  func(ctx context.Context, source string, id int64) error
+	store     ProgressStore
+	replaying chan struct{}
+}
+
+// NewQueue returns a Queue. It does no I/O. announce may be nil. Otherwise it is called with the producer ID of each
+// replay before anything is written, and an error from it cancels the replay.
+func NewBox(routeName string, client *wire.Client, notes ProgressStore, announce func(ctx context.Context, source string, id int64) error) *Box {
+	return &Box{group: GroupPrefix + routeName, client: client, store: notes, announce: announce, replaying: make(chan struct{}, 1)}
+}
+
+const (
+	fetchBytes      = 1 << 20
+	progressVersion = 1
+)
+
+// progress is the stored replay progress of one dead-letter topic.
+type progress struct {
+	Version int           `json:"v"`
+	ID      route.TopicID `json:"id"` // zero if the brokers have no topic IDs
+	// Next has the next offset to replay, by source topic and dead-letter partition.
+	Next map[string]map[int32]route.Offset `json:"next"`
+}
+
+// Replay writes the pending dead letters of a source topic to their target partitions, without the dead-letter headers.
+// It keeps the order within each partition of the dead-letter topic. A record that is rejected again is appended to the
+// dead-letter topic, so it does not block the others.
+//
+// After an error, the result counts the records that were processed before it. The errors are ErrBusy, ErrNoTopic and
+// broker errors.
+func (b *Box) PutBack(ctx context.Context, source, topic string) (Result, error) {
+	select {
+	case b.replaying <- struct{}{}:
+	default:
+		return Result{}, ErrBusy
+	}
+	defer func() { <-b.replaying }()
+	w, err := b.newPass(ctx, source, topic)
+	if err != nil {
+		return Result{}, err
+	}
+	if !slices.ContainsFunc(w.ranges, func(s partitionRange) bool { return s.from < s.to }) {
+		return Result{}, nil // avoid announcing a producer ID, which is permanent
+	}
+	if w.id, w.epoch, err = b.client.InitProducerID(ctx); err != nil {
+		return Result{}, fmt.Errorf("target: %w", err)
+	}
+	if err := b.announceID(ctx, source, w.id); err != nil {
+		return Result{}, err
+	}
+	if err := w.reserve(ctx, topic); err != nil {
+		return Result{}, err
+	}
+	w.handle = w.replayRecord
+	err = w.run(ctx)
+	return w.result, err
+}
+
+// newPass reads the stored progress and determines the offset range to read in each partition.
+func (b *Box) newPass(ctx context.Context, source, topic string) (*pass, error) {
+	m, err := b.client.Metadata(ctx, topic)
+	if err != nil {
+		return nil, fmt.Errorf("target: %w", err)
+	}
+	t := m.Topics[topic]
+	if len(t.Partitions) == 0 {
+		return nil, fmt.Errorf("%w: %s: %w", ErrNone, topic, orUnknown(t.Err))
+	}
+	stored, err := b.loadProgress(ctx, topic, t.ID)
+	if err != nil {
+		return nil, err
+	}
+	if stored.Next[source] == nil {
+		stored.Next[source] = map[int32]route.Offset{}
+	}
+	w := &pass{queue: b, source: source, stored: stored, next: map[route.Partition]int32{}}
+	for i := range int32(len(t.Partitions)) {
+		p := route.Partition{Topic: topic, Partition: i}
+		log, err := logscan.Open(ctx, b.client, p, false)
+		if err != nil {
+			return nil, fmt.Errorf("target: %w", err)
+		}
+		w.ranges = append(w.ranges, partitionRange{p, log, max(stored.Next[source][i], log.Start), log.End})
+	}
+	return w, nil
+}
+
+func (b *Box) announceID(ctx context.Context, source string, id int64) error {
+	if b.announce == nil {
+		return nil
+	}
+	return b.announce(ctx, source, id)
+}
+
+var errUnknown = errors.New("does not exist, or the principal may not describe it")
+
+func orUnknown(err error) error {
+	if err == nil {
+		return errUnknown
+	}
+	return err
+}
+
+// loadProgress reads the replay progress. It ignores the progress of an earlier topic with the same name.
+func (b *Box) loadProgress(ctx context.Context, topic string, id route.TopicID) (progress, error) {
+	fresh := progress{Version: progressVersion, ID: id, Next: map[string]map[int32]route.Offset{}}
+	all, err := b.store.GroupNotes(ctx, b.group)
+	if err != nil {
+		return fresh, fmt.Errorf("read the dead-letter replay progress: %w", err)
+	}
+	text, ok := all[topic]
+	if !ok {
+		return fresh, nil
+	}
+	was := progress{}
+	err = json.Unmarshal([]byte(text), &was)
+	if err == nil && was.Version != progressVersion {
+		err = fmt.Errorf("unsupported version %d, expected %d", was.Version, progressVersion) //nolint:err113 // only displayed
+	}
+	if err != nil {
+		return fresh, fmt.Errorf("group %s, topic %s: metadata %q: %w", b.group, topic, text, err)
+	}
+	if was.ID != id || was.Next == nil {
+		return fresh, nil
+	}
+	return was, nil
+}
+
+// pass is the state of one call of Replay or List.
+type pass struct {
+	queue  *Box
+	source string
+	stored progress
+	id     int64 // the producer ID
+	epoch  int16
+	next   map[route.Partition]int32 // the next sequence number of each partition
+	result Result
+	ranges []partitionRange
+	// handle is called for each record in order, with a batch that contains only that record. If readOnly is set, no
+	// progress is saved.
+	handle   func(ctx context.Context, p route.Partition, record batch.Piece) error
+	readOnly bool
+}
+
+// partitionRange is the part of a dead-letter partition to read. It ends at the log end offset that the partition had
+// when the pass started.
+type partitionRange struct {
+	partition route.Partition
+	log       logscan.Log
+	from, to  route.Offset
+}
+
+// run processes all partitions.
+func (w *pass) run(ctx context.Context) error {
+	for _, s := range w.ranges {
+		if err := w.processPartition(ctx, s); err != nil {
+			return fmt.Errorf("target: %s: %w", s.partition, err)
+		}
+	}
+	return nil
+}
+
+// processPartition handles the records of one partition. It saves its progress after about fetchBytes and at the end,
+// even after an error.
+func (w *pass) processPartition(ctx context.Context, s partitionRange) error {
+	at, saved, unsavedBytes := s.from, s.from, 0
+	save := func() error {
+		if at == saved || w.readOnly {
+			return nil
+		}
+		w.stored.Next[w.source][s.partition.Partition], saved, unsavedBytes = at, at, 0
+		return w.save(ctx, s.partition.Topic, 0)
+	}
+	err := s.log.Each(ctx, s.from, s.to, func(b batch.Batch) (more bool, err error) {
+		unsavedBytes += b.Len()
+		if at, err = w.processBatch(ctx, s.partition, b, at); err == nil && unsavedBytes >= fetchBytes {
+			err = save()
+		}
+		return true, err
+	})
+	if err == nil {
+		at = max(at, s.to) // the log may end with a transaction marker
+	}
+	return errors.Join(err, save())
+}
+
+// saveTimeout limits saving the progress, which continues after the caller's context is canceled.
+const saveTimeout = 10 * time.Second
+
+// reserve checks that the progress can be saved before anything is replayed, by saving it padded to its final size. If
+// an ACL were missing or the progress exceeded the brokers' offset.metadata.max.bytes, every call would replay the same
+// records again.
+func (w *pass) reserve(ctx context.Context, topic string) error {
+	padding := 0
+	for _, s := range w.ranges {
+		if s.from >= s.to {
+			continue
+		}
+		width := func(at route.Offset) int { return len(fmt.Sprintf(`"%d":%d,`, s.partition.Partition, at)) }
+		padding += width(s.to)
+		if was, saved := w.stored.Next[w.source][s.partition.Partition]; saved {
+			padding -= width(min(was, s.to))
+		}
+	}
+	return w.save(ctx, topic, padding)
+}
+
+// save stores the progress, followed by padding spaces.
+func (w *pass) save(ctx context.Context, topic string, padding int) error {
+	text, err := json.Marshal(w.stored)
+	if err != nil {
+		return fmt.Errorf("encode the dead-letter replay progress: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
+	defer cancel()
+	if err := w.queue.store.SaveGroupNotes(ctx, w.queue.group, map[string]string{topic: string(text) + strings.Repeat(" ", padding)}); err != nil {
+		return fmt.Errorf("save the dead-letter replay progress: %w", err)
+	}
+	return nil
+}
+
+// processBatch handles the records of a batch, starting at an offset. It returns the offset after the last handled
+// record.
+func (w *pass) processBatch(ctx context.Context, p route.Partition, b batch.Batch, at route.Offset) (route.Offset, error) {
+	for at < b.NextOffset() {
+		records, err := split(b, at)
+		if err != nil {
+			return at, err
+		}
+		if len(records) == 0 {
+			break
+		}
+		for _, record := range records {
+			if err := w.handle(ctx, p, record); err != nil {
+				return at, err
+			}
+			at = record.Next
+		}
+	}
+	return b.NextOffset(), nil
+}
+
+// split returns the next records of a batch, starting at an offset, each in its own batch. The caller writes them to
+// the target after decoding has finished, because a decoder must not block.
+func split(b batch.Batch, from route.Offset) ([]batch.Piece, error) {
+	if b.Dense() && b.Records() == 1 {
+		return []batch.Piece{{Batch: b, First: b.BaseOffset(), Next: b.NextOffset()}}, nil
+	}
+	return new(batch.Rewriter).Rewrite([]batch.Batch{b}, batch.Options{From: from, MaxBytes: 1, MaxOutput: fetchBytes})
+}
+
+// replayRecord writes one dead letter to its target partition. If the target rejects it again, it is appended to the
+// dead-letter topic.
+func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Piece) error {
+	var l letter
+	var ok bool
+	record, err := rewriteSingle(rec.Batch, func(r *batch.Record) {
+		l, ok = parseLetter(r)
+		if ok = ok && l.source == w.source; ok {
+			r.Headers, r.Timestamp = r.Headers[:l.ownHeaders], l.timestamp
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if !ok {
+		w.result.Foreign++
+		return nil
+	}
+	switch err = w.write(ctx, l.target, record); {
+	case err == nil:
+		w.result.PutBack++
+		return nil
+	case !isRejected(err):
+		return fmt.Errorf("replay the record at offset %d: %w", rec.First, err)
+	}
+	again, err := rewriteSingle(rec.Batch, func(*batch.Record) {})
+	if err == nil {
+		err = w.write(ctx, p, again)
+	}
+	if err != nil {
+		return fmt.Errorf("append the record at offset %d, which was rejected again, to the dead-letter topic: %w", rec.First, err)
+	}
+	w.result.Refused++
+	return nil
+}
+
+// isRejected reports whether the target rejected the record itself, because of its size, timestamp or content.
+func isRejected(err error) bool {
+	return errors.Is(err, wire.ErrTooLarge) || errors.Is(err, kerr.InvalidTimestamp) || errors.Is(err, kerr.InvalidRecord)
+}
+
+const (
+	writeTries = 8
+	writeBase  = 100 * time.Millisecond
+	writeLimit = 2 * time.Second
+
+	writeTimeout = time.Minute // for all attempts together
+)
+
+// write produces a batch of one record with the next sequence number, so that the broker deduplicates retries. Once
+// started, it keeps retrying even if the caller's context is canceled. The next replay has another producer ID, so it
+// would duplicate a record that was appended without an acknowledgement.
+func (w *pass) write(caller context.Context, to route.Partition, b batch.Batch) error {
+	if err := caller.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), writeTimeout)
+	defer cancel()
+	b.Patch(batch.Producer{ID: w.id, Epoch: w.epoch, Sequence: w.next[to]})
+	pause := backoff.New(writeBase, writeLimit)
+	for {
+		err := w.tryWrite(ctx, to, b)
+		if err == nil {
+			w.next[to]++
+			return nil
+		}
+		if errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrRefused) || pause.Failures() >= writeTries || pause.Wait(ctx) != nil {
+			return err
+		}
+	}
+}
+
+func (w *pass) tryWrite(ctx context.Context, to route.Partition, b batch.Batch) error {
+	m, err := w.queue.client.Metadata(ctx, to.Topic)
+	if err != nil {
+		return err
+	}
+	for _, p := range m.Topics[to.Topic].Partitions {
+		if p.Partition == to.Partition && p.Leader >= 0 {
+			return w.queue.client.Write(ctx, p.Leader, to, b)
+		}
+	}
+	return fmt.Errorf("%s has no leader: %w", to, orUnknown(m.Topics[to.Topic].Err))
+}
