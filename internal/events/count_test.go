@@ -11,11 +11,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Alert rules could not tell a raised limit from a target that has lost records (#7).
+// Alert rules must distinguish a raised limit (a warning) from a target that has lost records (an error of the same
+// type).
 func TestWarningIsNotCountedAsError(t *testing.T) {
 	t.Parallel()
 	l := NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
-	require.Len(t, Types(), testutil.CollectAndCount(l.errors), "each from 0 on")
+	require.Len(t, Types(), testutil.CollectAndCount(l.errors), "every series starts at 0")
 	l.Emit(Event{Type: TargetChanged, Severity: Warning})
 	l.Emit(Event{Type: TargetChanged, Severity: Error})
 	require.InDelta(t, 2, testutil.ToFloat64(l.total.WithLabelValues(string(TargetChanged))), 0)

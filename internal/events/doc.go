@@ -1,8 +1,10 @@
-// Package events holds what an operator must know: typed, counted, logged and listed happenings of a route.
+// Package events records the events of a route that an operator needs to know about. Each event has a type, and is
+// logged, counted in metrics and kept in memory for the API.
 //
-// It promises that ids only grow, also across restarts (they begin at the clock's microseconds), and that an event is logged and counted
-// exactly once. Errors are also stored, by Flush, which returns when they are durable: nothing is committed before.
+// Event IDs always increase, even across restarts, because they start at the current time in microseconds. Each event
+// is logged and counted exactly once. Flush also persists error events, and must be called before a checkpoint is
+// committed.
 //
-// Who waits for an event waits in a purgatory, which has the only goroutine, while anybody does; Close waits for it. It imports only route, purgatory
-// and the standard library, the logger and the metrics library.
+// Callers of Await wait in a purgatory. It runs the package's only goroutine, and only while a caller is waiting. The
+// package imports only route, purgatory, the logger, the metrics library and the standard library.
 package events

@@ -17,10 +17,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Type says what happened. The set is closed: scripts and alert rules match on it.
+// Type identifies the kind of an event. The values are stable, because scripts and alert rules match on them.
 type Type string
 
-// The types that the data path raises. docs/events.md says of each what it means and what to do.
+// The types that the data path emits. docs/events.md explains each type and what to do about it.
 const (
 	TopicDiscovered    Type = "topic_discovered"
 	PartitionsAdded    Type = "partitions_added"
@@ -58,7 +58,7 @@ const (
 	ConfigReloadFailed    Type = "config_reload_failed"
 )
 
-// The types that coordination and federation raise.
+// The types that coordination and federation emit.
 const (
 	LeaseLost         Type = "lease_lost"
 	WorkerJoined      Type = "worker_joined"
@@ -84,17 +84,18 @@ func Types() []Type {
 	}
 }
 
-// Severity ranks events for those who filter.
+// Severity is the importance of an event.
 type Severity string
 
-// The severities, least first.
+// The severities, in increasing order.
 const (
 	Info    Severity = "info"
 	Warning Severity = "warning"
 	Error   Severity = "error"
 )
 
-// Event is one happening. Offsets are source offsets unless the message says otherwise; they are nil where none apply.
+// Event is one event of a route. Offsets are source offsets unless the message states otherwise, and nil if they do not
+// apply.
 type Event struct {
 	ID          int64         `json:"id"`
 	Time        time.Time     `json:"time"`
@@ -110,7 +111,7 @@ type Event struct {
 	Reason      string        `json:"reason,omitempty"`
 }
 
-// Of starts an event about one partition.
+// Of returns an event about one partition.
 func Of(p route.Partition, t Type, s Severity, message string) Event {
 	n := p.Partition
 	return Event{Type: t, Severity: s, Topic: p.Topic, Partition: &n, Message: message}
@@ -122,41 +123,41 @@ func (e Event) Range(first, last route.Offset) Event {
 	return e
 }
 
-// Because adds the reason in one line.
+// Because adds the reason, which must be a single line.
 func (e Event) Because(reason string) Event {
 	e.Reason = reason
 	return e
 }
 
-// Store keeps events beyond the process; every offsets.Store is one.
+// Store persists events. Every offsets.Store implements it.
 type Store interface {
 	// SaveEvent appends an event, one JSON object. It is durable on return.
 	SaveEvent(ctx context.Context, event []byte) error
 }
 
-// Log keeps the newest events in memory, and in a store the errors among them.
+// Log keeps the newest events in memory and persists error events in a Store. It is safe for concurrent use.
 type Log struct {
 	route  string
 	worker string
 	keep   int
 	log    hclog.Logger
 	total  *prometheus.CounterVec
-	errors *prometheus.CounterVec     // some types are warnings or errors, and only the latter may rouse somebody
-	waits  *purgatory.Purgatory[Type] // for events of a type, or of any ("")
+	errors *prometheus.CounterVec     // counted separately, because alerts fire only for errors
+	waits  *purgatory.Purgatory[Type] // keyed by event type; "" matches any type
 
-	mu       sync.Mutex
-	events   []Event
-	nextID   int64
-	store    Store   // nil: nothing is kept beyond the process
-	most     int     // that the store keeps
-	unstored []Event // errors, at most `most`
+	mu        sync.Mutex
+	events    []Event
+	nextID    int64
+	store     Store   // nil if events are not persisted
+	maxStored int     // how many events the store retains
+	unstored  []Event // waiting for Flush; at most maxStored
 
 	quotas map[Type]*warningQuota // of the warning types that are stored; guarded by mu
 
 	storing sync.Mutex // one Flush at a time; taken before mu
 }
 
-// NewLog returns a log that keeps the newest `keep` events of a route as seen by one worker.
+// NewLog returns the event log of a route on one worker. It keeps the newest keep events in memory.
 func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg prometheus.Registerer) *Log {
 	l := &Log{
 		route: r.String(), worker: worker, keep: keep, log: log,
@@ -170,28 +171,31 @@ func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg promet
 		nextID: time.Now().UnixMicro(),
 	}
 	for _, t := range Types() {
-		l.total.WithLabelValues(string(t)) // from 0 on: of a series that begins at 1 nobody sees that it grew
+		l.total.WithLabelValues(string(t)) // start at 0, so that increase() sees the first event
 		l.errors.WithLabelValues(string(t))
 	}
 	return l
 }
 
-// After lets ids begin behind those of an earlier process, also if the clock was set back since.
+// After makes all new IDs greater than id, the last ID of an earlier process. IDs then increase even if the clock was
+// set back.
 func (l *Log) After(id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.nextID = max(l.nextID, id+1)
 }
 
-// Keep lets Flush store errors from now on. Of those that wait for it the newest `most` are enough: the store keeps no more.
-func (l *Log) Keep(store Store, most int) {
+// SetStore makes Flush persist error events in store. maxStored is the number of events that the store retains; older
+// events that are still waiting for Flush are discarded.
+func (l *Log) Keep(store Store, maxStored int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.store, l.most = store, most
+	l.store, l.maxStored = store, maxStored
 }
 
-// Flush stores the errors that were emitted before the call and are not stored yet, oldest first. Who commits a position calls it first, so
-// that what excuses an offset is never lost when the offset is not. What an error leaves unstored is tried again by the next Flush.
+// Flush persists the pending events that were emitted before the call, oldest first. Call it before committing a
+// checkpoint, so that an event that explains skipped records is never lost while the checkpoint survives. After an
+// error, the next Flush retries the remaining events.
 func (l *Log) Flush(ctx context.Context) error {
 	l.storing.Lock()
 	defer l.storing.Unlock()
@@ -213,16 +217,16 @@ func (l *Log) Flush(ctx context.Context) error {
 	return nil
 }
 
-// Adopt keeps an event of another process, as it is but for its id, so that who asks for what is newer is told of it. It is that process's to
-// count, to log and to store.
+// Adopt adds an event from another process. It assigns a new ID, so that clients that poll for newer events receive it.
+// The event is not counted, logged or persisted, because the other process does that.
 func (l *Log) Adopt(e Event) Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.keepLocked(e)
+	return l.appendLocked(e)
 }
 
-// keepLocked numbers an event, keeps it in memory and tells who waits for it.
-func (l *Log) keepLocked(e Event) Event {
+// appendLocked assigns an ID to an event, keeps it in memory and wakes the waiting callers.
+func (l *Log) appendLocked(e Event) Event {
 	e.ID = l.nextID
 	l.nextID++
 	l.events = append(l.events, e)
@@ -234,7 +238,7 @@ func (l *Log) keepLocked(e Event) Event {
 	return e
 }
 
-// Emit numbers, stamps, counts, logs and keeps an event, and returns it as kept.
+// Emit sets the ID, time, route and worker of an event, then logs, counts and keeps it. It returns the completed event.
 func (l *Log) Emit(e Event) Event { return l.emit(e, e.Severity == Error) }
 
 // EmitStored is Emit for an event that the next Flush stores even if it is not an error.
@@ -243,11 +247,11 @@ func (l *Log) EmitStored(e Event) Event { return l.emit(e, true) }
 func (l *Log) emit(e Event, store bool) Event {
 	l.mu.Lock()
 	e.Time, e.Route, e.Worker = time.Now(), l.route, l.worker
-	e = l.keepLocked(e)
+	e = l.appendLocked(e)
 	store = store || e.Severity == Warning && l.quotas[e.Type].take(e.Time)
 	if l.store != nil && store {
 		l.unstored = append(l.unstored, e)
-		l.unstored = l.unstored[max(0, len(l.unstored)-l.most):]
+		l.unstored = l.unstored[max(0, len(l.unstored)-l.maxStored):]
 	}
 	l.mu.Unlock()
 	if e.Severity == Error {
@@ -282,7 +286,7 @@ func (l *Log) write(e Event) {
 	}
 }
 
-// Since returns the kept events with an id greater than id, oldest first.
+// Since returns the events in memory whose ID is greater than id, oldest first.
 func (l *Log) Since(id int64) []Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -290,14 +294,15 @@ func (l *Log) Since(id int64) []Event {
 	return slices.Clone(l.events[first:])
 }
 
-// anyType is what those wait for who don't say for which type.
+// anyType is the key of callers that wait for an event of any type.
 const anyType Type = ""
 
-// Await returns true as soon as ready says so, which is asked at the call and at each event of a type ("" = of any); false if ctx ends first, or
-// after limit (0 = none), or when the log was closed. ready must not block; it may call Since.
+// Await waits until ready returns true. It calls ready immediately, and again after each event of the given type ("" =
+// any type). It returns false if ctx ends, limit expires (0 = no limit) or the log is closed. ready must not block; it
+// may call Since.
 func (l *Log) Await(ctx context.Context, limit time.Duration, of Type, ready func() bool) bool {
 	return l.waits.Wait(ctx, limit, ready, of) == purgatory.Completed
 }
 
-// Close lets all who wait go. Events are kept, counted and logged as before.
+// Close makes all calls of Await return. Events can still be emitted afterwards.
 func (l *Log) Close() { l.waits.Close() }

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// fakeStore keeps events and fails when it is told to.
+// fakeStore records the IDs of stored events, or returns fail if it is set.
 type fakeStore struct {
 	mu   sync.Mutex
 	ids  []int64
@@ -77,7 +77,7 @@ func TestOnlyTheNewestWaitForTheStore(t *testing.T) {
 	require.Equal(t, ids[7:], s.ids)
 }
 
-// TestFlushCoversWhatWasEmittedBefore: whoever returns from Flush may commit, also while others emit and flush.
+// When Flush returns, the caller's events are stored, even while other goroutines emit and flush.
 func TestFlushCoversWhatWasEmittedBefore(t *testing.T) {
 	t.Parallel()
 	l, s := newLog(), &fakeStore{}
