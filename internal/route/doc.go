@@ -1,4 +1,5 @@
-// Package route holds the nouns that every other package shares: a route, a partition, an offset, a topic id.
+// Package route defines the basic types that all other packages share, such as routes, partitions, offsets and topic
+// IDs.
 //
-// It promises nothing but names: no IO, no goroutines, no state. It imports the standard library alone.
+// It does no I/O, has no state and imports only the standard library.
 package route

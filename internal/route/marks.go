@@ -1,6 +1,7 @@
 package route
 
-// CodeTopicRecreated is the fault code for a source topic without a topic ID whose log is not the one that was read.
+// CodeTopicRecreated is the error code for a source topic that has no topic ID and whose log no longer matches its
+// LogMarks.
 const CodeTopicRecreated = "TOPIC_RECREATED"
 
 // BatchMark identifies one record batch of a source log. The zero value is no mark.

@@ -1,10 +1,11 @@
 package route
 
-// DefaultDeadLetter names the topic for records that the target refuses, if a route names none; {topic} in it stands for the source topic.
+// DefaultDeadLetter is the default name of the topic for records that the target rejects. {topic} is replaced with the
+// source topic.
 const DefaultDeadLetter = "{topic}.dead-letter"
 
-// Policies are the words by which a route may answer each trouble, by the trouble's key under route.on of the native file. The first of them holds
-// where nothing is said. A word that does nothing yet is not among them.
+// Policies returns the valid values of each key under route.on in the configuration file. The first value is the
+// default.
 func Policies() map[string][]string {
 	return map[string][]string{
 		"truncated":      {"continue", "halt", "recopy"},

@@ -7,14 +7,14 @@ import (
 	"strconv"
 )
 
-// Route is one direction of mirroring: a source cluster, a target cluster and an id.
+// Route is one direction of mirroring: a source cluster, a target cluster and an ID.
 type Route struct {
 	Source string
 	Target string
 	ID     string
 }
 
-// String gives the route as it is written in Helix cluster names, logs and metrics: @source@target@id.
+// String returns @source@target@id, the form used in Helix cluster names, logs and metrics.
 func (r Route) String() string { return "@" + r.Source + "@" + r.Target + "@" + r.ID }
 
 // Partition is a topic-partition: the unit of assignment, order, progress and failure.
@@ -23,7 +23,7 @@ type Partition struct {
 	Partition int32
 }
 
-// String gives topic-partition as Kafka's own logs write it.
+// String returns topic-partition, as in Kafka's logs.
 func (p Partition) String() string { return p.Topic + "-" + strconv.Itoa(int(p.Partition)) }
 
 // Compare orders partitions by topic, then by number.
@@ -34,22 +34,24 @@ func (p Partition) Compare(q Partition) int {
 	return cmp.Compare(p.Partition, q.Partition)
 }
 
-// Offset is a place in one partition's log. It says nothing about which cluster the log is on; names do.
+// Offset is an offset in a partition's log, on either cluster.
 type Offset int64
 
-// NoOffset stands for an offset that is not known.
+// NoOffset represents an unknown offset.
 const NoOffset Offset = -1
 
-// TopicID is the id that a cluster gives a topic when it is created (KIP-516). The zero value means that the cluster gave none.
+// TopicID is the ID that a cluster assigns to a topic at creation (KIP-516). The zero value means that the cluster has
+// no topic IDs.
 type TopicID [16]byte
 
-// IsZero says that the id is not known.
+// IsZero reports whether the ID is unknown.
 func (id TopicID) IsZero() bool { return id == TopicID{} }
 
 // Differs reports whether both IDs are known and differ. For two IDs of one topic name, the topic was recreated.
 func (id TopicID) Differs(other TopicID) bool { return !id.IsZero() && !other.IsZero() && id != other }
 
-// String gives the id as Kafka's tools print it: URL-safe base64 without padding.
+// String returns the ID as Kafka's tools print it, in URL-safe base64 without padding. It returns "" for the zero
+// value.
 func (id TopicID) String() string {
 	if id.IsZero() {
 		return ""
@@ -57,10 +59,10 @@ func (id TopicID) String() string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// MarshalText makes the id readable in JSON.
+// MarshalText encodes the ID in the format of String.
 func (id TopicID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText decodes the format of String.
 func (id *TopicID) UnmarshalText(text []byte) error {
 	*id = TopicID{}
 	if len(text) == 0 {
@@ -71,7 +73,7 @@ func (id *TopicID) UnmarshalText(text []byte) error {
 		return err
 	}
 	if len(b) != len(id) {
-		return fmt.Errorf("a topic's id has %d bytes, not %d", len(id), len(b))
+		return fmt.Errorf("a topic ID must have %d bytes, got %d", len(id), len(b))
 	}
 	copy(id[:], b)
 	return nil

@@ -6,8 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The id of a stored position that was cut short or has too much was read as another topic's id, and the topic taken for one that was deleted and
-// created anew.
+// Regression test: a stored topic ID of the wrong length was read as another ID, so the topic appeared to be recreated.
 func TestTopicIDOfAnotherLengthIsRefused(t *testing.T) {
 	t.Parallel()
 	want := TopicID{1, 2, 3, 15: 16}

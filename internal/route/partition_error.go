@@ -1,0 +1,67 @@
+package route
+
+import "strings"
+
+// ErrorClass determines how a partition handles an error: whether it waits, retries or halts.
+type FaultClass int8
+
+// The error classes. The fetcher and the producer each map Kafka error codes to them.
+const (
+	// Moved means that another broker leads the partition. The partition waits for new metadata and repeats its
+	// takeover.
+	Moved FaultClass = iota + 1
+	// Ambiguous means that a batch may or may not have been appended. A takeover determines which.
+	Ambiguous
+	// Order means that the target broker rejected a sequence number or a producer epoch. A takeover determines why.
+	Order
+	// Busy means that the broker is temporarily unable to handle the request. It is retried with backoff.
+	Busy
+	// Rejected means that the partition's data is invalid or an ACL is missing. The partition halts, and is retried
+	// periodically and on request.
+	Refused
+	// SourceChanged means that the source log no longer matches the position: it was truncated, has diverged, or its
+	// topic was recreated or deleted.
+	SourceChanged
+	// Corrupt means that a batch fails its checksum or has an inconsistent header. Such a batch is never forwarded.
+	Corrupt
+	// Unreachable means that connecting or authenticating to the cluster fails. It affects the whole route.
+	Unreachable
+)
+
+// PartitionError is a classified error of one partition.
+type Fault struct {
+	Class FaultClass
+	Code  string // the Kafka error name, or Causeway's own code; stable, so it can be a metric label
+	Err   error
+	// Extent has the log's offsets if the error reported them (OFFSET_OUT_OF_RANGE). Otherwise they are all NoOffset.
+	Extent Extent
+}
+
+// Error returns the code and the cause. The code is not repeated if the cause starts with it.
+func (f *Fault) Error() string {
+	if f.Err == nil {
+		return f.Code
+	}
+	cause := f.Err.Error()
+	if cause == f.Code || strings.HasPrefix(cause, f.Code+":") {
+		return cause
+	}
+	return f.Code + ": " + cause
+}
+
+// Unwrap returns the cause.
+func (f *Fault) Unwrap() error { return f.Err }
+
+// LogOffsets are the log start offset, the last stable offset and the end offset of a partition. End is exclusive. A
+// read_committed consumer reads only up to LastStable.
+type Extent struct {
+	Start, LastStable, End Offset
+}
+
+// Position is the next offset to fetch from a source log, with the leader epoch of the preceding record, or -1 if that
+// is unknown. The pair is used to detect log divergence (KIP-320). The epoch must be exact or -1, because a wrong epoch
+// would be mistaken for a diverged log.
+type Position struct {
+	Offset      Offset
+	LeaderEpoch int32
+}
