@@ -6,15 +6,17 @@ import (
 	"strings"
 )
 
-// Command is what shall be done once to a partition, by whoever runs it.
+// Command is a reset or a retry of one partition. The worker that owns the partition executes it once.
 type Command struct {
-	// To is where the position is to be set; nil: the partition is only tried again, as after a reset, too.
+	// To is the offset to reset the partition to. If it is nil, the partition is only retried. A reset includes a
+	// retry.
 	To *Place
-	// From is the epoch in which the first try found the partition; nil before it. A partition that is in another epoch was reset by that try.
+	// From is the producer epoch that the partition had at the first attempt of the reset, or nil before that attempt.
+	// If the partition now has another epoch, the reset has already been applied.
 	From *Epoch
 }
 
-// String is for people.
+// String returns a human-readable description.
 func (c Command) String() string {
 	if c.To == nil {
 		return commandRetry
@@ -25,13 +27,13 @@ func (c Command) String() string {
 // Replaces reports whether c takes the place of a pending command. A retry does not replace a reset, which includes one.
 func (c Command) Replaces(pending Command) bool { return c.To != nil || pending.To == nil }
 
-// Epoch is one reign of a producer id over a partition: within it positions only grow.
+// Epoch is a producer ID and epoch of a partition. Within one epoch, the checkpoint only moves forward.
 type Epoch struct {
 	ProducerID int64
 	Epoch      int16
 }
 
-// String is for people and records: id/epoch.
+// String returns id/epoch, which is also the stored format.
 func (e Epoch) String() string {
 	return strconv.FormatInt(e.ProducerID, 10) + "/" + strconv.Itoa(int(e.Epoch))
 }
@@ -41,12 +43,12 @@ func parseEpoch(text string) (Epoch, error) {
 	n, err := strconv.ParseInt(id, 10, 64)
 	m, err2 := strconv.ParseInt(epoch, 10, 16)
 	if err = errors.Join(err, err2); err != nil {
-		return Epoch{}, &InvalidError{Key: fieldFrom, Value: text, Reason: "must be a producer id and an epoch, such as 4001/0"}
+		return Epoch{}, &InvalidError{Key: fieldFrom, Value: text, Reason: "must be a producer ID and an epoch, such as 4001/0"}
 	}
 	return Epoch{ProducerID: n, Epoch: int16(m)}, nil
 }
 
-// Fields of a command's record.
+// The field names and values of a stored command.
 const (
 	fieldCommand = "command"
 	fieldTo      = "to"
@@ -56,7 +58,7 @@ const (
 	commandRetry = "retry"
 )
 
-// Write puts the command into a record's simple fields, in place of another.
+// Write stores the command in the simple fields of a ZNRecord, replacing any previous command.
 func (c Command) Write(simple map[string]string) {
 	delete(simple, fieldTo)
 	delete(simple, fieldFrom)
@@ -69,7 +71,7 @@ func (c Command) Write(simple map[string]string) {
 	}
 }
 
-// ReadCommand reads what Write wrote.
+// ReadCommand parses the fields that Write has stored. The error is an *InvalidError.
 func ReadCommand(simple map[string]string) (Command, error) {
 	var c Command
 	switch text := simple[fieldCommand]; text {

@@ -1,7 +1,9 @@
-// Package control holds what an operator asks of a route's topics and partitions: settings, which last, and commands, which are carried out
-// once; and the forms in which they stand in ZooKeeper and in a state folder.
+// Package control defines an operator's requests for topics and partitions: settings, which persist, and commands,
+// which are executed once. It also defines their stored format in ZooKeeper and in the state directory, and the errors
+// of the control plane.
 //
-// It promises that what it writes it reads again, and that whatever it can't read is an error that names key, value and reason.
+// Every value that the package writes can be read back. A parse error names the key, the value and the reason.
 //
-// It is pure: no IO, no clock, no goroutines. It imports the standard library and route alone, because controller, worker and API meet here.
+// The package does no I/O and starts no goroutines. The controller, the worker and the API all depend on it, so it
+// imports only route and the standard library.
 package control

@@ -8,56 +8,58 @@ import (
 	"strconv"
 )
 
-// Limits bound what one worker takes from the source. 0 = none.
+// Limits are the rates at which one worker may fetch from the source; 0 = no limit.
 type Limits struct {
 	RecordsPerSecond float64 `json:"records_per_second"`
-	BytesPerSecond   float64 `json:"bytes_per_second"` // as they come, compressed
+	BytesPerSecond   float64 `json:"bytes_per_second"` // compressed bytes
 }
 
-// Validate reports each limit that is no rate, as an *InvalidError.
+// Validate returns an *InvalidError for each limit that is negative, infinite or NaN.
 func (l Limits) Validate() error {
-	var faults []error
+	var errs []error
 	check := func(key string, rate float64) {
-		if !(rate >= 0) || math.IsInf(rate, 1) { // also what is no number
-			faults = append(faults, &InvalidError{Key: key, Value: rate, Reason: "must not be negative; 0 = none"})
+		if !(rate >= 0) || math.IsInf(rate, 1) { // the negated comparison also rejects NaN
+			errs = append(errs, &InvalidError{Key: key, Value: rate, Reason: "must not be negative; 0 = none"})
 		}
 	}
 	check(fieldRecords, l.RecordsPerSecond)
 	check(fieldBytes, l.BytesPerSecond)
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// Settings are what holds for a topic, or for one of its partitions beside what holds for the topic. The zero value changes nothing.
+// Settings are the pause state and the rate limits of a topic or a partition. A partition's settings apply in addition
+// to its topic's. The zero value has no effect.
 type Settings struct {
 	Paused bool   `json:"paused"`
 	Limits Limits `json:"limits"`
 }
 
-// Topic is all that holds for a topic. The zero value changes nothing. Those that are shared are not changed: Clone.
+// Topic holds the settings of a topic and its partitions. The zero value has no effect. Clone a shared Topic before
+// modifying it.
 type Topic struct {
 	Settings
 
-	Partitions map[int32]Settings `json:"partitions,omitempty"` // of those that have some of their own
+	Partitions map[int32]Settings `json:"partitions,omitempty"` // only partitions with their own settings
 }
 
-// Stopped says whether a partition is paused, by itself or with its topic.
+// IsPaused reports whether a partition or its topic is paused.
 func (t Topic) Stopped(partition int32) bool { return t.Paused || t.Partitions[partition].Paused }
 
-// IsZero says that the topic is mirrored like any other.
+// IsZero reports whether neither the topic nor any of its partitions has settings.
 func (t Topic) IsZero() bool { return t.Settings == Settings{} && len(t.Partitions) == 0 }
 
-// Equal says that the same holds for both.
+// Equal reports whether t and u have the same settings.
 func (t Topic) Equal(u Topic) bool {
 	return t.Settings == u.Settings && maps.Equal(t.Partitions, u.Partitions)
 }
 
-// Clone returns a copy that shares nothing.
+// Clone returns a deep copy.
 func (t Topic) Clone() Topic {
 	t.Partitions = maps.Clone(t.Partitions)
 	return t
 }
 
-// Set gives a partition settings of its own; the zero value takes them back. The topic must be the caller's own.
+// Set replaces the settings of a partition; the zero value removes them. t must not be shared.
 func (t *Topic) Set(partition int32, s Settings) {
 	if s == (Settings{}) {
 		delete(t.Partitions, partition)
@@ -69,33 +71,34 @@ func (t *Topic) Set(partition int32, s Settings) {
 	t.Partitions[partition] = s
 }
 
-// Pause pauses or resumes one partition and keeps its limits. The topic must be the caller's own.
+// Pause pauses or resumes one partition and keeps its limits. t must not be shared.
 func (t *Topic) Pause(partition int32, on bool) {
 	t.Set(partition, Settings{Paused: on, Limits: t.Partitions[partition].Limits})
 }
 
-// Validate reports all that can't be, as *InvalidErrors.
+// Validate returns an *InvalidError for each invalid value.
 func (t Topic) Validate() error {
-	faults := []error{t.Limits.Validate()}
+	errs := []error{t.Limits.Validate()}
 	for p, s := range t.Partitions {
 		if p < 0 {
-			faults = append(faults, &InvalidError{Key: "partition", Value: p, Reason: "must not be negative"})
+			errs = append(errs, &InvalidError{Key: "partition", Value: p, Reason: "must not be negative"})
 		}
 		if err := s.Limits.Validate(); err != nil {
-			faults = append(faults, fmt.Errorf("partition %d: %w", p, err))
+			errs = append(errs, fmt.Errorf("partition %d: %w", p, err))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// Fields of settings. A record's simple fields are the topic's, its map fields the partitions' by number. Others are kept for whoever wrote them.
+// The field names of stored settings. A ZNRecord's simple fields hold the topic's settings, and its map fields hold
+// those of the partitions, keyed by partition number. Unknown fields are preserved.
 const (
 	fieldPaused  = "paused"
 	fieldRecords = "records_per_second"
 	fieldBytes   = "bytes_per_second"
 )
 
-// Write puts the settings into a record's simple and map fields. What is zero is not written.
+// Write stores the settings in the simple and map fields of a ZNRecord. Zero values are omitted.
 func (t Topic) Write(simple map[string]string, parts map[string]map[string]string) {
 	t.write(simple)
 	for name, fields := range parts {
@@ -128,35 +131,35 @@ func (s Settings) write(fields map[string]string) {
 
 func formatRate(rate float64) string { return strconv.FormatFloat(rate, 'f', -1, 64) }
 
-// ReadTopic reads what Write wrote. The error names all fields that can't be read.
+// ReadTopic parses the fields that Write has stored. The error lists all invalid fields.
 func ReadTopic(simple map[string]string, parts map[string]map[string]string) (Topic, error) {
 	var t Topic
-	var faults []error
+	var errs []error
 	var err error
 	if t.Settings, err = readSettings(simple); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
 	for name, fields := range parts {
 		p, ok := parseNumber(name)
 		if !ok {
-			continue // another program's
+			continue // written by another program
 		}
 		s, err := readSettings(fields)
 		if err != nil {
-			faults = append(faults, fmt.Errorf("partition %d: %w", p, err))
+			errs = append(errs, fmt.Errorf("partition %d: %w", p, err))
 		}
 		t.Set(p, s)
 	}
-	return t, errors.Join(faults...)
+	return t, errors.Join(errs...)
 }
 
 func readSettings(fields map[string]string) (Settings, error) {
 	var s Settings
-	var faults []error
+	var errs []error
 	if text, ok := fields[fieldPaused]; ok {
 		var err error
 		if s.Paused, err = strconv.ParseBool(text); err != nil {
-			faults = append(faults, &InvalidError{Key: fieldPaused, Value: text, Reason: "must be true or false"})
+			errs = append(errs, &InvalidError{Key: fieldPaused, Value: text, Reason: "must be true or false"})
 		}
 	}
 	rate := func(key string, into *float64) {
@@ -166,17 +169,17 @@ func readSettings(fields map[string]string) (Settings, error) {
 		}
 		n, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			faults = append(faults, &InvalidError{Key: key, Value: text, Reason: "must be a number; 0 = none"})
+			errs = append(errs, &InvalidError{Key: key, Value: text, Reason: "must be a number; 0 = none"})
 			return
 		}
 		*into = n
 	}
 	rate(fieldRecords, &s.Limits.RecordsPerSecond)
 	rate(fieldBytes, &s.Limits.BytesPerSecond)
-	return s, errors.Join(append(faults, s.Limits.Validate())...)
+	return s, errors.Join(append(errs, s.Limits.Validate())...)
 }
 
-// parseNumber reads a partition's name; false for a foreign one.
+// parseNumber parses a map field name as a partition number. It returns false for any other name.
 func parseNumber(name string) (int32, bool) {
 	n, err := strconv.ParseInt(name, 10, 32)
 	return int32(n), err == nil && n >= 0 && strconv.FormatInt(n, 10) == name

@@ -54,7 +54,7 @@ func TestSettingsSurviveARecordAndAFile(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		simple, parts := map[string]string{"replicas": "2"}, map[string]map[string]string{"x": {"paused": "what"}, "3": {"pinned": "w1"}}
-		for range 2 { // what was written before leaves nothing behind
+		for range 2 { // the second write must replace the first completely
 			want := anyTopic(t)
 			want.Write(simple, parts)
 			got, err := ReadTopic(simple, parts)
@@ -79,10 +79,10 @@ func TestSettingsSurviveARecordAndAFile(t *testing.T) {
 func TestSettingsThatCannotBeReadAreNamed(t *testing.T) {
 	t.Parallel()
 	_, err := ReadTopic(map[string]string{"paused": "perhaps", "records_per_second": "-1"}, map[string]map[string]string{"4": {"bytes_per_second": "much"}})
-	for _, fault := range []string{
+	for _, want := range []string{
 		"paused: perhaps: must be true or false", "records_per_second: -1: must not be negative; 0 = none", "partition 4: bytes_per_second: much: must be a number",
 	} {
-		require.ErrorContains(t, err, fault)
+		require.ErrorContains(t, err, want)
 	}
 	require.Error(t, Limits{BytesPerSecond: math.NaN()}.Validate())
 	require.Error(t, Limits{BytesPerSecond: math.Inf(1)}.Validate())
@@ -103,12 +103,12 @@ func TestPartitionIsStoppedByItselfOrWithItsTopic(t *testing.T) {
 	topic.Paused = true
 	require.True(t, topic.Stopped(0))
 	topic.Paused = false
-	require.True(t, topic.Stopped(1), "a topic that goes on leaves what was paused by itself")
+	require.True(t, topic.Stopped(1), "resuming the topic does not resume a paused partition")
 }
 
 func TestCommandsSurviveARecord(t *testing.T) {
 	t.Parallel()
-	earliest, at := Place{}, Place{kind: placeTime, at: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
+	earliest, at := Place{}, Place{kind: specTime, at: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
 	simple := map[string]string{"kept": "yes"}
 	for _, want := range []Command{{To: &at, From: &Epoch{ProducerID: 4001, Epoch: 3}}, {To: &earliest, From: &Epoch{ProducerID: -1, Epoch: -1}}, {To: &earliest}, {}} {
 		want.Write(simple)
