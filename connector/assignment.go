@@ -48,8 +48,8 @@ func (c *Connector) Offline(ctx context.Context, source route.Partition) error {
 	if p.lane == nil {
 		delete(c.parts, source)
 		close(p.removed)
-		if p.line != nil {
-			c.drains.Go(func() { c.closeLine(p) })
+		if p.spill != nil {
+			c.drains.Go(func() { c.closeSpill(p) })
 		}
 	}
 	c.mu.Unlock()
@@ -81,7 +81,7 @@ func (c *Connector) setSuspended(suspended bool) {
 	defer c.mu.Unlock()
 	c.suspended = suspended
 	for _, p := range c.parts {
-		c.holdLineLocked(p)
+		c.updateSpillHoldLocked(p)
 		switch {
 		case p.lane == nil:
 		case suspended:

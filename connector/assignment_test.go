@@ -18,65 +18,65 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// moodyStore is a store that several connectors share, and that can be out of reach.
-type moodyStore struct {
+// flakyStore is a store that several connectors share and that can be made unavailable.
+type flakyStore struct {
 	offsets.Store
 
-	down  atomic.Bool
-	asked atomic.Int64 // loads while it was down
+	down        atomic.Bool
+	failedCalls atomic.Int64 // the number of calls while it was down
 }
 
-func newMoodyStore(t *testing.T) *moodyStore {
+func newFlakyStore(t *testing.T) *flakyStore {
 	t.Helper()
 	store, err := bolt.Open(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	return &moodyStore{Store: store}
+	return &flakyStore{Store: store}
 }
 
-func (s *moodyStore) reach() error {
+func (s *flakyStore) checkAvailable() error {
 	if s.down.Load() {
-		s.asked.Add(1)
+		s.failedCalls.Add(1)
 		return fmt.Errorf("test: %w", offsets.ErrUnavailable)
 	}
 	return nil
 }
 
-func (s *moodyStore) Load(ctx context.Context, ps []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
-	if err := s.reach(); err != nil {
+func (s *flakyStore) Load(ctx context.Context, ps []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+	if err := s.checkAvailable(); err != nil {
 		return nil, err
 	}
 	return s.Store.Load(ctx, ps)
 }
 
-func (s *moodyStore) Save(ctx context.Context, cs []offsets.Checkpoint) error {
-	return errors.Join(s.reach(), s.saveIfUp(ctx, cs))
+func (s *flakyStore) Save(ctx context.Context, cs []offsets.Checkpoint) error {
+	return errors.Join(s.checkAvailable(), s.saveIfUp(ctx, cs))
 }
 
-func (s *moodyStore) saveIfUp(ctx context.Context, cs []offsets.Checkpoint) error {
+func (s *flakyStore) saveIfUp(ctx context.Context, cs []offsets.Checkpoint) error {
 	if s.down.Load() {
 		return nil
 	}
 	return s.Store.Save(ctx, cs)
 }
 
-func (s *moodyStore) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets.Checkpoint) error {
-	if err := s.reach(); err != nil {
+func (s *flakyStore) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets.Checkpoint) error {
+	if err := s.checkAvailable(); err != nil {
 		return err
 	}
 	return s.Store.Begin(ctx, old, next)
 }
 
-func (s *moodyStore) BeginAll(ctx context.Context, all []offsets.Beginning) error {
-	if err := s.reach(); err != nil {
+func (s *flakyStore) BeginAll(ctx context.Context, all []offsets.Beginning) error {
+	if err := s.checkAvailable(); err != nil {
 		return err
 	}
 	return s.Store.BeginAll(ctx, all)
 }
 
-func (*moodyStore) Close() error { return nil } // newMoodyStore closes it
+func (*flakyStore) Close() error { return nil } // newFlakyStore closes it
 
-func (s *moodyStore) at(t *testing.T, p route.Partition) (c offsets.Checkpoint, ok bool) {
+func (s *flakyStore) at(t *testing.T, p route.Partition) (c offsets.Checkpoint, ok bool) {
 	t.Helper()
 	all, err := s.Store.Load(t.Context(), []route.Partition{p})
 	require.NoError(t, err)
@@ -93,14 +93,14 @@ func stateOf(c *connector.Connector, p route.Partition) connector.PartitionStatu
 	return connector.PartitionStatus{}
 }
 
-// A partition whose target is written in a newer epoch by another owner used to stand still after a minute of doubt, although the store says
-// where to go on.
+// If another owner has written the target in a newer epoch, the partition must reload its checkpoint and resume. It
+// used to halt after the data loss grace period.
 func TestLaneGoesOnFromTheNewerEpochThatIsStored(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "superseded"
 	k.CreateTopic(t, topic, 1, nil)
-	store := newMoodyStore(t)
+	store := newFlakyStore(t)
 	part := route.Partition{Topic: topic}
 	load := func(first int) {
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: first, Records: 100})
@@ -132,7 +132,7 @@ func TestOfflinePartitionIsCommittedAndForgotten(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "leaving"
 	k.CreateTopic(t, topic, 2, nil)
-	store := newMoodyStore(t)
+	store := newFlakyStore(t)
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 1000})
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) { cfg.CommitInterval = time.Hour })
 	both := parts(topic, 2)
@@ -147,7 +147,7 @@ func TestOfflinePartitionIsCommittedAndForgotten(t *testing.T) {
 	require.True(t, ok)
 	require.Equal(t, acked, at.SourceOffset)
 	require.True(t, at.Clean)
-	require.NoError(t, c.Offline(t.Context(), both[0]), "again")
+	require.NoError(t, c.Offline(t.Context(), both[0]), "Offline is idempotent")
 	require.Len(t, c.Status().Partitions, 1)
 
 	require.NoError(t, c.Online(t.Context(), both[0]))
@@ -157,11 +157,11 @@ func TestOfflinePartitionIsCommittedAndForgotten(t *testing.T) {
 	require.True(t, d.Equal(), d.String())
 }
 
-// ONLINE is not a matter of Kafka: with both clusters away a partition is claimed, and leaves again, at once.
+// Online and Offline return immediately even if both clusters are unreachable.
 func TestOnlineAndOfflineDoNotWaitForKafka(t *testing.T) {
 	t.Parallel()
 	kafkatest.Require(t)
-	store := newMoodyStore(t)
+	store := newFlakyStore(t)
 	part := route.Partition{Topic: "nowhere"}
 	first := offsets.Checkpoint{Partition: part, SourceOffset: 5, TargetOffset: 5, ProducerID: 7, LeaderEpoch: -1, Writer: "w0", Clean: true}
 	require.NoError(t, store.Begin(t.Context(), nil, first))
@@ -171,7 +171,7 @@ func TestOnlineAndOfflineDoNotWaitForKafka(t *testing.T) {
 	require.NoError(t, c.Online(ctx, part))
 	at, _ := store.at(t, part)
 	require.Equal(t, "w1", at.Writer, "not claimed")
-	require.True(t, at.Clean, "a claim says nothing of what is in flight")
+	require.True(t, at.Clean, "a claim must not change Clean")
 	require.NoError(t, c.Online(ctx, route.Partition{Topic: "nowhere", Partition: 1}), "without a checkpoint there is nothing to claim")
 	require.Eventually(t, func() bool { return stateOf(c, part).State == "starting" }, 5*time.Second, 5*time.Millisecond)
 	require.NoError(t, c.Offline(ctx, part))
@@ -183,7 +183,7 @@ func TestStoreOutOfReachIsWaitedFor(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "storeless"
 	k.CreateTopic(t, topic, 2, nil)
-	store := newMoodyStore(t)
+	store := newFlakyStore(t)
 	load := func(first int) {
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: first, Records: 1000})
 	}
@@ -195,16 +195,16 @@ func TestStoreOutOfReachIsWaitedFor(t *testing.T) {
 
 	store.down.Store(true)
 	claimed := make(chan error, 1)
-	go func() { claimed <- c.Online(t.Context(), both[1]) }() // owned by the test, which reads claimed
+	go func() { claimed <- c.Online(t.Context(), both[1]) }() // the test waits for it by reading claimed
 	before := stateOf(c, both[0]).Acked
 	load(1000)
-	require.Eventually(t, func() bool { return stateOf(c, both[0]).Acked > before }, 20*time.Second, 5*time.Millisecond, "what runs goes on")
-	asked := store.asked.Load()
-	require.Eventually(t, func() bool { return store.asked.Load() > asked+2 }, 10*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return stateOf(c, both[0]).Acked > before }, 20*time.Second, 5*time.Millisecond, "a running partition must continue")
+	requests := store.failedCalls.Load()
+	require.Eventually(t, func() bool { return store.failedCalls.Load() > requests+2 }, 10*time.Second, 5*time.Millisecond)
 	require.Empty(t, claimed)
 	c.Add(both[1]) // as if it had been claimed before
 	require.Eventually(t, func() bool { return strings.Contains(stateOf(c, both[1]).Reason, offsets.ErrUnavailable.Error()) }, 10*time.Second, 5*time.Millisecond)
-	require.Equal(t, "starting", stateOf(c, both[1]).State, "a store that is away halts nothing")
+	require.Equal(t, "starting", stateOf(c, both[1]).State, "an unavailable store must not halt a partition")
 
 	store.down.Store(false)
 	require.NoError(t, <-claimed)
@@ -224,12 +224,12 @@ func TestPartitionThatBeginsWhileSuspendedWaitsForResume(t *testing.T) {
 	const topic = "suspended"
 	k.CreateTopic(t, topic, 1, nil)
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
-	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), newMoodyStore(t), nil)
+	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), newFlakyStore(t), nil)
 	part := route.Partition{Topic: topic}
 	c.Suspend()
 	require.NoError(t, c.Online(t.Context(), part))
 	require.Eventually(t, func() bool { return stateOf(c, part).State == "suspended" }, 20*time.Second, 5*time.Millisecond)
-	require.Zero(t, stateOf(c, part).Position, "fetches while suspended")
+	require.Zero(t, stateOf(c, part).Position, "fetched while suspended")
 	c.Resume()
 	caughtUp(t, c, topic)
 	d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), topic, topic+"-copy")

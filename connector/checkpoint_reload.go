@@ -64,7 +64,7 @@ func (c *Connector) reloadCheckpoints(ctx context.Context, r *checkpointReloads,
 		return
 	}
 	if err != nil && !r.failing && ctx.Err() == nil {
-		c.deps.Log.Warn("failed to reload checkpoints", "partitions", len(r.due), "err", err)
+		c.deps.Log.Warn("failed to reload checkpoints", "partitions", len(r.due), "error", err)
 	}
 	r.failing = err != nil
 	clear(r.due)

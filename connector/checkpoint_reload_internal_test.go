@@ -12,11 +12,11 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// damagedStore is a store in which some checkpoints are gone or can't be read.
+// damagedStore is a store in which some checkpoints are missing or unreadable.
 type damagedStore struct {
 	offsets.Store
 
-	without map[string]error // by topic; nil: gone
+	without map[string]error // the error of Load, by topic; nil if the checkpoint is missing
 }
 
 func (s *damagedStore) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
@@ -40,10 +40,10 @@ func restarted(c *Connector) []string {
 // An idle partition commits nothing, so a deleted checkpoint was noticed only with the next record or the next start.
 func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
 	t.Parallel()
-	store := &damagedStore{Store: stored(t), without: map[string]error{}}
+	store := &damagedStore{Store: newStore(t), without: map[string]error{}}
 	c := idleOn(t, store, io.Discard)
 	for _, name := range []string{"t", "u", "v", "w"} {
-		topic, _ := oneOf(t, c, name, nil)
+		topic, _ := assignTopic(t, c, name, nil)
 		require.NoError(t, c.startTopic(t.Context(), topic))
 	}
 	now, reloads := time.Now(), &checkpointReloads{due: map[route.Partition]laneCheckpoint{}}
@@ -65,7 +65,7 @@ func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
 func TestLateReloadDoesNotRestartTheNextLane(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
-	topic, old := one(t, c, nil)
+	topic, old := assignOne(t, c, nil)
 	require.NoError(t, c.startTopic(t.Context(), topic))
 	at, _ := old.lane.Doubted()
 	due := map[route.Partition]laneCheckpoint{old.source: {old, at}}

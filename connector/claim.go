@@ -12,12 +12,12 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// claims records in checkpoints which worker owns them. A claim fences no other worker, because sequence numbers do
-// that. It only shows who wrote last. Claims are batched: one caller reads and writes for all that are waiting.
+// claims records the owning worker in each checkpoint. A claim is informational and does not fence other workers;
+// sequence numbers do that. Claims are batched: one caller reads and writes for all waiting callers.
 type claims struct {
 	store  offsets.Store
 	worker string
-	writer chan struct{} // has an element while a caller is writing for all
+	writer chan struct{} // a semaphore, held by the caller that writes the batch
 
 	mu      sync.Mutex
 	waiting []*claim // guarded by mu

@@ -27,18 +27,18 @@ func (s *betweenStore) Load(ctx context.Context, ps []route.Partition) (map[rout
 	return found, err
 }
 
-// A claim that was slow must not make a checkpoint clean again which another worker has marked as in use meanwhile: after a crash of that worker
-// a new epoch would be taken for harmless.
+// A slow claim must not restore Clean after another worker has marked the checkpoint as in use. If that worker then
+// crashed, the next owner would wrongly assume that nothing was in flight.
 func TestSlowClaimDoesNotMakeCleanWhatIsInUse(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
-	_, part := one(t, c, func(at *offsets.Checkpoint) { at.Clean, at.Writer = true, "a" })
+	_, part := assignOne(t, c, func(at *offsets.Checkpoint) { at.Clean, at.Writer = true, "a" })
 	store := c.deps.Store
 	slow := newClaims(&betweenStore{store, func() {
 		require.NoError(t, c.claims.claim(t.Context(), part.source))
 		known, err := store.Load(t.Context(), []route.Partition{part.source})
 		require.NoError(t, err)
-		require.True(t, known[part.source].Clean, "a claim says nothing of what is in flight")
+		require.True(t, known[part.source].Clean, "a claim must not change Clean")
 		require.NoError(t, c.claims.markInUse(t.Context(), known))
 	}}, "b")
 	require.NoError(t, slow.claim(t.Context(), part.source))
@@ -47,11 +47,11 @@ func TestSlowClaimDoesNotMakeCleanWhatIsInUse(t *testing.T) {
 	require.False(t, known[part.source].Clean)
 }
 
-// Only the writer's word that an end was clean is taken, so the writer must be known before anything is sent.
+// Only the stored writer can mark a checkpoint as clean, so the writer must be stored before anything is sent.
 func TestWriterIsStoredBeforeTheLaneRuns(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
-	pair, part := one(t, c, func(at *offsets.Checkpoint) { at.Writer = "an earlier name of this worker" })
+	pair, part := assignOne(t, c, func(at *offsets.Checkpoint) { at.Writer = "an earlier name of this worker" })
 	require.NoError(t, c.startTopic(t.Context(), pair))
 	known, err := c.deps.Store.Load(t.Context(), []route.Partition{part.source})
 	require.NoError(t, err)

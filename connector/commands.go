@@ -21,17 +21,18 @@ type Reset = recovery.Reset
 
 var (
 	// ErrElsewhere means that a partition is not assigned to this worker.
-	ErrElsewhere = errors.New("the partition does not run here")
+	ErrElsewhere = errors.New("the partition is not assigned to this worker")
 	// ErrBusy means that an earlier reset of the partition has not finished.
-	ErrBusy = errors.New("an earlier reset of the partition is under way")
+	ErrBusy = errors.New("an earlier reset of the partition is still in progress")
 )
 
-// ResetRejected reports whether err means that a reset names no valid position. Retrying it is useless.
+// ResetRejected reports whether err means that the offset of a reset is invalid. Such a reset must not be retried.
 func ResetRejected(err error) bool { return recovery.ResetRejected(err) }
 
-// Reset drains a partition and restarts it from another position, in a new producer epoch. It returns when the new
-// checkpoint is stored or the reset is rejected, and waits for unreachable clusters and stores. The errors are
-// *recovery.RangeError, *recovery.NoMatchError, ErrElsewhere, ErrBusy, that of r.Note, and the context's, which withdraws the reset.
+// Reset drains a partition and restarts it from another offset, in a new producer epoch. It returns when the new
+// checkpoint is stored or the reset is rejected, and waits while a cluster or the store is unavailable. It can return
+// *recovery.RangeError, *recovery.NoMatchError, ErrNotAssigned, ErrBusy or the error of r.SaveFrom. If ctx ends, the
+// reset is canceled.
 func (c *Connector) Reset(ctx context.Context, source route.Partition, r Reset) error {
 	request := &recovery.ResetRequest{Reset: r, Result: make(chan error, 1)}
 	c.mu.Lock()
@@ -94,7 +95,7 @@ func (c *Connector) Configure(topic string, t control.Topic) {
 		if p.lane != nil {
 			p.lane.Pause(t.Stopped(source.Partition))
 		}
-		c.holdLineLocked(p)
+		c.updateSpillHoldLocked(p)
 	}
 	c.mu.Unlock()
 	c.limitTopic(topic)
@@ -147,11 +148,12 @@ func (c *Connector) pausedLocked(p route.Partition) bool {
 // SetLimits sets the rate limits for all partitions together.
 func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 
-// Translate finds the target offset of a source offset. If it is unknown, the result says why. The errors are
-// ErrElsewhere and those of the brokers and the store.
+// Translate finds the target offset of a source offset. If that is unknown, the result includes the reason. It returns
+// ErrNotAssigned, or an error of a broker or the store.
 func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.Offset) (translate.Translation, error) {
 	out, err := c.translate(ctx, p, at)
-	if errors.Is(err, ErrElsewhere) { // without the source no partition is discovered, so this error would hide the cause
+	// No partition is discovered while the source is unreachable, so ErrNotAssigned could hide the real cause.
+	if errors.Is(err, ErrElsewhere) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		if _, err := c.source.Metadata(ctx, p.Topic); err != nil {

@@ -27,24 +27,24 @@ const (
 	StartTarget   = "target"
 )
 
-// Config is how a route runs on a worker.
+// Config configures a route on one worker.
 type Config struct {
 	Streams     int   // mirror loops
 	Fetchers    int   // fetchers per source broker
-	MemoryBytes int64 // of the whole process; buffers get 60 %
+	MemoryBytes int64 // for the whole process; buffers get 60 %
 	// MaxRequestBytes limits the size of Produce requests, except for a single larger record; 0 = only the broker's limit.
 	MaxRequestBytes int
 	// InFlightBytes limits the bytes in flight to each target broker; 0 = measured.
 	InFlightBytes   int64
 	AckWindow       int // batches per acknowledgement window; 1 = off
 	CommitInterval  time.Duration
-	ShutdownTimeout time.Duration // for draining at the end
+	ShutdownTimeout time.Duration // how long to drain partitions at shutdown
 	Isolation       string        // read_committed or read_uncommitted
-	// Start is where the partitions of the route's first discovery begin: earliest, latest, or a time (RFC 3339).
-	// With target, every partition without a checkpoint resumes after the last record of its target partition.
+	// Start is where the partitions of the route's first discovery start: earliest, latest, or a time (RFC 3339). With
+	// target, every partition without a checkpoint resumes after the last record of its target partition.
 	Start        string
-	CreateTopics bool // on the target
-	// ReplicationFactor is that of created topics; 0 means the target's default.
+	CreateTopics bool // create missing topics on the target
+	// ReplicationFactor applies to created topics; 0 means the target's default.
 	ReplicationFactor int16
 	// TopicConfigs decides which configs created topics get, and which differences of existing topics are intended.
 	TopicConfigs topicconfig.Policy
@@ -82,7 +82,7 @@ type Config struct {
 	Timers Timers
 }
 
-// DefaultConfig returns the deerrs.
+// DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
 		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, AckWindow: 1, CommitInterval: 5 * time.Second,
@@ -97,7 +97,7 @@ func DefaultConfig() Config {
 const (
 	minMemory    = 64 << 20
 	bufferShare  = 0.6
-	idleShare    = 8 // of the buffers: one in so many bytes is kept for reuse
+	idleShare    = 8 // 1/idleShare of the buffer memory is kept for reuse
 	mergeBytes   = 512 << 10
 	maxAckWindow = 10_000
 
@@ -118,7 +118,7 @@ func (c Config) Validate() error {
 		bad("fetchers", c.Fetchers, "must be at least 1")
 	}
 	if c.MemoryBytes < minMemory {
-		bad("memory", c.MemoryBytes, "must be at least 64MiB: the process itself needs a part of it")
+		bad("memory", c.MemoryBytes, "must be at least 64MiB, because the process needs memory besides its buffers")
 	}
 	if c.InFlightBytes < 0 {
 		bad("in_flight", c.InFlightBytes, "must be auto or a number of bytes")

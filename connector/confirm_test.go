@@ -55,7 +55,7 @@ func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newConfigLab(t)
+			l := newConfigFixture(t)
 			require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": test.retention}))
 			cl, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...))
 			require.NoError(t, err)

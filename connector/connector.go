@@ -55,10 +55,10 @@ type Connector struct {
 	deps    Deps
 	created time.Time
 
-	// The clients, and the data path.
+	// The Kafka clients and the data path.
 	source, target *wire.Client
 	sourceAdmin    *cluster.Admin
-	admins         []*cluster.Admin // all of them, to be closed
+	admins         []*cluster.Admin // all admin clients, so that Run can close them
 	pool           *slab.Pool
 	fetchers       *fetcher.Fetchers
 	spill          *spill.Spool // nil if spill is off; Run sets it with mu held
@@ -221,7 +221,7 @@ func (c *Connector) reportStoreFailure(err error) error {
 		kind, message = events.RouteDegraded, "stopped because the checkpoint store denies access"
 	}
 	c.deps.Events.Emit(events.Event{Type: kind, Severity: events.Error, Message: message, Reason: storeFailure.Error()})
-	return storeFailure // err repeats it for every component that uses the store
+	return storeFailure // err repeats it forevery component that uses the store
 }
 
 // startMonitors starts the background checks, which run until ctx ends. Each has its own goroutine, so that a check
@@ -254,7 +254,7 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 	every(c.cfg.LoopInterval, c.checkTargets)
 	if c.cfg.readCommitted() {
 		every(min(timers.PollInterval, c.cfg.TransactionStallTimeout), func(ctx context.Context) {
-			c.transactions.update(c.sourceExtents(ctx), time.Now())
+			c.transactions.update(c.sourceLogOffsets(ctx), time.Now())
 		})
 	}
 	monitors.Go(func() { c.conflicts.Run(ctx, c.cfg.LoopInterval, timers.HealthInterval) })

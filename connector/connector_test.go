@@ -33,7 +33,7 @@ func testConfig() connector.Config {
 // shortTimers makes every timer ten times shorter.
 func shortTimers(cfg *connector.Config) { cfg.Timers = connector.DefaultTimers().Divided(10) }
 
-// start runs a connector that copies each topic T to T-copy until stop is called; stop waits for its end.
+// start runs a connector that copies each topic T to T-copy. stop shuts it down and waits for Run to return.
 func start(t *testing.T, src, dst []string, state string, change func(*connector.Config)) (c *connector.Connector, stop func()) {
 	t.Helper()
 	store, err := bolt.Open(state)
@@ -41,15 +41,15 @@ func start(t *testing.T, src, dst []string, state string, change func(*connector
 	return startOn(t, src, dst, store, change)
 }
 
-// startOn is start on a store, which stop closes.
+// startOn is like start but uses the given store, which stop closes.
 func startOn(t *testing.T, src, dst []string, store offsets.Store, change func(*connector.Config)) (c *connector.Connector, stop func()) {
 	t.Helper()
 	c, _, stop = startWith(t, src, dst, store, change)
 	return c, stop
 }
 
-// startWith is startOn with the events that the connector raises.
-func startWith(t *testing.T, src, dst []string, store offsets.Store, change func(*connector.Config)) (c *connector.Connector, happened *events.Log, stop func()) {
+// startWith is like startOn and also returns the event log.
+func startWith(t *testing.T, src, dst []string, store offsets.Store, change func(*connector.Config)) (c *connector.Connector, eventLog *events.Log, stop func()) {
 	t.Helper()
 	return startAs(t, src, dst, store, func(cfg *connector.Config, _ *handler.Config) {
 		if change != nil {
@@ -58,20 +58,20 @@ func startWith(t *testing.T, src, dst []string, store offsets.Store, change func
 	})
 }
 
-// startAs is startWith with other ways of the handler, too.
+// startAs is like startWith and also lets the test change the handler's configuration.
 func startAs(t *testing.T, src, dst []string, store offsets.Store, change func(*connector.Config, *handler.Config)) (
-	c *connector.Connector, happened *events.Log, stop func(),
+	c *connector.Connector, eventLog *events.Log, stop func(),
 ) {
 	t.Helper()
-	return startLogged(t, ends{src, dst}, store, testWriter{t}, change)
+	return startLogged(t, bootstraps{src, dst}, store, testWriter{t}, change)
 }
 
-// ends are the brokers of both clusters.
-type ends struct{ src, dst []string }
+// bootstraps holds the bootstrap servers of both clusters.
+type bootstraps struct{ src, dst []string }
 
-// startLogged is startAs with its log written elsewhere.
-func startLogged(t *testing.T, at ends, store offsets.Store, out io.Writer, change func(*connector.Config, *handler.Config)) (
-	c *connector.Connector, happened *events.Log, stop func(),
+// startLogged is like startAs but writes the log to out.
+func startLogged(t *testing.T, at bootstraps, store offsets.Store, out io.Writer, change func(*connector.Config, *handler.Config)) (
+	c *connector.Connector, eventLog *events.Log, stop func(),
 ) {
 	t.Helper()
 	log := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: out})
@@ -83,10 +83,10 @@ func startLogged(t *testing.T, at ends, store offsets.Store, out io.Writer, chan
 	require.NoError(t, err)
 	reg := prometheus.NewRegistry()
 	r := route.Route{Source: "src", Target: "dst", ID: "1"}
-	happened = events.NewLog(r, "w1", 100, log, reg)
-	happened.Keep(store, offsets.MaxEvents)
+	eventLog = events.NewLog(r, "w1", 100, log, reg)
+	eventLog.Keep(store, offsets.MaxEvents)
 	c, err = connector.New(cfg, connector.Deps{
-		Log: log, Registerer: reg, Route: r, Worker: "w1", Store: store, Events: happened, Handler: h,
+		Log: log, Registerer: reg, Route: r, Worker: "w1", Store: store, Events: eventLog, Handler: h,
 		Source: cluster.Config{Name: "src", Bootstrap: at.src}, Target: cluster.Config{Name: "dst", Bootstrap: at.dst},
 	})
 	require.NoError(t, err)
@@ -104,7 +104,7 @@ func startLogged(t *testing.T, at ends, store offsets.Store, out io.Writer, chan
 		require.NoError(t, store.Close())
 	}
 	t.Cleanup(stop)
-	return c, happened, stop
+	return c, eventLog, stop
 }
 
 type testWriter struct{ t *testing.T }

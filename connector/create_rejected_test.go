@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The target's refusal to make one topic, here for a name that collides with another's, degraded the whole route for as long as it lasted, and the
-// partitions never halted.
+// The target rejects the creation of one topic, here because of a name collision. Its partitions must halt. They used
+// to keep retrying and degrade the whole route.
 func TestTopicThatTheTargetRefusesToMakeHaltsItselfAlone(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -21,10 +21,10 @@ func TestTopicThatTheTargetRefusesToMakeHaltsItselfAlone(t *testing.T) {
 	k.CreateTopic(t, "clash_of.names-copy", 1, nil)
 	store, err := bolt.Open(t.TempDir())
 	require.NoError(t, err)
-	c, happened, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
+	c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	part := route.Partition{Topic: "clash.of_names"}
 	c.Add(part)
 	require.Eventually(t, func() bool { return stateOf(c, part).State == "halted" }, 20*time.Second, 5*time.Millisecond)
 	require.Contains(t, stateOf(c, part).Reason, "collides with existing topic")
-	require.Contains(t, told(happened, part), events.PartitionHalted)
+	require.Contains(t, eventTypes(eventLog, part), events.PartitionHalted)
 }

@@ -20,13 +20,13 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// operatorOf is a client of ZooKeeper, connected.
-func operatorOf(t *testing.T, server string) *zookeeper.Conn {
+// connectZooKeeper returns a connected ZooKeeper client.
+func connectZooKeeper(t *testing.T, server string) *zookeeper.Conn {
 	t.Helper()
 	conn, states, err := zookeeper.Connect([]string{server}, time.Minute, zookeeper.WithLogInfo(false))
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
-	for e := range states { // it tries for as long as the test may run
+	for e := range states { // the client retries until the test times out
 		if e.State == zookeeper.StateHasSession {
 			break
 		}
@@ -34,22 +34,22 @@ func operatorOf(t *testing.T, server string) *zookeeper.Conn {
 	return conn
 }
 
-// Where an operator deletes the position of a partition that runs, nothing of it can be stored any more. It used to run on until the next start,
-// which then could not say where to go on. When an operator writes the offset again, the partition goes on from there; where the checkpoint was
-// gone as well it used to be stuck, since the target knew more of the route's producer id than the new checkpoint.
+// If an operator deletes the checkpoint of a running partition, it can no longer commit and must halt immediately. It
+// resumes when the operator writes an offset or resets it. That must also work if the whole checkpoint was deleted,
+// although the target still has sequence numbers for the route's producer ID.
 func TestPartitionWhosePositionIsDeletedHaltsAtOnce(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	server := kafkatest.SharedZooKeeper(t).Addr()
-	operator := operatorOf(t, server)
+	operator := connectZooKeeper(t, server)
 	for name, tc := range map[string]struct {
 		topic   string
-		deleted []string // below the group's node
+		deleted []string // relative to the group's node
 		reset   bool     // the operator resets the partition instead of writing its offset
 	}{
 		"the partition's nodes":               {"deleted", []string{"offsets/deleted/0", "causeway/deleted/0"}, false},
 		"the offset":                          {"no-offset", []string{"offsets/no-offset/0"}, false},
-		"all that tells of it":                {"forgotten", []string{"offsets/forgotten/0", "causeway/forgotten/0", "causeway/forgotten"}, false},
+		"all nodes of the topic":              {"forgotten", []string{"offsets/forgotten/0", "causeway/forgotten/0", "causeway/forgotten"}, false},
 		"the partition's nodes, then a reset": {"deleted-reset", []string{"offsets/deleted-reset/0", "causeway/deleted-reset/0"}, true},
 		"the offset, then a reset":            {"no-offset-reset", []string{"offsets/no-offset-reset/0"}, true},
 	} {
@@ -66,7 +66,7 @@ func TestPartitionWhosePositionIsDeletedHaltsAtOnce(t *testing.T) {
 			store, err := zk.Open(t.Context(), cfg, hclog.NewNullLogger())
 			require.NoError(t, err)
 			load(0)
-			c, happened, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
+			c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 			part := route.Partition{Topic: tc.topic}
 			c.Add(part)
 			require.Eventually(t, func() bool { return stateOf(c, part).Committed == 100 }, 30*time.Second, 5*time.Millisecond)
@@ -78,14 +78,14 @@ func TestPartitionWhosePositionIsDeletedHaltsAtOnce(t *testing.T) {
 			load(100)
 			require.Eventually(t, func() bool { return stateOf(c, part).State == "halted" }, 20*time.Second, 5*time.Millisecond)
 			require.Contains(t, stateOf(c, part).Reason, "a previously stored checkpoint is missing")
-			require.Eventually(t, func() bool { return slices.Contains(told(happened, part), events.CheckpointMissing) }, 10*time.Second, 5*time.Millisecond)
+			require.Eventually(t, func() bool { return slices.Contains(eventTypes(eventLog, part), events.CheckpointMissing) }, 10*time.Second, 5*time.Millisecond)
 
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			if tc.reset {
-				require.NoError(t, c.Reset(ctx, part, connector.Reset{To: place(t, "target")}))
+				require.NoError(t, c.Reset(ctx, part, connector.Reset{To: offsetSpec(t, "target")}))
 			} else {
-				ends, err := kadm.NewClient(k.Client(t)).ListEndOffsets(t.Context(), tc.topic+"-copy") // an operator looks how far the copy is
+				ends, err := kadm.NewClient(k.Client(t)).ListEndOffsets(t.Context(), tc.topic+"-copy") // the operator looks up how much was copied
 				require.NoError(t, err)
 				end, ok := ends.Lookup(tc.topic+"-copy", 0)
 				require.True(t, ok)
@@ -100,21 +100,21 @@ func TestPartitionWhosePositionIsDeletedHaltsAtOnce(t *testing.T) {
 	}
 }
 
-// A topic that is taken out of the mirror, with all that the store knows of it, and comes back with other records: it used to be stuck, since the
-// target knew sequences of the producer id and epoch that it began with. A batch of the same length might have passed for the old one.
+// A topic is removed from the route together with its stored state, and is later added again with other records. It
+// must not reuse its old producer ID and epoch: the target would reject its batches, or drop one as a duplicate.
 func TestForgottenTopicThatComesBackIsCopied(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	server := kafkatest.SharedZooKeeper(t).Addr()
 	const topic, records = "back-again", 100
 	admin := kadm.NewClient(k.Client(t))
-	operator := operatorOf(t, server)
+	operator := connectZooKeeper(t, server)
 	_, err := operator.Create("/"+topic, nil, 0, zookeeper.WorldACL(zookeeper.PermAll))
 	require.NoError(t, err)
 	cfg := zk.DefaultConfig()
 	cfg.Address, cfg.Group = server+"/"+topic, "g"
 	copied := func(first int) {
-		require.Eventually(t, func() bool { // not while the brokers are still deleting it
+		require.Eventually(t, func() bool { // fails while the brokers are still deleting it
 			made, err := admin.CreateTopic(t.Context(), 1, 1, nil, topic)
 			return err == nil && made.Err == nil
 		}, 20*time.Second, 50*time.Millisecond)
@@ -126,7 +126,7 @@ func TestForgottenTopicThatComesBackIsCopied(t *testing.T) {
 		c.Add(part)
 		if first > 0 { // the target has records of this route, so the operator has to decide where to start
 			awaitState(t, c, part, mirror.Halted)
-			require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: place(t, "earliest")}))
+			require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "earliest")}))
 		}
 		caughtUp(t, c, topic)
 		stop()
@@ -142,5 +142,5 @@ func TestForgottenTopicThatComesBackIsCopied(t *testing.T) {
 	for _, r := range read(t, k.Bootstrap(), topic+"-copy", 2*records) {
 		values[string(r.Value)] = true
 	}
-	require.Len(t, values, 2*records, "both lives of the topic")
+	require.Len(t, values, 2*records, "the records of the old and the new topic")
 }

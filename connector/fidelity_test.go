@@ -20,18 +20,18 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// caughtUp waits until a topic's acked positions have reached its source's present end.
+// caughtUp waits until the target has acknowledged all records up to the current end of the source topic.
 func caughtUp(t *testing.T, c *connector.Connector, topic string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for {
-		present, ok, err := c.WaitCaughtUp(ctx, topic, 0)
+		remainingLag, ok, err := c.WaitCaughtUp(ctx, topic, 0)
 		if ok {
 			return
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("%s is %d records behind after a minute: %v; %+v", topic, present, err, c.Status())
+			t.Fatalf("%s is %d records behind after a minute: %v; %+v", topic, remainingLag, err, c.Status())
 		}
 		select { // the topic may be unknown to the brokers for a moment
 		case <-time.After(20 * time.Millisecond):
@@ -40,7 +40,7 @@ func caughtUp(t *testing.T, c *connector.Connector, topic string) {
 	}
 }
 
-// parts are all partitions of a topic.
+// parts returns the n partitions of a topic.
 func parts(topic string, n int32) (ps []route.Partition) {
 	for p := range n {
 		ps = append(ps, route.Partition{Topic: topic, Partition: p})
@@ -100,7 +100,7 @@ func TestC1AbortedAndOpenTransactionsStayAway(t *testing.T) {
 	caughtUp(t, c, "txn")
 	require.Len(t, read(t, k.Bootstrap(), "txn-copy", 110), 110)
 	equal(t, k, "txn")
-	require.Zero(t, c.Status().Partitions[0].LagRecords, "the last thing in the log is a marker: it must not count as lag")
+	require.Zero(t, c.Status().Partitions[0].LagRecords, "the transaction marker at the end of the log must not count as lag")
 }
 
 func TestC3NullsHeadersAndOddRecordsStayAsTheyAre(t *testing.T) {
@@ -130,7 +130,7 @@ func TestC3NullsHeadersAndOddRecordsStayAsTheyAre(t *testing.T) {
 	require.Empty(t, rs[0].Headers, "the default configuration adds no headers")
 }
 
-// compacted makes the cleaner run at once and leave what a reader of a compacted topic sees.
+// compacted returns topic configs that make the log cleaner run as soon as possible.
 func compacted() map[string]string {
 	return map[string]string{
 		"cleanup.policy": "compact", "segment.ms": "200", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "0", "segment.bytes": "1048576",
@@ -143,7 +143,7 @@ func TestThinnedBatchesOfCompactedTopicArriveDense(t *testing.T) {
 	k.CreateTopic(t, "thin", 1, compacted())
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: "thin", Records: 3000, Keys: 700, BatchBytes: 8 << 10})
 	cl := k.Client(t, kgo.DefaultProduceTopic("thin"))
-	kept := func() int { // of the first 3,000; what is written since keeps the log rolling
+	kept := func() int { // counts the remaining records; the extra record rolls the segment
 		produce(t, cl, &kgo.Record{Key: []byte("roll"), Value: []byte("x")})
 		d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), "thin", "thin")
 		return int(d.Records)
@@ -153,7 +153,7 @@ func TestThinnedBatchesOfCompactedTopicArriveDense(t *testing.T) {
 	c.Add(parts("thin", 1)...)
 	caughtUp(t, c, "thin")
 	p := c.Status().Partitions[0]
-	require.Less(t, p.TargetEnd, p.Extent.End, "nothing was thinned: the test proves nothing")
+	require.Less(t, p.TargetEnd, p.Extent.End, "no record was compacted, so the test proves nothing")
 	equal(t, k, "thin")
 }
 
@@ -172,7 +172,7 @@ func TestC2DeletedKeyIsAbsentAfterCleaningTheCopy(t *testing.T) {
 		produce(t, cl, &kgo.Record{Key: []byte("roll"), Value: []byte("x")})
 		caughtUp(t, c, "gone")
 		return !hasKey(t, k, "gone-copy", "k1") && hasKey(t, k, "gone-copy", "k2")
-	}, time.Minute, 300*time.Millisecond, "k1 is still there, or k2 is not")
+	}, time.Minute, 300*time.Millisecond, "k1 still exists, or k2 is missing")
 }
 
 func hasKey(t *testing.T, k *kafkatest.Cluster, topic, key string) bool {
@@ -199,7 +199,7 @@ func TestC4TimestampTypes(t *testing.T) {
 					k.CreateTopic(t, topic, 1, map[string]string{"message.timestamp.type": src})
 					k.CreateTopic(t, topic+"-copy", 1, map[string]string{"message.timestamp.type": dst})
 					kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100, Codec: codec})
-					begun := time.Now()
+					started := time.Now()
 					c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 					c.Add(parts(topic, 1)...)
 					caughtUp(t, c, topic)
@@ -210,11 +210,11 @@ func TestC4TimestampTypes(t *testing.T) {
 					require.True(t, d.Equal(), d.String())
 					want := "raw"
 					if src == "LogAppendTime" && dst == "CreateTime" {
-						want = "rewrite" // or readers of the copy would see the producers' create times
+						want = "rewrite" // otherwise consumers of the target would see the producers' timestamps
 					}
 					require.Equal(t, want, c.Status().Partitions[0].Path)
 					if dst == "LogAppendTime" {
-						require.WithinRange(t, read(t, k.Bootstrap(), topic+"-copy", 100)[99].Timestamp, begun.Add(-time.Second), time.Now())
+						require.WithinRange(t, read(t, k.Bootstrap(), topic+"-copy", 100)[99].Timestamp, started.Add(-time.Second), time.Now())
 					}
 				})
 			}
@@ -222,7 +222,7 @@ func TestC4TimestampTypes(t *testing.T) {
 	}
 }
 
-func TestC5FormatsThatTheOtherSideDoesNotUnderstand(t *testing.T) { //nolint:tparallel // its subtests share one broker and one topic name each
+func TestC5FormatsThatTheOtherSideDoesNotUnderstand(t *testing.T) { //nolint:tparallel // the subtests share one broker
 	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Proxy: true, Config: map[string]string{
@@ -261,8 +261,8 @@ func TestC5FormatsThatTheOtherSideDoesNotUnderstand(t *testing.T) { //nolint:tpa
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: "gzip", Records: 1000})
 		store, err := bolt.Open(t.TempDir())
 		require.NoError(t, err)
-		log := newWritten(t)
-		c, _, stop := startLogged(t, ends{k.Bootstrap(), k.Bootstrap()}, store, log, func(*connector.Config, *handler.Config) {})
+		log := newLogRecorder(t)
+		c, _, stop := startLogged(t, bootstraps{k.Bootstrap(), k.Bootstrap()}, store, log, func(*connector.Config, *handler.Config) {})
 		c.Add(parts("gzip", 2)...)
 		caughtUp(t, c, "gzip")
 		require.Equal(t, "raw", c.Status().Partitions[0].Path)

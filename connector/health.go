@@ -24,15 +24,15 @@ const (
 
 // health is the state of the route as a whole.
 type health struct {
-	problem      string // the latest one
+	problem      string // the current problem, or ""
 	problemSince time.Time
 	unreachable  string // "source", "target" or ""
 	degraded     bool   // an event has reported the problem
 
-	degradedSince map[route.Partition]time.Time // of the lanes that are degraded
+	degradedSince map[route.Partition]time.Time // when each degraded lane became degraded
 
 	checked          time.Time
-	records          int64 // the total at that time
+	records          int64 // the total number of records at the last check
 	recordsPerSecond float64
 }
 
@@ -45,10 +45,10 @@ func (h *health) update(problem string, now time.Time, degradedAfter time.Durati
 	switch {
 	case problem == "" && h.degraded:
 		h.degraded = false
-		return &events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "both clusters are reachable and requests succeed"}
+		return &events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "route recovered: both clusters are reachable and requests succeed"}
 	case problem != "" && !h.degraded && now.Sub(h.problemSince) >= degradedAfter:
 		h.degraded = true
-		return &events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: "requests keep failing; retrying", Reason: problem}
+		return &events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: "route degraded: requests keep failing; retrying", Reason: problem}
 	}
 	return nil
 }
@@ -114,8 +114,11 @@ func (c *Connector) progressProblemLocked(now time.Time) string {
 		}
 	}
 	c.health.degradedSince = since
-	if count == 0 {
+	switch count {
+	case 0:
 		return ""
+	case 1:
+		return fmt.Sprintf("partition %s is not making progress: %s", first, firstReason)
 	}
-	return fmt.Sprintf("%d partitions make no progress, such as %s: %s", count, first, firstReason)
+	return fmt.Sprintf("%d partitions are not making progress, including %s: %s", count, first, firstReason)
 }

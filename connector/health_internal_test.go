@@ -11,7 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Sixteen of seventeen partitions were refused by their target without end. The list of partitions said so, and nothing else did.
+// The target kept rejecting the requests of most partitions. Only the partition list showed that; the route was not
+// degraded.
 func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 	t.Parallel()
 	c, _ := withLanes(t, 3)
@@ -28,20 +29,21 @@ func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 	now := time.Now()
 	fail("t2")
 	fail("t1")
-	require.Empty(t, c.progressProblemLocked(now), "it may yet go well")
+	require.Empty(t, c.progressProblemLocked(now), "the partitions may still recover")
 	require.Empty(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter-time.Second)))
-	require.Contains(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "2 partitions make no progress, such as t1-0: NOT_LEADER")
+	require.Contains(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "2 partitions are not making progress, including t1-0: NOT_LEADER")
 	lane := c.parts[route.Partition{Topic: "t1"}].lane
 	require.Eventually(t, func() bool {
 		q, _ := lane.NextQuery()
 		return q.Kind != offsets.NoQuery
 	}, 10*time.Second, time.Millisecond)
 	lane.HandleQueryResult(offsets.QueryResult{Known: true, Last: 4, First: -1, Timestamp: -1, End: 5}, nil)
-	lane.Extent(route.Extent{LastStable: 5, End: 5}) // nobody mirrors before the source has answered
-	require.Contains(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "1 partitions make no progress, such as t2-0")
+	lane.Extent(route.Extent{LastStable: 5, End: 5}) // a lane is not mirroring until the source has responded
+	require.Contains(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "partition t2-0 is not making progress")
 }
 
-// A lane that reads a long log, or doubts what it hears, is at work: the route was called degraded for it, and recovered when the lane halted.
+// A takeover that reads a long log, or waits to confirm a suspicious response, is not failing. It used to degrade the
+// route, which then recovered when the lane halted.
 func TestSlowTakeoverHasMoreTime(t *testing.T) {
 	t.Parallel()
 	c, _ := withLanes(t, 1)

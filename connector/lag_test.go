@@ -11,7 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
-// A topic under a limit was said to have caught up while it was thousands of records behind: only fetches told where the source ends.
+// A rate-limited topic was reported as caught up while it lagged by thousands of records, because only fetch responses
+// updated the source's end offset.
 func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 	t.Parallel()
 	for _, why := range []string{"limited", "paused", "target down"} {
@@ -39,7 +40,7 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 			default:
 				target.Close()
 			}
-			for end := int64(2); end <= 5; end++ { // a fetch that was on its way may tell of the first ones
+			for end := int64(2); end <= 5; end++ { // a fetch in flight may report the first few
 				produce(t, cl, kgo.StringRecord("y"))
 				require.Eventually(t, func() bool {
 					p := c.Status().Partitions[0]

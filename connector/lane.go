@@ -44,10 +44,10 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	if identity != nil {
 		plan.SourceMarks = identity.Marks
 	}
-	slot, line, wake := c.producer.Slot(plan.Target), c.lineOf(p), func() { c.fetchers.Wake(p.source) }
-	if line != nil {
-		line.Open(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch})
-		wake = line.Wake
+	slot, partSpill, wake := c.producer.Slot(plan.Target), c.spillOf(p), func() { c.fetchers.Wake(p.source) }
+	if partSpill != nil {
+		partSpill.Open(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch})
+		wake = partSpill.Wake
 	}
 	lane := c.mirror.Add(plan, at, mirror.Wakers{Source: wake, Sink: slot.Wake})
 	c.mu.Lock()
@@ -55,7 +55,7 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 		c.mu.Unlock()
 		slot.Detach()
 		c.mirror.Close(lane)
-		c.closeLine(p)
+		c.closeSpill(p)
 		c.mirror.Remove(lane)
 		return
 	}
@@ -65,14 +65,15 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 		lane.Suspend()
 	}
 	lane.Pause(c.pausedLocked(p.source))
-	c.holdLineLocked(p)
-	// Both ends are attached with the lock held. Otherwise a drain could detach them first, and they would stay for ever.
+	c.updateSpillHoldLocked(p)
+	// The producer and the fetcher are attached with the lock held. Otherwise a concurrent drain could detach them
+	// first, and they would then stay attached forever.
 	slot.Attach(lane)
-	if line == nil {
+	if partSpill == nil {
 		c.fetch(at, identity, lane)
 	} else {
-		line.Join(lane)
-		c.fetch(at, identity, line)
+		partSpill.Join(lane)
+		c.fetch(at, identity, partSpill)
 	}
 	if p.resume.Reset.Load() != nil { // the reset arrived while the partition was being started
 		c.drainLocked(ctx, p)
@@ -80,7 +81,7 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	c.mu.Unlock()
 	c.waits.Signal(p.source.Topic) // the checkpoint may already satisfy a WaitCaughtUp
 	if recovered {
-		c.deps.Events.Emit(events.Of(p.source, events.PartitionRecovered, events.Info, "the partition runs"))
+		c.deps.Events.Emit(events.Of(p.source, events.PartitionRecovered, events.Info, "the partition is running again"))
 	}
 }
 

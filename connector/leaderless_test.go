@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// twoOrders is a cluster with topic orders of two partitions, and a client that chooses them.
+// twoOrders returns a cluster with a two-partition topic named orders, and a client with a manual partitioner.
 func twoOrders(t *testing.T) (*kfake.Cluster, *kgo.Client) {
 	t.Helper()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))
@@ -24,7 +24,7 @@ func twoOrders(t *testing.T) (*kfake.Cluster, *kgo.Client) {
 	return kc, cl
 }
 
-// One partition was never begun, and its leader is away: the others of the topic have their checkpoints and need nothing of it.
+// A new partition has no leader. The other partitions of its topic have checkpoints and must start without it.
 func TestPartitionThatCannotBeginHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
 	kc, cl := twoOrders(t)
@@ -60,7 +60,8 @@ func TestPartitionThatCannotBeginHoldsUpNoOther(t *testing.T) {
 	stop()
 }
 
-// A controller was told of more partitions than the source has, and those which it has stood still with the others, each naming another's fault.
+// A controller assigned more partitions than the source topic has. The existing partitions halted too, each with
+// another partition's error.
 func TestPartitionThatTheSourceDoesNotHaveHaltsNoOther(t *testing.T) {
 	t.Parallel()
 	kc, cl := twoOrders(t)
@@ -73,7 +74,7 @@ func TestPartitionThatTheSourceDoesNotHaveHaltsNoOther(t *testing.T) {
 	require.Len(t, s, 4)
 	for _, p := range s[2:] {
 		require.Equal(t, "halted", p.State)
-		require.Equal(t, "source: "+p.Source.String()+": the topic has 2 partitions", p.Reason)
+		require.Equal(t, "source: partition "+p.Source.String()+" does not exist: the topic has 2 partitions", p.Reason)
 	}
 	stop()
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
-// Three routes make a ring that none of them sees at its start, since what is known of a topic's way goes round with the markers. The last one is
-// drained and stays away; the others go on, and so does its other topic.
+// Three routes form a loop that none of them sees at its start, because upstream hops propagate only with reviews. The
+// newest route drains and halts the topic. The other routes, and its other topic, continue.
 func TestRingThatIsClosedWhileItRunsIsCut(t *testing.T) {
 	t.Parallel()
 	clusters := map[string]*kfake.Cluster{}
@@ -30,17 +30,17 @@ func TestRingThatIsClosedWhileItRunsIsCut(t *testing.T) {
 		clusters[id] = kc
 	}
 	end := func(id, topic string) int64 { return clusters[id].PartitionInfo(topic, 0).HighWatermark }
-	begin := func(from, to string, look time.Duration, topics ...string) (*connector.Connector, *events.Log) {
+	startRoute := func(from, to string, interval time.Duration, topics ...string) (*connector.Connector, *events.Log) {
 		store, err := bolt.Open(t.TempDir())
 		require.NoError(t, err)
-		c, happened, _ := startAs(t, clusters[from].ListenAddrs(), clusters[to].ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
-			cfg.LoopInterval, hc.Rename = look, "{topic}"
+		c, eventLog, _ := startAs(t, clusters[from].ListenAddrs(), clusters[to].ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
+			cfg.LoopInterval, hc.Rename = interval, "{topic}"
 		})
 		for _, topic := range topics {
 			c.Add(parts(topic, 1)...)
 			awaitCopied(t, c, parts(topic, 1)...)
 		}
-		return c, happened
+		return c, eventLog
 	}
 	write := func(id, topic string) {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(clusters[id].ListenAddrs()...), kgo.DefaultProduceTopic(topic))
@@ -48,22 +48,22 @@ func TestRingThatIsClosedWhileItRunsIsCut(t *testing.T) {
 		defer cl.Close()
 		produce(t, cl, kgo.StringRecord("x"))
 	}
-	second, _ := begin("b", "c", 2*time.Second, "ring")
-	first, _ := begin("a", "b", 50*time.Millisecond, "ring")
-	last, told := begin("c", "a", 50*time.Millisecond, "alone")
+	second, _ := startRoute("b", "c", 2*time.Second, "ring")
+	first, _ := startRoute("a", "b", 50*time.Millisecond, "ring")
+	last, eventLog := startRoute("c", "a", 50*time.Millisecond, "alone")
 	last.Add(parts("ring", 1)...)
 
 	require.Eventually(t, func() bool { return len(last.Circling()) == 1 }, 20*time.Second, 10*time.Millisecond)
 	require.Eventually(t, func() bool { return last.Status().Partitions[1].State == "halted" }, 20*time.Second, 10*time.Millisecond)
-	require.Contains(t, last.Status().Partitions[1].Reason, "a loop")
-	var refused []events.Event
-	for _, e := range told.Since(0) {
+	require.Contains(t, last.Status().Partitions[1].Reason, "replication loop")
+	var rejected []events.Event
+	for _, e := range eventLog.Since(0) {
 		if e.Type == events.LoopRefused {
-			refused = append(refused, e)
+			rejected = append(rejected, e)
 		}
 	}
-	require.Len(t, refused, 1)
-	require.Equal(t, "ring", refused[0].Topic)
+	require.Len(t, rejected, 1)
+	require.Equal(t, "ring", rejected[0].Topic)
 
 	before := end("a", "ring")
 	write("a", "ring")
@@ -74,52 +74,53 @@ func TestRingThatIsClosedWhileItRunsIsCut(t *testing.T) {
 	require.Empty(t, second.Circling())
 }
 
-// way is a route that drops what comes back, between two clusters of one topic name.
-func way(t *testing.T, from, to *kfake.Cluster) *connector.Connector {
+// startDropping starts a route with `loops: drop` that keeps topic names.
+func startDropping(t *testing.T, from, to *kfake.Cluster) *connector.Connector {
 	t.Helper()
 	store, err := bolt.Open(t.TempDir())
 	require.NoError(t, err)
 	c, _, _ := startAs(t, from.ListenAddrs(), to.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
-		cfg.DropLoops, cfg.LoopInterval, hc.Rename = true, time.Hour, "{topic}" // nobody is told in time of new ids
+		cfg.DropLoops, cfg.LoopInterval, hc.Rename = true, time.Hour, "{topic}" // no review runs, so new IDs are found only by lookups
 	})
 	return c
 }
 
-// Two routes copy one topic there and back: each record comes to the other cluster once, and what is left out is no lag.
+// Two routes copy one topic in opposite directions. Each record is copied once, and dropped batches do not count as
+// lag.
 func TestTwoWayRoutesOfOneNameDropWhatComesBack(t *testing.T) {
 	t.Parallel()
-	a, b := circleOf(t, "a"), circleOf(t, "b")
+	a, b := twoWayCluster(t, "a"), twoWayCluster(t, "b")
 	for _, k := range []*kfake.Cluster{a, b} {
 		writeTo(t, k, 3)
 	}
-	there, back := way(t, a, b), way(t, b, a)
+	forward, back := startDropping(t, a, b), startDropping(t, b, a)
 	sum := int64(6)
 	holds := func() {
 		t.Helper()
 		for _, k := range []*kfake.Cluster{a, b} {
 			require.Eventually(t, func() bool { return k.PartitionInfo("both", 0).HighWatermark >= sum }, 20*time.Second, 10*time.Millisecond)
 		}
-		awaitCopied(t, there, parts("both", 1)...)
+		awaitCopied(t, forward, parts("both", 1)...)
 		awaitCopied(t, back, parts("both", 1)...)
 		for _, k := range []*kfake.Cluster{a, b} {
 			require.Equal(t, sum, k.PartitionInfo("both", 0).HighWatermark)
 		}
 	}
-	there.Add(parts("both", 1)...)
+	forward.Add(parts("both", 1)...)
 	back.Add(parts("both", 1)...)
 	holds()
 	writeTo(t, a, 2)
 	writeTo(t, b, 2)
 	sum += 4
 	holds()
-	require.Empty(t, there.Circling())
+	require.Empty(t, forward.Circling())
 	require.Empty(t, back.Circling())
-	require.Eventually(t, func() bool { // the last that came back may not be read yet
-		return int64(there.Status().Partitions[0].Acked) == sum
-	}, 20*time.Second, 10*time.Millisecond, "what is left out counts as read")
+	require.Eventually(t, func() bool { // the last mirrored batch may not have been fetched yet
+		return int64(forward.Status().Partitions[0].Acked) == sum
+	}, 20*time.Second, 10*time.Millisecond, "dropped batches must advance the acknowledged offset")
 }
 
-func circleOf(t *testing.T, id string) *kfake.Cluster {
+func twoWayCluster(t *testing.T, id string) *kfake.Cluster {
 	t.Helper()
 	k, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(1, "both"))
 	require.NoError(t, err)
@@ -127,7 +128,7 @@ func circleOf(t *testing.T, id string) *kfake.Cluster {
 	return k
 }
 
-// writeTo writes so many records to a cluster, each by another producer.
+// writeTo writes records to a cluster, each with a new producer.
 func writeTo(t *testing.T, k *kfake.Cluster, records int) {
 	t.Helper()
 	for range records {
@@ -138,10 +139,11 @@ func writeTo(t *testing.T, k *kfake.Cluster, records int) {
 	}
 }
 
-// What is sent with an id that no marker names would come back. So nothing is, and the reason is told.
+// Batches whose producer ID is not in a marker would be copied back. Nothing is sent until the marker is written, and
+// the status shows why.
 func TestNothingIsSentUnderAnIDThatNoMarkerNames(t *testing.T) {
 	t.Parallel()
-	a, b := circleOf(t, "a"), circleOf(t, "b")
+	a, b := twoWayCluster(t, "a"), twoWayCluster(t, "b")
 	writeTo(t, a, 3)
 	var denied atomic.Bool
 	denied.Store(true)
@@ -164,11 +166,11 @@ func TestNothingIsSentUnderAnIDThatNoMarkerNames(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	there := way(t, a, b)
-	there.Add(parts("both", 1)...)
-	require.Eventually(t, func() bool { return strings.Contains(there.Status().Partitions[0].Reason, "leave a marker") }, 20*time.Second, 10*time.Millisecond)
+	forward := startDropping(t, a, b)
+	forward.Add(parts("both", 1)...)
+	require.Eventually(t, func() bool { return strings.Contains(forward.Status().Partitions[0].Reason, "loop marker") }, 20*time.Second, 10*time.Millisecond)
 	require.Zero(t, b.PartitionInfo("both", 0).HighWatermark)
 	denied.Store(false)
-	awaitCopied(t, there, parts("both", 1)...)
+	awaitCopied(t, forward, parts("both", 1)...)
 	require.EqualValues(t, 3, b.PartitionInfo("both", 0).HighWatermark)
 }

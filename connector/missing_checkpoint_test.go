@@ -22,13 +22,13 @@ import (
 
 // recoveryFixture is a source topic with one partition, its copy, and a state directory that a test can lose or restore.
 type recoveryFixture struct {
-	t      *testing.T
-	k      *kafkatest.Cluster
-	part   route.Partition
-	state  string
-	writer *kgo.Client
-	began  time.Time
-	step   time.Duration // between the timestamps of two records
+	t       *testing.T
+	k       *kafkatest.Cluster
+	part    route.Partition
+	state   string
+	writer  *kgo.Client
+	started time.Time
+	step    time.Duration // between the timestamps of two records
 
 	c      *connector.Connector
 	events *events.Log
@@ -42,7 +42,7 @@ func newRecovery(t *testing.T, topic string, targetConfig map[string]string) *re
 	k.CreateTopic(t, topic+"-copy", 1, targetConfig)
 	return &recoveryFixture{
 		t: t, k: k, part: route.Partition{Topic: topic}, state: t.TempDir(), writer: k.Client(t),
-		began: time.Now().Add(-time.Hour), step: time.Millisecond,
+		started: time.Now().Add(-time.Hour), step: time.Millisecond,
 	}
 }
 
@@ -55,12 +55,12 @@ func awaitState(t *testing.T, c *connector.Connector, p route.Partition, state m
 	require.Eventually(t, func() bool { return stateOf(c, p).State == string(state) }, 60*time.Second, 5*time.Millisecond, "state of %s", p)
 }
 
-// writeTo writes the numbers from first to before end. A number has the same timestamp in every topic.
+// writeTo writes the numbers from first up to but excluding end. A number has the same timestamp in every topic.
 func (r *recoveryFixture) writeTo(topic string, first, end int) {
 	r.t.Helper()
 	var records []*kgo.Record
 	for i := first; i < end; i++ {
-		records = append(records, &kgo.Record{Topic: topic, Value: []byte(strconv.Itoa(i)), Timestamp: r.began.Add(time.Duration(i) * r.step)})
+		records = append(records, &kgo.Record{Topic: topic, Value: []byte(strconv.Itoa(i)), Timestamp: r.started.Add(time.Duration(i) * r.step)})
 	}
 	produce(r.t, r.writer, records...)
 }
@@ -92,7 +92,7 @@ func (r *recoveryFixture) backup() string {
 }
 
 func (r *recoveryFixture) reset(to string) error {
-	return r.c.Reset(r.t.Context(), r.part, connector.Reset{To: place(r.t, to)})
+	return r.c.Reset(r.t.Context(), r.part, connector.Reset{To: offsetSpec(r.t, to)})
 }
 
 func (r *recoveryFixture) targetEnd() int {
@@ -105,7 +105,7 @@ func (r *recoveryFixture) targetEnd() int {
 
 func (r *recoveryFixture) requireCheckpointMissing(targetEnd int) {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool { return slices.Contains(told(r.events, r.part), events.CheckpointMissing) }, 60*time.Second, 5*time.Millisecond)
+	require.Eventually(r.t, func() bool { return slices.Contains(eventTypes(r.events, r.part), events.CheckpointMissing) }, 60*time.Second, 5*time.Millisecond)
 	require.EqualValues(r.t, mirror.Halted, stateOf(r.c, r.part).State)
 	require.Equal(r.t, targetEnd, r.targetEnd())
 }
@@ -117,7 +117,8 @@ func (r *recoveryFixture) requireTarget(want []string) {
 	require.Equal(r.t, want, values(r.t, r.k, r.part.Topic, len(want)))
 }
 
-// A reset of a restored checkpoint took an epoch that the target had seen, and as many records were skipped as that epoch had.
+// The reset of a restored checkpoint reused an epoch that the target had already seen. As many records were skipped as
+// had been written in that epoch.
 func TestResetOfARestoredCheckpointLosesNothing(t *testing.T) {
 	t.Parallel()
 	for _, to := range []string{"200", "target"} {
@@ -258,7 +259,7 @@ func TestUnrelatedRecordsOnTheTargetDoNotHaltANewPartition(t *testing.T) {
 	r.writeTo(r.part.Topic+"-copy", 1000, 1010)
 	r.start(connector.StartEarliest)
 	r.requireTarget(append(numbers(1000, 1010), numbers(0, 50)...))
-	require.NotContains(t, told(r.events, r.part), events.CheckpointMissing)
+	require.NotContains(t, eventTypes(r.events, r.part), events.CheckpointMissing)
 	require.True(t, slices.ContainsFunc(r.events.Since(0), func(e events.Event) bool { return e.Type == events.DuplicatesPossible }))
 }
 

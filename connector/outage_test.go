@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 )
 
-// A target that was gone was shown ten seconds later, with the route "mirroring" and its partitions degraded.
+// A target outage used to appear in the route's state only after ten seconds, although its partitions were degraded.
 func TestOutageOfEitherClusterShowsSoon(t *testing.T) {
 	t.Parallel()
 	for _, side := range []string{"source", "target"} {
@@ -37,7 +37,7 @@ func TestOutageOfEitherClusterShowsSoon(t *testing.T) {
 			awaitCopied(t, c, parts("orders", 1)...)
 			require.Equal(t, "mirroring", c.Status().State)
 			clusters[side].Close()
-			if side == "target" { // it is missed when there is something to send
+			if side == "target" { // the producer detects the outage when it has something to send
 				produce(t, cl, kgo.StringRecord("y"))
 			}
 			require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 8*time.Second, 20*time.Millisecond)
@@ -46,27 +46,28 @@ func TestOutageOfEitherClusterShowsSoon(t *testing.T) {
 	}
 }
 
-// door lets nobody in once it is shut. Who is in stays.
-type door struct {
+// gatedListener closes new connections while rejecting is set. Existing connections stay open.
+type gatedListener struct {
 	net.Listener
 
-	shut atomic.Bool
+	rejecting atomic.Bool
 }
 
-func (d *door) Accept() (net.Conn, error) {
+func (d *gatedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := d.Listener.Accept()
-		if err != nil || !d.shut.Load() {
+		if err != nil || !d.rejecting.Load() {
 			return conn, err
 		}
 		_ = conn.Close()
 	}
 }
 
-// A target with a new certificate still answered questions over an old connection: the route was "mirroring" for 90 s while nothing arrived.
+// After a certificate change, the target still responded to metadata requests on an old connection. The route was
+// reported as mirroring for 90 s although no records arrived.
 func TestTargetThatTakesNoNewConnectionsShowsSoon(t *testing.T) {
 	t.Parallel()
-	o, d := newOutage(t), &door{}
+	o, d := newOutage(t), &gatedListener{}
 	var err error
 	o.target, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(func(network, address string) (_ net.Listener, err error) {
 		d.Listener, err = (&net.ListenConfig{}).Listen(t.Context(), network, address)
@@ -80,17 +81,17 @@ func TestTargetThatTakesNoNewConnectionsShowsSoon(t *testing.T) {
 		cfg.Timers.NoProgressAfter = time.Hour // the rejected connections alone must degrade the route
 	})
 	caughtUp(t, c, "orders")
-	d.shut.Store(true)
+	d.rejecting.Store(true)
 	o.target.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) { return nil, net.ErrClosed, true })
 	o.produce(1)
 	require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 30*time.Second, 20*time.Millisecond)
 	require.Contains(t, c.Status().Reason, "target cluster")
-	d.shut.Store(false)
-	o.exact()
+	d.rejecting.Store(false)
+	o.requireExactCopy()
 	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
 }
 
-// A cluster that answered, with a leader that did not, left the route "mirroring" for 90 s.
+// The cluster responded but one partition leader did not. The route was reported as mirroring for 90 s.
 func TestLeaderThatTakesNothingShowsSoon(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -99,16 +100,16 @@ func TestLeaderThatTakesNothingShowsSoon(t *testing.T) {
 	caughtUp(t, c, "orders")
 	o.target.ControlKey(kmsg.DescribeProducers.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		o.target.KeepControl()
-		if o.full.Load() {
+		if o.failProduce.Load() {
 			return nil, net.ErrClosed, true
 		}
 		return nil, nil, false
 	})
-	o.full.Store(true)
+	o.failProduce.Store(true)
 	o.produce(1)
 	require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 30*time.Second, 20*time.Millisecond)
-	o.full.Store(false)
-	o.exact()
+	o.failProduce.Store(false)
+	o.requireExactCopy()
 	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
 }
 

@@ -41,18 +41,18 @@ type partition struct {
 	unassigned     bool          // Offline was called, so the partition is removed after its drain
 	removed        chan struct{} // closed when the partition has left this worker
 
-	// Until it runs.
+	// Used until the partition runs.
 	resume       recovery.Partition
-	since        time.Time // when it began to wait for its start
+	since        time.Time // when it started to wait
 	reason       string    // why it has not started
-	haltReported bool      // an event has reported a halt, so another must report the recovery
-	missingSince time.Time // when the source began to report its topic as unknown; zero if it does not
+	haltReported bool      // a halt event was emitted, so a recovery event must follow
+	missingSince time.Time // since when the source reports its topic as unknown; otherwise zero
 
-	// The data path. A spilling partition can have a line and an identity before it has a lane.
+	// The data path. A spilling partition can have a spill and a log identity before it has a lane.
 	lane     *mirror.Lane
 	planned  topics.Snapshot // the target topic as it was when the lane was planned
 	slot     *producer.Slot
-	line     *spill.Line          // between the fetcher and the lane; nil if spill is off
+	spill    *spill.Line          // between the fetcher and the lane; nil if spill is off
 	identity *fetcher.LogIdentity // nil if the source topic has an ID
 }
 

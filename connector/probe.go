@@ -9,10 +9,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
-// probe checks that a cluster responds. The data path cannot tell: an idle route sends nothing to the target, and a
-// paused route fetches nothing from the source.
+// probe checks that a cluster responds. The data path cannot detect that: an idle route sends nothing to the target,
+// and a paused route fetches nothing from the source.
 type probe struct {
-	failure atomic.Pointer[error] // of the latest request
+	failure atomic.Pointer[error] // the error of the latest request
 }
 
 // check sends a Metadata request without topics.
@@ -36,8 +36,8 @@ func (p *probe) err() error {
 
 // unreachable returns the cluster ("source" or "target") that cannot be reached and the reason, or empty strings.
 //
-// One source broker is enough, because the log end offsets of its partitions are then stale. The failure of one target
-// broker shows in the states and the lag of its partitions.
+// A single unreachable source broker counts, because the log end offsets of its partitions are then stale. A single
+// unreachable target broker does not count; it is visible in the state and lag of its partitions.
 func (c *Connector) unreachable() (side, reason string) {
 	if err := cmp.Or(c.fetchers.Reachable(), c.sourceProbe.err()); err != nil {
 		return "source", withSide("source", err)

@@ -16,38 +16,39 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
-// written keeps what is logged, and shows it with the test.
-type written struct {
+// logRecorder records log output and also writes it to the test log.
+type logRecorder struct {
 	io.Writer
 
 	mu   sync.Mutex
 	text bytes.Buffer // guarded by mu
 }
 
-func newWritten(t *testing.T) *written {
+func newLogRecorder(t *testing.T) *logRecorder {
 	t.Helper()
-	return &written{Writer: testWriter{t}}
+	return &logRecorder{Writer: testWriter{t}}
 }
 
-func (w *written) Write(b []byte) (int, error) {
+func (w *logRecorder) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	w.text.Write(b)
 	w.mu.Unlock()
 	return w.Writer.Write(b)
 }
 
-func (w *written) count(line string) int {
+func (w *logRecorder) count(text string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return bytes.Count(w.text.Bytes(), []byte(line))
+	return bytes.Count(w.text.Bytes(), []byte(text))
 }
 
-// recompresses is the warning of a topic whose brokers compress everything anew.
+// recompresses returns the warning for a target topic whose brokers recompress batches.
 func recompresses(topic, codec string) string {
-	return "[WARN]  target topic recompresses what comes in another codec: topic=" + topic + " compression_type=" + codec
+	return "[WARN]  target topic sets compression.type; the broker recompresses batches that use another codec: topic=" + topic + " compression_type=" + codec
 }
 
-// A target topic with a codec of its own costs its brokers what raw batches save, and nobody was told.
+// If a target topic sets compression.type, its brokers spend the CPU time that raw batches would save. That deserves a
+// warning.
 func TestTargetThatRecompressesIsWarnedOfOnce(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders", "plain"))
@@ -63,8 +64,8 @@ func TestTargetThatRecompressesIsWarnedOfOnce(t *testing.T) {
 	}
 	store, err := bolt.Open(t.TempDir())
 	require.NoError(t, err)
-	log := newWritten(t)
-	c, _, _ := startLogged(t, ends{kc.ListenAddrs(), kc.ListenAddrs()}, store, log, func(*connector.Config, *handler.Config) {})
+	log := newLogRecorder(t)
+	c, _, _ := startLogged(t, bootstraps{kc.ListenAddrs(), kc.ListenAddrs()}, store, log, func(*connector.Config, *handler.Config) {})
 	c.Add(all...)
 	require.Eventually(t, func() bool { return log.count(recompresses("orders-copy", "gzip")) == 1 }, 20*time.Second, 10*time.Millisecond)
 	awaitCopied(t, c, all...)

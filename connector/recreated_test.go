@@ -14,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// told lists what happened to a partition, in order.
-func told(log *events.Log, p route.Partition) (types []events.Type) {
+// eventTypes returns the types of a partition's events, in order.
+func eventTypes(log *events.Log, p route.Partition) (types []events.Type) {
 	all := log.Since(0)
 	for _, e := range all {
 		if e.Topic == p.Topic && e.Partition != nil && *e.Partition == p.Partition {
@@ -25,8 +25,8 @@ func told(log *events.Log, p route.Partition) (types []events.Type) {
 	return types
 }
 
-// A topic that is deleted and made again, with as many records as the old one had, was "caught up": the acked position of the old one is the
-// end of the new one.
+// A recreated topic with as many records as the old one was reported as caught up, because the acknowledged offset of
+// the old topic equalled the log end offset of the new one.
 func TestRecreatedTopicIsBehindUntilItIsCopied(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -49,15 +49,15 @@ func TestRecreatedTopicIsBehindUntilItIsCopied(t *testing.T) {
 
 	k.Remake(t, topic, 3)
 	write("new")
-	begun := time.Now()
+	started := time.Now()
 	for _, p := range parts(topic, 3) {
 		lag := stateOf(c, p).LagRecords
-		if !slices.Contains(told(log, p), events.TopicRecreated) { // on a slow machine it is on its way already
+		if !slices.Contains(eventTypes(log, p), events.TopicRecreated) { // on a slow machine, the new topic may already be detected
 			require.EqualValues(t, -1, lag)
 		}
 	}
 	caughtUp(t, c, topic)
-	require.Less(t, time.Since(begun), 15*time.Second)
+	require.Less(t, time.Since(started), 15*time.Second)
 	fresh := 0
 	for _, r := range read(t, k.Bootstrap(), topic+"-copy", 30) {
 		if string(r.Value) == "new" {
@@ -66,12 +66,12 @@ func TestRecreatedTopicIsBehindUntilItIsCopied(t *testing.T) {
 	}
 	require.Equal(t, 15, fresh)
 	for _, p := range parts(topic, 3) {
-		require.Equal(t, []events.Type{events.PartitionHalted, events.TopicRecreated, events.PartitionRecovered}, told(log, p))
+		require.Equal(t, []events.Type{events.PartitionHalted, events.TopicRecreated, events.PartitionRecovered}, eventTypes(log, p))
 		require.Equal(t, "mirroring", stateOf(c, p).State)
 	}
 }
 
-// The partition halted, and no event said that what had been copied is gone (#5).
+// The partition halted, but no event reported that the copied records were lost.
 func TestTargetRecreatedWhileTheMirrorWasDownIsTold(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -88,7 +88,7 @@ func TestTargetRecreatedWhileTheMirrorWasDownIsTold(t *testing.T) {
 	require.NoError(t, err)
 	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	c.Add(p)
-	require.Eventually(t, func() bool { return slices.Contains(told(log, p), events.PartitionHalted) }, time.Minute, 20*time.Millisecond)
-	require.Equal(t, []events.Type{events.TargetChanged, events.PartitionHalted}, told(log, p))
-	require.Never(t, func() bool { return c.Retry(p) && len(told(log, p)) > 2 }, time.Second, 100*time.Millisecond, "told at each retry")
+	require.Eventually(t, func() bool { return slices.Contains(eventTypes(log, p), events.PartitionHalted) }, time.Minute, 20*time.Millisecond)
+	require.Equal(t, []events.Type{events.TargetChanged, events.PartitionHalted}, eventTypes(log, p))
+	require.Never(t, func() bool { return c.Retry(p) && len(eventTypes(log, p)) > 2 }, time.Second, 100*time.Millisecond, "the event was emitted again at a retry")
 }

@@ -16,13 +16,13 @@ import (
 // The controller of a cluster lists only the events that workers have stored.
 func TestRejectedResetIsStoredAsAnEvent(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	l.mirror(nil)
 	caughtUp(t, l.connector, "orders")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	rejection := l.connector.Reset(ctx, route.Partition{Topic: "orders"}, connector.Reset{To: place(t, "5")})
+	rejection := l.connector.Reset(ctx, route.Partition{Topic: "orders"}, connector.Reset{To: offsetSpec(t, "5")})
 	require.True(t, connector.ResetRejected(rejection), "%v", rejection)
 
 	require.NoError(t, l.events.Flush(ctx))

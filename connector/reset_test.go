@@ -20,14 +20,14 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-func place(t *testing.T, text string) control.Place {
+func offsetSpec(t *testing.T, text string) control.Place {
 	t.Helper()
 	p, err := control.ParsePlace(text)
 	require.NoError(t, err)
 	return p
 }
 
-// values are those of the n records of a copy.
+// values returns the values of the n records in a topic's copy.
 func values(t *testing.T, k *kafkatest.Cluster, topic string, n int) (vs []string) {
 	t.Helper()
 	for _, r := range read(t, k.Bootstrap(), topic+"-copy", n) {
@@ -36,14 +36,15 @@ func values(t *testing.T, k *kafkatest.Cluster, topic string, n int) (vs []strin
 	return vs
 }
 
-// write produces the numbers from first to before end, one batch each, from an hour ago on and a second apart by their timestamps.
-func write(t *testing.T, cl *kgo.Client, first, end int) (began time.Time) {
+// write produces the numbers from first up to but excluding end, one per batch. Their timestamps are one second apart,
+// and number 0 is one hour old.
+func write(t *testing.T, cl *kgo.Client, first, end int) (started time.Time) {
 	t.Helper()
-	began = time.Now().Add(-time.Hour).Truncate(time.Second)
+	started = time.Now().Add(-time.Hour).Truncate(time.Second)
 	for i := first; i < end; i++ {
-		produce(t, cl, &kgo.Record{Value: []byte(strconv.Itoa(i)), Timestamp: began.Add(time.Duration(i) * time.Second)})
+		produce(t, cl, &kgo.Record{Value: []byte(strconv.Itoa(i)), Timestamp: started.Add(time.Duration(i) * time.Second)})
 	}
-	return began
+	return started
 }
 
 func numbers(first, end int) (vs []string) {
@@ -59,30 +60,30 @@ func TestResetSetsThePositionInANewEpoch(t *testing.T) {
 	const topic = "reset"
 	k.CreateTopic(t, topic, 1, nil)
 	cl := k.Client(t, kgo.DefaultProduceTopic(topic))
-	store := newMoodyStore(t)
+	store := newFlakyStore(t)
 	part := route.Partition{Topic: topic}
-	c, happened, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
+	c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	c.Add(part)
-	began := write(t, cl, 0, 10)
+	started := write(t, cl, 0, 10)
 	caughtUp(t, c, topic)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	reset := func(to string) error { return c.Reset(ctx, part, connector.Reset{To: place(t, to)}) }
+	reset := func(to string) error { return c.Reset(ctx, part, connector.Reset{To: offsetSpec(t, to)}) }
 
 	var want []string
 	epoch := int16(0)
 	for _, step := range []struct {
 		to     string
-		copied []string // a second time
+		copied []string // the records that are copied again
 		events []events.Type
 	}{
 		{"earliest", numbers(0, 10), []events.Type{events.CheckpointOverridden, events.DuplicatesPossible}},
 		{"7", numbers(7, 10), []events.Type{events.CheckpointOverridden, events.DuplicatesPossible}},
-		{began.Add(4 * time.Second).UTC().Format(time.RFC3339), numbers(4, 10), []events.Type{events.CheckpointOverridden, events.DuplicatesPossible}},
+		{started.Add(4 * time.Second).UTC().Format(time.RFC3339), numbers(4, 10), []events.Type{events.CheckpointOverridden, events.DuplicatesPossible}},
 		{"10", nil, []events.Type{events.CheckpointOverridden}},
 		{"latest", nil, []events.Type{events.CheckpointOverridden}},
 	} {
-		before := len(told(happened, part))
+		before := len(eventTypes(eventLog, part))
 		require.NoError(t, reset(step.to), step.to)
 		epoch++
 		at, _ := store.at(t, part)
@@ -93,21 +94,21 @@ func TestResetSetsThePositionInANewEpoch(t *testing.T) {
 		want = append(want, step.copied...)
 		caughtUp(t, c, topic)
 		require.Equal(t, want, values(t, k, topic, len(want)), step.to)
-		require.Equal(t, step.events, told(happened, part)[before:], step.to)
+		require.Equal(t, step.events, eventTypes(eventLog, part)[before:], step.to)
 	}
 
-	// what is skipped is told, and nothing in front of it is lost
+	// Skipped records are reported, and the records after them are copied.
 	c.Configure(topic, control.Topic{Settings: control.Settings{Paused: true}})
 	write(t, cl, 10, 20)
 	require.NoError(t, reset("15"))
-	require.Contains(t, told(happened, part), events.RangeSkipped)
-	require.Eventually(t, func() bool { return stateOf(c, part).State == "paused" }, 20*time.Second, 5*time.Millisecond, "a reset ends no pause")
+	require.Contains(t, eventTypes(eventLog, part), events.RangeSkipped)
+	require.Eventually(t, func() bool { return stateOf(c, part).State == "paused" }, 20*time.Second, 5*time.Millisecond, "a reset must not resume a paused partition")
 	c.Configure(topic, control.Topic{})
 	caughtUp(t, c, topic)
 	want = append(want, numbers(15, 20)...)
 	require.Equal(t, want, values(t, k, topic, len(want)))
 
-	// out of range: told, and nothing is changed
+	// An offset that is out of range is rejected, and nothing changes.
 	at, _ := store.at(t, part)
 	err := reset("21")
 	outside, ok := errors.AsType[*recovery.RangeError](err)
@@ -129,12 +130,12 @@ func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
 	open := k.Client(t, kgo.TransactionalID(topic), kgo.DefaultProduceTopic(topic))
 	require.NoError(t, open.BeginTransaction())
 	produce(t, open, &kgo.Record{Value: []byte("5")})
-	store := newMoodyStore(t)
+	store := newFlakyStore(t)
 	part := route.Partition{Topic: topic}
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	c.Configure(topic, control.Topic{Settings: control.Settings{Paused: true}})
 	c.Add(part)
-	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: place(t, "latest")}))
+	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "latest")}))
 	at, _ := store.at(t, part)
 	require.Equal(t, route.Offset(5), at.SourceOffset)
 	require.NoError(t, open.EndTransaction(t.Context(), kgo.TryCommit))
@@ -143,42 +144,44 @@ func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
 	require.Equal(t, []string{"5"}, values(t, k, topic, 1))
 }
 
-// A worker that is killed between a reset and the removal of its command leaves the next one a command that is carried out already.
+// If a worker is killed after a reset but before it removes the command, the next owner finds a command that was
+// already executed.
 func TestResetThatWasCutOffIsNotDoneTwice(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "reset-once"
 	k.CreateTopic(t, topic, 1, nil)
 	write(t, k.Client(t, kgo.DefaultProduceTopic(topic)), 0, 5)
-	store := newMoodyStore(t)
+	store := newFlakyStore(t)
 	part := route.Partition{Topic: topic}
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	c.Add(part)
 	caughtUp(t, c, topic)
 
-	cut := errors.New("cut off")
-	var noted control.Epoch
-	r := connector.Reset{To: place(t, "earliest"), Note: func(_ context.Context, from control.Epoch) error { noted = from; return cut }}
-	require.ErrorIs(t, c.Reset(t.Context(), part, r), cut)
+	interrupted := errors.New("interrupted")
+	var saved control.Epoch
+	r := connector.Reset{To: offsetSpec(t, "earliest"), Note: func(_ context.Context, from control.Epoch) error { saved = from; return interrupted }}
+	require.ErrorIs(t, c.Reset(t.Context(), part, r), interrupted)
 	at, _ := store.at(t, part)
-	require.Equal(t, control.Epoch{ProducerID: at.ProducerID, Epoch: 0}, noted)
-	require.Zero(t, at.ProducerEpoch, "nothing is done that is not noted")
+	require.Equal(t, control.Epoch{ProducerID: at.ProducerID, Epoch: 0}, saved)
+	require.Zero(t, at.ProducerEpoch, "the reset must not be applied before From is saved")
 
-	r.From, r.Note = &noted, nil
-	require.NoError(t, c.Reset(t.Context(), part, r), "noted, and not done")
+	r.From, r.Note = &saved, nil
+	require.NoError(t, c.Reset(t.Context(), part, r), "From is saved and the reset is not applied yet")
 	caughtUp(t, c, topic)
-	require.NoError(t, c.Reset(t.Context(), part, r), "noted, and done")
+	require.NoError(t, c.Reset(t.Context(), part, r), "From is saved and the reset is already applied")
 	caughtUp(t, c, topic)
 	at, _ = store.at(t, part)
 	require.Equal(t, int16(1), at.ProducerEpoch)
 	require.Equal(t, slices.Concat(numbers(0, 5), numbers(0, 5)), values(t, k, topic, 10))
 }
 
-// A reset of a partition whose target was made anew is the way out of its halt; one whose cluster is away waits for it, and can be taken back.
+// A reset ends the halt of a partition whose target topic was recreated. A reset waits for an unreachable cluster, and
+// can be canceled.
 func TestResetRevivesAPartitionWhoseTargetWasMadeAnew(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
-	const topic = "reset-anew"
+	const topic = "reset-recreated"
 	k.CreateTopic(t, topic, 1, nil)
 	cl := k.Client(t, kgo.DefaultProduceTopic(topic))
 	write(t, cl, 0, 5)
@@ -199,18 +202,18 @@ func TestResetRevivesAPartitionWhoseTargetWasMadeAnew(t *testing.T) {
 	c, _ = start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
 	c.Add(part)
 	require.Eventually(t, func() bool { return stateOf(c, part).State == "halted" }, 30*time.Second, 5*time.Millisecond)
-	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: place(t, "2")}))
+	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "2")}))
 	caughtUp(t, c, topic)
 	require.Equal(t, numbers(2, 5), values(t, k, topic, 3))
 
-	away, _ := startOn(t, []string{"127.0.0.1:1"}, k.Bootstrap(), newMoodyStore(t), nil)
-	away.Add(part)
+	unreachable, _ := startOn(t, []string{"127.0.0.1:1"}, k.Bootstrap(), newFlakyStore(t), nil)
+	unreachable.Add(part)
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
-	require.ErrorIs(t, away.Reset(ctx, part, connector.Reset{}), context.DeadlineExceeded)
+	require.ErrorIs(t, unreachable.Reset(ctx, part, connector.Reset{}), context.DeadlineExceeded)
 	again, cancel2 := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel2()
-	require.ErrorIs(t, away.Reset(again, part, connector.Reset{}), context.DeadlineExceeded, "the first one was taken back")
+	require.ErrorIs(t, unreachable.Reset(again, part, connector.Reset{}), context.DeadlineExceeded, "the first reset was canceled, so the second is not rejected as busy")
 }
 
 func TestRetryRevivesAHaltedPartitionAtOnce(t *testing.T) {
@@ -230,7 +233,7 @@ func TestRetryRevivesAHaltedPartitionAtOnce(t *testing.T) {
 	require.Eventually(t, func() bool {
 		require.True(t, c.Retry(part))
 		return stateOf(c, part).State == "mirroring"
-	}, 5*time.Second, 200*time.Millisecond, "its own timer is twice as slow")
+	}, 5*time.Second, 200*time.Millisecond, "the periodic retry would take twice as long")
 	caughtUp(t, c, topic)
 	require.False(t, c.Retry(route.Partition{Topic: "nowhere"}))
 }
@@ -240,7 +243,7 @@ func TestSettingsHoldForPartitionsThatComeLater(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "settings"
 	k.CreateTopic(t, topic, 2, nil)
-	const records, limit = 10_000, 200 // of each partition, a second
+	const records, limit = 10_000, 200 // records per partition, and records per second
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 2 * records, ValueBytes: 1000, Codec: "none", BatchBytes: 16 << 10})
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	both := parts(topic, 2)
@@ -248,12 +251,12 @@ func TestSettingsHoldForPartitionsThatComeLater(t *testing.T) {
 	set.Set(0, control.Settings{Paused: true})
 	set.Set(1, control.Settings{Limits: control.Limits{RecordsPerSecond: limit}})
 	c.Configure(topic, set)
-	began := time.Now()
+	started := time.Now()
 	c.Add(both...)
 	acked := func(p route.Partition) int { return int(max(stateOf(c, p).Acked, 0)) }
 	require.Eventually(t, func() bool { return stateOf(c, both[0]).State == "paused" && acked(both[1]) >= 4*limit }, 60*time.Second, 5*time.Millisecond)
-	require.Zero(t, acked(both[0]), "copies although it is paused")
-	require.Less(t, acked(both[1]), int((time.Since(began).Seconds()+2)*limit), "faster than the limit")
+	require.Zero(t, acked(both[0]), "copied records while paused")
+	require.Less(t, acked(both[1]), int((time.Since(started).Seconds()+2)*limit), "faster than the limit")
 	c.Configure(topic, control.Topic{})
 	caughtUp(t, c, topic)
 	equal(t, k, topic)

@@ -21,13 +21,13 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
-// idle is a connector that is not run and reaches nobody; what it logs goes to out.
+// idle returns a connector that is not running and has no reachable brokers. It logs to out.
 func idle(t *testing.T, out io.Writer) *Connector {
 	t.Helper()
-	return idleOn(t, stored(t), out)
+	return idleOn(t, newStore(t), out)
 }
 
-func stored(t *testing.T) offsets.Store {
+func newStore(t *testing.T) offsets.Store {
 	t.Helper()
 	store, err := bolt.Open(t.TempDir())
 	require.NoError(t, err)
@@ -40,13 +40,13 @@ func idleOn(t *testing.T, store offsets.Store, out io.Writer) *Connector {
 	return idleAt(t, []string{"localhost:1"}, store, out)
 }
 
-// idleWithBroker is idle with a fake broker as both clusters. The broker has an empty topic t.
+// idleWithBroker is like idle but uses a fake broker as both clusters. The broker has an empty topic t.
 func idleWithBroker(t *testing.T) (*Connector, *kfake.Cluster) {
 	t.Helper()
 	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
 	require.NoError(t, err)
 	t.Cleanup(broker.Close)
-	c := idleAt(t, broker.ListenAddrs(), stored(t), io.Discard)
+	c := idleAt(t, broker.ListenAddrs(), newStore(t), io.Discard)
 	t.Cleanup(c.source.Close)
 	t.Cleanup(c.target.Close)
 	return c, broker
@@ -56,23 +56,23 @@ func idleAt(t *testing.T, bootstrap []string, store offsets.Store, out io.Writer
 	t.Helper()
 	h, err := handler.New(handler.DefaultConfig(), "src", "dst")
 	require.NoError(t, err)
-	log, reg, way := hclog.New(&hclog.LoggerOptions{Output: out}), prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", ID: "1"}
+	log, reg, r := hclog.New(&hclog.LoggerOptions{Output: out}), prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", ID: "1"}
 	c, err := New(DefaultConfig(), Deps{
-		Log: log, Registerer: reg, Route: way, Worker: "w1", Store: store, Events: events.NewLog(way, "w1", 100, log, reg), Handler: h,
+		Log: log, Registerer: reg, Route: r, Worker: "w1", Store: store, Events: events.NewLog(r, "w1", 100, log, reg), Handler: h,
 		Source: cluster.Config{Name: "src", Bootstrap: bootstrap}, Target: cluster.Config{Name: "dst", Bootstrap: bootstrap},
 	})
 	require.NoError(t, err)
 	return c
 }
 
-// one is topic t with one partition, whose checkpoint is stored.
-func one(t *testing.T, c *Connector, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
+// assignOne stores a checkpoint for partition 0 of topic t and assigns the partition.
+func assignOne(t *testing.T, c *Connector, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
 	t.Helper()
-	return oneOf(t, c, "t", change)
+	return assignTopic(t, c, "t", change)
 }
 
-// oneOf is one of another topic.
-func oneOf(t *testing.T, c *Connector, topic string, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
+// assignTopic is like assignOne for the given topic.
+func assignTopic(t *testing.T, c *Connector, topic string, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
 	t.Helper()
 	p := route.Partition{Topic: topic}
 	at := offsets.Checkpoint{Partition: p, SourceOffset: 5, TargetOffset: 5, Sequence: 5, ProducerID: 7, LeaderEpoch: -1, Opened: true, Writer: "w1"}
@@ -89,7 +89,7 @@ func oneOf(t *testing.T, c *Connector, topic string, change func(*offsets.Checkp
 	return &topicStart{Pair: pair, parts: []*partition{part}}, part
 }
 
-// hook calls then once, when a line with some text is written.
+// hook is a log writer that calls then once, when a line contains text.
 type hook struct {
 	text string
 	then func()
@@ -103,12 +103,13 @@ func (h *hook) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// A partition that leaves in the moment in which it begins must not stay with the fetchers: the next lane of it would never get anything.
+// A partition that goes offline while it starts must be removed from the fetcher. Otherwise its next lane would never
+// receive records.
 func TestPartitionThatLeavesWhileItBeginsIsNotFetched(t *testing.T) {
 	t.Parallel()
-	h := &hook{text: "the partition runs"}
+	h := &hook{text: "the partition is running again"}
 	c := idle(t, h)
-	pair, part := one(t, c, nil)
+	pair, part := assignOne(t, c, nil)
 	part.haltReported = true // so that its recovery is logged
 	h.then = func() { require.NoError(t, c.Offline(t.Context(), part.source)) }
 	require.NoError(t, c.startTopic(t.Context(), pair))
@@ -121,7 +122,7 @@ func TestPartitionThatLeavesWhileItBeginsIsNotFetched(t *testing.T) {
 func TestNewEpochAfterACleanStopEmitsNoWarning(t *testing.T) {
 	t.Parallel()
 	c, _ := idleWithBroker(t)
-	pair, part := one(t, c, func(at *offsets.Checkpoint) { at.Clean = true })
+	pair, part := assignOne(t, c, func(at *offsets.Checkpoint) { at.Clean = true })
 	pair.Mapping.Fingerprint = "1:changed"
 	require.NoError(t, c.startTopic(t.Context(), pair))
 	known, err := c.deps.Store.Load(t.Context(), []route.Partition{part.source})

@@ -11,11 +11,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
-// A search can read a whole log. It went on after its partition had left, and kept one of the worker's few search slots.
+// A search can read a whole log. It used to continue after its partition went offline, and held one of the worker's few
+// search slots.
 func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
 	t.Parallel()
 	c, broker := idleWithBroker(t)
-	topic, part := one(t, c, nil)
+	topic, part := assignOne(t, c, nil)
 	to, err := control.ParsePlace("target")
 	require.NoError(t, err)
 	part.resume.Reset.Store(&recovery.ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})

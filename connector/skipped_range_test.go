@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// orderedStore notes in which order events and offsets become durable.
+// orderedStore records the order in which events and offsets are stored.
 type orderedStore struct {
 	offsets.Store
 
@@ -31,7 +31,7 @@ func (s *orderedStore) SaveEvent(ctx context.Context, text []byte) error {
 	err := s.Store.SaveEvent(ctx, text)
 	var e events.Event
 	if json.Unmarshal(text, &e) == nil && err == nil {
-		s.note(string(e.Type))
+		s.record(string(e.Type))
 	}
 	return err
 }
@@ -39,18 +39,18 @@ func (s *orderedStore) SaveEvent(ctx context.Context, text []byte) error {
 func (s *orderedStore) Save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
 	err := s.Store.Save(ctx, checkpoints)
 	for _, c := range checkpoints {
-		s.note(fmt.Sprintf("offset %d", c.SourceOffset))
+		s.record(fmt.Sprintf("offset %d", c.SourceOffset))
 	}
 	return err
 }
 
 func (s *orderedStore) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets.Checkpoint) error {
 	err := s.Store.Begin(ctx, old, next)
-	s.note(fmt.Sprintf("offset %d", next.SourceOffset))
+	s.record(fmt.Sprintf("offset %d", next.SourceOffset))
 	return err
 }
 
-func (s *orderedStore) note(what string) {
+func (s *orderedStore) record(what string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := len(s.order); n == 0 || s.order[n-1] != what { // the same offset is stored again as clean
@@ -58,14 +58,14 @@ func (s *orderedStore) note(what string) {
 	}
 }
 
-func (s *orderedStore) noted() []string {
+func (s *orderedStore) recorded() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]string(nil), s.order...)
 }
 
-// TestSkippedRangeIsStoredBeforeTheOffsetBehindIt: a kill between the two must leave the event without the offset, and not the reverse, or the
-// range would be missing with nobody told.
+// The event must be stored before the offset. Otherwise a crash between the two would skip records without reporting
+// it.
 func TestSkippedRangeIsStoredBeforeTheOffsetBehindIt(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -96,9 +96,9 @@ func TestSkippedRangeIsStoredBeforeTheOffsetBehindIt(t *testing.T) {
 	c, stop = startOn(t, k.Bootstrap(), k.Bootstrap(), ordered, nil)
 	c.Add(part)
 	require.Eventually(t, func() bool {
-		noted := ordered.noted()
-		return len(noted) > 0 && noted[len(noted)-1] == "offset 5"
+		saved := ordered.recorded()
+		return len(saved) > 0 && saved[len(saved)-1] == "offset 5"
 	}, 20*time.Second, 5*time.Millisecond)
 	stop()
-	require.Equal(t, []string{"offset 2", "source_truncated", "range_skipped", "offset 2", "offset 5"}, ordered.noted())
+	require.Equal(t, []string{"offset 2", "source_truncated", "range_skipped", "offset 2", "offset 5"}, ordered.recorded())
 }

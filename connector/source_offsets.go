@@ -86,9 +86,9 @@ func (c *Connector) listSourceEnds(ctx context.Context, lanes laneSet, stable bo
 	return ends, meta
 }
 
-// sourceExtents returns the offsets of the source partitions that run. Fetch responses contain both end offsets, also
+// sourceLogOffsets returns the offsets of the source partitions that run. Fetch responses contain both end offsets, also
 // for idle partitions. For a lane that does not fetch, they are listed.
-func (c *Connector) sourceExtents(ctx context.Context) map[route.Partition]route.Extent {
+func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]route.Extent {
 	lanes := laneSet{}
 	c.mu.Lock()
 	for _, p := range c.parts {

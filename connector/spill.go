@@ -26,8 +26,8 @@ func (c *Connector) openSpill() error {
 	return err
 }
 
-// openLines opens the spill lines of the partitions that start. A partition that fails is removed from t.parts.
-func (c *Connector) openLines(ctx context.Context, t *topicStart, at map[route.Partition]offsets.Checkpoint) error {
+// openSpills opens the spills of the starting partitions. A partition that fails is removed from t.parts.
+func (c *Connector) openSpills(ctx context.Context, t *topicStart, at map[route.Partition]offsets.Checkpoint) error {
 	if c.spill == nil {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (c *Connector) openLines(ctx context.Context, t *topicStart, at map[route.P
 		return halt.StoreError("load route", err)
 	}
 	t.parts = slices.DeleteFunc(t.parts, func(p *partition) bool {
-		err := c.openLine(p, r.SourceCluster, at[p.source])
+		err := c.openPartitionSpill(p, r.SourceCluster, at[p.source])
 		if err != nil {
 			c.markFailed([]*partition{p}, err)
 		}
@@ -45,66 +45,67 @@ func (c *Connector) openLines(ctx context.Context, t *topicStart, at map[route.P
 	return nil
 }
 
-// openLine opens the spill line of a partition that starts at a checkpoint. An open line of the same source log is kept.
-func (c *Connector) openLine(p *partition, clusterID string, at offsets.Checkpoint) error {
+// openPartitionSpill opens the spill of a partition that starts at a checkpoint. It keeps an open spill of the same
+// source log.
+func (c *Connector) openPartitionSpill(p *partition, clusterID string, at offsets.Checkpoint) error {
 	origin := clusterID + "/" + at.SourceTopicID.String()
 	if !c.cfg.readCommitted() {
 		origin += "/uncommitted" // the spill does not record which transactions were aborted
 	}
-	if line := c.lineOf(p); line != nil && line.Origin() == origin {
+	if partSpill := c.spillOf(p); partSpill != nil && partSpill.Origin() == origin {
 		return nil
 	}
-	c.closeLine(p)
-	line, err := c.spill.Line(p.source, origin, c.mirror.Pace(p.source), func() { c.fetchers.Wake(p.source) })
+	c.closeSpill(p)
+	partSpill, err := c.spill.Line(p.source, origin, c.mirror.Pace(p.source), func() { c.fetchers.Wake(p.source) })
 	if err != nil {
 		return fmt.Errorf("spill: %w", err)
 	}
 	c.mu.Lock()
 	assigned := c.parts[p.source] == p
 	if assigned {
-		p.line = line
+		p.spill = partSpill
 	}
 	c.mu.Unlock()
 	if !assigned { // Offline has removed it in the meantime
-		return line.Close()
+		return partSpill.Close()
 	}
 	return nil
 }
 
-func (c *Connector) lineOf(p *partition) *spill.Line {
+func (c *Connector) spillOf(p *partition) *spill.Line {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return p.line
+	return p.spill
 }
 
-// closeLine closes a partition's spill line and drops its log identity. The files stay on disk.
-func (c *Connector) closeLine(p *partition) {
+// closeSpill closes a partition's spill and drops its log identity. The files stay on disk.
+func (c *Connector) closeSpill(p *partition) {
 	c.mu.Lock()
-	line := p.line
-	p.line, p.identity = nil, nil
+	partSpill := p.spill
+	p.spill, p.identity = nil, nil
 	c.mu.Unlock()
-	if line == nil {
+	if partSpill == nil {
 		return
 	}
 	c.fetchers.Remove(p.source)
-	if err := line.Close(); err != nil {
-		c.deps.Log.Error("failed to close the spill", "topic", p.source.Topic, "partition", p.source.Partition, "err", err)
+	if err := partSpill.Close(); err != nil {
+		c.deps.Log.Error("failed to close the spill", "topic", p.source.Topic, "partition", p.source.Partition, "error", err)
 	}
 }
 
-// discardSource drops the log identity and sets aside the spill of a partition that has no lane.
+// discardSource drops the log identity and quarantines the spill of a partition that has no lane.
 func (c *Connector) discardSource(source route.Partition, reason string) error {
 	c.mu.Lock()
 	p := c.parts[source]
 	c.mu.Unlock()
 	if p != nil {
-		c.closeLine(p)
+		c.closeSpill(p)
 	}
 	if c.spill == nil {
 		return nil
 	}
 	if err := c.spill.SetAside(source, reason); err != nil {
-		return fmt.Errorf("set aside the spill of %s: %w", source, err)
+		return fmt.Errorf("quarantine the spill of %s: %w", source, err)
 	}
 	return nil
 }
@@ -117,7 +118,7 @@ func (c *Connector) spillWithoutLanes(ctx context.Context, parts []*partition, s
 	}
 	c.mu.Lock()
 	due := slices.DeleteFunc(slices.Clone(parts), func(p *partition) bool {
-		return p.line != nil || time.Since(p.since) < c.cfg.Spill.Limits.OverflowTimeout || c.heldLocked(p)
+		return p.spill != nil || time.Since(p.since) < c.cfg.Spill.Limits.OverflowTimeout || c.heldLocked(p)
 	})
 	c.mu.Unlock()
 	if len(due) == 0 {
@@ -135,29 +136,29 @@ func (c *Connector) spillWithoutLanes(ctx context.Context, parts []*partition, s
 			continue
 		}
 		if err := c.spillWithoutLane(p, r.SourceCluster, at); err != nil {
-			c.deps.Log.Error("failed to spill the partition", "topic", p.source.Topic, "partition", p.source.Partition, "err", err)
+			c.deps.Log.Error("failed to spill the partition", "topic", p.source.Topic, "partition", p.source.Partition, "error", err)
 		}
 	}
 }
 
 func (c *Connector) spillWithoutLane(p *partition, clusterID string, at offsets.Checkpoint) error {
-	if err := c.openLine(p, clusterID, at); err != nil {
+	if err := c.openPartitionSpill(p, clusterID, at); err != nil {
 		return err
 	}
-	line := c.lineOf(p)
-	if line == nil {
+	partSpill := c.spillOf(p)
+	if partSpill == nil {
 		return nil // Offline has removed it in the meantime
 	}
-	if err := line.Begin(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch}); err != nil {
-		c.closeLine(p)
-		return fmt.Errorf("begin at %d: %w", at.SourceOffset, err)
+	if err := partSpill.Begin(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch}); err != nil {
+		c.closeSpill(p)
+		return fmt.Errorf("start spilling at offset %d: %w", at.SourceOffset, err)
 	}
 	identity := c.logIdentity(p, at)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.parts[p.source] == p {
-		c.holdLineLocked(p)
-		c.fetch(at, identity, line)
+		c.updateSpillHoldLocked(p)
+		c.fetch(at, identity, partSpill)
 	}
 	return nil
 }
@@ -167,9 +168,9 @@ func (c *Connector) heldLocked(p *partition) bool {
 	return c.suspended || p.state == halted || c.pausedLocked(p.source)
 }
 
-// holdLineLocked applies heldLocked to a partition's spill line. Call it whenever that result may have changed.
-func (c *Connector) holdLineLocked(p *partition) {
-	if p.line != nil {
-		p.line.Hold(c.heldLocked(p))
+// updateSpillHoldLocked applies heldLocked to a partition's spill. Call it whenever that result may have changed.
+func (c *Connector) updateSpillHoldLocked(p *partition) {
+	if p.spill != nil {
+		p.spill.Hold(c.heldLocked(p))
 	}
 }

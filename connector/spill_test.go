@@ -27,15 +27,15 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
-// outage is two clusters, of which the target can be away, and a mirror between them with a folder to spill to.
+// outage is a fixture with two clusters and a route with a spill directory. The target can be made unavailable.
 type outage struct {
 	t              *testing.T
 	source, target *kfake.Cluster
 	cl             *kgo.Client
-	away           atomic.Bool
-	full           atomic.Bool // the target answers all but batches
+	targetDown     atomic.Bool
+	failProduce    atomic.Bool // the target fails only Produce requests
 	state, dir     string
-	made           int // records
+	produced       int // the number of records produced
 }
 
 const outageRecord = 10 << 10
@@ -51,7 +51,7 @@ func newOutage(t *testing.T, opts ...kfake.Opt) *outage {
 	}
 	o.target.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
 		o.target.KeepControl()
-		if o.away.Load() || o.full.Load() && r.Key() == kmsg.Produce.Int16() {
+		if o.targetDown.Load() || o.failProduce.Load() && r.Key() == kmsg.Produce.Int16() {
 			return nil, errors.New("away"), true
 		}
 		return nil, nil, false
@@ -64,7 +64,7 @@ func newOutage(t *testing.T, opts ...kfake.Opt) *outage {
 	return o
 }
 
-// start runs a mirror that has the partition.
+// start runs a connector and assigns the partition to it.
 func (o *outage) start(change func(*connector.Config)) (c *connector.Connector, stop func()) {
 	o.t.Helper()
 	c, stop = start(o.t, o.source.ListenAddrs(), o.target.ListenAddrs(), o.state, func(cfg *connector.Config) {
@@ -84,23 +84,23 @@ func (o *outage) spills(cfg *connector.Config) {
 	cfg.Spill.Limits.OverflowTimeout = 100 * time.Millisecond
 }
 
-// produce appends n records whose values count on.
+// produce appends n records with consecutive numbers as values.
 func (o *outage) produce(n int) {
 	o.t.Helper()
 	var rs []*kgo.Record
 	for range n {
 		v := make([]byte, outageRecord)
-		copy(v, fmt.Sprintf("%08d", o.made))
+		copy(v, fmt.Sprintf("%08d", o.produced))
 		for i := 8; i < len(v); i++ {
-			v[i] = byte(i * o.made >> 3)
+			v[i] = byte(i * o.produced >> 3)
 		}
 		rs = append(rs, &kgo.Record{Value: v})
-		o.made++
+		o.produced++
 	}
 	produce(o.t, o.cl, rs...)
 }
 
-// spilled is how much lies on disk.
+// spilled returns the number of bytes in the spill directory.
 func (o *outage) spilled() (bytes int64) {
 	_ = filepath.WalkDir(o.dir, func(_ string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
@@ -118,7 +118,7 @@ func (o *outage) awaitSpilled(records int) {
 	require.Eventually(o.t, func() bool { return o.spilled() > int64(records)*outageRecord }, 60*time.Second, 20*time.Millisecond, "not on disk")
 }
 
-// expire deletes all that the source has.
+// expire deletes all records of the source partition.
 func (o *outage) expire() {
 	o.t.Helper()
 	adm := kadm.NewClient(o.cl)
@@ -129,17 +129,17 @@ func (o *outage) expire() {
 	starts, err := adm.ListStartOffsets(o.t.Context(), "orders")
 	require.NoError(o.t, err)
 	at, _ := starts.Lookup("orders", 0)
-	require.Equal(o.t, int64(o.made), at.Offset, "the source kept something")
+	require.Equal(o.t, int64(o.produced), at.Offset, "the source still has records")
 }
 
-// exact reads the target: everything is there, in order, once.
-func (o *outage) exact() {
+// requireExactCopy checks that the target has every record exactly once, in order.
+func (o *outage) requireExactCopy() {
 	o.t.Helper()
 	require.Eventually(o.t, func() bool {
 		info := o.target.PartitionInfo("orders-copy", 0)
-		return info != nil && info.HighWatermark >= int64(o.made)
-	}, 60*time.Second, 20*time.Millisecond, "not all arrived")
-	require.Equal(o.t, int64(o.made), o.target.PartitionInfo("orders-copy", 0).HighWatermark)
+		return info != nil && info.HighWatermark >= int64(o.produced)
+	}, 60*time.Second, 20*time.Millisecond, "the target does not have all records")
+	require.Equal(o.t, int64(o.produced), o.target.PartitionInfo("orders-copy", 0).HighWatermark)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(o.target.ListenAddrs()...), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
 		"orders-copy": {0: kgo.NewOffset().At(0)},
 	}))
@@ -147,7 +147,7 @@ func (o *outage) exact() {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(o.t.Context(), 60*time.Second)
 	defer cancel()
-	for n := 0; n < o.made; {
+	for n := 0; n < o.produced; {
 		fetches := cl.PollFetches(ctx)
 		require.NoError(o.t, ctx.Err())
 		fetches.EachRecord(func(r *kgo.Record) {
@@ -158,22 +158,22 @@ func (o *outage) exact() {
 	}
 }
 
-// Without a folder to spill to, what the source deletes in an outage of the target is lost.
+// Without a spill, records that the source deletes during a target outage would be lost.
 func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
 	_, stop := o.start(nil)
-	o.exact()
-	o.away.Store(true)
+	o.requireExactCopy()
+	o.targetDown.Store(true)
 	o.produce(1500)
 	o.awaitSpilled(1500)
 	o.expire()
-	o.away.Store(false)
-	o.exact()
+	o.targetDown.Store(false)
+	o.requireExactCopy()
 	o.produce(50)
-	o.exact()
-	require.Eventually(t, func() bool { return o.spilled() == 0 }, 20*time.Second, 20*time.Millisecond, "kept what is stored as copied")
+	o.requireExactCopy()
+	require.Eventually(t, func() bool { return o.spilled() == 0 }, 20*time.Second, 20*time.Millisecond, "the spill was not deleted after the commit")
 	stop()
 	entries, err := os.ReadDir(o.dir)
 	require.NoError(t, err)
@@ -182,7 +182,7 @@ func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 	}
 }
 
-// A worker that was started again while the target was away used to wait for the target before it read on.
+// A worker that was restarted during a target outage used to stop fetching until the target was available.
 func TestOutageOfTheTargetOutlastsTheSourceAndTheWorker(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, nil)
@@ -191,19 +191,19 @@ func TestOutageOfTheTargetOutlastsTheSourceAndTheWorker(t *testing.T) {
 	_, stop := o.start(nil)
 	o.awaitSpilled(1400)
 	o.expire()
-	o.away.Store(false)
-	o.exact()
+	o.targetDown.Store(false)
+	o.requireExactCopy()
 	stop()
 }
 
-// What is on disk at any moment does for a process that is started on it, as it is after a kill.
+// A new process can start from a copy of the files taken at any time, as it must after a kill.
 func TestOutageOfTheTargetOutlastsTheSourceAndAKilledWorker(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
 	_, stop := o.start(nil)
-	o.exact()
-	o.away.Store(true)
+	o.requireExactCopy()
+	o.targetDown.Store(true)
 	o.produce(700)
 	o.awaitSpilled(700)
 	state, dir := t.TempDir(), t.TempDir()
@@ -213,39 +213,39 @@ func TestOutageOfTheTargetOutlastsTheSourceAndAKilledWorker(t *testing.T) {
 	o.expire()
 	o.state, o.dir = state, dir
 	_, stop = o.start(nil)
-	o.away.Store(false)
-	o.exact()
+	o.targetDown.Store(false)
+	o.requireExactCopy()
 	stop()
 }
 
-// A worker that was started while the target was away read as fast as the source gave, and went on when its topic was paused.
+// A worker that started during a target outage ignored rate limits and pauses.
 func TestOutageOfTheTargetHeedsLimitsAndPausesBeforeThereIsALane(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
 	_, stop := o.start(nil)
-	o.exact()
+	o.requireExactCopy()
 	stop()
-	o.away.Store(true)
+	o.targetDown.Store(true)
 	o.produce(1500)
 	const perSecond = 4 << 20
-	begun := time.Now()
+	started := time.Now()
 	c, stop := o.start(func(cfg *connector.Config) { cfg.Limits.BytesPerSecond = perSecond })
 	o.awaitSpilled(1500)
-	const atOnce = 4 << 20 // the largest answer
-	require.Greater(t, time.Since(begun).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
+	const atOnce = 4 << 20 // the largest fetch response
+	require.Greater(t, time.Since(started).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
 	c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
 	o.produce(100)
-	require.Never(t, func() bool { return o.spilled() > 1600*outageRecord }, 1500*time.Millisecond, 100*time.Millisecond, "is paused, and was read on")
+	require.Never(t, func() bool { return o.spilled() > 1600*outageRecord }, 1500*time.Millisecond, 100*time.Millisecond, "fetched records while paused")
 	c.Configure("orders", control.Topic{})
 	o.awaitSpilled(1600)
-	o.away.Store(false)
-	o.exact()
+	o.targetDown.Store(false)
+	o.requireExactCopy()
 	stop()
 }
 
-// remake deletes the source's topic and makes it anew. The values of its records count on.
-func (o *outage) remake() {
+// recreateSource deletes and recreates the source topic. The record values continue from the previous number.
+func (o *outage) recreateSource() {
 	o.t.Helper()
 	adm := kadm.NewClient(o.cl)
 	_, err := adm.DeleteTopic(o.t.Context(), "orders")
@@ -255,28 +255,29 @@ func (o *outage) remake() {
 	o.cl.PurgeTopicsFromClient("orders")
 }
 
-func diskAlone(cfg *connector.Config) {
+func diskOnly(cfg *connector.Config) {
 	shortTimers(cfg)
 	cfg.Spill.Limits.MemoryCapacity = 0
 }
 
-// Where everything goes over the disk, a lane never heard of a fault of its source: it stood for ever, and was said to mirror.
+// When all records pass through the spill, source errors did not reach the lane. It stalled forever but was reported as
+// mirroring.
 func TestRecreatedTopicIsCopiedWhereEverythingGoesOverTheDisk(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	_, stop := o.start(diskAlone)
-	o.exact()
-	o.remake()
+	_, stop := o.start(diskOnly)
+	o.requireExactCopy()
+	o.recreateSource()
 	o.produce(20)
-	o.exact()
+	o.requireExactCopy()
 	stop()
 }
 
-// replaced has the target back without its topic.
-func (o *outage) replaced() {
+// restoreTargetWithoutTopic ends the outage and deletes the target topic.
+func (o *outage) restoreTargetWithoutTopic() {
 	o.t.Helper()
-	o.away.Store(false)
+	o.targetDown.Store(false)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(o.target.ListenAddrs()...))
 	require.NoError(o.t, err)
 	defer cl.Close()
@@ -289,24 +290,25 @@ func (o *outage) awaitCopied(records int64) {
 	require.Eventually(o.t, func() bool {
 		info := o.target.PartitionInfo("orders-copy", 0)
 		return info != nil && info.HighWatermark == records
-	}, 30*time.Second, 20*time.Millisecond, "not all arrived")
+	}, 30*time.Second, 20*time.Millisecond, "the target does not have all records")
 }
 
 func resend(cfg *connector.Config) { cfg.On.TargetLost = mirror.Resend }
 
-// To send again, the position was set to the source's first record, also where that lay ahead: all that was on disk was removed without a word.
+// A resend moved the checkpoint to the source's log start offset even if that was past the checkpoint. The spilled
+// records were then deleted without an event.
 func TestTargetTopicThatIsMadeAnewGetsWhatIsOnDisk(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
 	c, stop := o.start(resend)
 	caughtUp(t, c, "orders")
-	o.away.Store(true)
+	o.targetDown.Store(true)
 	o.produce(100)
 	o.awaitSpilled(100)
 	o.expire()
 	stop()
-	o.replaced()
+	o.restoreTargetWithoutTopic()
 	_, stop = o.start(resend)
 	o.awaitCopied(100)
 	stop()
@@ -322,78 +324,80 @@ func TestTargetTopicThatIsMadeAnewHidesNoGapOfTheSource(t *testing.T) {
 	o.produce(30)
 	o.expire()
 	o.produce(10)
-	o.replaced()
+	o.restoreTargetWithoutTopic()
 	store, err := bolt.Open(o.state)
 	require.NoError(t, err)
 	c, log, stop := startWith(t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, resend)
 	c.Add(parts("orders", 1)...)
 	o.awaitCopied(10)
-	require.Contains(t, told(log, parts("orders", 1)[0]), events.RangeSkipped)
+	require.Contains(t, eventTypes(log, parts("orders", 1)[0]), events.RangeSkipped)
 	stop()
 }
 
-// The controller keeps a partition with its worker by this figure, which was 0 until the files were opened.
+// The controller does not move a partition that has spilled bytes. That number used to be 0 until the files were
+// opened.
 func TestFilesThatAreNotOpenYetCountAsSpilled(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, nil)
 	c, stop := o.start(func(cfg *connector.Config) { cfg.Spill.Limits.OverflowTimeout = time.Hour })
 	defer stop()
 	require.Eventually(t, func() bool { return c.Status().Partitions[0].SpilledBytes > 700*outageRecord }, 20*time.Second, 20*time.Millisecond)
-	o.away.Store(false)
-	o.exact()
+	o.targetDown.Store(false)
+	o.requireExactCopy()
 	require.Eventually(t, func() bool { return c.Status().Partitions[0].SpilledBytes == 0 }, time.Minute, 20*time.Millisecond)
 }
 
-// What was read uncommitted may hold aborted transactions, which nothing on disk tells from others.
+// A spill that was fetched with read_uncommitted may contain aborted records, which cannot be identified on disk.
 func TestSpillOfAnotherIsolationIsNotSent(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, func(cfg *connector.Config) { cfg.Isolation = connector.ReadUncommitted })
-	o.away.Store(false)
+	o.targetDown.Store(false)
 	_, stop := o.start(nil)
 	defer stop()
-	o.exact()
+	o.requireExactCopy()
 	require.DirExists(t, filepath.Join(o.dir, "set-aside"))
 }
 
-// leftOnDisk is an outage in which a worker has spilled 700 records and ended.
+// leftOnDisk returns an outage in which a worker has spilled 700 records and stopped.
 func leftOnDisk(t *testing.T, change func(*connector.Config), opts ...kfake.Opt) *outage {
 	t.Helper()
 	o := newOutage(t, opts...)
 	o.produce(50)
 	c, stop := o.start(change)
 	defer stop()
-	o.exact()
+	o.requireExactCopy()
 	require.Eventually(t, func() bool { return c.Status().Partitions[0].Acked == 50 }, time.Minute, 20*time.Millisecond)
-	o.away.Store(true)
+	o.targetDown.Store(true)
 	o.produce(700)
 	o.awaitSpilled(700)
 	return o
 }
 
-// A lane that is finding what the target has acknowledges nothing. A changed source was kept from it until it would: for ever, and without an event.
+// A lane acknowledges nothing during its takeover. The spill withheld a source change until the next acknowledgement,
+// so the partition stalled forever without an event.
 func TestChangedSourceIsHeardOfWhileTheTargetIsAheadOfTheDisk(t *testing.T) {
 	t.Parallel()
-	for name, capacity := range map[string]int{"direct again": 100, "disk alone": 0} {
+	for name, capacity := range map[string]int{"memory and disk": 100, "disk only": 0} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			o := leftOnDisk(t, nil)
-			state, dir := t.TempDir(), t.TempDir() // what a kill leaves before the next commit
+			state, dir := t.TempDir(), t.TempDir() // the files as a kill would leave them before the next commit
 			require.NoError(t, os.CopyFS(state, os.DirFS(o.state)))
 			require.NoError(t, os.CopyFS(dir, os.DirFS(o.dir)))
-			o.away.Store(false)
+			o.targetDown.Store(false)
 			o.produce(20)
 			c, stop := o.start(nil)
-			o.exact()
+			o.requireExactCopy()
 			stop()
 
 			o.state, o.dir = state, dir
 			unread := o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.NotLeaderForPartition, Count: -1})
 			c, stop = o.start(func(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = capacity })
 			require.Eventually(t, func() bool { return c.Status().Partitions[0].Position == 750 }, time.Minute, 20*time.Millisecond)
-			o.remake()
+			o.recreateSource()
 			unread.Remove()
 			o.produce(20)
-			o.exact()
+			o.requireExactCopy()
 			stop()
 		})
 	}
@@ -404,7 +408,8 @@ func (o *outage) awaitState(c *connector.Connector, state mirror.State) {
 	require.Eventually(o.t, func() bool { return c.Status().Partitions[0].State == string(state) }, time.Minute, 20*time.Millisecond, "not %s", state)
 }
 
-// A session tells a log's extent once (KIP-227), and did when there was no lane yet: the partition was said to start until a record came.
+// A fetch session reports unchanged log offsets only once (KIP-227). If that happened before the lane existed, the
+// partition stayed in the starting state until a record arrived.
 func TestIdlePartitionThatWasReadOnToDiskAloneGetsPastStarting(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -412,12 +417,12 @@ func TestIdlePartitionThatWasReadOnToDiskAloneGetsPastStarting(t *testing.T) {
 	c, stop := o.start(nil)
 	caughtUp(t, c, "orders")
 	stop()
-	o.away.Store(true)
+	o.targetDown.Store(true)
 	cold := o.coldFetches()
 	c, stop = o.start(nil)
 	defer stop()
 	require.Eventually(t, func() bool { return cold.Load() > 1 }, time.Minute, 20*time.Millisecond)
-	o.away.Store(false)
+	o.targetDown.Store(false)
 	o.awaitState(c, mirror.Mirroring)
 }
 
@@ -434,17 +439,17 @@ func (o *outage) coldFetches() *atomic.Int64 {
 	return &n
 }
 
-// deny has the source refuse every fetch.
+// deny makes the source reject every fetch with an authorization error.
 func (o *outage) deny() *kfake.FaultHandle {
 	return o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1})
 }
 
-// The disk tried again by itself and had the source's answer, for which the lane then waited until a record came.
+// The spill retried on its own and consumed the source's response. The lane then stayed halted until a record arrived.
 func TestHaltOfAnIdlePartitionEndsWhereEverythingGoesOverTheDisk(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	c, stop := o.start(diskAlone)
+	c, stop := o.start(diskOnly)
 	defer stop()
 	caughtUp(t, c, "orders")
 	denied := o.deny()
@@ -453,12 +458,13 @@ func TestHaltOfAnIdlePartitionEndsWhereEverythingGoesOverTheDisk(t *testing.T) {
 	o.awaitState(c, mirror.Mirroring)
 }
 
-// The end of the pause had the disk fetch before the lane tried again: an idle partition stayed halted until a record came.
+// When the pause ended, the spill fetched before the lane retried. An idle partition stayed halted until a record
+// arrived.
 func TestHaltEndsAfterAPauseWhereEverythingGoesOverTheDisk(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	c, stop := o.start(diskAlone)
+	c, stop := o.start(diskOnly)
 	defer stop()
 	caughtUp(t, c, "orders")
 	denied := o.deny()
@@ -469,13 +475,13 @@ func TestHaltEndsAfterAPauseWhereEverythingGoesOverTheDisk(t *testing.T) {
 	c.Configure("orders", control.Topic{})
 	o.awaitState(c, mirror.Mirroring)
 	o.produce(20)
-	o.exact()
+	o.requireExactCopy()
 }
 
 func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, nil, kfake.MaxVersions(kversion.V2_7_0()))
-	o.remake()
+	o.recreateSource()
 	o.produce(100)
 	c, stop := o.start(nil)
 	defer stop()
@@ -487,7 +493,7 @@ func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 		go func() { results <- c.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: to}) }()
 	}
 	require.ErrorIs(t, <-results, connector.ErrBusy)
-	o.away.Store(false)
+	o.targetDown.Store(false)
 	require.NoError(t, <-results)
 	require.Eventually(t, func() bool { return c.Status().Partitions[0].Acked >= 100 }, 30*time.Second, 20*time.Millisecond)
 	copied := read(t, o.target.ListenAddrs(), "orders-copy", 90)

@@ -204,7 +204,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	oneCluster := wire.OneCluster(source, target)
 	for name, t := range a.topics {
 		if oneCluster && t.Mapping.Target == name {
-			a.exclude(name, halt.Errorf("topic %s: source and target are one cluster, and it would be copied onto itself", name))
+			a.exclude(name, halt.Errorf("topic %s would be copied onto itself, because the source and the target are the same cluster; check the bootstrap servers or rename the topic", name))
 		} else if err := target.Topics[t.Mapping.Target].Err; cluster.Classify(err) == cluster.Authorization {
 			a.exclude(name, err) // the topic may exist, so it must not be treated as missing
 		}
@@ -334,9 +334,9 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 		return err
 	}
 	if codec := t.Configs["compression.type"]; codec != "" && codec != "producer" && len(t.parts) > 0 {
-		c.deps.Log.Warn("target topic recompresses what comes in another codec", "topic", t.Mapping.Target, "compression_type", codec)
+		c.deps.Log.Warn("target topic sets compression.type; the broker recompresses batches that use another codec", "topic", t.Mapping.Target, "compression_type", codec)
 	}
-	if err := c.openLines(ctx, t, result.Checkpoints); err != nil {
+	if err := c.openSpills(ctx, t, result.Checkpoints); err != nil {
 		return err
 	}
 	for _, p := range t.parts {

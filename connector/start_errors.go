@@ -32,19 +32,19 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 		}
 		changed = changed || p.reason != err.Error()
 		p.state, p.reason = next, err.Error()
-		c.holdLineLocked(p)
+		c.updateSpillHoldLocked(p)
 	}
 	c.mu.Unlock()
 	_, loop := errors.AsType[*loops.RefusedError](err)
 	switch {
 	case len(newlyHalted) == 0:
 		if changed && !shutdown {
-			c.deps.Log.Warn("failed to start partitions; retrying", "partitions", len(parts), "first", parts[0].source.String(), "err", err)
+			c.deps.Log.Warn("failed to start partitions; retrying", "partitions", len(parts), "first", parts[0].source.String(), "error", err)
 		}
 	case loop: // one event for the whole topic
 		c.deps.Events.Emit(events.Event{
 			Type: events.LoopRefused, Severity: events.Error, Topic: parts[0].source.Topic,
-			Message: "the topic is not copied", Reason: err.Error(),
+			Message: "the topic is not copied because of a replication loop", Reason: err.Error(),
 		})
 	default:
 		kind := events.PartitionHalted
@@ -52,7 +52,7 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 			kind = events.CheckpointMissing
 		}
 		for _, p := range newlyHalted {
-			c.deps.Events.Emit(events.Of(p.source, kind, events.Error, "the partition can't be started").Because(err.Error()))
+			c.deps.Events.Emit(events.Of(p.source, kind, events.Error, "the partition cannot start").Because(err.Error()))
 		}
 	}
 }

@@ -19,11 +19,11 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// A partition that can't be started was counted nowhere, and its target was shown as "-0".
+// A partition that failed to start was missing from the state counts, and its target was shown as "-0".
 func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
-	pair, part := one(t, c, nil)
+	pair, part := assignOne(t, c, nil)
 	require.Equal(t, map[mirror.State]int{mirror.Starting: 1}, c.countWaiting())
 	c.setTargets(pair, pair.TargetOf)
 	c.markFailed(pair.parts, halt.Errorf("no such target"))
@@ -44,7 +44,7 @@ func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	require.Equal(t, events.PartitionRecovered, emitted[1].Type)
 }
 
-// While a cluster was unreachable all partitions of a topic were shown as going to the target's partition 0.
+// While a cluster was unreachable, the status showed target partition 0 forevery partition of a topic.
 func TestPartitionOfWhichNothingIsKnownKeepsItsNumber(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
@@ -57,7 +57,7 @@ func TestNewPartitionsThatCannotStartAreLoggedOnce(t *testing.T) {
 	t.Parallel()
 	var logged bytes.Buffer
 	c := idle(t, &logged)
-	topic, old := one(t, c, nil)
+	topic, old := assignOne(t, c, nil)
 	fresh, leaderless := newPartition(route.Partition{Topic: "t", Partition: 1}, nil), newPartition(route.Partition{Topic: "t", Partition: 2}, nil)
 	topic.parts = append(topic.parts, fresh, leaderless)
 	topic.Source.Partitions = []wire.PartitionMetadata{{}, {Partition: 1}, {Partition: 2, Leader: -1}}
@@ -77,7 +77,7 @@ func TestShutdownDuringAStartIsNotLogged(t *testing.T) {
 	t.Parallel()
 	var logged bytes.Buffer
 	c := idle(t, &logged)
-	topic, _ := one(t, c, nil)
+	topic, _ := assignOne(t, c, nil)
 	c.markFailed(topic.parts, fmt.Errorf("target: %w", context.Canceled))
 	require.Empty(t, logged.String())
 	c.markFailed(topic.parts, fmt.Errorf("target: %w", context.DeadlineExceeded))
@@ -88,7 +88,7 @@ func TestShutdownDuringAStartIsNotLogged(t *testing.T) {
 func TestMissingSourceTopicHaltsOnlyItself(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
-	topic, part := one(t, c, nil)
+	topic, part := assignOne(t, c, nil)
 	now := time.Now()
 	part.since = now.Add(-time.Hour)
 	c.markSourceMissing(topic.parts, kerr.UnknownTopicOrPartition, now)
@@ -109,7 +109,7 @@ func TestMissingSourceTopicStopsByPolicy(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
 	c.cfg.On.Deleted = mirror.Stop
-	topic, part := one(t, c, nil)
+	topic, part := assignOne(t, c, nil)
 	part.missingSince = time.Now().Add(-c.cfg.Timers.MissingTopicAfter)
 	for range 2 {
 		c.newStartAttempt().mapTopics(&wire.Metadata{Topics: map[string]wire.TopicMetadata{"t": {Err: kerr.UnknownTopicOrPartition}}})

@@ -34,7 +34,7 @@ type PartitionStatus struct {
 	RecordsTotal, BytesTotal                     int64
 	SpilledBytes                                 int64 // on disk, waiting for the target
 
-	// Risk says why the data is not safe on the target although the partition may run; empty if there is no risk.
+	// Risk is the reason why the data is not safe on the target although the partition may run, or empty.
 	Risk string
 	// HeldBack is the number of records that open transactions on the source hold back. They are not part of the lag.
 	HeldBack int64
@@ -67,7 +67,7 @@ func (c *Connector) Status() Status {
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		if disk != nil {
-			addSpill(p, disk, c.lineOf(parts[i]))
+			addSpill(p, disk, c.spillOf(parts[i]))
 		}
 		c.addSourceError(p)
 		if c.cfg.readCommitted() {
@@ -105,7 +105,7 @@ func (c *Connector) addSourceError(s *PartitionStatus) {
 		s.LagRecords, s.LagBytes = -1, -1 // the known end offset may belong to a deleted topic
 	}
 	if time.Since(failure.Since) > sourceErrorAfter {
-		s.State, s.Reason = string(mirror.Degraded), "source: "+failure.Code
+		s.State, s.Reason = string(mirror.Degraded), "source: fetch requests fail with "+failure.Code
 	}
 }
 
@@ -156,7 +156,7 @@ func laneStatus(l mirror.Status) PartitionStatus {
 // Load returns how busy the mirror loops are.
 func (c *Connector) Load() mirror.Load { return c.mirror.Load() }
 
-// Circling returns the topics that are not copied because of a replication loop, each with the reason.
+// LoopingTopics returns the topics that are not copied because of a replication loop, each with the reason.
 func (c *Connector) Circling() map[string]string {
 	reasons := map[string]string{}
 	for topic, err := range c.loops.Refused() {

@@ -72,19 +72,19 @@ func (c *Connector) drainDeadlines(ctx context.Context) (drain, commit context.C
 }
 
 // release drains a partition's lane and removes it from the data path. It returns an error only if the store has
-// failed. The next owner's takeover finds out what became of batches without a response.
+// failed. The next owner's takeover determines whether unacknowledged batches were appended.
 func (c *Connector) release(drain, commit context.Context, p *partition) error {
 	c.fetchers.Remove(p.source)
 	err := c.mirror.Drain(drain, commit, p.lane)
 	p.slot.Detach()
-	c.closeLine(p)
+	c.closeSpill(p)
 	c.mirror.Remove(p.lane) // batches in flight release their memory when their responses arrive
 	if err == nil {
 		return nil
 	}
 	at := p.lane.Status().Acked
 	c.deps.Events.Emit(events.Of(p.source, events.DrainIncomplete, events.Warning,
-		"stopped with batches in flight, or without a commit").Range(at, at).Because(err.Error()))
+		"the partition stopped with batches in flight or before its checkpoint was committed").Range(at, at).Because(err.Error()))
 	if storeFailure, ok := errors.AsType[*offsets.StorageError](err); ok {
 		return storeFailure
 	}

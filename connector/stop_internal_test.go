@@ -29,64 +29,65 @@ func (s *saveStore) Save(ctx context.Context, cs []offsets.Checkpoint) error {
 	return s.Store.Save(ctx, cs)
 }
 
-// silent saves as a store does that is out of reach: it waits until ctx ends.
-func silent(ctx context.Context) error {
+// blockUntilDone simulates a Save on an unreachable store: it waits until ctx ends.
+func blockUntilDone(ctx context.Context) error {
 	<-ctx.Done()
 	return fmt.Errorf("%w: %w", offsets.ErrUnavailable, ctx.Err())
 }
 
-// withLanes is an idle connector with some lanes that run, on a store.
+// withLanes returns an idle connector with running lanes, and its store.
 func withLanes(t *testing.T, lanes int) (*Connector, *saveStore) {
 	t.Helper()
-	store := &saveStore{Store: stored(t)}
+	store := &saveStore{Store: newStore(t)}
 	c := idleOn(t, store, io.Discard)
 	for i := range lanes {
 		topic := fmt.Sprint("t", i)
-		pair, part := oneOf(t, c, topic, nil)
+		pair, part := assignTopic(t, c, topic, nil)
 		require.NoError(t, c.startTopic(t.Context(), pair))
 		require.NotNil(t, part.lane)
 	}
 	return c, store
 }
 
-// With the store away each lane took its own time for a commit that can't be, one after the other.
+// With an unavailable store, each lane used to wait for its own commit timeout, one after another.
 func TestShutdownIsBoundedForAllLanesTogether(t *testing.T) {
 	t.Parallel()
 	c, store := withLanes(t, 8)
-	save := silent
+	save := blockUntilDone
 	store.save.Store(&save)
 	c.cfg.ShutdownTimeout = 100 * time.Millisecond
-	began := time.Now()
+	started := time.Now()
 	require.NoError(t, c.drainAll(t.Context()))
-	require.Less(t, time.Since(began), 2*finalCommitTimeout)
+	require.Less(t, time.Since(started), 2*finalCommitTimeout)
 }
 
-// A lane that ends with everything else must not be drained once more, on parts that have ended and a store that is closed.
+// A lane that is drained at shutdown must not be drained again by Offline, because the data path and the store are
+// closed.
 func TestOfflineAtTheEndDrainsNothingTwice(t *testing.T) {
 	t.Parallel()
 	c, store := withLanes(t, 1)
 	p := route.Partition{Topic: "t0"}
 	before := c.parts[p]
-	gave := make(chan error, 1)
-	save := func(context.Context) error { // the partition is on its way out
+	offlineErr := make(chan error, 1)
+	save := func(context.Context) error { // called while the partition is draining
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		gave <- c.Offline(ctx, p)
+		offlineErr <- c.Offline(ctx, p)
 		return nil
 	}
 	store.save.Store(&save)
 	require.NoError(t, c.drainAll(t.Context()))
-	require.ErrorIs(t, <-gave, context.Canceled, "it has not left yet")
+	require.ErrorIs(t, <-offlineErr, context.Canceled, "the partition is not removed yet")
 	c.drains.Wait()
 	require.Same(t, before, c.parts[p], "drained twice")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	require.NoError(t, c.Offline(ctx, p))
-	require.Same(t, before, c.parts[p], "drained after the end")
+	require.Same(t, before, c.parts[p], "drained again after the shutdown")
 }
 
-// A disk that was full when the last positions were committed let the process end as if all had gone well.
+// If the disk was full at the final commit, the process used to exit successfully.
 func TestStoreThatFailsAtTheLastCommitIsTold(t *testing.T) {
 	t.Parallel()
 	c, store := withLanes(t, 2)

@@ -15,7 +15,7 @@ import (
 func TestNoAuthIsNotReportedAsAFullDisk(t *testing.T) {
 	t.Parallel()
 	for cause, want := range map[error]events.Type{syscall.ENOSPC: events.DiskFull, zkconn.ErrDenied: events.RouteDegraded} {
-		c := idleOn(t, stored(t), io.Discard)
+		c := idleOn(t, newStore(t), io.Discard)
 		require.ErrorIs(t, c.reportStoreFailure(&offsets.StorageError{Op: "load route", Path: "state", Err: cause}), cause)
 		emitted := c.deps.Events.Since(0)
 		require.Len(t, emitted, 1)

@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// checkTargets notices what others change in target topics. Produce responses show few of these changes.
+// checkTargets detects external changes to target topics, most of which are not visible in Produce responses.
 func (c *Connector) checkTargets(ctx context.Context) {
 	byTarget := map[string][]*partition{}
 	c.mu.Lock()
@@ -32,7 +32,7 @@ func (c *Connector) checkTargets(ctx context.Context) {
 		if err != nil {
 			return // checkHealth reports an unreachable target
 		}
-		c.checkTargetLoss(ctx, target, byTarget) // last, because it waits for every partition leader
+		c.checkTargetLoss(ctx, target, byTarget) // last, because it waits forevery partition leader
 	}
 }
 
@@ -79,8 +79,9 @@ func (c *Connector) restartOutdated(ctx context.Context, parts []*partition, sou
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range parts {
-		// A restart would halt if the source topic was deleted or has outgrown the target. If the source topic was
-		// recreated, a restart would set aside the spill, which still has records of the old topic to deliver.
+		// A restart would halt if the source topic was deleted or has more partitions than the target. If the source
+		// topic was recreated, a restart would quarantine the spill, which still has undelivered records of the old
+		// topic.
 		t := source.Topics[p.source.Topic]
 		_, err := c.deps.Handler.Align(p.source.Topic, int32(len(t.Partitions)), now.Partitions)
 		if err == nil && !p.sourceID.Differs(t.ID) && c.outdatedLocked(p, now) {

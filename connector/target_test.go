@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// startLooking runs a connector that looks at its target often, until a topic is copied.
-func startLooking(t *testing.T, k *kafkatest.Cluster, topic string, create bool) (*connector.Connector, *events.Log) {
+// startMonitoring runs a connector that checks its target frequently, and waits until a topic is copied.
+func startMonitoring(t *testing.T, k *kafkatest.Cluster, topic string, create bool) (*connector.Connector, *events.Log) {
 	t.Helper()
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
 	store, err := bolt.Open(t.TempDir())
@@ -31,7 +31,7 @@ func startLooking(t *testing.T, k *kafkatest.Cluster, topic string, create bool)
 	return c, log
 }
 
-// awaitChanges waits until these, and no others, are the warnings about whole target topics.
+// awaitChanges waits until the reasons of the topic-level target_changed warnings are exactly want.
 func awaitChanges(t *testing.T, log *events.Log, want ...string) {
 	t.Helper()
 	var got []string
@@ -47,14 +47,15 @@ func awaitChanges(t *testing.T, log *events.Log, want ...string) {
 	require.Equal(t, want, got)
 }
 
-// Settings were read at the start alone: nothing was told, and a target that no longer stamped records showed times that the source does not (#5).
+// Topic configs used to be read only at the start. No event reported a change, and after a switch from LogAppendTime to
+// CreateTime the target had other timestamps than the source.
 func TestTargetConfigsChangedWhileRunningAreNoticed(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "altered"
 	k.CreateTopic(t, topic, 2, map[string]string{"message.timestamp.type": "LogAppendTime"})
 	k.CreateTopic(t, topic+"-copy", 2, map[string]string{"message.timestamp.type": "LogAppendTime", "max.message.bytes": "900000"})
-	c, log := startLooking(t, k, topic, true)
+	c, log := startMonitoring(t, k, topic, true)
 	cl := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	var want []string
 	for _, row := range []struct{ key, from, to string }{
@@ -69,7 +70,7 @@ func TestTargetConfigsChangedWhileRunningAreNoticed(t *testing.T) {
 		awaitChanges(t, log, want...)
 	}
 	written := int64(100)
-	for deadline := time.Now().Add(30 * time.Second); ; { // the lane is drained beside the event, and may take one more record
+	for deadline := time.Now().Add(30 * time.Second); ; { // the drain is asynchronous, so the old lane may copy one more record
 		produce(t, cl, &kgo.Record{Topic: topic, Key: []byte("k"), Value: []byte("v"), Timestamp: time.Now().Add(-time.Hour)})
 		written++
 		kafkatest.AwaitRecords(t, k.Bootstrap(), topic+"-copy", written, time.Minute)
@@ -78,32 +79,33 @@ func TestTargetConfigsChangedWhileRunningAreNoticed(t *testing.T) {
 		if last := len(source) - 1; copied[last].Timestamp.Equal(source[last].Timestamp) {
 			break
 		}
-		require.True(t, time.Now().Before(deadline), "the copy does not show the source's time")
+		require.True(t, time.Now().Before(deadline), "the copy does not have the source's timestamp")
 	}
 	caughtUp(t, c, topic)
 	awaitChanges(t, log, want...)
 }
 
-// Nothing was told, and a partition kept sharing one of the target's until its next start (#5).
+// Added target partitions used to be ignored until the next start, so source partitions kept sharing a target
+// partition.
 func TestTargetGrownWhileRunningIsNoticed(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "widened"
 	k.CreateTopic(t, topic, 2, nil)
 	k.CreateTopic(t, topic+"-copy", 1, nil)
-	c, log := startLooking(t, k, topic, false)
+	c, log := startMonitoring(t, k, topic, false)
 	cl := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	_, err := kadm.NewClient(cl).CreatePartitions(t.Context(), 1, topic+"-copy")
 	require.NoError(t, err)
 	awaitChanges(t, log, "topic widened-copy: 2 partitions instead of 1")
 	second := parts(topic, 2)[1]
-	require.Eventually(t, func() bool { return slices.Contains(told(log, second), events.TargetChanged) }, time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return slices.Contains(eventTypes(log, second), events.TargetChanged) }, time.Minute, 20*time.Millisecond)
 	produce(t, cl, &kgo.Record{Topic: topic, Partition: 1, Value: []byte("v")})
 	caughtUp(t, c, topic)
 	copied := kafkatest.Records(t, k.Bootstrap(), topic+"-copy")
 	require.Len(t, copied[0], 100)
 	require.Len(t, copied[1], 1)
-	require.Equal(t, []events.Type{events.TargetChanged}, told(log, second))
+	require.Equal(t, []events.Type{events.TargetChanged}, eventTypes(log, second))
 }
 
 func TestTargetGrownWithItsSourceIsNoWarning(t *testing.T) {
@@ -111,20 +113,21 @@ func TestTargetGrownWithItsSourceIsNoWarning(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "abreast"
 	k.CreateTopic(t, topic, 2, nil)
-	c, log := startLooking(t, k, topic, true)
+	c, log := startMonitoring(t, k, topic, true)
 	admin := kadm.NewClient(k.Client(t))
 	_, err := admin.CreatePartitions(t.Context(), 1, topic)
 	require.NoError(t, err)
 	c.Add(parts(topic, 3)...)
 	awaitCopied(t, c, parts(topic, 3)...)
-	// Its warning shows that the target was looked at since.
+	// The warning for this change proves that the target has been checked again.
 	_, err = admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "compression.type", Value: new("lz4")}}, topic+"-copy")
 	require.NoError(t, err)
 	awaitChanges(t, log, "topic abreast-copy: compression.type is lz4 instead of producer")
 }
 
-// awaitLooks changes a limit of the copy twice, and waits until that is told: then a whole look lies behind the first change.
-func (o *outage) awaitLooks(log *events.Log) {
+// awaitTargetCheck changes a target config twice and waits for both events. A complete check has then run since the
+// first change.
+func (o *outage) awaitTargetCheck(log *events.Log) {
 	o.t.Helper()
 	for _, limit := range []string{"2000000", "3000000"} {
 		_, err := o.targetAdmin().AlterTopicConfigs(o.t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: &limit}}, "orders-copy")
@@ -143,8 +146,8 @@ func (o *outage) targetAdmin() *kadm.Client {
 	return kadm.NewClient(cl)
 }
 
-// startLooking copies to a topic of one partition that it may not grow, and looks at it often.
-func (o *outage) startLooking() *events.Log {
+// startMonitoring copies to a one-partition topic that the route must not grow, and checks the target frequently.
+func (o *outage) startMonitoring() *events.Log {
 	o.t.Helper()
 	_, err := o.targetAdmin().CreateTopic(o.t.Context(), 1, 1, nil, "orders-copy")
 	require.NoError(o.t, err)
@@ -156,30 +159,30 @@ func (o *outage) startLooking() *events.Log {
 	})
 	o.produce(10)
 	c.Add(parts("orders", 1)...)
-	o.exact()
+	o.requireExactCopy()
 	return log
 }
 
 func TestChangedTargetHaltsNoPartitionOfASourceThatHasOutgrownIt(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
-	log := o.startLooking()
+	log := o.startMonitoring()
 	_, err := kadm.NewClient(o.cl).CreatePartitions(t.Context(), 1, "orders")
 	require.NoError(t, err)
-	o.awaitLooks(log)
+	o.awaitTargetCheck(log)
 	o.produce(10)
-	o.exact()
+	o.requireExactCopy()
 }
 
 func TestChangedTargetLosesNoSpillOfASourceThatWasMadeAnew(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
-	log := o.startLooking()
-	o.full.Store(true)
+	log := o.startMonitoring()
+	o.failProduce.Store(true)
 	o.produce(1500)
 	o.awaitSpilled(1500)
-	o.remake()
-	o.awaitLooks(log)
-	o.full.Store(false)
-	o.exact()
+	o.recreateSource()
+	o.awaitTargetCheck(log)
+	o.failProduce.Store(false)
+	o.requireExactCopy()
 }

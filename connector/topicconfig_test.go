@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
-// configLab is a source and a target cluster in memory, and a connector that compares their configs often.
-type configLab struct {
+// configFixture is a source and a target cluster in memory, and a connector that compares their configs often.
+type configFixture struct {
 	t              *testing.T
 	source, target *kfake.Cluster
 	store          offsets.EventReader
@@ -31,9 +31,9 @@ type configLab struct {
 	events         *events.Log
 }
 
-func newConfigLab(t *testing.T) *configLab {
+func newConfigFixture(t *testing.T) *configFixture {
 	t.Helper()
-	l := &configLab{t: t}
+	l := &configFixture{t: t}
 	for _, c := range []**kfake.Cluster{&l.source, &l.target} {
 		var err error
 		*c, err = kfake.NewCluster(kfake.NumBrokers(1))
@@ -44,7 +44,7 @@ func newConfigLab(t *testing.T) *configLab {
 }
 
 // mirror starts the connector with partition 0 of the topic "orders".
-func (l *configLab) mirror(change func(*connector.Config, *handler.Config)) {
+func (l *configFixture) mirror(change func(*connector.Config, *handler.Config)) {
 	l.t.Helper()
 	store, err := bolt.Open(l.t.TempDir())
 	require.NoError(l.t, err)
@@ -59,7 +59,7 @@ func (l *configLab) mirror(change func(*connector.Config, *handler.Config)) {
 	l.connector.Add(parts("orders", 1)...)
 }
 
-func (l *configLab) admin(c *kfake.Cluster) *kadm.Client {
+func (l *configFixture) admin(c *kfake.Cluster) *kadm.Client {
 	l.t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	require.NoError(l.t, err)
@@ -67,14 +67,14 @@ func (l *configLab) admin(c *kfake.Cluster) *kadm.Client {
 	return kadm.NewClient(cl)
 }
 
-func (l *configLab) alter(c *kfake.Cluster, topic, key, value string) {
+func (l *configFixture) alter(c *kfake.Cluster, topic, key, value string) {
 	l.t.Helper()
 	_, err := l.admin(c).AlterTopicConfigs(l.t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
 	require.NoError(l.t, err)
 }
 
 // requireCreated waits for a target topic and checks some of its configs.
-func (l *configLab) requireCreated(topic string, want map[string]string) {
+func (l *configFixture) requireCreated(topic string, want map[string]string) {
 	l.t.Helper()
 	require.Eventually(l.t, func() bool { return l.target.TopicInfo(topic) != nil }, 20*time.Second, 5*time.Millisecond)
 	described, err := l.admin(l.target).DescribeTopicConfigs(l.t.Context(), topic)
@@ -89,7 +89,7 @@ func (l *configLab) requireCreated(topic string, want map[string]string) {
 }
 
 // awaitEvents waits until there are at least n events of a type, and returns all of them.
-func (l *configLab) awaitEvents(kind events.Type, n int) (found []events.Event) {
+func (l *configFixture) awaitEvents(kind events.Type, n int) (found []events.Event) {
 	l.t.Helper()
 	require.True(l.t, l.events.Await(l.t.Context(), 20*time.Second, kind, func() bool {
 		found = nil
@@ -104,7 +104,7 @@ func (l *configLab) awaitEvents(kind events.Type, n int) (found []events.Event) 
 }
 
 // rejectConfig makes the target reject every new topic that sets a key, as a CreateTopicPolicy does.
-func (l *configLab) rejectConfig(key string) {
+func (l *configFixture) rejectConfig(key string) {
 	l.target.ControlKey(int16(kmsg.CreateTopics), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		l.target.KeepControl()
 		req := r.(*kmsg.CreateTopicsRequest)
@@ -122,14 +122,14 @@ func (l *configLab) rejectConfig(key string) {
 }
 
 // denySourceConfigs makes the source reject DescribeConfigs.
-func (l *configLab) denySourceConfigs() {
+func (l *configFixture) denySourceConfigs() {
 	l.source.ControlKey(int16(kmsg.DescribeConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		l.source.KeepControl()
 		req := r.(*kmsg.DescribeConfigsRequest)
 		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
-		for _, asked := range req.Resources {
+		for _, requests := range req.Resources {
 			one := kmsg.NewDescribeConfigsResponseResource()
-			one.ResourceType, one.ResourceName = asked.ResourceType, asked.ResourceName
+			one.ResourceType, one.ResourceName = requests.ResourceType, requests.ResourceName
 			one.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			resp.Resources = append(resp.Resources, one)
 		}
@@ -139,7 +139,7 @@ func (l *configLab) denySourceConfigs() {
 
 func TestCreatedTopicKeepsTheDataOfEveryMergedSourceTopic(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "1000", "retention.bytes": "100"}))
 	require.NoError(t, l.source.CreateTopic("bills", 1, map[string]string{"retention.ms": "5000", "retention.bytes": "200"}))
 	l.mirror(func(_ *connector.Config, h *handler.Config) { // another worker mirrors "bills"
@@ -150,7 +150,7 @@ func TestCreatedTopicKeepsTheDataOfEveryMergedSourceTopic(t *testing.T) {
 
 func TestTopicIsNotCreatedWhenTheSourceConfigsCannotBeRead(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	l.denySourceConfigs()
 	l.mirror(nil)
@@ -160,7 +160,7 @@ func TestTopicIsNotCreatedWhenTheSourceConfigsCannotBeRead(t *testing.T) {
 
 func TestExistingTopicIsMirroredWhenTheSourceConfigsCannotBeRead(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, nil))
 	l.denySourceConfigs()
@@ -171,7 +171,7 @@ func TestExistingTopicIsMirroredWhenTheSourceConfigsCannotBeRead(t *testing.T) {
 
 func TestRejectedConfigIsReportedAndTheOthersAreApplied(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "-1", "compression.type": "zstd"}))
 	l.rejectConfig("compression.type")
 	l.mirror(nil)
@@ -181,7 +181,7 @@ func TestRejectedConfigIsReportedAndTheOthersAreApplied(t *testing.T) {
 
 func TestTopicIsNotCreatedWhenARejectedConfigWouldLoseData(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "-1"}))
 	l.rejectConfig("retention.ms")
 	l.mirror(nil)
@@ -191,7 +191,7 @@ func TestTopicIsNotCreatedWhenARejectedConfigWouldLoseData(t *testing.T) {
 
 func TestConfigConflictIsReportedOncePerChangeOnEitherSide(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "9000"}))
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"retention.ms": "1000"}))
 	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.Share = true })
@@ -213,13 +213,13 @@ func TestConfigConflictIsReportedOncePerChangeOnEitherSide(t *testing.T) {
 	}, 20*time.Second, 5*time.Millisecond)
 }
 
-func (l *configLab) risk() string {
+func (l *configFixture) risk() string {
 	return l.connector.Status().Partitions[0].Risk
 }
 
 func TestPartitionIsAtRiskWhileTheTargetDeletesEarlier(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"cleanup.policy": "compact"}))
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"max.message.bytes": "1000"}))
 	l.mirror(nil)
@@ -237,7 +237,7 @@ func TestPartitionIsAtRiskWhileTheTargetDeletesEarlier(t *testing.T) {
 
 func TestPartitionIsAtRiskUntilTheConfigsHaveBeenCompared(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, nil))
 	var recovered atomic.Bool
@@ -253,7 +253,7 @@ func TestPartitionIsAtRiskUntilTheConfigsHaveBeenCompared(t *testing.T) {
 
 func TestOnlyTheOwnerOfPartitionZeroReportsAConflict(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	require.NoError(t, l.source.CreateTopic("stock", 2, nil))
 	require.NoError(t, l.target.CreateTopic("stock-copy", 2, map[string]string{"retention.ms": "1000"}))
@@ -267,7 +267,7 @@ func TestOnlyTheOwnerOfPartitionZeroReportsAConflict(t *testing.T) {
 
 func TestDeadLetterTopicIsCreatedWithoutRetention(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"max.message.bytes": "500"}))
 	cl, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -282,7 +282,7 @@ func TestDeadLetterTopicIsCreatedWithoutRetention(t *testing.T) {
 
 func TestSlowDescribeConfigsDoesNotDelayTheStart(t *testing.T) {
 	t.Parallel()
-	l := newConfigLab(t)
+	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, nil))
 	slow, respond := context.WithCancel(t.Context())

@@ -14,36 +14,36 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// TestSettingsThatCannotBeReadYet: a partition keeps for its life what it was started with, so a broker that does not know a new topic yet,
-// or is away for a moment, must be asked again. One that refuses to tell is not waited for.
+// A lane keeps the topic configs that it started with. DescribeConfigs must therefore be retried if a broker does not
+// know a new topic yet or is briefly unavailable. An authorization error is not retried.
 func TestSettingsThatCannotBeReadYet(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		resource kmsg.ConfigResourceType
-		fault    *kerr.Error
-		asked    int64 // at least
+		kafkaErr *kerr.Error
+		requests int64 // the minimum number of requests
 	}{
-		"topic unknown yet":  {kmsg.ConfigResourceTypeTopic, kerr.UnknownTopicOrPartition, 2},
-		"broker away":        {kmsg.ConfigResourceTypeBroker, kerr.BrokerNotAvailable, 2},
-		"topic not allowed":  {kmsg.ConfigResourceTypeTopic, kerr.TopicAuthorizationFailed, 1},
-		"broker not allowed": {kmsg.ConfigResourceTypeBroker, kerr.ClusterAuthorizationFailed, 1},
+		"topic not known yet": {kmsg.ConfigResourceTypeTopic, kerr.UnknownTopicOrPartition, 2},
+		"broker unavailable":  {kmsg.ConfigResourceTypeBroker, kerr.BrokerNotAvailable, 2},
+		"topic not allowed":   {kmsg.ConfigResourceTypeTopic, kerr.TopicAuthorizationFailed, 1},
+		"broker not allowed":  {kmsg.ConfigResourceTypeBroker, kerr.ClusterAuthorizationFailed, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "orders-copy"))
 			require.NoError(t, err)
 			t.Cleanup(kc.Close)
-			var asked atomic.Int64
+			var requests atomic.Int64
 			kc.ControlKey(int16(kmsg.DescribeConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
 				kc.KeepControl()
 				req, ok := r.(*kmsg.DescribeConfigsRequest)
 				// The comparison with the source's configs names its keys. It is not under test here.
-				if !ok || req.Resources[0].ResourceType != tc.resource || req.Resources[0].ConfigNames != nil || asked.Add(1) > 1 {
+				if !ok || req.Resources[0].ResourceType != tc.resource || req.Resources[0].ConfigNames != nil || requests.Add(1) > 1 {
 					return nil, nil, false
 				}
 				resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 				one := kmsg.NewDescribeConfigsResponseResource()
-				one.ErrorCode, one.ResourceType, one.ResourceName = tc.fault.Code, tc.resource, req.Resources[0].ResourceName
+				one.ErrorCode, one.ResourceType, one.ResourceName = tc.kafkaErr.Code, tc.resource, req.Resources[0].ResourceName
 				resp.Resources = append(resp.Resources, one)
 				return resp, nil, true
 			})
@@ -59,7 +59,7 @@ func TestSettingsThatCannotBeReadYet(t *testing.T) {
 				return info != nil && info.HighWatermark == 1
 			}, 20*time.Second, 5*time.Millisecond)
 			stop()
-			require.GreaterOrEqual(t, asked.Load(), tc.asked)
+			require.GreaterOrEqual(t, requests.Load(), tc.requests)
 		})
 	}
 }

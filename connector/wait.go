@@ -14,11 +14,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-var errNoLocalPartition = errors.New("no partition of it runs on this worker")
+var errNoLocalPartition = errors.New("none of its partitions is assigned to this worker")
 
-// WaitCaughtUp lists the end offsets of a source topic once. It then waits until at most lag records before them are
-// not acknowledged, or until ctx ends. present is the remaining lag. Only this worker's partitions count in a cluster.
-func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
+// WaitCaughtUp lists the log end offsets of a source topic once. It then waits until at most lag records before those
+// offsets are unacknowledged, or until ctx ends. remainingLag is the number of such records on return. In a cluster,
+// only this worker's partitions count.
+func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (remainingLag int64, ok bool, err error) {
 	meta, err := c.source.Metadata(ctx, topic)
 	if err != nil {
 		return 0, false, fmt.Errorf("source: %w", err)
@@ -46,7 +47,7 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	}
 	for p, end := range ends {
 		if end.Err != nil { // an unknown end offset must not count as reached
-			return 0, false, fmt.Errorf("source: find the end of %s: %w", p, end.Err)
+			return 0, false, fmt.Errorf("source: list the log end offset of %s: %w", p, end.Err)
 		}
 		if acked[p] > end.Offset {
 			return 0, false, &route.TruncatedError{Partition: p, Checkpoint: acked[p], End: end.Offset}
@@ -54,12 +55,12 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	}
 	b := &backlog{c: c, id: source.ID, ends: ends}
 	c.waits.Wait(ctx, 0, func() bool { return b.count(lag) <= lag }, topic)
-	if present = b.count(math.MaxInt64); present > lag {
-		return present, false, nil
+	if remainingLag = b.count(math.MaxInt64); remainingLag > lag {
+		return remainingLag, false, nil
 	}
 	// An idle partition notices a target loss only at the next periodic check. A wait must not succeed in the meantime.
 	err = c.targetLoss.Confirm(ctx, c.acknowledgedPositions(leaders), leaders)
-	return present, err == nil, err
+	return remainingLag, err == nil, err
 }
 
 // ackedOffsetLocked returns the acknowledged source offset of a partition in the topic with this ID, or 0.
@@ -89,7 +90,7 @@ type backlog struct {
 	c       *Connector
 	id      route.TopicID
 	ends    map[route.Partition]wire.ListedOffset
-	slowest route.Partition // it alone exceeded the limit at the last count
+	slowest route.Partition // the partition whose lag exceeded the limit at the last count
 }
 
 // count returns the number of records, or any number above limit if there are more than that. It runs at every

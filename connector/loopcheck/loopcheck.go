@@ -23,9 +23,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Config is how a Checker waits.
+// Config configures a Checker.
 type Config struct {
-	Interval time.Duration // between reviews, which notice loops that other routes have closed or opened
+	Interval time.Duration // between reviews, which detect loops that other routes have created or removed
 	Wait     time.Duration // how long a new partition waits for its check before it starts unchecked
 	Drop     bool          // omit looping batches instead of rejecting the topic
 }
@@ -38,7 +38,7 @@ type Deps struct {
 	ProducerID func(context.Context) (offsets.Route, error)
 	// Assigned returns the source topics of this worker. It is called with the Checker's lock held.
 	Assigned func() map[string]bool
-	// StopRejected stops the running partitions of the topics in Watch.Refused.
+	// StopRejected stops the running partitions of the topics in Watch.Rejected.
 	StopRejected func(context.Context)
 	// Wake requests another start attempt, because a step has finished or a wait has expired. It must not block.
 	Wake func()
@@ -57,7 +57,7 @@ const (
 type progress struct {
 	target          string
 	requested, done Step
-	deadline        time.Time // when the topic stops waiting; zero until it begins to wait
+	deadline        time.Time // when the topic stops waiting; zero until it starts to wait
 }
 
 // Checker runs the loop checks of one route on one worker. It is safe for concurrent use.
@@ -72,7 +72,7 @@ type Checker struct {
 	topics map[string]*progress // by source topic
 }
 
-// New does no I/O.
+// New returns a Checker. It does no I/O.
 func New(cfg Config, deps Deps) *Checker {
 	return &Checker{
 		cfg: cfg, deps: deps, queued: make(chan struct{}, 1), newIDs: make(chan struct{}, 1), topics: map[string]*progress{},
@@ -244,8 +244,8 @@ func (c *Checker) review(ctx context.Context) {
 	c.storeRejected(ctx, checked)
 }
 
-// withProducerID takes the route's producer ID if there is none yet, so that a topic's first marker has the ID before the
-// first record is written. After a loss of the checkpoints, the ID shows which records are the route's.
+// withProducerID allocates the route's producer ID if there is none yet, so that a topic's first marker has the ID
+// before the first record is written. If the checkpoints are lost later, the ID identifies the route's records.
 func (c *Checker) withProducerID(ctx context.Context, ends loops.Ends) loops.Ends {
 	if ends.Producer >= 0 {
 		return ends

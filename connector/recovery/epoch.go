@@ -31,7 +31,7 @@ func (d *decision) bumpEpoch(ctx context.Context) error {
 		return halt.StoreError("load checkpoint", err)
 	}
 	if !stored[d.source].Equal(d.at) { // another worker has just started that epoch
-		return fmt.Errorf("begin a new epoch of %s: %w", d.source, offsets.ErrConflict)
+		return fmt.Errorf("start a new producer epoch for %s: %w", d.source, offsets.ErrConflict)
 	}
 	return halt.Errorf("the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
 		"is probably from an old backup: restore the newest state, or run `causeway partitions reset --to target`",
@@ -47,7 +47,7 @@ func (d *decision) overrideEpoch(ctx context.Context) error {
 	return d.storeEpoch(ctx)
 }
 
-// chooseEpoch gives d.next a producer ID and epoch that the target partition has not seen.
+// chooseEpoch sets a producer ID and epoch in d.next that the target partition has not seen.
 func (d *decision) chooseEpoch(ctx context.Context) (err error) {
 	known := d.next.ProducerID >= 0
 	if known && d.next.ProducerID == d.at.ProducerID {
@@ -93,7 +93,7 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 		err = d.deps.Store.Begin(ctx, &d.at, d.next)
 	}
 	if err != nil {
-		return fmt.Errorf("begin a new epoch of %s: %w", d.source, err)
+		return fmt.Errorf("start a new producer epoch for %s: %w", d.source, err)
 	}
 	for _, run := range d.onStored {
 		run()

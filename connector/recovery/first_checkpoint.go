@@ -70,7 +70,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	if len(written) > 0 { // findLostCheckpoints can miss an earlier copy, for example one that retention has deleted
 		a.deps.Events.Emit(events.Event{
 			Type: events.DuplicatesPossible, Severity: events.Warning, Topic: a.pair.Mapping.Source,
-			Message: "partitions start without a checkpoint on a target that was written to before; no records of this route were found there",
+			Message: "partitions are starting without a checkpoint on a non-empty target; no records of this route were found there",
 			Reason:  fmt.Sprintf("%d partitions, such as %s", len(written), written[0]),
 		})
 	}
@@ -153,7 +153,7 @@ func (a *attempt) allSourcePartitions() []route.Partition {
 // firstProducerID returns the producer ID of a partition that has none and whose target ends at targetEnd.
 //
 // The route's own ID is used only for a log that was never written to. Any other log may know that ID from a checkpoint
-// that has since been deleted. The broker would then reject sequence 0 for ever, or drop a new batch as a duplicate.
+// that has since been deleted. The broker would then reject sequence 0 forever, or drop a new batch as a duplicate.
 func (a *attempt) firstProducerID(ctx context.Context, p route.Partition, targetEnd route.Offset) (int64, error) {
 	switch {
 	case a.pair.SharesTarget(p): // a target partition tracks only one sequence for each producer ID

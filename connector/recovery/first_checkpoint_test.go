@@ -43,7 +43,7 @@ func TestStartAtATimeSkipsNoRecordThatIsAppendedMeanwhile(t *testing.T) {
 	end := len(times[old])
 	found, err = offsetsAt(t.Context(), list, map[route.Partition]int32{old: 0}, now+1, true)
 	require.NoError(t, err)
-	require.Equal(t, route.Offset(end), found[old].Offset, "nothing is as new")
+	require.Equal(t, route.Offset(end), found[old].Offset, "no record is that recent, so the end offset is used")
 }
 
 // A broker may omit the cluster ID. The stored ID must stay, or a wrong bootstrap address would no longer be noticed.

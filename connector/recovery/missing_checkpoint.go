@@ -42,7 +42,7 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 	for _, p := range parts {
 		switch {
 		case p.targetEnd > 0 && a.cfg.StartAtTarget:
-			lost(p, "its target partition was written to")
+			lost(p, "its target partition is not empty")
 		case p.targetEnd > 0: // all searches run at the same time
 			searched = append(searched, p)
 			a.startSearch(ctx, p.Partition, searchEvidence, func(ctx context.Context, s *targetSearcher) (searchResult, error) {

@@ -166,7 +166,7 @@ func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
 	}
 	logger := d.deps.Log.With("topic", d.target.Topic, "partition", d.target.Partition, "records", int64(prefix))
 	if err != nil {
-		logger.Warn("failed to delete records that reached the target before the resend; they will be stored twice", "err", err)
+		logger.Warn("failed to delete records that reached the target before the resend; they will be stored twice", "error", err)
 	} else {
 		logger.Info("deleted records that reached the target before the resend; they will be copied again in order")
 	}

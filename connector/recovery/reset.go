@@ -17,8 +17,8 @@ type Reset struct {
 	// From is the producer epoch in which an earlier attempt of the same reset found the partition. If the partition is in
 	// another epoch now, that attempt has succeeded.
 	From *control.Epoch
-	// Note, if set, stores From before anything is changed, so that an interrupted reset is not applied twice. An error
-	// ends the reset.
+	// SaveFrom, if set, persists From before anything is changed, so that an interrupted reset is not applied twice. An
+	// error from it cancels the reset.
 	Note func(ctx context.Context, from control.Epoch) error
 }
 
@@ -26,8 +26,8 @@ type Reset struct {
 type ResetRequest struct {
 	Reset
 
-	// Result receives nil when the new checkpoint is stored, an error that ResetRejected accepts, or the error of Note.
-	// Other errors are retried. It needs a buffer of 1.
+	// Result receives nil when the new checkpoint is stored, an error that ResetRejected accepts, or the error of
+	// SaveFrom. Other errors are retried. It needs a buffer of 1.
 	Result chan error
 }
 
@@ -39,10 +39,10 @@ type RangeError struct {
 
 // Error names the offset and the range.
 func (e *RangeError) Error() string {
-	return fmt.Sprintf("to: %d: must be from %d to %d, which is what the source has", e.To, e.Start, e.End)
+	return fmt.Sprintf("to: %d: must be from %d to %d, the offset range of the source partition", e.To, e.Start, e.End)
 }
 
-// ResetRejected reports whether err means that a reset names no valid position. Retrying it is useless.
+// ResetRejected reports whether err means that the offset of a reset is invalid. Such a reset must not be retried.
 func ResetRejected(err error) bool {
 	_, outside := errors.AsType[*RangeError](err)
 	_, unmatched := errors.AsType[*NoMatchError](err)
@@ -70,7 +70,7 @@ func (d *decision) decide(ctx context.Context) error {
 	}
 	if err := d.locateReset(ctx, request.To); ResetRejected(err) {
 		d.deps.Events.EmitStored(d.event(events.CheckpointOverridden, events.Warning,
-			"reset rejected; the position is unchanged", err.Error()))
+			"reset rejected; the checkpoint is unchanged", err.Error()))
 		return resumeInstead(err)
 	} else if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (d *decision) decide(ctx context.Context) error {
 	return err
 }
 
-// locateReset moves d.next to the position of a reset.
+// locateReset moves d.next to the offset of a reset.
 func (d *decision) locateReset(ctx context.Context, to control.Place) error {
 	if to.IsTarget() {
 		err := d.seekAfterTarget(ctx)
@@ -132,16 +132,16 @@ func (d *decision) resetOffset(ctx context.Context, to control.Place) (route.Off
 // storeReset reports which records the reset skips or repeats, and then stores d.next.
 func (d *decision) storeReset(ctx context.Context, to control.Place) error {
 	was, now := d.at.SourceOffset, d.next.SourceOffset
-	reason := fmt.Sprintf("reset to %s; it was %d", to, was)
+	reason := fmt.Sprintf("reset to %s; the previous offset was %d", to, was)
 	reports := []events.Event{
-		d.event(events.CheckpointOverridden, events.Warning, "an operator has set the position", reason).Range(now, now),
+		d.event(events.CheckpointOverridden, events.Warning, "an operator reset the checkpoint", reason).Range(now, now),
 	}
 	switch {
 	case was < 0: // nothing was copied yet, and the start offset was not known
-	case to.IsTarget(): // the target has everything before the new position and nothing after it
+	case to.IsTarget(): // the target has exactly the records before the new offset
 	case now > was:
 		reports = append(reports, d.event(events.RangeSkipped, events.Error,
-			"an operator has set the position past records that were not copied", reason).Range(was, now-1))
+			"an operator reset the checkpoint past records that were not copied", reason).Range(was, now-1))
 	case now < was:
 		reports = append(reports, d.recopyEvent(reason))
 	case !d.at.Clean || d.at.TargetOffset != d.next.TargetOffset: // a checkpoint from a backup can be clean and out of date

@@ -25,7 +25,7 @@ import (
 // Config is the part of a route's configuration that decides where partitions resume.
 type Config struct {
 	Worker        string
-	SourceCluster string // its name, for the headers of dead letters
+	SourceCluster string // the cluster name, for the headers of dead letters
 	// StartAt is the ListOffsets timestamp at which the partitions of the route's first discovery start.
 	StartAt int64
 	// StartAtTarget lets a partition without a checkpoint resume after the last record of its target partition.
@@ -34,11 +34,12 @@ type Config struct {
 	DropLoops     bool // the route omits batches that another route has copied to the source
 	On            mirror.Policies
 	DeadLetter    string // the pattern for deadletter.Topic
-	// SearchValidity is how long the result of a log search is reused at least, and SearchRetry how long its error is.
+	// SearchValidity is the minimum time for which the result of a log search is reused. SearchRetry is the time after
+	// which a failed search is repeated.
 	SearchValidity, SearchRetry time.Duration
 }
 
-// Deps are what a Resolver reads and writes.
+// Deps are the dependencies of a Resolver.
 type Deps struct {
 	Log            hclog.Logger
 	Events         *events.Log
@@ -98,8 +99,8 @@ type Resolver struct {
 	histories map[route.Partition]*history
 }
 
-// history is what earlier attempts have done for a partition before they failed to store its checkpoint. The next
-// attempt must not do it again. Only the goroutine that resolves the partition's topic uses it.
+// history records the side effects of earlier attempts that failed before they stored a partition's checkpoint. The
+// next attempt must not repeat them. Only the goroutine that resolves the partition's topic uses it.
 type history struct {
 	eventKey   string // identifies the last events
 	deadLetter string // identifies the last record that was written to the dead-letter topic
@@ -108,7 +109,7 @@ type history struct {
 	unresolvedErr  error
 }
 
-// New does no I/O.
+// New returns a Resolver. It does no I/O.
 func New(cfg Config, deps Deps) *Resolver {
 	return &Resolver{
 		cfg: cfg, deps: deps, searchSlots: make(chan struct{}, concurrentSearches),
@@ -254,7 +255,7 @@ func (r *Resolver) CheckClusters(ctx context.Context, source, target string) (of
 	}
 	next := stored
 	next.SourceCluster, next.TargetCluster = cmp.Or(source, stored.SourceCluster), cmp.Or(target, stored.TargetCluster)
-	const mismatch = "%s: the positions are of cluster %s, the brokers belong to cluster %s"
+	const mismatch = "%s: the checkpoints belong to cluster %s, but the brokers belong to cluster %s; check the bootstrap servers"
 	switch {
 	case stored.SourceCluster != "" && stored.SourceCluster != next.SourceCluster:
 		return stored, halt.Errorf(mismatch, "source", stored.SourceCluster, source)

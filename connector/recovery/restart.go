@@ -86,7 +86,7 @@ func (d *decision) skipRecord(ctx context.Context, restart mirror.Anew) error {
 	if restart.Record != nil {
 		topic := deadletter.Topic(d.cfg.DeadLetter, d.source.Topic)
 		if topic == d.target.Topic {
-			return halt.Errorf("dead_letter.topic: %s is the target topic itself", topic)
+			return halt.Errorf("dead_letter.topic: %s is the target topic; choose another name", topic)
 		}
 		if h := d.history(); h.deadLetter != key {
 			letter, err := deadletter.Make(restart.Record, deadletter.Origin{
@@ -100,7 +100,7 @@ func (d *decision) skipRecord(ctx context.Context, restart mirror.Anew) error {
 			}
 			h.deadLetter = key
 		}
-		reason += "; it is on topic " + topic
+		reason += "; the record was written to dead-letter topic " + topic
 	}
 	d.emitOnce(key, d.event(events.RangeSkipped, events.Error, "skipped a record that the target rejects", reason))
 	d.next.SourceOffset, d.next.LeaderEpoch = restart.At+1, restart.LeaderEpoch

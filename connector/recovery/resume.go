@@ -35,7 +35,7 @@ func (d *decision) resume(ctx context.Context) error {
 	case d.at.SourceTopicID.Differs(d.pair.Source.ID):
 		err = d.sourceRecreated(ctx)
 	case moved:
-		reason := fmt.Sprintf("the target topic has %d partitions now: it goes to partition %d instead of %d",
+		reason := fmt.Sprintf("the target topic now has %d partitions, so this partition is copied to partition %d instead of %d",
 			len(d.pair.Target.Partitions), d.target.Partition, was.target)
 		d.emitWhenStored(d.event(events.TargetChanged, events.Warning,
 			"new records are copied to another target partition; earlier records stay where they are", reason))
@@ -91,7 +91,7 @@ func staleTopicIDError(side, topic string, id route.TopicID) error {
 func (d *decision) targetRecreated(ctx context.Context) error {
 	id := d.pair.Target.ID
 	if d.cfg.On.TargetLost == mirror.Halt {
-		return d.haltWithEvent("target topic ID "+id.String(), events.TargetChanged, "the target topic has another ID than the checkpoint",
+		return d.haltWithEvent("target topic ID "+id.String(), events.TargetChanged, "the target topic's ID differs from the ID in the checkpoint",
 			fmt.Errorf("target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or the mapping was changed "+
 				"and %s was copied to another topic before; undo that, or copy it again: causeway partitions reset --to earliest",
 				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic))

@@ -15,7 +15,7 @@ const (
 	concurrentSearches = 4
 	// searchWait is how long the start of a topic waits for its searches. Most finish sooner and need no second attempt.
 	searchWait = time.Second
-	// searchBackoff is how many times its own duration the result of a search stays valid.
+	// searchBackoff limits the cost of repeated searches: a result stays valid for this multiple of the search time.
 	searchBackoff = 10
 )
 
@@ -84,14 +84,14 @@ func (a *attempt) startSearch(ctx context.Context, p *Partition, kind searchKind
 			s.err = ctx.Err()
 			return
 		}
-		began := time.Now()
+		started := time.Now()
 		var searcher *targetSearcher
 		if searcher, s.err = a.newSearcher(ctx, p.Source); s.err == nil {
 			s.result, s.err = run(ctx, searcher)
 		}
 		validFor := a.cfg.SearchRetry // after an error that a retry may fix
 		if s.err == nil || s.halts() {
-			validFor = max(a.cfg.SearchValidity, searchBackoff*time.Since(began))
+			validFor = max(a.cfg.SearchValidity, searchBackoff*time.Since(started))
 		}
 		s.expires = time.Now().Add(validFor)
 	})

@@ -23,12 +23,12 @@ import (
 
 var (
 	// ErrLost means that the target appears to have lost records. The cause can also be a broker with stale metadata.
-	ErrLost = errors.New("it no longer has all records that it acknowledged")
+	ErrLost = errors.New("the target no longer has all records that it acknowledged")
 	// ErrRecreated is the ErrLost of a topic that has a new topic ID.
 	ErrRecreated = fmt.Errorf("was recreated: %w", ErrLost)
 )
 
-// Position is what the target has acknowledged of one source partition.
+// Position holds the acknowledged source and target offsets of one partition.
 type Position struct {
 	Source, Target       route.Partition
 	TargetID             route.TopicID

@@ -153,7 +153,7 @@ func (m *Manager) RaiseLimit(ctx context.Context, target string, now Snapshot, s
 	}
 	m.mu.Unlock()
 	if err := m.deps.TargetAdmin.SetTopicConfig(ctx, target, maxMessageBytes, raised); err != nil {
-		m.deps.Log.Warn("failed to raise the target topic's size limit", "topic", target, "max_message_bytes", raised, "err", err)
+		m.deps.Log.Warn("failed to raise the target topic's size limit", "topic", target, "max_message_bytes", raised, "error", err)
 		return
 	}
 	m.deps.Events.Emit(events.Of(source, events.TargetChanged, events.Warning, "the target topic's max.message.bytes was raised").

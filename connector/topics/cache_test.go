@@ -13,7 +13,7 @@ func TestBatchLimitIsTheLeastThatTheTopicSets(t *testing.T) {
 		want   int
 	}{
 		"not known":      {nil, 0},
-		"no number":      {map[string]string{"max.message.bytes": "x"}, 0},
+		"not a number":   {map[string]string{"max.message.bytes": "x"}, 0},
 		"batches":        {map[string]string{"max.message.bytes": "1048588", "segment.bytes": "1073741824"}, 1048588},
 		"small segments": {map[string]string{"max.message.bytes": "1048588", "segment.bytes": "1048576"}, 1048576},
 	} {

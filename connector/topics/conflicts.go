@@ -30,7 +30,7 @@ type ConflictMonitor struct {
 	risks    map[string]string      // by source topic
 }
 
-// NewConflictMonitor does no I/O.
+// NewConflictMonitor returns a ConflictMonitor. It does no I/O.
 func NewConflictMonitor(m *Manager, assigned func() Assignment) *ConflictMonitor {
 	return &ConflictMonitor{manager: m, assigned: assigned, byTarget: map[string]configState{}, risks: map[string]string{}}
 }
@@ -251,6 +251,6 @@ func (m *Manager) reportConflicts(ctx context.Context, reports []events.Event) {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)
 	defer cancel()
 	if err := m.deps.Events.Flush(ctx); err != nil { // an idle topic has no commit that would flush them
-		m.deps.Log.Warn("failed to store events; retrying with the next commit", "err", err)
+		m.deps.Log.Warn("failed to store events; retrying with the next commit", "error", err)
 	}
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-// Config is how a Manager treats target topics.
+// Config configures a Manager.
 type Config struct {
 	Create            bool  // create missing topics and add missing partitions
 	ReplicationFactor int16 // of created topics; 0 means the target's default
@@ -53,7 +53,7 @@ type Manager struct {
 	cache map[string]*cachedTopic // by target topic; guarded by mu
 }
 
-// NewManager does no I/O.
+// NewManager returns a Manager. It does no I/O.
 func NewManager(cfg Config, deps Deps) *Manager {
 	m := &Manager{cfg: cfg, deps: deps, cache: map[string]*cachedTopic{}}
 	m.SetSelection(&cfg.Selection)
@@ -77,7 +77,7 @@ func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Met
 			missing[name] = append(missing[name], p.Mapping.Source)
 		case m.cfg.Create: // if this fails, the alignment decides whether the topic can start
 			if p.growErr = m.deps.TargetAdmin.CreatePartitions(ctx, name, want); p.growErr != nil {
-				m.deps.Log.Warn("failed to add partitions to the target topic", "topic", name, "partitions", want, "err", p.growErr)
+				m.deps.Log.Warn("failed to add partitions to the target topic", "topic", name, "partitions", want, "error", p.growErr)
 			}
 			changed = changed || p.growErr == nil
 		}
@@ -142,7 +142,8 @@ func (m *Manager) create(ctx context.Context, policy topicconfig.Policy, specs [
 	return failed
 }
 
-// creationError halts if the target rejects the request itself, for example for a name that collides with another.
+// creationError wraps a CreateTopics error. The partition halts if the error is permanent, for example a name
+// collision.
 func creationError(cause error) error {
 	err := fmt.Errorf("create target topic: %w", cause)
 	if rejected(cause) {
@@ -179,7 +180,7 @@ func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Meta
 	slices.Sort(existing)
 	configs, configErr := m.deps.TargetAdmin.TopicConfigs(ctx, slices.Compact(existing)...)
 	if configErr != nil && !retriable(configErr) {
-		m.deps.Log.Warn("failed to read the configs of target topics", "err", configErr)
+		m.deps.Log.Warn("failed to read the configs of target topics", "error", configErr)
 	}
 	expiration, err := m.idExpiration(ctx)
 	if err != nil {
@@ -231,7 +232,7 @@ func (m *Manager) idExpiration(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	if err != nil {
-		m.deps.Log.Warn("failed to read the target's broker config", "err", err)
+		m.deps.Log.Warn("failed to read the target's broker config", "error", err)
 	} else if ms, err := strconv.ParseInt(config["producer.id.expiration.ms"], 10, 64); err == nil && ms > 0 {
 		return time.Duration(ms) * time.Millisecond, nil
 	}

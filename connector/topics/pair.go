@@ -55,5 +55,5 @@ func Leader(topic wire.TopicMetadata, p route.Partition) (int32, error) {
 			return q.Leader, nil
 		}
 	}
-	return 0, halt.Errorf("%s: the topic has %d partitions", p, len(topic.Partitions))
+	return 0, halt.Errorf("partition %s does not exist: the topic has %d partitions", p, len(topic.Partitions))
 }

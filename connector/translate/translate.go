@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Translation is where a consumer continues on the target if it would read the source from Offset.
+// Translation is the target offset at which a consumer resumes if its next source offset is Offset.
 type Translation struct {
 	Source route.Partition
 	Offset route.Offset // on the source
@@ -40,8 +40,8 @@ type Translator struct {
 	DropLoops      bool // the route omits batches that another route has copied to the source
 }
 
-// Translate translates an offset of source, which is copied to target. If the logs allow no translation, the result
-// says why. The errors are those of the brokers and the store.
+// Translate translates an offset of source, which is copied to target. If the offset cannot be translated, the result
+// includes the reason. Errors come from the brokers or the store.
 func (t Translator) Translate(ctx context.Context, source, target route.Partition, at route.Offset) (Translation, error) {
 	out := Translation{Source: source, Offset: at, Target: target, TargetOffset: route.NoOffset}
 	err := t.fill(ctx, &out)
@@ -60,7 +60,7 @@ func (t Translator) fill(ctx context.Context, out *Translation) error {
 	}
 	from, stored := known[p]
 	if !stored || from.Foreign {
-		return untranslatable("nothing of the partition was copied yet")
+		return untranslatable("no records of the partition have been copied yet")
 	}
 	topic, err := t.Handler.Topic(p.Topic)
 	if err != nil {
@@ -98,7 +98,7 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 		out.TargetOffset, out.Exact = end, l.confirmed && at == l.from.SourceOffset
 		return nil
 	case at < l.source.Start:
-		return untranslatable("the source has deleted it: its first offset is %d", l.source.Start)
+		return untranslatable("the source has deleted that offset: its log start offset is %d", l.source.Start)
 	}
 	first, digest, err := l.source.First(ctx, out.Offset, l.from.SourceOffset)
 	if err != nil {

@@ -31,7 +31,7 @@ type Lists struct {
 type Source struct {
 	// Topics are the names of its topics, sorted. Internal topics may be omitted.
 	Topics []string
-	// Refusal returns why one of the topics is not mirrored, or "" if it is mirrored.
+	// SkipReason returns why one of the topics is not mirrored, or "" if it is mirrored.
 	Refusal func(topic string) string
 }
 

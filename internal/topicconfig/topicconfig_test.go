@@ -123,7 +123,7 @@ func TestConflicts(t *testing.T) {
 		"table in a compacted and deleting topic": {
 			sources: compact, target: "cleanup.policy=compact,delete", key: "cleanup.policy", effect: deletes,
 		},
-		"table kept for ever":      {sources: compact, target: "retention.ms=-1", key: "cleanup.policy", effect: topicconfig.KeepsMore},
+		"table kept forever":       {sources: compact, target: "retention.ms=-1", key: "cleanup.policy", effect: topicconfig.KeepsMore},
 		"log in a compacted topic": {target: compact, key: "cleanup.policy", effect: deletes},
 		"order of policies":        {sources: "cleanup.policy=delete,compact", target: "cleanup.policy=compact,delete"},
 		"tombstones":               {sources: compact, target: compact + "delete.retention.ms=1", key: "delete.retention.ms", effect: deletes},

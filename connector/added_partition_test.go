@@ -13,7 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// `start: latest` leaves out what a topic held when it was found; a partition that it gets later has nothing that may be left out.
+// `start: latest` skips only the records that a topic had when it was discovered. A partition that is added later is
+// copied from its start.
 func TestPartitionAddedLaterIsCopiedWhole(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -40,9 +41,9 @@ func TestPartitionAddedLaterIsCopiedWhole(t *testing.T) {
 	target, _ := ends.Lookup(topic+"-copy", 1)
 	require.Positive(t, source.Offset)
 	require.Equal(t, source.Offset, target.Offset)
-	whole, _ := ends.Lookup(topic, 0)
-	behind, _ := ends.Lookup(topic+"-copy", 0)
-	require.Equal(t, whole.Offset-100, behind.Offset)
+	source0, _ := ends.Lookup(topic, 0)
+	target0, _ := ends.Lookup(topic+"-copy", 0)
+	require.Equal(t, source0.Offset-100, target0.Offset)
 }
 
 func awaitCopied(t *testing.T, c *connector.Connector, parts ...route.Partition) {

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// A target whose max.message.bytes was lowered while the partition ran refused its batches until the process was started again. One whose segments
-// are smaller than that refused them for ever.
+// After max.message.bytes was lowered, the target rejected the batches of a running partition until the process was
+// restarted. A target whose segment.bytes was below max.message.bytes rejected them forever.
 func TestBatchesAreSplitToWhatTheTargetTakesNow(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

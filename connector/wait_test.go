@@ -13,7 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A worker that has one of a topic's partitions is asked to wait: the records of the other one are another worker's, and would never be seen.
+// A worker that owns one partition of a topic must wait only for that partition, because another worker copies the
+// rest.
 func TestWaitOnAWorkerCountsItsShare(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "others"))
@@ -30,13 +31,13 @@ func TestWaitOnAWorkerCountsItsShare(t *testing.T) {
 		require.NoError(t, c.Online(t.Context(), route.Partition{Topic: "orders"}))
 		awaitCopied(t, c, route.Partition{Topic: "orders"})
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		present, ok, err := c.WaitCaughtUp(ctx, "orders", 0)
+		remainingLag, ok, err := c.WaitCaughtUp(ctx, "orders", 0)
 		cancel()
 		require.NoError(t, err)
-		require.Equal(t, share, ok, "share %v, %d behind", share, present)
+		require.Equal(t, share, ok, "share %v, %d behind", share, remainingLag)
 		_, _, err = c.WaitCaughtUp(t.Context(), "others", 1)
 		if share {
-			require.ErrorContains(t, err, "no partition of it runs on this worker")
+			require.ErrorContains(t, err, "none of its partitions is assigned to this worker")
 		} else {
 			require.NoError(t, err)
 		}

@@ -17,22 +17,22 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
-// cutStore is a store that is lost after its first beginning.
-type cutStore struct {
+// interruptedStore stores only the first checkpoint of the first BeginAll, and fails every call of BeginAll.
+type interruptedStore struct {
 	offsets.Store
 
-	begun atomic.Int64
+	calls atomic.Int64
 }
 
-func (s *cutStore) BeginAll(ctx context.Context, all []offsets.Beginning) error {
-	if s.begun.Add(1) > 1 {
+func (s *interruptedStore) BeginAll(ctx context.Context, all []offsets.Beginning) error {
+	if s.calls.Add(1) > 1 {
 		return errors.New("cut")
 	}
 	return errors.Join(s.Store.BeginAll(ctx, all[:1]), errors.New("cut"))
 }
 
-// TestStartCutBetweenFirstCheckpointsStillStartsAtLatest: with `start: latest`, what a topic of the first discovery held stays away, also
-// when the process ended after it had stored the first checkpoint of one partition and not yet of the other.
+// With `start: latest`, the existing records of a topic in the first discovery are skipped, even if the process stopped
+// after storing the first checkpoint of only one of its partitions.
 func TestStartCutBetweenFirstCheckpointsStillStartsAtLatest(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "later"))
@@ -53,10 +53,10 @@ func TestStartCutBetweenFirstCheckpointsStillStartsAtLatest(t *testing.T) {
 	r := offsets.NoRoute()
 	r.Discovered, r.FirstTopics = true, map[string]int32{"orders": 2}
 	require.NoError(t, store.SaveRoute(t.Context(), r))
-	cut := &cutStore{Store: store}
-	c, stop := startOn(t, kc.ListenAddrs(), kc.ListenAddrs(), cut, latest)
+	interrupted := &interruptedStore{Store: store}
+	c, stop := startOn(t, kc.ListenAddrs(), kc.ListenAddrs(), interrupted, latest)
 	c.Add(parts("orders", 2)...)
-	require.Eventually(t, func() bool { return cut.begun.Load() > 1 }, 20*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return interrupted.calls.Load() > 1 }, 20*time.Second, 5*time.Millisecond)
 	stop()
 
 	c, stop = start(t, kc.ListenAddrs(), kc.ListenAddrs(), state, latest)
@@ -75,5 +75,5 @@ func TestStartCutBetweenFirstCheckpointsStillStartsAtLatest(t *testing.T) {
 	awaitTarget("later-copy", 0, 1)
 	stop()
 	require.Equal(t, int64(1), kc.PartitionInfo("orders-copy", 0).HighWatermark)
-	require.Equal(t, int64(1), kc.PartitionInfo("orders-copy", 1).HighWatermark, "the record from before the first discovery's start stays away")
+	require.Equal(t, int64(1), kc.PartitionInfo("orders-copy", 1).HighWatermark, "the record from before the first discovery must be skipped")
 }

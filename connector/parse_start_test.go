@@ -8,7 +8,8 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 )
 
-// The last milliseconds before 1970 are what brokers take for words: a start at 23:59:59.999 of 1969 was "latest", and nothing there was copied.
+// Negative ListOffsets timestamps have special meanings. A start time of 1969-12-31T23:59:59.999Z was sent as -1, which
+// means latest, so existing records were skipped.
 func TestStartBefore1970IsNotLatest(t *testing.T) {
 	t.Parallel()
 	for start, want := range map[string]int64{

@@ -13,13 +13,14 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// A broker counts the age of a producer id by the timestamp of its last batch, not by when that was written. Of records that were old when they were
-// copied it forgets ours at its next look, however lately it acknowledged them, and the partition stood still as if the target had lost something.
+// A broker expires a producer ID by the timestamp of its last batch, not by the time of the append. If the copied
+// records are old, the route's ID expires at the next check, even right after an acknowledgement. That must not be
+// mistaken for data loss on the target.
 func TestRecordsOlderThanProducerIDsAreGoneOnFromAfterARestart(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Heap: "256m", Config: map[string]string{
-		"producer.id.expiration.check.interval.ms": "200", // the expiration itself is the default, a day
+		"producer.id.expiration.check.interval.ms": "200", // the expiration time keeps its default of one day
 	}})
 	const topic = "aged"
 	k.CreateTopic(t, topic, 1, nil)
@@ -41,7 +42,7 @@ func TestRecordsOlderThanProducerIDsAreGoneOnFromAfterARestart(t *testing.T) {
 		require.Eventually(t, func() bool {
 			known, err := kadm.NewClient(cl).DescribeProducers(t.Context(), set)
 			return err == nil && len(known[topic+"-copy"].Partitions[0].ActiveProducers) == 0
-		}, 30*time.Second, 50*time.Millisecond, "the broker still knows the id")
+		}, 30*time.Second, 50*time.Millisecond, "the broker has not expired the producer ID")
 	}
 	equal(t, k, topic)
 }

@@ -21,8 +21,8 @@ func modulo(cfg *connector.Config, h *handler.Config) {
 	cfg.CreateTopics, h.PartitionMismatch = false, handler.Modulo
 }
 
-// A source that grew beyond a target which may not be grown lost records: two of its partitions met in one of the target's, the first of which had
-// been alone at its start, and a broker stores one of two batches of a partition in a request.
+// Records were lost when the source topic grew beyond a target topic that must not grow. Two source partitions then
+// shared a target partition, and one Produce request had two batches for it. The broker appends only one of them.
 func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -42,7 +42,7 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	require.NoError(t, err)
 	cl := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(4096), kgo.ProducerLinger(0))
 	value := make([]byte, 500)
-	require.Eventually(t, func() bool { // until the brokers know the new one
+	require.Eventually(t, func() bool { // until the brokers know the new partition
 		return cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 1, Value: value}).FirstErr() == nil
 	}, 20*time.Second, 50*time.Millisecond)
 	c.Add(added)
@@ -61,8 +61,9 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	require.Equal(t, a.Offset+b.Offset, copied.Offset)
 }
 
-// A target that was grown after its source stopped the partitions which went to others of it before: their checkpoints' target offsets and sequences
-// were taken for the new partition's, which seemed to have lost all that.
+// After partitions were added to the target topic, a source partition was mapped to another target partition and
+// halted. The target offset and sequence in its checkpoint were compared with the new partition, which looked like data
+// loss.
 func TestPartitionGoesOnInAnotherPartitionOfAGrownTarget(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "orders-copy"))
@@ -73,7 +74,7 @@ func TestPartitionGoesOnInAnotherPartitionOfAGrownTarget(t *testing.T) {
 	t.Cleanup(cl.Close)
 	both := parts("orders", 2)
 	state := t.TempDir()
-	run := func() (c *connector.Connector, happened *events.Log, stop func()) {
+	run := func() (c *connector.Connector, eventLog *events.Log, stop func()) {
 		store, err := bolt.Open(state)
 		require.NoError(t, err)
 		return startAs(t, kc.ListenAddrs(), kc.ListenAddrs(), store, modulo)
@@ -95,14 +96,14 @@ func TestPartitionGoesOnInAnotherPartitionOfAGrownTarget(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, grown.Error())
 	write(5)
-	for i := range 2 { // it moves once
-		c, happened, stop := run()
+	for i := range 2 { // only the first run moves the partition
+		c, eventLog, stop := run()
 		c.Add(both...)
 		awaitCopied(t, c, both...)
 		if i == 0 {
-			require.Equal(t, []events.Type{events.TargetChanged}, told(happened, both[1]))
+			require.Equal(t, []events.Type{events.TargetChanged}, eventTypes(eventLog, both[1]))
 		}
-		require.Empty(t, told(happened, both[0]))
+		require.Empty(t, eventTypes(eventLog, both[0]))
 		stop()
 		ends, err := admin.ListEndOffsets(t.Context(), "orders-copy")
 		require.NoError(t, err)
