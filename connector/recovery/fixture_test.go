@@ -32,9 +32,9 @@ type fixture struct {
 	at     offsets.Checkpoint // stored when the test begins
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T, opts ...kfake.Opt) *fixture {
 	t.Helper()
-	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
+	broker, err := kfake.NewCluster(append(opts, kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))...)
 	require.NoError(t, err)
 	t.Cleanup(broker.Close)
 	log := hclog.NewNullLogger()
@@ -106,11 +106,15 @@ func (f *fixture) resume(at offsets.Checkpoint, restart mirror.Anew) (offsets.Ch
 func (f *fixture) emitted() []events.Event { return f.deps.Events.Since(0) }
 
 // hideProducers makes the broker return no producer state.
-func (f *fixture) hideProducers() {
+func (f *fixture) hideProducers() { f.failDescribeProducers(0) }
+
+// failDescribeProducers makes the broker respond to DescribeProducers with an error code and no producer state.
+func (f *fixture) failDescribeProducers(code int16) {
 	f.broker.ControlKey(int16(kmsg.DescribeProducers), func(kmsg.Request) (kmsg.Response, error, bool) {
 		f.broker.KeepControl()
 		r, topic := kmsg.NewPtrDescribeProducersResponse(), kmsg.NewDescribeProducersResponseTopic()
 		topic.Topic, topic.Partitions = "t", append(topic.Partitions, kmsg.NewDescribeProducersResponseTopicPartition())
+		topic.Partitions[0].ErrorCode = code
 		r.Topics = append(r.Topics, topic)
 		return r, nil, true
 	})

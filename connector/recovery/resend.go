@@ -87,12 +87,13 @@ func (d *decision) resendEvent(reason string) events.Event {
 }
 
 // checkReplicated fails while the leader has batches of the route that consumers cannot read yet. They would count as
-// lost and be sent twice.
+// lost and be sent twice. It also fails if DescribeProducers fails, so that the start is retried. Only if the broker does
+// not support or allow that request is the readable log accepted as the only evidence.
 func (d *decision) checkReplicated(ctx context.Context, last logscan.Last) error {
-	if _, err := topics.Leader(d.pair.Target, d.target); err != nil {
-		return fmt.Errorf("target: %w", err)
+	state, err := d.producerState(ctx, d.at.ProducerID)
+	if err != nil && !cannotDescribe(err) {
+		return fmt.Errorf("check %s for unreplicated records: %w", d.target, err)
 	}
-	state, _ := d.producerState(ctx, d.at.ProducerID) // without the producer state, the log is the only evidence
 	switch {
 	case state.LastSequence < 0 || last.Known && state.Epoch == last.Epoch && state.LastSequence == last.Sequence:
 		return nil

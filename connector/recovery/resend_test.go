@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -40,4 +43,37 @@ func TestUnresolvedLossIsNotSearchedAgain(t *testing.T) {
 	f.produce(3)
 	require.ErrorAs(t, f.decision(f.at, mirror.Anew{}).resend(t.Context(), "lost"), &again)
 	require.Same(t, first, again)
+}
+
+// Only DescribeProducers shows batches that the leader has appended but not replicated. If the request fails temporarily,
+// the resend must wait. It would otherwise count those batches as lost and duplicate them.
+func TestResendRetriesTransientDescribeProducersErrors(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		broker  []kfake.Opt
+		err     *kerr.Error
+		retried bool
+	}{
+		"leader change": {err: kerr.NotLeaderForPartition, retried: true},
+		"missing ACL":   {err: kerr.TopicAuthorizationFailed},
+		"unsupported":   {broker: []kfake.Opt{kfake.MaxVersions(kversion.V2_7_0())}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, tc.broker...)
+			if tc.err != nil {
+				f.failDescribeProducers(tc.err.Code)
+			}
+			d := f.decision(f.at, mirror.Anew{})
+			err := d.resend(t.Context(), "lost")
+			if !tc.retried {
+				require.NoError(t, err)
+				require.Zero(t, d.next.SourceOffset)
+				return
+			}
+			require.ErrorIs(t, err, tc.err)
+			require.False(t, halt.Is(err))
+			require.Empty(t, f.emitted())
+		})
+	}
 }
