@@ -68,7 +68,7 @@ func TestExitCodes(t *testing.T) {
 		{"nothing configured", []string{"standalone"}, 1, []string{"route.source (--source): bootstrap", "route.target (--target): bootstrap", "route.topics.include (--topics)"}},
 		{"all faults at once", with("standalone", "--start", "yesterday", "--memory", "1MiB", "--delivery", "twice", "--isolation", "none", "--rename", "x", "--listen", "nowhere", "--streams", "0", "--spill-max", "1MiB", "--log-level", "loud", "--topics", "a(", "--exclude", "["), 1, []string{
 			`route.start (--start) "yesterday": must be`, `worker.memory (--memory) "1MiB": must be at least 64MiB`, `route.delivery (--delivery) "twice"`, `route.isolation (--isolation) "none"`,
-			`route.topics.rename (--rename) "x": has no {topic}`, `server.listen (--listen) "nowhere"`, `worker.streams (--streams) "0"`, `worker.spill.max_bytes (--spill-max) "1MiB": must be 0 or at least 64MiB`, `log.level (--log-level) "loud"`,
+			`route.topics.rename (--rename) "x": must contain {topic}`, `server.listen (--listen) "nowhere"`, `worker.streams (--streams) "0"`, `worker.spill.max_bytes (--spill-max) "1MiB": must be 0 or at least 64MiB`, `log.level (--log-level) "loud"`,
 			`route.topics.include[1] (--topics) "a("`, `route.topics.exclude[0] (--exclude) "["`,
 		}},
 		{"a size that is none", with("standalone", "--memory", "lots"), 1, []string{`--memory "lots"`}},
@@ -80,7 +80,7 @@ func TestExitCodes(t *testing.T) {
 		{"a cluster's name that no topic can have", with("config validate", "--rename", "{source}.{topic}", "--source-name", "a:b"), 1, []string{`route.topics.rename (--rename) "{source}.{topic}": gives "a:b.{topic}"`}},
 		{"a cluster without a name", with("config validate", "--source-name", "", "--target-name", "a b"), 1, []string{`route.source.name (--source-name) ""`, `route.target.name (--target-name) "a b"`}},
 		{"a mapping file that does not exist", with("config validate", "--config", file("mapping.yaml", "route: {topics: {mapping_file: /nowhere/x}}")), 1, []string{`route.topics.mapping_file "/nowhere/x": cannot be read: no such file`}},
-		{"an override that is no topic", with("config validate", "--config", file("override.yaml", "route: {topics: {overrides: {'(': {}}}}")), 1, []string{`route.topics.overrides "(": must be the whole name of one topic`}},
+		{"an override that is no topic", with("config validate", "--config", file("override.yaml", "route: {topics: {overrides: {'(': {}}}}")), 1, []string{`route.topics.overrides "(": must be the exact name of one topic`}},
 		{"valid", with("config validate"), 0, nil},
 		{"busy port", with("standalone", "--listen", busy.Addr().String(), "--state", filepath.Join(dir, "s1")), 1, []string{`server.listen (--listen) "` + busy.Addr().String() + `"`, "address already in use"}},
 		{"state that is a file", with("standalone", "--listen", "127.0.0.1:0", "--state", file("taken", "x")), 1, []string{"offsets.dir (--state)", "taken"}},
