@@ -112,7 +112,7 @@ func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadl
 }
 
 // claiming is what makes the producer id of letters known to the route back; nil where none must know.
-func (o *deadLetterStore) claiming(target loops.Notes) func(ctx context.Context, source string, id int64) error {
+func (o *deadLetterStore) claiming(target loops.MarkerStore) func(ctx context.Context, source string, id int64) error {
 	if !o.drops {
 		return nil
 	}
