@@ -73,13 +73,17 @@ func (e *LinkError) Unwrap() error { return e.Err }
 type allFailedError struct{ errs []error }
 
 // Error returns a single line. It prefers an authentication failure or similar to an unreachable broker, because such
-// a failure affects all brokers. Ties are broken alphabetically so that the message is stable across retries.
+// a failure affects all brokers, and a known broker to a bootstrap address. Ties are broken alphabetically so that the
+// message is stable across retries.
 func (e *allFailedError) Error() string {
 	rank := func(err error) int {
-		if cluster.Classify(err) == cluster.Unreachable {
+		if cluster.Classify(err) != cluster.Unreachable {
+			return 0
+		}
+		if link, ok := errors.AsType[*LinkError](err); ok && link.Broker >= 0 {
 			return 1
 		}
-		return 0
+		return 2
 	}
 	shown := slices.MinFunc(e.errs, func(a, b error) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Error(), b.Error()))
