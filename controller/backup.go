@@ -23,7 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Saved is a backup of the assignment and its settings. It is what Restore takes.
+// Saved is a backup of the assignment and the settings. Save creates it and Restore applies it.
 type Saved struct {
 	Version  int          `json:"v"`
 	Route    string       `json:"route"`
@@ -31,7 +31,7 @@ type Saved struct {
 	Topics   []SavedTopic `json:"topics"`
 	Excluded []string     `json:"excluded"`
 	Draining []string     `json:"draining"`
-	// BalancingOff says that an operator has turned the moving of partitions off.
+	// BalancingOff is true if an operator has disabled partition moves.
 	BalancingOff bool `json:"balancing_off,omitempty"`
 }
 
@@ -41,17 +41,17 @@ type SavedTopic struct {
 	Partitions int32            `json:"partitions"`
 	Origin     string           `json:"origin,omitempty"` // see coordination.Topic
 	Owners     map[int32]string `json:"owners"`
-	Off        []int32          `json:"off,omitempty"` // partitions that are taken off
-	// Pins are the workers that partitions were moved to by hand.
+	Off        []int32          `json:"off,omitempty"` // blacklisted partitions
+	// Pins holds the worker of each partition that an operator has moved manually.
 	Pins map[int32]string `json:"pins,omitempty"`
-	// Settings are what operators have set; nil if there is nothing.
+	// Settings holds the pauses and limits that operators have set. It is nil if there are none.
 	Settings *control.Topic `json:"settings,omitempty"`
 }
 
 // SavedVersion is the version of Saved that this code writes and reads.
 const SavedVersion = 1
 
-// Save gives a backup.
+// Save returns a backup of the current state. It does no I/O.
 func (t *Term) Save() Saved {
 	s := t.cluster.State()
 	out := Saved{Version: SavedVersion, Route: t.deps.Route.String(), Time: time.Now().UTC(), Topics: []SavedTopic{}, Excluded: []string{}, Draining: []string{}, BalancingOff: !s.Balancing}
@@ -86,9 +86,10 @@ func (t *Term) Save() Saved {
 	return out
 }
 
-// Restore brings back what a backup has and the cluster has not: topics, partitions, settings, exclusions, what is taken off, drained or moved
-// by hand, and that nothing shall move. Nothing is taken away, and partitions go to the workers that the backup names if these are there and the partitions have no owner yet.
-// *InvalidError.
+// Restore adds everything from a backup that the cluster lacks: topics, partitions, settings, exclusions, blacklisted
+// partitions, drained workers, pins and disabled balancing. It never deletes anything. An unassigned partition goes to
+// the worker that the backup names, if that worker is usable. Restore returns *control.InvalidError if the backup is
+// invalid.
 func (t *Term) Restore(ctx context.Context, saved Saved) error {
 	if saved.Version != SavedVersion {
 		return &control.InvalidError{Key: "v", Value: saved.Version, Reason: fmt.Sprintf("must be %d", SavedVersion)}
@@ -110,11 +111,11 @@ func (t *Term) Restore(ctx context.Context, saved Saved) error {
 	}
 	if saved.BalancingOff && t.cluster.State().Balancing {
 		if err := t.cluster.SetBalancing(ctx, false); err != nil {
-			return fmt.Errorf("restore that balancing is off: %w", err)
+			return fmt.Errorf("disable balancing as in the backup: %w", err)
 		}
 	}
 	for _, id := range saved.Draining {
-		if err := t.cluster.Drain(ctx, id, true); err != nil && !isGone(err) {
+		if err := t.cluster.Drain(ctx, id, true); err != nil && !isNotFound(err) {
 			return fmt.Errorf("restore the draining of worker %s: %w", id, err)
 		}
 	}
@@ -132,14 +133,14 @@ func (t *Term) Restore(ctx context.Context, saved Saved) error {
 	return nil
 }
 
-// check says what can't be. *InvalidError.
+// check returns *control.InvalidError if the topic is invalid.
 func (s SavedTopic) check() error {
 	if err := checkTopic(s.Topic, s.Partitions); err != nil {
 		return err
 	}
 	for _, p := range slices.Concat(s.Off, slices.Collect(maps.Keys(s.Owners)), slices.Collect(maps.Keys(s.Pins))) {
 		if p < 0 || p >= s.Partitions {
-			return &control.InvalidError{Key: "partition", Value: p, Reason: fmt.Sprintf("topic %s has %d", s.Topic, s.Partitions)}
+			return &control.InvalidError{Key: "partition", Value: p, Reason: fmt.Sprintf("topic %s has %d partitions", s.Topic, s.Partitions)}
 		}
 	}
 	for p, worker := range s.Pins {
@@ -155,7 +156,8 @@ func (s SavedTopic) check() error {
 	return nil
 }
 
-// restoreTopic writes the settings and the pins first, and what is taken off together with the topic: nothing runs for a moment that shall not.
+// restoreTopic restores one topic. It writes the settings and pins first, and creates the topic with its partitions
+// already blacklisted, so that a paused partition never runs, even briefly.
 func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if s.Torn[saved.Topic] {
@@ -181,15 +183,16 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 		if exists {
 			return t.cluster.Write(ctx, []coordination.Topic{topic})
 		}
-		var there *control.ExistsError
-		if err = t.cluster.Create(ctx, topic); errors.As(err, &there) {
+		var existsErr *control.ExistsError
+		if err = t.cluster.Create(ctx, topic); errors.As(err, &existsErr) {
 			return fmt.Errorf("%w: %w", control.ErrConflict, err)
 		}
 		return err
 	})
 }
 
-// restored is a topic with what a backup has of it beside. *InvalidError if nobody is there to note at that a partition is taken off.
+// restored returns the topic merged with its backup. A blacklisting is stored in the owner's entry, so restored returns
+// *control.InvalidError if a blacklisted partition has no owner.
 func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved SavedTopic) (coordination.Topic, error) {
 	topic.Name, topic.Partitions = saved.Topic, max(topic.Partitions, saved.Partitions)
 	topic.Origin = cmp.Or(topic.Origin, saved.Origin)
@@ -202,14 +205,14 @@ func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved S
 	for _, p := range saved.Off {
 		owner := cmp.Or(topic.Owner(p), saved.Owners[p])
 		if owner == "" {
-			return coordination.Topic{}, &control.InvalidError{Key: "partition", Value: p, Reason: "no worker is there to note at that it is taken off"}
+			return coordination.Topic{}, &control.InvalidError{Key: "partition", Value: p, Reason: "cannot be blacklisted because no worker is available to own it"}
 		}
 		topic.Assigned[p] = map[string]string{owner: coordination.Offline}
 	}
 	return topic, nil
 }
 
-// backups writes the assignment into a folder when it has changed.
+// backups writes the assignment to a directory whenever it has changed.
 type backups struct {
 	term *Term
 	last []byte
@@ -217,27 +220,28 @@ type backups struct {
 
 func newBackups(t *Term) *backups { return &backups{term: t} }
 
-// gitTimeout bounds one call of git.
+// gitTimeout is the timeout of one git command.
 const gitTimeout = time.Minute
 
-// run writes what has changed since the last run. An empty cluster is not written over a full backup.
+// run writes a backup if the state has changed since the last run. It skips a cluster without topics, so that an
+// emptied cluster does not overwrite a good backup.
 func (b *backups) run(ctx context.Context) error {
-	if torn := b.term.State().Torn; len(torn) > 0 {
-		return fmt.Errorf("the last backup stays: the ideal states of %s can't be read", strings.Join(slices.Sorted(maps.Keys(torn)), ", "))
+	if unreadable := b.term.State().Torn; len(unreadable) > 0 {
+		return fmt.Errorf("backup skipped and previous backup kept: cannot read the ideal states of %s", strings.Join(slices.Sorted(maps.Keys(unreadable)), ", "))
 	}
 	saved := b.term.Save()
 	if len(saved.Topics) == 0 {
 		return nil
 	}
 	at := saved.Time
-	saved.Time = time.Time{} // it alone is no change
+	saved.Time = time.Time{} // a different timestamp does not count as a change
 	content, err := json.Marshal(saved)
 	if err != nil || bytes.Equal(content, b.last) {
 		return err
 	}
 	saved.Time = at
 	cfg := b.term.cfg.Backup
-	if err = prepareFolder(ctx, cfg); err != nil {
+	if err = prepareDir(ctx, cfg); err != nil {
 		return err
 	}
 	files := b.term.backupFiles(saved)
@@ -255,7 +259,8 @@ func (b *backups) run(ctx context.Context) error {
 	return nil
 }
 
-// backupFiles gives the files of a backup by name: our own, and the two that uReplicator's tools read.
+// backupFiles returns the contents of a backup by file name: Causeway's own file, and the two files that uReplicator's
+// tools read.
 func (t *Term) backupFiles(saved Saved) map[string]any {
 	type ideal struct {
 		Topic string                  `json:"topic"`
@@ -281,7 +286,7 @@ func (t *Term) backupFiles(saved Saved) map[string]any {
 	}
 }
 
-// writeJSON puts a file in place of an older one.
+// writeJSON atomically replaces the file at path.
 func writeJSON(path string, body any) error {
 	text, err := json.MarshalIndent(body, "", "  ")
 	if err != nil {
@@ -290,8 +295,8 @@ func writeJSON(path string, body any) error {
 	return replace.File(path, append(text, '\n'))
 }
 
-// prepareFolder makes the folder for backups, as a clone where there is a repository.
-func prepareFolder(ctx context.Context, cfg Backup) error {
+// prepareDir creates the backup directory. If a git repository is configured, it clones the repository.
+func prepareDir(ctx context.Context, cfg Backup) error {
 	if cfg.Git != "" {
 		if _, err := os.Stat(filepath.Join(cfg.Dir, ".git")); errors.Is(err, os.ErrNotExist) {
 			_, err = git(ctx, "", "clone", "--", cfg.Git, cfg.Dir)
@@ -299,13 +304,13 @@ func prepareFolder(ctx context.Context, cfg Backup) error {
 		}
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o750); err != nil {
-		return fmt.Errorf("make the folder for backups: %w", err)
+		return fmt.Errorf("create the backup directory: %w", err)
 	}
 	return nil
 }
 
-// push commits files of a clone on top of what the repository has, where others may have pushed meanwhile, and pushes them. Files that are not
-// named stay as the repository has them.
+// push commits the given files on top of the remote branch, which other processes may have advanced, and pushes the
+// commit. All other files in the repository are unchanged.
 func push(ctx context.Context, dir string, files []string) error {
 	branch, err := git(ctx, dir, "symbolic-ref", "--short", "HEAD")
 	if err != nil {
@@ -315,7 +320,7 @@ func push(ctx context.Context, dir string, files []string) error {
 		return err
 	}
 	theirs := "refs/remotes/origin/" + branch
-	if _, err = git(ctx, dir, "rev-parse", "--quiet", "--verify", theirs); err == nil { // not before the first push
+	if _, err = git(ctx, dir, "rev-parse", "--quiet", "--verify", theirs); err == nil { // the remote branch does not exist before the first push
 		if _, err = git(ctx, dir, "reset", "--mixed", "--quiet", theirs); err != nil {
 			return err
 		}
@@ -332,11 +337,11 @@ func push(ctx context.Context, dir string, files []string) error {
 	return nil
 }
 
-// git runs one command in a folder, "" for the process's, and gives what it prints.
+// git runs a git command in dir, or in the working directory if dir is empty, and returns its output.
 func git(ctx context.Context, dir string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, gitTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "git", args...) //nolint:gosec // fixed words, and the configured repository and folder
+	cmd := exec.CommandContext(ctx, "git", args...) //nolint:gosec // the arguments are constants or come from the configuration
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {

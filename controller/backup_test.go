@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// holding gives a term of a cluster that mirrors a topic, without its jobs.
-func holding(t *testing.T, backup Backup) *Term {
+// termWithTopic returns a term of a cluster that mirrors one topic. The periodic jobs do not run.
+func termWithTopic(t *testing.T, backup Backup) *Term {
 	t.Helper()
 	cfg := DefaultConfig()
 	cfg.Backup = backup
@@ -30,7 +30,7 @@ func holding(t *testing.T, backup Backup) *Term {
 
 func TestABackupIsWrittenWhenSomethingHasChanged(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "folder")
-	term := holding(t, Backup{Dir: dir, Name: "env-mirrors"})
+	term := termWithTopic(t, Backup{Dir: dir, Name: "env-mirrors"})
 	b := newBackups(term)
 	require.NoError(t, b.run(t.Context()))
 	read := func(name string, into any) {
@@ -55,13 +55,13 @@ func TestABackupIsWrittenWhenSomethingHasChanged(t *testing.T) {
 	require.NoFileExists(t, path, "nothing has changed")
 	require.NoError(t, term.Delete(t.Context(), "orders"))
 	require.NoError(t, b.run(t.Context()))
-	require.NoFileExists(t, path, "an empty cluster is not written over a backup")
+	require.NoFileExists(t, path, "an empty cluster must not overwrite a backup")
 	require.NoError(t, term.Add(t.Context(), "payments", 1))
 	require.NoError(t, b.run(t.Context()))
 	require.FileExists(t, path)
 }
 
-// A controller that had led before never pushed again once another one had pushed.
+// Regression test: a re-elected controller could not push backups after another controller had pushed.
 func TestBackupsGoOnAfterTheLeaderChangedTwice(t *testing.T) {
 	remote := filepath.Join(t.TempDir(), "remote.git")
 	git := func(args ...string) string {
@@ -70,22 +70,23 @@ func TestBackupsGoOnAfterTheLeaderChangedTwice(t *testing.T) {
 		return strings.TrimSpace(string(out))
 	}
 	git("init", "--bare", remote)
-	one := holding(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: remote, Name: "m"})
-	two := holding(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: remote, Name: "m"})
-	other := holding(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: remote, Name: "other"})
+	one := termWithTopic(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: remote, Name: "m"})
+	two := termWithTopic(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: remote, Name: "m"})
+	other := termWithTopic(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: remote, Name: "other"})
 	require.NoError(t, newBackups(one).run(t.Context()))
 	require.NoError(t, two.Add(t.Context(), "payments", 1))
 	require.NoError(t, newBackups(two).run(t.Context()), "the second controller leads")
 	require.NoError(t, newBackups(other).run(t.Context()), "another route's backup is in the same repository")
 	require.NoError(t, one.Add(t.Context(), "audit", 1))
-	require.NoError(t, newBackups(one).run(t.Context()), "the first one leads again")
+	require.NoError(t, newBackups(one).run(t.Context()), "the first controller is the leader again")
 	branch := git("for-each-ref", "--format=%(refname)")
 	require.Equal(t, "4", git("rev-list", "--count", branch))
 	require.Contains(t, git("show", branch+":causeway-backup-m.json"), "audit")
 	require.Contains(t, git("show", branch+":causeway-backup-other.json"), "orders")
 }
 
-// What was paused, limited or taken off ran from its creation until that was written, too.
+// Regression test: paused, limited and blacklisted partitions ran briefly between the creation of the topic and the
+// write of their settings.
 func TestRestoreBringsNothingOnlineThatIsTakenOff(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	w := &watched{fakeCluster: r.cluster}
@@ -99,11 +100,11 @@ func TestRestoreBringsNothingOnlineThatIsTakenOff(t *testing.T) {
 
 	r.cluster.live("w1", false)
 	saved.Topics[0].Topic = "payments"
-	require.NoError(t, term.Restore(t.Context(), saved), "without a worker, too")
+	require.NoError(t, term.Restore(t.Context(), saved), "a restore also works without workers")
 	require.Equal(t, coordination.Assignment{1: {"w1": coordination.Offline}}, term.State().Topics["payments"].Assigned)
 }
 
-// Partitions moved again in a cluster that was restored.
+// Regression test: a restore lost the setting that disables balancing.
 func TestRestoreKeepsBalancingOff(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1").Controller, newFakeCluster(t, "w1"))
 	require.NoError(t, old.SetBalancing(t.Context(), false))
@@ -111,7 +112,7 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 	require.NoError(t, old.SetBalancing(t.Context(), true))
 	on := old.Save()
 	on.Time = off.Time
-	require.NotEqual(t, on, off, "or the switch alone would be no change")
+	require.NotEqual(t, on, off, "disabling balancing must count as a change")
 
 	r := newRig(t, DefaultConfig(), "w1")
 	term := newTerm(r.Controller, r.cluster)
@@ -120,13 +121,13 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 	require.NoError(t, term.Restore(t.Context(), off))
 	require.False(t, term.Balancing())
 	require.NoError(t, term.Restore(t.Context(), on))
-	require.False(t, term.Balancing(), "what somebody has turned off since is not taken away")
+	require.False(t, term.Balancing(), "a restore must not enable balancing that was disabled after the backup")
 	r.cluster.edit(func(s *coordination.State) { s.Balancing, s.Maintenance = true, true })
 	require.False(t, term.Balancing())
-	require.False(t, term.Save().BalancingOff, "that Helix is in maintenance is no setting of ours")
+	require.False(t, term.Save().BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
 }
 
-// What was moved by hand went wherever balance had it once the cluster was restored.
+// Regression test: a restore lost the pins, so balancing moved manually placed partitions.
 func TestRestoreKeepsPartitionsWhereTheyWereMovedByHand(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1", "w2").Controller, newFakeCluster(t, "w1", "w2"))
 	require.NoError(t, old.Add(t.Context(), "orders", 3))
@@ -142,7 +143,7 @@ func TestRestoreKeepsPartitionsWhereTheyWereMovedByHand(t *testing.T) {
 	require.NoError(t, term.Add(t.Context(), "orders", 3))
 	require.NoError(t, term.Move(t.Context(), part("orders", 1), "w1"))
 	require.NoError(t, term.Restore(t.Context(), saved))
-	require.Equal(t, map[route.Partition]string{part("orders", 0): "w2", part("orders", 1): "w1"}, term.State().Pins, "nothing is taken away")
+	require.Equal(t, map[route.Partition]string{part("orders", 0): "w2", part("orders", 1): "w1"}, term.State().Pins, "a restore must not remove pins")
 
 	var invalid *control.InvalidError
 	saved.Topics[0].Pins = map[int32]string{3: "w1"}
@@ -151,7 +152,7 @@ func TestRestoreKeepsPartitionsWhereTheyWereMovedByHand(t *testing.T) {
 	require.ErrorAs(t, term.Restore(t.Context(), saved), &invalid)
 }
 
-// watched notes what is written of topics.
+// watched records the writes of topics.
 type watched struct {
 	*fakeCluster
 
@@ -193,7 +194,7 @@ func TestABackupIsPushedIntoARepository(t *testing.T) {
 		return strings.TrimSpace(string(out))
 	}
 	run("init", "--bare", remote)
-	term := holding(t, Backup{Dir: clone, Git: remote, Name: "m"})
+	term := termWithTopic(t, Backup{Dir: clone, Git: remote, Name: "m"})
 	b := newBackups(term)
 	require.NoError(t, b.run(t.Context()))
 	require.NoError(t, term.Add(t.Context(), "payments", 1))
@@ -202,19 +203,19 @@ func TestABackupIsPushedIntoARepository(t *testing.T) {
 	require.Equal(t, "2", run("--git-dir", remote, "rev-list", "--count", branch))
 	require.Contains(t, run("--git-dir", remote, "show", branch+":causeway-backup-m.json"), "payments")
 
-	gone := newBackups(holding(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: filepath.Join(t.TempDir(), "nothing")}))
+	gone := newBackups(termWithTopic(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: filepath.Join(t.TempDir(), "nothing")}))
 	require.ErrorContains(t, gone.run(t.Context()), "git clone")
 }
 
-// A folder that was given relative to where the controller runs was cloned into a folder of that name beside itself, and no backup was ever written;
-// one in a folder that was not there yet was not cloned at all.
+// Regression test: with a relative backup directory, the repository was cloned to the wrong path and no backup was
+// written. The clone also failed if the parent directory did not exist.
 func TestABackupIsClonedIntoARelativeFolder(t *testing.T) {
 	remote := filepath.Join(t.TempDir(), "remote.git")
 	out, err := exec.Command("git", "init", "--bare", remote).CombinedOutput()
 	require.NoError(t, err, string(out))
 	t.Chdir(t.TempDir())
 	dir := filepath.Join("state", "backups")
-	require.NoError(t, newBackups(holding(t, Backup{Dir: dir, Git: remote, Name: "m"})).run(t.Context()))
+	require.NoError(t, newBackups(termWithTopic(t, Backup{Dir: dir, Git: remote, Name: "m"})).run(t.Context()))
 	require.FileExists(t, filepath.Join(dir, "causeway-backup-m.json"))
 	require.DirExists(t, filepath.Join(dir, ".git"))
 }

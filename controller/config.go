@@ -9,14 +9,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// Config is how a route's cluster is led. Begin with DefaultConfig.
+// Config configures the controller of one route. Start from DefaultConfig.
 type Config struct {
 	Discovery Discovery
 	Rebalance Rebalance
 	Lag       Lag
 	Stuck     Stuck
 	Backup    Backup
-	// Replicas is how many workers mirror each partition of a topic at once, 1 or 2; nil: one.
+	// Replicas returns how many workers mirror each partition of a topic at the same time: 1 or 2. Nil means 1.
 	Replicas func(topic string) int
 	// SingleProcess is true if the route's only worker runs in this process and shares its event log. Events about
 	// membership, and those that the worker emits too, are then omitted.
@@ -25,15 +25,16 @@ type Config struct {
 	ResetError error
 	// WeighInterval is how often loads are measured.
 	WeighInterval time.Duration
-	// ValidateInterval is how often ideal states, external views and the source are compared.
+	// ValidateInterval is how often ideal states are compared with external views.
 	ValidateInterval time.Duration
 }
 
-// Discovery says how topics come to be mirrored without being asked for.
+// Discovery configures how topics are selected and added automatically.
 type Discovery struct {
-	Interval time.Duration // 0 = never
-	First    time.Duration // until the first run of a term
-	// Refuse says why a topic of the source is not mirrored; empty when it shall be. Without Refuse nothing is found by name.
+	Interval time.Duration // 0 disables discovery
+	First    time.Duration // delay before the first run of a term
+	// SkipReason returns why a source topic is not selected, or "" if it is selected. If SkipReason is nil, no topics
+	// are discovered.
 	Refuse func(topic string) (reason string)
 	// Exclusion returns why a topic must not be mirrored even if it was added by hand, or "". If Exclusion is nil, the
 	// selection never stops a topic, as in uReplicator.
@@ -42,57 +43,59 @@ type Discovery struct {
 	TargetName func(topic string) string
 	// SameCluster is true if the source is also the target. Copies are then not discovered.
 	SameCluster bool
-	// Lists are the topic lists that Refuse is based on. Entries that match nothing are reported.
+	// Lists are the topic lists that SkipReason is based on. Entries that match nothing are reported.
 	Lists selection.Lists
-	// NeedTarget leaves out topics that the target does not have.
+	// NeedTarget skips topics that do not exist on the target.
 	NeedTarget bool
-	// Expand lets a topic grow when the source's has.
+	// Expand mirrors the partitions that are added to a source topic.
 	Expand bool
 }
 
-// Rebalance says when partitions move.
+// Rebalance configures when partitions move.
 type Rebalance struct {
-	// Delay is how long a worker may be gone before its partitions move, and how long a new one waits for its share.
+	// Delay is how long a worker may be down before its partitions move, and how long a new worker waits for
+	// partitions.
 	Delay time.Duration
 	// SettleTime is how long balancing pauses after a worker has left, after each further join or departure of the same
 	// rollout, and after an election. Partitions that need an owner do not wait for it.
 	SettleTime time.Duration
-	// Period is how often the balance of load is looked at; 0 = only when workers come and go.
+	// Period is how often the load balance is checked. If it is 0, partitions move only when workers join or leave.
 	Period time.Duration
-	// MinInterval is the least time between two moves for the balance of load.
+	// MinInterval is the minimum time between two rebalances for load.
 	MinInterval time.Duration
 	Threshold   float64 // see assign.Options
-	// Standbys hold nothing while as many others work; MaxActive bounds the workers that hold something, 0 = no bound.
+	// Standbys is the number of usable workers that are kept without partitions. MaxActive limits the number of workers
+	// that own partitions; 0 means no limit.
 	Standbys, MaxActive int
 }
 
-// Lag says how lag is measured and what counts as lagging.
+// Lag configures how lag is measured and when a partition counts as lagging.
 type Lag struct {
-	Interval time.Duration // 0 = never
-	First    time.Duration // until the first run of a term
-	// A partition lags when it is further behind than both.
+	Interval time.Duration // 0 disables the measurement
+	First    time.Duration // delay before the first run of a term
+	// A partition is lagging if its lag exceeds both MinRecords and MinTime.
 	MinRecords int64
 	MinTime    time.Duration
-	// Valid is how old a sample may be to decide anything.
+	// Valid is the maximum age of a sample that is used for decisions.
 	Valid time.Duration
 }
 
-// Stuck says when a partition without progress tries another worker.
+// Stuck configures when a partition that makes no progress moves to another worker.
 type Stuck struct {
 	After    time.Duration // 0 = never
 	MaxMoves int           // 0 = never
 }
 
-// Backup says where the assignment is written.
+// Backup configures where backups of the assignment are written.
 type Backup struct {
-	Dir  string // "" = nowhere
+	Dir  string // empty disables backups
 	Name string // part of the file names
-	Git  string // a repository that Dir is a clone of and that is pushed to; "" = none
-	// Interval is the least time between two backups; one is made when something has changed.
+	Git  string // optional repository that is cloned into Dir; backups are pushed to it
+	// Interval is the minimum time between two backups. A backup is written only if the state has changed.
 	Interval time.Duration
 }
 
-// DefaultConfig leads quickly: what uReplicator waits minutes for happens in seconds.
+// DefaultConfig returns the defaults. Its intervals are seconds, whereas those of uReplicator are minutes.
 func DefaultConfig() Config {
 	return Config{
 		Discovery:        Discovery{Interval: 30 * time.Second, Expand: true},
@@ -105,11 +108,11 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports all faults at once.
+// Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	bad := func(key string, value any, reason string) {
-		faults = append(faults, fmt.Errorf("%s: %v: %s", key, value, reason))
+		errs = append(errs, fmt.Errorf("%s: %v: %s", key, value, reason))
 	}
 	for key, d := range map[string]time.Duration{
 		"discovery.interval":     c.Discovery.Interval,
@@ -130,13 +133,13 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.WeighInterval <= 0 {
-		bad("weigh_interval", c.WeighInterval, "must be more than 0")
+		bad("weigh_interval", c.WeighInterval, "must be greater than 0")
 	}
 	if c.ValidateInterval <= 0 {
-		bad("validate_interval", c.ValidateInterval, "must be more than 0")
+		bad("validate_interval", c.ValidateInterval, "must be greater than 0")
 	}
 	if c.Rebalance.Threshold < 1 {
-		bad("rebalance.threshold", c.Rebalance.Threshold, "must be at least 1: how many times its share a worker may carry")
+		bad("rebalance.threshold", c.Rebalance.Threshold, "must be at least 1 (the maximum ratio of a worker's load to its fair share)")
 	}
 	for key, n := range map[string]int{
 		"rebalance.standbys": c.Rebalance.Standbys, "rebalance.max_active": c.Rebalance.MaxActive, "stuck.max_moves": c.Stuck.MaxMoves,
@@ -149,7 +152,7 @@ func (c Config) Validate() error {
 		bad("lag.min_records", c.Lag.MinRecords, "must not be negative")
 	}
 	if c.Backup.Git != "" && c.Backup.Dir == "" {
-		bad("backup.dir", "", "must name the folder of the clone when backup.git is given")
+		bad("backup.dir", "", "is required when backup.git is set; the repository is cloned into this directory")
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

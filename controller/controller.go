@@ -17,7 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Deps are what a controller works with. Source, Target, Positions, Workload and Pulse may be nil: what needs them is left out then.
+// Deps are the dependencies of a controller. Source, Target, Checkpoints, Workload and Liveness may be nil, which
+// disables the features that need them.
 type Deps struct {
 	Log            hclog.Logger
 	Registerer     prometheus.Registerer
@@ -31,38 +32,38 @@ type Deps struct {
 	Events         *events.Log
 }
 
-// Controller stands for election and leads while it is elected.
+// Controller takes part in leader election and manages the route while it is the leader.
 type Controller struct {
 	cfg     Config
 	deps    Deps
 	metrics *metrics
-	tallies *tallies
+	counters *counters
 	term    atomic.Pointer[Term]
 
-	elected   chan struct{} // closed by the first term
+	elected   chan struct{} // closed when the first term starts
 	first     sync.Once
 	discovery atomic.Pointer[Discovery] // replaces cfg.Discovery
 }
 
-// New checks the configuration; nothing is opened before Run.
+// New validates the configuration and returns a controller. It opens no connections.
 func New(cfg Config, deps Deps) (*Controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), tallies: &tallies{}, elected: make(chan struct{})}
+	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), counters: &counters{}, elected: make(chan struct{})}
 	c.SetDiscovery(cfg.Discovery)
 	return c, nil
 }
 
-// Run takes part until ctx ends. It returns an error only for what no new attempt can mend.
+// Run takes part in leader election until ctx ends. It returns an error only if a retry cannot help.
 func (c *Controller) Run(ctx context.Context) error {
 	if err := c.deps.Coordinator.Campaign(ctx, c.lead); err != nil && ctx.Err() == nil {
-		return fmt.Errorf("lead the cluster: %w", err)
+		return fmt.Errorf("run the controller: %w", err)
 	}
 	return nil
 }
 
-// Term gives the present term of leadership, or ErrNotLeader.
+// Term returns the current term of leadership, or control.ErrNotLeader.
 func (c *Controller) Term() (*Term, error) {
 	if t := c.term.Load(); t != nil {
 		return t, nil
@@ -70,23 +71,23 @@ func (c *Controller) Term() (*Term, error) {
 	return nil, control.ErrNotLeader
 }
 
-// Elected returns a channel that is closed when the first term of this controller has begun.
+// Elected returns a channel that is closed when the first term of this controller has started.
 func (c *Controller) Elected() <-chan struct{} { return c.elected }
 
-// Leader says who leads at the moment.
+// Leader returns the current leader.
 func (c *Controller) Leader(ctx context.Context) (coordination.Leader, error) {
 	return c.deps.Coordinator.Leader(ctx)
 }
 
-// lead is one term, from the election until ctx ends.
+// lead runs one term, from the election until ctx ends.
 func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) error {
 	t := newTerm(c, cluster)
 	c.term.Store(t)
 	c.first.Do(func() { close(c.elected) })
 	if !c.cfg.SingleProcess {
-		c.deps.Log.Info("elected", "id", c.deps.ID)
-		defer c.deps.Log.Info("term is over", "id", c.deps.ID)
-		c.deps.Events.Emit(events.Event{Type: events.LeaderChanged, Severity: events.Info, Message: c.deps.ID + " leads the route's cluster"})
+		c.deps.Log.Info("elected as leader", "id", c.deps.ID)
+		defer c.deps.Log.Info("no longer the leader", "id", c.deps.ID)
+		c.deps.Events.Emit(events.Event{Type: events.LeaderChanged, Severity: events.Info, Message: c.deps.ID + " is now the leading controller of the route"})
 	}
 	t.run(ctx)
 	c.term.Store(nil)
@@ -94,21 +95,21 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 	return nil
 }
 
-// Term is one term of leadership. Its methods may be called from any goroutine; once the term is over they fail with ErrNotLeader or with what
-// keeps their write from being made.
+// Term is one term of leadership. Its methods are safe for concurrent use. After the term has ended, writes fail with
+// control.ErrNotLeader or with an error from the backend.
 type Term struct {
 	cfg     Config
 	deps    Deps
 	metrics *metrics
-	tallies *tallies
+	counters *counters
 	cluster coordination.Cluster
-	began   time.Time
-	turns   chan struct{} // holds one token while nobody changes ideal states
-	kick    chan struct{} // wakes the watch
+	start   time.Time
+	writeToken   chan struct{} // holds one token unless a goroutine is changing ideal states
+	kick    chan struct{} // wakes the watch goroutine
 	lag     *lagTable
 	loads   *loadTable
 	repairs *repairs
-	lastRun atomic.Int64 // of a balance of load, Unix nanoseconds
+	lastRun atomic.Int64 // time of the last rebalance for load, in Unix nanoseconds
 
 	schedule  *schedule
 	discovery discoveryState
@@ -117,21 +118,21 @@ type Term struct {
 func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 	now := time.Now()
 	if c.cfg.Replicas != nil {
-		cluster = &pairs{Cluster: cluster, replicas: c.cfg.Replicas}
+		cluster = &standbyCluster{Cluster: cluster, replicas: c.cfg.Replicas}
 	}
 	t := &Term{
-		cfg: c.cfg, deps: c.deps, metrics: c.metrics, tallies: c.tallies, cluster: cluster, began: now,
-		turns: make(chan struct{}, 1), kick: make(chan struct{}, 1),
+		cfg: c.cfg, deps: c.deps, metrics: c.metrics, counters: c.counters, cluster: cluster, start: now,
+		writeToken: make(chan struct{}, 1), kick: make(chan struct{}, 1),
 		discovery: discoveryState{config: &c.discovery, running: make(chan struct{}, 1), wake: make(chan struct{}, 1)},
 		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg), lag: newLagTable(c.cfg), repairs: newRepairs(),
 	}
-	t.turns <- struct{}{}
+	t.writeToken <- struct{}{}
 	t.loads.distort(now.Add(warmUpTime)) // The previous leader may just have moved partitions.
 	t.discovery.report.Store(&discoveryReport{})
 	return t
 }
 
-// run works until ctx ends.
+// run runs the jobs of the term until ctx ends.
 func (t *Term) run(ctx context.Context) {
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
@@ -150,10 +151,11 @@ func (t *Term) run(ctx context.Context) {
 	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "", newBackups(t).run)
 }
 
-// patience is how much longer than its last run a job rests at least, so that a slow ZooKeeper or Kafka is not asked all the time.
-const patience = 5
+// backoffFactor is the minimum wait between two runs of a job, as a multiple of the duration of the last run. It keeps
+// the jobs from sending continuous requests to a slow ZooKeeper or Kafka cluster.
+const backoffFactor = 5
 
-// every runs a job until ctx ends. What fails is logged and counted, and tried again the next time.
+// every runs a job periodically until ctx ends. A failed run is logged and counted, and does not stop the job.
 func (t *Term) every(ctx context.Context, name string, first, interval time.Duration, do func(context.Context) error) {
 	timer := time.NewTimer(first)
 	defer timer.Stop()
@@ -163,36 +165,37 @@ func (t *Term) every(ctx context.Context, name string, first, interval time.Dura
 			return
 		case <-timer.C:
 		}
-		began := time.Now()
+		start := time.Now()
 		if err := do(ctx); err != nil && ctx.Err() == nil {
 			t.metrics.jobErrors.WithLabelValues(name).Inc()
-			t.deps.Log.Warn("a job failed and is tried again", "job", name, "error", err)
+			t.deps.Log.Warn("periodic job failed; retrying at the next interval", "job", name, "error", err)
 		}
-		timer.Reset(max(interval, patience*time.Since(began)))
+		timer.Reset(max(interval, backoffFactor*time.Since(start)))
 	}
 }
 
-// turn waits until nobody else changes ideal states. The caller calls release when it is done.
-func (t *Term) turn(ctx context.Context) (release func(), err error) {
+// lockWrites waits for exclusive access to the ideal states. The caller must call release.
+func (t *Term) lockWrites(ctx context.Context) (release func(), err error) {
 	select {
-	case <-t.turns:
-		return func() { t.turns <- struct{}{} }, nil
+	case <-t.writeToken:
+		return func() { t.writeToken <- struct{}{} }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// conflictTries is how often a change is made anew on what another writer left.
-const conflictTries = 5
+// maxConflictAttempts limits the attempts at a change that conflicts with another writer.
+const maxConflictAttempts = 5
 
-// change makes one change of ideal states: alone, and again if another writer came in between: the cluster knows by then what that one wrote.
+// change calls do with exclusive access to the ideal states. If do returns control.ErrConflict, change calls it again
+// with the new state, which by then includes the other writer's change.
 func (t *Term) change(ctx context.Context, do func(s *coordination.State) error) error {
-	release, err := t.turn(ctx)
+	release, err := t.lockWrites(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
-	for range conflictTries {
+	for range maxConflictAttempts {
 		if err = do(t.cluster.State()); !errors.Is(err, control.ErrConflict) {
 			return err
 		}
@@ -200,7 +203,7 @@ func (t *Term) change(ctx context.Context, do func(s *coordination.State) error)
 	return err
 }
 
-// wake lets the watch look again.
+// wake makes the watch goroutine check the state again.
 func (t *Term) wake() {
 	select {
 	case t.kick <- struct{}{}:

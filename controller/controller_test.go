@@ -25,7 +25,7 @@ func (r *rig) await(t *testing.T) *Term {
 	return term
 }
 
-// pass lets time go by.
+// pass advances the virtual clock.
 func pass(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
@@ -45,7 +45,8 @@ func TestNobodyLeadsBeforeTheElectionAndAfterTheTerm(t *testing.T) {
 	require.ErrorIs(t, err, control.ErrNotLeader)
 }
 
-// Somebody had made an ideal state by hand whose name no topic can have: it was listed and assigned, and could not be removed.
+// Regression test: a manually created ideal state with an invalid topic name was listed and assigned, but could not be
+// removed.
 func TestATopicWhoseNameIsIllegalCanBeRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, discovering("orders"), "w1")
@@ -56,7 +57,7 @@ func TestATopicWhoseNameIsIllegalCanBeRemoved(t *testing.T) {
 		})
 		require.NoError(t, term.Delete(t.Context(), "or ders"))
 		require.NoError(t, term.Delete(t.Context(), "torn ü"))
-		require.True(t, isGone(term.Delete(t.Context(), "a b")))
+		require.True(t, isNotFound(term.Delete(t.Context(), "a b")))
 		require.Empty(t, term.Topics())
 		require.Empty(t, r.cluster.State().Excluded)
 	})
@@ -87,14 +88,14 @@ func TestTopicsAreAddedGrownAndDeleted(t *testing.T) {
 		require.Len(t, after.Assigned, 6)
 		require.NoError(t, term.Expand(ctx, "orders", 2))
 		require.Equal(t, after, r.cluster.State().Topics["orders"], "fewer partitions change nothing")
-		require.True(t, isGone(term.Expand(ctx, "nosuch", 2)))
+		require.True(t, isNotFound(term.Expand(ctx, "nosuch", 2)))
 
 		require.Equal(t, []string{"orders", "payments"}, term.Topics())
 		require.NoError(t, term.Delete(ctx, "orders"))
-		require.True(t, isGone(term.Delete(ctx, "orders")))
+		require.True(t, isNotFound(term.Delete(ctx, "orders")))
 		require.Equal(t, []string{"payments"}, term.Topics())
 		_, _, err := term.Topic("orders")
-		require.True(t, isGone(err))
+		require.True(t, isNotFound(err))
 	})
 }
 
@@ -103,11 +104,11 @@ func TestATopicIsAddedWithTheSourcesPartitions(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		r.source.counts = map[string]int32{"orders": 4, "other": 9}
 		term := r.lead(t)
-		r.source.set(func() { r.source.asked = 0 })
+		r.source.set(func() { r.source.queried = 0 })
 		n, err := term.AddFromSource(t.Context(), "orders")
 		require.NoError(t, err)
 		require.EqualValues(t, 4, n)
-		require.Equal(t, 1, r.source.asked, "one topic is asked about, whatever else there is")
+		require.Equal(t, 1, r.source.queried, "only the added topic is queried")
 		var absent *control.AbsentError
 		_, err = term.AddFromSource(t.Context(), "nosuch")
 		require.ErrorAs(t, err, &absent)
@@ -152,9 +153,9 @@ func TestWhatIsTakenOffStaysOffThroughMovesAndExpansion(t *testing.T) {
 		require.ErrorAs(t, term.TakeOff(ctx, part("orders", 0), true), &already)
 		require.Equal(t, coordination.Offline, already.State)
 		require.ErrorAs(t, term.TakeOff(ctx, part("orders", 1), false), &already)
-		require.True(t, isGone(term.TakeOff(ctx, part("orders", 9), true)))
-		require.True(t, isGone(term.TakeOff(ctx, part("orders", -1), true)))
-		require.True(t, isGone(term.TakeOff(ctx, part("nosuch", 0), true)))
+		require.True(t, isNotFound(term.TakeOff(ctx, part("orders", 9), true)))
+		require.True(t, isNotFound(term.TakeOff(ctx, part("orders", -1), true)))
+		require.True(t, isNotFound(term.TakeOff(ctx, part("nosuch", 0), true)))
 
 		require.NoError(t, term.Expand(ctx, "orders", 3))
 		r.cluster.live("w2", true)
@@ -182,7 +183,7 @@ func TestAJoinMovesWhatBalanceNeedsAndWritesWhatDiffers(t *testing.T) {
 		require.LessOrEqual(t, r.cluster.written()-writes, 2)
 		writes = r.cluster.written()
 		pass(10 * time.Minute)
-		require.Equal(t, writes, r.cluster.written(), "what is balanced is left alone")
+		require.Equal(t, writes, r.cluster.written(), "a balanced assignment is not rewritten")
 	})
 }
 
@@ -236,7 +237,7 @@ func TestDrainingBeginsAtOnceWhateverTheDelay(t *testing.T) {
 		require.NoError(t, term.Drain(t.Context(), "w1", true))
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w2": 4}, r.cluster.owners())
-		require.True(t, isGone(term.Drain(t.Context(), "nosuch", true)))
+		require.True(t, isNotFound(term.Drain(t.Context(), "nosuch", true)))
 	})
 }
 
@@ -255,7 +256,8 @@ func TestNothingMovesWhileBalancingIsOff(t *testing.T) {
 	})
 }
 
-// The partitions of a worker whose API was late for once counted as average ones: they moved, and moved back.
+// Regression test: after one late response from a worker, its partitions were given the average weight, so they moved
+// away and then back.
 func TestAWorkerThatDoesNotAnswerMovesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
@@ -280,21 +282,22 @@ func TestAWorkerThatDoesNotAnswerMovesNothing(t *testing.T) {
 		require.Equal(t, before, r.cluster.written(), "one worker is busy")
 		load.set(errFake)
 		pass(2 * time.Minute)
-		require.Equal(t, before, r.cluster.written(), "nobody answers")
+		require.Equal(t, before, r.cluster.written(), "no worker responds")
 		_, known := term.Rate(part("light10", 0))
 		require.True(t, known)
 		pass(30 * time.Minute)
 		_, known = term.Rate(part("light10", 0))
-		require.False(t, known, "too old to decide by")
+		require.False(t, known, "the sample has expired")
 	})
 }
 
-// A worker that was killed lived on for its session's timeout, as light as when it was last measured: it was given partitions of the healthy ones.
+// Regression test: a killed worker appeared live and lightly loaded until its session timed out, so it received
+// partitions from healthy workers.
 func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2", "w3")
-		load, pulse := &fakeWorkload{rates: map[route.Partition]Rate{}}, &fakePulse{}
-		r.Controller.deps.Workload, r.Controller.deps.Pulse = load, pulse
+		load, liveness := &fakeWorkload{rates: map[route.Partition]Rate{}}, &fakeLiveness{}
+		r.Controller.deps.Workload, r.Controller.deps.Pulse = load, liveness
 		r.cluster.edit(func(s *coordination.State) {
 			s.Topics["orders"] = coordination.Topic{Name: "orders", Partitions: 12, Assigned: coordination.Assignment{}}
 			for n := range int32(12) {
@@ -306,7 +309,7 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 		pass(59 * time.Second)
 		before := r.cluster.written()
 		load.mu.Lock()
-		load.rates = map[route.Partition]Rate{} // by what is known, w2 has next to nothing to do
+		load.rates = map[route.Partition]Rate{} // according to the measurements, w2 is almost idle
 		for n := range int32(12) {
 			load.rates[part("orders", n)] = Rate{Bytes: 1e6}
 			if n%3 == 1 {
@@ -314,15 +317,15 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 			}
 		}
 		load.mu.Unlock()
-		for range 10 { // until the mean has followed
+		for range 10 { // until the mean has converged
 			require.NoError(t, term.weigh(t.Context()))
 		}
-		pulse.silence("w2")
+		liveness.silence("w2")
 		pass(5 * time.Minute)
-		require.Equal(t, before, r.cluster.written(), "the others are level, and it has what it had")
+		require.Equal(t, before, r.cluster.written(), "the other workers are balanced, and the silent worker keeps its partitions")
 		_, err := term.Rebalance(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, before, r.cluster.written(), "also when it is asked for")
+		require.Equal(t, before, r.cluster.written(), "a manual rebalance moves nothing either")
 		require.NoError(t, term.Add(t.Context(), "clicks", 4))
 		for n := range int32(4) {
 			require.NotEqual(t, "w2", r.cluster.State().Topics["clicks"].Owner(n))
@@ -331,16 +334,16 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 		require.ErrorAs(t, term.Move(t.Context(), part("clicks", 0), "w2"), &invalid)
 		r.cluster.live("w2", false)
 		pass(time.Second)
-		require.Equal(t, map[string]int{"w1": 8, "w3": 8}, r.cluster.owners(), "now it is lost")
+		require.Equal(t, map[string]int{"w1": 8, "w3": 8}, r.cluster.owners(), "the session has expired")
 
 		r.cluster.live("w2", true)
-		pulse.silence()
+		liveness.silence()
 		pass(5 * time.Minute)
-		require.NotZero(t, r.cluster.owners()["w2"], "who answers again takes part again")
+		require.NotZero(t, r.cluster.owners()["w2"], "a worker that responds again receives partitions")
 	})
 }
 
-// A look that was asked for while another one was under way was forgotten.
+// Regression test: a reassignment that was requested during another reassignment was lost.
 func TestALookThatIsAskedForDuringAnotherIsMade(t *testing.T) {
 	c, now := &schedule{}, time.Now()
 	c.observe(&coordination.State{Workers: map[string]coordination.Worker{"w1": {ID: "w1", Live: true}}}, now)
@@ -352,10 +355,10 @@ func TestALookThatIsAskedForDuringAnotherIsMade(t *testing.T) {
 	require.Equal(t, time.Hour, c.untilNext(now))
 	c.request(now.Add(time.Minute))
 	c.request(now.Add(time.Hour))
-	require.Equal(t, time.Minute, c.untilNext(now), "the earlier one counts")
+	require.Equal(t, time.Minute, c.untilNext(now), "the earlier request wins")
 }
 
-// Resets of many partitions delayed the take-over of a dead worker's.
+// Regression test: resets of many partitions delayed the failover of a dead worker's partitions.
 func TestATakeOverDoesNotWaitForRepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
@@ -376,7 +379,7 @@ func TestATakeOverDoesNotWaitForRepair(t *testing.T) {
 		require.Equal(t, map[string]int{"w1": 4}, r.cluster.owners())
 		close(hold)
 		synctest.Wait()
-		require.Equal(t, len(r.cluster.reset()), 2*r.cluster.resetCalls(), "those of one worker and topic together")
+		require.Equal(t, len(r.cluster.reset()), 2*r.cluster.resetCalls(), "the partitions of one worker and topic are reset in one call")
 	})
 }
 
@@ -410,7 +413,7 @@ func TestAMovedPartitionStaysWhereItWasMoved(t *testing.T) {
 		}
 		pass(10 * time.Minute)
 		require.Equal(t, map[string]int{"w1": 4}, r.cluster.owners())
-		require.True(t, isGone(term.Move(t.Context(), part("orders", 0), "nosuch")))
+		require.True(t, isNotFound(term.Move(t.Context(), part("orders", 0), "nosuch")))
 		for p := range topic.Partitions {
 			require.NoError(t, term.Move(t.Context(), part("orders", p), ""))
 		}
@@ -419,7 +422,7 @@ func TestAMovedPartitionStaysWhereItWasMoved(t *testing.T) {
 	})
 }
 
-// discovering takes topics by the beginnings of their names.
+// discovering returns a config that selects topics by prefix.
 func discovering(prefix string) Config {
 	cfg := DefaultConfig()
 	cfg.Discovery.Refuse = func(topic string) string {
@@ -434,7 +437,7 @@ func discovering(prefix string) Config {
 	return cfg
 }
 
-// A pin kept a partition with a worker that could not mirror it, for good.
+// Regression test: a pinned partition stayed forever on a worker that could not mirror it.
 func TestAPinnedPartitionIsMirroredWhileItsWorkerCannot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
@@ -484,7 +487,7 @@ func TestTopicsAreDiscoveredByPattern(t *testing.T) {
 		topic, _, err = term.Topic("orders")
 		require.NoError(t, err)
 		require.EqualValues(t, 5, topic.Partitions, "a topic never shrinks")
-		require.Contains(t, term.Topics(), "orders.new", "a source that does not list a topic takes nothing away")
+		require.Contains(t, term.Topics(), "orders.new", "a topic stays mirrored if the source does not list it")
 		deleted := 0
 		all := r.events.Since(0)
 		for _, e := range all {
@@ -492,7 +495,7 @@ func TestTopicsAreDiscoveredByPattern(t *testing.T) {
 				deleted++
 			}
 		}
-		require.Equal(t, 1, deleted, "told once")
+		require.Equal(t, 1, deleted, "the event is emitted once")
 	})
 }
 
@@ -503,7 +506,7 @@ func TestADeletedTopicIsNotDiscoveredAgainUntilItIsAdded(t *testing.T) {
 		term := r.lead(t)
 		pass(time.Second)
 		require.NoError(t, term.Delete(t.Context(), "orders"))
-		require.True(t, isGone(term.Delete(t.Context(), "never")))
+		require.True(t, isNotFound(term.Delete(t.Context(), "never")))
 		pass(time.Hour)
 		require.Empty(t, term.Topics())
 		require.Equal(t, map[string]bool{"orders": true, "never": true}, r.cluster.State().Excluded)
@@ -512,7 +515,7 @@ func TestADeletedTopicIsNotDiscoveredAgainUntilItIsAdded(t *testing.T) {
 	})
 }
 
-// Discovery had listed what is not mirrored before an operator deleted one of it, and then added it.
+// Regression test: discovery added a topic that an operator had deleted after discovery had listed it.
 func TestATopicThatIsDeletedWhileItIsDiscoveredDoesNotComeBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := discovering("")
@@ -523,7 +526,7 @@ func TestATopicThatIsDeletedWhileItIsDiscoveredDoesNotComeBack(t *testing.T) {
 				once.Do(func() {
 					term, err := r.Term()
 					require.NoError(t, err)
-					require.True(t, isGone(term.Delete(t.Context(), "orders")))
+					require.True(t, isNotFound(term.Delete(t.Context(), "orders")))
 				})
 			}
 			return ""
@@ -533,7 +536,7 @@ func TestATopicThatIsDeletedWhileItIsDiscoveredDoesNotComeBack(t *testing.T) {
 		term := r.lead(t)
 		pass(time.Hour)
 		require.Equal(t, []string{"clicks"}, term.Topics())
-		require.Equal(t, map[string]string{"orders": "it was deleted from the mirror by an operator"}, term.Excluded())
+		require.Equal(t, map[string]string{"orders": "an operator removed it from the mirror"}, term.Excluded())
 		require.Zero(t, testutil.ToFloat64(r.metrics.jobErrors.WithLabelValues("discovery")))
 	})
 }
@@ -569,7 +572,7 @@ func TestLagIsTheDistanceOfPositions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		p := part("orders", 0)
-		r.source.ends[p], r.positions.at[p] = 100, 100
+		r.source.ends[p], r.checkpoints.at[p] = 100, 100
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 2))
 		pass(time.Minute)
@@ -579,7 +582,7 @@ func TestLagIsTheDistanceOfPositions(t *testing.T) {
 		require.Zero(t, lag.Time)
 		unknown, ok := term.Lag(part("orders", 1))
 		require.True(t, ok)
-		require.EqualValues(t, -1, unknown.Records, "what is not known is not 0")
+		require.EqualValues(t, -1, unknown.Records, "an unknown lag is not reported as 0")
 
 		r.source.set(func() { r.source.ends[p] = 150 })
 		pass(10 * time.Second)
@@ -588,7 +591,7 @@ func TestLagIsTheDistanceOfPositions(t *testing.T) {
 		lag, _ = term.Lag(p)
 		require.EqualValues(t, 70, lag.Records)
 		require.InDelta(t, 50, lag.Time.Seconds(), 11)
-		r.positions.set(p, 155) // the first 50 arrived: it is behind by what came later only
+		r.checkpoints.set(p, 155) // the first 50 records were copied, so only the later records count as lag
 		pass(10 * time.Second)
 		lag, _ = term.Lag(p)
 		require.EqualValues(t, 15, lag.Records)
@@ -597,17 +600,17 @@ func TestLagIsTheDistanceOfPositions(t *testing.T) {
 
 		require.NoError(t, term.Delete(t.Context(), "orders"))
 		pass(10 * time.Second)
-		require.Zero(t, testutil.CollectAndCount(r.metrics.lagRecords), "series go with their topic")
+		require.Zero(t, testutil.CollectAndCount(r.metrics.lagRecords), "the metrics of a deleted topic are removed")
 	})
 }
 
-// The figure of a partition stayed as it was for as long as nobody could tell how it was now.
+// Regression test: the lag metric kept its last value for as long as measurements failed.
 func TestLagThatIsNoLongerKnownIsNotToldAsItWas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		lost, down := part("orders", 0), part("orders", 1)
 		r.source.ends[lost], r.source.ends[down] = 100, 100
-		r.positions.at[lost], r.positions.at[down] = 90, 90
+		r.checkpoints.at[lost], r.checkpoints.at[down] = 90, 90
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 2))
 		pass(time.Minute)
@@ -615,28 +618,28 @@ func TestLagThatIsNoLongerKnownIsNotToldAsItWas(t *testing.T) {
 
 		r.source.set(func() { delete(r.source.ends, lost) })
 		pass(30 * time.Second)
-		require.Equal(t, 2, testutil.CollectAndCount(r.metrics.lagRecords), "one measurement that fails is no news")
+		require.Equal(t, 2, testutil.CollectAndCount(r.metrics.lagRecords), "one failed measurement keeps the metrics")
 		pass(time.Minute)
 		require.Equal(t, 1, testutil.CollectAndCount(r.metrics.lagRecords))
 		r.source.set(func() { r.source.err = errFake })
 		pass(30 * time.Second)
 		require.Equal(t, 1, testutil.CollectAndCount(r.metrics.lagRecords))
 		stale, _ := term.Lag(down)
-		require.EqualValues(t, 10, stale.Records, "nor are a few")
+		require.EqualValues(t, 10, stale.Records, "a few failed measurements keep the last value")
 		pass(time.Minute)
 		require.Zero(t, testutil.CollectAndCount(r.metrics.lagRecords))
 		stale, _ = term.Lag(down)
-		require.EqualValues(t, -1, stale.Records, "the API told what was measured last for as long as nothing could be measured")
+		require.EqualValues(t, -1, stale.Records, "the last value must expire if measurements keep failing")
 		require.Zero(t, stale.Time)
 		r.source.set(func() { r.source.err = nil })
 		pass(time.Minute)
-		require.Equal(t, 1, testutil.CollectAndCount(r.metrics.lagRecords), "it is told again")
+		require.Equal(t, 1, testutil.CollectAndCount(r.metrics.lagRecords), "the lag is reported again")
 		again, _ := term.Lag(down)
 		require.EqualValues(t, 10, again.Records)
 	})
 }
 
-// Whoever waited was told that the source was not configured, which it was.
+// Regression test: without a checkpoint store, a wait wrongly reported that the source was not configured.
 func TestWithoutTheirStorePositionsAreWhatIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
@@ -650,25 +653,25 @@ func TestPositionsOfIdlePartitionsAreReadSeldom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		idle, behind := part("orders", 0), part("orders", 1)
-		r.source.ends[idle], r.positions.at[idle] = 100, 100
-		r.source.ends[behind], r.positions.at[behind] = 100, 50
+		r.source.ends[idle], r.checkpoints.at[idle] = 100, 100
+		r.source.ends[behind], r.checkpoints.at[behind] = 100, 50
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 2))
 		pass(10 * time.Minute)
-		require.InDelta(t, 10, r.positions.readsOf(idle), 2, "once a minute: nothing can have happened but by hand")
-		require.InDelta(t, 60, r.positions.readsOf(behind), 2)
+		require.InDelta(t, 10, r.checkpoints.readsOf(idle), 2, "an idle partition is read once a minute, to detect a manual reset")
+		require.InDelta(t, 60, r.checkpoints.readsOf(behind), 2)
 
 		r.source.set(func() { r.source.ends[idle] = 150 })
-		r.positions.set(idle, 120)
+		r.checkpoints.set(idle, 120)
 		pass(11 * time.Second)
 		lag, _ := term.Lag(idle)
-		require.EqualValues(t, 30, lag.Records, "one that gets records is read at once")
-		r.positions.set(idle, 150)
+		require.EqualValues(t, 30, lag.Records, "the checkpoint of a partition with new records is read immediately")
+		r.checkpoints.set(idle, 150)
 		pass(11 * time.Second)
 		lag, _ = term.Lag(idle)
 		require.Zero(t, lag.Records)
-		r.positions.set(idle, 10) // by hand
-		pass(askAgain + 11*time.Second)
+		r.checkpoints.set(idle, 10) // a manual reset
+		pass(idleReloadInterval + 11*time.Second)
 		lag, _ = term.Lag(idle)
 		require.EqualValues(t, 140, lag.Records)
 	})
@@ -677,10 +680,10 @@ func TestPositionsOfIdlePartitionsAreReadSeldom(t *testing.T) {
 func TestAStuckPartitionTriesOtherWorkersAFewTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
-		cfg.Rebalance.Period = 0 // nobody has to look at the balance of load for it
+		cfg.Rebalance.Period = 0 // stuck partitions must move without the periodic load balancing
 		r := newRig(t, cfg, "w1", "w2")
 		p := part("orders", 0)
-		r.source.ends[p], r.positions.at[p] = 100, 10
+		r.source.ends[p], r.checkpoints.at[p] = 100, 10
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		pass(9 * time.Minute)
@@ -693,11 +696,11 @@ func TestAStuckPartitionTriesOtherWorkersAFewTimes(t *testing.T) {
 		require.InDelta(t, 1, moves(), 0)
 		pass(5 * time.Hour)
 		require.InDelta(t, 3, moves(), 0)
-		r.positions.set(p, 50)
+		r.checkpoints.set(p, 50)
 		pass(time.Minute)
 		require.Empty(t, term.Still())
 		pass(30 * time.Minute)
-		require.InDelta(t, 4, moves(), 0, "progress makes the counting begin again")
+		require.InDelta(t, 4, moves(), 0, "progress resets the move count")
 	})
 }
 
@@ -748,13 +751,13 @@ func TestABackupRestoresTheAssignmentInAnEmptyCluster(t *testing.T) {
 		require.NoError(t, term.Add(ctx, "payments", 2))
 		require.NoError(t, term.TakeOff(ctx, part("orders", 3), true))
 		require.NoError(t, term.Drain(ctx, "w3", true))
-		require.True(t, isGone(term.Delete(ctx, "unwanted")))
+		require.True(t, isNotFound(term.Delete(ctx, "unwanted")))
 		pass(time.Second)
 		saved := term.Save()
 
 		other := newRig(t, discovering("orders"), "w1", "w2", "w3")
 		restored := other.lead(t)
-		require.NoError(t, restored.Add(ctx, "payments", 1)) // something is there already
+		require.NoError(t, restored.Add(ctx, "payments", 1)) // the cluster already has a topic
 		require.NoError(t, restored.Restore(ctx, saved))
 		pass(time.Second)
 		again := restored.Save()

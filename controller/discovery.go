@@ -107,11 +107,11 @@ func (t *Term) runDiscovery(ctx context.Context) {
 		case <-time.After(delay):
 		case <-t.discovery.wake:
 		}
-		began := time.Now()
+		start := time.Now()
 		if err := t.discover(ctx); err != nil {
 			delay, retry = min(retry, d.Interval), min(2*retry, maxDiscoveryRetry)
 		} else {
-			delay, retry = max(d.Interval, patience*time.Since(began)), minDiscoveryRetry
+			delay, retry = max(d.Interval, backoffFactor*time.Since(start)), minDiscoveryRetry
 		}
 	}
 }
@@ -168,7 +168,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 			if diff := max(source[name]-topic.Partitions, topic.Partitions-source[name]); diff > 0 && !grown {
 				report.differs[name] = diff
 			}
-		} else if reason := d.refusal(s, name, target, report.sources[name]); reason != "" {
+		} else if reason := d.skipReason(s, name, target, report.sources[name]); reason != "" {
 			report.excluded[name] = reason
 		} else {
 			found = append(found, coordination.Topic{Name: name, Partitions: source[name], Origin: coordination.OriginDiscovered})
@@ -187,8 +187,8 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 		}
 	}
 	t.discovery.report.Store(report)
-	t.tallies.discoveries.Add(1)
-	t.tallies.failed.Store(int64(failed))
+	t.counters.discoveries.Add(1)
+	t.counters.failed.Store(int64(failed))
 	return errors.Join(errs...)
 }
 
@@ -239,9 +239,9 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 	return report
 }
 
-// refusal returns why a topic of the source is not added, or "". copyOf lists the topics whose copies have its name.
+// skipReason returns why a topic of the source is not added, or "". copyOf lists the topics whose copies have its name.
 // A topic without a legal target name is added: its worker then reports its partitions as halted.
-func (d *Discovery) refusal(s *coordination.State, name string, target map[string]int32, copyOf []string) string {
+func (d *Discovery) skipReason(s *coordination.State, name string, target map[string]int32, copyOf []string) string {
 	if reason := d.unselected(name); reason != "" {
 		return reason
 	}
@@ -251,13 +251,13 @@ func (d *Discovery) refusal(s *coordination.State, name string, target map[strin
 	}
 	switch {
 	case s.Torn[name]:
-		return "its ideal state in ZooKeeper can't be read"
+		return "its ideal state in ZooKeeper is unreadable"
 	case s.Excluded[name]:
-		return "it was deleted from the mirror by an operator"
+		return "an operator removed it from the mirror"
 	case d.NeedTarget && !onTarget:
-		return "the target does not have it"
+		return "it does not exist on the target"
 	case d.SameCluster && len(copyOf) > 0:
-		return "source and target are one cluster, and topic " + copyOf[0] + " is copied here: copies of copies would never end"
+		return "source and target are the same cluster, and this topic is the copy of topic " + copyOf[0] + "; mirroring it would create an endless chain of copies"
 	}
 	return ""
 }
@@ -265,7 +265,7 @@ func (d *Discovery) refusal(s *coordination.State, name string, target map[strin
 // unselected returns why the patterns do not select a topic, or "".
 func (d *Discovery) unselected(name string) string {
 	if d.Refuse == nil {
-		return "topics are added by hand"
+		return "topic discovery is disabled; topics must be added manually"
 	}
 	return d.Refuse(name)
 }
@@ -334,21 +334,21 @@ func (t *Term) adopt(ctx context.Context, found []coordination.Topic) error {
 	})
 	var exists *control.ExistsError
 	if errors.As(err, &exists) && len(found) > 1 {
-		var faults []error
+		var errs []error
 		for _, topic := range found {
 			if err = t.adopt(ctx, []coordination.Topic{topic}); err != nil {
-				faults = append(faults, err)
+				errs = append(errs, err)
 			}
 		}
-		return errors.Join(faults...)
+		return errors.Join(errs...)
 	}
 	if err != nil {
 		if errors.As(err, &exists) {
 			return nil
 		}
-		return fmt.Errorf("add %d topics that were discovered: %w", len(found), err)
+		return fmt.Errorf("add %d discovered topics: %w", len(found), err)
 	}
-	t.tallies.adopted.Add(int64(len(found)))
+	t.counters.adopted.Add(int64(len(found)))
 	for _, topic := range found {
 		e := events.Event{Type: events.TopicDiscovered, Severity: events.Info, Topic: topic.Name}
 		e.Message = fmt.Sprintf("topic %s with %d partitions was discovered", topic.Name, topic.Partitions)
@@ -364,19 +364,20 @@ func (t *Term) follow(ctx context.Context, topic coordination.Topic, count int32
 		return false, nil
 	}
 	if err = t.Expand(ctx, topic.Name, count); err != nil {
-		if isGone(err) {
+		if isNotFound(err) {
 			return false, nil
 		}
 		return false, fmt.Errorf("expand topic %s: %w", topic.Name, err)
 	}
-	t.tallies.expanded.Add(1)
+	t.counters.expanded.Add(1)
 	e := events.Event{Type: events.PartitionsAdded, Severity: events.Info, Topic: topic.Name}
 	e.Message = fmt.Sprintf("topic %s has grown from %d to %d partitions", topic.Name, topic.Partitions, count)
 	t.deps.Events.Emit(e)
 	return true, nil
 }
 
-// Discrepancy is what the last discovery found to differ from the source; nothing before the first. No IO, unlike Compare.
+// Discrepancy returns the differences from the source that the last discovery found. It is empty before the first
+// discovery. Unlike Compare, it does no I/O.
 func (t *Term) Discrepancy() Discrepancy {
 	report := t.discovery.report.Load()
 	d := Discrepancy{Missing: len(report.missing), Mismatched: report.differs}
@@ -386,7 +387,7 @@ func (t *Term) Discrepancy() Discrepancy {
 	return d
 }
 
-// inState gives the partitions of a view that are in a state, each with the worker that says so.
+// inState returns the partitions of a view that are in the given state, each with the worker that reports the state.
 func inState(view coordination.Assignment, topic, state string) map[route.Partition]string {
 	out := map[route.Partition]string{}
 	for p, workers := range view {

@@ -91,7 +91,7 @@ func TestDeselectedTopicsStop(t *testing.T) {
 				require.Equal(t, all, term.Topics(), "an unreachable source stops nothing")
 				r.SetDiscovery(row.next)
 				synctest.Wait()
-				require.Equal(t, row.stopped, r.topicsOf(events.TopicDeselected), "and delays nothing")
+				require.Equal(t, row.stopped, r.topicsOf(events.TopicDeselected), "an unreachable source does not delay the removal")
 				require.ElementsMatch(t, all, append(term.Topics(), row.stopped...))
 			})
 		})
@@ -220,7 +220,7 @@ func TestFailedDiscoveryIsReportedAndRetriedSoon(t *testing.T) {
 func TestRouteThatRanBeforeStartsWithoutItsTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
-		r.positions.stored, r.target.err = offsets.Route{Discovered: true}, errFake
+		r.checkpoints.stored, r.target.err = offsets.Route{Discovered: true}, errFake
 		term := r.lead(t)
 		pass(time.Second)
 		require.Equal(t, []string{"orders"}, term.Topics())

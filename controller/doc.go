@@ -1,18 +1,21 @@
-// Package controller leads one route's cluster: which topics are mirrored, by which worker each of their partitions, and how far behind each
-// is. It writes assignments to a coordination.Cluster, and the backend turns them into transitions of the workers.
+// Package controller manages the cluster of one route. It decides which topics are mirrored and which worker mirrors
+// each partition, and it measures the lag of each partition. It writes assignments to a coordination.Cluster, and the
+// backend turns them into state transitions on the workers.
 //
-// It promises:
-//   - only the leader acts, and all it knows it keeps in memory: adding a topic reads one topic's metadata and nothing else;
-//   - one change at a time, each by compare-and-set, and only what differs is written;
-//   - partition counts only grow, what is placed stays placed, a partition that is taken off (blacklisted) stays off through moves and
-//     expansions;
-//   - nothing moves unless its owner is gone, drained or stuck, or the balance gains by it (package assign decides that);
-//   - what operators ask is written where workers follow it (settings, commands), by the leader alone;
-//   - no job ends by an error: it is logged, counted, and the job's next run goes ahead;
-//   - reading changes nothing.
+// It guarantees the following:
+//   - Only the leader makes changes. It keeps the state in memory, so adding a topic does not read the other topics.
+//   - Changes are made one at a time with compare-and-set, and only changed topics are written.
+//   - Partition counts only grow, and an expansion does not move existing partitions. A blacklisted partition stays
+//     blacklisted through moves and expansions.
+//   - A partition moves only if its owner is down or draining, if it is stuck or pinned, or if the move improves the
+//     balance. Package assign makes these decisions.
+//   - The leader stores topic settings and admin commands in the backend, where the workers read them.
+//   - An error never stops a periodic job. It is logged and counted, and the job runs again.
+//   - Read operations have no side effects.
 //
-// Goroutines: Run owns the jobs of a term of leadership (watching workers, repair, discovery, lag, validation, backups); they are gone before the
-// term's function returns, and the term before Run does. Calls from outside run on their caller's goroutine.
+// Run owns the goroutines of a term: the worker watch, repair, discovery, lag, validation and backups. They exit before
+// the term ends, and the term ends before Run returns. All other methods run on the caller's goroutine.
 //
-// It sees Kafka and the workers through interfaces that it declares and must not import wire, the data path or api.
+// The package accesses Kafka and the workers through interfaces that it declares. It must not import wire, api or the
+// data path.
 package controller

@@ -23,7 +23,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// fakeCluster is the local backend with simulated workers, which reach their assigned states at once, and with hooks for faults.
+// fakeCluster is the local backend with simulated workers, which reach their assigned states at once, and with hooks to
+// inject failures.
 type fakeCluster struct {
 	coordination.Cluster     // a term of the local backend that lasts for the whole test
 	coordination.Coordinator // except for Campaign
@@ -31,15 +32,15 @@ type fakeCluster struct {
 	backend *local.Backend
 
 	mu      sync.Mutex
-	overlay coordination.State  // the fields that the backend does not provide: Workers (Live only), Torn and Maintenance
+	overlay coordination.State  // the fields that the backend does not provide: Workers (Live only), Unreadable and Maintenance
 	base    *coordination.State // the backend's snapshot from which state was built
 	state   *coordination.State
 	writes  int    // topics written, creations included
-	rival   func() // called once before the next write, as another writer that is faster
+	rival   func() // called once before the next write, to simulate a concurrent writer
 	resets  []route.Partition
-	calls   int                      // of Reset
+	calls   int                      // number of calls of Reset
 	hold    chan struct{}            // if set, Reset waits until it is closed
-	refused bool                     // by Reset: nothing is in ERROR any more
+	rejectResets bool                     // Reset fails because no partition is in the ERROR state
 	failing map[route.Partition]bool // partitions that workers report as ERROR
 	orders  map[route.Partition]control.Command
 	reject  string // the result of every command
@@ -122,7 +123,7 @@ func (c *fakeCluster) State() *coordination.State {
 	return c.state
 }
 
-// overtake lets the rival write.
+// overtake runs the concurrent writer, if there is one.
 func (c *fakeCluster) overtake() {
 	c.mu.Lock()
 	rival := c.rival
@@ -168,8 +169,8 @@ func (c *fakeCluster) AwaitCommand(ctx context.Context, _ route.Partition, _ con
 	return c.reject, nil
 }
 
-// ordered is the last command for a partition.
-func (c *fakeCluster) ordered(p route.Partition) (control.Command, bool) {
+// lastCommand returns the last command for a partition.
+func (c *fakeCluster) lastCommand(p route.Partition) (control.Command, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	command, ok := c.orders[p]
@@ -186,7 +187,7 @@ func (c *fakeCluster) Reset(_ context.Context, _, topic string, partitions ...in
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls++
-	if c.refused {
+	if c.rejectResets {
 		return fmt.Errorf("reset: %w: not in state ERROR", coordination.ErrNotFailed)
 	}
 	for _, p := range partitions {
@@ -219,7 +220,7 @@ func (c *fakeCluster) resetCalls() int {
 	return c.calls
 }
 
-// fakeWorkload is what workers tell of their load.
+// fakeWorkload simulates the rates that workers report.
 type fakeWorkload struct {
 	mu    sync.Mutex
 	rates map[route.Partition]Rate
@@ -232,7 +233,7 @@ func (w *fakeWorkload) Rates(context.Context) (map[route.Partition]Rate, error) 
 	return maps.Clone(w.rates), w.err
 }
 
-// leave lets topics with a prefix go untold.
+// leave stops reporting the rates of topics with a prefix.
 func (w *fakeWorkload) leave(prefix string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -245,43 +246,43 @@ func (w *fakeWorkload) set(err error) {
 	w.rates, w.err = nil, err
 }
 
-// fakePulse is which workers answer: those that are asked do not, once they are silent.
-type fakePulse struct {
+// fakeLiveness simulates which workers respond.
+type fakeLiveness struct {
 	mu      sync.Mutex
-	quiet   map[string]time.Time // not noticed before they are asked
+	quiet   map[string]time.Time // silent workers; Silent returns them only after the next poll
 	noticed map[string]time.Time
 	spilled map[string][]route.Partition
 }
 
-func (*fakePulse) Degraded() (some, all bool) { return false, false }
+func (*fakeLiveness) Degraded() (some, all bool) { return false, false }
 
-func (p *fakePulse) Spilled() map[string][]route.Partition {
+func (p *fakeLiveness) Spilled() map[string][]route.Partition {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.spilled
 }
 
-func (p *fakePulse) spill(worker string, of ...route.Partition) {
+func (p *fakeLiveness) spill(worker string, of ...route.Partition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.spilled = map[string][]route.Partition{worker: of}
 }
 
-func (p *fakePulse) Take(context.Context) error {
+func (p *fakeLiveness) Take(context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.noticed = maps.Clone(p.quiet)
 	return nil
 }
 
-func (p *fakePulse) Silent() map[string]time.Time {
+func (p *fakeLiveness) Silent() map[string]time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.noticed
 }
 
-// silence lets workers answer no more; all others do again.
-func (p *fakePulse) silence(ids ...string) {
+// silence makes the given workers stop responding, and all other workers respond.
+func (p *fakeLiveness) silence(ids ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.quiet = map[string]time.Time{}
@@ -300,7 +301,7 @@ func (c *fakeCluster) owners() map[string]int {
 	return out
 }
 
-// fakeKafka is a cluster of topics with counts, and with ends of partitions.
+// fakeKafka is a Kafka cluster with partition counts and end offsets.
 type fakeKafka struct {
 	mu     sync.Mutex
 	counts map[string]int32
@@ -308,12 +309,12 @@ type fakeKafka struct {
 	ends   map[route.Partition]route.Offset
 	held   map[route.Partition]route.Offset // records after the end that open transactions hold back
 	err    error
-	asked  int // topics that counts were given of
+	queried  int // number of topics whose partition counts were returned
 
 	topicID route.TopicID // of every topic
 }
 
-var errFake = errors.New("the cluster does not answer")
+var errFake = errors.New("the cluster is not responding")
 
 func (*fakeKafka) String() string { return "fake cluster" }
 
@@ -346,7 +347,7 @@ func (k *fakeKafka) Counts(_ context.Context, topics ...string) (map[string]int3
 			out[name] = n
 		}
 	}
-	k.asked += len(out)
+	k.queried += len(out)
 	return out, nil
 }
 
@@ -379,8 +380,8 @@ func (k *fakeKafka) set(change func()) {
 	change()
 }
 
-// fakePositions are committed positions.
-type fakePositions struct {
+// fakeCheckpoints is an in-memory checkpoint store.
+type fakeCheckpoints struct {
 	mu    sync.Mutex
 	at    map[route.Partition]route.Offset
 	reads map[route.Partition]int
@@ -390,13 +391,13 @@ type fakePositions struct {
 	saveErr error
 }
 
-func (f *fakePositions) Route(context.Context) (offsets.Route, error) {
+func (f *fakeCheckpoints) Route(context.Context) (offsets.Route, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.stored, nil
 }
 
-func (f *fakePositions) SaveRoute(_ context.Context, r offsets.Route) error {
+func (f *fakeCheckpoints) SaveRoute(_ context.Context, r offsets.Route) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.saveErr == nil {
@@ -405,7 +406,7 @@ func (f *fakePositions) SaveRoute(_ context.Context, r offsets.Route) error {
 	return f.saveErr
 }
 
-func (f *fakePositions) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+func (f *fakeCheckpoints) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out := map[route.Partition]offsets.Checkpoint{}
@@ -418,27 +419,27 @@ func (f *fakePositions) Load(_ context.Context, parts []route.Partition) (map[ro
 	return out, nil
 }
 
-// readsOf counts how often a position was read.
-func (f *fakePositions) readsOf(p route.Partition) int {
+// readsOf returns how often a partition's checkpoint was read.
+func (f *fakeCheckpoints) readsOf(p route.Partition) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.reads[p]
 }
 
-func (f *fakePositions) set(p route.Partition, at route.Offset) {
+func (f *fakeCheckpoints) set(p route.Partition, at route.Offset) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.at[p] = at
 }
 
-// rig is a controller that leads.
+// rig is a controller with fake dependencies.
 type rig struct {
 	*Controller
 
 	cluster   *fakeCluster
 	source    *fakeKafka
 	target    *fakeKafka
-	positions *fakePositions
+	checkpoints *fakeCheckpoints
 	registry  *prometheus.Registry
 	events    *events.Log
 }
@@ -447,7 +448,7 @@ func newRig(t *testing.T, cfg Config, workers ...string) *rig {
 	t.Helper()
 	r := &rig{
 		cluster: newFakeCluster(t, workers...), source: &fakeKafka{counts: map[string]int32{}, ends: map[route.Partition]route.Offset{}},
-		target: &fakeKafka{counts: map[string]int32{}}, positions: &fakePositions{at: map[route.Partition]route.Offset{}, reads: map[route.Partition]int{}},
+		target: &fakeKafka{counts: map[string]int32{}}, checkpoints: &fakeCheckpoints{at: map[route.Partition]route.Offset{}, reads: map[route.Partition]int{}},
 		registry: prometheus.NewRegistry(),
 	}
 	who := route.Route{Source: "a", Target: "b", ID: "1"}
@@ -455,18 +456,18 @@ func newRig(t *testing.T, cfg Config, workers ...string) *rig {
 	var err error
 	r.Controller, err = New(cfg, Deps{
 		Log: hclog.NewNullLogger(), Registerer: r.registry, Route: who, ID: "c1", Coordinator: r.cluster,
-		Source: r.source, Target: r.target, Positions: r.positions, Events: r.events,
+		Source: r.source, Target: r.target, Positions: r.checkpoints, Events: r.events,
 	})
 	require.NoError(t, err)
 	return r
 }
 
-// lead runs the controller until the test ends and gives its term. In a bubble of synctest.
+// lead runs the controller until the test ends and returns its term. Call it inside a synctest bubble.
 func (r *rig) lead(t *testing.T) *Term {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- r.Run(ctx) }() // owned by the test: its cleanup waits for it
+	go func() { done <- r.Run(ctx) }() // the test's cleanup waits for it
 	t.Cleanup(func() {
 		cancel()
 		require.NoError(t, <-done)

@@ -10,7 +10,7 @@ import (
 // obeysStart reports whether a worker would apply route.start to a partition without a checkpoint.
 func (r *rig) obeysStart(t *testing.T, topic string, p int32) bool {
 	t.Helper()
-	stored, err := r.positions.Route(t.Context())
+	stored, err := r.checkpoints.Route(t.Context())
 	require.NoError(t, err)
 	return stored.Found(part(topic, p))
 }
@@ -44,7 +44,7 @@ func TestTopicCreatedDuringAnUpgradeIsCopiedFromItsFirstRecord(t *testing.T) {
 		term := newTerm(r.Controller, r.cluster)
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		require.NoError(t, term.Add(t.Context(), "bills", 1))
-		r.positions.set(part("orders", 0), 10)
+		r.checkpoints.set(part("orders", 0), 10)
 		require.NoError(t, term.discover(t.Context()))
 		require.False(t, r.obeysStart(t, "orders.eu", 0))
 		require.False(t, r.obeysStart(t, "orders", 1))
@@ -74,11 +74,11 @@ func TestNoTopicIsAddedBeforeTheFirstDiscoveryIsStored(t *testing.T) {
 		r := newRig(t, discovering("orders"), "w1")
 		r.source.counts = map[string]int32{"orders": 1}
 		r.target.counts = r.source.counts
-		r.positions.saveErr = errFake
+		r.checkpoints.saveErr = errFake
 		term := newTerm(r.Controller, r.cluster)
 		require.ErrorIs(t, term.discover(t.Context()), errFake)
 		require.Empty(t, term.Topics())
-		r.positions.saveErr = nil
+		r.checkpoints.saveErr = nil
 		require.NoError(t, term.discover(t.Context()))
 		require.Equal(t, []string{"orders"}, term.Topics())
 	})

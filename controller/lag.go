@@ -12,67 +12,69 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Sample is what is known of one partition's lag.
+// Sample is one measurement of a partition's lag.
 type Sample struct {
-	At        time.Time    // of the measurement
-	End       route.Offset // that a mirror could reach; NoOffset when not known
-	Committed route.Offset // next offset to mirror, as stored; NoOffset when not known
-	Records   int64        // End - Committed, at least 0; -1 when one of them is not known
+	At        time.Time    // time of the measurement
+	End       route.Offset // offset that a mirror could reach (see Kafka.Ends); NoOffset if unknown
+	Committed route.Offset // source offset of the checkpoint; NoOffset if unknown
+	Records   int64        // End - Committed, at least 0; -1 if either is unknown
 	// HeldBack is the number of records after End that open transactions hold back.
 	HeldBack int64
-	// Time is how long ago, by own observation, the end first lay beyond the committed position.
+	// Time is the time since the controller first saw an end offset that the committed offset has still not reached.
 	Time time.Duration
-	// Still is how long the committed position has stayed where it is although there was more; 0 while it advances or is at the end.
+	// Stalled is how long the committed offset has not advanced although the source has more records. It is 0 if the
+	// partition is advancing or has no lag.
 	Still time.Duration
 }
 
-// mark is an end at a time.
-type mark struct {
+// endSample is an end offset and the time at which it was first seen.
+type endSample struct {
 	at  time.Time
 	end route.Offset
 }
 
-// mostMarks bounds what is remembered of a partition; beyond it every other mark goes, so that a long lag is known more coarsely.
-const mostMarks = 64
+// maxEndSamples limits the history of a partition. Above the limit, adjacent samples are merged, so a long lag is
+// measured with lower resolution.
+const maxEndSamples = 64
 
-// track is what is remembered of one partition.
-type track struct {
+// lagHistory is the lag history of one partition.
+type lagHistory struct {
 	last  Sample
-	known time.Time // when Records was known last
-	marks []mark    // ends that lie beyond the committed position, oldest first; of equal ends the first
-	still time.Time // since when nothing was committed although there was more; zero = it advances
-	rate  float64   // records a second that the source gets, smoothed
-	moves int       // made for lack of progress since the last progress
+	known time.Time // when Records was last known
+	endSamples []endSample    // distinct end offsets after the committed offset, oldest first
+	stalledSince time.Time // start of the current stall; zero if the partition is not stalled
+	rate  float64   // smoothed rate at which the source partition grows, in records per second
+	moves int       // moves for lack of progress since the partition last advanced
 	moved time.Time
-	asked time.Time // when the committed position was last asked for
+	loadedAt time.Time // when the checkpoint was last read
 }
 
-// lagTable holds the tracks of a term.
+// lagTable holds the lag history of all partitions during a term.
 type lagTable struct {
 	cfg Lag
-	giv Stuck // when to give another worker a try
+	stuckCfg Stuck // when to move a stalled partition to another worker
 
 	mu     sync.Mutex
-	tracks map[route.Partition]*track
+	histories map[route.Partition]*lagHistory
 	ran    time.Time // end of the last run
 	missed int       // partitions that the last run could not measure
 	outage time.Time // when no worker could last reach Kafka
 }
 
 func newLagTable(cfg Config) *lagTable {
-	return &lagTable{cfg: cfg.Lag, giv: cfg.Stuck, tracks: map[route.Partition]*track{}}
+	return &lagTable{cfg: cfg.Lag, stuckCfg: cfg.Stuck, histories: map[route.Partition]*lagHistory{}}
 }
 
-// measure reads ends and committed positions of every partition, mirrored at the moment or not, but for the positions of those that are settled.
+// measure is the periodic job that measures the lag of every partition, including paused and unassigned partitions.
 func (t *Term) measure(ctx context.Context) error {
-	err := t.takeLags(ctx)
+	err := t.measureLags(ctx)
 	if err != nil {
 		t.lag.expire(time.Now(), t.metrics)
 	}
 	return err
 }
 
-func (t *Term) takeLags(ctx context.Context) error {
+func (t *Term) measureLags(ctx context.Context) error {
 	state := t.cluster.State()
 	parts := state.Partitions()
 	// In the other order, records produced between the two requests would look held back.
@@ -82,15 +84,15 @@ func (t *Term) takeLags(ctx context.Context) error {
 	}
 	ends, err := t.deps.Source.Ends(ctx, parts)
 	if err != nil {
-		return fmt.Errorf("read the source's ends: %w", err)
+		return fmt.Errorf("list the end offsets of the source: %w", err)
 	}
-	unsettled, committed := t.lag.unsettled(parts, ends, time.Now())
-	stored, err := t.deps.Positions.Load(ctx, unsettled)
+	toRead, committed := t.lag.checkpointsToRead(parts, ends, time.Now())
+	stored, err := t.deps.Positions.Load(ctx, toRead)
 	if err != nil && len(stored) == 0 {
-		return fmt.Errorf("read committed positions: %w", err)
+		return fmt.Errorf("read checkpoints: %w", err)
 	}
-	if err != nil { // of some partitions; the others' lag is known all the same
-		t.deps.Log.Warn("committed positions can't be read", "error", err)
+	if err != nil { // only some checkpoints failed, so the lag of the other partitions is still measured
+		t.deps.Log.Warn("failed to read some checkpoints; the lag of their partitions is unknown", "error", err)
 	}
 	for p, c := range stored {
 		committed[p] = c.SourceOffset
@@ -105,46 +107,47 @@ func (t *Term) takeLags(ctx context.Context) error {
 	return nil
 }
 
-// MeasureLag measures the lag of all partitions now. The controller must have a source and positions.
-func (t *Term) MeasureLag(ctx context.Context) error { return t.takeLags(ctx) }
+// MeasureLag measures the lag of all partitions now. Deps.Source and Deps.Checkpoints must be set.
+func (t *Term) MeasureLag(ctx context.Context) error { return t.measureLags(ctx) }
 
 // setHeldBack completes the latest samples with the records between their ends and the log end offsets.
 func (l *lagTable) setHeldBack(logEnds map[route.Partition]route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for p, logEnd := range logEnds {
-		if tr := l.tracks[p]; tr != nil && tr.last.End >= 0 {
+		if tr := l.histories[p]; tr != nil && tr.last.End >= 0 {
 			tr.last.HeldBack = max(0, int64(logEnd-tr.last.End))
 		}
 	}
 }
 
-// askAgain is after how long the position of a partition that was at its end is read although the source has not grown: somebody may have set it
-// back by hand.
-const askAgain = time.Minute
+// idleReloadInterval is how often the checkpoint of an idle partition without lag is read. An operator may have reset
+// it to an earlier offset.
+const idleReloadInterval = time.Minute
 
-// unsettled gives the partitions whose committed positions are to be read, and the positions of the others: those that had reached the end, which
-// has not moved since. With thousands of idle partitions, to read all of them each time would be most of what ZooKeeper does.
-func (l *lagTable) unsettled(parts []route.Partition, ends map[route.Partition]route.Offset, now time.Time) ([]route.Partition, map[route.Partition]route.Offset) {
+// checkpointsToRead returns the partitions whose checkpoints must be read, and the cached committed offsets of all
+// others. The cache is used for a partition that had no lag and whose end offset has not changed. With thousands of
+// idle partitions, reading every checkpoint in every run would be most of the load on ZooKeeper.
+func (l *lagTable) checkpointsToRead(parts []route.Partition, ends map[route.Partition]route.Offset, now time.Time) ([]route.Partition, map[route.Partition]route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var ask []route.Partition
+	var toLoad []route.Partition
 	committed := make(map[route.Partition]route.Offset, len(parts))
 	for _, p := range parts {
-		tr := l.tracks[p]
-		if end, ok := ends[p]; ok && tr != nil && tr.last.Records == 0 && tr.last.End == end && now.Sub(tr.asked) < askAgain {
+		tr := l.histories[p]
+		if end, ok := ends[p]; ok && tr != nil && tr.last.Records == 0 && tr.last.End == end && now.Sub(tr.loadedAt) < idleReloadInterval {
 			committed[p] = tr.last.Committed
 			continue
 		}
-		ask = append(ask, p)
+		toLoad = append(toLoad, p)
 		if tr != nil {
-			tr.asked = now
+			tr.loadedAt = now
 		}
 	}
-	return ask, committed
+	return toLoad, committed
 }
 
-// record takes a measurement of all partitions.
+// record stores one measurement of all partitions and updates the metrics.
 func (t *Term) record(parts []route.Partition, ends, stored map[route.Partition]route.Offset, now time.Time) {
 	t.lag.mu.Lock()
 	defer t.lag.mu.Unlock()
@@ -159,23 +162,23 @@ func (t *Term) record(parts []route.Partition, ends, stored map[route.Partition]
 		if !ok {
 			committed = route.NoOffset
 		}
-		if s := t.lag.takeLocked(p, end, committed, now); s.Records >= 0 {
-			t.lag.tracks[p].known = now
+		if s := t.lag.addSampleLocked(p, end, committed, now); s.Records >= 0 {
+			t.lag.histories[p].known = now
 			t.metrics.lagRecords.WithLabelValues(p.Topic, partitionName(p.Partition)).Set(float64(s.Records))
 		}
 	}
-	t.lag.keepLocked(parts, t.metrics)
+	t.lag.pruneLocked(parts, t.metrics)
 	t.lag.expireLocked(now, t.metrics)
 	t.lag.ran = now
-	t.tallies.lagRuns.Add(1)
+	t.counters.lagRuns.Add(1)
 }
 
-// takeLocked adds a measurement.
-func (l *lagTable) takeLocked(p route.Partition, end, committed route.Offset, now time.Time) Sample {
-	tr := l.tracks[p]
+// addSampleLocked adds a measurement of one partition.
+func (l *lagTable) addSampleLocked(p route.Partition, end, committed route.Offset, now time.Time) Sample {
+	tr := l.histories[p]
 	if tr == nil {
-		tr = &track{last: Sample{End: route.NoOffset, Committed: route.NoOffset, Records: -1}}
-		l.tracks[p] = tr
+		tr = &lagHistory{last: Sample{End: route.NoOffset, Committed: route.NoOffset, Records: -1}}
+		l.histories[p] = tr
 	}
 	was := tr.last
 	s := Sample{At: now, End: end, Committed: committed, Records: -1}
@@ -186,51 +189,51 @@ func (l *lagTable) takeLocked(p route.Partition, end, committed route.Offset, no
 		tr.rate += 0.3 * (float64(end-was.End)/dt - tr.rate)
 	}
 	tr.remember(end, committed, now)
-	if s.Records > 0 && len(tr.marks) > 0 {
-		s.Time = now.Sub(tr.marks[0].at)
+	if s.Records > 0 && len(tr.endSamples) > 0 {
+		s.Time = now.Sub(tr.endSamples[0].at)
 	}
 	switch {
 	case s.Records <= 0 || committed != was.Committed:
-		tr.still = time.Time{}
-		if s.Records == 0 || s.Records > 0 && was.Committed >= 0 { // it was seen to advance
+		tr.stalledSince = time.Time{}
+		if s.Records == 0 || s.Records > 0 && was.Committed >= 0 { // the partition has no lag or has advanced
 			tr.moves, tr.moved = 0, time.Time{}
 		}
-	case tr.still.IsZero():
-		tr.still = was.At
+	case tr.stalledSince.IsZero():
+		tr.stalledSince = was.At
 	}
-	if !tr.still.IsZero() {
-		s.Still = now.Sub(tr.still)
+	if !tr.stalledSince.IsZero() {
+		s.Still = now.Sub(tr.stalledSince)
 	}
 	tr.last = s
 	return s
 }
 
-// remember keeps the ends that the committed position has not reached.
-func (tr *track) remember(end, committed route.Offset, now time.Time) {
-	tr.marks = slices.DeleteFunc(tr.marks, func(m mark) bool { return m.end <= committed || m.end > end })
-	if end > committed && (len(tr.marks) == 0 || tr.marks[len(tr.marks)-1].end < end) {
-		tr.marks = append(tr.marks, mark{at: now, end: end})
+// remember keeps the end offsets that the committed offset has not reached yet.
+func (tr *lagHistory) remember(end, committed route.Offset, now time.Time) {
+	tr.endSamples = slices.DeleteFunc(tr.endSamples, func(m endSample) bool { return m.end <= committed || m.end > end })
+	if end > committed && (len(tr.endSamples) == 0 || tr.endSamples[len(tr.endSamples)-1].end < end) {
+		tr.endSamples = append(tr.endSamples, endSample{at: now, end: end})
 	}
-	if len(tr.marks) <= mostMarks {
+	if len(tr.endSamples) <= maxEndSamples {
 		return
 	}
-	// The time of an end must not be taken for later than it was, so the later one of each pair goes.
-	thin := tr.marks[:0]
-	for i := 0; i < len(tr.marks); i += 2 {
-		m := tr.marks[i]
-		if i+1 < len(tr.marks) {
-			m.end = tr.marks[i+1].end
+	// Merge adjacent samples. Each pair keeps its earlier time, so that the lag is never underestimated.
+	thin := tr.endSamples[:0]
+	for i := 0; i < len(tr.endSamples); i += 2 {
+		m := tr.endSamples[i]
+		if i+1 < len(tr.endSamples) {
+			m.end = tr.endSamples[i+1].end
 		}
 		thin = append(thin, m)
 	}
-	tr.marks = thin
+	tr.endSamples = thin
 }
 
-// toldFor is how long at least the figure of a lag stands that is not known any more.
-const toldFor = time.Minute
+// minLagRetention is the minimum time for which the last known lag is still reported when measurements fail.
+const minLagRetention = time.Minute
 
-// expire takes back the figures of what has not been known for too long, and what is told of it. One measurement that fails is no news, and a gap
-// begins alerts anew.
+// expire marks the lag as unknown, and deletes its metric, for partitions that have not been measured for too long. It
+// tolerates single failures, because a gap in the metric would restart the timers of alerts.
 func (l *lagTable) expire(now time.Time, m *metrics) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -238,67 +241,68 @@ func (l *lagTable) expire(now time.Time, m *metrics) {
 }
 
 func (l *lagTable) expireLocked(now time.Time, m *metrics) {
-	for p, tr := range l.tracks {
-		if now.Sub(tr.known) > max(toldFor, 3*l.cfg.Interval) {
+	for p, tr := range l.histories {
+		if now.Sub(tr.known) > max(minLagRetention, 3*l.cfg.Interval) {
 			m.lagRecords.DeleteLabelValues(p.Topic, partitionName(p.Partition))
 			tr.last.Records, tr.last.Time = -1, 0
 		}
 	}
 }
 
-// keepLocked forgets partitions that are no longer mirrored.
-func (l *lagTable) keepLocked(parts []route.Partition, m *metrics) {
-	if len(l.tracks) == len(parts) {
+// pruneLocked removes the partitions that are no longer mirrored.
+func (l *lagTable) pruneLocked(parts []route.Partition, m *metrics) {
+	if len(l.histories) == len(parts) {
 		return
 	}
 	keep := make(map[route.Partition]bool, len(parts))
 	for _, p := range parts {
 		keep[p] = true
 	}
-	for p := range l.tracks {
+	for p := range l.histories {
 		if !keep[p] {
-			delete(l.tracks, p)
+			delete(l.histories, p)
 			m.lagRecords.DeleteLabelValues(p.Topic, partitionName(p.Partition))
 		}
 	}
 }
 
-// Lag gives the last sample of a partition; false when there is none.
+// Lag returns the latest sample of a partition, or false if there is none.
 func (t *Term) Lag(p route.Partition) (Sample, bool) {
 	t.lag.mu.Lock()
 	defer t.lag.mu.Unlock()
-	if tr := t.lag.tracks[p]; tr != nil {
+	if tr := t.lag.histories[p]; tr != nil {
 		return tr.last, true
 	}
 	return Sample{}, false
 }
 
-// Lags gives the last samples of all partitions.
+// Lags returns the latest samples of all partitions.
 func (t *Term) Lags() map[route.Partition]Sample {
 	t.lag.mu.Lock()
 	defer t.lag.mu.Unlock()
-	out := make(map[route.Partition]Sample, len(t.lag.tracks))
-	for p, tr := range t.lag.tracks {
+	out := make(map[route.Partition]Sample, len(t.lag.histories))
+	for p, tr := range t.lag.histories {
 		out[p] = tr.last
 	}
 	return out
 }
 
-// LagRun says when lag was measured last, and how many partitions could not be; the zero time when it never was.
+// LagRun returns the time of the last lag measurement, and the number of partitions that it could not measure. The time
+// is zero before the first measurement.
 func (t *Term) LagRun() (at time.Time, missed int) {
 	t.lag.mu.Lock()
 	defer t.lag.mu.Unlock()
 	return t.lag.ran, t.lag.missed
 }
 
-// Lagging gives the sample of a partition that is further behind than the configuration allows. Its Time is what it takes to produce as much
-// as it is behind by, where that is known, else the time that the lag was observed for.
+// Lagging returns the sample of a partition and whether its lag exceeds the configured limits. The sample's Time is the
+// observed duration of the lag, or the time that producers need to write that many records, whichever is longer.
 func (t *Term) Lagging(p route.Partition) (Sample, bool) { return t.lag.lagging(p, time.Now()) }
 
 func (l *lagTable) lagging(p route.Partition, now time.Time) (Sample, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	tr := l.tracks[p]
+	tr := l.histories[p]
 	if tr == nil || now.Sub(tr.last.At) > l.cfg.Valid || tr.last.Records <= l.cfg.MinRecords {
 		return Sample{}, false
 	}
@@ -309,18 +313,19 @@ func (l *lagTable) lagging(p route.Partition, now time.Time) (Sample, bool) {
 	return s, s.Time > l.cfg.MinTime
 }
 
-// maxLagSeconds keeps a lag that nothing adds to from overflowing a duration: a year.
+// maxLagSeconds is one year. It prevents an overflow of time.Duration when a lagging partition has a rate close to 0.
 const maxLagSeconds = 365 * 24 * 3600
 
-// noProgressAfter is how long a partition may stand still before it is reported.
+// noProgressAfter is how long a partition may be stalled before it is reported.
 const noProgressAfter = 10 * time.Minute
 
-// Still lists the partitions that have not advanced for ten minutes although the source has more, in order.
+// Stalled returns, in sorted order, the partitions that have not advanced for ten minutes although the source has more
+// records.
 func (t *Term) Still() []route.Partition {
 	t.lag.mu.Lock()
 	defer t.lag.mu.Unlock()
 	var out []route.Partition
-	for p, tr := range t.lag.tracks {
+	for p, tr := range t.lag.histories {
 		if tr.last.Still > noProgressAfter {
 			out = append(out, p)
 		}
@@ -329,38 +334,45 @@ func (t *Term) Still() []route.Partition {
 	return out
 }
 
-// stuck says whether another worker should try: no progress for long enough, not tried too often nor too lately.
+// stuck reports whether the partition should move to another worker. It must have been stalled for Stuck.After, with no
+// move and no outage in that time, and it must have moved fewer than Stuck.MaxMoves times.
 func (l *lagTable) stuck(p route.Partition, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	tr := l.tracks[p]
-	return tr != nil && l.giv.After > 0 && tr.last.Still > l.giv.After && tr.moves < l.giv.MaxMoves && now.Sub(tr.moved) > l.giv.After &&
-		now.Sub(l.outage) > l.giv.After
+	tr := l.histories[p]
+	return tr != nil && l.stuckCfg.After > 0 && tr.last.Still > l.stuckCfg.After && tr.moves < l.stuckCfg.MaxMoves && now.Sub(tr.moved) > l.stuckCfg.After &&
+		now.Sub(l.outage) > l.stuckCfg.After
 }
 
-// recordOutage restarts the wait of every stuck partition. A lack of progress during an outage is not its worker's fault.
+// recordOutage restarts the wait of every stuck partition. During an outage, moving a partition to another worker does
+// not help.
 func (l *lagTable) recordOutage(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.outage = now
 }
 
-// moved notes that another worker tries.
+// moved records that a stuck partition was moved to another worker.
 func (l *lagTable) moved(p route.Partition, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if tr := l.tracks[p]; tr != nil {
+	if tr := l.histories[p]; tr != nil {
 		tr.moves++
 		tr.moved = now
 	}
 }
 
-// waitEvery is how often a wait for a lag looks.
-const waitEvery = 500 * time.Millisecond
+// waitPollInterval is how often CaughtUp reads the checkpoints.
+const waitPollInterval = 500 * time.Millisecond
 
-// CaughtUp returns once the committed positions of a topic (all for "") lie within lag offsets of the source's log end offsets at the call.
-// When ctx ends first, ok is false and present is what remained. A position that has reached its end is not read again: with thousands of partitions
-// and some who wait, that would be most of what ZooKeeper does. ErrNoSource, ErrNoPositions, *NotFoundError.
+// CaughtUp waits until the total lag of a topic, or of all topics if topic is empty, is at most lag. The lag is
+// measured against the log end offsets of the source at the time of the call. If ctx ends first, ok is false and
+// present is the remaining lag.
+//
+// The checkpoint of a partition that has caught up is not read again. With thousands of partitions and several callers,
+// those reads would be most of the load on ZooKeeper.
+//
+// Errors: control.ErrNoSource, control.ErrNoCheckpoints, *control.NotFoundError and *route.TruncatedError.
 func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
 	if t.deps.Source == nil {
 		return 0, false, control.ErrNoSource
@@ -372,18 +384,18 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 		return 0, false, err
 	}
 	s := t.cluster.State()
-	if _, there := s.Topics[topic]; topic != "" && !there {
+	if _, existsErr := s.Topics[topic]; topic != "" && !existsErr {
 		return 0, false, &control.NotFoundError{What: "topic", Name: topic}
 	}
 	parts := slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
 	// The checkpoints are read first. One that is past a log end offset listed later proves that the log has shrunk.
 	stored, err := t.deps.Positions.Load(ctx, parts)
 	if err != nil {
-		return 0, false, fmt.Errorf("read committed positions: %w", err)
+		return 0, false, fmt.Errorf("read checkpoints: %w", err)
 	}
 	ends, err := t.deps.Source.LogEnds(ctx, parts)
 	if err != nil {
-		return 0, false, fmt.Errorf("read the source's ends: %w", err)
+		return 0, false, fmt.Errorf("list the log end offsets of the source: %w", err)
 	}
 	// The IDs are read last, so that the ID of a deleted topic is never combined with the offsets of its replacement.
 	ids, err := t.topicIDs(ctx, parts)
@@ -398,7 +410,7 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 			return 0, false, &route.TruncatedError{Partition: p, Checkpoint: stored[p].SourceOffset, End: end}
 		}
 	}
-	ticker := time.NewTicker(waitEvery)
+	ticker := time.NewTicker(waitPollInterval)
 	defer ticker.Stop()
 	for {
 		present = 0
@@ -416,7 +428,7 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 		case <-ticker.C:
 		}
 		if stored, err = t.deps.Positions.Load(ctx, parts); err != nil {
-			return present, false, fmt.Errorf("read committed positions: %w", err)
+			return present, false, fmt.Errorf("read checkpoints: %w", err)
 		}
 	}
 }

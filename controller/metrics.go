@@ -22,26 +22,26 @@ func newMetrics(reg prometheus.Registerer, route string) *metrics {
 	labels := prometheus.Labels{"route": route}
 	return &metrics{
 		workers: with.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_workers", Help: "Workers that are live, as the leader sees them.", ConstLabels: labels,
+			Name: "causeway_workers", Help: "Number of live workers, as seen by the leader.", ConstLabels: labels,
 		}),
 		moves: with.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_rebalance_moves_total", Help: "Partitions that got another owner, by reason.", ConstLabels: labels,
+			Name: "causeway_rebalance_moves_total", Help: "Partitions that were reassigned, by reason.", ConstLabels: labels,
 		}, []string{"reason"}),
 		rebalanceSeconds: with.NewHistogram(prometheus.HistogramOpts{
-			Name: "causeway_rebalance_seconds", Help: "Time from the decision to its last write, of rebalances that moved something.", ConstLabels: labels,
+			Name: "causeway_rebalance_seconds", Help: "Duration of rebalances that moved at least one partition, up to the last write of the assignment.", ConstLabels: labels,
 			Buckets: prometheus.ExponentialBuckets(0.005, 2, 12),
 		}),
 		lagRecords: with.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "causeway_controller_lag_records", Help: "Offsets between the committed position and the source's reachable end, of every partition.", ConstLabels: labels,
+			Name: "causeway_controller_lag_records", Help: "Lag of each partition in offsets: the readable end offset of the source minus the committed offset.", ConstLabels: labels,
 		}, []string{"topic", "partition"}),
 		jobErrors: with.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_controller_job_errors_total", Help: "Runs of the leader's periodic jobs that failed, by task.", ConstLabels: labels,
-		}, []string{"task"}), // "job" is Prometheus's own
+			Name: "causeway_controller_job_errors_total", Help: "Failed runs of the leader's periodic jobs, by task.", ConstLabels: labels,
+		}, []string{"task"}), // Prometheus reserves the label "job"
 		topics: with.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "causeway_controller_topics", Help: "Topics that are mirrored, and those whose external view does not fit.", ConstLabels: labels,
+			Name: "causeway_controller_topics", Help: "Number of mirrored topics (state=all), and of topics whose external view differs from the ideal state in partition count (state=error).", ConstLabels: labels,
 		}, []string{"state"}),
 		partitions: with.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "causeway_controller_partitions", Help: "Partitions as the workers report them.", ConstLabels: labels,
+			Name: "causeway_controller_partitions", Help: "Number of partitions, by the state that the workers report.", ConstLabels: labels,
 		}, []string{"state"}),
 	}
 }
@@ -56,7 +56,7 @@ func (m *metrics) observe(v Validation) {
 	m.partitions.WithLabelValues("error").Set(float64(v.Error))
 }
 
-// forget takes back what only a leader knows.
+// forget clears the metrics that only the leader reports.
 func (m *metrics) forget() {
 	m.workers.Set(0)
 	m.lagRecords.Reset()
@@ -64,24 +64,24 @@ func (m *metrics) forget() {
 	m.partitions.Reset()
 }
 
-// tallies count what a controller has done since it started, over its terms.
-type tallies struct {
+// counters is the atomic form of Counters.
+type counters struct {
 	rebalances, lagRuns, discoveries, adopted, expanded, failed atomic.Int64
 }
 
-// Tally is what a controller has done since it started, over its terms.
+// Counters counts the work of a controller since it started, across all of its terms.
 type Tally struct {
-	Rebalances  int64 // that moved something
-	LagRuns     int64 // measurements of lag that succeeded
+	Rebalances  int64 // rebalances that moved at least one partition
+	LagRuns     int64 // successful lag measurements
 	Discoveries int64
 	Adopted     int64 // topics that were discovered
-	Expanded    int64 // topics that were let grow
+	Expanded    int64 // topics that were expanded
 	Failed      int64 // topics that the last discovery could not add or expand
 }
 
-// Tally counts what was done.
+// Counters returns the current counts.
 func (c *Controller) Tally() Tally {
-	n := c.tallies
+	n := c.counters
 	return Tally{
 		Rebalances: n.rebalances.Load(), LagRuns: n.lagRuns.Load(), Discoveries: n.discoveries.Load(), Adopted: n.adopted.Load(),
 		Expanded: n.expanded.Load(), Failed: n.failed.Load(),

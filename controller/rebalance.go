@@ -16,10 +16,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// retryRebalance is the wait after a rebalance that failed.
+// retryRebalance is the backoff after a failed rebalance.
 const retryRebalance = time.Second
 
-// watch moves partitions when workers come, go or drain, until ctx ends.
+// watch reassigns partitions when workers join, leave or drain, until ctx ends.
 func (t *Term) watch(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -31,10 +31,10 @@ func (t *Term) watch(ctx context.Context) {
 		if len(joined)+len(left) > 0 {
 			t.loads.distort(now.Add(warmUpTime))
 		}
-		t.tell(joined, left)
+		t.reportMembership(joined, left)
 		if t.schedule.due(now) {
 			if _, err := t.rebalance(ctx, false); err != nil {
-				t.deps.Log.Warn("rebalance failed and is tried again", "error", err)
+				t.deps.Log.Warn("rebalance failed; retrying", "error", err)
 				t.schedule.request(now.Add(retryRebalance))
 			}
 		}
@@ -49,8 +49,8 @@ func (t *Term) watch(ctx context.Context) {
 	}
 }
 
-// tell reports workers that came and went.
-func (t *Term) tell(joined, lost []string) {
+// reportMembership emits events for the workers that joined or left, and updates the worker count.
+func (t *Term) reportMembership(joined, lost []string) {
 	if t.cfg.SingleProcess {
 		joined, lost = nil, nil
 	}
@@ -69,23 +69,24 @@ func (t *Term) tell(joined, lost []string) {
 	t.metrics.workers.Set(float64(live))
 }
 
-// Rebalance decides anew at once, whoever is waited for, and gives the number of partitions that moved.
+// Rebalance reassigns partitions now, ignoring all delays, and returns the number of partitions that moved.
 func (t *Term) Rebalance(ctx context.Context) (int, error) {
-	t.takePulse(ctx)
+	t.pollWorkers(ctx)
 	return t.rebalance(ctx, true)
 }
 
-// takePulse finds out which workers answer. Before a move that nobody needs: a worker that was just killed lives for its session's timeout.
-func (t *Term) takePulse(ctx context.Context) {
+// pollWorkers checks which workers respond. It runs before optional moves, because a worker that was just killed
+// appears live until its session times out and must not receive partitions.
+func (t *Term) pollWorkers(ctx context.Context) {
 	if t.deps.Pulse == nil {
 		return
 	}
 	if err := t.deps.Pulse.Take(ctx); err != nil && ctx.Err() == nil {
-		t.deps.Log.Warn("the workers can't be asked whether they answer", "error", err)
+		t.deps.Log.Warn("failed to poll the workers before a rebalance", "error", err)
 	}
 }
 
-// silent are the workers that used to answer and don't, with when they last did.
+// silent returns the workers that have stopped responding, each with the time of its last response.
 func (t *Term) silent() map[string]time.Time {
 	if t.deps.Pulse == nil {
 		return nil
@@ -93,25 +94,26 @@ func (t *Term) silent() map[string]time.Time {
 	return t.deps.Pulse.Silent()
 }
 
-// rebalance decides and writes what differs. While an operator has turned balancing off it does nothing.
-func (t *Term) rebalance(ctx context.Context, atOnce bool) (int, error) {
+// rebalance computes a new assignment and writes the topics that changed. It does nothing while balancing is disabled.
+// If immediate is true, it ignores delays and pauses.
+func (t *Term) rebalance(ctx context.Context, immediate bool) (int, error) {
 	moved := 0
-	began := time.Now()
-	t.checkOutage(began)
+	start := time.Now()
+	t.checkOutage(start)
 	err := t.change(ctx, func(s *coordination.State) error {
 		if !s.MovesAllowed() {
 			return nil
 		}
 		spilled := t.spilled(s)
-		var standbys map[string]coordination.Topic // whose standbys change
+		var standbys map[string]coordination.Topic // topics whose standbys change
 		if t.cfg.Replicas != nil {
-			s, standbys = promoted(s, t.cfg.Replicas, func(worker string) bool {
-				return len(spilled[worker]) > 0 || !atOnce && t.schedule.delayed(worker, time.Now())
+			s, standbys = promoteStandbys(s, t.cfg.Replicas, func(worker string) bool {
+				return len(spilled[worker]) > 0 || !immediate && t.schedule.delayed(worker, time.Now())
 			})
 		}
-		workers, options := t.workers(s, atOnce)
-		parts := t.weighed(s)
-		if !atOnce {
+		workers, options := t.workers(s, immediate)
+		parts := t.weightedPartitions(s)
+		if !immediate {
 			parts = t.held(s, parts)
 			options.NoBalance = t.schedule.paused(time.Now())
 		}
@@ -123,15 +125,15 @@ func (t *Term) rebalance(ctx context.Context, atOnce bool) (int, error) {
 			return t.writeStandbys(ctx, standbys)
 		}
 		t.deps.Events.Emit(events.Event{
-			Type: events.RebalanceStarted, Severity: events.Info, Message: fmt.Sprintf("%d partitions get another owner", len(plan.Moves)),
+			Type: events.RebalanceStarted, Severity: events.Info, Message: "reassigning " + formatPartitionCount(len(plan.Moves)),
 			Reason: summary(plan.Moves),
 		})
 		if err := t.cluster.Write(ctx, applied(s, plan.Moves)); err != nil {
 			return err
 		}
 		moved = len(plan.Moves)
-		t.note(plan.Moves)
-		for _, m := range plan.Moves { // written with the move
+		t.recordMoves(plan.Moves)
+		for _, m := range plan.Moves { // these topics were just written, including their standbys
 			delete(standbys, m.Partition.Topic)
 		}
 		return t.writeStandbys(ctx, standbys)
@@ -140,28 +142,36 @@ func (t *Term) rebalance(ctx context.Context, atOnce bool) (int, error) {
 		return 0, fmt.Errorf("rebalance: %w", err)
 	}
 	if moved > 0 {
-		t.tallies.rebalances.Add(1)
-		t.metrics.rebalanceSeconds.Observe(time.Since(began).Seconds())
-		t.deps.Events.Emit(events.Event{Type: events.RebalanceFinished, Severity: events.Info, Message: fmt.Sprintf("%d partitions got another owner", moved)})
+		t.counters.rebalances.Add(1)
+		t.metrics.rebalanceSeconds.Observe(time.Since(start).Seconds())
+		t.deps.Events.Emit(events.Event{Type: events.RebalanceFinished, Severity: events.Info, Message: formatPartitionCount(moved) + " reassigned"})
 	}
 	return moved, nil
 }
 
-// writeStandbys writes topics whose standbys change; which they get is found when they are written.
+func formatPartitionCount(n int) string {
+	if n == 1 {
+		return "1 partition"
+	}
+	return strconv.Itoa(n) + " partitions"
+}
+
+// writeStandbys writes the topics whose standbys change. standbyCluster chooses the standbys during the write.
 func (t *Term) writeStandbys(ctx context.Context, topics map[string]coordination.Topic) error {
 	if len(topics) == 0 {
 		return nil
 	}
-	t.deps.Log.Info("hot standbys change", "topics", len(topics))
+	t.deps.Log.Info("updating hot standbys", "topics", len(topics))
 	return t.cluster.Write(ctx, slices.Collect(maps.Values(topics)))
 }
 
-// mostKinds bounds a summary.
-const mostKinds = 10
+// maxSummaryGroups limits the length of a summary.
+const maxSummaryGroups = 10
 
-// summary says in one line how many partitions go from where to where and why, most first; a single one is named.
+// summary describes moves in one line. It groups them by old owner, new owner and reason, with the largest group first.
+// A group with a single partition names that partition.
 func summary(moves []assign.Move) string {
-	kinds := map[assign.Move][]route.Partition{} // by move without partition
+	kinds := map[assign.Move][]route.Partition{} // the key is the move without its partition
 	for _, m := range moves {
 		kind := assign.Move{From: cmp.Or(m.From, "nobody"), To: cmp.Or(m.To, "nobody"), Reason: m.Reason}
 		kinds[kind] = append(kinds[kind], m.Partition)
@@ -171,8 +181,8 @@ func summary(moves []assign.Move) string {
 	})
 	var parts []string
 	for i, kind := range order {
-		if i == mostKinds {
-			parts = append(parts, fmt.Sprintf("and %d other kinds of moves", len(order)-i))
+		if i == maxSummaryGroups {
+			parts = append(parts, fmt.Sprintf("and %d more groups of moves", len(order)-i))
 			break
 		}
 		what := strconv.Itoa(len(kinds[kind]))
@@ -184,20 +194,20 @@ func summary(moves []assign.Move) string {
 	return strings.Join(parts, "; ")
 }
 
-// note counts what moved and remembers what was moved for lack of progress.
-func (t *Term) note(moves []assign.Move) {
+// recordMoves logs and counts moves, and records the moves of stuck partitions.
+func (t *Term) recordMoves(moves []assign.Move) {
 	now := time.Now()
 	t.loads.distort(now.Add(warmUpTime))
 	for _, m := range moves {
 		t.metrics.moves.WithLabelValues(string(m.Reason)).Inc()
-		t.deps.Log.Info("partition gets another owner", "partition", m.Partition, "from", m.From, "to", m.To, "reason", m.Reason)
+		t.deps.Log.Info("partition reassigned", "partition", m.Partition, "from", m.From, "to", m.To, "reason", m.Reason)
 		if m.Reason == assign.Stuck {
 			t.lag.moved(m.Partition, now)
 		}
 	}
 }
 
-// applied gives the topics that the moves change.
+// applied returns the topics that the moves change, with the moves applied.
 func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
 	changed := map[string]coordination.Topic{}
 	for _, m := range moves {
@@ -222,9 +232,9 @@ func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
 	return out
 }
 
-// workers gives the workers as assign counts them, and the rules. Unless atOnce, one that has just come is left out until its delay has
-// passed, if it owns nothing.
-func (t *Term) workers(s *coordination.State, atOnce bool) ([]assign.Worker, assign.Options) {
+// workers returns the workers and options for package assign. Unless immediate is true, it omits a worker that has just
+// joined and owns no partitions, until its delay has passed.
+func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, assign.Options) {
 	owners := map[string]bool{}
 	for _, topic := range s.Topics {
 		for p := range topic.Assigned {
@@ -236,7 +246,7 @@ func (t *Term) workers(s *coordination.State, atOnce bool) ([]assign.Worker, ass
 	usable := 0
 	for _, id := range slices.Sorted(maps.Keys(s.Workers)) {
 		w := s.Workers[id]
-		if !atOnce && !owners[id] && t.schedule.delayed(id, now) {
+		if !immediate && !owners[id] && t.schedule.delayed(id, now) {
 			continue
 		}
 		if w.Usable() {
@@ -252,7 +262,7 @@ func (t *Term) workers(s *coordination.State, atOnce bool) ([]assign.Worker, ass
 	return out, o
 }
 
-// held keeps partitions with owners that are gone, but not for long enough to give them up.
+// held marks the partitions whose owner is down but still within Rebalance.Delay, so that they do not move yet.
 func (t *Term) held(s *coordination.State, parts []assign.Partition) []assign.Partition {
 	now := time.Now()
 	for i := range parts {
@@ -262,8 +272,9 @@ func (t *Term) held(s *coordination.State, parts []assign.Partition) []assign.Pa
 	return parts
 }
 
-// spilled are, by worker, the partitions of which it has records on disk. An owner keeps them, also one that drains: the source may not have these any
-// more, and only that worker can send them. Of one that is gone they come too late.
+// spilled returns, for each live worker, the partitions that have spilled records on its disk. The owner keeps these
+// partitions even while it drains, because the source may have deleted the records and only that worker can produce
+// them. The partitions of a worker that is down do not wait for it.
 func (t *Term) spilled(s *coordination.State) map[string]map[route.Partition]bool {
 	if t.deps.Pulse == nil {
 		return nil
@@ -281,8 +292,8 @@ func (t *Term) spilled(s *coordination.State) map[string]map[route.Partition]boo
 	return all
 }
 
-// weighed gives all partitions as assign counts them.
-func (t *Term) weighed(s *coordination.State) []assign.Partition {
+// weightedPartitions returns all partitions with their weights, as input for package assign.
+func (t *Term) weightedPartitions(s *coordination.State) []assign.Partition {
 	now := time.Now()
 	parts := s.Partitions()
 	out := make([]assign.Partition, 0, len(parts))
@@ -303,13 +314,13 @@ func (t *Term) weighed(s *coordination.State) []assign.Partition {
 	return out
 }
 
-// balanceLoad is the periodic look at the balance of load and at partitions that are stuck.
+// balanceLoad is the periodic job that balances the load and moves stuck partitions.
 func (t *Term) balanceLoad(ctx context.Context) error {
 	last := time.Unix(0, t.lastRun.Load())
 	if time.Since(last) < t.cfg.Rebalance.MinInterval {
 		return nil
 	}
-	t.takePulse(ctx)
+	t.pollWorkers(ctx)
 	moved, err := t.rebalance(ctx, false)
 	if moved > 0 {
 		t.lastRun.Store(time.Now().UnixNano())

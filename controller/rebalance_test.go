@@ -21,8 +21,8 @@ func TestARebalanceTellsWhoMovesWhereAndWhy(t *testing.T) {
 		move(3, "", "w1", assign.New), move(1, "w2", "w1", assign.OwnerGone), move(2, "w2", "w1", assign.OwnerGone),
 	}))
 	var many []assign.Move
-	for n := range int32(mostKinds + 2) {
+	for n := range int32(maxSummaryGroups + 2) {
 		many = append(many, move(n, fmt.Sprintf("w%02d", n), "w1", assign.Drained))
 	}
-	require.True(t, strings.HasSuffix(summary(many), "; orders-9 from w09 to w1 (drained); and 2 other kinds of moves"), summary(many))
+	require.True(t, strings.HasSuffix(summary(many), "; orders-9 from w09 to w1 (drained); and 2 more groups of moves"), summary(many))
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Bounds of the time between two resets of a partition that a worker reports as ERROR.
+// Bounds of the backoff between two resets of a partition that a worker reports as ERROR.
 const (
-	firstReset = time.Second
-	lastReset  = time.Minute
+	minResetBackoff = time.Second
+	maxResetBackoff  = time.Minute
 )
 
-// repairs remembers how often partitions in ERROR were reset.
+// repairs tracks how often partitions in the ERROR state were reset.
 type repairs struct {
 	mu    sync.Mutex
 	tries map[route.Partition]*reset
@@ -31,8 +31,9 @@ type reset struct {
 
 func newRepairs() *repairs { return &repairs{tries: map[route.Partition]*reset{}} }
 
-// repairAll resets partitions that live workers report as ERROR, less and less often, until ctx ends. A worker leaves ERROR by itself too; the
-// reset is for those that do not. It is a job of its own, since each reset reads a worker's whole queue: no take-over waits for it.
+// repairAll resets the partitions that live workers report as ERROR, with exponential backoff, until ctx ends. Workers
+// normally leave the ERROR state on their own, and the reset covers those that do not. It has its own goroutine because
+// each reset reads the worker's whole message queue, and a failover must not wait for that.
 func (t *Term) repairAll(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -48,7 +49,7 @@ func (t *Term) repairAll(ctx context.Context) {
 	}
 }
 
-// repair resets what is due and says when to look again.
+// repair resets the partitions that are due and returns the time until the next check.
 func (t *Term) repair(ctx context.Context, s *coordination.State) time.Duration {
 	failed := map[route.Partition]string{}
 	for topic := range s.Topics {
@@ -75,28 +76,30 @@ func (t *Term) repair(ctx context.Context, s *coordination.State) time.Duration 
 	return wait
 }
 
-// reset resets partitions of a topic together, or, if that is refused, one by one: some are out of ERROR by then.
+// reset resets partitions of one topic in a single request. If the request is rejected because some of them have
+// already left the ERROR state, it resets them one at a time.
 func (t *Term) reset(ctx context.Context, worker, topic string, partitions []int32) {
 	err := t.cluster.Reset(ctx, worker, topic, partitions...)
 	switch {
 	case err == nil:
-		t.deps.Log.Warn("partitions in ERROR were reset", "topic", topic, "partitions", partitions, "worker", worker)
+		t.deps.Log.Warn("reset partitions that were in the ERROR state", "topic", topic, "partitions", partitions, "worker", worker)
 	case errors.Is(err, coordination.ErrNotFailed) && len(partitions) > 1:
 		for _, p := range partitions {
 			t.reset(ctx, worker, topic, []int32{p})
 		}
 	case ctx.Err() == nil:
-		t.deps.Log.Warn("partitions in ERROR could not be reset", "topic", topic, "partitions", partitions, "worker", worker, "error", err)
+		t.deps.Log.Warn("failed to reset partitions in the ERROR state", "topic", topic, "partitions", partitions, "worker", worker, "error", err)
 	}
 }
 
-// due gives the partitions to reset now and the time until the next one.
+// due returns the partitions to reset now, and the time until the next reset.
 func (r *repairs) due(failed map[route.Partition]string, now time.Time) ([]route.Partition, time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for p, try := range r.tries {
-		// One that has just been reset is not in ERROR for a moment; what counts is that it stays out of it.
-		if _, ok := failed[p]; !ok && now.Sub(try.next) > lastReset {
+		// A partition leaves the ERROR state briefly after each reset. Keep its backoff until it has stayed healthy for
+		// a while.
+		if _, ok := failed[p]; !ok && now.Sub(try.next) > maxResetBackoff {
 			delete(r.tries, p)
 		}
 	}
@@ -105,13 +108,13 @@ func (r *repairs) due(failed map[route.Partition]string, now time.Time) ([]route
 	for p, worker := range failed {
 		try := r.tries[p]
 		if try == nil || try.worker != worker {
-			try = &reset{worker: worker, next: now.Add(firstReset)}
+			try = &reset{worker: worker, next: now.Add(minResetBackoff)}
 			r.tries[p] = try
 		}
 		if !now.Before(try.next) {
 			out = append(out, p)
 			try.times++
-			try.next = now.Add(min(lastReset, firstReset<<min(try.times, 10)))
+			try.next = now.Add(min(maxResetBackoff, minResetBackoff<<min(try.times, 10)))
 		}
 		wait = min(wait, try.next.Sub(now))
 	}

@@ -24,7 +24,7 @@ const simulatedPartitions = 16
 // reports nothing, then its backlog, and only then its steady rate.
 type simulation struct {
 	*fakeCluster
-	fakePulse
+	fakeLiveness
 
 	rig    *rig
 	steady func(partition int32) float64 // bytes per second
@@ -34,7 +34,7 @@ type simulation struct {
 	started  map[int32]time.Time // when each partition last started on a worker
 	moves    int
 	degraded bool // no worker can reach Kafka
-	isolated bool // one worker cannot
+	isolated bool // one worker cannot reach Kafka
 	distort  func(partition int32, rate float64) float64
 }
 
@@ -303,7 +303,7 @@ func TestBalancingFollowsALastingChangeAndIgnoresABurst(t *testing.T) {
 func (s *simulation) lagging() {
 	for _, p := range s.State().Partitions() {
 		s.rig.source.set(func() { s.rig.source.ends[p] = 100 })
-		s.rig.positions.set(p, 10)
+		s.rig.checkpoints.set(p, 10)
 	}
 }
 
@@ -357,13 +357,13 @@ func TestDeadWorkerIsReplacedWhileTheRouteIsDegraded(t *testing.T) {
 	})
 }
 
-// If only some workers cannot reach Kafka, another worker is the remedy for their partitions.
+// If only some workers cannot reach Kafka, their partitions must move to another worker.
 func TestStuckPartitionLeavesAnIsolatedWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, DefaultConfig(), equalLoad)
 		p := part("orders", 0)
 		s.rig.source.set(func() { s.rig.source.ends[p] = 100 })
-		s.rig.positions.set(p, 10)
+		s.rig.checkpoints.set(p, 10)
 		s.set(func() { s.isolated = true })
 		pass(25 * time.Minute)
 		require.Equal(t, 1, s.takeMoves())

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// mirroredKey is how messages name the topics that the cluster has been given, by discovery or through the REST API.
+// mirroredKey is the name that messages use for the topics that were added by discovery or through the REST API.
 const mirroredKey = "mirrored topics"
 
 // SelectionProblems returns the topics and patterns that were ignored or matched nothing at the last discovery.
@@ -48,8 +48,8 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s)))
 }
 
-// unknownOrigins reports the topics that stay mirrored only because nobody has recorded how they were added. Without this
-// warning, removing such a topic from include would silently have no effect.
+// unknownOrigins reports the topics that stay mirrored only because there is no record of how they were added. Without
+// this warning, removing such a topic from include would silently have no effect.
 func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
 	if d.Exclusion == nil || d.Refuse == nil {
 		return nil

@@ -86,7 +86,7 @@ func TestWaitDoesNotSucceedForHeldBackRecordsOrATruncatedSource(t *testing.T) {
 		term := newTerm(r.Controller, r.cluster)
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		p := part("orders", 0)
-		r.source.ends[p], r.positions.at[p] = 100, 100
+		r.source.ends[p], r.checkpoints.at[p] = 100, 100
 		r.source.held = map[route.Partition]route.Offset{p: 5001}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

@@ -10,12 +10,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// What a worker had on disk of a partition, and the source no more, stayed behind when the partition moved.
+// Regression test: a partition moved while its old owner still had spilled records that the source had already deleted.
 func TestPartitionsWithRecordsOnDiskStayUntilTheseAreSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
-		pulse := &fakePulse{}
-		r.Controller.deps.Pulse = pulse
+		liveness := &fakeLiveness{}
+		r.Controller.deps.Pulse = liveness
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 8))
 		mine := []route.Partition{}
@@ -25,36 +25,37 @@ func TestPartitionsWithRecordsOnDiskStayUntilTheseAreSent(t *testing.T) {
 			}
 		}
 		require.Len(t, mine, 4)
-		pulse.spill("w1", mine[:3]...)
+		liveness.spill("w1", mine[:3]...)
 		require.NoError(t, term.Drain(t.Context(), "w1", true))
 		pass(5 * time.Minute)
-		require.Equal(t, map[string]int{"w1": 3, "w2": 5}, r.cluster.owners(), "a worker that drains sends them first")
-		require.ErrorContains(t, term.Move(t.Context(), mine[0], "w2"), "has records of orders-")
-		pulse.spill("w1", mine[0])
+		require.Equal(t, map[string]int{"w1": 3, "w2": 5}, r.cluster.owners(), "a draining worker first produces its spilled records")
+		require.ErrorContains(t, term.Move(t.Context(), mine[0], "w2"), "has spilled records of orders-")
+		liveness.spill("w1", mine[0])
 		pass(5 * time.Minute)
 		require.Equal(t, map[string]int{"w1": 1, "w2": 7}, r.cluster.owners())
 		r.cluster.live("w1", false)
 		pass(5 * time.Minute)
-		require.Equal(t, map[string]int{"w2": 8}, r.cluster.owners(), "of a worker that is gone they come too late")
+		require.Equal(t, map[string]int{"w2": 8}, r.cluster.owners(), "partitions do not wait for the spilled records of a dead worker")
 	})
 }
 
-// The standby took the place of an owner that drained, whatever that had on disk; and where both had something, chance decided.
+// Regression test: the standby replaced a draining owner that had spilled records. If both had spilled records, the
+// result was random.
 func TestOwnerWithRecordsOnDiskIsNotReplacedByItsStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		cfg.Replicas = twoOf
 		r := newRig(t, cfg, "w1", "w2", "w3")
 		only := []route.Partition{part("orders", 0)}
-		pulse := &fakePulse{spilled: map[string][]route.Partition{"w1": only, "w2": only, "w3": only}}
-		r.Controller.deps.Pulse = pulse
+		liveness := &fakeLiveness{spilled: map[string][]route.Partition{"w1": only, "w2": only, "w3": only}}
+		r.Controller.deps.Pulse = liveness
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		owner := r.cluster.State().Topics["orders"].Owner(0)
 		require.NoError(t, term.Drain(t.Context(), owner, true))
 		pass(time.Hour)
 		require.Equal(t, owner, r.cluster.State().Topics["orders"].Owner(0))
-		pulse.spill(owner)
+		liveness.spill(owner)
 		pass(5 * time.Minute)
 		require.NotEqual(t, owner, r.cluster.State().Topics["orders"].Owner(0))
 	})

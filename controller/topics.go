@@ -14,12 +14,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// legalTopic is what Kafka accepts as a topic's name.
+// legalTopic matches the topic names that Kafka accepts.
 var legalTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
 func checkTopic(topic string, partitions int32) error {
 	if !legalTopic.MatchString(topic) || topic == "." || topic == ".." {
-		return &control.InvalidError{Key: "topic", Value: topic, Reason: "is no legal topic name"}
+		return &control.InvalidError{Key: "topic", Value: topic, Reason: "is not a valid topic name"}
 	}
 	if partitions < 0 || partitions > coordination.MaxPartitions {
 		return &control.InvalidError{Key: "partitions", Value: partitions, Reason: "must be 0 to 100000"}
@@ -27,13 +27,14 @@ func checkTopic(topic string, partitions int32) error {
 	return nil
 }
 
-// Topics lists the topics that are mirrored, in order.
+// Topics returns the mirrored topics in sorted order.
 func (t *Term) Topics() []string { return t.cluster.State().TopicNames() }
 
-// State is the cluster as last seen.
+// State returns the latest snapshot of the cluster.
 func (t *Term) State() *coordination.State { return t.cluster.State() }
 
-// Topic gives a topic's ideal state and its external view; neither may be changed. *NotFoundError.
+// Topic returns the ideal state and the external view of a topic, or *control.NotFoundError. The caller must not modify
+// them.
 func (t *Term) Topic(name string) (coordination.Topic, coordination.Assignment, error) {
 	s := t.cluster.State()
 	topic, ok := s.Topics[name]
@@ -43,8 +44,9 @@ func (t *Term) Topic(name string) (coordination.Topic, coordination.Assignment, 
 	return topic, s.Views[name], nil
 }
 
-// Add begins to mirror a topic and places its partitions on the workers that have least to do; without workers they wait for some. It asks
-// nobody whether the source has the topic. A topic that had been excluded may be discovered again. *ExistsError, *InvalidError.
+// Add starts mirroring a topic and assigns its partitions to the least loaded workers. If no worker is available, the
+// partitions stay unassigned until a worker joins. Add does not check that the topic exists on the source. It removes
+// any exclusion of the topic. Errors: *control.ExistsError and *control.InvalidError.
 func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	if err := checkTopic(name, partitions); err != nil {
 		return err
@@ -68,7 +70,8 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	return t.change(ctx, func(s *coordination.State) error { return t.create(ctx, s, topic) })
 }
 
-// AddFromSource is Add with as many partitions as the source has, which it returns. *AbsentError, ErrNoSource.
+// AddFromSource is like Add, but uses the partition count of the source and returns it. Additional errors:
+// *control.AbsentError and control.ErrNoSource.
 func (t *Term) AddFromSource(ctx context.Context, name string) (int32, error) {
 	n, err := t.InSource(ctx, name)
 	if err != nil {
@@ -77,7 +80,8 @@ func (t *Term) AddFromSource(ctx context.Context, name string) (int32, error) {
 	return n, t.Add(ctx, name, n)
 }
 
-// InSource is how many partitions the source has of a topic. *AbsentError, *InvalidError, ErrNoSource.
+// InSource returns the partition count of a topic on the source. Errors: *control.AbsentError, *control.InvalidError
+// and control.ErrNoSource.
 func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 	if err := checkTopic(name, 0); err != nil {
 		return 0, err
@@ -100,7 +104,7 @@ func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 	return n, nil
 }
 
-// create places and creates new topics. The caller has the turn.
+// create assigns and creates new topics. The caller must hold the write lock.
 func (t *Term) create(ctx context.Context, s *coordination.State, topics ...coordination.Topic) error {
 	for _, topic := range topics {
 		if _, ok := s.Topics[topic.Name]; ok {
@@ -113,7 +117,7 @@ func (t *Term) create(ctx context.Context, s *coordination.State, topics ...coor
 	return t.cluster.Create(ctx, t.place(s, topics)...)
 }
 
-// place gives owners to the partitions of topics that have none; topics are new or grown, and cover what s says of them.
+// place assigns the unassigned partitions of new or expanded topics. The given topics override the entries in s.
 func (t *Term) place(s *coordination.State, topics []coordination.Topic) []coordination.Topic {
 	now := make(map[string]coordination.Topic, len(topics))
 	for _, topic := range topics {
@@ -123,7 +127,7 @@ func (t *Term) place(s *coordination.State, topics []coordination.Topic) []coord
 	maps.Copy(merged.Topics, s.Topics)
 	maps.Copy(merged.Topics, now)
 	workers, options := t.workers(merged, true)
-	plan := assign.Place(workers, t.weighed(merged), options)
+	plan := assign.Place(workers, t.weightedPartitions(merged), options)
 	for _, m := range plan.Moves {
 		if topic, ok := now[m.Partition.Topic]; ok && m.To != "" {
 			topic.Assigned[m.Partition.Partition] = map[string]string{m.To: coordination.Online}
@@ -136,8 +140,8 @@ func (t *Term) place(s *coordination.State, topics []coordination.Topic) []coord
 	return out
 }
 
-// Expand lets a topic have at least so many partitions. Partitions that it has keep their place; fewer change nothing. *NotFoundError,
-// *InvalidError.
+// Expand increases the partition count of a topic. Existing partitions keep their owners, and a lower count has no
+// effect. Errors: *control.NotFoundError and *control.InvalidError.
 func (t *Term) Expand(ctx context.Context, name string, partitions int32) error {
 	if err := checkTopic(name, partitions); err != nil {
 		return err
@@ -155,10 +159,11 @@ func (t *Term) Expand(ctx context.Context, name string, partitions int32) error 
 	})
 }
 
-// Delete ends the mirroring of a topic; what its positions were stays stored, so that adding it again goes on from there. Where topics are
-// discovered the name is excluded, also one that is not mirrored. *NotFoundError.
+// Delete stops mirroring a topic. Its checkpoints stay stored, so the topic resumes from them if it is added again. If
+// discovery is enabled, Delete also excludes the name from discovery, even if the topic is not mirrored. It returns
+// *control.NotFoundError if the topic is not mirrored.
 func (t *Term) Delete(ctx context.Context, name string) error {
-	discoverable := checkTopic(name, 0) == nil // somebody may have made an ideal state of another name
+	discoverable := checkTopic(name, 0) == nil // another tool may have created an ideal state with an invalid topic name
 	if discoverable && t.discovers() && !t.cluster.State().Excluded[name] {
 		if err := t.cluster.Exclude(ctx, name, true); err != nil {
 			return err
@@ -172,7 +177,7 @@ func (t *Term) Delete(ctx context.Context, name string) error {
 	})
 }
 
-// Exclude keeps a topic from being discovered, or lets it be found again; what is mirrored stays so.
+// Exclude excludes a topic from discovery, or removes the exclusion. It does not stop a topic that is already mirrored.
 func (t *Term) Exclude(ctx context.Context, name string, on bool) error {
 	if err := checkTopic(name, 0); err != nil {
 		return err
@@ -180,8 +185,8 @@ func (t *Term) Exclude(ctx context.Context, name string, on bool) error {
 	return t.cluster.Exclude(ctx, name, on)
 }
 
-// TakeOff stops the mirroring of one partition (off) or lets it go on, wherever it is. *NotFoundError, *AlreadyError; *InvalidError if no
-// worker is there to note it at.
+// Blacklist stops mirroring one partition if off is true, and resumes it otherwise. Errors: *control.NotFoundError,
+// *control.AlreadyError, and *control.InvalidError if no worker is available to own the partition.
 func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {
@@ -203,14 +208,14 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 		}
 		topic = t.place(s, []coordination.Topic{topic})[0]
 		if owner = topic.Owner(p.Partition); owner == "" {
-			return &control.InvalidError{Key: "partition", Value: p.String(), Reason: "no worker can take it at the moment"}
+			return &control.InvalidError{Key: "partition", Value: p.String(), Reason: "no worker is available to own it"}
 		}
 		topic.Assigned[p.Partition] = map[string]string{owner: state}
 		return t.cluster.Write(ctx, []coordination.Topic{topic})
 	})
 }
 
-// PausePartition is TakeOff, except that repeating it is not an error.
+// PausePartition is like Blacklist, except that repeating it is not an error.
 func (t *Term) PausePartition(ctx context.Context, p route.Partition, on bool) error {
 	// A single worker keeps a paused partition, so that it can still be reset, translated and monitored. A cluster pauses
 	// it in the assignment, which uReplicator's workers and tools understand.
@@ -226,15 +231,15 @@ func (t *Term) PausePartition(ctx context.Context, p route.Partition, on bool) e
 	return nil
 }
 
-// Off lists the partitions that are taken off, in order.
+// Blacklisted returns the blacklisted partitions in sorted order.
 func (t *Term) Off() []route.Partition {
 	s := t.cluster.State()
 	return slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return !s.Topics[p.Topic].Off(p.Partition) })
 }
 
-// Move brings a partition to a worker and pins it there, so that no balance takes it away. While that worker drains, is disabled or gone others
-// have it, and it comes back when the worker does. An empty name takes the pin off and moves nothing.
-// *NotFoundError, *InvalidError.
+// Move assigns a partition to a worker and pins it there, so that balancing does not move it. While that worker is
+// draining, disabled or down, another worker runs the partition, and it moves back afterwards. An empty worker name
+// removes the pin without moving the partition. Errors: *control.NotFoundError and *control.InvalidError.
 func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {
@@ -248,13 +253,13 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 		case !ok:
 			return &control.NotFoundError{What: "worker", Name: worker}
 		case !w.Usable():
-			return &control.InvalidError{Key: "worker", Value: worker, Reason: "can't take partitions at the moment"}
+			return &control.InvalidError{Key: "worker", Value: worker, Reason: "cannot take partitions because it is down, draining or disabled"}
 		case !t.silent()[worker].IsZero():
-			return &control.InvalidError{Key: "worker", Value: worker, Reason: "does not answer"}
+			return &control.InvalidError{Key: "worker", Value: worker, Reason: "is not responding"}
 		}
-		if owner := topic.Owner(p.Partition); owner != worker && t.spills(owner, p) {
-			return &control.InvalidError{Key: "worker", Value: worker, Reason: "worker " + owner + " has records of " + p.String() +
-				" on its disk that the target has not, and the source may have them no more: they are sent first"}
+		if owner := topic.Owner(p.Partition); owner != worker && t.hasSpilled(owner, p) {
+			return &control.InvalidError{Key: "worker", Value: worker, Reason: "worker " + owner + " has spilled records of " + p.String() +
+				" on its disk that the source may have deleted; retry after they have been written to the target"}
 		}
 		if err := t.cluster.Pin(ctx, p, worker); err != nil {
 			return err
@@ -272,13 +277,13 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 	})
 }
 
-// spills says that a worker has said that it has records of a partition on its disk.
-func (t *Term) spills(worker string, p route.Partition) bool {
+// hasSpilled reports whether the worker had spilled records of the partition at the latest poll.
+func (t *Term) hasSpilled(worker string, p route.Partition) bool {
 	return t.deps.Pulse != nil && slices.Contains(t.deps.Pulse.Spilled()[worker], p)
 }
 
-// isGone says whether err means that what was asked about is not there.
-func isGone(err error) bool {
+// isNotFound reports whether err is a *control.NotFoundError.
+func isNotFound(err error) bool {
 	var gone *control.NotFoundError
 	return errors.As(err, &gone)
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
-// Validation compares ideal states with external views.
+// Validation is the result of comparing ideal states with external views.
 type Validation struct {
-	Topics, ErrorTopics                int // ErrorTopics: the view has another number of partitions than the ideal state
-	Partitions, Online, Offline, Error int // Online, Offline, Error: as the workers report them
+	Topics, ErrorTopics                int // ErrorTopics: the view and the ideal state differ in partition count
+	Partitions, Online, Offline, Error int // Online, Offline, Error: as reported by the workers
 	Ideal, External                    map[string]int
 }
 
-// Validate compares now. No IO.
+// Validate compares the current ideal states with the external views. It does no I/O.
 func (t *Term) Validate() Validation { return validation(t.cluster.State()) }
 
 func validation(s *coordination.State) Validation {
@@ -48,14 +48,15 @@ func validation(s *coordination.State) Validation {
 	return v
 }
 
-// Discrepancy compares what is mirrored with the source.
+// Discrepancy describes how the mirrored topics differ from the source.
 type Discrepancy struct {
-	Missing    int              // topics that the source does not have
-	Mismatched map[string]int32 // topics whose partition count differs, and by how much
-	Partitions int              // sum of that
+	Missing    int              // number of topics that do not exist on the source
+	Mismatched map[string]int32 // difference in partition count, by topic
+	Partitions int              // sum of the differences in Mismatched
 }
 
-// Compare asks the source and compares; it changes nothing. ErrNoSource.
+// Compare fetches the partition counts of the source and compares them with the mirrored topics. It changes nothing. It
+// returns control.ErrNoSource if no source is configured.
 func (t *Term) Compare(ctx context.Context) (Discrepancy, error) {
 	if t.deps.Source == nil {
 		return Discrepancy{}, control.ErrNoSource
@@ -82,11 +83,11 @@ func (t *Term) Compare(ctx context.Context) (Discrepancy, error) {
 	return d, nil
 }
 
-// validate publishes the comparison.
+// validate is the periodic job that publishes the result of Validate as metrics.
 func (t *Term) validate(context.Context) error {
 	v := t.Validate()
 	if v.Error > 0 || v.ErrorTopics > 0 {
-		t.deps.Log.Warn("the cluster is not as it should be", "error_topics", v.ErrorTopics, "error_partitions", v.Error)
+		t.deps.Log.Warn("some partitions are in the ERROR state or are not running as assigned", "error_topics", v.ErrorTopics, "error_partitions", v.Error)
 	}
 	t.metrics.observe(v)
 	return nil

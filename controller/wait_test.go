@@ -11,32 +11,32 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Each look read the positions of all partitions, twice a second and for each who waits: with ten thousand partitions of which one was behind, that
-// was most of what ZooKeeper did.
+// Regression test: every waiting caller read all checkpoints twice a second. With ten thousand partitions, of which
+// only one was lagging, that was most of the load on ZooKeeper.
 func TestAWaitDoesNotReadAgainWhatHasReachedItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := newTerm(r.Controller, r.cluster)
 		require.NoError(t, term.Add(t.Context(), "orders", 2))
-		there, behind := part("orders", 0), part("orders", 1)
-		r.source.ends[there], r.positions.at[there] = 100, 100
-		r.source.ends[behind], r.positions.at[behind] = 100, 40
-		ctx, cancel := context.WithTimeout(t.Context(), 9*waitEvery+waitEvery/2)
+		existsErr, behind := part("orders", 0), part("orders", 1)
+		r.source.ends[existsErr], r.checkpoints.at[existsErr] = 100, 100
+		r.source.ends[behind], r.checkpoints.at[behind] = 100, 40
+		ctx, cancel := context.WithTimeout(t.Context(), 9*waitPollInterval+waitPollInterval/2)
 		defer cancel()
 		present, ok, err := term.CaughtUp(ctx, "orders", 0)
 		require.NoError(t, err)
 		require.False(t, ok)
 		require.Equal(t, int64(60), present)
-		require.Equal(t, 10, r.positions.readsOf(behind))
-		require.Equal(t, 1, r.positions.readsOf(there))
+		require.Equal(t, 10, r.checkpoints.readsOf(behind))
+		require.Equal(t, 1, r.checkpoints.readsOf(existsErr))
 
 		start := time.Now()
-		time.AfterFunc(time.Minute, func() { r.positions.set(behind, 90) })
+		time.AfterFunc(time.Minute, func() { r.checkpoints.set(behind, 90) })
 		present, ok, err = term.CaughtUp(t.Context(), "", 10)
 		require.NoError(t, err)
 		require.True(t, ok)
 		require.Equal(t, int64(10), present)
-		require.InDelta(t, time.Minute, time.Since(start), float64(waitEvery))
+		require.InDelta(t, time.Minute, time.Since(start), float64(waitPollInterval))
 	})
 }
 
@@ -52,7 +52,7 @@ func TestWaitDoesNotCountTheCheckpointOfARecreatedTopic(t *testing.T) {
 			committed route.Offset
 			lag       int64
 		}{{route.TopicID{1}, 100, 100}, {route.TopicID{1}, 150, 100}, {route.TopicID{2}, 100, 0}, {route.TopicID{}, 100, 0}} {
-			r.positions.topicID, r.positions.at[p] = c.id, c.committed
+			r.checkpoints.topicID, r.checkpoints.at[p] = c.id, c.committed
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			lag, ok, err := term.CaughtUp(ctx, "orders", 0)
 			cancel()

@@ -11,9 +11,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Drain takes everything from a worker and gives it nothing more (on), or lets it take its share again. It begins at once. *NotFoundError.
+// Drain immediately starts moving all partitions off a worker and assigns it no new partitions. If on is false, the
+// worker takes partitions again. Drain returns *control.NotFoundError for an unknown worker.
 func (t *Term) Drain(ctx context.Context, worker string, on bool) error {
-	if _, known := t.State().Workers[worker]; !known { // a name that none can have, too
+	if _, known := t.State().Workers[worker]; !known { // this also rejects invalid names
 		return &control.NotFoundError{What: "worker", Name: worker}
 	}
 	if err := t.cluster.Drain(ctx, worker, on); err != nil {
@@ -23,16 +24,17 @@ func (t *Term) Drain(ctx context.Context, worker string, on bool) error {
 	return nil
 }
 
-// Balancing says whether partitions may move.
+// Balancing reports whether partitions may move.
 func (t *Term) Balancing() bool { return t.cluster.State().MovesAllowed() }
 
-// SetBalancing turns the moving of partitions on or off; what nobody mirrored meanwhile is placed when it is on again.
+// SetBalancing enables or disables partition moves. Enabling them also assigns the partitions that lost their owner in
+// the meantime.
 func (t *Term) SetBalancing(ctx context.Context, on bool) error {
 	if err := t.cluster.SetBalancing(ctx, on); err != nil {
 		return err
 	}
 	if on {
-		t.schedule.request(t.began) // the past: look at once
+		t.schedule.request(t.start) // a time in the past, so the rebalance is due immediately
 		t.wake()
 	}
 	return nil
@@ -47,17 +49,18 @@ func SilentFor(lastResponse time.Time) time.Duration {
 	return 0
 }
 
-// Load is a worker with what it owns.
+// Load is a worker with its partitions and their throughput.
 type Load struct {
 	coordination.Worker
 
-	Partitions []route.Partition // taken off ones too, in order
-	Standby    bool              // it is held back
+	Partitions []route.Partition // sorted; includes blacklisted partitions
+	Standby    bool              // the worker is kept without partitions as a spare
 	Silent     time.Duration     // for how long a live worker has not responded; see SilentFor
 	Rate       Rate              // the sum of the measured partitions; zero while the worker is silent
 }
 
-// Loads gives every worker that ever joined, in order, with what the ideal states give it.
+// Loads returns every worker that has ever joined, sorted by ID, with the partitions that the ideal states assign to
+// it.
 func (t *Term) Loads() []Load {
 	s := t.cluster.State()
 	owned := map[string][]route.Partition{}
@@ -96,5 +99,5 @@ func (t *Term) Loads() []Load {
 	return out
 }
 
-// Began is when the term began.
-func (t *Term) Began() time.Time { return t.began }
+// StartTime returns the time at which the term started.
+func (t *Term) Began() time.Time { return t.start }

@@ -8,91 +8,98 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// UnknownWeight says that nobody has measured a partition.
+// UnknownWeight is the Weight of a partition whose load has not been measured.
 const UnknownWeight = -1
 
-// Worker is a process that can mirror partitions. List the dead ones too: a standby steps in for a worker that is listed and can't work.
+// Worker is a process that can mirror partitions. Callers must also list dead workers, because a standby only replaces
+// a worker that is listed and unusable.
 type Worker struct {
 	ID       string
 	Live     bool    // has a session
 	Enabled  bool    // may own partitions
-	Draining bool    // gives away what it owns and gets nothing
-	Silent   bool    // has a session and does not answer: keeps what it owns and gets nothing, unless nobody answers
-	Standby  bool    // held back while enough others work
-	Capacity float64 // its share relative to others; 0 counts as 1
+	Draining bool    // gives up its partitions and gets no new ones
+	// Silent means that the worker has a session but does not respond. It keeps its partitions and gets no new ones.
+	// The flag is ignored if no usable worker responds.
+	Silent   bool
+	Standby  bool    // gets no partitions while enough other workers are usable
+	Capacity float64 // share of the load relative to other workers; 0 counts as 1
 }
 
-// usable says that the worker can be given partitions.
+// usable reports whether the worker can take partitions.
 func (w Worker) usable() bool { return w.Live && w.Enabled && !w.Draining && !w.Silent }
 
-// Partition is a partition as it stands now. The zero Weight means idle, UnknownWeight not measured.
+// Partition is the current state of a partition. A Weight of 0 means idle, and UnknownWeight means not measured.
 type Partition struct {
 	route.Partition
-	Weight float64       // bytes a second
-	Lag    time.Duration // how far it is behind, by its own rate; 0 when it is not lagging
-	Owner  string        // "" = nobody yet
-	// Pin is the worker that it belongs on whenever that one can work; until then others take it. "" = not pinned.
+	Weight float64       // bytes per second
+	Lag    time.Duration // lag expressed as time at the partition's own rate; 0 if it is not lagging
+	Owner  string        // empty if the partition is unassigned
+	// Pin is the worker that must own the partition whenever that worker is usable. It is empty if there is no pin.
 	Pin  string
-	Held bool // stays with its owner, whether that works or not
-	// Blacklisted partitions are not mirrored. They keep a worker, because the ideal state says so in that worker's entry, but weigh nothing.
+	Held bool // stays with its owner, even if the owner is unusable
+	// Blacklisted partitions are not mirrored and have no weight. They still have an owner, because the ideal state
+	// stores the blacklisting in the owner's entry.
 	Blacklisted bool
-	Stuck       bool // makes no progress where it is and shall try another worker
+	Stuck       bool // makes no progress on its owner and should move to another worker
 }
 
-// Options are the rules of one decision.
+// Options are the parameters of one assignment.
 type Options struct {
-	// Threshold is how far a worker's load may be from its share before partitions move: between share/Threshold and share·Threshold. It
-	// counts only when weights differ; equal ones are balanced to within one partition. Less than 1 counts as DefaultThreshold.
+	// Threshold limits how far a worker's load may differ from its fair share. Partitions move if the load is outside
+	// the range from share/Threshold to share*Threshold. If all weights are equal, Threshold is ignored and workers are
+	// balanced to within one partition. A value below 1 selects DefaultThreshold.
 	Threshold float64
-	// MaxActive bounds how many workers hold partitions; 0 = as many as are listed without Standby, or all if every one is a standby.
+	// MaxActive limits the number of workers that own partitions. If it is 0, the limit is the number of listed workers
+	// that are not standbys. If all workers are standbys, there is no limit.
 	MaxActive int
-	// CatchUp is the time in which a lagging partition should be level again: it needs 1 + Lag/CatchUp times its rate until then and is
-	// weighed by that, at most tenfold. 0 = lag does not count.
+	// CatchUp is the time in which a lagging partition should catch up. To do so, it needs 1 + Lag/CatchUp times its
+	// normal rate, so its weight is multiplied by that factor, up to 10. If CatchUp is 0, lag is ignored.
 	CatchUp time.Duration
 	// NoBalance moves only the partitions that cannot stay with their owner.
 	NoBalance bool
 }
 
-// DefaultThreshold is Options.Threshold where none is given.
+// DefaultThreshold is the default of Options.Threshold.
 const DefaultThreshold = 1.2
 
-// Reason says why a partition moves.
+// Reason is the reason why a partition moves.
 type Reason string
 
-// The reasons.
+// Values of Reason. They appear in events and as a metric label.
 const (
 	New       Reason = "new"        // had no owner
-	OwnerGone Reason = "owner_gone" // its owner has no session or is not known
-	Disabled  Reason = "disabled"   // its owner may not own partitions
+	OwnerGone Reason = "owner_gone" // its owner has no session or is unknown
+	Disabled  Reason = "disabled"   // its owner is disabled
 	Drained   Reason = "drained"    // its owner is draining
-	Surplus   Reason = "surplus"    // more workers held partitions than may; its owner becomes a standby
-	Pinned    Reason = "pinned"     // it belongs on another worker
+	Surplus   Reason = "surplus"    // too many workers owned partitions, so its owner becomes a standby
+	Pinned    Reason = "pinned"     // it is pinned to another worker
 	Stuck     Reason = "stuck"      // it made no progress
-	Balance   Reason = "balance"    // its owner had too much, or the new one too little
+	Balance   Reason = "balance"    // its owner was overloaded, or the new owner was underloaded
 )
 
-// Move is one partition that changes its owner.
+// Move is the reassignment of one partition.
 type Move struct {
 	Partition route.Partition
-	From, To  string // From is "" for a partition that nobody owned
+	From, To  string // From is empty if the partition was unassigned
 	Reason    Reason
 }
 
-// Plan is a decision.
+// Plan is the result of Decide or Place.
 type Plan struct {
-	Owners map[route.Partition]string // of every partition that has one, blacklisted ones included
-	Moves  []Move                     // where Owners differs from before, ordered by partition
-	// Waiting partitions are not mirrored until something changes, in order: held by an owner that can't work, or no worker is there.
+	Owners map[route.Partition]string // the owner of every assigned partition, including blacklisted partitions
+	Moves  []Move                     // the changes of owner, sorted by partition
+	// Waiting lists, in sorted order, the partitions that no worker mirrors under this plan. Either they are held by an
+	// unusable owner, or no worker is available.
 	Waiting []route.Partition
 }
 
-// Decide gives the next assignment of all partitions. Of workers with equal ids and of equal partitions the first one counts. While no worker
-// is usable everything keeps its owner.
+// Decide returns the next assignment of all partitions. If a worker ID or a partition is listed twice, the first entry
+// is used. If no worker is usable, every partition keeps its owner.
 func Decide(workers []Worker, partitions []Partition, o Options) Plan {
 	p := newPool(workers, partitions, o)
 	if len(p.active) > 0 {
 		p.evict()
-		p.settle()
+		p.placeUnassigned()
 		if !o.NoBalance {
 			p.balance()
 		}
@@ -100,8 +107,8 @@ func Decide(workers []Worker, partitions []Partition, o Options) Plan {
 	return p.plan()
 }
 
-// Place gives owners to the partitions that have none, those of a new or an expanded topic, and touches no other: also not those whose owner
-// is gone at the moment and may come back.
+// Place assigns only the partitions that have no owner, such as those of a new or expanded topic. It moves no other
+// partition, even if its owner is down, because the owner may come back.
 func Place(workers []Worker, partitions []Partition, o Options) Plan {
 	p := newPool(workers, partitions, o)
 	if len(p.active) > 0 {
@@ -111,18 +118,18 @@ func Place(workers []Worker, partitions []Partition, o Options) Plan {
 				continue
 			}
 			part.reason = New
-			if at := p.home(part); at != nil {
+			if at := p.pinnedWorker(part); at != nil {
 				p.put(i, at)
 			} else {
-				p.homeless = append(p.homeless, i)
+				p.unassigned = append(p.unassigned, i)
 			}
 		}
-		p.settle()
+		p.placeUnassigned()
 	}
 	return p.plan()
 }
 
-// plan compares what became of the partitions with what they were.
+// plan compares the new assignment with the old assignment.
 func (p *pool) plan() Plan {
 	plan := Plan{Owners: make(map[route.Partition]string, len(p.parts))}
 	for i := range p.parts {
@@ -144,7 +151,7 @@ func (p *pool) plan() Plan {
 	return plan
 }
 
-// sorted returns the elements in the order of their keys, the first of each key.
+// sorted returns a sorted copy of all without duplicates. It keeps the first of equal elements.
 func sorted[T any](all []T, order func(a, b T) int) []T {
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, order)

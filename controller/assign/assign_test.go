@@ -30,7 +30,7 @@ func topic(name string, owners ...string) []Partition {
 	return all
 }
 
-// after gives the partitions as a plan leaves them.
+// after returns the partitions with the owners from a plan.
 func after(partitions []Partition, plan Plan) []Partition {
 	next := slices.Clone(partitions)
 	for i := range next {
@@ -39,7 +39,7 @@ func after(partitions []Partition, plan Plan) []Partition {
 	return next
 }
 
-// counts tells how many of the partitions each worker has.
+// counts returns the number of partitions of each worker.
 func counts(partitions []Partition) map[string]int {
 	n := map[string]int{}
 	for _, p := range partitions {
@@ -56,7 +56,7 @@ func moves(plan Plan) []string {
 	return lines
 }
 
-// What a silent worker had was weighed and given away for balance, and others' partitions given to it.
+// Regression test: balancing moved partitions to and from a worker that was not responding.
 func TestASilentWorkerIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	workers := fleet("w1", "w2", "w3")
@@ -66,11 +66,11 @@ func TestASilentWorkerIsLeftAlone(t *testing.T) {
 	require.Equal(t, "w2", plan.Owners[route.Partition{Topic: "orders", Partition: 4}])
 
 	plan = Decide(workers, topic("orders", "w1", "w2"), Options{MaxActive: 2})
-	require.Empty(t, plan.Moves, "nobody steps in for one that may live")
+	require.Empty(t, plan.Moves, "no standby replaces a worker that may still be alive")
 
 	workers[0].Silent, workers[2].Silent = true, true
 	plan = Decide(workers, topic("orders", "", "", ""), Options{})
-	require.Equal(t, map[string]int{"w1": 1, "w2": 1, "w3": 1}, counts(after(topic("orders", "", "", ""), plan)), "that nobody answers tells nothing of any")
+	require.Equal(t, map[string]int{"w1": 1, "w2": 1, "w3": 1}, counts(after(topic("orders", "", "", ""), plan)), "silence is ignored if no worker responds")
 }
 
 func TestDecide(t *testing.T) {
@@ -86,7 +86,7 @@ func TestDecide(t *testing.T) {
 		waiting    int
 	}{
 		{
-			name: "a new topic is dealt out", workers: fleet("a", "b"), partitions: topic("t", "", "", "", ""),
+			name: "a new topic is spread across the workers", workers: fleet("a", "b"), partitions: topic("t", "", "", "", ""),
 			want: []string{"t-0 >a new", "t-1 >b new", "t-2 >a new", "t-3 >b new"},
 		},
 		{
@@ -94,7 +94,7 @@ func TestDecide(t *testing.T) {
 			want: []string{"t-0 a>b balance", "t-1 a>b balance", "t-2 a>b balance", "t-3 a>b balance"},
 		},
 		{
-			name: "one too many is no reason to move", workers: fleet("a", "b"), partitions: topic("t", "a", "a", "b"), want: nil,
+			name: "an imbalance of one partition moves nothing", workers: fleet("a", "b"), partitions: topic("t", "a", "a", "b"), want: nil,
 		},
 		{
 			name: "a worker that left", workers: fleet("b", "c"), partitions: topic("t", "a", "b", "c", "a"),
@@ -116,40 +116,40 @@ func TestDecide(t *testing.T) {
 			partitions: topic("t", "a", "b"), want: []string{"t-0 a>b drained"},
 		},
 		{
-			name: "nobody can work: all keep their owners", workers: nil, partitions: topic("t", "a", ""), want: nil, waiting: 2,
+			name: "no usable worker: all partitions keep their owners", workers: nil, partitions: topic("t", "a", ""), want: nil, waiting: 2,
 		},
 		{
-			name: "what is pinned stays", workers: fleet("a", "b"),
+			name: "a pinned partition stays", workers: fleet("a", "b"),
 			partitions: change(change(topic("t", "a", "a"), 0, func(p *Partition) { p.Pin = "a" }), 1, func(p *Partition) { p.Pin = "a" }),
 			want:       nil,
 		},
 		{
-			name: "what is pinned elsewhere comes home", workers: fleet("a", "b"),
+			name: "a pinned partition moves to its worker", workers: fleet("a", "b"),
 			partitions: change(topic("t", "a", "b"), 0, func(p *Partition) { p.Pin = "b" }),
 			want:       []string{"t-0 a>b pinned", "t-1 b>a balance"},
 		},
 		{
-			name: "what is pinned to a worker that is gone goes on elsewhere", workers: fleet("a", "b"),
+			name: "a partition pinned to a dead worker moves to another worker", workers: fleet("a", "b"),
 			partitions: change(topic("t", "z", "b"), 0, func(p *Partition) { p.Pin = "z" }), want: []string{"t-0 z>a owner_gone"},
 		},
 		{
-			name: "what is pinned to a worker that is gone stays where it goes on", workers: fleet("a", "b"),
+			name: "a partition pinned to a dead worker stays on its temporary owner", workers: fleet("a", "b"),
 			partitions: change(topic("t", "a", "b"), 0, func(p *Partition) { p.Pin = "z" }), want: nil,
 		},
 		{
-			name:       "a drain is stronger than a pin",
+			name:       "a drain overrides a pin",
 			workers:    edit(fleet("a", "b"), 0, func(w *Worker) { w.Draining = true }),
 			partitions: change(topic("t", "a", "a"), 0, func(p *Partition) { p.Pin = "a" }),
 			want:       []string{"t-0 a>b drained", "t-1 a>b drained"},
 		},
 		{
-			name:       "a disabled worker gives away what is pinned to it",
+			name:       "a disabled worker loses its pinned partitions",
 			workers:    edit(fleet("a", "b"), 0, func(w *Worker) { w.Enabled = false }),
 			partitions: change(topic("t", "a"), 0, func(p *Partition) { p.Pin = "a" }),
 			want:       []string{"t-0 a>b disabled"},
 		},
 		{
-			name:       "what is held waits for its owner, pinned elsewhere or not",
+			name:       "a held partition waits for its owner even if it is pinned elsewhere",
 			workers:    edit(fleet("a", "b"), 0, func(w *Worker) { w.Live = false }),
 			partitions: change(change(topic("t", "a", "z"), 0, func(p *Partition) { p.Held, p.Pin = true, "b" }), 1, func(p *Partition) { p.Held = true }),
 			want:       nil, waiting: 2,
@@ -169,7 +169,7 @@ func TestDecide(t *testing.T) {
 			want:       nil,
 		},
 		{
-			name: "blacklisted partitions keep a worker when theirs goes", workers: fleet("b"),
+			name: "blacklisted partitions get a new owner when their worker dies", workers: fleet("b"),
 			partitions: change(topic("t", "a", "b"), 0, func(p *Partition) { p.Blacklisted = true }),
 			want:       []string{"t-0 a>b owner_gone"},
 		},
@@ -179,12 +179,12 @@ func TestDecide(t *testing.T) {
 			partitions: topic("t", "", ""), want: []string{"t-0 >b new", "t-1 >c new"},
 		},
 		{
-			name:       "a standby steps in for one that is gone",
+			name:       "a standby replaces a dead worker",
 			workers:    edit(edit(fleet("a", "b", "c"), 0, func(w *Worker) { w.Standby = true }), 1, func(w *Worker) { w.Live = false }),
 			partitions: topic("t", "b", "c"), want: []string{"t-0 b>a owner_gone"},
 		},
 		{
-			name:       "who comes back is the standby now",
+			name:       "a returning worker becomes the standby",
 			workers:    edit(fleet("a", "b", "c"), 0, func(w *Worker) { w.Standby = true }),
 			partitions: topic("t", "a", "c"), want: nil,
 		},
@@ -208,7 +208,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// TestPlaceTouchesNoOtherTopic: a topic that is added while a worker restarts must not move what the worker comes back for.
+// Adding a topic while a worker restarts must not move that worker's partitions.
 func TestPlaceTouchesNoOtherTopic(t *testing.T) {
 	t.Parallel()
 	partitions := slices.Concat(topic("old", "gone", "gone", "a", "a", "a"), topic("new", "", "", ""))
@@ -251,14 +251,14 @@ func TestWeights(t *testing.T) {
 			name: "one heavy partition is no reason to move it back and forth", partitions: weighed([]string{"a", "b", "b"}, 1000, 1, 1), want: nil,
 		},
 		{
-			name: "who has a heavy one gives the light ones away", partitions: weighed([]string{"a", "a", "b"}, 1000, 30, 40),
+			name: "a worker with a heavy partition gives up its light partitions", partitions: weighed([]string{"a", "a", "b"}, 1000, 30, 40),
 			want: []string{"t-1 a>b balance"},
 		},
 		{
 			name: "unknown weights count as the mean", partitions: weighed([]string{"a", "a", "b", "b"}, 10, 30, 20, UnknownWeight), want: nil,
 		},
 		{
-			name: "lag weighs",
+			name: "lag increases the weight",
 			partitions: func() []Partition {
 				p := weighed([]string{"a", "a", "b", "b"}, 10, 11, 10, 11)
 				p[0].Lag = time.Hour
@@ -267,7 +267,7 @@ func TestWeights(t *testing.T) {
 			options: Options{CatchUp: 30 * time.Minute}, want: []string{"t-1 a>b balance"},
 		},
 		{
-			name: "lag does not weigh unless asked",
+			name: "lag is ignored without CatchUp",
 			partitions: func() []Partition {
 				p := weighed([]string{"a", "a", "b", "b"}, 10, 11, 10, 11)
 				p[0].Lag = time.Hour
@@ -283,7 +283,8 @@ func TestWeights(t *testing.T) {
 	}
 }
 
-// BenchmarkDecide: 10,000 partitions on 50 workers, after nothing, a join, a loss, and with weights that have all changed.
+// BenchmarkDecide assigns 10,000 partitions to 50 workers after no change, a join, a worker failure, and a change of
+// all weights.
 func BenchmarkDecide(b *testing.B) {
 	ids := make([]string, 50)
 	for i := range ids {

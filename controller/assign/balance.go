@@ -6,20 +6,22 @@ import (
 	"slices"
 )
 
-// gainShare is the part of the tolerated distance that a move must gain, so that nothing moves for a trifle.
+// gainShare is the minimum improvement of a move, as a fraction of the tolerated imbalance. It prevents moves that gain
+// almost nothing.
 const gainShare = 0.1
 
-// band is what a worker's load, relative to its capacity, may be.
+// band is the allowed range of a worker's load per unit of capacity. gain is the minimum improvement of a move.
 type band struct{ low, high, gain float64 }
 
-// outside is how far a load is out of the band.
+// outside returns the distance between a load and the band, or 0 if the load is within the band.
 func (b band) outside(load float64) float64 { return max(0, b.low-load, load-b.high) }
 
-// leastGain is the part of the level below which a gain is rounding.
-const leastGain = 1e-9
+// minGain is the fraction of the mean load below which an improvement is treated as a rounding error.
+const minGain = 1e-9
 
-// balance moves partitions from the fullest worker to the emptiest, one at a time, until all are within the band or no single move helps.
-// Each move lowers the fuller one of its pair below what it was, so the loads, sorted, only ever fall: it ends.
+// balance moves partitions from the most loaded worker to the least loaded worker, one at a time. It stops when all
+// workers are within the band or no single move helps. The loop terminates because each move lowers the higher load of
+// the two workers involved, so the sorted list of loads decreases strictly.
 func (p *pool) balance() {
 	for _, w := range p.active {
 		p.measure(w)
@@ -27,21 +29,22 @@ func (p *pool) balance() {
 	for {
 		b := p.band()
 		order := slices.Clone(p.active)
-		slices.SortStableFunc(order, func(x, y *worker) int { return cmp.Compare(y.full(0), x.full(0)) })
+		slices.SortStableFunc(order, func(x, y *worker) int { return cmp.Compare(y.relativeLoad(0), x.relativeLoad(0)) })
 		low := order[len(order)-1]
-		if b.outside(order[0].full(0)) == 0 && b.outside(low.full(0)) == 0 {
+		if b.outside(order[0].relativeLoad(0)) == 0 && b.outside(low.relativeLoad(0)) == 0 {
 			return
 		}
-		if !p.relieve(order, low, b) {
+		if !p.moveOneTo(order, low, b) {
 			return
 		}
 	}
 }
 
-// relieve moves one partition to low, from the fullest worker that has one whose move gains; it says whether there was one.
-func (p *pool) relieve(order []*worker, low *worker, b band) bool {
+// moveOneTo moves one partition to low, from the most loaded worker for which a move improves the balance. It reports
+// whether it moved a partition.
+func (p *pool) moveOneTo(order []*worker, low *worker, b band) bool {
 	for _, from := range order[:len(order)-1] {
-		if b.outside(from.full(0)) == 0 && b.outside(low.full(0)) == 0 {
+		if b.outside(from.relativeLoad(0)) == 0 && b.outside(low.relativeLoad(0)) == 0 {
 			return false
 		}
 		i := p.pick(from, low, b)
@@ -60,7 +63,7 @@ func (p *pool) relieve(order []*worker, low *worker, b band) bool {
 	return false
 }
 
-// measure brings a worker's lump up to date.
+// measure recomputes w.indivisible.
 func (p *pool) measure(w *worker) {
 	fixed, largest := 0.0, 0.0
 	for _, i := range w.holds {
@@ -69,45 +72,45 @@ func (p *pool) measure(w *worker) {
 		}
 		largest = max(largest, p.parts[i].weight)
 	}
-	w.lump = max(fixed, largest)
+	w.indivisible = max(fixed, largest)
 }
 
-// band is computed around the fair level: the mean of those workers that are not filled by one lump, which nobody can divide (what is pinned
-// to them, or a single partition larger than the mean).
+// band returns the allowed range around the mean load. A worker whose indivisible load (its pinned partitions, or one
+// large partition) exceeds the mean cannot be balanced, so that worker and that load are excluded from the mean.
 func (p *pool) band() band {
 	total, capacity := 0.0, 0.0
-	lumps := slices.Clone(p.active)
+	byIndivisible := slices.Clone(p.active)
 	for _, w := range p.active {
 		total += w.load
 		capacity += w.Capacity
 	}
-	slices.SortStableFunc(lumps, func(a, b *worker) int { return cmp.Compare(b.lump/b.Capacity, a.lump/a.Capacity) })
-	for _, w := range lumps[:len(lumps)-1] {
-		if w.lump/w.Capacity <= total/capacity {
+	slices.SortStableFunc(byIndivisible, func(a, b *worker) int { return cmp.Compare(b.indivisible/b.Capacity, a.indivisible/a.Capacity) })
+	for _, w := range byIndivisible[:len(byIndivisible)-1] {
+		if w.indivisible/w.Capacity <= total/capacity {
 			break
 		}
-		total -= w.lump
+		total -= w.indivisible
 		capacity -= w.Capacity
 	}
 	level := total / capacity
 	if p.even {
-		return band{level, level, level * leastGain}
+		return band{level, level, level * minGain}
 	}
-	return band{level / p.Threshold, level * p.Threshold, level * max(leastGain, (p.Threshold-1)*gainShare)}
+	return band{level / p.Threshold, level * p.Threshold, level * max(minGain, (p.Threshold-1)*gainShare)}
 }
 
-// pick chooses the partition whose move brings the two workers nearest to the band; of equals the one that spreads its topic best, then the
-// lightest. It is negative if no move gains.
+// pick returns the index of the partition whose move brings the two workers closest to the band, or -1 if no move
+// improves the balance. Ties go to the partition that spreads its topic best, and then to the lightest partition.
 func (p *pool) pick(from, to *worker, b band) int {
 	const none = -1
 	best, least := none, math.Inf(1)
-	before := from.full(0)
+	before := from.relativeLoad(0)
 	for _, i := range from.holds {
 		part := &p.parts[i]
 		if part.fixed || part.Blacklisted {
 			continue
 		}
-		left, right := from.full(-part.weight), to.full(part.weight)
+		left, right := from.relativeLoad(-part.weight), to.relativeLoad(part.weight)
 		if gain := before - max(left, right); gain <= 0 || gain < b.gain {
 			continue
 		}
@@ -120,10 +123,11 @@ func (p *pool) pick(from, to *worker, b band) int {
 	return best
 }
 
-// spreads says that moving x is better for the spread of topics than moving y, or as good and lighter.
+// spreads reports whether moving x spreads topics across workers better than moving y. In a tie, it reports whether x
+// is lighter.
 func (*pool) spreads(x, y *part, from, to *worker) bool {
-	crowd := func(p *part) int { return from.topics[p.topic] - to.topics[p.topic] }
-	if c := cmp.Compare(crowd(y), crowd(x)); c != 0 {
+	imbalance := func(p *part) int { return from.topics[p.topic] - to.topics[p.topic] }
+	if c := cmp.Compare(imbalance(y), imbalance(x)); c != 0 {
 		return c < 0
 	}
 	return x.weight < y.weight

@@ -1,10 +1,16 @@
 // Package assign decides which worker mirrors which partition.
 //
-// It promises: the same input gives the same answer, whatever its order; what has a usable owner moves only if balance gains by it; without
-// weights every worker ends within one partition of its share, by the fewest moves; with weights within a threshold, as far as single
-// partitions allow; what is pinned stays; a draining worker ends with nothing but what is pinned to it; a silent one is given nothing and
-// relieved of nothing while another answers; every partition is placed as long as one worker can take it. It never decides by a load that
-// nobody has measured: an unknown weight counts as the mean of the known ones.
+// It guarantees the following:
+//   - The result depends only on the input, and not on the order of the input.
+//   - A partition with a usable owner moves only to improve the balance, unless it is stuck or pinned to another
+//     worker.
+//   - Without weights, every worker ends within one partition of its fair share, with the fewest possible moves. With
+//     weights, every worker ends within a threshold, as far as the sizes of the partitions allow.
+//   - A pinned partition stays on its worker while that worker is usable.
+//   - A silent (unresponsive) worker neither gains nor loses partitions, as long as another worker responds.
+//   - Every partition is assigned if at least one worker is usable.
+//   - A partition whose load is unknown counts as the mean of the measured partitions.
 //
-// It is pure: no IO, no clock, no goroutines, no log. It imports the standard library and route alone.
+// The package is pure: it uses no I/O, clock, goroutines or logging. It imports only the standard library and package
+// route.
 package assign

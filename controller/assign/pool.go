@@ -5,43 +5,43 @@ import (
 	"slices"
 )
 
-// worker is a Worker with what it holds.
+// worker is a Worker with the partitions that it currently holds.
 type worker struct {
 	Worker
 	active bool
 	holds  []int // indices into pool.parts, ascending
 	load   float64
-	topics []int   // partitions that are mirrored, by part.topic
-	stuck  int     // partitions that were or are stuck here
-	pinned bool    // something is pinned to it
-	lump   float64 // what can't be divided: the fixed partitions together, or the largest one
+	topics []int   // number of mirrored partitions, indexed by part.topic
+	stuck  int     // number of stuck partitions that it owned or has received
+	pinned bool    // at least one partition is pinned to it
+	indivisible   float64 // load that cannot be split: the sum of the fixed partitions, or the largest partition
 }
 
-// keeps says that the worker is to be left alone with what it owns.
+// keeps reports whether the worker is silent but otherwise usable, and therefore keeps its partitions.
 func (w *worker) keeps() bool { return w.Silent && w.Live && w.Enabled && !w.Draining }
 
-// full is the load relative to capacity, with extra added.
-func (w *worker) full(extra float64) float64 { return (w.load + extra) / w.Capacity }
+// relativeLoad returns the load plus extra, divided by the capacity.
+func (w *worker) relativeLoad(extra float64) float64 { return (w.load + extra) / w.Capacity }
 
-// part is a Partition with what becomes of it.
+// part is a Partition with its new assignment.
 type part struct {
 	Partition
-	topic  int // its topic's number
+	topic  int // index of its topic
 	weight float64
-	on     *worker // nil: nowhere, or on a worker that is not listed
-	fixed  bool    // not to be moved for balance
-	reason Reason  // why it moved last
+	on     *worker // nil if it is unassigned or its owner is not listed
+	fixed  bool    // must not be moved for balance
+	reason Reason  // reason for its last move
 }
 
-// pool is the state of one decision. The order of workers and parts is that of their ids.
+// pool is the working state of one assignment. Workers are sorted by ID, and parts by topic and partition.
 type pool struct {
 	Options
 	even     bool // all weights are equal
 	workers  []*worker
 	byID     map[string]*worker
-	active   []*worker // those that may be given partitions
+	active   []*worker // workers that may receive partitions
 	parts    []part
-	homeless []int // parts to be placed
+	unassigned []int // indices of the parts that need an owner
 }
 
 func newPool(workers []Worker, partitions []Partition, o Options) *pool {
@@ -81,10 +81,11 @@ func newPool(workers []Worker, partitions []Partition, o Options) *pool {
 	return p
 }
 
-// choose picks the workers that may hold partitions: who holds some stays, then who is no standby, then by id.
+// choose selects the workers that may own partitions. It prefers workers with pinned partitions, then workers that
+// already own partitions, then workers that are not standbys.
 func (p *pool) choose() {
 	if !slices.ContainsFunc(p.workers, func(w *worker) bool { return w.usable() }) {
-		for _, w := range p.workers { // that nobody answers says more about who asks
+		for _, w := range p.workers { // if no worker responds, the problem is probably on the controller's side
 			w.Silent = false
 		}
 	}
@@ -96,7 +97,7 @@ func (p *pool) choose() {
 		if !w.Standby {
 			regular++
 		}
-		if w.keeps() && slices.ContainsFunc(w.holds, func(i int) bool { return p.home(&p.parts[i]) == nil }) {
+		if w.keeps() && slices.ContainsFunc(w.holds, func(i int) bool { return p.pinnedWorker(&p.parts[i]) == nil }) {
 			silent++
 		}
 	}
@@ -104,7 +105,7 @@ func (p *pool) choose() {
 	if limit <= 0 {
 		limit = regular
 	}
-	limit = max(min(limit, 1), limit-silent) // nobody steps in for a silent one before it is lost
+	limit = max(min(limit, 1), limit-silent) // no standby replaces a silent worker until its session expires
 	if limit == 0 || limit > len(p.active) {
 		limit = len(p.active)
 	}
@@ -113,7 +114,7 @@ func (p *pool) choose() {
 			trueFirst(a.pinned, b.pinned),
 			trueFirst(len(a.holds) > 0, len(b.holds) > 0),
 			trueFirst(!a.Standby, !b.Standby),
-			cmp.Compare(len(b.holds), len(a.holds)), // the fewest move
+			cmp.Compare(len(b.holds), len(a.holds)), // minimizes the number of moves
 			cmp.Compare(a.ID, b.ID),
 		)
 	})
@@ -134,7 +135,7 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
-// put gives a partition to a worker.
+// put assigns a partition to a worker.
 func (p *pool) put(i int, to *worker) {
 	part := &p.parts[i]
 	part.on = to
@@ -146,7 +147,7 @@ func (p *pool) put(i int, to *worker) {
 	}
 }
 
-// take takes a partition from its worker.
+// take removes a partition from its worker.
 func (p *pool) take(i int) {
 	part := &p.parts[i]
 	from := part.on
@@ -162,11 +163,11 @@ func (p *pool) take(i int) {
 	}
 }
 
-// evict takes what can't stay where it is, and brings what is pinned to its place.
+// evict unassigns the partitions that cannot stay with their owners, and moves pinned partitions to their workers.
 func (p *pool) evict() {
 	for i := range p.parts {
 		part := &p.parts[i]
-		at := p.home(part)
+		at := p.pinnedWorker(part)
 		switch {
 		case part.Held:
 			part.fixed = true
@@ -180,21 +181,21 @@ func (p *pool) evict() {
 		default:
 			if part.reason = p.mustMove(part); part.reason != "" {
 				p.take(i)
-				p.homeless = append(p.homeless, i)
+				p.unassigned = append(p.unassigned, i)
 			}
 		}
 	}
 }
 
-// home is the worker that a partition is pinned to, if it is pinned and that one can work.
-func (p *pool) home(part *part) *worker {
+// pinnedWorker returns the worker that a partition is pinned to, or nil if there is no pin or the worker is unusable.
+func (p *pool) pinnedWorker(part *part) *worker {
 	if at := p.byID[part.Pin]; at != nil && at.usable() {
 		return at
 	}
 	return nil
 }
 
-// mustMove says why a partition can't stay with its owner, or nothing.
+// mustMove returns the reason why a partition cannot stay with its owner, or "" if it can stay.
 func (p *pool) mustMove(part *part) Reason {
 	switch at := part.on; {
 	case part.Owner == "":
@@ -213,42 +214,43 @@ func (p *pool) mustMove(part *part) Reason {
 	return ""
 }
 
-// settle places what has no place, the heaviest first, each where it fills least.
-func (p *pool) settle() {
-	slices.SortStableFunc(p.homeless, func(a, b int) int { return cmp.Compare(p.parts[b].weight, p.parts[a].weight) })
-	for _, i := range p.homeless {
+// placeUnassigned assigns each unassigned partition to the least loaded worker, starting with the heaviest partition.
+func (p *pool) placeUnassigned() {
+	slices.SortStableFunc(p.unassigned, func(a, b int) int { return cmp.Compare(p.parts[b].weight, p.parts[a].weight) })
+	for _, i := range p.unassigned {
 		part := &p.parts[i]
-		to := p.roomiest(part)
+		to := p.leastLoaded(part)
 		p.put(i, to)
 		if part.reason == Stuck {
 			part.fixed = true
 			to.stuck++
 		}
 	}
-	p.homeless = nil
+	p.unassigned = nil
 }
 
-// roomiest is the worker that a partition fills least; of equals the one with the fewest of its topic, then the fewest at all, then by id. A
-// stuck partition does not go back, and joins no other stuck one while there is a worker without.
-func (p *pool) roomiest(part *part) *worker {
+// leastLoaded returns the worker that would have the lowest relative load after it receives the partition. Ties go to
+// the worker with the fewest partitions of the topic, then with the fewest partitions in total, then with the lowest
+// ID. A stuck partition never returns to its owner, and it prefers workers that have no other stuck partition.
+func (p *pool) leastLoaded(part *part) *worker {
 	stuck := part.reason == Stuck
 	var best *worker
 	for _, w := range p.active {
 		if stuck && w.ID == part.Owner {
 			continue
 		}
-		if best == nil || p.roomier(part, w, best, stuck) {
+		if best == nil || p.lessLoaded(part, w, best, stuck) {
 			best = w
 		}
 	}
 	return best
 }
 
-func (*pool) roomier(part *part, a, b *worker, stuck bool) bool {
+func (*pool) lessLoaded(part *part, a, b *worker, stuck bool) bool {
 	if stuck && (a.stuck == 0) != (b.stuck == 0) {
 		return a.stuck == 0
 	}
-	if x, y := a.full(part.weight), b.full(part.weight); x != y {
+	if x, y := a.relativeLoad(part.weight), b.relativeLoad(part.weight); x != y {
 		return x < y
 	}
 	return cmp.Or(cmp.Compare(a.topics[part.topic], b.topics[part.topic]), cmp.Compare(len(a.holds), len(b.holds))) < 0

@@ -60,7 +60,7 @@ func drawOptions(t *rapid.T) Options {
 	}
 }
 
-// TestEveryDecisionKeepsTheRules: whatever the input, the rules that hold for all of it.
+// Checks the invariants that hold for every input.
 func TestEveryDecisionKeepsTheRules(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -82,7 +82,7 @@ func TestEveryDecisionKeepsTheRules(t *testing.T) {
 		random := rand.New(rand.NewSource(int64(rapid.IntRange(0, 1<<30).Draw(t, "seed"))))
 		random.Shuffle(len(mixedW), func(i, j int) { mixedW[i], mixedW[j] = mixedW[j], mixedW[i] })
 		random.Shuffle(len(mixedP), func(i, j int) { mixedP[i], mixedP[j] = mixedP[j], mixedP[i] })
-		require.Equal(t, plan, Decide(mixedW, mixedP, o), "the order of the input does not count")
+		require.Equal(t, plan, Decide(mixedW, mixedP, o), "the order of the input must not matter")
 
 		if usable == 0 {
 			require.Empty(t, plan.Moves)
@@ -100,25 +100,25 @@ func TestEveryDecisionKeepsTheRules(t *testing.T) {
 			reason, moved := reasons[p.Partition]
 			require.Equal(t, owner != p.Owner, moved)
 			if p.Held {
-				require.Equal(t, p.Owner, owner, "what is held stays")
+				require.Equal(t, p.Owner, owner, "a held partition stays")
 				continue
 			}
 			if byID[p.Pin].usable() {
-				require.Equal(t, p.Pin, owner, "what is pinned is there")
+				require.Equal(t, p.Pin, owner, "a pinned partition is on its worker")
 				continue
 			}
 			if w := byID[owner]; w.Silent && w.Live && w.Enabled && !w.Draining {
-				require.Equal(t, p.Owner, owner, "who is silent keeps what it has and gets nothing")
+				require.Equal(t, p.Owner, owner, "a silent worker neither gains nor loses partitions")
 				silent[owner] = true
 				continue
 			}
 			require.Truef(t, byID[owner].usable(), "%v is with %s", p.Partition, owner)
 			holders[owner] = true
 			if p.Stuck && !p.Blacklisted && len(activeIDs(workers, partitions, o)) > 1 {
-				require.NotEqual(t, p.Owner, owner, "what is stuck moves")
+				require.NotEqual(t, p.Owner, owner, "a stuck partition moves")
 			}
 			if reason == Balance {
-				require.True(t, byID[p.Owner].usable(), "moved for balance, though it had to")
+				require.True(t, byID[p.Owner].usable(), "a forced move must not have the reason balance")
 			}
 		}
 		if o.MaxActive > 0 {
@@ -138,7 +138,7 @@ func activeIDs(workers []Worker, partitions []Partition, o Options) map[string]b
 	return ids
 }
 
-// TestStandbysWait: a standby gets something only when not enough others can work.
+// A standby gets partitions only if too few other workers are usable.
 func TestStandbysWait(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -152,7 +152,7 @@ func TestStandbysWait(t *testing.T) {
 				missing++
 			}
 		}
-		for i := range partitions { // they hold nothing yet
+		for i := range partitions { // the standbys own no partitions yet
 			partitions[i].Pin, partitions[i].Held = "", false
 			if standbys[partitions[i].Owner] {
 				partitions[i].Owner = ""
@@ -171,7 +171,7 @@ func TestStandbysWait(t *testing.T) {
 	})
 }
 
-// TestEvenPartitionsAreBalancedByTheFewestMoves: the number of moves is compared with what counting says is needed.
+// Compares the number of moves with the theoretical minimum.
 func TestEvenPartitionsAreBalancedByTheFewestMoves(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -200,7 +200,7 @@ func TestEvenPartitionsAreBalancedByTheFewestMoves(t *testing.T) {
 		}
 		slices.SortFunc(held, func(a, b int) int { return b - a })
 		stay := 0
-		for i, h := range held { // who has most may keep one more
+		for i, h := range held { // the workers with the most partitions may keep one extra
 			share := floor
 			if i < rest {
 				share++
@@ -211,8 +211,8 @@ func TestEvenPartitionsAreBalancedByTheFewestMoves(t *testing.T) {
 	})
 }
 
-// TestWeightsAreBalancedAsFarAsPartitionsAllow: a worker above the threshold has nothing whose move would help, and none is further above the
-// emptiest than its lightest partition.
+// A worker may exceed the threshold only if no single move would help. No worker exceeds the least loaded worker by
+// more than its lightest partition.
 func TestWeightsAreBalancedAsFarAsPartitionsAllow(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -252,7 +252,7 @@ func TestWeightsAreBalancedAsFarAsPartitionsAllow(t *testing.T) {
 				require.LessOrEqual(t, l, least+lightest[w.ID]+trifle+1e-6)
 			}
 			if len(partitions) > n && heaviest < mean {
-				require.Greater(t, loads[w.ID], 0.0, "nobody is left out")
+				require.Greater(t, loads[w.ID], 0.0, "every worker has some load")
 			}
 		}
 	})

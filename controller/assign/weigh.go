@@ -3,11 +3,12 @@ package assign
 import "math"
 
 const (
-	leastShare = 0.01 // of the mean: an idle partition costs something, too
-	mostBehind = 9    // a lagging partition counts at most 1 + this times
+	minShare = 0.01 // minimum weight as a fraction of the mean, because an idle partition also has a cost
+	maxLagFactor = 9    // lag multiplies a weight by at most 1 + maxLagFactor
 )
 
-// weigh gives each partition the weight that it is placed by, and says whether they are all equal. Blacklisted ones weigh nothing.
+// weigh sets the effective weight of each partition and reports whether all weights are equal. Blacklisted partitions
+// have no weight.
 func weigh(parts []part, o Options) (even bool) {
 	all, topics := measured(parts)
 	even = true
@@ -21,21 +22,21 @@ func weigh(parts []part, o Options) (even bool) {
 		case all.weight == 0:
 			p.weight = 1
 		case known(p.Weight):
-			p.weight = max(p.Weight, all.mean()*leastShare)
+			p.weight = max(p.Weight, all.mean()*minShare)
 		case topics[p.topic].n > 0:
-			p.weight = max(topics[p.topic].mean(), all.mean()*leastShare)
+			p.weight = max(topics[p.topic].mean(), all.mean()*minShare)
 		default:
 			p.weight = all.mean()
 		}
 		if o.CatchUp > 0 && p.Lag > 0 {
-			p.weight *= 1 + min(float64(p.Lag)/float64(o.CatchUp), mostBehind)
+			p.weight *= 1 + min(float64(p.Lag)/float64(o.CatchUp), maxLagFactor)
 		}
 		if first == 0 {
 			first = p.weight
 		}
 		even = even && p.weight == first
 	}
-	if even { // whole numbers: sums of equal parts are then equal
+	if even { // use whole numbers, so that sums have no rounding errors
 		for i := range parts {
 			if !parts[i].Blacklisted {
 				parts[i].weight = 1
@@ -45,7 +46,7 @@ func weigh(parts []part, o Options) (even bool) {
 	return even
 }
 
-// sum is the weight of some partitions together.
+// sum is the total weight of n partitions.
 type sum struct {
 	weight float64
 	n      int
@@ -53,7 +54,7 @@ type sum struct {
 
 func (s sum) mean() float64 { return s.weight / float64(s.n) }
 
-// measured adds up what is known, in all and by topic.
+// measured adds up the known weights, in total and by topic.
 func measured(parts []part) (all sum, topics map[int]sum) {
 	topics = map[int]sum{}
 	for i := range parts {

@@ -30,7 +30,7 @@ type Leader struct {
 // Endpoint is the published address of a worker's API.
 type Endpoint struct {
 	Address string // base URL
-	Session string // the worker's Membership.Session, which tells the worker from another process at the same address
+	Session string // the worker's Membership.Session, which distinguishes it from another process at the same address
 }
 
 // ErrNotFailed means that Cluster.Reset changed nothing, because a partition is not in the state Failed.

@@ -33,8 +33,8 @@ type Route struct {
 	Topics map[string]string `json:"topics,omitempty"`
 }
 
-// Merge adds to r what only own knows, and makes r.Topics non-nil. If a value that both know differs, Merge returns
-// the differences and changes nothing.
+// Merge copies the values that are set only in own to r, and makes r.Topics non-nil. If a value is set in both and
+// differs, Merge returns the differences and changes nothing.
 func (r *Route) Merge(own Route) (differences []Difference) {
 	merged := *r
 	merge := func(key, recorded, value string) string {

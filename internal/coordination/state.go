@@ -75,7 +75,7 @@ func (t Topic) Standby(p int32) string {
 	return ""
 }
 
-// Off reports whether partition p is paused: it has a worker, but must not be mirrored.
+// Blacklisted reports whether partition p is paused in the assignment: it has a worker, but must not be mirrored.
 func (t Topic) Off(p int32) bool {
 	for _, state := range t.Assigned[p] {
 		if state != Offline {
@@ -99,7 +99,8 @@ func (w Worker) Usable() bool { return w.Live && !w.Draining && !w.Disabled }
 // State is an immutable snapshot of a route's coordination state.
 type State struct {
 	Topics map[string]Topic
-	// Torn lists the topics whose stored assignment is unreadable. They are not in Topics, so nothing overwrites them.
+	// Unreadable lists the topics whose stored assignment cannot be parsed. They are not in Topics, so nothing
+	// overwrites them.
 	Torn    map[string]bool
 	Workers map[string]Worker
 	// Views holds the partition states that the live workers report, by topic.
@@ -137,7 +138,7 @@ func (s *State) Partitions() []route.Partition {
 func (s *State) Paused(topic string) bool { return s.Settings[topic].Paused }
 
 // CheckTopic returns nil if the topic is mirrored. Errors: *control.NotFoundError, and *control.InvalidError for a
-// topic in Torn.
+// topic in Unreadable.
 func (s *State) CheckTopic(topic string) error {
 	if _, ok := s.Topics[topic]; ok {
 		return nil

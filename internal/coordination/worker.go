@@ -54,8 +54,8 @@ type Commands interface {
 	Changed() <-chan struct{}
 	// Pending returns the pending commands, without those that Complete has removed. Calls must not overlap.
 	Pending(ctx context.Context) ([]Command, error)
-	// Note stores from as the command's From, so that the next worker does not repeat an interrupted reset. It updates
-	// only c.Version. It returns control.ErrConflict if the command was replaced or removed.
+	// SaveFrom stores from as the command's From, so that the next worker does not repeat an interrupted reset. It
+	// updates only c.Version. It returns control.ErrConflict if the command was replaced or removed.
 	Note(ctx context.Context, c *Command, from control.Epoch) error
 	// Complete removes a command. A rejection that is not empty is passed to Cluster.AwaitCommand. It returns
 	// control.ErrConflict if the command was replaced.

@@ -16,16 +16,17 @@ import (
 )
 
 const (
-	topicsAtOnce = 100 // in one request to the measuring service
-	windowBehind = 10 * time.Minute
+	topicsPerRequest = 100 // per request to Chaperone
+	windowLength = 10 * time.Minute
 )
 
-// chaperone asks the measuring service that uReplicator knows: bytes and messages of topics in a time window.
+// chaperone is a client of Chaperone, the audit service that uReplicator uses. The service reports the bytes and
+// messages of each topic in a time window.
 type chaperone struct {
 	address string // HOST:PORT
-	tier    string // the source cluster as the service calls it
+	tier    string // Chaperone's name for the source cluster
 	client  *http.Client
-	topics  func() map[string]int32 // with their partitions
+	topics  func() map[string]int32 // returns the partition count of each topic
 }
 
 // Rates implements controller.Workload. A topic's rate is spread evenly over its partitions.
@@ -38,17 +39,17 @@ func (c *chaperone) Rates(ctx context.Context) (map[route.Partition]controller.R
 	}
 	topics := c.topics()
 	out := map[route.Partition]controller.Rate{}
-	end := time.Now().Add(-windowBehind).Truncate(windowBehind)
-	for names := range slices.Chunk(slices.Sorted(maps.Keys(topics)), topicsAtOnce) {
+	end := time.Now().Add(-windowLength).Truncate(windowLength)
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(topics)), topicsPerRequest) {
 		q := url.Values{
-			"startSec": {strconv.FormatInt(end.Add(-windowBehind).Unix(), 10)}, "endSec": {strconv.FormatInt(end.Unix(), 10)},
+			"startSec": {strconv.FormatInt(end.Add(-windowLength).Unix(), 10)}, "endSec": {strconv.FormatInt(end.Unix(), 10)},
 			"tier": {c.tier}, "topicList": {strings.Join(names, ",")},
 		}
-		var answer map[string][]window
-		if _, err := getJSON(ctx, c.client, "http://"+c.address+"/chaperone3/rawmetrics?"+q.Encode(), &answer); err != nil {
-			return nil, fmt.Errorf("measuring service: %w", err)
+		var response map[string][]window
+		if _, err := getJSON(ctx, c.client, "http://"+c.address+"/chaperone3/rawmetrics?"+q.Encode(), &response); err != nil {
+			return nil, fmt.Errorf("query the Chaperone service: %w", err)
 		}
-		for topic, windows := range answer {
+		for topic, windows := range response {
 			n := topics[topic]
 			for _, w := range windows {
 				seconds := float64(w.End - w.Start)

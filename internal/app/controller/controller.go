@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
-// lookEvery is the interval at which the workers and their stored events are polled.
-const lookEvery = 5 * time.Second
+// pollInterval is the interval at which the workers and their stored events are polled.
+const pollInterval = 5 * time.Second
 
 // Deps are the parts of a controller that depend on the coordination backend. The caller closes them.
 type Deps struct {
@@ -37,7 +37,7 @@ type Controller struct {
 	peers       *http.Transport // to the APIs of workers and other controllers
 	workers     *workerPool
 	view        *view
-	letters     *deadLetterStore
+	deadLetters     *deadLetterStore
 	offsets     translator
 }
 
@@ -82,8 +82,8 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 	}
 	p.OnReload(func(next *config.File) { c.SetDiscovery(withSelection(cfg.Discovery, next)) })
 	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped}
-	p.Go(func(ctx context.Context) { c.view.look(ctx, lookEvery) })
-	c.letters = newDeadLetterStore(s, c.Controller, p.Log.Named("letters"))
+	p.Go(func(ctx context.Context) { c.view.pollWorkers(ctx, pollInterval) })
+	c.deadLetters = newDeadLetterStore(s, c.Controller, p.Log.Named("letters"))
 	c.offsets = translator{view: c.view, source: s.source, log: p.Log.Named("translate")}
 	return c, nil
 }
@@ -101,10 +101,11 @@ func (c *Controller) topics() map[string]int32 {
 
 // API returns the controller's part of the API server's dependencies.
 func (c *Controller) API() api.Deps {
-	return api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.letters, Translator: c.offsets, Peers: c.peers}
+	return api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.deadLetters, Translator: c.offsets, Peers: c.peers}
 }
 
-// Run stands for election until ctx ends. Unreachable services are retried, so an error wraps program.ErrFault.
+// Run takes part in leader election until ctx ends. Unreachable services are retried, so any error is an internal
+// error.
 func (c *Controller) Run(ctx context.Context) error {
 	return c.RunWith(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
 }

@@ -22,9 +22,11 @@ type deadLetterStore struct {
 	target   endpoint
 	pattern  string // of the dead-letter topics' names
 	route    string
-	drops    bool // the route back must know what is put back for this route's, or it copies it to where it came from
+	// drops is true if route.loops is drop. The reverse route must then recognize replayed records as this route's
+	// records, or it would copy them back to their source.
+	drops    bool
 	log      hclog.Logger
-	turn     chan struct{}
+	replaying     chan struct{}
 }
 
 func newDeadLetterStore(s *settings, c *controller.Controller, log hclog.Logger) *deadLetterStore {
@@ -36,38 +38,38 @@ func newDeadLetterStore(s *settings, c *controller.Controller, log hclog.Logger)
 		_, _, err = t.Topic(topic)
 		return err
 	}
-	return &deadLetterStore{mirrored: mirrored, target: s.target, pattern: s.deadLetter, route: s.route.String(), drops: s.dropsLoops, log: log, turn: make(chan struct{}, 1)}
+	return &deadLetterStore{mirrored: mirrored, target: s.target, pattern: s.deadLetter, route: s.route.String(), drops: s.dropsLoops, log: log, replaying: make(chan struct{}, 1)}
 }
 
 // RetryDeadLetters implements api.DeadLetterStore.
 func (o *deadLetterStore) RetryDeadLetters(ctx context.Context, topic string) (api.DeadLetters, error) {
-	did := api.DeadLetters{Topic: topic, DeadLetterTopic: deadletter.Topic(o.pattern, topic)}
+	result := api.DeadLetters{Topic: topic, DeadLetterTopic: deadletter.Topic(o.pattern, topic)}
 	select {
-	case o.turn <- struct{}{}:
+	case o.replaying <- struct{}{}:
 	default:
-		return did, fmt.Errorf("%w: %w", control.ErrAlready, deadletter.ErrBusy)
+		return result, fmt.Errorf("%w: %w", control.ErrAlready, deadletter.ErrBusy)
 	}
-	defer func() { <-o.turn }()
+	defer func() { <-o.replaying }()
 	var r deadletter.Result
-	err := o.open(ctx, topic, func(box *deadletter.Box) (err error) {
-		r, err = box.PutBack(ctx, topic, did.DeadLetterTopic)
+	err := o.open(ctx, topic, func(queue *deadletter.Box) (err error) {
+		r, err = queue.PutBack(ctx, topic, result.DeadLetterTopic)
 		return err
 	})
-	did.PutBack, did.Refused, did.Foreign = r.PutBack, r.Refused, r.Foreign
+	result.PutBack, result.Refused, result.Foreign = r.PutBack, r.Refused, r.Foreign
 	if r.PutBack > 0 || r.Refused > 0 {
-		o.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", did.DeadLetterTopic, "put_back", r.PutBack, "refused", r.Refused)
+		o.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", result.DeadLetterTopic, "put_back", r.PutBack, "refused", r.Refused)
 		if err != nil {
 			err = fmt.Errorf("after %d records were written and %d were rejected again: %w", r.PutBack, r.Refused, err)
 		}
 	}
-	return did, err
+	return result, err
 }
 
 // DeadLetters implements api.DeadLetterStore.
 func (o *deadLetterStore) DeadLetters(ctx context.Context, topic string) ([]api.DeadLetter, error) {
 	var all []api.DeadLetter
-	err := o.open(ctx, topic, func(box *deadletter.Box) error {
-		found, err := box.List(ctx, topic, deadletter.Topic(o.pattern, topic))
+	err := o.open(ctx, topic, func(queue *deadletter.Box) error {
+		found, err := queue.List(ctx, topic, deadletter.Topic(o.pattern, topic))
 		for i := range found {
 			l := &found[i]
 			all = append(all, api.DeadLetter{
@@ -82,7 +84,7 @@ func (o *deadLetterStore) DeadLetters(ctx context.Context, topic string) ([]api.
 	return all, err
 }
 
-// open lets something be done with the route's letters over connections of its own.
+// open connects to the target cluster, calls do with the route's dead-letter queue, and closes the connections.
 func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadletter.Box) error) error {
 	if err := o.mirrored(topic); err != nil {
 		return err
@@ -101,9 +103,9 @@ func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadl
 	}
 	defer client.Close()
 	admin := cluster.NewAdmin(cfg, o.log)
-	err = do(deadletter.NewBox(o.route, client, admin, o.claiming(admin)))
+	err = do(deadletter.NewBox(o.route, client, admin, o.claimFunc(admin)))
 	if closeErr := admin.Close(); closeErr != nil {
-		o.log.Debug("connection of administration did not close well", "err", closeErr)
+		o.log.Debug("failed to close the admin client", "error", closeErr)
 	}
 	if errors.Is(err, deadletter.ErrNone) {
 		return fmt.Errorf("%w: %w", control.ErrNotFound, err)
@@ -111,8 +113,9 @@ func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadl
 	return err
 }
 
-// claiming is what makes the producer id of letters known to the route back; nil where none must know.
-func (o *deadLetterStore) claiming(target loops.MarkerStore) func(ctx context.Context, source string, id int64) error {
+// claimFunc returns the function that publishes the producer ID of a replay, so that the reverse route can filter its
+// records. It returns nil unless route.loops is drop.
+func (o *deadLetterStore) claimFunc(target loops.MarkerStore) func(ctx context.Context, source string, id int64) error {
 	if !o.drops {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/loops"
 )
 
-// What is put back under an id that the route back can't know would be copied to where it came from (#5).
+// If the reverse route does not know the producer ID of replayed records, it copies them back to their source.
 func TestLettersOfATwoWayRouteStayWhereTheirIDCannotBeClaimed(t *testing.T) {
 	t.Parallel()
 	k, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "orders.dead-letter"))

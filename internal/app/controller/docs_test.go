@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestEveryOptionIsDocumented keeps the table of options in docs/migrate-from-ureplicator.md complete, and free of others.
+// The table in docs/migrate-from-ureplicator.md must list exactly the supported options.
 func TestEveryOptionIsDocumented(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../../docs/migrate-from-ureplicator.md")

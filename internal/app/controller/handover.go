@@ -17,11 +17,11 @@ import (
 
 const (
 	handoverInterval = 100 * time.Millisecond // between two queries of a new owner
-	handoverExpiry   = 10 * handoverInterval  // a handover is forgotten this long after the latest call of Begun
+	handoverExpiry   = 10 * handoverInterval  // a handover is forgotten this long after the latest call of Started
 )
 
-// handovers finds out whether the new owners of moving partitions have started. It queries only the workers that Begun
-// was recently called for.
+// handovers finds out whether the new owners of moving partitions have started. It queries only the workers that
+// Started was recently called for.
 type handovers struct {
 	workers *workerPool
 	log     hclog.Logger
@@ -37,16 +37,16 @@ type assignment struct {
 }
 
 type handover struct {
-	checked time.Time // the latest call of Begun
-	begun   bool
+	checked time.Time // the latest call of Started
+	started   bool
 }
 
 func newHandovers(workers *workerPool, log hclog.Logger) *handovers {
 	return &handovers{workers: workers, log: log, pending: map[assignment]*handover{}}
 }
 
-// Begun reports whether a worker is known to mirror a partition, or to be in a state that waiting does not change. It
-// does not block.
+// Started reports whether a worker is known to mirror a partition, or the partition is halted or paused there, so that
+// further waiting would not help. It does not block.
 func (h *handovers) Begun(topic, partition, worker string) bool {
 	n, err := strconv.ParseInt(partition, 10, 32)
 	if err != nil {
@@ -59,7 +59,7 @@ func (h *handovers) Begun(topic, partition, worker string) bool {
 		h.pending[key] = &handover{}
 	}
 	h.pending[key].checked = time.Now()
-	return h.pending[key].begun
+	return h.pending[key].started
 }
 
 // run queries the new owners until ctx ends.
@@ -71,14 +71,14 @@ func (h *handovers) run(ctx context.Context) {
 	}
 }
 
-// query sends one request for each worker and topic with a handover that has not begun.
+// query sends one request for each worker and topic with a partition that has not started on its new owner.
 func (h *handovers) query(ctx context.Context) error {
 	type request struct{ worker, topic string }
 	requests := map[request]bool{}
 	h.mu.Lock()
 	maps.DeleteFunc(h.pending, func(_ assignment, one *handover) bool { return time.Since(one.checked) > handoverExpiry })
 	for key, one := range h.pending {
-		if !one.begun {
+		if !one.started {
 			requests[request{key.worker, key.partition.Topic}] = true
 		}
 	}
@@ -91,7 +91,7 @@ func (h *handovers) query(ctx context.Context) error {
 		return err
 	}
 	var group errgroup.Group
-	group.SetLimit(workersAtOnce)
+	group.SetLimit(maxConcurrentWorkers)
 	for r := range requests {
 		if client := clients[r.worker]; client != nil {
 			group.Go(func() error {
@@ -109,9 +109,9 @@ func (h *handovers) record(worker string, parts []api.Partition) {
 	defer h.mu.Unlock()
 	for i := range parts {
 		p := &parts[i]
-		begun := p.State == api.StateMirroring || p.State == api.StateHalted || p.State == api.StatePaused || p.DegradedOnlyByRisk()
-		if one := h.pending[assignment{worker, route.Partition{Topic: p.Topic, Partition: p.Partition}}]; one != nil && begun {
-			one.begun = true
+		started := p.State == api.StateMirroring || p.State == api.StateHalted || p.State == api.StatePaused || p.DegradedOnlyByRisk()
+		if one := h.pending[assignment{worker, route.Partition{Topic: p.Topic, Partition: p.Partition}}]; one != nil && started {
+			one.started = true
 		}
 	}
 }

@@ -19,36 +19,38 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// askTimeout bounds one question to a Kafka cluster.
-const askTimeout = 30 * time.Second
+// requestTimeout is the timeout of one request to a Kafka cluster.
+const requestTimeout = 30 * time.Second
 
-// kafka asks one Kafka cluster. It connects at the first question; where only a ZooKeeper is known, that is asked for the brokers first.
+// kafka implements controller.Kafka for one cluster. It connects at the first request. If only the cluster's ZooKeeper
+// address is configured, it first reads the broker addresses from ZooKeeper.
 type kafka struct {
 	at        endpoint
 	role      string // source or target
-	committed bool   // ends are the last stable offsets
+	committed bool   // Ends returns the last stable offsets
 	log       hclog.Logger
-	turn      chan struct{} // held by the one who connects
+	connecting      chan struct{} // holds a token while a goroutine connects
 	client    atomic.Pointer[wire.Client]
 }
 
 func newKafka(at endpoint, role string, committed bool, log hclog.Logger) *kafka {
 	at.cluster = at.cluster.WithRole(role)
-	return &kafka{at: at, role: role, committed: committed, log: log.Named(role), turn: make(chan struct{}, 1)}
+	return &kafka{at: at, role: role, committed: committed, log: log.Named(role), connecting: make(chan struct{}, 1)}
 }
 
-// close ends the connections.
+// close closes the connections.
 func (k *kafka) close() {
 	if client := k.client.Swap(nil); client != nil {
 		client.Close()
 	}
 }
 
-// connect gives the client. One caller asks ZooKeeper for the brokers, and the others wait for him or for their ctx's end.
+// connect returns the client, and creates it if necessary. Only one caller at a time looks up the brokers. The others
+// wait for it or until their contexts end.
 func (k *kafka) connect(ctx context.Context) (*wire.Client, error) {
 	select {
-	case k.turn <- struct{}{}:
-		defer func() { <-k.turn }()
+	case k.connecting <- struct{}{}:
+		defer func() { <-k.connecting }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("cluster %s: %w", k.at.cluster.Name, ctx.Err())
 	}
@@ -67,7 +69,7 @@ func (k *kafka) connect(ctx context.Context) (*wire.Client, error) {
 	return client, nil
 }
 
-// config has the brokers, which a ZooKeeper is asked for where it alone is known.
+// config returns the cluster's configuration. If it has no bootstrap servers, config reads them from ZooKeeper.
 func (e endpoint) config(ctx context.Context) (cluster.Config, error) {
 	cfg := e.cluster
 	if len(cfg.Bootstrap) > 0 {
@@ -78,9 +80,10 @@ func (e endpoint) config(ctx context.Context) (cluster.Config, error) {
 	return cfg, err
 }
 
-// metadata asks, and forgets brokers that were found through ZooKeeper when none of them answers: there may be others by now.
+// metadata sends a Metadata request. If the request fails and the brokers came from ZooKeeper, it discards the client,
+// so that the next request looks up the brokers again.
 func (k *kafka) metadata(ctx context.Context, topics ...string) (*wire.Client, *wire.Metadata, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client, err := k.connect(ctx)
 	if err != nil {
@@ -170,7 +173,7 @@ func (k *kafka) listEnds(ctx context.Context, parts []route.Partition, stable bo
 	if len(parts) == 0 {
 		return out, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	wanted := map[string]bool{}
 	for _, p := range parts {

@@ -14,7 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// Whoever asked, and the end of the process, waited as long as the first one did for a ZooKeeper that does not answer.
+// Regression test: while one request waited for an unresponsive ZooKeeper, it blocked all other requests and the
+// shutdown.
 func TestNobodyWaitsForAnothersQuestionAboutBrokers(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -36,12 +37,12 @@ func TestNobodyWaitsForAnothersQuestionAboutBrokers(t *testing.T) {
 	_, err = k.Counts(second)
 	require.ErrorIs(t, err, context.Canceled)
 	k.close()
-	require.Empty(t, ended, "the first one still asks")
+	require.Empty(t, ended, "the first request is still waiting")
 	stop()
 	require.ErrorIs(t, <-ended, context.Canceled)
 }
 
-// A target that was the port of an HTTP server was reported as "unexpected EOF".
+// Regression test: a target address that belonged to an HTTP server was reported only as "unexpected EOF".
 func TestClosedConnectionIsExplained(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())

@@ -22,78 +22,79 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
-// Defaults of uReplicator that are no single number.
+// Defaults of uReplicator that are not numbers.
 const (
 	defaultBackupDir = "/var/log/kafka-mirror-maker-controller"
 	offsetsTopic     = "__consumer_offsets"
 	exampleCluster   = "testMirrorMaker"
 )
 
-// options are those of uReplicator's controller, with their keys in its properties file, and two of ours for clusters without ZooKeeper.
+// options returns the options of uReplicator's controller, with their keys in its properties file, and the options that
+// Causeway adds.
 func options() []legacyflags.Option {
 	return []legacyflags.Option{
-		{Name: "config", Key: "", Usage: "native YAML file, or properties that hold where no option is given"},
-		{Name: "helixClusterName", Key: "controller.helix.cluster.name", Usage: "Helix cluster; required"},
-		{Name: "zookeeper", Key: "controller.zk.str", Usage: "ZooKeeper of the Helix cluster, HOST:PORT,.../chroot; required"},
+		{Name: "config", Key: "", Usage: "YAML configuration file, or a properties file with defaults for the other options"},
+		{Name: "helixClusterName", Key: "controller.helix.cluster.name", Usage: "name of the Helix cluster; required"},
+		{Name: "zookeeper", Key: "controller.zk.str", Usage: "ZooKeeper address of the Helix cluster, as HOST:PORT,.../chroot; required"},
 		{Name: "zookeeperSecurityConfig", Key: "controller.zk.security.config", Usage: "YAML file with the credentials and TLS settings for ZooKeeper"},
-		{Name: "port", Key: "controller.port", Usage: "where the REST is served; required"},
-		{Name: "instanceId", Key: "controller.instance.id", Usage: "name of this controller; default: the host's"},
-		{Name: "hostname", Key: "controller.hostname", Usage: "under which others reach this controller; default: the host's"},
+		{Name: "port", Key: "controller.port", Usage: "port of the REST API; required"},
+		{Name: "instanceId", Key: "controller.instance.id", Usage: "name of this controller; default: the host name"},
+		{Name: "hostname", Key: "controller.hostname", Usage: "host name that other processes use to reach this controller; default: the host name"},
 		{Name: "allowedHosts", Key: "controller.allowed.hosts", Usage: "comma-separated additional host names under which clients may call the API"},
-		{Name: "env", Key: "controller.environment", Default: "env", Usage: "<dc>.<name>, part of the names of metrics and backups"},
+		{Name: "env", Key: "controller.environment", Default: "env", Usage: "environment as <dc>.<name>; used in the names of metrics and backups"},
 		{Name: "mode", Key: "controller.mode", Default: "auto", Usage: "has no effect"},
-		{Name: "enableFederated", Key: "federated.enabled", Default: "false", Usage: "is not possible yet"},
-		{Name: "deploymentName", Key: "federated.deployment.name", Usage: "of federated mode"},
-		{Name: "srcClusters", Key: "kafka.source.clusters", Usage: "of federated mode"},
-		{Name: "destClusters", Key: "kafka.destination.clusters", Usage: "of federated mode"},
-		{Name: "srcKafkaZkPath", Key: "controller.srckafka.zkStr", Usage: "ZooKeeper of the source cluster"},
-		{Name: "destKafkaZkPath", Key: "controller.destkafka.zkStr", Usage: "ZooKeeper of the target cluster"},
-		{Name: "srcBootstrapServers", Key: "controller.srckafka.bootstrap.servers", Usage: "brokers of the source cluster, where it has no ZooKeeper"},
-		{Name: "destBootstrapServers", Key: "controller.destkafka.bootstrap.servers", Usage: "brokers of the target cluster, where it has no ZooKeeper"},
-		{Name: "consumerCommitZkPath", Key: "controller.consumerCommit.zkStr", Usage: "ZooKeeper of the committed offsets; default: that of the source"},
-		{Name: "groupId", Key: "controller.group.id", Usage: "group of the committed offsets; without it lag is not measured"},
-		{Name: "enableAutoWhitelist", Key: "controller.enable.auto.whitelist", Default: "false", Usage: "mirror what both clusters have"},
-		{Name: "enableAutoTopicExpansion", Key: "controller.enable.auto.topic.expansion", Default: "false", Usage: "let topics grow with the source"},
-		{Name: "patternToExcludeTopics", Key: "controller.pattern.exclude.topics", Default: offsetsTopic, Usage: "topics that are not found by themselves"},
-		{Name: "enableSrcKafkaValidation", Key: "controller.enable.src.kafka.validation", Default: "false", Usage: "compare with the source"},
-		{Name: "maxWorkingInstances", Key: "controller.max.working.instances", Default: "0", Usage: "workers that work at most; 0 = all"},
-		{Name: "autoRebalanceDelayInSeconds", Key: "controller.auto.rebalance.delay.in.seconds", Default: "120", Usage: "after a worker came or went"},
-		{Name: "refreshTimeInSeconds", Key: "controller.refresh.time.in.seconds", Default: "600", Usage: "between two looks for topics"},
-		{Name: "initWaitTimeInSeconds", Key: "controller.init.wait.time.in.seconds", Default: "120", Usage: "before the first look for topics"},
-		{Name: "autoRebalancePeriodInSeconds", Key: "controller.auto.rebalance.period.in.seconds", Default: "0", Usage: "between two looks at the load; 0 = never"},
-		{Name: "autoRebalanceMinIntervalInSeconds", Key: "controller.auto.rebalance.min.interval.in.seconds", Default: "600", Usage: "between two rebalances for load"},
-		{Name: "autoRebalanceMinLagTimeInSeconds", Key: "controller.auto.rebalance.min.lag.in.seconds", Default: "900", Usage: "from which a partition lags"},
-		{Name: "autoRebalanceMinLagOffset", Key: "controller.auto.rebalance.min.lag.offset", Default: "100000", Usage: "from which a partition lags"},
-		{Name: "autoRebalanceMaxOffsetInfoValidInSeconds", Key: "controller.auto.rebalance.max.offset.valid.in.seconds", Default: "1800", Usage: "age of a lag that decides"},
-		{Name: "autoRebalanceWorkloadRatioThreshold", Key: "controller.auto.rebalance.workload.ratio.threshold", Default: "1.2", Usage: "overload against the average"},
-		{Name: "workloadRefreshPeriodInSeconds", Key: "controller.workload.refresh.period.in.seconds", Default: "600", Usage: "between two measurements of load"},
-		{Name: "maxDedicatedLaggingInstancesRatio", Key: "controller.auto.rebalance.max.dedicated.ratio", Default: "0.5", Usage: "part of the workers for what lags"},
-		{Name: "maxStuckPartitionMovements", Key: "controller.max.stuck.partition.movements", Default: "3", Usage: "moves of a stuck partition; 0 = none"},
-		{Name: "moveStuckPartitionAfterMinutes", Key: "controller.move.stuck.partition.after.minutes", Default: "20", Usage: "from which a partition is stuck"},
+		{Name: "enableFederated", Key: "federated.enabled", Default: "false", Usage: "federated mode is not supported yet; must be false"},
+		{Name: "deploymentName", Key: "federated.deployment.name", Usage: "has no effect (federated mode only)"},
+		{Name: "srcClusters", Key: "kafka.source.clusters", Usage: "has no effect (federated mode only)"},
+		{Name: "destClusters", Key: "kafka.destination.clusters", Usage: "has no effect (federated mode only)"},
+		{Name: "srcKafkaZkPath", Key: "controller.srckafka.zkStr", Usage: "ZooKeeper address of the source cluster"},
+		{Name: "destKafkaZkPath", Key: "controller.destkafka.zkStr", Usage: "ZooKeeper address of the target cluster"},
+		{Name: "srcBootstrapServers", Key: "controller.srckafka.bootstrap.servers", Usage: "bootstrap servers of the source cluster, instead of its ZooKeeper address"},
+		{Name: "destBootstrapServers", Key: "controller.destkafka.bootstrap.servers", Usage: "bootstrap servers of the target cluster, instead of its ZooKeeper address"},
+		{Name: "consumerCommitZkPath", Key: "controller.consumerCommit.zkStr", Usage: "ZooKeeper address of the committed offsets; default: -srcKafkaZkPath"},
+		{Name: "groupId", Key: "controller.group.id", Usage: "consumer group of the committed offsets; required to measure lag"},
+		{Name: "enableAutoWhitelist", Key: "controller.enable.auto.whitelist", Default: "false", Usage: "automatically mirror the topics that exist on both clusters"},
+		{Name: "enableAutoTopicExpansion", Key: "controller.enable.auto.topic.expansion", Default: "false", Usage: "automatically mirror partitions that are added to a source topic"},
+		{Name: "patternToExcludeTopics", Key: "controller.pattern.exclude.topics", Default: offsetsTopic, Usage: "regular expression for the topics that -enableAutoWhitelist skips"},
+		{Name: "enableSrcKafkaValidation", Key: "controller.enable.src.kafka.validation", Default: "false", Usage: "compare the mirrored topics with the topics of the source cluster"},
+		{Name: "maxWorkingInstances", Key: "controller.max.working.instances", Default: "0", Usage: "maximum number of workers that own partitions; 0 = no limit"},
+		{Name: "autoRebalanceDelayInSeconds", Key: "controller.auto.rebalance.delay.in.seconds", Default: "120", Usage: "delay before a rebalance after a worker joins or leaves"},
+		{Name: "refreshTimeInSeconds", Key: "controller.refresh.time.in.seconds", Default: "600", Usage: "interval of topic discovery"},
+		{Name: "initWaitTimeInSeconds", Key: "controller.init.wait.time.in.seconds", Default: "120", Usage: "delay before the first topic discovery"},
+		{Name: "autoRebalancePeriodInSeconds", Key: "controller.auto.rebalance.period.in.seconds", Default: "0", Usage: "interval between checks of the load balance; 0 = never"},
+		{Name: "autoRebalanceMinIntervalInSeconds", Key: "controller.auto.rebalance.min.interval.in.seconds", Default: "600", Usage: "minimum time between two rebalances for load"},
+		{Name: "autoRebalanceMinLagTimeInSeconds", Key: "controller.auto.rebalance.min.lag.in.seconds", Default: "900", Usage: "minimum lag, in seconds, for a partition to count as lagging"},
+		{Name: "autoRebalanceMinLagOffset", Key: "controller.auto.rebalance.min.lag.offset", Default: "100000", Usage: "minimum lag, in offsets, for a partition to count as lagging"},
+		{Name: "autoRebalanceMaxOffsetInfoValidInSeconds", Key: "controller.auto.rebalance.max.offset.valid.in.seconds", Default: "1800", Usage: "maximum age of a lag measurement that is used for rebalancing"},
+		{Name: "autoRebalanceWorkloadRatioThreshold", Key: "controller.auto.rebalance.workload.ratio.threshold", Default: "1.2", Usage: "ratio of a worker's load to the average load that triggers a rebalance"},
+		{Name: "workloadRefreshPeriodInSeconds", Key: "controller.workload.refresh.period.in.seconds", Default: "600", Usage: "interval between load measurements"},
+		{Name: "maxDedicatedLaggingInstancesRatio", Key: "controller.auto.rebalance.max.dedicated.ratio", Default: "0.5", Usage: "maximum fraction of the workers to reserve for lagging partitions"},
+		{Name: "maxStuckPartitionMovements", Key: "controller.max.stuck.partition.movements", Default: "3", Usage: "maximum number of times that a stuck partition is moved; 0 = never move"},
+		{Name: "moveStuckPartitionAfterMinutes", Key: "controller.move.stuck.partition.after.minutes", Default: "20", Usage: "time without progress after which a partition is moved to another worker"},
 		{Name: "numOffsetThread", Key: "controller.num.offset.thread", Default: "10", Usage: "has no effect"},
 		{Name: "blockingQueueSize", Key: "controller.blocking.queue.size", Default: "30000", Usage: "has no effect"},
-		{Name: "offsetRefreshIntervalInSec", Key: "controller.offset.refresh.interval.in.sec", Default: "300", Usage: "between two measurements of lag; 0 = never"},
-		{Name: "backUpToGit", Key: "controller.backup.to.git", Usage: "true: back up into a git repository; false: into a folder"},
+		{Name: "offsetRefreshIntervalInSec", Key: "controller.offset.refresh.interval.in.sec", Default: "300", Usage: "interval between lag measurements; 0 = never"},
+		{Name: "backUpToGit", Key: "controller.backup.to.git", Usage: "true: write backups to a git repository; false: write them to a directory"},
 		{Name: "remoteBackupRepo", Key: "controller.remote.backup.git", Usage: "git repository for backups"},
-		{Name: "localGitRepoClonePath", Key: "controller.local.git.repo", Usage: "its clone"},
-		{Name: "localBackupFilePath", Key: "controller.local.backup.file.path", Default: defaultBackupDir, Usage: "folder for backups"},
-		{Name: "maxWorkloadPerWorkerByteWithinRegion", Key: "controller.max.workload.per.worker.byte.within.region", Default: "8388608", Usage: "bytes a second, where both clusters' names begin with the same three characters"},
-		{Name: "maxWorkloadPerWorkerByteCrossRegion", Key: "controller.max.workload.per.worker.byte.cross.region", Default: "8388608", Usage: "bytes a second"},
-		{Name: "c3Host", Key: "controller.c3.host", Default: "localhost", Usage: "service that measures topics"},
-		{Name: "c3Port", Key: "controller.c3.port", Default: "0", Usage: "its port; 0 = the workers measure"},
-		{Name: "graphiteHost", Key: "controller.graphite.host", Usage: "Graphite"},
-		{Name: "graphitePort", Key: "controller.graphite.port", Default: "0", Usage: "its port; 0 = none"},
-		{Name: "graphiteReportFreqInSec", Key: "controller.graphite.report.freq.in.sec", Default: "60", Usage: "between two reports"},
-		{Name: "metricsPrefix", Key: "controller.metrics.prefix", Default: "kafka-mirror-maker-controller", Usage: "part of the names of metrics"},
+		{Name: "localGitRepoClonePath", Key: "controller.local.git.repo", Usage: "directory for the local clone of the backup repository"},
+		{Name: "localBackupFilePath", Key: "controller.local.backup.file.path", Default: defaultBackupDir, Usage: "directory for backups"},
+		{Name: "maxWorkloadPerWorkerByteWithinRegion", Key: "controller.max.workload.per.worker.byte.within.region", Default: "8388608", Usage: "capacity of a worker in bytes per second, if both cluster names start with the same three characters"},
+		{Name: "maxWorkloadPerWorkerByteCrossRegion", Key: "controller.max.workload.per.worker.byte.cross.region", Default: "8388608", Usage: "capacity of a worker in bytes per second, if the clusters are in different regions"},
+		{Name: "c3Host", Key: "controller.c3.host", Default: "localhost", Usage: "host of the Chaperone service, which measures the load of topics"},
+		{Name: "c3Port", Key: "controller.c3.port", Default: "0", Usage: "port of the Chaperone service; 0 = use the rates that the workers report"},
+		{Name: "graphiteHost", Key: "controller.graphite.host", Usage: "host of the Graphite server"},
+		{Name: "graphitePort", Key: "controller.graphite.port", Default: "0", Usage: "port of the Graphite server; 0 = do not report"},
+		{Name: "graphiteReportFreqInSec", Key: "controller.graphite.report.freq.in.sec", Default: "60", Usage: "interval between reports to Graphite"},
+		{Name: "metricsPrefix", Key: "controller.metrics.prefix", Default: "kafka-mirror-maker-controller", Usage: "prefix of the Graphite metric names"},
 		{Name: "enableJmxReport", Key: "controller.enable.jmx.report", Default: "true", Usage: "has no effect"},
-		{Name: "enableGraphiteReport", Key: "controller.enable.graphite.report", Default: "true", Usage: "report to Graphite"},
+		{Name: "enableGraphiteReport", Key: "controller.enable.graphite.report", Default: "true", Usage: "report metrics to Graphite"},
 	}
 }
 
-// flags are options without a value.
+// flags returns the options that take no value.
 func flags() []string { return []string{"help", "example1", "example2"} }
 
-// fromOptions reads the old options and the properties file that they may name.
+// fromOptions reads uReplicator's options, and the properties file that -config may name.
 func fromOptions(args []string) (settings, error) {
 	v, err := legacyflags.Parse(args, options(), flags()...)
 	if err != nil {
@@ -102,7 +103,7 @@ func fromOptions(args []string) (settings, error) {
 	file := map[string]string{}
 	if path := v.String("config"); path != "" {
 		if ext := filepath.Ext(path); ext == ".yaml" || ext == ".yml" {
-			return settings{}, fmt.Errorf("-config %s goes alone, without other options and arguments: %w", path, program.ErrUsage)
+			return settings{}, fmt.Errorf("-config %s cannot be combined with other options or arguments: %w", path, program.ErrUsage)
 		}
 		if file, err = cluster.LoadProperties(path); err != nil {
 			return settings{}, legacyflags.Invalid("config", path, err.Error())
@@ -110,12 +111,12 @@ func fromOptions(args []string) (settings, error) {
 	}
 	v.SetFile(withExamples(v, file))
 	if v.Bool("enableFederated") {
-		return settings{}, legacyflags.Invalid("enableFederated", "true", "federation is not possible yet; start one controller a route without it")
+		return settings{}, legacyflags.Invalid("enableFederated", "true", "federated mode is not supported yet; remove this option and start one controller per route")
 	}
 	return fromValues(v)
 }
 
-// withExamples lays the built-in settings under a file's.
+// withExamples returns the properties of the file, with the settings of -example1 or -example2 as defaults.
 func withExamples(v *legacyflags.Values, file map[string]string) map[string]string {
 	example := map[string]string{}
 	if v.Given("example1") || v.Given("example2") {
@@ -135,31 +136,31 @@ func withExamples(v *legacyflags.Values, file map[string]string) map[string]stri
 	return example
 }
 
-// fromValues makes settings of the old options; all faults at once.
+// fromValues converts uReplicator's options to settings. It reports all errors at once.
 func fromValues(v *legacyflags.Values) (settings, error) {
 	s := settings{
-		hostname: v.String("hostname"), mapped: unnamed, server: config.Default().Server, deadLetter: route.DefaultDeadLetter, committed: true, coordination: helix.DefaultControllerConfig(),
-		controller: controller.DefaultConfig(), positions: zk.DefaultConfig(), log: config.Default().Log,
+		hostname: v.String("hostname"), mapped: noTargetName, server: config.Default().Server, deadLetter: route.DefaultDeadLetter, committed: true, coordination: helix.DefaultControllerConfig(),
+		controller: controller.DefaultConfig(), checkpoints: zk.DefaultConfig(), log: config.Default().Log,
 	}
 	s.coordination.ZooKeeper, s.coordination.Cluster = strings.TrimSuffix(v.String("zookeeper"), "/"), helix.Cluster(v.String("helixClusterName"))
 	s.coordination.Name, s.hostname = config.HostName(v.String("instanceId"), "localhost"), config.HostName(s.hostname, "localhost")
-	var faults []error
+	var errs []error
 	for _, name := range []string{"helixClusterName", "zookeeper", "port"} {
 		if v.String(name) == "" {
-			faults = append(faults, legacyflags.Invalid(name, "", "is required"))
+			errs = append(errs, legacyflags.Invalid(name, "", "is required"))
 		}
 	}
 	if port, err := strconv.ParseUint(v.String("port"), 10, 16); err != nil && v.String("port") != "" {
-		faults = append(faults, legacyflags.Invalid("port", v.String("port"), "must be a port number"))
+		errs = append(errs, legacyflags.Invalid("port", v.String("port"), "must be a port number"))
 	} else {
 		s.server.Listen = net.JoinHostPort("", strconv.FormatUint(port, 10))
 	}
 	s.server.AllowedHosts = v.List("allowedHosts")
-	faults = append(faults, config.ValidateHosts("-allowedHosts", s.server.AllowedHosts))
+	errs = append(errs, config.ValidateHosts("-allowedHosts", s.server.AllowedHosts))
 	if err := optionTimes(v, &s); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
-	faults = append(faults, optionClusters(v, &s), optionZooKeeperSecurity(v, &s), optionBackup(v, &s))
+	errs = append(errs, optionClusters(v, &s), optionZooKeeperSecurity(v, &s), optionBackup(v, &s))
 	s.compat.Cluster, s.compat.WorkerCapacity = v.String("helixClusterName"), optionCapacity(v, s.source, s.target)
 	s.compat.DedicatedRatio = v.Float("maxDedicatedLaggingInstancesRatio")
 	if port := v.Int("c3Port"); port > 0 {
@@ -173,19 +174,19 @@ func fromValues(v *legacyflags.Values) (settings, error) {
 	}
 	for _, name := range []string{"deploymentName", "srcClusters", "destClusters"} {
 		if v.Given(name) {
-			v.Warn("-%s has no effect: it belongs to federated mode", name)
+			v.Warn("-%s has no effect: it applies only to federated mode", name)
 		}
 	}
 	s.warnings = v.Warnings()
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return settings{}, err
 	}
 	err := s.validate()
 	return s, err
 }
 
-// optionCapacity is what a worker is taken to carry, in bytes a second. As ever, clusters whose names begin with the same three characters lie in
-// one region.
+// optionCapacity returns the assumed capacity of a worker in bytes per second. As in uReplicator, two clusters are in
+// the same region if their names start with the same three characters.
 func optionCapacity(v *legacyflags.Values, source, target endpoint) float64 {
 	const region = 3
 	a, b := source.cluster.Name, target.cluster.Name
@@ -195,7 +196,8 @@ func optionCapacity(v *legacyflags.Values, source, target endpoint) float64 {
 	return v.Float("maxWorkloadPerWorkerByteCrossRegion")
 }
 
-// optionGraphite reads where figures go. Their names need the environment; without it there are none, as there never were.
+// optionGraphite returns the Graphite configuration. The metric names contain the environment, so nothing is reported
+// without a valid -env, as in uReplicator.
 func optionGraphite(v *legacyflags.Values, host string) graphite.Config {
 	port := v.Int("graphitePort")
 	if port == 0 || v.String("graphiteHost") == "" || !v.Bool("enableGraphiteReport") {
@@ -203,7 +205,7 @@ func optionGraphite(v *legacyflags.Values, host string) graphite.Config {
 	}
 	dc, name, ok := strings.Cut(v.String("env"), ".")
 	if !ok || strings.Contains(name, ".") {
-		v.Warn("-env %q: is not <dc>.<name>, so that nothing is reported to Graphite", v.String("env"))
+		v.Warn("-env %q: must have the form <dc>.<name>; no metrics are reported to Graphite", v.String("env"))
 		return graphite.Config{}
 	}
 	return graphite.Config{
@@ -212,7 +214,7 @@ func optionGraphite(v *legacyflags.Values, host string) graphite.Config {
 	}
 }
 
-// optionTimes reads when what is done.
+// optionTimes reads the options for rebalancing, lag measurement and topic discovery.
 func optionTimes(v *legacyflags.Values, s *settings) error {
 	c := &s.controller
 	c.Rebalance = controller.Rebalance{
@@ -252,7 +254,7 @@ func optionTimes(v *legacyflags.Values, s *settings) error {
 	return nil
 }
 
-// optionClusters reads where the Kafka clusters and the committed offsets are.
+// optionClusters reads the addresses of the Kafka clusters and of the committed offsets.
 func optionClusters(v *legacyflags.Values, s *settings) error {
 	read := func(role, brokers, zookeeper string) endpoint {
 		e := endpoint{zookeeper: v.String(zookeeper), cluster: cluster.Config{Name: clusterName(v.String(zookeeper), role)}}
@@ -267,23 +269,23 @@ func optionClusters(v *legacyflags.Values, s *settings) error {
 	s.target = read("target", "destBootstrapServers", "destKafkaZkPath")
 	s.route = route.Route{Source: s.source.cluster.Name, Target: s.target.cluster.Name, ID: "1"}
 	s.compat.UseSource = v.Bool("enableSrcKafkaValidation") || v.Bool("enableAutoWhitelist")
-	var faults []error
+	var errs []error
 	if s.compat.UseSource && !s.source.known() {
-		faults = append(faults, legacyflags.Invalid("srcKafkaZkPath", "", "is required to compare with the source or to find topics; srcBootstrapServers does as well"))
+		errs = append(errs, legacyflags.Invalid("srcKafkaZkPath", "", "is required for -enableSrcKafkaValidation and -enableAutoWhitelist, unless -srcBootstrapServers is set"))
 	}
 	if v.Bool("enableAutoWhitelist") && !s.target.known() {
-		faults = append(faults, legacyflags.Invalid("destKafkaZkPath", "", "is required to find topics; destBootstrapServers does as well"))
+		errs = append(errs, legacyflags.Invalid("destKafkaZkPath", "", "is required for -enableAutoWhitelist, unless -destBootstrapServers is set"))
 	}
 	if group := v.String("groupId"); group != "" {
-		s.positions.Group = group
-		if s.positions.Address = v.String("consumerCommitZkPath"); s.positions.Address == "" {
-			s.positions.Address = v.String("srcKafkaZkPath")
+		s.checkpoints.Group = group
+		if s.checkpoints.Address = v.String("consumerCommitZkPath"); s.checkpoints.Address == "" {
+			s.checkpoints.Address = v.String("srcKafkaZkPath")
 		}
-		if s.positions.Address == "" {
-			v.Warn("-groupId %s: without -consumerCommitZkPath or -srcKafkaZkPath it is not known where its offsets are, and lag is not measured", group)
+		if s.checkpoints.Address == "" {
+			v.Warn("-groupId %s: lag is not measured; set -consumerCommitZkPath or -srcKafkaZkPath to the ZooKeeper address of the committed offsets", group)
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // optionZooKeeperSecurity reads the credentials and TLS settings for every ZooKeeper address that s already has.
@@ -296,9 +298,9 @@ func optionZooKeeperSecurity(v *legacyflags.Values, s *settings) error {
 	f := config.File{Coordination: config.Coordination{
 		ZooKeeper: s.coordination.ZooKeeper, Cluster: string(s.coordination.Cluster), ZooKeeperSecurity: security.Coordination,
 	}}
-	if s.positions.Address != "" {
+	if s.checkpoints.Address != "" {
 		f.Offsets = config.Offsets{
-			Store: config.StoreZooKeeper, ZooKeeper: s.positions.Address, Group: s.positions.Group, ZooKeeperSecurity: security.Offsets,
+			Store: config.StoreZooKeeper, ZooKeeper: s.checkpoints.Address, Group: s.checkpoints.Group, ZooKeeperSecurity: security.Offsets,
 		}
 	}
 	var sourceErr, targetErr error
@@ -307,16 +309,17 @@ func optionZooKeeperSecurity(v *legacyflags.Values, s *settings) error {
 	return errors.Join(s.secureZooKeeper(&f), sourceErr, targetErr)
 }
 
-// clusterName is what a cluster is called when only its ZooKeeper is known: its chroot's last part.
-func clusterName(zookeeper, otherwise string) string {
+// clusterName derives a cluster's name from the last element of its ZooKeeper chroot. Without a chroot, it returns
+// fallback.
+func clusterName(zookeeper, fallback string) string {
 	_, chroot, _ := strings.Cut(strings.TrimSuffix(zookeeper, "/"), "/")
 	if name := chroot[strings.LastIndex(chroot, "/")+1:]; name != "" {
 		return name
 	}
-	return otherwise
+	return fallback
 }
 
-// optionBackup reads where backups go.
+// optionBackup reads the backup options.
 func optionBackup(v *legacyflags.Values, s *settings) error {
 	b := &s.controller.Backup
 	b.Name = v.String("env") + "-" + v.String("helixClusterName")
@@ -328,11 +331,11 @@ func optionBackup(v *legacyflags.Values, s *settings) error {
 		return nil
 	}
 	b.Git, b.Dir = v.String("remoteBackupRepo"), v.String("localGitRepoClonePath")
-	var faults []error
+	var errs []error
 	for _, name := range []string{"remoteBackupRepo", "localGitRepoClonePath"} {
 		if v.String(name) == "" {
-			faults = append(faults, legacyflags.Invalid(name, "", "is required with -backUpToGit true"))
+			errs = append(errs, legacyflags.Invalid(name, "", "is required with -backUpToGit true"))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

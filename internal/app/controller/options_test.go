@@ -20,8 +20,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// least is what a command line needs.
-func least(more ...string) []string {
+// minimalArgs returns the required options, followed by more.
+func minimalArgs(more ...string) []string {
 	return append([]string{"-helixClusterName", "mirrors", "-zookeeper", "zk:2181/helix/", "-port", "9000"}, more...)
 }
 
@@ -42,29 +42,29 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 		{"help", []string{"-help"}, program.OK, []string{"usage: causeway-controller --config causeway.yaml\n"}},
 		{"version", []string{"--version"}, program.OK, []string{"causeway-controller dev "}},
 		{"a file without config", []string{"causeway.yaml"}, program.Usage, []string{`unexpected argument "causeway.yaml"; a file is named by --config: try -help`}},
-		{"a native file and more", []string{"--config", "causeway.yaml", "extra"}, program.Usage, []string{"-config causeway.yaml goes alone, without other options and arguments"}},
-		{"a native file and options", least("--config", "causeway.yaml"), program.Usage, []string{"-config causeway.yaml goes alone"}},
-		{"help with two dashes", least("--help"), program.OK, []string{"usage: causeway-controller"}},
-		{"unknown option", least("-nosuch", "1"), program.Usage, []string{"-nosuch: there is no such option"}},
-		{"option without value", least("-env"), program.Usage, []string{"-env: needs a value"}},
-		{"federated", least("-enableFederated", "true"), program.Failure, []string{"-enableFederated", "federation is not possible yet"}},
+		{"a configuration file and more", []string{"--config", "causeway.yaml", "extra"}, program.Usage, []string{"-config causeway.yaml cannot be combined with other options or arguments"}},
+		{"a configuration file and options", minimalArgs("--config", "causeway.yaml"), program.Usage, []string{"-config causeway.yaml cannot be combined"}},
+		{"help with two dashes", minimalArgs("--help"), program.OK, []string{"usage: causeway-controller"}},
+		{"unknown option", minimalArgs("-nosuch", "1"), program.Usage, []string{"-nosuch: there is no such option"}},
+		{"option without value", minimalArgs("-env"), program.Usage, []string{"-env: needs a value"}},
+		{"federated", minimalArgs("-enableFederated", "true"), program.Failure, []string{"-enableFederated", "not supported yet"}},
 		{
-			"all faults at once",
+			"all errors at once",
 			[]string{"-port", "many", "-enableAutoWhitelist", "true", "-patternToExcludeTopics", "(", "-backUpToGit", "true", "-autoRebalanceDelayInSeconds", "-5"},
 			program.Failure,
 			[]string{"-helixClusterName: is required", "-zookeeper: is required", `-port "many"`, "-patternToExcludeTopics", "-remoteBackupRepo", "-localGitRepoClonePath", "-srcKafkaZkPath"},
 		},
-		{"negative delay", least("-autoRebalanceDelayInSeconds", "-5"), program.Failure, []string{"rebalance.delay: -5s"}},
-		{"file that is not there", least("-config", filepath.Join(dir, "no.properties")), program.Failure, []string{"-config"}},
-		{"native file with an unknown key", []string{"--config", file("bad.yaml", "controler: {}\n")}, program.Failure, []string{"controller"}},
+		{"negative delay", minimalArgs("-autoRebalanceDelayInSeconds", "-5"), program.Failure, []string{"rebalance.delay: -5s"}},
+		{"missing file", minimalArgs("-config", filepath.Join(dir, "no.properties")), program.Failure, []string{"-config"}},
+		{"configuration file with an unknown key", []string{"--config", file("bad.yaml", "controler: {}\n")}, program.Failure, []string{"controller"}},
 		{
-			"native file with what can't be read, and wrong values",
+			"configuration file with malformed and invalid values",
 			[]string{"--config", file("both.yaml", "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}, strt: latest}\n"+
 				"coordination: {session_timeout: 1ms}\ncontroller: {lag_interval: often, rebalance: {threshold: 0.5}}\n")},
 			program.Failure,
 			[]string{"route.strt: unknown key", "controller.lag_interval: want a duration", "controller.rebalance.threshold", "coordination.session_timeout"},
 		},
-		{"native file without coordination", []string{"--config", file("none.yaml", "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}}\n")}, program.Failure, []string{"coordination.zookeeper"}},
+		{"configuration file without coordination", []string{"--config", file("none.yaml", "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}}\n")}, program.Failure, []string{"coordination.zookeeper"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			var out, errOut bytes.Buffer
@@ -72,13 +72,13 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 			for _, text := range row.says {
 				require.Contains(t, out.String()+errOut.String(), text)
 			}
-			require.NotContains(t, errOut.String(), "internal fault")
+			require.NotContains(t, errOut.String(), "internal error")
 		})
 	}
 }
 
 func TestOldOptionsKeepTheirDefaults(t *testing.T) {
-	s, err := read(least())
+	s, err := read(minimalArgs())
 	require.NoError(t, err)
 	require.Equal(t, "zk:2181/helix", s.coordination.ZooKeeper)
 	require.Equal(t, ":9000", s.server.Listen)
@@ -92,13 +92,13 @@ func TestOldOptionsKeepTheirDefaults(t *testing.T) {
 	require.False(t, s.compat.UseSource)
 	require.Equal(t, defaultBackupDir, c.Backup.Dir)
 	require.Equal(t, "env-mirrors", c.Backup.Name)
-	require.Empty(t, s.positions.Address, "without a group nothing is measured")
+	require.Empty(t, s.checkpoints.Address, "without a group nothing is measured")
 	require.False(t, s.source.known())
 	require.Empty(t, s.warnings)
 }
 
 func TestOldOptionsMeanWhatTheyMeant(t *testing.T) {
-	s, err := read(least(
+	s, err := read(minimalArgs(
 		"-srcKafkaZkPath", "zk:2181/sjc", "--destKafkaZkPath", "zk:2181/dca/", "-groupId", "g", "-enableAutoWhitelist", "TRUE", "-enableAutoTopicExpansion", "true",
 		"-patternToExcludeTopics", "tmp.*", "-refreshTimeInSeconds", "60", "-maxWorkingInstances", "3", "-instanceId", "c7", "-backUpToGit", "perhaps", "-localBackupFilePath", "backups",
 		"-numOffsetThread", "20", "-offsetRefreshIntervalInSec", "soon", "-c3Port", "80",
@@ -107,10 +107,10 @@ func TestOldOptionsMeanWhatTheyMeant(t *testing.T) {
 	require.Equal(t, "c7", s.coordination.Name)
 	require.Equal(t, "sjc", s.route.Source)
 	require.Equal(t, "dca", s.route.Target)
-	require.Equal(t, "zk:2181/sjc", s.positions.Address)
+	require.Equal(t, "zk:2181/sjc", s.checkpoints.Address)
 	require.Equal(t, 3, s.controller.Rebalance.MaxActive)
 	d := s.controller.Discovery
-	require.Equal(t, time.Minute, d.First, "the first look is not later than the second would be")
+	require.Equal(t, time.Minute, d.First, "the initial delay does not exceed the discovery interval")
 	require.True(t, d.Expand)
 	require.True(t, d.NeedTarget)
 	require.Empty(t, d.Refuse("orders"))
@@ -127,7 +127,7 @@ func TestOldOptionsMeanWhatTheyMeant(t *testing.T) {
 
 func TestCapacityOfAWorkerIsThatOfItsRegion(t *testing.T) {
 	capacity := func(source, target string) float64 {
-		s, err := read(least("-srcKafkaZkPath", source, "-destKafkaZkPath", target, "-maxWorkloadPerWorkerByteWithinRegion", "300", "-maxWorkloadPerWorkerByteCrossRegion", "100"))
+		s, err := read(minimalArgs("-srcKafkaZkPath", source, "-destKafkaZkPath", target, "-maxWorkloadPerWorkerByteWithinRegion", "300", "-maxWorkloadPerWorkerByteCrossRegion", "100"))
 		require.NoError(t, err)
 		return s.compat.WorkerCapacity
 	}
@@ -138,15 +138,15 @@ func TestCapacityOfAWorkerIsThatOfItsRegion(t *testing.T) {
 }
 
 func TestOptionsOfFederatedModeAreWarnedOf(t *testing.T) {
-	s, err := read(least("-deploymentName", "d", "-srcClusters", "a", "-destClusters", "b"))
+	s, err := read(minimalArgs("-deploymentName", "d", "-srcClusters", "a", "-destClusters", "b"))
 	require.NoError(t, err)
 	require.Len(t, s.warnings, 3)
 	for _, name := range []string{"-deploymentName", "-srcClusters", "-destClusters"} {
-		require.Contains(t, strings.Join(s.warnings, "\n"), name+" has no effect: it belongs to federated mode")
+		require.Contains(t, strings.Join(s.warnings, "\n"), name+" has no effect: it applies only to federated mode")
 	}
 }
 
-// What a topic is called on the target was shown as its own name until a worker had told.
+// Regression test: the source name was shown as the target topic until a worker had reported the partition.
 func TestTargetTopicIsNamedBeforeAWorkerTells(t *testing.T) {
 	file := func(topics string) settings {
 		path := filepath.Join(t.TempDir(), "causeway.yaml")
@@ -162,32 +162,32 @@ func TestTargetTopicIsNamedBeforeAWorkerTells(t *testing.T) {
 	state := &coordination.State{Workers: map[string]coordination.Worker{"w1": {Live: true}}}
 	p := route.Partition{Topic: "orders"}
 	v := &view{mapped: s.mapped}
-	one, told := v.shown(state, topic, p, &reports{})
-	require.False(t, told)
+	one, fromOwner := v.partitionStatus(state, topic, p, &reports{})
+	require.False(t, fromOwner)
 	require.Equal(t, "sjc1.orders", one.TargetTopic)
 	require.Equal(t, "views", s.mapped("clicks"))
 
 	v.mapped = file(`mapping_file: "only-workers-have-it.properties"`).mapped
-	one, _ = v.shown(state, topic, p, &reports{})
+	one, _ = v.partitionStatus(state, topic, p, &reports{})
 	require.Empty(t, one.TargetTopic, "not known")
-	one, told = v.shown(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w0", TargetTopic: "x", TargetPartition: 7}))
-	require.False(t, told, "it is w1's")
+	one, fromOwner = v.partitionStatus(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w0", TargetTopic: "x", TargetPartition: 7}))
+	require.False(t, fromOwner, "the owner is w1")
 	require.Equal(t, "x", one.TargetTopic)
 	require.EqualValues(t, 7, one.TargetPartition)
-	one, told = v.shown(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w1", State: api.StateMirroring, TargetTopic: "x", LagRecords: 5}))
-	require.True(t, told)
+	one, fromOwner = v.partitionStatus(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w1", State: api.StateMirroring, TargetTopic: "x", LagRecords: 5}))
+	require.True(t, fromOwner)
 	require.EqualValues(t, 5, one.LagRecords)
 }
 
 func TestFiguresGoToGraphiteUnderTheOldNames(t *testing.T) {
-	s, err := read(least("-graphiteHost", "g", "-graphitePort", "2003", "-env", "sjc1.main", "-hostname", "h1"))
+	s, err := read(minimalArgs("-graphiteHost", "g", "-graphitePort", "2003", "-env", "sjc1.main", "-hostname", "h1"))
 	require.NoError(t, err)
 	require.Equal(t, graphite.Config{Address: "g:2003", Prefix: "stats.sjc1.counter.kafka-mirror-maker-controller.main.h1", Interval: time.Minute}, s.graphite)
-	s, err = read(least("-graphiteHost", "g", "-graphitePort", "2003"))
-	require.NoError(t, err, "metrics never decide whether the controller starts")
+	s, err = read(minimalArgs("-graphiteHost", "g", "-graphitePort", "2003"))
+	require.NoError(t, err, "invalid metrics options never prevent the start")
 	require.Empty(t, s.graphite.Address)
 	require.Contains(t, strings.Join(s.warnings, ""), "-env")
-	s, err = read(least("-graphiteHost", "g", "-graphitePort", "2003", "-env", "a.b", "-enableGraphiteReport", "false"))
+	s, err = read(minimalArgs("-graphiteHost", "g", "-graphitePort", "2003", "-env", "a.b", "-enableGraphiteReport", "false"))
 	require.NoError(t, err)
 	require.Empty(t, s.graphite.Address)
 }
@@ -218,15 +218,15 @@ func TestTheExamplesNeedNoOtherOption(t *testing.T) {
 }
 
 func TestBrokersDoForAClusterWithoutZooKeeper(t *testing.T) {
-	s, err := read(least("-srcBootstrapServers", "a:9092, b:9092", "-enableSrcKafkaValidation", "true", "-groupId", "g", "-consumerCommitZkPath", "zk:2181"))
+	s, err := read(minimalArgs("-srcBootstrapServers", "a:9092, b:9092", "-enableSrcKafkaValidation", "true", "-groupId", "g", "-consumerCommitZkPath", "zk:2181"))
 	require.NoError(t, err)
 	require.Equal(t, []string{"a:9092", "b:9092"}, s.source.cluster.Bootstrap)
-	require.Equal(t, "zk:2181", s.positions.Address)
+	require.Equal(t, "zk:2181", s.checkpoints.Address)
 	require.Empty(t, s.warnings)
 
-	s, err = read(least("-srcBootstrapServers", "a:9092", "-groupId", "g"))
+	s, err = read(minimalArgs("-srcBootstrapServers", "a:9092", "-groupId", "g"))
 	require.NoError(t, err)
-	require.Contains(t, strings.Join(s.warnings, "\n"), "-groupId g: without -consumerCommitZkPath", "that lag is not measured was told nowhere")
+	require.Contains(t, strings.Join(s.warnings, "\n"), "-groupId g: lag is not measured")
 }
 
 func TestTheNativeFileIsUnderstood(t *testing.T) {
@@ -251,14 +251,14 @@ server: {listen: "127.0.0.1:0"}
 		require.Equal(t, controller.Stuck{After: 5 * time.Minute, MaxMoves: 3}, s.controller.Stuck)
 		require.Empty(t, s.controller.Discovery.Refuse("orders.eu"))
 		require.NotEmpty(t, s.controller.Discovery.Refuse("orders.tmp"))
-		require.Equal(t, "causeway-sjc1-dca1", s.positions.Group)
-		require.Equal(t, "zk:2181/x", s.positions.Address)
+		require.Equal(t, "causeway-sjc1-dca1", s.checkpoints.Group)
+		require.Equal(t, "zk:2181/x", s.checkpoints.Address)
 		require.True(t, s.committed)
 	}
 }
 
 func TestAPortThatIsTakenIsToldInOneLine(t *testing.T) {
-	s, err := read(least())
+	s, err := read(minimalArgs())
 	require.NoError(t, err)
 	s.server.Listen = "256.0.0.1:1"
 	var out bytes.Buffer
@@ -271,11 +271,11 @@ func TestOldOptionsCanSecureZooKeeper(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "zookeeper.yaml")
 	text := "coordination: {auth: {username: helix, password: a}}\nsource: {auth: {username: source, password: b}}\n"
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	s, err := read(least("-zookeeperSecurityConfig", file, "-groupId", "g", "-consumerCommitZkPath", "zk:2181/offsets",
+	s, err := read(minimalArgs("-zookeeperSecurityConfig", file, "-groupId", "g", "-consumerCommitZkPath", "zk:2181/offsets",
 		"-srcKafkaZkPath", "a:2181/kafka", "-destKafkaZkPath", "b:2181/kafka"))
 	require.NoError(t, err)
 	require.Equal(t, zkconn.NewDigest("helix", "a"), s.coordination.Security.Digest)
-	require.Equal(t, zkconn.NewDigest("helix", "a"), s.positions.Security.Digest)
+	require.Equal(t, zkconn.NewDigest("helix", "a"), s.checkpoints.Security.Digest)
 	require.Equal(t, zkconn.NewDigest("source", "b"), s.source.security.Digest)
 	require.Nil(t, s.target.security.Digest, "another ensemble does not inherit the credentials")
 }

@@ -40,7 +40,7 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	defer queue.Serve()(program.LastWords)
 	log := s.logger(queue.To(stderr))
 	for _, warning := range s.warnings {
-		log.Warn("an option is not what it seems", "warning", warning)
+		log.Warn("legacy option ignored or overridden", "warning", warning)
 	}
 	p := process.New(process.Config{Role: "controller", ID: s.coordination.Name, Route: s.route, Server: s.server, Hostname: s.hostname}, log)
 	p.Handler = s.handler
@@ -54,7 +54,8 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	return p.Run(ctx, func(ctx context.Context) error { return check.Run(ctx, c.Run) })
 }
 
-// routeChecker checks what the controller knows of the route. uReplicator's options name at most the two clusters.
+// routeChecker returns the checker for the route record. With uReplicator's options, it can check only the two cluster
+// IDs.
 func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) routecheck.Checker {
 	if s.file != nil {
 		c := routecheck.New(store, s.file, s.handler, log)
@@ -90,14 +91,14 @@ func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller
 	p.OnClose(func() error { coordinator.Close(); return nil })
 	p.Go(func(ctx context.Context) { zkconn.Audit(ctx, p.Log.Named("zookeeper"), s.trees.InUse()...) })
 	deps := Deps{Coordinator: coordinator}
-	if s.positions.Address != "" {
-		store, err := zk.Open(ctx, s.positions, p.Log.Named("offsets"))
+	if s.checkpoints.Address != "" {
+		store, err := zk.Open(ctx, s.checkpoints, p.Log.Named("offsets"))
 		if err != nil {
 			return nil, fmt.Errorf("open the checkpoint store: %w", err)
 		}
 		deps.Checkpoints = store
 		p.OnClose(store.Close)
-		p.Go(func(ctx context.Context) { p.History.Follow(ctx, store, lookEvery) })
+		p.Go(func(ctx context.Context) { p.History.Follow(ctx, store, pollInterval) })
 	}
 	c, err := newController(p, s, deps)
 	if err != nil {
@@ -108,10 +109,10 @@ func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller
 		p.Go(started.run)
 	}
 	if s.graphite.Address != "" {
-		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newFigures(c.Controller, time.Now()).read).Run)
+		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newGraphiteMetrics(c.Controller, time.Now()).read).Run)
 	}
 	if interval := s.controller.Lag.Interval; interval > 0 && deps.Checkpoints != nil && s.source.known() {
-		s.compat.MaxLagAge = max(2*interval, askTimeout)
+		s.compat.MaxLagAge = max(2*interval, requestTimeout)
 	}
 	served := c.API()
 	served.Address, served.Fallback = p.Address(), ureplicator.NewController(s.compat, c.Term, p.Log.Named("api"))

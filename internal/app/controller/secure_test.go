@@ -22,7 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// launchSecure runs a controller with a native file, a certificate and a token.
+// launchSecure runs a controller with a configuration file, a certificate and a token.
 func launchSecure(t *testing.T, zookeeper, id string, ca *testkit.Authority, tokenFile string) *instance {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
@@ -41,12 +41,12 @@ coordination: {zookeeper: %q, cluster: mirrors}
 controller: {id: %s}
 server: {listen: "127.0.0.1:%d", tls: {cert_file: %s, key_file: %s, ca_file: %s}, auth: {token_file: %s}}
 `, zookeeper, id, ports[0], cert, key, ca.File, tokenFile), 0o600))
-	p.begin(t, id, []string{"--config", path})
+	p.start(t, id, []string{"--config", path})
 	return p
 }
 
-// tellOf publishes the address of a worker's API, as the worker would.
-func tellOf(t *testing.T, zookeeper, worker, address string) {
+// publishWorker publishes the address of a worker's API, as the worker would.
+func publishWorker(t *testing.T, zookeeper, worker, address string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
@@ -63,30 +63,30 @@ func tellOf(t *testing.T, zookeeper, worker, address string) {
 }
 
 func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
-	zookeeper := place(t)
+	zookeeper := newChroot(t)
 	ca := testkit.NewAuthority(t)
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret\n"), 0o600))
 	first := launchSecure(t, zookeeper, "c1", ca, token)
 	first.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
 	second := launchSecure(t, zookeeper, "c2", ca, token)
-	second.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added") // passed on
+	second.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added") // forwarded to the leader
 	join(t, zookeeper, "mirrors", "w_1")
 	second.eventually(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_1","state":"active"`)
 
 	const body = `{"topic":"orders","numPartitions":2}`
-	status, text := second.ask(http.MethodPost, "/topics", body)
+	status, text := second.request(http.MethodPost, "/topics", body)
 	require.Equal(t, http.StatusUnauthorized, status, text)
 	second.token = "s3cret"
-	status, text = second.ask(http.MethodPost, "/topics", body)
+	status, text = second.request(http.MethodPost, "/topics", body)
 	require.Equal(t, http.StatusOK, status, text)
-	status, text = second.ask(http.MethodPost, "/api/v1/rebalance", "")
+	status, text = second.request(http.MethodPost, "/api/v1/rebalance", "")
 	require.Equal(t, http.StatusAccepted, status, text)
 	first.token = "s3cret"
-	status, text = first.ask(http.MethodPost, "/api/v1/rebalance", "")
+	status, text = first.request(http.MethodPost, "/api/v1/rebalance", "")
 	require.Equal(t, http.StatusAccepted, status, text)
 
-	status, text = second.ask(http.MethodGet, "/api/v1/status", "")
+	status, text = second.request(http.MethodGet, "/api/v1/status", "")
 	require.Equal(t, http.StatusOK, status, text)
 	require.Contains(t, text, `"leader":"c1"`)
 
@@ -100,14 +100,14 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 		if r.Header.Get("Causeway-Peer-Challenge") != "" {
 			challenged.Store(true)
 		}
-		one := api.Partition{Topic: "orders", Worker: "w_1", State: api.StateDegraded, Reason: "told over TLS"}
+		one := api.Partition{Topic: "orders", Worker: "w_1", State: api.StateDegraded, Reason: "reported over TLS"}
 		_ = json.NewEncoder(w).Encode(api.List[api.Partition]{Items: []api.Partition{one}})
 	}))
 	worker.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
 	worker.StartTLS()
 	defer worker.Close()
-	tellOf(t, zookeeper, "w_1", worker.URL)
-	second.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"reason":"told over TLS"`)
+	publishWorker(t, zookeeper, "w_1", worker.URL)
+	second.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"reason":"reported over TLS"`)
 	require.True(t, challenged.Load())
 	require.False(t, leaked.Load(), "the listener has a trusted certificate but did not prove that it has the token")
 	for _, p := range []*instance{first, second} {

@@ -25,19 +25,19 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
-// settings are everything that the controller was told, by the native file or by the old options.
+// settings are the controller's configuration, from the configuration file or from uReplicator's options.
 type settings struct {
 	coordination   helix.ControllerConfig
 	server         config.Server
-	hostname       string // under which others reach this process; empty: what server.listen says
+	hostname       string // advertised to other processes; if empty, it is derived from server.listen
 	route          route.Route
 	source, target endpoint
-	mapped         func(topic string) string // a topic's name on the target; empty if only the workers know it
+	mapped         func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
 	deadLetter     string                    // pattern of the dead-letter topics' names
 	dropsLoops     bool                      // route.loops is drop
-	committed      bool                      // lag ends at the last stable offset
+	committed      bool                      // lag is measured against the last stable offset
 	controller     controller.Config
-	positions      zk.Config // without an address lag is not measured
+	checkpoints      zk.Config // without an address lag is not measured
 	trees          config.ZooKeeperTrees
 	compat         ureplicator.Config
 	chaperone      string
@@ -51,7 +51,8 @@ type settings struct {
 	handler *handler.Handler
 }
 
-// endpoint is a Kafka cluster: its brokers, or the ZooKeeper where they are registered; neither when it is not known.
+// endpoint is the address of a Kafka cluster: its brokers, or the ZooKeeper that they register in. Both are empty if
+// the cluster is not configured.
 type endpoint struct {
 	cluster   cluster.Config
 	zookeeper string
@@ -60,21 +61,21 @@ type endpoint struct {
 
 func (e endpoint) known() bool { return len(e.cluster.Bootstrap) > 0 || e.zookeeper != "" }
 
-// read understands a command line: the native file, or the old options.
+// read parses the command line, which has either a configuration file or uReplicator's options.
 func read(args []string) (settings, error) {
 	// uReplicator's option of the same name takes a properties file.
 	if path := legacyflags.ConfigFile(args); path != "" && !strings.HasSuffix(path, ".properties") {
-		return fromNative(path)
+		return fromFile(path)
 	}
 	return fromOptions(args)
 }
 
-// fromNative reads the native file; all faults at once.
-func fromNative(path string) (settings, error) {
+// fromFile reads the configuration file. It reports all errors at once.
+func fromFile(path string) (settings, error) {
 	f := config.Default()
 	fileErr := f.Load(path)
-	judged := errors.Join(f.ValidateRoute(), f.ValidateCoordination(), f.ValidateOffsets(config.StoreZooKeeper), f.ValidateController(), f.ValidateServer(), f.ValidateLog())
-	if err := config.Judged(path, fileErr, judged); err != nil {
+	validationErr := errors.Join(f.ValidateRoute(), f.ValidateCoordination(), f.ValidateOffsets(config.StoreZooKeeper), f.ValidateController(), f.ValidateServer(), f.ValidateLog())
+	if err := config.Judged(path, fileErr, validationErr); err != nil {
 		return settings{}, err
 	}
 	h, handlerErr := f.Handler()
@@ -84,14 +85,14 @@ func fromNative(path string) (settings, error) {
 		handlerErr = nil
 	}
 	s.reload = func() (*config.File, error) {
-		next, err := fromNative(path)
+		next, err := fromFile(path)
 		return next.file, err
 	}
-	s.coordination, s.positions = helix.DefaultControllerConfig(), zk.DefaultConfig()
+	s.coordination, s.checkpoints = helix.DefaultControllerConfig(), zk.DefaultConfig()
 	s.coordination.Name, s.coordination.ZooKeeper = f.ControllerID("controller"), f.Coordination.ZooKeeper
 	s.coordination.Cluster, s.coordination.SessionTimeout = helix.Cluster(f.Coordination.Cluster), f.Coordination.SessionTimeout.Duration()
 	s.coordination.Overlap = f.Controller.Rebalance.Handover == config.HandoverOverlap
-	s.positions.Address, s.positions.Group = f.OffsetsZooKeeper(), f.Group()
+	s.checkpoints.Address, s.checkpoints.Group = f.OffsetsZooKeeper(), f.Group()
 	s.compat = ureplicator.Config{Cluster: f.Coordination.Cluster, WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
 	return s, config.Prefixed(errors.Join(config.Unflagged(handlerErr), s.secureZooKeeper(&f), s.validate()), path+": ")
 }
@@ -103,7 +104,7 @@ func routeSettings(f *config.File, h *handler.Handler) settings {
 	c.Discovery.Interval, c.Discovery.NeedTarget = f.Route.Topics.DiscoverInterval.Duration(), !f.Route.Topics.Create
 	c.Discovery.SameCluster = config.SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
 	c.Discovery = withSelection(c.Discovery, f)
-	mapped := unnamed
+	mapped := noTargetName
 	if h != nil {
 		mapped, c.Discovery.TargetName = h.TargetName, h.TargetName
 	}
@@ -134,32 +135,32 @@ func withSelection(d controller.Discovery, f *config.File) controller.Discovery 
 // secureZooKeeper applies the credentials and TLS settings for coordination and for offsets.
 func (s *settings) secureZooKeeper(f *config.File) (err error) {
 	s.trees, err = f.ZooKeeperTrees()
-	s.coordination.Security, s.positions.Security = s.trees.Coordination.Security, s.trees.Offsets.Security
+	s.coordination.Security, s.checkpoints.Security = s.trees.Coordination.Security, s.trees.Offsets.Security
 	return err
 }
 
-// unnamed is for a controller that does not know what topics are called on the target.
-func unnamed(string) string { return "" }
+// noTargetName is settings.mapped for a controller that does not know the topic mapping.
+func noTargetName(string) string { return "" }
 
-// What uReplicator takes for granted where nobody says otherwise.
+// Defaults of uReplicator.
 const (
-	workerCapacity = 8 << 20 // bytes a second
+	workerCapacity = 8 << 20 // bytes per second
 	dedicatedRatio = 0.5
 )
 
-// validate judges what the parts demand of their own configurations.
+// validate validates the configurations of the components.
 func (s *settings) validate() error {
-	faults := []error{config.Prefixed(s.coordination.Validate(), "coordination."), config.Prefixed(s.controller.Validate(), "controller.")}
-	if s.positions.Address != "" {
-		faults = append(faults, config.Prefixed(s.positions.Validate(), "offsets."))
+	errs := []error{config.Prefixed(s.coordination.Validate(), "coordination."), config.Prefixed(s.controller.Validate(), "controller.")}
+	if s.checkpoints.Address != "" {
+		errs = append(errs, config.Prefixed(s.checkpoints.Validate(), "offsets."))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// logger writes to w.
+// logger returns a logger that writes to w.
 func (s *settings) logger(w io.Writer) hclog.Logger {
 	return lines.NewLogger("causeway", s.log.Level, s.log.Format, w)
 }
 
-// seconds turns an old option's number into a time.
+// seconds converts a number of seconds to a duration.
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }

@@ -87,7 +87,7 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 		requests.Go(func() {
 			var err error
 			for _, i := range indexes {
-				// A worker that is cut off would let every further request run into its timeout.
+				// If the worker is unreachable, skip the remaining requests, because each of them would time out.
 				if r := t.view.workers.last.Load().byWorker[owner]; err == nil || r != nil && !r.silent && r.Unreachable == "" {
 					all[i], err = translateAtOwner(ctx, s, clients, parts[i], committed[parts[i]])
 				}

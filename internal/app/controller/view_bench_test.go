@@ -21,7 +21,7 @@ func BenchmarkLocalView(b *testing.B) {
 	for b.Loop() {
 		known := v.workers.current()
 		for p := range topic.Partitions {
-			v.shown(nil, topic, route.Partition{Topic: topic.Name, Partition: p}, known)
+			v.partitionStatus(nil, topic, route.Partition{Topic: topic.Name, Partition: p}, known)
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Limits of the requests to workers and to the measuring service.
+// Limits of the requests to workers and to Chaperone.
 const (
 	workerTimeout    = 5 * time.Second
 	translateTimeout = 2 * time.Minute // a translation may scan a log
@@ -63,7 +63,7 @@ func (c localClient) ConfirmTarget(ctx context.Context, topic string) error {
 	return err
 }
 
-// directory lists the addresses of the live workers; a coordination.Coordinator is one.
+// directory lists the addresses of the live workers. coordination.Coordinator implements it.
 type directory interface {
 	Workers(ctx context.Context) (map[string]coordination.Endpoint, error)
 }

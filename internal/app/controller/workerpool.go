@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	workersAtOnce = 16
+	maxConcurrentWorkers = 16
 	// maxReportAge is the age up to which the balancer uses the latest poll instead of polling again.
-	maxReportAge = 2 * lookEvery
+	maxReportAge = 2 * pollInterval
 )
 
 // workerPool knows the state of the workers. The workers of a cluster are polled. A local worker is read whenever its
@@ -167,15 +167,15 @@ func (p *workerPool) poll(ctx context.Context) error {
 		}
 		return nil
 	})
-	if ctx.Err() != nil { // the failures say nothing about the workers
+	if ctx.Err() != nil { // the requests were canceled, so their failures are not the workers' failures
 		return ctx.Err()
 	}
 	for id, r := range next {
 		switch wasSilent := previous[id] != nil && previous[id].silent; {
 		case r.silent && !wasSilent:
-			p.log.Warn("worker does not respond", "worker", id, "last_response", r.at.Format(time.RFC3339))
+			p.log.Warn("worker is not responding", "worker", id, "last_response", r.at.Format(time.RFC3339))
 		case wasSilent && !r.silent:
-			p.log.Info("worker responds again", "worker", id)
+			p.log.Info("worker is responding again", "worker", id)
 		}
 	}
 	p.last.Store(&reports{at: time.Now(), byWorker: next})
@@ -188,7 +188,7 @@ func (p *workerPool) poll(ctx context.Context) error {
 // eachWorker calls query for all workers concurrently, and returns the first error.
 func eachWorker(clients map[string]workerClient, query func(id string, c workerClient) error) error {
 	var group errgroup.Group
-	group.SetLimit(workersAtOnce)
+	group.SetLimit(maxConcurrentWorkers)
 	for id, c := range clients {
 		group.Go(func() error {
 			if err := query(id, c); err != nil {
@@ -200,7 +200,7 @@ func eachWorker(clients map[string]workerClient, query func(id string, c workerC
 	return group.Wait()
 }
 
-// Take implements controller.Pulse.
+// Poll implements controller.Liveness.
 func (p *workerPool) Take(ctx context.Context) error {
 	if err := p.poll(ctx); ctx.Err() != nil || len(p.Silent()) == 0 {
 		return err
@@ -208,7 +208,7 @@ func (p *workerPool) Take(ctx context.Context) error {
 	return nil // even if no worker responded: Silent reports that
 }
 
-// Silent implements controller.Pulse.
+// Silent implements controller.Liveness.
 func (p *workerPool) Silent() map[string]time.Time {
 	silent := map[string]time.Time{}
 	for id, r := range p.last.Load().byWorker {
@@ -219,7 +219,7 @@ func (p *workerPool) Silent() map[string]time.Time {
 	return silent
 }
 
-// Degraded implements controller.Pulse.
+// Degraded implements controller.Liveness.
 func (p *workerPool) Degraded() (some, all bool) {
 	connected := false
 	for _, r := range p.last.Load().byWorker {
@@ -231,7 +231,7 @@ func (p *workerPool) Degraded() (some, all bool) {
 	return some, some && !connected
 }
 
-// Spilled implements controller.Pulse.
+// Spilled implements controller.Liveness.
 func (p *workerPool) Spilled() map[string][]route.Partition {
 	spilled := map[string][]route.Partition{}
 	for id, r := range p.last.Load().byWorker {
@@ -277,17 +277,17 @@ func (p *workerPool) withAcked(store controller.Positions) controller.Positions 
 	if p.local == nil {
 		return store
 	}
-	return ackedPositions{store, p}
+	return ackedCheckpoints{store, p}
 }
 
-type ackedPositions struct {
+type ackedCheckpoints struct {
 	controller.Positions
 
 	pool *workerPool
 }
 
-// Load implements controller.Positions.
-func (a ackedPositions) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+// Load implements controller.Checkpoints.
+func (a ackedCheckpoints) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	stored, err := a.Positions.Load(ctx, parts)
 	live := a.pool.current()
 	for p, c := range stored {

@@ -21,7 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// addresses are workers' APIs by id.
+// addresses maps worker IDs to the addresses of their APIs.
 type addresses map[string]string
 
 func (a addresses) Workers(context.Context) (map[string]coordination.Endpoint, error) {
@@ -130,7 +130,7 @@ func TestLocalWorkerIsReadWithoutAPoll(t *testing.T) {
 	}
 }
 
-// serving answers with what handle gives for a call.
+// serving starts an HTTP server that responds with the status and JSON body that handle returns.
 func serving(t *testing.T, handle func(r *http.Request) (int, any)) *httptest.Server {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -157,14 +157,14 @@ func TestTheWorkersMeasureThemselves(t *testing.T) {
 	bad := serving(t, func(*http.Request) (int, any) { return http.StatusInternalServerError, nil })
 	c := poolOf(t, addresses{"w1": good.URL, "w2": bad.URL})
 	rates, err := c.Rates(t.Context())
-	require.NoError(t, err, "one worker that does not answer hides no other")
+	require.NoError(t, err, "one unresponsive worker does not hide the others")
 	require.Equal(t, map[route.Partition]controller.Rate{
 		{Topic: "orders", Partition: 0}: {Bytes: 10, Messages: 1}, {Topic: "orders", Partition: 1}: {Bytes: 20, Messages: 2},
 	}, rates)
 	require.Equal(t, left.Items, c.current().byWorker["w1"].excluded)
 	c.clients = poolOf(t, addresses{"w2": bad.URL}).clients
 	again, err := c.Rates(t.Context())
-	require.NoError(t, err, "what was seen a moment ago is not asked for again")
+	require.NoError(t, err, "a recent poll is reused")
 	require.Equal(t, rates, again)
 	c.last.Store(&reports{})
 	_, err = c.Rates(t.Context())
@@ -175,7 +175,7 @@ func TestTheWorkersMeasureThemselves(t *testing.T) {
 	require.Empty(t, rates)
 }
 
-// A worker that had been killed was shown with what it last said until its session was over.
+// Regression test: the last report of a killed worker was shown until its session expired.
 func TestAWorkerThatStopsAnsweringIsSilentAndNothingOfItIsKept(t *testing.T) {
 	var down atomic.Bool
 	w1 := serving(t, func(*http.Request) (int, any) {
@@ -191,7 +191,7 @@ func TestAWorkerThatStopsAnsweringIsSilentAndNothingOfItIsKept(t *testing.T) {
 	c := poolOf(t, addresses{"w1": w1.URL, "w2": w2.URL, "w3": never.URL})
 	require.NoError(t, c.Take(t.Context()))
 	require.Len(t, partitionsSeen(c), 2)
-	require.Empty(t, c.Silent(), "of one that never answered nothing is known")
+	require.Empty(t, c.Silent(), "a worker that has never responded is not reported as silent")
 	require.Equal(t, map[string][]route.Partition{"w2": {{Topic: "clicks"}}}, c.Spilled())
 
 	down.Store(true)
@@ -199,30 +199,31 @@ func TestAWorkerThatStopsAnsweringIsSilentAndNothingOfItIsKept(t *testing.T) {
 	require.Len(t, partitionsSeen(c), 1)
 	require.Len(t, c.Silent(), 1)
 	require.Contains(t, c.Silent(), "w2")
-	require.Equal(t, map[string][]route.Partition{"w2": {{Topic: "clicks"}}}, c.Spilled(), "what it has on disk is there still")
-	require.Zero(t, c.current().silentFor("w2"), "one answer that is late is no news")
+	require.Equal(t, map[string][]route.Partition{"w2": {{Topic: "clicks"}}}, c.Spilled(), "the spilled records are still on its disk")
+	require.Zero(t, c.current().silentFor("w2"), "one late response is not reported")
 	long := time.Now().Add(-20500 * time.Millisecond)
 	c.last.Load().byWorker["w2"].at = long
 	require.NoError(t, c.Take(t.Context()))
-	require.Equal(t, long, c.Silent()["w2"], "it is silent since it answered last")
+	require.Equal(t, long, c.Silent()["w2"], "the silence is measured from the last response")
 	require.Equal(t, 20*time.Second, c.current().silentFor("w2"))
 	require.Zero(t, c.current().silentFor("w1"))
 
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.Error(t, c.Take(ended))
-	require.Len(t, c.Silent(), 1, "a look that was cut short tells nothing")
+	require.Len(t, c.Silent(), 1, "a canceled poll changes nothing")
 
 	c.clients = poolOf(t, addresses{"w2": w2.URL}).clients
 	require.NoError(t, c.Take(t.Context()))
-	require.Empty(t, partitionsSeen(c), "also when none answers")
+	require.Empty(t, partitionsSeen(c), "stale reports are also dropped if no worker responds")
 	down.Store(false)
 	require.NoError(t, c.Take(t.Context()))
 	require.Empty(t, c.Silent())
 	require.Len(t, partitionsSeen(c), 1)
 }
 
-// A worker that was killed and started again on its port answered for the one that had been killed, whose partitions were called mirroring.
+// Regression test: a restarted worker responded on the port of its killed predecessor, so the predecessor's partitions
+// were shown as mirroring.
 func TestAWorkerDoesNotAnswerForItsFormerSelf(t *testing.T) {
 	var session atomic.Value
 	session.Store("session-w1")
@@ -245,10 +246,10 @@ func TestAWorkerDoesNotAnswerForItsFormerSelf(t *testing.T) {
 	require.Empty(t, c.Silent())
 }
 
-// Partitions of a worker that had been killed were mirroring, and not behind, until its session was over.
+// Regression test: the partitions of a killed worker were shown as mirroring without lag until its session expired.
 func TestWhatASilentWorkerHasIsDegraded(t *testing.T) {
 	c := poolOf(t, addresses{})
-	v := &view{workers: c, mapped: unnamed}
+	v := &view{workers: c, mapped: noTargetName}
 	online := coordination.Assignment{0: {"w1": coordination.Online}}
 	topic := coordination.Topic{Name: "orders", Partitions: 1, Assigned: online}
 	s := &coordination.State{
@@ -256,21 +257,21 @@ func TestWhatASilentWorkerHasIsDegraded(t *testing.T) {
 		Workers: map[string]coordination.Worker{"w1": {ID: "w1", Live: true}},
 	}
 	p := route.Partition{Topic: "orders"}
-	one, told := v.shown(s, topic, p, c.current())
+	one, told := v.partitionStatus(s, topic, p, c.current())
 	require.False(t, told)
 	require.Equal(t, api.StateMirroring, one.State)
-	require.EqualValues(t, -1, one.LagRecords, "nobody has measured it yet, and it was told to be 0")
+	require.EqualValues(t, -1, one.LagRecords, "a lag that has not been measured is unknown, not 0")
 	require.EqualValues(t, -1, one.LagBytes)
 	c.last.Store(&reports{byWorker: map[string]*report{"w1": {silent: true, at: time.Now().Add(-20500 * time.Millisecond)}}})
-	one, _ = v.shown(s, topic, p, c.current())
+	one, _ = v.partitionStatus(s, topic, p, c.current())
 	require.Equal(t, api.StateDegraded, one.State)
-	require.Equal(t, "its worker w1 has not answered for 20s", one.Reason)
+	require.Equal(t, "its worker w1 has not responded for 20s", one.Reason)
 	s.Workers["w1"] = coordination.Worker{ID: "w1"}
-	one, _ = v.shown(s, topic, p, c.current())
-	require.Equal(t, api.StateUnassigned, one.State, "now it is gone")
+	one, _ = v.partitionStatus(s, topic, p, c.current())
+	require.Equal(t, api.StateUnassigned, one.State, "the session has expired")
 }
 
-// Which of the two was shown, the order of a map decided.
+// Regression test: map iteration order decided which of the two workers' reports was shown.
 func TestAPartitionThatMovesIsShownAsItsOwnerSeesIt(t *testing.T) {
 	list := func(p api.Partition) string {
 		return serving(t, func(r *http.Request) (int, any) {
@@ -298,9 +299,9 @@ func TestAPartitionThatMovesIsShownAsItsOwnerSeesIt(t *testing.T) {
 }
 
 func TestTheMeasuringServiceIsAskedAsEver(t *testing.T) {
-	var asked []string
+	var requests []string
 	service := serving(t, func(r *http.Request) (int, any) {
-		asked = append(asked, r.URL.Path+" "+r.URL.Query().Get("tier"))
+		requests = append(requests, r.URL.Path+" "+r.URL.Query().Get("tier"))
 		return http.StatusOK, map[string]any{
 			"orders": []map[string]any{{"startTimeSec": 0, "endTimeSec": 600, "totalBytes": 1200, "totalCount": 600}},
 			"other":  []map[string]any{{"startTimeSec": 600, "endTimeSec": 600, "totalBytes": 1200, "totalCount": 600}},
@@ -314,7 +315,7 @@ func TestTheMeasuringServiceIsAskedAsEver(t *testing.T) {
 	}
 	rates, err := c.Rates(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"/chaperone3/rawmetrics sjc"}, asked)
+	require.Equal(t, []string{"/chaperone3/rawmetrics sjc"}, requests)
 	require.Equal(t, map[route.Partition]controller.Rate{
 		{Topic: "orders", Partition: 0}: {Bytes: 1, Messages: 0.5}, {Topic: "orders", Partition: 1}: {Bytes: 1, Messages: 0.5},
 	}, rates)

@@ -23,8 +23,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// certify writes a certificate and its key into dir.
-func certify(t *testing.T, dir string, lasts time.Duration) cluster.TLS {
+// writeCertificate writes a certificate and its key into dir.
+func writeCertificate(t *testing.T, dir string, lasts time.Duration) cluster.TLS {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
@@ -44,7 +44,7 @@ func certify(t *testing.T, dir string, lasts time.Duration) cluster.TLS {
 func TestCertificateExpiryIsTold(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	tls := certify(t, dir, time.Hour)
+	tls := writeCertificate(t, dir, time.Hour)
 	gone := cluster.TLS{CertFile: filepath.Join(dir, "gone"), KeyFile: tls.KeyFile}
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(NewCertificates("@a@b@1", cluster.Config{Name: "ours", TLS: tls}, cluster.Config{Name: "plain"}, cluster.Config{Name: "broken", TLS: gone}))
@@ -58,22 +58,21 @@ func TestCertificateExpiryIsTold(t *testing.T) {
 	require.InDelta(t, time.Hour.Seconds(), found[0].GetMetric()[0].GetGauge().GetValue(), 60)
 }
 
-// No event ever told of a certificate's end (#7).
 func TestCertificateThatEndsSoonIsAnEventUntilItIsRenewed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
 		dir := t.TempDir()
 		log := events.NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
-		clusters := []cluster.Config{{Name: "plain"}, {Name: "ours", TLS: certify(t, dir, 15*day)}}
-		go warnOfExpiry(t.Context(), log, clusters) // owned by the bubble
+		clusters := []cluster.Config{{Name: "plain"}, {Name: "ours", TLS: writeCertificate(t, dir, 15*day)}}
+		go warnOfExpiry(t.Context(), log, clusters) // stops with the test's context
 		told := func(n int, within time.Duration) bool {
 			return log.Await(t.Context(), within, events.CertificateExpiring, func() bool { return len(log.Since(0)) >= n })
 		}
 		require.False(t, told(1, day+time.Hour))
 		require.True(t, told(2, 2*day))
 		require.Equal(t, "cluster ours: valid until 2000-01-16T00:00:00Z", log.Since(0)[0].Reason)
-		certify(t, dir, 90*day)
+		writeCertificate(t, dir, 90*day)
 		require.False(t, told(3, 2*day))
 	})
 }

@@ -2,22 +2,22 @@ package engine
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Disk tells how much room is left where positions are kept in a folder. It is asked for at each scrape.
+// Disk is a Prometheus collector for the free space in the state directory. It measures the space at each scrape.
 type Disk struct {
 	dir  string
 	free *prometheus.Desc
 }
 
-// NewDisk watches the file system of a folder.
+// NewDisk returns a collector for the file system that contains dir.
 func NewDisk(routeName, dir string) *Disk {
 	return &Disk{dir: dir, free: prometheus.NewDesc("causeway_state_free_bytes",
-		"Bytes that may still be written to the file system of the folder with the positions.", nil, prometheus.Labels{"route": routeName})}
+		"Free bytes on the file system of the state directory, which holds the checkpoints.", nil, prometheus.Labels{"route": routeName})}
 }
 
-// Describe names the gauge.
+// Describe implements prometheus.Collector.
 func (d *Disk) Describe(ch chan<- *prometheus.Desc) { ch <- d.free }
 
-// Collect leaves the gauge out where the system does not tell.
+// Collect implements prometheus.Collector. It omits the metric if the free space cannot be determined.
 func (d *Disk) Collect(ch chan<- prometheus.Metric) {
 	if free, err := FreeBytes(d.dir); err == nil {
 		ch <- prometheus.MustNewConstMetric(d.free, prometheus.GaugeValue, free)

@@ -2,7 +2,7 @@ package engine
 
 import "syscall"
 
-// FreeBytes is what a process without privileges may still write below dir.
+// FreeBytes returns the number of bytes available to an unprivileged process on the file system that contains dir.
 func FreeBytes(dir string) (float64, error) {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(dir, &fs); err != nil {

@@ -4,5 +4,5 @@ package engine
 
 import "errors"
 
-// FreeBytes is not asked here.
+// FreeBytes is not supported on this platform.
 func FreeBytes(string) (float64, error) { return 0, errors.ErrUnsupported }

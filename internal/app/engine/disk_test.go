@@ -13,12 +13,12 @@ import (
 func TestRoomOfTheStateFolderIsTold(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux is asked")
+		t.Skip("free space is measured only on Linux")
 	}
 	require.Positive(t, testutil.ToFloat64(NewDisk("@a@b@1", t.TempDir())))
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(NewDisk("@a@b@1", filepath.Join(t.TempDir(), "none")))
 	found, err := reg.Gather()
 	require.NoError(t, err)
-	require.Empty(t, found, "of a folder that is not there nothing is told")
+	require.Empty(t, found, "no metric is reported for a missing directory")
 }

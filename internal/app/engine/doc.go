@@ -1,6 +1,6 @@
-// Package engine owns what the programs that mirror have in common: the data path built from the native file, in the API's words, and the
-// certificates and disk space beside it.
+// Package engine builds the data path of a worker from the configuration file, and converts its status to the types of
+// the API. It also monitors certificate expiry and free disk space.
 //
-// Goroutines: those of the connector, which its Run owns. It must not import helix, statemodel or controller: who decides which partitions run
-// differs from program to program.
+// Engine.Run owns all goroutines. The package must not import helix, statemodel or controller, because it does not
+// decide which partitions run.
 package engine

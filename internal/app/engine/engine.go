@@ -27,7 +27,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Deps are what an Engine is built from besides the file.
+// Deps are the dependencies of an Engine.
 type Deps struct {
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
@@ -38,7 +38,7 @@ type Deps struct {
 	Share      bool // other workers run the partitions that this one does not
 }
 
-// Engine is the data path of a route on one worker: the connector in the API's words.
+// Engine is the data path of a route on one worker. It adapts connector.Connector to the interfaces of the API.
 type Engine struct {
 	*connector.Connector
 
@@ -48,7 +48,7 @@ type Engine struct {
 	limits   atomic.Pointer[config.Limits] // of the latest configuration
 }
 
-// New builds the data path; it does no IO.
+// New builds the data path. It does no I/O.
 func New(f *config.File, worker string, deps Deps) (*Engine, error) {
 	cfg, err := Config(f, time.Now())
 	if err != nil {
@@ -86,7 +86,7 @@ func (e *Engine) SetRecordRate(perSecond float64) {
 	e.SetLimits(mirror.Limits{RecordsPerSecond: perSecond, BytesPerSecond: float64(e.limits.Load().BytesPerSecond)})
 }
 
-// Run runs the connector, and looks after the certificates meanwhile.
+// Run runs the connector and the certificate expiry check until ctx ends.
 func (e *Engine) Run(ctx context.Context) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -99,7 +99,8 @@ func (e *Engine) Run(ctx context.Context) error {
 // shortTimers is set by the linker for process tests (testkit.ShortTimers), so nothing can set it in a release.
 var shortTimers string
 
-// Config maps the file; now is what a start some time back is counted from.
+// Config converts the configuration file to a connector configuration. If route.start is a duration, it is subtracted
+// from now.
 func Config(f *config.File, now time.Time) (connector.Config, error) {
 	inFlight, err := f.InFlight()
 	if err != nil {
@@ -133,7 +134,7 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	return cfg, nil
 }
 
-// company says of a topic who else may have one of its partitions at the same time.
+// ownership returns a function that determines whether another worker may run a partition of a topic at the same time.
 func ownership(f *config.File) func(topic string) takeover.Ownership {
 	return func(topic string) takeover.Ownership {
 		switch {
@@ -147,12 +148,12 @@ func ownership(f *config.File) func(topic string) takeover.Ownership {
 	}
 }
 
-// Selection is what the route takes of its source by name.
+// Selection returns the topic patterns and the rename rule of the route.
 func Selection(f *config.File) loops.Selection {
 	return loops.Selection{Include: f.Route.Topics.Include, Exclude: f.Route.Topics.Exclude, Rename: f.Renamed()}
 }
 
-// Snapshot translates the connector's status.
+// Snapshot returns the connector's status in the API's format.
 func (e *Engine) Snapshot() api.Snapshot {
 	status := e.Status()
 	s := api.Snapshot{State: status.State, Reason: status.Reason, Unreachable: status.Unreachable, Partitions: make([]api.Partition, len(status.Partitions))}
@@ -177,17 +178,18 @@ func (e *Engine) Snapshot() api.Snapshot {
 	return s
 }
 
-// Excluded lists the topics that are not copied since they would come back to where they come from.
+// Excluded lists the topics that are not copied because they would form a replication loop.
 func (e *Engine) Excluded() []api.Excluded {
-	circling := e.Circling()
-	out := make([]api.Excluded, 0, len(circling))
-	for _, topic := range slices.Sorted(maps.Keys(circling)) {
-		out = append(out, api.Excluded{Topic: topic, Reason: circling[topic]})
+	looping := e.Circling()
+	out := make([]api.Excluded, 0, len(looping))
+	for _, topic := range slices.Sorted(maps.Keys(looping)) {
+		out = append(out, api.Excluded{Topic: topic, Reason: looping[topic]})
 	}
 	return out
 }
 
-// WaitCaughtUp asks the connector, for every topic at once if none is named. Then lag holds for each topic, and present is their sum.
+// WaitCaughtUp implements api.Mirror. If topic is empty, it waits for all topics concurrently. The limit lag then
+// applies to each topic separately, and present is the sum of their lags.
 func (e *Engine) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
 	names := map[string]struct{}{topic: {}}
 	if topic == "" {
@@ -196,15 +198,15 @@ func (e *Engine) WaitCaughtUp(ctx context.Context, topic string, lag int64) (pre
 			names[p.Source.Topic] = struct{}{}
 		}
 	}
-	type answer struct {
+	type result struct {
 		present int64
 		ok      bool
 	}
-	answers := make([]answer, len(names))
+	results := make([]result, len(names))
 	i := 0
 	group, waiting := errgroup.WithContext(ctx)
 	for name := range names {
-		at := &answers[i]
+		at := &results[i]
 		i++
 		group.Go(func() (err error) {
 			at.present, at.ok, err = e.Connector.WaitCaughtUp(waiting, name, lag)
@@ -215,7 +217,7 @@ func (e *Engine) WaitCaughtUp(ctx context.Context, topic string, lag int64) (pre
 		return 0, false, fmt.Errorf("check the offsets: %w", err)
 	}
 	ok = true
-	for _, a := range answers {
+	for _, a := range results {
 		present += a.present
 		ok = ok && a.ok
 	}

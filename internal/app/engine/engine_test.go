@@ -29,7 +29,7 @@ func TestConnectorConfig(t *testing.T) {
 	require.NoError(t, c.Validate())
 }
 
-// What the file's check called valid, the worker refused at its start.
+// Regression test: the worker rejected a configuration at startup that had passed the validation of the file.
 func TestFileThatIsValidIsNotRefusedByTheConnector(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(w *config.Worker){
@@ -42,7 +42,7 @@ func TestFileThatIsValidIsNotRefusedByTheConnector(t *testing.T) {
 		"memory too low":          func(w *config.Worker) { w.Memory = 64<<20 - 1 },
 		"no streams":              func(w *config.Worker) { w.Streams = 0 },
 		"no fetchers":             func(w *config.Worker) { w.Fetchers = 0 },
-		"no time for the end":     func(w *config.Worker) { w.ShutdownTimeout = 0 },
+		"no shutdown timeout":     func(w *config.Worker) { w.ShutdownTimeout = 0 },
 		"in flight":               func(w *config.Worker) { w.InFlight = "1" },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -56,7 +56,6 @@ func TestFileThatIsValidIsNotRefusedByTheConnector(t *testing.T) {
 	}
 }
 
-// TestWhoMayHaveAPartitionAtOnce holds which topics two workers may have at the same time.
 func TestWhoMayHaveAPartitionAtOnce(t *testing.T) {
 	t.Parallel()
 	f := config.Default()

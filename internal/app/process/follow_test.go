@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// fakeFeed is a store of events; a mark is how many were read.
+// fakeFeed is an event store. Its mark is the number of events that have been read.
 type fakeFeed struct {
 	mu    sync.Mutex
 	texts [][]byte
@@ -42,7 +42,7 @@ func (s *fakeFeed) EventsAfter(_ context.Context, mark string) (found [][]byte, 
 
 func TestErrorsOfTheWorkersAreShownWithTheControllersOwnEvents(t *testing.T) {
 	log := events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "c1", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
-	store := &fakeFeed{err: errors.New("zookeeper is silent")}
+	store := &fakeFeed{err: errors.New("zookeeper is not responding")}
 	h := NewHistory(log, hclog.NewNullLogger())
 	hourAgo := time.Now().Add(-time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -52,7 +52,7 @@ func TestErrorsOfTheWorkersAreShownWithTheControllersOwnEvents(t *testing.T) {
 		h.Follow(ctx, store, time.Millisecond)
 	}()
 	defer func() { cancel(); <-ended }()
-	// until waits for an event with a message and gives all of them.
+	// until waits for an event with the given message, and returns all events.
 	until := func(since int64, message string) []events.Event {
 		for deadline := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {
 			found := h.Since(since)
@@ -73,9 +73,9 @@ func TestErrorsOfTheWorkersAreShownWithTheControllersOwnEvents(t *testing.T) {
 	require.Equal(t, hourAgo.UnixMicro(), found[0].ID)
 	require.Less(t, found[0].ID, own.ID)
 
-	store.put(t, events.Event{ID: 8, Time: hourAgo, Worker: "w2", Type: events.DiskFull, Severity: events.Error, Message: "new, by a clock that is late"})
+	store.put(t, events.Event{ID: 8, Time: hourAgo, Worker: "w2", Type: events.DiskFull, Severity: events.Error, Message: "new, from a slow clock"})
 	require.True(t, h.Await(t.Context(), time.Minute, events.DiskFull, func() bool { return len(h.Since(own.ID)) > 0 }))
-	found = until(own.ID, "new, by a clock that is late")
+	found = until(own.ID, "new, from a slow clock")
 	require.Len(t, found, 1)
 	require.Equal(t, "w2", found[0].Worker)
 	require.Greater(t, found[0].ID, own.ID)

@@ -33,7 +33,7 @@ func TestErrorsSurviveARestart(t *testing.T) {
 	log, _, stop := process()
 	log.Emit(events.Event{Type: events.TopicDiscovered, Severity: events.Info, Message: "passing"})
 	skipped := log.Emit(events.Of(route.Partition{Topic: "t", Partition: 3}, events.RangeSkipped, events.Error, "skipped").Range(5, 9))
-	stop() // at once: what was emitted before is kept all the same
+	stop() // events emitted just before the stop are still stored
 
 	log, h, stop := process()
 	defer stop()
@@ -49,13 +49,13 @@ func TestErrorsSurviveARestart(t *testing.T) {
 		}
 		found = h.Since(skipped.ID)
 		return len(found) > 0
-	}), "a new event wakes who waits")
+	}), "a new event wakes a waiting caller")
 	fresh := <-emitted
 	require.Len(t, found, 1)
 	require.Equal(t, fresh.ID, found[0].ID)
 }
 
-// TestIDsGrowThoughTheClockWasSetBack: who asks for events after the last one it saw must not miss those of the next process.
+// A client that requests the events after the last ID it saw must not miss the events of the next process.
 func TestIDsGrowThoughTheClockWasSetBack(t *testing.T) {
 	t.Parallel()
 	store, err := bolt.Open(t.TempDir())
@@ -70,7 +70,8 @@ func TestIDsGrowThoughTheClockWasSetBack(t *testing.T) {
 	require.Greater(t, log.Emit(events.Event{Severity: events.Info}).ID, ahead.ID)
 }
 
-// One stored event that was damaged hid all others, let ids begin again, and kept a mirror of one process from starting.
+// Regression test: one corrupt stored event hid all other events, reset the event IDs, and prevented a standalone
+// mirror from starting.
 func TestAnUnreadableEventHidesNoOther(t *testing.T) {
 	t.Parallel()
 	store, err := bolt.Open(t.TempDir())

@@ -21,8 +21,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// keptEvents is the number of events that stay in memory.
-const keptEvents = 10_000
+// maxEventsInMemory is the number of events that stay in memory.
+const maxEventsInMemory = 10_000
 
 // Config describes a process.
 type Config struct {
@@ -30,7 +30,7 @@ type Config struct {
 	ID       string
 	Route    route.Route
 	Server   config.Server
-	Hostname string // under which other processes reach the API; empty: see advertisedAddress
+	Hostname string // advertised to other processes; if it is empty, see advertisedAddress
 }
 
 // Process holds what the components of one process share. Set it up from one goroutine, then call Run or Close.
@@ -56,7 +56,7 @@ type Process struct {
 func New(cfg Config, log hclog.Logger) *Process {
 	p := &Process{Log: log, Registry: prometheus.NewRegistry(), cfg: cfg}
 	p.Registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	p.Events = events.NewLog(cfg.Route, cfg.ID, keptEvents, log.Named("events"), p.Registry)
+	p.Events = events.NewLog(cfg.Route, cfg.ID, maxEventsInMemory, log.Named("events"), p.Registry)
 	p.History = NewHistory(p.Events, log.Named("events"))
 	return p
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// APIConfig is the API's configuration by the section server of the native file.
+// APIConfig converts the server section of the configuration file to the API's configuration.
 func APIConfig(s config.Server) api.Config {
 	cfg := api.DefaultConfig()
 	cfg.IdleTimeout = s.IdleTimeout.Duration()
 	cfg.Connections = network.Quotas{PerAddress: s.MaxConnectionsPerAddress, Overrides: map[string]int{}, Total: s.MaxConnections}
 	for text, n := range s.MaxConnectionsOf {
-		if address, err := netip.ParseAddr(text); err == nil { // else it was refused
-			cfg.Connections.Overrides[address.String()] = n // as connections have it
+		if address, err := netip.ParseAddr(text); err == nil { // validation has already rejected invalid addresses
+			cfg.Connections.Overrides[address.String()] = n // canonical form, to match the addresses of connections
 		}
 	}
 	cfg.CertFile, cfg.KeyFile, cfg.TokenFile = s.TLS.CertFile, s.TLS.KeyFile, s.Auth.TokenFile
@@ -26,8 +26,9 @@ func APIConfig(s config.Server) api.Config {
 	return cfg
 }
 
-// advertisedAddress is the base URL under which others reach the API that is served at an address: with the host that `listen` names, since a certificate
-// is for a name; if it names none, with hostname, or this machine's name if that is empty.
+// advertisedAddress returns the base URL that other processes use to reach the API listening at the given address. It
+// prefers the host in server.listen, because a TLS certificate is issued for a name. For a wildcard address it uses
+// hostname, or the name of this machine if hostname is empty.
 func advertisedAddress(at net.Addr, s config.Server, hostname string) string {
 	scheme := "http://"
 	if s.TLS.On() {
@@ -49,7 +50,7 @@ func advertisedAddress(at net.Addr, s config.Server, hostname string) string {
 	return scheme + net.JoinHostPort(host, port)
 }
 
-// machine is this machine's name.
+// machine returns the host name of this machine.
 func machine() string {
 	if name, err := os.Hostname(); err == nil {
 		return name

@@ -1,5 +1,6 @@
-// Package program owns what the programs do around their work: signals, version, usage, one line on stderr for each fault, exit codes.
+// Package program contains what all Causeway programs share: signal handling, the version, the usage text, error output
+// and exit codes.
 //
-// Its goroutines are the one that waits for signals, which the process owns, and the one that writes a failed program's last words, which it waits
-// for. It must not know what the programs do.
+// It starts two goroutines. One waits for signals and lives as long as the process. The other writes the final error
+// message, and PrintError waits for it. The package must not depend on any specific program.
 package program

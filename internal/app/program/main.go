@@ -9,15 +9,17 @@ import (
 	"syscall"
 )
 
-// Main is the process around run, and returns its exit code. The first SIGINT or SIGTERM ends ctx, the second one has its default effect and ends the
-// process at once, however soon it comes.
+// Main calls run with the arguments of the process and returns the exit code. The first SIGINT or SIGTERM cancels ctx.
+// A second signal terminates the process immediately.
 func Main(run func(ctx context.Context, args []string, stdout, stderr io.Writer) (code int)) (code int) {
-	debug.SetTraceback("crash") // a panic of any goroutine ends by SIGABRT: 2, as the runtime has it, is wrong usage, after which nobody starts it again
+	// Make a panic terminate the process with SIGABRT. By default the runtime exits with code 2, which here means a
+	// usage error, so a supervisor would not restart the process.
+	debug.SetTraceback("crash")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	go func() { // owned by the process, and ends with it
+	go func() { // runs until the process exits
 		<-signals
 		cancel()
 		second := <-signals

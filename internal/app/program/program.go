@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-// Exit codes, as docs/cli.md lists them.
+// Exit codes. See docs/cli.md.
 const (
 	OK      = 0
 	Failure = 1
@@ -23,27 +23,27 @@ const (
 )
 
 var (
-	// ErrUsage says that the command line itself is wrong.
+	// ErrUsage means that the command line is invalid.
 	ErrUsage = errors.New("try -help")
-	// ErrFault says that the process itself is at fault.
-	ErrFault = errors.New("internal fault")
+	// ErrInternal means that the process failed because of an internal error, and not because of its input.
+	ErrFault = errors.New("internal error")
 )
 
-// LastWords is how long a process that ends waits for the reader of its log.
+// LogFlushTimeout is how long an exiting process waits for its remaining log output to be written.
 const LastWords = 2 * time.Second
 
-// Program is one that takes uReplicator's options.
+// Program is a command that accepts uReplicator's options.
 type Program struct {
 	Name    string
 	Options func() []legacyflags.Option
 }
 
-// Run is the program without its process: arguments in, exit code out. Where the arguments ask for no more than the version or the usage, work is not
-// called.
+// Run calls work and returns the exit code. If the arguments request the version or the usage, Run prints it and does
+// not call work. A panic in work is reported as an internal error.
 func (p Program) Run(args []string, stdout, stderr io.Writer, work func() error) (code int) {
 	defer func() {
-		if fault := recover(); fault != nil {
-			fmt.Fprintf(stderr, "%s: internal fault: %v\n%s", p.Name, fault, debug.Stack())
+		if panicked := recover(); panicked != nil {
+			fmt.Fprintf(stderr, "%s: internal error: %v\n%s", p.Name, panicked, debug.Stack())
 			code = Fault
 		}
 	}()
@@ -58,7 +58,7 @@ func (p Program) Run(args []string, stdout, stderr io.Writer, work func() error)
 	return p.Report(work(), stderr)
 }
 
-// Report prints an error, one line a fault, and gives the exit code.
+// Report prints err, one line per error, and returns the exit code.
 func (p Program) Report(err error, stderr io.Writer) int {
 	if err == nil {
 		return OK
@@ -73,8 +73,8 @@ func (p Program) Report(err error, stderr io.Writer) int {
 	return Failure
 }
 
-// PrintError prints each line of text after the program's name, with secrets masked. It waits at most LastWords for
-// the reader, so that a failed process always exits.
+// PrintError prints each line of text after the program's name, with secrets masked. It waits at most LogFlushTimeout
+// for the reader, so that a failed process always exits.
 func PrintError(stderr io.Writer, name, text string) {
 	queue := lines.NewQueue()
 	defer queue.Serve()(LastWords)

@@ -149,7 +149,7 @@ func TestMappingOfATopicMayBeRemovedTogetherWithItsSelection(t *testing.T) {
 	}
 }
 
-// As the leader, such a controller replaced the route's topics with its own.
+// Regression test: such a controller became the leader and replaced the route's topics with its own.
 func TestControllerThatCannotReadAClusterIDJoinsOnlyWithAKnownAddress(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestEveryOptionIsDocumented keeps the tables of options and keys in docs/migrate-from-ureplicator.md complete, and free of others.
+// The tables in docs/migrate-from-ureplicator.md must list exactly the supported options and properties.
 func TestEveryOptionIsDocumented(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../../docs/migrate-from-ureplicator.md")

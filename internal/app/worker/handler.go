@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	noteTimeout       = 5 * time.Second // the data path waits for this write
+	saveFromTimeout       = 5 * time.Second // the data path waits for this write
 	commandRetryDelay = time.Second
 )
 
@@ -137,10 +137,10 @@ func (h *clusterHandler) execute(ctx context.Context, commands coordination.Comm
 		h.data.Retry(c.Partition)
 		return nil
 	}
-	note := func(ctx context.Context, from control.Epoch) error {
-		ctx, cancel := context.WithTimeout(ctx, noteTimeout)
+	saveFrom := func(ctx context.Context, from control.Epoch) error {
+		ctx, cancel := context.WithTimeout(ctx, saveFromTimeout)
 		defer cancel()
 		return commands.Note(ctx, c, from)
 	}
-	return h.data.Reset(ctx, c.Partition, connector.Reset{To: *c.To, From: c.From, Note: note})
+	return h.data.Reset(ctx, c.Partition, connector.Reset{To: *c.To, From: c.From, Note: saveFrom})
 }

@@ -34,14 +34,15 @@ func (r *recorder) Retry(p route.Partition) bool {
 	return true
 }
 
-// Reset plays the connector: it notes, and stores. A partition is in epoch 7/0 until it is reset.
+// Reset simulates the connector: it saves the current epoch in the command and then stores the reset. A partition has
+// producer ID 7 and epoch 0 until it is reset.
 func (r *recorder) Reset(ctx context.Context, p route.Partition, reset connector.Reset) error {
 	from := control.Epoch{ProducerID: 7}
 	r.mu.Lock()
 	cut, done := r.cut, r.reset[p]
 	r.mu.Unlock()
 	if reset.From != nil && *reset.From == from && done {
-		return nil // it is in epoch 7/1
+		return nil // already reset: the epoch is 1
 	}
 	if at, ok := reset.To.Offset(); ok && at > 100 {
 		return &recovery.RangeError{To: at, End: 100}
@@ -56,13 +57,13 @@ func (r *recorder) Reset(ctx context.Context, p route.Partition, reset connector
 	r.done, r.reset[p] = append(r.done, p.String()+" "+reset.To.String()), true
 	if cut > 0 {
 		r.cut--
-		return errors.New("cut off after it was stored")
+		return errors.New("disconnected after the reset was stored")
 	}
 	return nil
 }
 
-// did says whether exactly these commands were carried out, in that order.
-func (r *recorder) did(want ...string) func() bool {
+// executed returns a function that reports whether exactly these commands were executed, in this order.
+func (r *recorder) executed(want ...string) func() bool {
 	return r.look(func(r *recorder) bool {
 		if len(r.done) != len(want) {
 			return false
@@ -76,19 +77,19 @@ func (r *recorder) did(want ...string) func() bool {
 	})
 }
 
-// ask writes what an operator asks, as the controller does.
-func (st *stage) ask(t *testing.T, write func(*helix.Record), parts ...string) {
+// writeProperty updates a record of the property store, as the controller does for an admin request.
+func (st *fixture) writeProperty(t *testing.T, write func(*helix.Record), parts ...string) {
 	t.Helper()
 	require.NoError(t, st.admin.UpdateProperty(t.Context(), func(r *helix.Record) error { write(r); return nil }, append([]string{"causeway"}, parts...)...))
 }
 
-func (st *stage) command(t *testing.T, c control.Command, topic, partition string) {
+func (st *fixture) command(t *testing.T, c control.Command, topic, partition string) {
 	t.Helper()
-	st.ask(t, func(r *helix.Record) { c.Write(r.Simple) }, "commands", topic, partition)
+	st.writeProperty(t, func(r *helix.Record) { c.Write(r.Simple) }, "commands", topic, partition)
 }
 
-// commands counts what is still to be done.
-func (st *stage) commands(t *testing.T) (n int) {
+// commands returns the number of pending commands.
+func (st *fixture) commands(t *testing.T) (n int) {
 	t.Helper()
 	folder := helix.Cluster(st.cluster).Property("causeway", "commands")
 	topics, err := st.session.Children(t.Context(), folder, nil)
@@ -113,60 +114,60 @@ func to(t *testing.T, text string) control.Command {
 
 func TestCommandsAreCarriedOutOnceByWhoRunsThePartition(t *testing.T) {
 	t.Parallel()
-	st := newStage(t, "desk-commands")
+	st := newFixture(t, "desk-commands")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
-	st.command(t, to(t, "earliest"), "orders", "0") // before anybody runs it
+	st.command(t, to(t, "earliest"), "orders", "0") // before any worker runs the partition
 	st.command(t, control.Command{}, "elsewhere", "3")
-	st.ask(t, func(r *helix.Record) { r.Simple["command"] = "explode" }, "commands", "orders", "2")
+	st.writeProperty(t, func(r *helix.Record) { r.Simple["command"] = "explode" }, "commands", "orders", "2")
 	st.assign(t, "orders", 3)
-	require.Eventually(t, st.did("orders-0 earliest"), soon, poll)
-	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll, "it is removed; what is not ours, or can't be read, stays")
+	require.Eventually(t, st.executed("orders-0 earliest"), soon, poll)
+	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll, "the executed command is removed; unreadable commands and those of other workers stay")
 
 	st.command(t, control.Command{}, "orders", "1")
-	require.Eventually(t, st.did("orders-0 earliest", "orders-1 retry"), soon, poll)
+	require.Eventually(t, st.executed("orders-0 earliest", "orders-1 retry"), soon, poll)
 	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll)
 
-	// out of range: not done, and not asked for ever
+	// An out-of-range reset is rejected and not retried.
 	st.command(t, to(t, "101"), "orders", "1")
 	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll)
-	require.True(t, st.did("orders-0 earliest", "orders-1 retry")())
+	require.True(t, st.executed("orders-0 earliest", "orders-1 retry")())
 
-	// cut off between the reset and the removal of its command
+	// The worker is disconnected between the reset and the removal of its command.
 	st.mu.Lock()
 	st.cut = 1
 	st.mu.Unlock()
 	st.command(t, to(t, "5"), "orders", "1")
 	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll)
-	require.True(t, st.did("orders-0 earliest", "orders-1 retry", "orders-1 5")(), "not twice")
+	require.True(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5")(), "the reset must not run twice")
 
-	st.ask(t, func(r *helix.Record) { control.Command{}.Write(r.Simple) }, "commands", "orders", "2") // mended
-	require.Eventually(t, st.did("orders-0 earliest", "orders-1 retry", "orders-1 5", "orders-2 retry"), soon, poll)
+	st.writeProperty(t, func(r *helix.Record) { control.Command{}.Write(r.Simple) }, "commands", "orders", "2") // repairs the unreadable command
+	require.Eventually(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5", "orders-2 retry"), soon, poll)
 }
 
 func TestSettingsAreKnownBeforeAPartitionBegins(t *testing.T) {
 	t.Parallel()
-	st := newStage(t, "desk-settings")
+	st := newFixture(t, "desk-settings")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	paused := control.Topic{Settings: control.Settings{Paused: true}}
 	paused.Set(1, control.Settings{Limits: control.Limits{BytesPerSecond: 1000}})
-	st.ask(t, func(r *helix.Record) { r.Simple["replicas"] = "1"; paused.Write(r.Simple, r.Map) }, "topics", "orders")
+	st.writeProperty(t, func(r *helix.Record) { r.Simple["replicas"] = "1"; paused.Write(r.Simple, r.Map) }, "topics", "orders")
 	holds := func(topic string, want control.Topic) func() bool {
 		return st.look(func(r *recorder) bool { return r.settings[topic].Equal(want) })
 	}
 	st.assign(t, "orders", 2)
 	require.Eventually(t, st.runs(2), soon, poll)
-	require.True(t, holds("orders", paused)(), "it ran before it was known that it is paused")
+	require.True(t, holds("orders", paused)(), "the partition must not start before its settings are applied")
 
-	st.ask(t, func(r *helix.Record) { control.Topic{}.Write(r.Simple, r.Map) }, "topics", "orders")
+	st.writeProperty(t, func(r *helix.Record) { control.Topic{}.Write(r.Simple, r.Map) }, "topics", "orders")
 	require.Eventually(t, holds("orders", control.Topic{}), soon, poll)
-	st.ask(t, func(r *helix.Record) { paused.Write(r.Simple, r.Map) }, "topics", "orders")
+	st.writeProperty(t, func(r *helix.Record) { paused.Write(r.Simple, r.Map) }, "topics", "orders")
 	require.Eventually(t, holds("orders", paused), soon, poll)
-	st.ask(t, func(r *helix.Record) { r.Simple["paused"] = "what" }, "topics", "orders")
-	st.ask(t, func(r *helix.Record) { paused.Write(r.Simple, r.Map) }, "topics", "later")
+	st.writeProperty(t, func(r *helix.Record) { r.Simple["paused"] = "what" }, "topics", "orders")
+	st.writeProperty(t, func(r *helix.Record) { paused.Write(r.Simple, r.Map) }, "topics", "later")
 	require.Eventually(t, holds("later", paused), soon, poll)
-	require.True(t, holds("orders", paused)(), "what can't be read changes nothing")
+	require.True(t, holds("orders", paused)(), "unreadable settings change nothing")
 
-	// set while the worker is away
+	// The settings change while the worker is disconnected.
 	st.proxy.Refuse()
 	require.Eventually(t, st.look(func(r *recorder) bool { return r.suspended }), soon, poll)
 	require.NoError(t, st.admin.RemoveProperty(t.Context(), "causeway", "topics"))

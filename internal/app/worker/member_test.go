@@ -24,18 +24,18 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// recorder is the data path: it runs what it is told to, or breaks.
+// recorder is a fake data path that records its calls and can inject failures.
 type recorder struct {
 	mu        sync.Mutex
 	running   map[route.Partition]bool
 	suspended bool
 	resumed   int
-	breaks    int // so many more times Online fails
+	breaks    int // number of remaining calls of Online that fail
 
 	settings map[string]control.Topic
 	done     []string // commands
 	reset    map[route.Partition]bool
-	cut      int // so many more times a reset fails after it is stored
+	cut      int // number of remaining resets that fail after they are stored
 }
 
 func (r *recorder) Online(_ context.Context, p route.Partition) error {
@@ -79,8 +79,8 @@ func (r *recorder) runs(n int) func() bool {
 	return r.look(func(r *recorder) bool { return len(r.running) == n && !r.suspended })
 }
 
-// stage is a member of a cluster on a real ZooKeeper, behind a proxy, and a controller.
-type stage struct {
+// fixture is a worker and a controller on a real ZooKeeper. The worker connects through a proxy.
+type fixture struct {
 	*recorder
 
 	cluster string
@@ -100,13 +100,13 @@ func newMember(address, cluster string) *zookeeper.Member {
 	return zookeeper.NewMember(cfg, "http://w1:8080", hclog.NewNullLogger(), prometheus.NewRegistry())
 }
 
-func newStage(t *testing.T, cluster string) *stage {
+func newFixture(t *testing.T, cluster string) *fixture {
 	t.Helper()
 	server := kafkatest.SharedZooKeeper(t)
 	proxy, err := kafkatest.NewProxy(server.Addr())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
-	st := &stage{cluster: cluster, proxy: proxy, recorder: &recorder{
+	st := &fixture{cluster: cluster, proxy: proxy, recorder: &recorder{
 		running: map[route.Partition]bool{}, settings: map[string]control.Topic{}, reset: map[route.Partition]bool{},
 	}}
 	at := helix.Config{ZooKeeper: server.Addr(), Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}
@@ -120,14 +120,14 @@ func newStage(t *testing.T, cluster string) *stage {
 	st.member = newMember(proxy.Addr(), cluster)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
-	go func() { ended <- st.member.Run(ctx, newHandler(st.model, st.recorder, hclog.NewNullLogger())) }() // owned by the test: end waits for it
+	go func() { ended <- st.member.Run(ctx, newHandler(st.model, st.recorder, hclog.NewNullLogger())) }() // end waits for it
 	st.end = sync.OnceValue(func() error { cancel(); return <-ended })
 	t.Cleanup(func() { require.NoError(t, st.end()) })
 	return st
 }
 
-// lead sets the cluster up and controls it until the test ends.
-func (st *stage) lead(t *testing.T, address string) {
+// lead creates the cluster and runs a Helix controller until the test ends.
+func (st *fixture) lead(t *testing.T, address string) {
 	t.Helper()
 	require.NoError(t, st.admin.CreateCluster(t.Context(), map[string]string{"allowParticipantAutoJoin": "true"}))
 	cfg := helix.DefaultControllerConfig()
@@ -138,11 +138,11 @@ func (st *stage) lead(t *testing.T, address string) {
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
-	go func() { ended <- c.Run(ctx) }() // owned by the test: the cleanup waits for it
+	go func() { ended <- c.Run(ctx) }() // the test's cleanup waits for it
 	t.Cleanup(func() { cancel(); require.NoError(t, <-ended) })
 }
 
-func (st *stage) assign(t *testing.T, topic string, partitions int) {
+func (st *fixture) assign(t *testing.T, topic string, partitions int) {
 	t.Helper()
 	is := helix.NewIdealState(topic, partitions, 1)
 	for p := range partitions {
@@ -151,7 +151,7 @@ func (st *stage) assign(t *testing.T, topic string, partitions int) {
 	require.NoError(t, st.admin.AddResource(t.Context(), is))
 }
 
-func (st *stage) states(t *testing.T, topic string) []string {
+func (st *fixture) states(t *testing.T, topic string) []string {
 	t.Helper()
 	states, err := st.admin.CurrentStates(t.Context(), "w1", topic)
 	if err != nil {
@@ -167,7 +167,8 @@ func (st *stage) states(t *testing.T, topic string) []string {
 
 const soon, poll = 20 * time.Second, 5 * time.Millisecond
 
-// readyz said for long that nobody had let it join, and the reason stood in the log alone, after ten seconds.
+// Regression test: /readyz did not say why the worker could not join. The reason appeared only in the log, after ten
+// seconds.
 func TestAZooKeeperThatRefusesIsTheReasonAtOnce(t *testing.T) {
 	t.Parallel()
 	ports, err := kafkad.FreePorts(1)
@@ -179,7 +180,7 @@ func TestAZooKeeperThatRefusesIsTheReasonAtOnce(t *testing.T) {
 	go func() { ended <- m.Run(ctx, nil) }() // owned by the test, which waits below
 	require.Eventually(t, func() bool {
 		why := m.Status().Reason
-		return strings.Contains(why, "zookeeper "+address+" does not answer") && strings.Contains(why, "connection refused")
+		return strings.Contains(why, "zookeeper "+address+" is not responding") && strings.Contains(why, "connection refused")
 	}, soon, poll)
 	cancel()
 	require.NoError(t, <-ended)
@@ -187,13 +188,13 @@ func TestAZooKeeperThatRefusesIsTheReasonAtOnce(t *testing.T) {
 
 func TestMemberDoesWhatTheControllerSays(t *testing.T) {
 	t.Parallel()
-	st := newStage(t, "member-does")
+	st := newFixture(t, "member-does")
 	require.Empty(t, st.member.Status().Session)
 	require.Contains(t, st.member.Status().Reason, st.proxy.Addr())
 	require.Eventually(t, func() bool {
 		why := st.member.Status().Reason
 		return strings.Contains(why, "no controller has started yet")
-	}, soon, poll, "does not say what is missing")
+	}, soon, poll, "the reason must say what is missing")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	st.assign(t, "orders", 5)
 	require.Eventually(t, st.runs(5), soon, poll)
@@ -205,12 +206,12 @@ func TestMemberDoesWhatTheControllerSays(t *testing.T) {
 
 	require.NoError(t, st.admin.DropResource(t.Context(), "orders"))
 	require.Eventually(t, st.runs(0), soon, poll)
-	require.Eventually(t, func() bool { return len(st.model.States()) == 0 }, soon, poll, "a dropped topic is not forgotten")
+	require.Eventually(t, func() bool { return len(st.model.States()) == 0 }, soon, poll, "a dropped topic must be forgotten")
 
 	st.assign(t, "again", 3)
 	require.Eventually(t, st.runs(3), soon, poll)
 	require.NoError(t, st.end())
-	require.True(t, st.runs(0)(), "partitions run on after the member has left")
+	require.True(t, st.runs(0)(), "partitions must stop when the member leaves")
 	found, _, err := st.session.Exists(t.Context(), address, nil)
 	require.NoError(t, err)
 	require.False(t, found)
@@ -218,7 +219,7 @@ func TestMemberDoesWhatTheControllerSays(t *testing.T) {
 
 func TestMemberLeavesErrorByItself(t *testing.T) {
 	t.Parallel()
-	st := newStage(t, "member-error")
+	st := newFixture(t, "member-error")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	st.mu.Lock()
 	st.breaks = 4
@@ -233,7 +234,7 @@ func TestMemberLeavesErrorByItself(t *testing.T) {
 
 func TestSilentZooKeeperSuspendsInTime(t *testing.T) {
 	t.Parallel()
-	st := newStage(t, "member-silent")
+	st := newFixture(t, "member-silent")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	st.assign(t, "quiet", 3)
 	require.Eventually(t, st.runs(3), soon, poll)
@@ -242,7 +243,7 @@ func TestSilentZooKeeperSuspendsInTime(t *testing.T) {
 	began := time.Now()
 	suspended := st.look(func(r *recorder) bool { return r.suspended })
 	require.Eventually(t, suspended, soon, poll)
-	require.Less(t, time.Since(began), shortSession, "another one may have had the partitions already")
+	require.Less(t, time.Since(began), shortSession, "the worker must suspend before another worker can get its partitions")
 	require.NoError(t, st.proxy.Heal())
 	require.Eventually(t, st.runs(3), soon, poll)
 
@@ -253,6 +254,6 @@ func TestSilentZooKeeperSuspendsInTime(t *testing.T) {
 		return err == nil && len(live) == 0
 	}, soon, poll)
 	require.NoError(t, st.proxy.Heal())
-	require.Eventually(t, st.runs(3), soon, poll, "does not join again")
+	require.Eventually(t, st.runs(3), soon, poll, "the worker must rejoin")
 	require.Eventually(t, func() bool { return len(st.states(t, "quiet")) == 3 }, soon, poll)
 }

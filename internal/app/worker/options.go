@@ -14,55 +14,55 @@ import (
 	"github.com/causeway-mirror/causeway/internal/graphite"
 )
 
-// options are those of uReplicator's worker, and our file.
+// options returns the options of uReplicator's worker, and the options that Causeway adds.
 func options() []legacyflags.Option {
 	return []legacyflags.Option{
-		{Name: "config", Usage: "native YAML file, instead of all other options"},
-		{Name: "federated_enabled", Default: "false", Usage: "is not possible yet"},
-		{Name: "consumer_config", Default: "consumer.properties", Usage: "properties of the source: a Kafka client's, and the worker's own"},
-		{Name: "producer_config", Default: "producer.properties", Usage: "properties of the target: a Kafka client's, and the worker's own"},
-		{Name: "helix_config", Default: "helix.config", Usage: "properties zkServer, instanceId and helixClusterName"},
+		{Name: "config", Usage: "YAML configuration file; replaces all other options"},
+		{Name: "federated_enabled", Default: "false", Usage: "federated mode is not supported yet; must be false"},
+		{Name: "consumer_config", Default: "consumer.properties", Usage: "properties file with the Kafka client settings and worker settings for the source"},
+		{Name: "producer_config", Default: "producer.properties", Usage: "properties file with the Kafka client settings and worker settings for the target"},
+		{Name: "helix_config", Default: "helix.config", Usage: "properties file with zkServer, instanceId and helixClusterName"},
 		{Name: "zookeeper_security_config", Usage: "YAML file with the credentials and TLS settings for ZooKeeper"},
 		{Name: "topic_mappings", Usage: "properties file: source topic = target topic"},
-		{Name: "topic_partition_count_observer", Default: "false", Usage: "record of partition p goes to p modulo the target's count, which it does without, too"},
-		{Name: "worker_port", Default: "0", Usage: "where the REST is served; 0 = nowhere"},
-		{Name: "worker_hostname", Usage: "under which others reach this worker, and part of the names of metrics; default: the host's"},
+		{Name: "topic_partition_count_observer", Default: "false", Usage: "has no effect: partition p is always copied to p modulo the target's partition count"},
+		{Name: "worker_port", Default: "0", Usage: "port of the REST API; 0 = disabled"},
+		{Name: "worker_hostname", Usage: "host name that is advertised to other processes and used in metric names; default: the host name"},
 		{Name: "allowed_hosts", Usage: "comma-separated additional host names under which clients may call the API"},
-		{Name: "abort_on_send_failure", Default: "true", Usage: "a partition that can't go on halts, and the process stays"},
-		{Name: "region", Default: "global", Usage: "part of the names of metrics"},
-		{Name: "metrics_prefix", Default: "ureplicator-worker", Usage: "part of the names of metrics"},
-		{Name: "graphite_host", Usage: "Graphite"},
-		{Name: "graphite_port", Default: "0", Usage: "its port; 0 = none"},
-		{Name: "graphite_report_freq_in_sec", Default: "60", Usage: "between two reports"},
-		{Name: "enable_graphite_report", Default: "true", Usage: "report to Graphite"},
+		{Name: "abort_on_send_failure", Default: "true", Usage: "has no effect: a partition that cannot continue is halted, and the process keeps running"},
+		{Name: "region", Default: "global", Usage: "region; used in the Graphite metric names"},
+		{Name: "metrics_prefix", Default: "ureplicator-worker", Usage: "prefix of the Graphite metric names"},
+		{Name: "graphite_host", Usage: "host of the Graphite server"},
+		{Name: "graphite_port", Default: "0", Usage: "port of the Graphite server; 0 = do not report"},
+		{Name: "graphite_report_freq_in_sec", Default: "60", Usage: "interval between reports to Graphite"},
+		{Name: "enable_graphite_report", Default: "true", Usage: "report metrics to Graphite"},
 		{Name: "enable_jmx_report", Default: "true", Usage: "has no effect"},
-		{Name: "offset_commit_interval_ms", Default: "60000", Usage: "has no effect: offset.commit.interval.ms of the producer's file counts"},
+		{Name: "offset_commit_interval_ms", Default: "60000", Usage: "has no effect: set offset.commit.interval.ms in the producer properties instead"},
 		{Name: "enable_filter", Default: "false", Usage: "has no effect"},
-		{Name: "secure_feature_enabled", Default: "false", Usage: "of federated mode"},
-		{Name: "secure_clusters_set", Usage: "of federated mode"},
-		{Name: "secure_config", Default: "secure.properties", Usage: "of federated mode"},
-		{Name: "cluster_config", Usage: "of federated mode"},
+		{Name: "secure_feature_enabled", Default: "false", Usage: "has no effect (federated mode only)"},
+		{Name: "secure_clusters_set", Usage: "has no effect (federated mode only)"},
+		{Name: "secure_config", Default: "secure.properties", Usage: "has no effect (federated mode only)"},
+		{Name: "cluster_config", Usage: "has no effect (federated mode only)"},
 	}
 }
 
-// withoutEffect are options that are taken, with a warning, and change nothing.
+// withoutEffect returns the options that are accepted with a warning and then ignored.
 func withoutEffect() []string {
 	return []string{
 		"enable_jmx_report", "offset_commit_interval_ms", "enable_filter", "secure_feature_enabled", "secure_clusters_set", "secure_config", "cluster_config",
 	}
 }
 
-// fromOptions makes settings of the old options and of the files that they name; all faults at once.
+// fromOptions converts uReplicator's options, and the files that they name, to settings. It reports all errors at once.
 func fromOptions(args []string) (settings, error) {
 	v, err := legacyflags.Parse(args, options(), "help")
 	if err != nil {
 		return settings{}, fmt.Errorf("%w: %w", err, program.ErrUsage)
 	}
 	if v.Given("config") {
-		return settings{}, fmt.Errorf("-config goes alone, without other options and arguments: %w", program.ErrUsage)
+		return settings{}, fmt.Errorf("-config cannot be combined with other options or arguments: %w", program.ErrUsage)
 	}
 	if v.Bool("federated_enabled") {
-		return settings{}, legacyflags.Invalid("federated_enabled", "true", "federation is not possible yet; start the workers of each route without it")
+		return settings{}, legacyflags.Invalid("federated_enabled", "true", "federated mode is not supported yet; remove this option and start separate workers for each route")
 	}
 	s := settings{File: config.Default(), hostname: v.String("worker_hostname")}
 	for _, name := range withoutEffect() {
@@ -71,11 +71,11 @@ func fromOptions(args []string) (settings, error) {
 		}
 	}
 	if !v.Bool("abort_on_send_failure") {
-		v.Warn("-abort_on_send_failure false: nothing is skipped; a partition that can't go on halts, the others go on")
+		v.Warn("-abort_on_send_failure false: records are never skipped; a partition that cannot continue is halted, and the other partitions keep running")
 	}
 	s.Route.Topics.PartitionMismatch = "modulo"
 	s.Route.Topics.MappingFile = v.String("topic_mappings")
-	err = errors.Join(s.listenOn(v), s.reportTo(v), s.readHelix(v), s.readConsumer(v), s.readProducer(v), s.readZooKeeperSecurity(v))
+	err = errors.Join(s.readServer(v), s.readGraphite(v), s.readHelix(v), s.readConsumer(v), s.readProducer(v), s.readZooKeeperSecurity(v))
 	if err == nil {
 		err = errors.Join(s.Route.Topics.Validate(), s.ValidateWorker(), s.ValidateCoordination(), s.ValidateOffsets(config.StoreZooKeeper))
 	}
@@ -91,20 +91,20 @@ func (s *settings) readZooKeeperSecurity(v *legacyflags.Values) error {
 	return config.Prefixed(err, fmt.Sprintf("-zookeeper_security_config %q: ", path))
 }
 
-// listenOn reads where HTTP is served.
-func (s *settings) listenOn(v *legacyflags.Values) error {
+// readServer reads the options of the HTTP server.
+func (s *settings) readServer(v *legacyflags.Values) error {
 	port := v.Int("worker_port")
 	if port < 0 || port > 65535 {
 		return legacyflags.Invalid("worker_port", strconv.Itoa(port), "must be 0 to 65535")
 	}
-	s.mute = port == 0
+	s.noHTTP = port == 0
 	s.Server.Listen = net.JoinHostPort("", strconv.Itoa(port))
 	s.Server.AllowedHosts = v.List("allowed_hosts")
 	return config.ValidateHosts("-allowed_hosts", s.Server.AllowedHosts)
 }
 
-// reportTo reads where metrics are sent to.
-func (s *settings) reportTo(v *legacyflags.Values) error {
+// readGraphite reads the Graphite options.
+func (s *settings) readGraphite(v *legacyflags.Values) error {
 	port := v.Int("graphite_port")
 	if port < 0 || port > 65535 {
 		return legacyflags.Invalid("graphite_port", strconv.Itoa(port), "must be 0 to 65535")

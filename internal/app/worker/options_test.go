@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// files are the properties files of a uReplicator worker in a folder of their own.
+// files are the properties files of a uReplicator worker in a temporary directory.
 type files struct {
 	t   *testing.T
 	dir string
@@ -38,7 +38,7 @@ func (f *files) write(name, text string) string {
 	return path
 }
 
-// args are a start script's, with more behind.
+// args returns the arguments of a typical start script, followed by more.
 func (f *files) args(more ...string) []string {
 	args := []string{"-enable_filter", "true"}
 	for _, name := range []string{"helix", "consumer", "producer"} {
@@ -76,11 +76,11 @@ fetch.message.max.bytes=1048576
 	require.Equal(t, []int{5, 3}, []int{s.Worker.Fetchers, s.Worker.Streams})
 	require.Equal(t, 5*time.Second, s.Worker.CommitInterval.Duration())
 	require.InDelta(t, 1000, s.Route.Limits.RecordsPerSecond, 0)
-	require.True(t, s.rateable)
+	require.True(t, s.rateAdjustable)
 	require.Equal(t, ":8090", s.Server.Listen)
-	require.False(t, s.mute)
+	require.False(t, s.noHTTP)
 	require.Equal(t, graphite.Config{Address: "g1:2003", Prefix: "stats.eu.counter.ureplicator-worker.h1", Interval: time.Minute}, s.graphite)
-	require.Equal(t, []string{"fetch.message.max.bytes"}, s.Route.Source.Ignored, "what the worker reads itself is not called ignored")
+	require.Equal(t, []string{"fetch.message.max.bytes"}, s.Route.Source.Ignored, "properties that the worker reads itself are not reported as ignored")
 	require.Equal(t, []string{"-enable_filter has no effect"}, s.warnings)
 }
 
@@ -98,9 +98,9 @@ func TestOldDefaultsHold(t *testing.T) {
 	require.Equal(t, "read_uncommitted", s.Route.Isolation)
 	require.Equal(t, []int{3, 2}, []int{s.Worker.Fetchers, s.Worker.Streams})
 	require.Equal(t, time.Minute, s.Worker.CommitInterval.Duration())
-	require.True(t, s.mute, "without worker_port there is no REST")
+	require.True(t, s.noHTTP, "without worker_port there is no REST")
 	require.Zero(t, s.Route.Limits)
-	require.False(t, s.rateable)
+	require.False(t, s.rateAdjustable)
 	require.Empty(t, s.graphite.Address)
 }
 
@@ -112,7 +112,7 @@ func TestValuesThatWereReplacedSilentlyWarnOnce(t *testing.T) {
 	s, err := f.read("-worker_port", "http", "-federated_enabled", "maybe", "-abort_on_send_failure", "false", "-enable_jmx_report", "true")
 	require.NoError(t, err)
 	require.Equal(t, 3, s.Worker.Fetchers)
-	require.True(t, s.mute)
+	require.True(t, s.noHTTP)
 	all := strings.Join(s.warnings, "\n")
 	for _, about := range []string{"worker_port", "federated_enabled", "num.consumer.fetchers", "acks", "producer.type", "abort_on_send_failure", "enable_jmx_report"} {
 		require.Equal(t, 1, strings.Count(all, about), "%s in\n%s", about, all)
@@ -125,19 +125,19 @@ func TestWrongOptionsAreRefused(t *testing.T) {
 		change func(f *files)
 		more   []string
 		code   int
-		says   []string
+		want   []string
 	}{
-		"federation":      {more: []string{"-federated_enabled", "TRUE"}, code: 1, says: []string{"-federated_enabled", "not possible yet"}},
-		"unknown option":  {more: []string{"-wroker_port", "1"}, code: 2, says: []string{"-wroker_port", "no such option"}},
-		"no value":        {more: []string{"-region"}, code: 2, says: []string{"-region"}},
-		"config and more": {more: []string{"--config", "f.yaml"}, code: 2, says: []string{"-config"}},
-		"absent file":     {more: []string{"-consumer_config", "absent.properties"}, code: 1, says: []string{"-consumer_config", "absent.properties"}},
-		"all faults at once": {change: func(f *files) {
+		"federation":      {more: []string{"-federated_enabled", "TRUE"}, code: 1, want: []string{"-federated_enabled", "not supported yet"}},
+		"unknown option":  {more: []string{"-wroker_port", "1"}, code: 2, want: []string{"-wroker_port", "no such option"}},
+		"no value":        {more: []string{"-region"}, code: 2, want: []string{"-region"}},
+		"config and more": {more: []string{"--config", "f.yaml"}, code: 2, want: []string{"-config"}},
+		"absent file":     {more: []string{"-consumer_config", "absent.properties"}, code: 1, want: []string{"-consumer_config", "absent.properties"}},
+		"all errors at once": {change: func(f *files) {
 			f.write("helix.properties", "instanceId=x\n")
 			f.write("consumer.properties", "auto.offset.reset=none\nisolation.level=dirty\n")
 			f.write("producer.properties", "client.id=p\n")
-		}, code: 1, says: []string{"zkServer", "commit.zookeeper.connect", "auto.offset.reset", "isolation.level", "consumer.properties: bootstrap", "producer.properties: bootstrap"}},
-		"port": {more: []string{"-worker_port", "70000"}, code: 1, says: []string{"-worker_port", "70000"}},
+		}, code: 1, want: []string{"zkServer", "commit.zookeeper.connect", "auto.offset.reset", "isolation.level", "consumer.properties: bootstrap", "producer.properties: bootstrap"}},
+		"port": {more: []string{"-worker_port", "70000"}, code: 1, want: []string{"-worker_port", "70000"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -148,7 +148,7 @@ func TestWrongOptionsAreRefused(t *testing.T) {
 			var out, errs bytes.Buffer
 			require.Equal(t, row.code, Run(t.Context(), f.args(row.more...), &out, &errs), errs.String())
 			require.Empty(t, out.String())
-			for _, text := range row.says {
+			for _, text := range row.want {
 				require.Contains(t, errs.String(), text)
 			}
 		})
@@ -180,22 +180,22 @@ func TestVersion(t *testing.T) {
 
 func TestAFileWithoutConfigIsNamed(t *testing.T) {
 	t.Parallel()
-	for line, says := range map[string]string{
+	for line, want := range map[string]string{
 		"causeway.yaml":                  `causeway-worker: unexpected argument "causeway.yaml"; a file is named by --config: try -help`,
-		"--config causeway.yaml extra":   "causeway-worker: -config goes alone, without other options and arguments: try -help",
-		"extra --config causeway.yaml":   "causeway-worker: -config goes alone, without other options and arguments: try -help",
+		"--config causeway.yaml extra":   "causeway-worker: -config cannot be combined with other options or arguments: try -help",
+		"extra --config causeway.yaml":   "causeway-worker: -config cannot be combined with other options or arguments: try -help",
 		"causeway.yaml and more of them": `unexpected argument "causeway.yaml"`,
 	} {
 		var out, errs bytes.Buffer
 		require.Equal(t, program.Usage, Run(t.Context(), strings.Fields(line), &out, &errs), line)
-		require.Contains(t, errs.String(), says)
+		require.Contains(t, errs.String(), want)
 	}
 	s, err := newFiles(t).read("stray")
-	require.NoError(t, err, "uReplicator passes it over")
+	require.NoError(t, err, "uReplicator ignores stray arguments")
 	require.Contains(t, s.warnings, `"stray" is no option and is passed over`)
 }
 
-const nativeText = `route:
+const configText = `route:
   source: {name: sjc1, bootstrap: [a:9092]}
   target: {name: dca1, bootstrap: [b:9092]}
 worker: {id: w9}
@@ -205,7 +205,7 @@ coordination: {zookeeper: "zk1:2181", cluster: mirrors, session_timeout: 6s}
 func TestNativeFile(t *testing.T) {
 	t.Parallel()
 	f := newFiles(t)
-	path := f.write("causeway.yaml", nativeText)
+	path := f.write("causeway.yaml", configText)
 	for _, args := range [][]string{{"--config", path}, {"-config=" + path}} {
 		s, err := read(args)
 		require.NoError(t, err)
@@ -214,17 +214,17 @@ func TestNativeFile(t *testing.T) {
 		require.Equal(t, ":8080", s.Server.Listen)
 		require.Equal(t, "read_committed", s.Route.Isolation)
 	}
-	wrong := f.write("wrong.yaml", strings.Replace(nativeText, "cluster: mirrors, session_timeout: 6s", "cluster: a/b, session_timeout: 1ms", 1))
+	wrong := f.write("wrong.yaml", strings.Replace(configText, "cluster: mirrors, session_timeout: 6s", "cluster: a/b, session_timeout: 1ms", 1))
 	var out, errs bytes.Buffer
 	require.Equal(t, 1, Run(t.Context(), []string{"--config", wrong}, &out, &errs))
 	require.Equal(t, 2, strings.Count(errs.String(), "\n"), errs.String())
 	require.Contains(t, errs.String(), fmt.Sprintf("%s: coordination.cluster %q", wrong, "a/b"))
 }
 
-// TestWhatCannotBeReadHidesNoWrongValues: an unknown key or a malformed duration was all that was told of a file.
+// Regression test: an unknown key or a malformed duration hid all other errors in the file.
 func TestWhatCannotBeReadHidesNoWrongValues(t *testing.T) {
 	t.Parallel()
-	path := newFiles(t).write("causeway.yaml", strings.Replace(nativeText, "worker: {id: w9}", "worker: {stream: 2, fetchers: 0, commit_interval: soon}", 1))
+	path := newFiles(t).write("causeway.yaml", strings.Replace(configText, "worker: {id: w9}", "worker: {stream: 2, fetchers: 0, commit_interval: soon}", 1))
 	_, err := read([]string{"--config", path})
 	for _, want := range []string{"worker.stream: unknown key", "worker.commit_interval: want a duration", `worker.fetchers "0"`} {
 		require.ErrorContains(t, err, want)
@@ -232,7 +232,7 @@ func TestWhatCannotBeReadHidesNoWrongValues(t *testing.T) {
 	_, err = read([]string{"--config", newFiles(t).write("causeway.yaml", "rout: {}\nlog: {level: loud}\n")})
 	require.ErrorContains(t, err, "rout: unknown key")
 	require.ErrorContains(t, err, "log.level")
-	require.NotContains(t, err.Error(), "bootstrap", "the misspelt key may name it")
+	require.NotContains(t, err.Error(), "bootstrap", "the missing key may be under the misspelled key")
 }
 
 func TestOldOptionsCanSecureZooKeeper(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// file is one of the properties files that options name.
+// file is a properties file that an option names.
 type file struct {
 	*legacyflags.Values
 
@@ -22,7 +22,8 @@ type file struct {
 	all  map[string]string
 }
 
-// open reads the file that an option names, with the keys that are the worker's own; the others are a Kafka client's.
+// open reads the file that an option names. own lists the keys that the worker interprets. All other keys are Kafka
+// client properties.
 func open(v *legacyflags.Values, option string, own []legacyflags.Option) (*file, error) {
 	path := v.String(option)
 	all, err := cluster.LoadProperties(path)
@@ -37,19 +38,19 @@ func open(v *legacyflags.Values, option string, own []legacyflags.Option) (*file
 	return &file{Values: keys, path: path, all: all}, nil
 }
 
-// key is an option of a file only.
-func key(name, otherwise string) legacyflags.Option {
-	return legacyflags.Option{Name: name, Key: name, Default: otherwise}
+// key declares a property that can be set only in a file.
+func key(name, fallback string) legacyflags.Option {
+	return legacyflags.Option{Name: name, Key: name, Default: fallback}
 }
 
-// warnings passes on what was noted while values were read.
+// warnings forwards the warnings from reading this file, prefixed with its path.
 func (f *file) warnings(to *legacyflags.Values) {
 	for _, w := range f.Warnings() {
 		to.Warn("%s: %s", f.path, strings.TrimPrefix(w, "-"))
 	}
 }
 
-// cluster is the Kafka cluster that the file describes.
+// cluster returns the configuration of the Kafka cluster that the file describes.
 func (f *file) cluster(name string, own []legacyflags.Option) (cluster.Config, error) {
 	foreign := maps.Clone(f.all)
 	for _, o := range own {
@@ -69,7 +70,7 @@ func prefix(err error, path string) error {
 	return fmt.Errorf("%s: %w", path, err)
 }
 
-// readHelix reads where the cluster of workers is, and the worker's name in it.
+// readHelix reads the address and name of the Helix cluster, and the worker's instance ID.
 func (s *settings) readHelix(v *legacyflags.Values) error {
 	f, err := open(v, "helix_config", []legacyflags.Option{
 		key("zkServer", ""), key("instanceId", "uReplicator-"+strconv.FormatInt(time.Now().UnixMilli(), 10)), key("helixClusterName", "testMirrorMaker"),
@@ -82,12 +83,12 @@ func (s *settings) readHelix(v *legacyflags.Values) error {
 	s.id = f.String("instanceId")
 	s.Worker.ID = s.id
 	if s.Coordination.ZooKeeper == "" {
-		return fmt.Errorf("%s: zkServer is required", f.path) //nolint:err113 // for people
+		return fmt.Errorf("%s: zkServer is required", f.path) //nolint:err113 // only printed, never compared
 	}
 	return nil
 }
 
-// consumerKeys are those of the consumer's file that uReplicator's worker reads itself, or whose meaning is the worker's here.
+// consumerKeys returns the consumer properties that configure the worker and not the Kafka connection.
 func consumerKeys() []legacyflags.Option {
 	return []legacyflags.Option{
 		key("zookeeper.connect", ""), key("commit.zookeeper.connect", ""), key("group.id", "ureplicator"), key("auto.offset.reset", "latest"),
@@ -97,7 +98,7 @@ func consumerKeys() []legacyflags.Option {
 	}
 }
 
-// readConsumer reads the source, and where positions are kept.
+// readConsumer reads the settings of the source cluster and the checkpoint store.
 func (s *settings) readConsumer(v *legacyflags.Values) error {
 	own := consumerKeys()
 	f, err := open(v, "consumer_config", own)
@@ -111,27 +112,28 @@ func (s *settings) readConsumer(v *legacyflags.Values) error {
 		s.Offsets.ZooKeeper = f.String("zookeeper.connect")
 	}
 	s.Offsets.ZooKeeper = strings.TrimSuffix(s.Offsets.ZooKeeper, "/")
-	faults := []error{err}
+	errs := []error{err}
 	if s.Offsets.ZooKeeper == "" {
-		faults = append(faults, fmt.Errorf("%s: commit.zookeeper.connect or zookeeper.connect is required: positions are kept there", f.path))
+		errs = append(errs, fmt.Errorf("%s: commit.zookeeper.connect or zookeeper.connect is required, because checkpoints are stored in ZooKeeper", f.path))
 	}
 	s.Worker.Fetchers = max(1, f.Int("num.consumer.fetchers"))
 	s.Route.Limits.RecordsPerSecond = max(0, f.Float("consumer.num.of.messages.rate"))
-	s.rateable = s.Route.Limits.RecordsPerSecond > 0 // as it always was: without a limiter there is nothing to set
+	s.rateAdjustable = s.Route.Limits.RecordsPerSecond > 0 // as in uReplicator, the rate can be changed only if a limit is configured
 	switch s.Route.Start = f.String("auto.offset.reset"); s.Route.Start {
 	case connector.StartEarliest, connector.StartLatest:
 	default:
-		faults = append(faults, fmt.Errorf("%s: auto.offset.reset %q: must be earliest or latest", f.path, s.Route.Start))
+		errs = append(errs, fmt.Errorf("%s: auto.offset.reset %q: must be earliest or latest", f.path, s.Route.Start))
 	}
 	switch s.Route.Isolation = f.String("isolation.level"); s.Route.Isolation {
 	case connector.ReadCommitted, connector.ReadUncommitted:
 	default:
-		faults = append(faults, fmt.Errorf("%s: isolation.level %q: must be read_committed or read_uncommitted", f.path, s.Route.Isolation))
+		errs = append(errs, fmt.Errorf("%s: isolation.level %q: must be read_committed or read_uncommitted", f.path, s.Route.Isolation))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// producerKeys are those of the producer's file that uReplicator's worker reads itself, or that an idempotent producer decides.
+// producerKeys returns the producer properties that configure the worker, and those that idempotent production
+// overrides.
 func producerKeys() []legacyflags.Option {
 	return []legacyflags.Option{
 		key("num.of.producers", "2"), key("producer.type", "async"), key("offset.commit.interval.ms", "60000"), key("zookeeper.connect", ""),
@@ -140,7 +142,7 @@ func producerKeys() []legacyflags.Option {
 	}
 }
 
-// readProducer reads the target, and how often positions are stored.
+// readProducer reads the settings of the target cluster and the commit interval.
 func (s *settings) readProducer(v *legacyflags.Values) error {
 	own := producerKeys()
 	f, err := open(v, "producer_config", own)
@@ -152,10 +154,10 @@ func (s *settings) readProducer(v *legacyflags.Values) error {
 	s.Worker.Streams = max(1, f.Int("num.of.producers"))
 	s.Worker.CommitInterval = conf.Duration(max(millis(f.Int("offset.commit.interval.ms")), 10*time.Millisecond))
 	if acks := f.String("acks"); acks != "all" && acks != "-1" {
-		v.Warn("%s: acks %q: records count as copied when all replicas in sync have them, whatever is set", f.path, acks)
+		v.Warn("%s: acks %q is ignored: Causeway always produces with acks=all", f.path, acks)
 	}
 	if f.String("producer.type") == "sync" {
-		v.Warn("%s: producer.type sync: order is kept without it, and requests are pipelined", f.path)
+		v.Warn("%s: producer.type sync is ignored: requests are pipelined, and the order of records is still preserved", f.path)
 	}
 	return err
 }

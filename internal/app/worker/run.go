@@ -43,13 +43,13 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		defer queue.Serve()(program.LastWords)
 		log := s.Logger("causeway", queue.To(stderr))
 		for _, warning := range s.warnings {
-			log.Warn("an option is not what it seems", "warning", warning)
+			log.Warn("legacy option ignored or overridden", "warning", warning)
 		}
 		p, w, err := setUp(ctx, &s, log)
 		if err != nil {
 			return err
 		}
-		log.Info("worker starts", "api", p.Address(), "cluster", s.Coordination.Cluster, "id", s.id, "version", program.Version())
+		log.Info("starting worker", "api", p.Address(), "cluster", s.Coordination.Cluster, "id", s.id, "version", program.Version())
 		return p.Run(ctx, w.Run)
 	})
 }
@@ -63,7 +63,7 @@ func setUp(ctx context.Context, s *settings, log hclog.Logger) (*process.Process
 	p := process.New(process.Config{Role: "worker", ID: s.id, Route: s.RouteName(), Server: s.Server, Hostname: s.hostname}, log)
 	p.ReloadOnSIGHUP(&s.File, s.reload)
 	p.Go(func(ctx context.Context) { zkconn.Audit(ctx, log.Named("zookeeper"), trees.InUse()...) })
-	if !s.mute {
+	if !s.noHTTP {
 		err = p.Listen(ctx)
 	}
 	var w *Worker
@@ -112,10 +112,10 @@ func assemble(p *process.Process, s *settings, store Store, security zkconn.Secu
 		return nil, err
 	}
 	if s.graphite.Address != "" {
-		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newFigures(w, time.Now()).read).Run)
+		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newGraphiteMetrics(w, time.Now()).read).Run)
 	}
 	rateLimiter := ureplicator.NewRateLimiter(func(recordsPerSecond float64) error { // uReplicator's REST API of a worker
-		if !s.rateable {
+		if !s.rateAdjustable {
 			return errNoLimiter
 		}
 		w.engine.SetRecordRate(recordsPerSecond)

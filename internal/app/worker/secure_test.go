@@ -20,7 +20,7 @@ import (
 func TestAWorkerServesOverTLSAndSaysSo(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
-	s := alone(t)
+	s := unreachableSettings(t)
 	cert, key := ca.Files(t, "w1")
 	s.Server.TLS = config.ServerTLS{CertFile: cert, KeyFile: key}
 	s.Server.Auth.TokenFile = filepath.Join(t.TempDir(), "token")

@@ -9,37 +9,38 @@ import (
 	"github.com/causeway-mirror/causeway/internal/graphite"
 )
 
-// settings are everything that the worker was told, by the native file or by the old options, in the form of the file.
+// settings are the worker's configuration, from the configuration file or from uReplicator's options. Options are
+// converted to the structure of the file.
 type settings struct {
 	config.File
 
 	id       string
-	mute     bool            // no HTTP is served
-	hostname string          // under which others reach this process; empty: the machine's
-	rateable bool            // PUT /ratelimiter may change route.limits.records_per_second
+	noHTTP     bool            // no HTTP is served
+	hostname string          // advertised to other processes; if empty, the machine's host name is used
+	rateAdjustable bool            // PUT /ratelimiter may change route.limits.records_per_second
 	graphite graphite.Config // without an address nothing is reported
 	warnings []string
 	reload   process.Loader // nil with uReplicator's options
 }
 
-// read understands a command line: the native file, or the old options.
+// read parses the command line, which has either a configuration file or uReplicator's options.
 func read(args []string) (settings, error) {
 	if path := legacyflags.ConfigFile(args); path != "" {
-		return fromNative(path)
+		return fromFile(path)
 	}
 	return fromOptions(args)
 }
 
-// fromNative reads the native file; all faults at once.
-func fromNative(path string) (settings, error) {
+// fromFile reads the configuration file. It reports all errors at once.
+func fromFile(path string) (settings, error) {
 	s := settings{File: config.Default()}
 	fileErr := s.Load(path)
-	judged := errors.Join(s.ValidateRoute(), s.ValidateWorker(), s.ValidateCoordination(),
+	validationErr := errors.Join(s.ValidateRoute(), s.ValidateWorker(), s.ValidateCoordination(),
 		s.ValidateOffsets(config.StoreZooKeeper, config.StoreFile), s.ValidateServer(), s.ValidateLog())
-	s.id, s.rateable = s.WorkerID("worker"), true
+	s.id, s.rateAdjustable = s.WorkerID("worker"), true
 	s.reload = func() (*config.File, error) {
-		next, err := fromNative(path)
+		next, err := fromFile(path)
 		return &next.File, err
 	}
-	return s, config.Judged(path, fileErr, judged)
+	return s, config.Judged(path, fileErr, validationErr)
 }

@@ -75,7 +75,7 @@ func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
 	}
 	for _, c := range []cluster.Config{f.Route.Source, f.Route.Target} {
 		if len(c.Ignored) > 0 {
-			p.Log.Warn("properties that have no bearing here are ignored", "cluster", c.Name, "keys", strings.Join(c.Ignored, ","))
+			p.Log.Warn("ignoring Kafka client properties that do not apply to Causeway", "cluster", c.Name, "keys", strings.Join(c.Ignored, ","))
 		}
 	}
 	p.OnReload(e.Reconfigure)
@@ -135,7 +135,7 @@ func (w *Worker) participate(ctx context.Context, member func(context.Context) e
 	select {
 	case <-left:
 	case <-timeout:
-		return fmt.Errorf("%w: partitions did not leave within %s", program.ErrFault, w.stopLimit)
+		return fmt.Errorf("%w: the worker did not release its partitions within %s", program.ErrFault, w.stopLimit)
 	}
 	stopMirroring()
 	select {
@@ -151,8 +151,8 @@ func (w *Worker) mirrorError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled):
 		return nil
-	case errors.Is(err, offsets.ErrUnavailable): // the next owner finds the position on the target
-		w.log.Warn("the last positions could not be stored", "err", err)
+	case errors.Is(err, offsets.ErrUnavailable):
+		w.log.Warn("failed to store the final checkpoints; the next owner will recover the progress from the target", "error", err)
 		return nil
 	}
 	return fmt.Errorf("%w: mirror stopped: %w", program.ErrFault, err)
@@ -169,15 +169,15 @@ func (w *Worker) Snapshot() api.Snapshot {
 	case w.draining.Load():
 		s.State, s.Reason = api.StateDraining, "shutting down"
 	case suspended:
-		s.State, s.Reason = api.StateSuspended, "zookeeper is silent, and partitions may be given to another worker"
+		s.State, s.Reason = api.StateSuspended, "ZooKeeper is not responding, so the partitions may be reassigned to another worker"
 		if membership.Reason != "" {
 			s.Reason += ": " + membership.Reason
 		}
 	case membership.Session == "":
 		s.State, s.Reason = api.StateStarting, membership.Reason
 	case s.State == api.StateMirroring && isRemote:
-		if err := remote.Trouble(); err != nil { // partitions wait for the store without a reason of their own
-			s.State, s.Reason = api.StateDegraded, "positions: "+err.Error()
+		if err := remote.Trouble(); err != nil { // partitions that wait for the store do not report a reason themselves
+			s.State, s.Reason = api.StateDegraded, "checkpoint store: "+err.Error()
 		}
 	}
 	return s

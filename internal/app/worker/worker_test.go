@@ -20,10 +20,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 )
 
-// alone are the settings of a worker that reaches nobody.
-func alone(t *testing.T) settings {
+// unreachableSettings returns the settings of a worker that can reach neither Kafka nor ZooKeeper.
+func unreachableSettings(t *testing.T) settings {
 	t.Helper()
-	s := settings{File: config.Default(), id: "w1", rateable: true}
+	s := settings{File: config.Default(), id: "w1", rateAdjustable: true}
 	s.Route.Source.Bootstrap, s.Route.Target.Bootstrap = []string{"127.0.0.1:1"}, []string{"127.0.0.1:2"}
 	s.Route.Topics.Rename = "{topic}"
 	s.Offsets.Store, s.Offsets.Dir = config.StoreFile, t.TempDir()
@@ -33,7 +33,7 @@ func alone(t *testing.T) settings {
 
 func TestWorkerThatReachesNobodyLivesAndEnds(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := unreachableSettings(t)
 	p, v, err := setUp(t.Context(), &s, hclog.NewNullLogger())
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -68,7 +68,7 @@ func TestWorkerThatReachesNobodyLivesAndEnds(t *testing.T) {
 	require.Equal(t, api.StateDraining, v.Snapshot().State)
 }
 
-// Each of the two had the whole of it.
+// Regression test: releasing the partitions and stopping the data path could each take the whole shutdown timeout.
 func TestPartitionsAndMirrorEndWithinOneShutdownTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -95,7 +95,7 @@ func TestWhatCannotBeHadIsToldAtOnce(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
-	s := alone(t)
+	s := unreachableSettings(t)
 	s.Server.Listen, s.Offsets.Dir = l.Addr().String(), "/dev/null/x"
 	s.Route.Topics.MappingFile = "/dev/null/y"
 	_, _, err = setUp(t.Context(), &s, hclog.NewNullLogger())
@@ -106,14 +106,14 @@ func TestWhatCannotBeHadIsToldAtOnce(t *testing.T) {
 
 func TestFiguresHaveTheirOldNames(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
-	s.mute = true
+	s := unreachableSettings(t)
+	s.noHTTP = true
 	p, v, err := setUp(t.Context(), &s, hclog.NewNullLogger())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, p.Close()) }()
 	require.Empty(t, p.Address())
 	var names []string
-	for _, f := range newFigures(v, time.Now()).read() {
+	for _, f := range newGraphiteMetrics(v, time.Now()).read() {
 		names = append(names, f.Name)
 	}
 	for _, name := range []string{
@@ -136,7 +136,7 @@ func TestFailedDataPathIsAFaultOfTheProcess(t *testing.T) {
 
 func TestIgnoredPropertiesAreLoggedOnce(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := unreachableSettings(t)
 	s.Route.Source.Ignored = []string{"acks", "group.id"}
 	var text bytes.Buffer
 	p, _, err := setUp(t.Context(), &s, s.Logger("causeway", &text))

@@ -218,7 +218,7 @@ func commands(t *testing.T, b Backend) {
 	require.ErrorIs(t, queue.Note(ctx, &replaced, from), control.ErrConflict)
 
 	reset := awaitPending(t, queue, "reset to 6")
-	require.Nil(t, reset.From, "the note of the replaced command was kept")
+	require.Nil(t, reset.From, "the From of the replaced command was not cleared")
 	require.NoError(t, queue.Note(ctx, &reset, from))
 	require.Equal(t, &from, awaitPending(t, queue, "reset to 6").From)
 	require.NoError(t, queue.Complete(ctx, reset, ""))

@@ -20,22 +20,23 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// Names of uReplicator in a cluster's tree.
+// Names that uReplicator uses in a cluster's ZooKeeper tree, and timing constants.
 const (
 	drainTag         = "blacklisted"
-	excludedFolder   = "BLACKLISTED_TOPICS"
+	excludedNode   = "BLACKLISTED_TOPICS"
 	keyBalancing     = "AutoBalancing"
 	balancingOn      = "enable"
 	balancingOff     = "disable"
-	refreshInterval  = 50 * time.Millisecond // least time between two states
-	ownWriteHoldTime = 5 * time.Second       // within it a watch has told of every write
+	refreshInterval  = 50 * time.Millisecond // minimum time between two snapshots
+	ownWriteHoldTime = 5 * time.Second       // time within which watches are expected to report a write
 	replicas         = 1
 )
 
 // keyOrigin is the simple field of an ideal state that holds coordination.Topic.Origin.
 const keyOrigin = "CAUSEWAY_ORIGIN"
 
-// cluster is a coordination.Cluster in a term of Helix. It answers from memory: what watches tell, and what it wrote itself until they tell it too.
+// cluster implements coordination.Cluster for one Helix term. It serves reads from memory. The data comes from
+// ZooKeeper watches, overlaid with this term's own writes until the watches report them.
 type cluster struct {
 	term    *helix.Term
 	cluster helix.Cluster
@@ -45,32 +46,33 @@ type cluster struct {
 	mu       sync.Mutex
 	state    *coordination.State
 	changed  chan struct{}
-	wrote    map[string]ownWrite // topics whose last write may not have come back by watch
-	tagged   map[string]ownTag   // the same of workers' tags
+	wrote    map[string]ownWrite // topics whose last write the watches may not have reported yet
+	tagged   map[string]ownTag   // the same for the drain tags of workers
 	seen     map[string]seenTopic
 	balance  bool
 	excluded map[string]bool
 	pins     map[route.Partition]string
-	settings map[string]control.Topic // by topic, of those that have any
-	torn     map[string]int32         // topics whose ideal state can't be read any more, with the last version that could
-	odd      map[string]bool          // what was told of ideal states, once
+	settings map[string]control.Topic // by topic; omits topics without settings
+	unreadable     map[string]int32         // topics whose ideal state has become unreadable, with the last readable version
+	warned      map[string]bool          // problems with ideal states that have already been logged
 }
 
-// ownWrite is what this term wrote last, or read when a write of its own was refused.
+// ownWrite is the record that this term last wrote, or that it read after a rejected write.
 type ownWrite struct {
 	topic  coordination.Topic
-	record *helix.Record // nil when it is gone
+	record *helix.Record // nil if the topic was deleted
 	gone   bool
 	at     time.Time
 }
 
-// ownTag is whether this term told a worker to drain. A worker's tag has no version by which to tell whether what a watch says is newer.
+// ownTag is this term's latest change to a worker's drain tag. A tag has no version that shows whether the data from a
+// watch is newer, so the change is overlaid for the whole ownWriteHoldTime.
 type ownTag struct {
 	draining bool
 	at       time.Time
 }
 
-// seenTopic is a record that was read once.
+// seenTopic caches a parsed ideal state.
 type seenTopic struct {
 	record  *helix.Record
 	version int32
@@ -81,11 +83,11 @@ func newCluster(t *helix.Term, name helix.Cluster, log hclog.Logger) *cluster {
 	return &cluster{
 		term: t, cluster: name, log: log, woken: make(chan struct{}, 1), changed: make(chan struct{}), state: &coordination.State{},
 		wrote: map[string]ownWrite{}, tagged: map[string]ownTag{}, seen: map[string]seenTopic{}, balance: true, excluded: map[string]bool{},
-		pins: map[route.Partition]string{}, settings: map[string]control.Topic{}, torn: map[string]int32{}, odd: map[string]bool{},
+		pins: map[route.Partition]string{}, settings: map[string]control.Topic{}, unreadable: map[string]int32{}, warned: map[string]bool{},
 	}
 }
 
-// prepare reads what the term itself does not follow.
+// prepare reads the state that helix.Term does not watch, and publishes the first snapshot.
 func (c *cluster) prepare(ctx context.Context) error {
 	if err := errors.Join(c.readBalancing(ctx), c.readExcluded(ctx), c.readPins(ctx), c.readSettings(ctx)); err != nil {
 		return err
@@ -101,10 +103,10 @@ func (c *cluster) follow(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-c.term.Changed():
-		case <-c.holdEnds(): // what others have changed meanwhile is seen then, though nothing may happen any more
+		case <-c.holdExpiry(): // an overlay has expired, which may reveal another writer's change without a new watch event
 		case <-c.woken:
 			if err := errors.Join(c.readBalancing(ctx), c.readExcluded(ctx)); err != nil && ctx.Err() == nil {
-				c.log.Warn("settings of the cluster can't be read", "error", err)
+				c.log.Warn("failed to read the cluster settings from ZooKeeper", "error", err)
 			}
 		}
 		c.refresh()
@@ -117,8 +119,8 @@ func (c *cluster) follow(ctx context.Context) {
 	}
 }
 
-// holdEnds is when an own tag is laid over what watches tell no longer; nil while none is.
-func (c *cluster) holdEnds() <-chan time.Time {
+// holdExpiry returns a channel that fires when the first tag overlay expires, or nil if there is no overlay.
+func (c *cluster) holdExpiry() <-chan time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.tagged) == 0 {
@@ -131,7 +133,7 @@ func (c *cluster) holdEnds() <-chan time.Time {
 	return time.After(left)
 }
 
-// wake is the Notify of what is read here.
+// wake is the watch callback for the znodes that cluster reads itself.
 func (c *cluster) wake(helix.Event) {
 	select {
 	case c.woken <- struct{}{}:
@@ -143,7 +145,7 @@ func (c *cluster) configPath() string {
 	return c.cluster.Root() + "/CONFIGS/CLUSTER/" + string(c.cluster)
 }
 
-func (c *cluster) excludedPath() string { return c.cluster.Root() + "/" + excludedFolder }
+func (c *cluster) excludedPath() string { return c.cluster.Root() + "/" + excludedNode }
 
 func (c *cluster) readBalancing(ctx context.Context) error {
 	record, _, err := c.term.Session().GetRecord(ctx, c.configPath(), c.wake)
@@ -151,8 +153,8 @@ func (c *cluster) readBalancing(ctx context.Context) error {
 		return c.watchForCreation(ctx, c.configPath())
 	}
 	if errors.Is(err, helix.ErrMalformed) || errors.Is(err, helix.ErrEmpty) {
-		c.log.Warn("settings of the cluster are malformed and skipped", "path", c.configPath(), "err", err)
-		return nil // as they were, or as they are by default
+		c.log.Warn("ignoring malformed cluster settings", "path", c.configPath(), "error", err)
+		return nil // keep the previous or default settings
 	}
 	if err != nil {
 		return fmt.Errorf("read the cluster's settings: %w", err)
@@ -163,10 +165,10 @@ func (c *cluster) readBalancing(ctx context.Context) error {
 	return nil
 }
 
-// watchForCreation has a znode that was not found read again once it is there: a read that fails leaves no watch.
+// watchForCreation sets a watch for the creation of a znode. ZooKeeper does not set a watch when a read finds no znode.
 func (c *cluster) watchForCreation(ctx context.Context, path string) error {
 	found, _, err := c.term.Session().Exists(ctx, path, c.wake)
-	if found { // it came in between
+	if found { // it was created after the failed read
 		c.wake(helix.Event{})
 	}
 	return err
@@ -191,7 +193,7 @@ func (c *cluster) readExcluded(ctx context.Context) error {
 
 // readPins reads the pins. An unreadable record is logged and skipped.
 func (c *cluster) readPins(ctx context.Context) error {
-	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyFolder, pinsFolder), 2, c.log)
+	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyNode, pinsNode), 2, c.log)
 	if err := tree.Refresh(ctx); err != nil {
 		return fmt.Errorf("read the pins: %w", err)
 	}
@@ -246,12 +248,12 @@ func (c *cluster) refresh() {
 		}
 		s.Views[r.Name] = c.viewLocked(r)
 	}
-	maps.DeleteFunc(c.torn, func(name string, _ int32) bool { return !s.Torn[name] })
+	maps.DeleteFunc(c.unreadable, func(name string, _ int32) bool { return !s.Torn[name] })
 	c.seen = seen
 	now := time.Now()
 	for name, own := range c.wrote {
-		there, ok := s.Topics[name]
-		if own.gone != ok && (own.gone || there.Version >= own.topic.Version) || now.Sub(own.at) > ownWriteHoldTime {
+		current, ok := s.Topics[name]
+		if own.gone != ok && (own.gone || current.Version >= own.topic.Version) || now.Sub(own.at) > ownWriteHoldTime {
 			delete(c.wrote, name)
 		}
 	}
@@ -272,7 +274,7 @@ func (c *cluster) publish(change func()) {
 func (c *cluster) publishLocked(s *coordination.State) {
 	s.Balancing, s.Excluded, s.Pins, s.Settings = c.balance, c.excluded, c.pins, c.settings
 	if len(c.wrote) > 0 {
-		s.Topics = maps.Clone(s.Topics) // readers may have them from an earlier state
+		s.Topics = maps.Clone(s.Topics) // readers of an earlier state may share the map
 	}
 	for name, own := range c.wrote {
 		if own.gone {
@@ -295,35 +297,36 @@ func (c *cluster) publishLocked(s *coordination.State) {
 	c.changed = make(chan struct{})
 }
 
-// classifyLocked puts a resource into the state: a topic, one that is torn, or nothing of ours.
+// classifyLocked adds a Helix resource to the state as a topic or as an unreadable topic. It ignores resources that are
+// not mirrored topics.
 func (c *cluster) classifyLocked(s *coordination.State, seen map[string]seenTopic, r helix.Resource) {
-	last, torn := c.torn[r.Name]
+	last, unreadable := c.unreadable[r.Name]
 	switch {
-	case torn && last == r.Ideal.Version, r.Ideal.Blank():
-		c.tearLocked(s, r.Name)
+	case unreadable && last == r.Ideal.Version, r.Ideal.Blank():
+		c.markUnreadableLocked(s, r.Name)
 	case r.Ideal.Usable():
 		seen[r.Name] = c.readLocked(r)
 		s.Topics[r.Name] = seen[r.Name].topic
-		delete(c.odd, r.Name)
+		delete(c.warned, r.Name)
 	}
 }
 
-// tearLocked notes in a state that a topic's ideal state can't be read, and says so once.
-func (c *cluster) tearLocked(s *coordination.State, topic string) {
+// markUnreadableLocked marks a topic's ideal state as unreadable, and logs a warning once.
+func (c *cluster) markUnreadableLocked(s *coordination.State, topic string) {
 	s.Torn[topic] = true
-	if c.newLocked(topic) {
-		c.log.Warn("an ideal state can't be read: nothing is done for its topic until it is repaired or the topic is removed", "topic", topic)
+	if c.firstWarningLocked(topic) {
+		c.log.Warn("cannot read the ideal state of a topic; the topic is not managed until the record is repaired or the topic is removed", "topic", topic)
 	}
 }
 
-// newLocked says whether something was not told yet.
-func (c *cluster) newLocked(key string) bool {
-	told := c.odd[key]
-	c.odd[key] = true
-	return !told
+// firstWarningLocked reports whether this is the first warning for key.
+func (c *cluster) firstWarningLocked(key string) bool {
+	logged := c.warned[key]
+	c.warned[key] = true
+	return !logged
 }
 
-// readLocked gives a resource as a topic, from the last time if its record is the same.
+// readLocked converts a resource to a topic. It reuses the cached result if the record has not changed.
 func (c *cluster) readLocked(r helix.Resource) seenTopic {
 	if was, ok := c.seen[r.Name]; ok && was.record == r.Ideal.Record && was.version == r.Ideal.Version {
 		return was
@@ -331,19 +334,19 @@ func (c *cluster) readLocked(r helix.Resource) seenTopic {
 	return seenTopic{record: r.Ideal.Record, version: r.Ideal.Version, topic: c.topicLocked(r.Name, r.Ideal)}
 }
 
-// topicLocked reads an ideal state.
+// topicLocked parses an ideal state.
 func (c *cluster) topicLocked(resource string, ideal *helix.IdealState) coordination.Topic {
 	topic := coordination.Topic{Name: resource, Origin: ideal.Record.Simple[keyOrigin], Version: ideal.Version, Assigned: coordination.Assignment{}}
 	if n := ideal.Partitions(); n <= coordination.MaxPartitions {
 		topic.Partitions = int32(n)
-	} else if c.newLocked(resource + "/") {
-		c.log.Warn("no topic has so many partitions: those that are assigned count", "topic", resource, "partitions", n)
+	} else if c.firstWarningLocked(resource + "/") {
+		c.log.Warn("ideal state has an implausible partition count; using only the assigned partitions", "topic", resource, "partitions", n)
 	}
 	for name, workers := range ideal.Record.Map {
 		p, ok := parsePartition(name)
 		if !ok {
-			if c.newLocked(resource + "/" + name) {
-				c.log.Warn("partition name is no number and is skipped", "resource", resource, "partition", name)
+			if c.firstWarningLocked(resource + "/" + name) {
+				c.log.Warn("skipping a partition whose name is not a valid number", "resource", resource, "partition", name)
 			}
 			continue
 		}
@@ -357,7 +360,7 @@ func (c *cluster) topicLocked(resource string, ideal *helix.IdealState) coordina
 			}
 			topic.First[p] = order[0]
 		}
-		topic.Partitions = max(topic.Partitions, p+1) // a record that says less of itself than it holds
+		topic.Partitions = max(topic.Partitions, p+1) // the record may assign more partitions than it declares
 	}
 	return topic
 }
@@ -375,8 +378,8 @@ func (*cluster) viewLocked(r helix.Resource) coordination.Assignment {
 	return view
 }
 
-// own notes what was written, so that the next change builds on it.
-func (c *cluster) own(writes ...ownWrite) {
+// recordWrites overlays successful writes on the state, so that the next change is based on them.
+func (c *cluster) recordWrites(writes ...ownWrite) {
 	c.publish(func() {
 		for _, w := range writes {
 			w.at = time.Now()
@@ -385,7 +388,7 @@ func (c *cluster) own(writes ...ownWrite) {
 	})
 }
 
-// idealState is a topic's new record; what an old one holds beside is kept.
+// idealState builds the new record of a topic. It preserves the other fields of the previous record.
 func (c *cluster) idealState(t coordination.Topic) *helix.IdealState {
 	ideal := helix.NewIdealState(t.Name, int(t.Partitions), replicas)
 	c.mu.Lock()
@@ -410,8 +413,9 @@ func (c *cluster) idealState(t coordination.Topic) *helix.IdealState {
 	return ideal
 }
 
-// setOrder writes which of two workers is the owner, as a preference list, and that two may be ONLINE. The record of a topic that never had standbys stays
-// as it is.
+// setOrder stores the owner of each partition with a hot standby as the first entry of a Helix preference list, and
+// sets REPLICAS so that both workers may be ONLINE. It does not change the record of a topic that has no standbys and
+// no preference lists.
 func setOrder(r *helix.Record, t coordination.Topic) {
 	if len(r.List) == 0 && len(t.First) == 0 {
 		return
@@ -437,7 +441,7 @@ func setOrder(r *helix.Record, t coordination.Topic) {
 	r.Simple["REPLICAS"] = strconv.Itoa(most)
 }
 
-// recordLocked is the record that a topic was made from, if it is still known.
+// recordLocked returns the record that a topic was parsed from, or nil if it is no longer cached.
 func (c *cluster) recordLocked(t coordination.Topic) *helix.Record {
 	if own, ok := c.wrote[t.Name]; ok && own.record != nil && own.topic.Version == t.Version {
 		return own.record
@@ -471,32 +475,33 @@ func (c *cluster) Write(ctx context.Context, topics []coordination.Topic) error 
 	})
 }
 
-// reread looks at what another writer left in place of what was refused, so that the next try builds on it even if the watch is late.
-func (c *cluster) reread(ctx context.Context, refused *helix.IdealState) {
-	topic := refused.Resource()
+// reread reads the current record after a rejected write, so that the retry is based on the other writer's change even
+// if the watch is late.
+func (c *cluster) reread(ctx context.Context, rejected *helix.IdealState) {
+	topic := rejected.Resource()
 	ideal, err := c.term.Admin().IdealState(ctx, topic)
 	switch {
 	case errors.Is(err, helix.ErrMalformed), errors.Is(err, helix.ErrEmpty):
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.torn[topic] = refused.Version
+		c.unreadable[topic] = rejected.Version
 		delete(c.wrote, topic)
 		next := *c.state
 		next.Topics, next.Torn = maps.Clone(next.Topics), maps.Clone(next.Torn)
 		delete(next.Topics, topic)
-		c.tearLocked(&next, topic)
+		c.markUnreadableLocked(&next, topic)
 		c.publishLocked(&next)
 	case errors.Is(err, helix.ErrNotFound), err == nil && !ideal.Usable():
-		c.own(ownWrite{topic: coordination.Topic{Name: topic}, gone: true})
+		c.recordWrites(ownWrite{topic: coordination.Topic{Name: topic}, gone: true})
 	case err == nil:
 		c.mu.Lock()
 		read := c.topicLocked(topic, ideal)
 		c.mu.Unlock()
-		c.own(ownWrite{topic: read, record: ideal.Record})
+		c.recordWrites(ownWrite{topic: read, record: ideal.Record})
 	}
 }
 
-// each writes many ideal states at once, and notes those that were written, also when others failed.
+// each writes ideal states concurrently. It records the successful writes even if other writes fail.
 func (c *cluster) each(ctx context.Context, topics []coordination.Topic, write func(context.Context, *helix.IdealState) error) error {
 	var mu sync.Mutex
 	written := make([]ownWrite, 0, len(topics))
@@ -513,7 +518,7 @@ func (c *cluster) each(ctx context.Context, topics []coordination.Topic, write f
 		return nil
 	})
 	if len(written) > 0 {
-		c.own(written...)
+		c.recordWrites(written...)
 	}
 	return err
 }
@@ -523,7 +528,7 @@ func (c *cluster) Drop(ctx context.Context, topic string) error {
 	if err := c.term.Admin().DropResource(ctx, topic); err != nil {
 		return translate(err)
 	}
-	c.own(ownWrite{topic: coordination.Topic{Name: topic}, gone: true})
+	c.recordWrites(ownWrite{topic: coordination.Topic{Name: topic}, gone: true})
 	return c.forget(ctx, topic)
 }
 
@@ -541,7 +546,7 @@ func (c *cluster) Drain(ctx context.Context, worker string, on bool) error {
 		return translate(err)
 	}
 	c.publish(func() { c.tagged[worker] = ownTag{on, time.Now()} })
-	c.wake(helix.Event{}) // from now on there is something to hold
+	c.wake(helix.Event{}) // makes follow start the timer for the new overlay
 	return nil
 }
 
@@ -577,7 +582,7 @@ func (c *cluster) Exclude(ctx context.Context, topic string, on bool) error {
 
 // Pin implements coordination.Cluster.
 func (c *cluster) Pin(ctx context.Context, p route.Partition, worker string) error {
-	at := partitionKey(pinsFolder, p)
+	at := partitionKey(pinsNode, p)
 	var err error
 	if worker == "" {
 		err = c.term.Admin().RemoveProperty(ctx, at...)
@@ -607,8 +612,9 @@ func (c *cluster) Reset(ctx context.Context, worker, topic string, partitions ..
 	return translate(err)
 }
 
-// guarded makes one change that fails with ErrNotLeader once the term is over. A lost answer is asked for again: what is repeated must say by its
-// error that it was done.
+// guarded runs op in a transaction that fails with control.ErrNotLeader if the term has ended. It retries if the
+// response is lost. The first attempt may have succeeded, so the caller must treat an error such as helix.ErrExists as
+// success.
 func (c *cluster) guarded(ctx context.Context, op helix.Op) error {
 	guard := c.term.Guard()
 	for {
@@ -623,7 +629,7 @@ func (c *cluster) guarded(ctx context.Context, op helix.Op) error {
 	}
 }
 
-// translate gives errors of Helix the meaning that they have here.
+// translate maps Helix errors to the errors of package control.
 func translate(err error) error {
 	switch {
 	case err == nil:

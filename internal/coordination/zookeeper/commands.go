@@ -14,13 +14,13 @@ import (
 )
 
 // partitionKey is the path of a partition's record in the property store.
-func partitionKey(folder string, p route.Partition) []string {
-	return []string{propertyFolder, folder, p.Topic, partitionName(p.Partition)}
+func partitionKey(node string, p route.Partition) []string {
+	return []string{propertyNode, node, p.Topic, partitionName(p.Partition)}
 }
 
 // Command implements coordination.Cluster.
 func (c *cluster) Command(ctx context.Context, p route.Partition, command control.Command) error {
-	if err := c.term.Admin().RemoveProperty(ctx, partitionKey(rejectionsFolder, p)...); err != nil {
+	if err := c.term.Admin().RemoveProperty(ctx, partitionKey(rejectionsNode, p)...); err != nil {
 		return translate(err)
 	}
 	return translate(c.update(ctx, func(r *helix.Record) error {
@@ -28,7 +28,7 @@ func (c *cluster) Command(ctx context.Context, p route.Partition, command contro
 			command.Write(r.Simple)
 		}
 		return nil
-	}, partitionKey(commandsFolder, p)...))
+	}, partitionKey(commandsNode, p)...))
 }
 
 // AwaitCommand implements coordination.Cluster. A worker of an older release does not store rejections.
@@ -36,7 +36,7 @@ func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command c
 	session := c.term.Session()
 	for {
 		changed := make(chan struct{})
-		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsFolder, p)...), func(helix.Event) { close(changed) })
+		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsNode, p)...), func(helix.Event) { close(changed) })
 		if errors.Is(err, helix.ErrNotFound) {
 			break
 		}
@@ -49,7 +49,7 @@ func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command c
 			return "", ctx.Err()
 		}
 	}
-	record, _, err := session.GetRecord(ctx, c.cluster.Property(partitionKey(rejectionsFolder, p)...), nil)
+	record, _, err := session.GetRecord(ctx, c.cluster.Property(partitionKey(rejectionsNode, p)...), nil)
 	if errors.Is(err, helix.ErrNotFound) || err == nil && record.Simple[fieldRejected] != command.String() {
 		return "", nil
 	}
@@ -68,11 +68,11 @@ type commands struct {
 }
 
 func newCommands(m *Member, s *helix.Session) *commands {
-	return &commands{Subtree: helix.NewSubtree(s, m.cfg.Cluster.Property(propertyFolder, commandsFolder), 2, m.log), member: m, session: s}
+	return &commands{Subtree: helix.NewSubtree(s, m.cfg.Cluster.Property(propertyNode, commandsNode), 2, m.log), member: m, session: s}
 }
 
-func (c *commands) path(folder string, p route.Partition) string {
-	return c.member.cfg.Cluster.Property(partitionKey(folder, p)...)
+func (c *commands) path(node string, p route.Partition) string {
+	return c.member.cfg.Cluster.Property(partitionKey(node, p)...)
 }
 
 func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) {
@@ -85,7 +85,7 @@ func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) 
 		p, partitionErr := partitionOf(helix.Partition{Resource: topic, Name: name})
 		command, err := control.ReadCommand(v.Record.Simple)
 		if err = errors.Join(partitionErr, err); err != nil {
-			c.member.logUnreadable(commandsFolder+"/"+key, v.Version, err)
+			c.member.logUnreadable(commandsNode+"/"+key, v.Version, err)
 			continue
 		}
 		pending = append(pending, coordination.Command{Command: command, Partition: p, Version: v.Version})
@@ -94,7 +94,7 @@ func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) 
 }
 
 func (c *commands) Note(ctx context.Context, command *coordination.Command, from control.Epoch) error {
-	at := c.path(commandsFolder, command.Partition)
+	at := c.path(commandsNode, command.Partition)
 	record, _, err := c.session.GetRecord(ctx, at, nil) // keeps the fields that a newer release has added
 	if err != nil {
 		return translate(err)
@@ -113,7 +113,7 @@ func (c *commands) Note(ctx context.Context, command *coordination.Command, from
 
 func (c *commands) Complete(ctx context.Context, command coordination.Command, rejection string) error {
 	if rejection != "" { // before the removal, which is what AwaitCommand waits for
-		at := c.path(rejectionsFolder, command.Partition)
+		at := c.path(rejectionsNode, command.Partition)
 		err := c.session.Update(ctx, at, path.Base(at), func(r *helix.Record) error {
 			r.Simple[fieldRejected], r.Simple[fieldReason] = command.String(), rejection
 			return nil
@@ -122,5 +122,5 @@ func (c *commands) Complete(ctx context.Context, command coordination.Command, r
 			return fmt.Errorf("store the rejection: %w", err)
 		}
 	}
-	return translate(c.session.DeleteUnchanged(ctx, c.path(commandsFolder, command.Partition), command.Version))
+	return translate(c.session.DeleteUnchanged(ctx, c.path(commandsNode, command.Partition), command.Version))
 }

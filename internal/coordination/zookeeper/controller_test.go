@@ -21,10 +21,10 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// limit is how long anything may take that a test waits for.
+// limit is the timeout of every wait in these tests.
 const limit = 30 * time.Second
 
-// idle is a worker that does at once what it is told.
+// idle is a worker whose transitions succeed immediately.
 type idle struct{}
 
 func (idle) Transition(context.Context, helix.Transition) error { return nil }
@@ -32,19 +32,19 @@ func (idle) Reset(context.Context, []helix.Partition)           {}
 func (idle) Suspend()                                           {}
 func (idle) Resume()                                            {}
 
-// stand is a controller on a real ZooKeeper.
-type stand struct {
+// fixture is a controller on a real ZooKeeper.
+type fixture struct {
 	*controller.Controller
 
 	backend   *spy
 	zookeeper string
 	cluster   helix.Cluster
-	session   *helix.Session // to look, and to write as others do
+	session   *helix.Session // for inspecting the tree and for simulating other writers
 }
 
-func newStand(t *testing.T) *stand {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	r := &stand{zookeeper: kafkatest.SharedZooKeeper(t).Addr() + "/" + kafkatest.Name(t, "root"), cluster: "mirrors"}
+	r := &fixture{zookeeper: kafkatest.SharedZooKeeper(t).Addr() + "/" + kafkatest.Name(t, "root"), cluster: "mirrors"}
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	cfg := helix.DefaultConfig()
@@ -56,8 +56,8 @@ func newStand(t *testing.T) *stand {
 	return r
 }
 
-// start lets the controller lead until the test ends.
-func (r *stand) start(t *testing.T) *controller.Term {
+// start runs the controller until the test ends, and returns its term.
+func (r *fixture) start(t *testing.T) *controller.Term {
 	t.Helper()
 	cfg := helix.DefaultControllerConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Name = r.zookeeper, r.cluster, "c1"
@@ -74,7 +74,7 @@ func (r *stand) start(t *testing.T) *controller.Term {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- r.Run(ctx) }() // owned by the test: its cleanup waits for it
+	go func() { done <- r.Run(ctx) }() // the test's cleanup waits for it
 	t.Cleanup(func() {
 		cancel()
 		require.NoError(t, <-done)
@@ -87,22 +87,22 @@ func (r *stand) start(t *testing.T) *controller.Term {
 	return term
 }
 
-// join lets a worker take part until the test ends.
-func (r *stand) join(t *testing.T, name string) {
+// join runs a worker until the test ends.
+func (r *fixture) join(t *testing.T, name string) {
 	t.Helper()
 	cfg := helix.DefaultParticipantConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = r.zookeeper, r.cluster, name
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: idle{}, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- p.Run(ctx) }() // owned by the test: its cleanup waits for it
+	go func() { done <- p.Run(ctx) }() // the test's cleanup waits for it
 	t.Cleanup(func() {
 		cancel()
 		<-done
 	})
 }
 
-// online waits until so many partitions are.
+// online waits until the given number of partitions is online.
 func online(t *testing.T, term *controller.Term, partitions int) {
 	t.Helper()
 	require.Eventually(t, func() bool { return term.Validate().Online == partitions }, limit, 20*time.Millisecond, "%d partitions online", partitions)
@@ -110,7 +110,7 @@ func online(t *testing.T, term *controller.Term, partitions int) {
 
 func TestWhatUReplicatorLeftIsTakenOver(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	ctx := t.Context()
 	admin := helix.NewAdmin(r.session, r.cluster)
 	require.NoError(t, admin.CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "true", "AutoBalancing": "enable"}))
@@ -119,7 +119,7 @@ func TestWhatUReplicatorLeftIsTakenOver(t *testing.T) {
 	ideal.Assign("1", "w_1", helix.Offline) // blacklisted
 	require.NoError(t, admin.AddResource(ctx, ideal))
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/gone", nil))
-	for path, text := range map[string]string{ // what others may have left behind
+	for path, text := range map[string]string{ // znodes that other tools may have left
 		"/IDEALSTATES/cut":   `{"id":"cut","simpleF`,
 		"/IDEALSTATES/other": `{"id":"other","simpleFields":{"REBALANCE_MODE":"FULL_AUTO","STATE_MODEL_DEF_REF":"MasterSlave"},"mapFields":{},"listFields":{}}`,
 		"/IDEALSTATES/odd":   `{"id":"odd","simpleFields":{"REBALANCE_MODE":"CUSTOMIZED","STATE_MODEL_DEF_REF":"OnlineOffline","NUM_PARTITIONS":"x"},"mapFields":{"odd_0":{"w_1":"ONLINE"}},"listFields":{}}`,
@@ -138,11 +138,11 @@ func TestWhatUReplicatorLeftIsTakenOver(t *testing.T) {
 	online(t, term, 4)
 }
 
-// A configuration of the cluster that can't be read kept every controller from leading.
+// Regression test: unreadable cluster settings prevented every controller from becoming the leader.
 func TestTornSettingsKeepNobodyFromLeading(t *testing.T) {
 	for name, text := range map[string]string{"cut": `{"id":"mirrors","simpleF`, "empty": ""} {
 		t.Run(name, func(t *testing.T) {
-			r := newStand(t)
+			r := newFixture(t)
 			ctx := t.Context()
 			require.NoError(t, helix.NewAdmin(r.session, r.cluster).CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "true"}))
 			require.NoError(t, helix.NewAdmin(r.session, r.cluster).AddInstance(ctx, helix.Instance{Name: "w_1", Enabled: true}))
@@ -156,15 +156,15 @@ func TestTornSettingsKeepNobodyFromLeading(t *testing.T) {
 	}
 }
 
-// An ideal state that could not be read was written over, without its blacklist, or made each rebalance fail.
+// Regression test: an unreadable ideal state was overwritten and lost its blacklist, or it made every rebalance fail.
 func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	ctx := t.Context()
 	admin := helix.NewAdmin(r.session, r.cluster)
 	require.NoError(t, admin.CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "true"}))
-	const torn = `{"id":"before","simpleFields":{"NUM_PARTITIONS":"2"`
-	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/IDEALSTATES/before", []byte(torn)))
+	const unreadable = `{"id":"before","simpleFields":{"NUM_PARTITIONS":"2"`
+	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/IDEALSTATES/before", []byte(unreadable)))
 	term := r.start(t)
 	r.join(t, "w_1")
 	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
@@ -176,7 +176,7 @@ func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 	require.NoError(t, term.Add(ctx, "later", 1))
 	require.NoError(t, term.Add(ctx, "good", 1))
 	online(t, term, 2)
-	_, err := r.session.Set(ctx, r.cluster.Root()+"/IDEALSTATES/later", []byte(torn), helix.AnyVersion)
+	_, err := r.session.Set(ctx, r.cluster.Root()+"/IDEALSTATES/later", []byte(unreadable), helix.AnyVersion)
 	require.NoError(t, err)
 	r.join(t, "w_2")
 	require.Eventually(t, func() bool { return term.State().Workers["w_2"].Usable() }, limit, 10*time.Millisecond)
@@ -188,8 +188,8 @@ func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 	for _, name := range []string{"before", "later"} {
 		text, _, err := r.session.Get(ctx, r.cluster.Root()+"/IDEALSTATES/"+name, nil)
 		require.NoError(t, err)
-		require.Len(t, text, len(torn), name)
-		require.False(t, json.Valid(text), "%s was written over", name)
+		require.Len(t, text, len(unreadable), name)
+		require.False(t, json.Valid(text), "%s was overwritten", name)
 	}
 
 	repaired, err := helix.NewIdealState("later", 3, 1).Record.Encode()
@@ -204,9 +204,9 @@ func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 	require.NoError(t, term.Add(ctx, "before", 2))
 }
 
-// One typing error filled the leader's memory.
+// Regression test: a mistyped partition count exhausted the leader's memory.
 func TestAnIdealStateOfTwoBillionPartitionsIsBounded(t *testing.T) {
-	c := &cluster{odd: map[string]bool{}, log: hclog.NewNullLogger()}
+	c := &cluster{warned: map[string]bool{}, log: hclog.NewNullLogger()}
 	ideal := helix.NewIdealState("t", 2_000_000_000, 1)
 	ideal.Assign("2", "w1", helix.Online)
 	ideal.Assign("2000000000", "w1", helix.Online)
@@ -215,39 +215,39 @@ func TestAnIdealStateOfTwoBillionPartitionsIsBounded(t *testing.T) {
 	require.Len(t, topic.Assigned, 1)
 }
 
-// A record that was torn made every change of what it holds fail until it was repaired by hand.
+// Regression test: every update of a malformed record failed until the record was repaired manually.
 func TestWishesReplaceRecordsThatCannotBeRead(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	ctx := t.Context()
 	term := r.start(t)
 	r.join(t, "w_1")
 	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
 	require.NoError(t, term.Add(ctx, "orders", 1))
 	for _, path := range []string{"topics/orders", "commands/orders/0", "pins/orders/0"} {
-		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property(propertyFolder)+"/"+path, []byte(`{"id":"x"`)))
+		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property(propertyNode)+"/"+path, []byte(`{"id":"x"`)))
 	}
 	require.NoError(t, term.PauseTopic(ctx, "orders", true))
 	require.NoError(t, term.Retry(ctx, part("orders", 0)))
 	require.NoError(t, term.Move(ctx, part("orders", 0), "w_1"))
 	for _, path := range []string{"topics/orders", "commands/orders/0", "pins/orders/0"} {
-		_, _, err := r.session.GetRecord(ctx, r.cluster.Property(propertyFolder)+"/"+path, nil)
+		_, _, err := r.session.GetRecord(ctx, r.cluster.Property(propertyNode)+"/"+path, nil)
 		require.NoError(t, err, path)
 	}
 }
 
-// A controller that was deposed could exclude topics all the same.
+// Regression test: a former leader could still exclude topics.
 func TestADeposedControllerExcludesNothing(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	ctx := t.Context()
 	term := r.start(t)
 	require.NoError(t, term.Exclude(ctx, "before", true))
-	require.NoError(t, term.Exclude(ctx, "before", true), "repeating is no error")
-	at := r.cluster.Property(propertyFolder, "epoch")
+	require.NoError(t, term.Exclude(ctx, "before", true), "repeating the call is not an error")
+	at := r.cluster.Property(propertyNode, "epoch")
 	text, _, err := r.session.Get(ctx, at, nil)
 	require.NoError(t, err)
-	_, err = r.session.Set(ctx, at, text, helix.AnyVersion) // as the next one does
+	_, err = r.session.Set(ctx, at, text, helix.AnyVersion) // simulates the next leader
 	require.NoError(t, err)
 	require.ErrorIs(t, term.Exclude(ctx, "x", true), control.ErrNotLeader)
 	require.ErrorIs(t, term.Exclude(ctx, "before", false), control.ErrNotLeader)
@@ -256,12 +256,13 @@ func TestADeposedControllerExcludesNothing(t *testing.T) {
 	require.Equal(t, []string{"before"}, names)
 }
 
-// While one caller waited for ZooKeeper all others waited for him, whatever their own patience.
+// Regression test: while one caller waited for ZooKeeper, all other callers were blocked and ignored their own
+// timeouts.
 func TestWhoLeadsIsAnsweredInTimeWithoutZooKeeper(t *testing.T) {
 	cfg := helix.DefaultControllerConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Name = "127.0.0.1:1", "mirrors", "c1"
 	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
-	<-h.connecting // somebody connects
+	<-h.connecting // simulates another caller that is connecting
 	short, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer stop()
 	_, err := h.Workers(short)
@@ -274,7 +275,7 @@ func TestWhoLeadsIsAnsweredInTimeWithoutZooKeeper(t *testing.T) {
 
 func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	term := r.start(t)
 	r.join(t, "w_1")
 	ctx := t.Context()
@@ -305,25 +306,26 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	require.ErrorIs(t, term.Drain(ctx, "nosuch", true), control.ErrNotFound)
 }
 
-// A partition could not be moved to a worker that had just been enabled: what a watch told of its drain came later than the answer.
+// Regression test: a partition could not be moved to a worker that had just been enabled, because a late watch event
+// reported the worker as still draining.
 func TestEnabledWorkerDoesNotDrainAgain(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	term := r.start(t)
 	r.join(t, "w_1")
 	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 20*time.Millisecond)
 	for range 20 {
 		require.NoError(t, term.Drain(t.Context(), "w_1", true))
 		require.NoError(t, term.Drain(t.Context(), "w_1", false))
-		r.backend.cluster.Load().refresh() // what the watches have told so far
+		r.backend.cluster.Load().refresh() // applies the watch events so far
 		require.False(t, term.State().Workers["w_1"].Draining)
 	}
 	require.NoError(t, helix.NewAdmin(r.session, r.cluster).AddTag(t.Context(), "w_1", drainTag))
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Draining }, 2*ownWriteHoldTime, 20*time.Millisecond, "what others write counts, too")
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Draining }, 2*ownWriteHoldTime, 20*time.Millisecond, "a change by another writer takes effect")
 }
 
 func TestPinsOutliveATerm(t *testing.T) {
-	r := newStand(t)
+	r := newFixture(t)
 	ctx := t.Context()
 	t.Run("first", func(t *testing.T) {
 		term := r.start(t)
@@ -351,10 +353,10 @@ func TestPinsOutliveATerm(t *testing.T) {
 	require.Len(t, term.State().Pins, 3)
 }
 
-// The pins of a topic that was deleted held for another one of its name, on a worker that may be gone by then.
+// Regression test: the pins of a deleted topic applied to a new topic with the same name.
 func TestPinsGoWithTheirTopic(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	term := r.start(t)
 	r.join(t, "w_1")
 	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
@@ -364,7 +366,7 @@ func TestPinsGoWithTheirTopic(t *testing.T) {
 	}
 	require.NoError(t, term.Delete(t.Context(), "orders"))
 	require.Equal(t, map[route.Partition]string{part("payments", 0): "w_1"}, term.State().Pins)
-	topics, err := r.session.Children(t.Context(), r.cluster.Property(propertyFolder, pinsFolder), nil)
+	topics, err := r.session.Children(t.Context(), r.cluster.Property(propertyNode, pinsNode), nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"payments"}, topics)
 }
@@ -372,9 +374,9 @@ func TestPinsGoWithTheirTopic(t *testing.T) {
 func TestManyTopicsComeOnlineAndOneMoreDisturbsNone(t *testing.T) {
 	topics, partitions, bound := 100, int32(10), limit
 	if testkit.Long() {
-		topics, bound = 1000, 4*limit // what a machine that also does something else needs; figures are measured in test/bench
+		topics, bound = 1000, 4*limit // generous, for a busy machine; test/bench measures the performance
 	}
-	r := newStand(t)
+	r := newFixture(t)
 	term := r.start(t)
 	for _, name := range []string{"w_1", "w_2", "w_3"} {
 		r.join(t, name)
@@ -402,10 +404,10 @@ func TestManyTopicsComeOnlineAndOneMoreDisturbsNone(t *testing.T) {
 	}
 }
 
-// Settings that were deleted and written anew, as by a restore, were not watched any more.
+// Regression test: settings that were deleted and recreated, for example by a restore, were no longer watched.
 func TestSettingsThatAreMadeAnewAreSeen(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	ctx, term, settings := t.Context(), r.start(t), r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors"
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/before", nil))
 	require.Eventually(t, func() bool { return term.State().Excluded["before"] }, limit, 20*time.Millisecond)
@@ -418,10 +420,10 @@ func TestSettingsThatAreMadeAnewAreSeen(t *testing.T) {
 	require.Eventually(t, func() bool { return !term.Balancing() }, limit, 20*time.Millisecond)
 }
 
-// TestWishesStandInTheTree: what operators ask is written where workers look for it, by the leader alone, and outlives the term.
+// Only the leader writes settings and commands. They are stored where the workers read them, and they survive the term.
 func TestWishesStandInTheTree(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	ctx := t.Context()
 	term := r.start(t)
 	require.NoError(t, term.Add(ctx, "orders", 2))
@@ -440,11 +442,11 @@ func TestWishesStandInTheTree(t *testing.T) {
 	}
 	require.NoError(t, term.Retry(ctx, part("orders", 0)))
 	require.Equal(t, map[string]string{"command": "retry"}, command())
-	require.NoError(t, term.Reset(ctx, part("orders", 0), place(t, "7")))
+	require.NoError(t, term.Reset(ctx, part("orders", 0), offsetSpec(t, "7")))
 	require.NoError(t, term.Retry(ctx, part("orders", 0)))
 	require.Equal(t, map[string]string{"command": "reset", "to": "7"}, command(), "a retry does not replace a reset")
 
-	// others leave what they like
+	// other tools may store arbitrary data
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property("causeway", "topics", "cut"), []byte("{")))
 	h := &cluster{term: r.backend.cluster.Load().term, cluster: r.cluster, log: hclog.NewNullLogger()}
 	require.NoError(t, h.readSettings(ctx))
@@ -452,18 +454,17 @@ func TestWishesStandInTheTree(t *testing.T) {
 
 	require.NoError(t, term.Delete(ctx, "orders"))
 	require.Empty(t, term.State().Settings)
-	for _, folder := range []string{"topics", "commands"} {
-		there, _, err := r.session.Exists(ctx, r.cluster.Property("causeway", folder, "orders"), nil)
+	for _, node := range []string{"topics", "commands"} {
+		current, _, err := r.session.Exists(ctx, r.cluster.Property("causeway", node, "orders"), nil)
 		require.NoError(t, err)
-		require.False(t, there, "a topic that is added again begins without them")
+		require.False(t, current, "a topic that is added again starts without settings or commands")
 	}
-	_, err = r.session.Set(ctx, r.cluster.Property("causeway", "epoch"), nil, helix.AnyVersion) // as an election does
+	_, err = r.session.Set(ctx, r.cluster.Property("causeway", "epoch"), nil, helix.AnyVersion) // simulates an election
 	require.NoError(t, err)
 	require.ErrorIs(t, r.backend.cluster.Load().Configure(ctx, "late", func(t *control.Topic) { t.Paused = true }), control.ErrNotLeader)
 	require.ErrorIs(t, r.backend.cluster.Load().Command(ctx, part("late", 0), control.Command{}), control.ErrNotLeader)
 }
 
-// TestRecordOfATopicWithoutStandbysStaysAsItIs writes records with and without pairs.
 func TestRecordOfATopicWithoutStandbysStaysAsItIs(t *testing.T) {
 	t.Parallel()
 	r := helix.NewIdealState("hot", 1, 1).Record
@@ -489,7 +490,7 @@ func hot(owner, standby string) coordination.Topic {
 
 func part(topic string, p int32) route.Partition { return route.Partition{Topic: topic, Partition: p} }
 
-func place(t *testing.T, text string) control.Place {
+func offsetSpec(t *testing.T, text string) control.Place {
 	t.Helper()
 	p, err := control.ParsePlace(text)
 	require.NoError(t, err)

@@ -16,15 +16,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
-// Nodes of the property store below "causeway", and fields of their records.
+// Znodes of the property store under "causeway", and the fields of their records.
 const (
-	propertyFolder    = "causeway"
-	controllersFolder = "controllers" // <id>, ephemeral: where the leader's API is
-	workersFolder     = "workers"     // <id>, ephemeral: where a worker's API is
-	pinsFolder        = "pins"        // <topic>/<partition>: the worker that it belongs on
-	topicsFolder      = "topics"      // <topic>: what operators have set
-	commandsFolder    = "commands"    // <topic>/<partition>: what shall be done once; removed by the worker that did it
-	rejectionsFolder  = "rejections"  // <topic>/<partition>: why the latest command was rejected
+	propertyNode    = "causeway"
+	controllersNode = "controllers" // <id>, ephemeral: the address of the leader's API
+	workersNode     = "workers"     // <id>, ephemeral: the address of a worker's API
+	pinsNode        = "pins"        // <topic>/<partition>: the worker that the partition is pinned to
+	topicsNode      = "topics"      // <topic>: the pauses and limits that operators have set
+	commandsNode    = "commands"    // <topic>/<partition>: a pending command; the worker removes it after executing it
+	rejectionsNode  = "rejections"  // <topic>/<partition>: why the latest command was rejected
 	fieldRejected     = "command"
 	fieldReason       = "reason"
 	fieldAddress      = "address" // base URL
@@ -38,32 +38,32 @@ type Coordinator struct {
 	log     hclog.Logger
 	reg     prometheus.Registerer
 
-	connecting chan struct{} // holds one token while nobody connects
+	connecting chan struct{} // holds one token unless a goroutine is connecting
 
 	mu         sync.Mutex
 	controller *helix.Controller // nil before Campaign
-	session    *helix.Session    // for looking, beside the one that stands for election
+	session    *helix.Session    // auxiliary session, separate from the session used for leader election
 	closed     bool
-	trouble    error // why the cluster could not be set up at the last attempt
+	connErr    error // the error of the last attempt to connect or to create the cluster
 }
 
-// NewCoordinator gives a coordinator that does nothing until Campaign. address is the base URL under which others reach this controller's API. The
-// config must be valid.
+// NewCoordinator returns a coordinator. It does no I/O. address is the base URL of this controller's API. The config
+// must be valid.
 func NewCoordinator(cfg helix.ControllerConfig, address string, log hclog.Logger, reg prometheus.Registerer) *Coordinator {
 	h := &Coordinator{cfg: cfg, address: address, log: log, reg: reg, connecting: make(chan struct{}, 1)}
-	h.cfg.Waiting = h.setTrouble
+	h.cfg.Waiting = h.setConnErr
 	h.connecting <- struct{}{}
 	return h
 }
 
-// setTrouble records why ZooKeeper is unreachable.
-func (h *Coordinator) setTrouble(trouble error) {
+// setConnErr records why ZooKeeper is unreachable.
+func (h *Coordinator) setConnErr(connErr error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.trouble = trouble
+	h.connErr = connErr
 }
 
-// Close ends what Leader and Workers use.
+// Close closes the auxiliary ZooKeeper session that Leader, Workers and UpdateRoute use.
 func (h *Coordinator) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -79,8 +79,8 @@ const (
 	retryBase      = 200 * time.Millisecond
 	retryLimit     = 5 * time.Second
 	setUpPollLimit = 3 * time.Second // for a worker that waits for the first controller
-	// setUpPatience is how long one attempt may take before it is told that there is no answer.
-	setUpPatience = 10 * time.Second
+	// setUpTimeout is the timeout of one attempt to connect and create the cluster.
+	setUpTimeout = 10 * time.Second
 )
 
 // Campaign implements coordination.Coordinator.
@@ -102,14 +102,14 @@ func (h *Coordinator) awaitSetUp(ctx context.Context) error {
 	pause := backoff.New(retryBase, retryLimit)
 	for denied := false; ; {
 		err := h.setUp(ctx)
-		h.setTrouble(err)
+		h.setConnErr(err)
 		if err == nil {
 			return nil
 		}
 		wasDenied := denied
 		denied = errors.Is(err, helix.ErrDenied)
 		if pause.Failures() == 0 || denied && !wasDenied {
-			h.log.Warn("the cluster can't be set up yet", "cluster", h.cfg.Cluster, "error", err)
+			h.log.Warn("failed to set up the Helix cluster in ZooKeeper; retrying", "cluster", h.cfg.Cluster, "error", err)
 		}
 		if err = pause.Wait(ctx); err != nil {
 			return err
@@ -117,11 +117,11 @@ func (h *Coordinator) awaitSetUp(ctx context.Context) error {
 	}
 }
 
-// setUp makes what is missing of the cluster.
+// setUp creates the missing znodes of the cluster.
 func (h *Coordinator) setUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, setUpPatience)
+	ctx, cancel := context.WithTimeout(ctx, setUpTimeout)
 	defer cancel()
-	s, err := h.look(ctx)
+	s, err := h.auxSession(ctx)
 	if err != nil {
 		return err
 	}
@@ -129,15 +129,16 @@ func (h *Coordinator) setUp(ctx context.Context) error {
 		"allowParticipantAutoJoin": "true", "STATE_TRANSITION.maxThreads": "100",
 	})
 	if errors.Is(err, helix.ErrMalformed) {
-		h.log.Warn("the cluster's settings are malformed and stay so", "cluster", h.cfg.Cluster, "err", err)
-		return nil // all else is there
+		h.log.Warn("the cluster settings are malformed; leaving them unchanged", "cluster", h.cfg.Cluster, "error", err)
+		return nil // all other znodes exist
 	}
 	return err
 }
 
-// look gives a session for looking; a new one when the last is over. One caller connects, and the others wait for him or for their ctx's end.
-func (h *Coordinator) look(ctx context.Context) (*helix.Session, error) {
-	if s := h.looking(); s != nil {
+// auxSession returns the auxiliary session, and opens a new session if the previous session has ended. Only one caller
+// at a time connects. The others wait for it or until their contexts end.
+func (h *Coordinator) auxSession(ctx context.Context) (*helix.Session, error) {
+	if s := h.liveSession(); s != nil {
 		return s, nil
 	}
 	select {
@@ -146,10 +147,10 @@ func (h *Coordinator) look(ctx context.Context) (*helix.Session, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if s := h.looking(); s != nil {
+	if s := h.liveSession(); s != nil {
 		return s, nil
 	}
-	s, err := helix.Open(ctx, h.cfg.Config, h.log.Named("look"))
+	s, err := helix.Open(ctx, h.cfg.Config, h.log.Named("lookup"))
 	if err != nil {
 		return nil, err
 	}
@@ -162,12 +163,12 @@ func (h *Coordinator) look(ctx context.Context) (*helix.Session, error) {
 	if h.session != nil {
 		h.session.Close()
 	}
-	h.session, h.trouble = s, nil
+	h.session, h.connErr = s, nil
 	return s, nil
 }
 
-// looking is the session for looking; nil when there is none that lives.
-func (h *Coordinator) looking() *helix.Session {
+// liveSession returns the auxiliary session, or nil if it is not open.
+func (h *Coordinator) liveSession() *helix.Session {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.session != nil && h.session.Err() == nil {
@@ -176,13 +177,13 @@ func (h *Coordinator) looking() *helix.Session {
 	return nil
 }
 
-// lead is a term.
+// lead runs one term of leadership.
 func (h *Coordinator) lead(ctx context.Context, t *helix.Term, lead func(ctx context.Context, c coordination.Cluster) error) error {
 	c := newCluster(t, h.cfg.Cluster, h.log)
 	if err := c.prepare(ctx); err != nil {
 		return err
 	}
-	if err := publishAddress(ctx, t.Session(), h.cfg.Cluster.Property(propertyFolder, controllersFolder, h.cfg.Name), h.address); err != nil {
+	if err := publishAddress(ctx, t.Session(), h.cfg.Cluster.Property(propertyNode, controllersNode, h.cfg.Name), h.address); err != nil {
 		return fmt.Errorf("publish the API address: %w", err)
 	}
 	var jobs sync.WaitGroup
@@ -214,10 +215,10 @@ func publishAddress(ctx context.Context, s *helix.Session, at, address string) e
 // Leader implements coordination.Coordinator.
 func (h *Coordinator) Leader(ctx context.Context) (coordination.Leader, error) {
 	h.mu.Lock()
-	c, trouble := h.controller, h.trouble
+	c, connErr := h.controller, h.connErr
 	h.mu.Unlock()
 	if c == nil {
-		return coordination.Leader{}, trouble
+		return coordination.Leader{}, connErr
 	}
 	id := c.Leader()
 	switch id {
@@ -226,21 +227,21 @@ func (h *Coordinator) Leader(ctx context.Context) (coordination.Leader, error) {
 	case h.cfg.Name:
 		return coordination.Leader{ID: id, Address: h.address}, nil
 	}
-	s, err := h.look(ctx)
+	s, err := h.auxSession(ctx)
 	if err != nil {
 		return coordination.Leader{ID: id}, err
 	}
-	at, err := h.addressAt(ctx, s, controllersFolder, id)
+	at, err := h.addressAt(ctx, s, controllersNode, id)
 	return coordination.Leader{ID: id, Address: at.Address}, err
 }
 
-// Workers gives the APIs of live workers that published theirs, by id.
+// Workers implements coordination.Coordinator.
 func (h *Coordinator) Workers(ctx context.Context) (map[string]coordination.Endpoint, error) {
-	s, err := h.look(ctx)
+	s, err := h.auxSession(ctx)
 	if err != nil {
 		return nil, err
 	}
-	names, err := s.Children(ctx, h.cfg.Cluster.Property(propertyFolder, workersFolder), nil)
+	names, err := s.Children(ctx, h.cfg.Cluster.Property(propertyNode, workersNode), nil)
 	if errors.Is(err, helix.ErrNotFound) {
 		return map[string]coordination.Endpoint{}, nil
 	}
@@ -249,7 +250,7 @@ func (h *Coordinator) Workers(ctx context.Context) (map[string]coordination.Endp
 	}
 	out := make(map[string]coordination.Endpoint, len(names))
 	for _, name := range names {
-		at, err := h.addressAt(ctx, s, workersFolder, name)
+		at, err := h.addressAt(ctx, s, workersNode, name)
 		if err != nil {
 			return nil, err
 		}
@@ -260,9 +261,9 @@ func (h *Coordinator) Workers(ctx context.Context) (map[string]coordination.Endp
 	return out, nil
 }
 
-// addressAt reads a published address; empty when there is none that can be read.
-func (h *Coordinator) addressAt(ctx context.Context, s *helix.Session, folder, id string) (coordination.Endpoint, error) {
-	record, stat, err := s.GetRecord(ctx, h.cfg.Cluster.Property(propertyFolder, folder, id), nil)
+// addressAt reads a published address. The result is empty if the record is missing or malformed.
+func (h *Coordinator) addressAt(ctx context.Context, s *helix.Session, node, id string) (coordination.Endpoint, error) {
+	record, stat, err := s.GetRecord(ctx, h.cfg.Cluster.Property(propertyNode, node, id), nil)
 	switch {
 	case errors.Is(err, helix.ErrNotFound), errors.Is(err, helix.ErrMalformed), errors.Is(err, helix.ErrEmpty):
 		return coordination.Endpoint{}, nil

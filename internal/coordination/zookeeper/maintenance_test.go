@@ -9,10 +9,10 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 )
 
-// Helix's maintenance mode was read and nobody cared: partitions moved all the same.
+// Regression test: partitions moved although Helix was in maintenance mode.
 func TestNothingMovesInHelixMaintenanceMode(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	term := r.start(t)
 	r.join(t, "w_1")
 	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Live }, limit, 10*time.Millisecond)
@@ -30,7 +30,7 @@ func TestNothingMovesInHelixMaintenanceMode(t *testing.T) {
 	require.NoError(t, r.session.Delete(t.Context(), node, -1))
 	require.Eventually(t, balancing, limit, 10*time.Millisecond)
 	require.Eventually(t, func() bool {
-		_, err := term.Rebalance(t.Context()) // it may have happened by itself
+		_, err := term.Rebalance(t.Context()) // the rebalance may already have happened automatically
 		return err == nil && owned(term, "w_2") == 2
 	}, limit, 100*time.Millisecond)
 }

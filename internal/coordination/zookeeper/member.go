@@ -29,7 +29,7 @@ type Member struct {
 	unreadable sync.Map                 // path → version of the records that were logged as unreadable
 
 	mu         sync.Mutex
-	warned     time.Time     // when notSetUp logged last
+	warned     time.Time     // when notSetUp last logged a warning
 	reason     string        // why the worker has not joined
 	configured chan struct{} // closed once the handler has this session's settings
 }
@@ -45,8 +45,8 @@ func NewMember(cfg helix.ParticipantConfig, address string, log hclog.Logger, re
 	return m
 }
 
-// Run implements coordination.Member. It also waits for a cluster that no controller has created yet. Errors:
-// *helix.TakenError.
+// Run implements coordination.Member. It also waits for a cluster that no controller has created yet. It returns
+// *helix.InstanceInUseError if another process has the same worker ID.
 func (m *Member) Run(ctx context.Context, h coordination.Handler) error {
 	m.handler = h
 	return m.participant.Run(ctx)
@@ -78,9 +78,9 @@ func (m *Member) waiting(err error) {
 	case errors.Is(err, helix.ErrDenied):
 		m.setReason(err.Error())
 	case err != nil:
-		m.setReason(fmt.Sprintf("zookeeper %s does not answer: %v", m.cfg.ZooKeeper, err))
+		m.setReason(fmt.Sprintf("zookeeper %s is not responding: %v", m.cfg.ZooKeeper, err))
 	default:
-		m.setReason(fmt.Sprintf("zookeeper %s does not answer", m.cfg.ZooKeeper))
+		m.setReason(fmt.Sprintf("zookeeper %s is not responding", m.cfg.ZooKeeper))
 	}
 }
 
@@ -99,20 +99,20 @@ func (m *Member) notSetUp(err error) {
 	m.reason = reason
 	if time.Since(m.warned) >= time.Minute {
 		m.warned = time.Now()
-		m.log.Warn("cannot join the cluster yet", "err", reason)
+		m.log.Warn("cannot join the cluster yet", "error", reason)
 	}
 }
 
 // joined runs for the duration of a session.
 func (m *Member) joined(ctx context.Context, s *helix.Session) {
-	m.setReason(fmt.Sprintf("left cluster %s; joining again when zookeeper answers", m.cfg.Cluster))
+	m.setReason(fmt.Sprintf("left cluster %s; will rejoin when zookeeper is reachable", m.cfg.Cluster))
 	defer m.setConfigured(false) // nothing watches the settings between two sessions
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
 	if m.address != "" {
 		jobs.Go(func() {
 			m.retry(ctx, "publish the API address", func() error {
-				return publishAddress(ctx, s, m.cfg.Cluster.Property(propertyFolder, workersFolder, m.cfg.Instance), m.address)
+				return publishAddress(ctx, s, m.cfg.Cluster.Property(propertyNode, workersNode, m.cfg.Instance), m.address)
 			})
 		})
 	}
@@ -126,7 +126,7 @@ func (m *Member) joined(ctx context.Context, s *helix.Session) {
 func (m *Member) retry(ctx context.Context, action string, do func() error) {
 	pause := backoff.New(retryBase, retryLimit)
 	for err := do(); err != nil && ctx.Err() == nil; err = do() {
-		m.log.Warn("failed to "+action+"; retrying", "err", err)
+		m.log.Warn("failed to "+action+"; retrying", "error", err)
 		if pause.Wait(ctx) != nil {
 			return
 		}
@@ -135,7 +135,7 @@ func (m *Member) retry(ctx context.Context, action string, do func() error) {
 
 // watchSettings passes the topic settings to the handler until ctx ends or a read fails.
 func (m *Member) watchSettings(ctx context.Context, s *helix.Session) error {
-	tree := helix.NewSubtree(s, m.cfg.Cluster.Property(propertyFolder, topicsFolder), 1, m.log)
+	tree := helix.NewSubtree(s, m.cfg.Cluster.Property(propertyNode, topicsNode), 1, m.log)
 	for {
 		select {
 		case <-tree.Changed():
@@ -152,7 +152,7 @@ func (m *Member) watchSettings(ctx context.Context, s *helix.Session) error {
 		for topic, v := range tree.Records() {
 			t, err := control.ReadTopic(v.Record.Simple, v.Record.Map)
 			if err != nil {
-				m.logUnreadable(topicsFolder+"/"+topic, v.Version, err)
+				m.logUnreadable(topicsNode+"/"+topic, v.Version, err)
 				t = m.settings[topic] // an unreadable record must not resume a paused topic
 			}
 			settings[topic] = t
@@ -195,7 +195,7 @@ func (m *Member) awaitSettings(ctx context.Context) error {
 // logUnreadable logs each version of an unreadable record once.
 func (m *Member) logUnreadable(path string, version int32, err error) {
 	if logged, _ := m.unreadable.Swap(path, version); logged != version {
-		m.log.Warn("skipping an unreadable record", "path", path, "err", err)
+		m.log.Warn("skipping an unreadable record", "path", path, "error", err)
 	}
 }
 

@@ -32,10 +32,11 @@ type noCommands struct{ coordination.Handler }
 func (noCommands) Configure(map[string]control.Topic)                         {}
 func (noCommands) ServeCommands(context.Context, coordination.Commands) error { return nil }
 
-// A topic that was paused while a worker was away was copied for a moment after the worker had joined again.
+// Regression test: a topic that was paused while a worker was disconnected was copied briefly after the worker
+// rejoined.
 func TestSettingsOfASessionThatIsOverLetNoPartitionBegin(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newFixture(t)
 	cfg := helix.DefaultParticipantConfig()
 	cfg.Cluster = r.cluster
 	m := NewMember(cfg, "", hclog.NewNullLogger(), prometheus.NewRegistry())

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
-// The route record below propertyFolder, and its map field that holds coordination.Route.Topics.
+// The route record under propertyNode, and its map field that holds coordination.Route.Topics.
 const (
 	routeNode   = "route"
 	fieldTopics = "topics"
@@ -21,11 +21,11 @@ func (h *Coordinator) UpdateRoute(ctx context.Context, change func(*coordination
 	if err := h.awaitSetUp(ctx); err != nil {
 		return err
 	}
-	s, err := h.look(ctx)
+	s, err := h.auxSession(ctx)
 	if err == nil {
 		err = updateRoute(ctx, s, h.cfg.Config, change)
 	}
-	h.setTrouble(err)
+	h.setConnErr(err)
 	return err
 }
 
@@ -69,11 +69,11 @@ func (m *Member) awaitSetUp(ctx context.Context, s *helix.Session) error {
 func (m *Member) RouteLocation() string { return routeLocation(m.cfg.Config) }
 
 func routeLocation(cfg helix.Config) string {
-	return fmt.Sprintf("the znode %s in zookeeper %s", cfg.Cluster.Property(propertyFolder, routeNode), cfg.ZooKeeper)
+	return fmt.Sprintf("the znode %s in zookeeper %s", cfg.Cluster.Property(propertyNode, routeNode), cfg.ZooKeeper)
 }
 
 func updateRoute(ctx context.Context, s *helix.Session, cfg helix.Config, change func(*coordination.Route) error) error {
-	return s.Update(ctx, cfg.Cluster.Property(propertyFolder, routeNode), routeNode, func(record *helix.Record) error {
+	return s.Update(ctx, cfg.Cluster.Property(propertyNode, routeNode), routeNode, func(record *helix.Record) error {
 		r := coordination.Route{Topics: record.Map[fieldTopics]}
 		fields := map[string]*string{
 			"source_cluster_id": &r.SourceID, "target_cluster_id": &r.TargetID, "offsets_group": &r.Group, "rename": &r.Rename,

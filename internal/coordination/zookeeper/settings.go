@@ -13,7 +13,7 @@ import (
 
 // readSettings reads the topic settings. An unreadable record is logged and skipped, as the workers do.
 func (c *cluster) readSettings(ctx context.Context) error {
-	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyFolder, topicsFolder), 1, c.log)
+	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyNode, topicsNode), 1, c.log)
 	if err := tree.Refresh(ctx); err != nil {
 		return fmt.Errorf("read the topic settings: %w", err)
 	}
@@ -37,14 +37,14 @@ func (c *cluster) Configure(ctx context.Context, topic string, change func(*cont
 	var now control.Topic
 	err := c.update(ctx, func(r *helix.Record) error {
 		was, err := control.ReadTopic(r.Simple, r.Map)
-		if err != nil { // what can't be read is not kept
-			c.log.Warn("settings of a topic could not be read and are replaced", "topic", topic, "error", err)
+		if err != nil {
+			c.log.Warn("replacing unreadable topic settings", "topic", topic, "error", err)
 		}
 		now = was.Clone()
 		change(&now)
 		now.Write(r.Simple, r.Map)
 		return nil
-	}, propertyFolder, topicsFolder, topic)
+	}, propertyNode, topicsNode, topic)
 	if err != nil {
 		return translate(err)
 	}
@@ -52,30 +52,30 @@ func (c *cluster) Configure(ctx context.Context, topic string, change func(*cont
 	return nil
 }
 
-// update changes a record of the property store. One that can't be read is replaced: nobody could do what it asks for.
+// update changes a record of the property store. It replaces a malformed record, which no worker could apply anyway.
 func (c *cluster) update(ctx context.Context, change func(*helix.Record) error, at ...string) error {
 	err := c.term.Admin().UpdateProperty(ctx, change, at...)
 	if !errors.Is(err, helix.ErrMalformed) {
 		return err
 	}
-	c.log.Warn("a record can't be read and is replaced", "path", c.cluster.Property(at...), "error", err)
+	c.log.Warn("replacing an unreadable record", "path", c.cluster.Property(at...), "error", err)
 	if err = c.term.Admin().RemoveProperty(ctx, at...); err != nil {
 		return err
 	}
 	return c.term.Admin().UpdateProperty(ctx, change, at...)
 }
 
-// forget removes what operators asked of a topic that is no more.
+// forget removes the settings, commands, pins and route entry of a dropped topic.
 func (c *cluster) forget(ctx context.Context, topic string) error {
 	err := c.update(ctx, func(r *helix.Record) error {
 		delete(r.Map[fieldTopics], topic)
 		return nil
-	}, propertyFolder, routeNode)
+	}, propertyNode, routeNode)
 	if err != nil {
 		return translate(err)
 	}
-	for _, folder := range []string{topicsFolder, commandsFolder, rejectionsFolder, pinsFolder} {
-		if err := c.term.Admin().RemoveProperty(ctx, propertyFolder, folder, topic); err != nil {
+	for _, node := range []string{topicsNode, commandsNode, rejectionsNode, pinsNode} {
+		if err := c.term.Admin().RemoveProperty(ctx, propertyNode, node, topic); err != nil {
 			return translate(err)
 		}
 	}

@@ -11,16 +11,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// What operators ask of topics and partitions is written into the cluster's tree. The workers follow it there: settings hold for whoever runs a
-// partition, a command is carried out by the one who does, and removed by him.
+// The leader stores admin operations in the coordination backend, where the workers read them. Settings apply to any
+// worker that runs the partition. A command is executed and then removed by the worker that runs the partition.
 
-// PauseTopic stops the mirroring of all partitions of a topic where they are, or lets them go on; those that are taken off by themselves stay so.
-// *NotFoundError.
+// PauseTopic pauses or resumes all partitions of a topic. Partitions that were paused individually stay paused. It
+// returns *control.NotFoundError if the topic is not mirrored.
 func (t *Term) PauseTopic(ctx context.Context, topic string, on bool) error {
 	return t.configure(ctx, topic, func(s *control.Topic) { s.Paused = on })
 }
 
-// LimitTopic bounds what each worker takes of a topic. *NotFoundError, *InvalidError.
+// LimitTopic sets the rate limits of a topic. They apply to each worker separately. Errors: *control.NotFoundError and
+// *control.InvalidError.
 func (t *Term) LimitTopic(ctx context.Context, topic string, l control.Limits) error {
 	if err := l.Validate(); err != nil {
 		return err
@@ -28,7 +29,7 @@ func (t *Term) LimitTopic(ctx context.Context, topic string, l control.Limits) e
 	return t.configure(ctx, topic, func(s *control.Topic) { s.Limits = l })
 }
 
-// LimitPartition bounds what is taken of a partition. *NotFoundError, *InvalidError.
+// LimitPartition sets the rate limits of a partition. Errors: *control.NotFoundError and *control.InvalidError.
 func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l control.Limits) error {
 	if err := t.cluster.State().CheckPartition(p); err != nil {
 		return err
@@ -43,7 +44,8 @@ func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l control.
 	})
 }
 
-// configure changes what holds for a topic. In turn with others, so that none of it outlives a topic that is just deleted.
+// configure changes the settings of a topic. It holds the write lock, so that a concurrent deletion of the topic cannot
+// leave settings in the backend.
 func (t *Term) configure(ctx context.Context, topic string, change func(*control.Topic)) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckTopic(topic); err != nil {
@@ -56,9 +58,9 @@ func (t *Term) configure(ctx context.Context, topic string, change func(*control
 // resetWait limits how long Reset waits for the worker. A reset that takes longer stays pending.
 const resetWait = 5 * time.Second
 
-// Reset asks the worker that runs a partition to set its position. If the partition is running, Reset waits up to
-// resetWait for the result. A later rejection is reported only by the worker's event. Errors: *control.NotFoundError,
-// and control.ErrInvalid for a position that the source does not have.
+// Reset sends a command to set the position of a partition to the worker that runs it. If the partition is running,
+// Reset waits up to resetWait for the result. A later rejection is reported only by the worker's event. Errors:
+// *control.NotFoundError, and control.ErrInvalid for an offset that the source does not have.
 func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) error {
 	if err := t.cluster.State().CheckPartition(p); err != nil {
 		return err
@@ -69,7 +71,7 @@ func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) e
 	if at, ok := to.Offset(); ok && t.deps.Source != nil {
 		ends, err := t.deps.Source.Ends(ctx, []route.Partition{p})
 		if err != nil {
-			return fmt.Errorf("read the source's end: %w", err)
+			return fmt.Errorf("list the end offset of the source: %w", err)
 		}
 		if end, known := ends[p]; known && at > end {
 			return &control.InvalidError{Key: "to", Value: at, Reason: fmt.Sprintf("the source ends at %d", end)}
@@ -91,7 +93,8 @@ func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) e
 	return nil
 }
 
-// Retry has a partition that stands still tried at once by whoever runs it, and brings it out of ERROR. *NotFoundError.
+// Retry makes the worker retry a halted partition immediately, and resets the partition if it is in the ERROR state. It
+// returns *control.NotFoundError if the partition is not mirrored.
 func (t *Term) Retry(ctx context.Context, p route.Partition) error {
 	s := t.cluster.State()
 	if err := s.CheckPartition(p); err != nil {
@@ -99,15 +102,15 @@ func (t *Term) Retry(ctx context.Context, p route.Partition) error {
 	}
 	topic := s.Topics[p.Topic]
 	if owner := topic.Owner(p.Partition); s.Views[p.Topic][p.Partition][owner] == coordination.Failed {
-		// Refused: it is not in ERROR any more, or about to leave it.
+		// ErrNotFailed means that the partition has left the ERROR state or is about to leave it.
 		if err := t.cluster.Reset(ctx, owner, p.Topic, p.Partition); err != nil && !errors.Is(err, coordination.ErrNotFailed) {
-			return fmt.Errorf("bring %s out of ERROR on %s: %w", p, owner, err)
+			return fmt.Errorf("reset the ERROR state of %s on worker %s: %w", p, owner, err)
 		}
 	}
 	return t.command(ctx, p, control.Command{})
 }
 
-// command leaves a command for whoever runs the partition.
+// command stores a command for the worker that runs the partition.
 func (t *Term) command(ctx context.Context, p route.Partition, c control.Command) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {

@@ -27,15 +27,15 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// limit is how long anything may take that a test waits for.
+// limit is the timeout of every wait in these tests.
 const limit = 30 * time.Second
 
-// instance is the program in this process.
+// instance is a controller program that runs in the test process.
 type instance struct {
 	base     string
 	client   *http.Client
-	token    string     // goes with every call; empty: none does
-	stop     func() int // gives the exit code
+	token    string     // sent with every request unless it is empty
+	stop     func() int // returns the exit code
 	log      *lockedBuffer
 	graphite net.Listener
 }
@@ -71,16 +71,16 @@ func launch(t *testing.T, zookeeper, cluster, id string, more ...string) *instan
 		"-helixClusterName", cluster, "-zookeeper", zookeeper, "-port", strconv.Itoa(ports[0]), "-instanceId", id, "-hostname", "127.0.0.1",
 		"-localBackupFilePath", t.TempDir(), "-autoRebalanceDelayInSeconds", "0",
 	}, more...)
-	p.begin(t, id, args)
+	p.start(t, id, args)
 	return p
 }
 
-// begin runs the program until stop is called, or the test ends.
-func (p *instance) begin(t *testing.T, id string, args []string) {
+// start runs the program until stop is called or the test ends.
+func (p *instance) start(t *testing.T, id string, args []string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan int, 1)
-	go func() { done <- Run(ctx, args, io.Discard, p.log) }() // owned by the test: stop waits for it
+	go func() { done <- Run(ctx, args, io.Discard, p.log) }() // stop waits for it
 	p.stop = sync.OnceValue(func() int {
 		cancel()
 		return <-done
@@ -93,24 +93,24 @@ func (p *instance) begin(t *testing.T, id string, args []string) {
 	})
 }
 
-// reported waits for a report to Graphite that has all of this; earlier ones may still wait to be read.
-func reported(t *testing.T, l net.Listener, figures ...string) {
+// reported waits for a Graphite report that contains all the given metrics. It skips earlier reports.
+func reported(t *testing.T, l net.Listener, metrics ...string) {
 	t.Helper()
 	text := ""
 	lacks := func(figure string) bool { return !strings.Contains(text, figure) }
-	for deadline := time.Now().Add(limit); slices.ContainsFunc(figures, lacks); {
+	for deadline := time.Now().Add(limit); slices.ContainsFunc(metrics, lacks); {
 		require.True(t, time.Now().Before(deadline), text)
 		c, err := l.Accept()
 		require.NoError(t, err)
 		require.NoError(t, c.SetReadDeadline(time.Now().Add(3*time.Second)))
-		all, _ := io.ReadAll(c) // a connection that stays open ends by the deadline
+		all, _ := io.ReadAll(c) // the deadline ends the read if the connection stays open
 		text = string(all)
 		c.Close()
 	}
 }
 
-// ask gives status and body of a call; 0 while nobody answers.
-func (p *instance) ask(method, path, body string) (status int, text string) {
+// request returns the status and body of an HTTP request. The status is 0 if there is no response.
+func (p *instance) request(method, path, body string) (status int, text string) {
 	req, err := http.NewRequest(method, p.base+path, strings.NewReader(body))
 	if err != nil {
 		return 0, err.Error()
@@ -130,30 +130,30 @@ func (p *instance) ask(method, path, body string) (status int, text string) {
 	return resp.StatusCode, string(all)
 }
 
-// eventually asks until the answer is as wanted.
+// eventually repeats a request until the response has the expected status and text.
 func (p *instance) eventually(t *testing.T, method, path string, status int, contains string) {
 	t.Helper()
 	var is int
 	var text string
 	ok := func() bool {
-		is, text = p.ask(method, path, "")
+		is, text = p.request(method, path, "")
 		return is == status && strings.Contains(text, contains)
 	}
 	for deadline := time.Now().Add(limit); !ok(); {
 		if time.Now().After(deadline) {
-			require.FailNow(t, "never came about", "%s %s: %d %s, want %d %s", method, path, is, text, status, contains)
+			require.FailNow(t, "timed out waiting for the expected response", "%s %s: %d %s, want %d %s", method, path, is, text, status, contains)
 		}
 		<-time.After(50 * time.Millisecond)
 	}
 }
 
-// place gives a chroot of the test's own.
-func place(t *testing.T) string {
+// newChroot returns a ZooKeeper address with a chroot for this test.
+func newChroot(t *testing.T) string {
 	t.Helper()
 	return kafkatest.SharedZooKeeper(t).Addr() + "/" + strings.ToLower(t.Name())
 }
 
-// idle is a worker that does at once what it is told.
+// idle is a worker whose transitions succeed immediately.
 type idle struct{}
 
 func (idle) Transition(context.Context, helix.Transition) error { return nil }
@@ -161,7 +161,7 @@ func (idle) Reset(context.Context, []helix.Partition)           {}
 func (idle) Suspend()                                           {}
 func (idle) Resume()                                            {}
 
-// join lets a worker take part; leave ends that.
+// join runs a worker until leave is called.
 func join(t *testing.T, zookeeper, cluster, name string) (leave func()) {
 	t.Helper()
 	cfg := helix.DefaultParticipantConfig()
@@ -169,7 +169,7 @@ func join(t *testing.T, zookeeper, cluster, name string) (leave func()) {
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: idle{}, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- p.Run(ctx) }() // owned by the test: leave waits for it
+	go func() { done <- p.Run(ctx) }() // leave waits for it
 	leave = sync.OnceFunc(func() {
 		cancel()
 		<-done
@@ -179,7 +179,7 @@ func join(t *testing.T, zookeeper, cluster, name string) (leave func()) {
 }
 
 func TestAStandbyPassesCallsOnAndTakesOver(t *testing.T) {
-	zookeeper := place(t)
+	zookeeper := newChroot(t)
 	first := launch(t, zookeeper, "mirrors", "c1")
 	first.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
 	second := launch(t, zookeeper, "mirrors", "c2")
@@ -188,9 +188,9 @@ func TestAStandbyPassesCallsOnAndTakesOver(t *testing.T) {
 
 	leave := join(t, zookeeper, "mirrors", "w_1")
 	second.eventually(t, http.MethodGet, "/instances", http.StatusOK, `"allInstances":["w_1"]`)
-	status, text := second.ask(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
+	status, text := second.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
 	require.Equal(t, http.StatusOK, status, text)
-	status, text = second.ask(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
+	status, text = second.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
 	require.Equal(t, http.StatusNotFound, status, text)
 	for _, p := range []*instance{first, second} {
 		p.eventually(t, http.MethodGet, "/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
@@ -198,21 +198,21 @@ func TestAStandbyPassesCallsOnAndTakesOver(t *testing.T) {
 
 	require.Equal(t, program.OK, first.stop())
 	second.eventually(t, http.MethodGet, "/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
-	status, text = second.ask(http.MethodPost, "/topics", `{"topic":"payments","numPartitions":2}`)
+	status, text = second.request(http.MethodPost, "/topics", `{"topic":"payments","numPartitions":2}`)
 	require.Equal(t, http.StatusOK, status, text)
 	join(t, zookeeper, "mirrors", "w_2")
 	second.eventually(t, http.MethodGet, "/instances", http.StatusOK, `"TOTALWORKLOAD.3:3000"],"w_2":`)
 	leave()
 	second.eventually(t, http.MethodGet, "/instances", http.StatusOK, `TOTALWORKLOAD.6:6000`)
 	second.eventually(t, http.MethodGet, "/validation", http.StatusOK, `"numOnlineTopicPartitions":6`)
-	status, text = second.ask(http.MethodDelete, "/topics/orders", "")
+	status, text = second.request(http.MethodDelete, "/topics/orders", "")
 	require.Equal(t, http.StatusOK, status, text)
 	second.eventually(t, http.MethodGet, "/validation", http.StatusOK, `"ExternalView":{"w_2":2}`)
 	require.Equal(t, program.OK, second.stop())
 }
 
 func TestWithoutALeaderThatCanBeReachedCallsAreAnswered503(t *testing.T) {
-	zookeeper := place(t)
+	zookeeper := newChroot(t)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	cfg := helix.DefaultConfig()
@@ -221,7 +221,7 @@ func TestWithoutALeaderThatCanBeReachedCallsAreAnswered503(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 	require.NoError(t, helix.NewAdmin(s, cfg.Cluster).CreateCluster(ctx, nil))
-	foreign := helix.NewRecord("java") // leads, but has no API that anybody was told of
+	foreign := helix.NewRecord("java") // a leader that has not published an API address
 	foreign.Simple["SESSION_ID"] = s.ID()
 	text, err := foreign.Encode()
 	require.NoError(t, err)
@@ -229,7 +229,7 @@ func TestWithoutALeaderThatCanBeReachedCallsAreAnswered503(t *testing.T) {
 
 	p := launch(t, zookeeper, "mirrors", "c1")
 	p.eventually(t, http.MethodGet, "/readyz", http.StatusOK, "")
-	status, body := p.ask(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
+	status, body := p.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
 	require.Equal(t, http.StatusServiceUnavailable, status, body)
 	p.eventually(t, http.MethodGet, "/nosuch", http.StatusNotFound, `"code":404`)
 	require.NoError(t, s.Delete(ctx, cfg.Cluster.Root()+"/CONTROLLER/LEADER", helix.AnyVersion))
@@ -246,12 +246,12 @@ func TestZooKeeperThatIsDownIsWaitedFor(t *testing.T) {
 	require.NoError(t, z.Start(t.Context()))
 	p.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
 	p.eventually(t, http.MethodGet, "/readyz", http.StatusOK, "")
-	status, text := p.ask(http.MethodPost, "/api/v1/topics", `{"topic":"orders","partitions":4}`)
+	status, text := p.request(http.MethodPost, "/api/v1/topics", `{"topic":"orders","partitions":4}`)
 	require.Equal(t, http.StatusCreated, status, text)
-	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "no worker can take any of its partitions, of which there are 4")
+	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "no worker is available; unassigned partitions: 4")
 }
 
-// One that had led for minutes said that it was starting when ZooKeeper was gone.
+// Regression test: a long-running controller reported the state "starting" when ZooKeeper went down.
 func TestAControllerThatHasKnownALeaderIsSuspendedAndDoesNotStart(t *testing.T) {
 	t.Parallel()
 	v := &view{}
@@ -261,20 +261,20 @@ func TestAControllerThatHasKnownALeaderIsSuspendedAndDoesNotStart(t *testing.T) 
 		err           error
 		state, reason string
 	}{
-		{coordination.Leader{}, refused, api.StateStarting, "the cluster can't be reached: connection refused"},
-		{coordination.Leader{}, nil, api.StateStarting, "nobody leads"},
-		{coordination.Leader{ID: "c1"}, nil, api.StateStandby, "c1 leads"},
+		{coordination.Leader{}, refused, api.StateStarting, "cannot look up the leader in ZooKeeper: connection refused"},
+		{coordination.Leader{}, nil, api.StateStarting, "no leader has been elected"},
+		{coordination.Leader{ID: "c1"}, nil, api.StateStandby, "c1 is the leader"},
 		{coordination.Leader{}, refused, api.StateSuspended, "connection refused"},
-		{coordination.Leader{}, nil, api.StateSuspended, "nobody leads"},
+		{coordination.Leader{}, nil, api.StateSuspended, "no leader has been elected"},
 	} {
-		s := v.standingBy(row.leader, row.err)
+		s := v.standbySnapshot(row.leader, row.err)
 		require.Equal(t, row.state, s.State)
 		require.Contains(t, s.Reason, row.reason)
 	}
 }
 
 func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
-	zookeeper := place(t)
+	zookeeper := newChroot(t)
 	first := launch(t, zookeeper, "mirrors", "c1")
 	first.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
 	second := launch(t, zookeeper, "mirrors", "c2")
@@ -309,7 +309,7 @@ func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
 		{http.MethodPost, "/workers/w_2/drain", ``, http.StatusAccepted},
 		{http.MethodPost, "/workers/nosuch/drain", ``, http.StatusNotFound},
 	} {
-		status, text := second.ask(row.method, "/api/v1"+row.path, row.body)
+		status, text := second.request(row.method, "/api/v1"+row.path, row.body)
 		require.Equal(t, row.status, status, "%s %s %s: %s", row.method, row.path, row.body, text)
 	}
 	first.eventually(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `{"id":"w_1","state":"active","partitions":6,`)
@@ -317,21 +317,21 @@ func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
 	second.eventually(t, http.MethodGet, "/api/v1/partitions?topic=orders&limit=1", http.StatusOK, `"state":"paused"`)
 	first.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
 	first.eventually(t, http.MethodGet, "/api/v1/events?type=worker_joined", http.StatusOK, `worker w_2 joined`)
-	var figures []string
+	var metrics []string
 	for _, name := range []string{"leader.counter 1", "topic.partitions.totalNumber 6", "worker.liveInstances 2", "idealStates.topicPartitions.w_1.totalNumber 6", "worker.rebalance.rate.count "} {
-		figures = append(figures, "stats.dc.counter.kafka-mirror-maker-controller.lab.127.0.0.1."+name)
+		metrics = append(metrics, "stats.dc.counter.kafka-mirror-maker-controller.lab.127.0.0.1."+name)
 	}
-	reported(t, first.graphite, figures...)
+	reported(t, first.graphite, metrics...)
 	first.eventually(t, http.MethodGet, "/metrics", http.StatusOK, `causeway_controller_leader{route="@source@target@1"} 1`)
 
-	status, saved := second.ask(http.MethodGet, "/api/v1/backup", "")
+	status, saved := second.request(http.MethodGet, "/api/v1/backup", "")
 	require.Equal(t, http.StatusOK, status)
-	status, text := second.ask(http.MethodDelete, "/api/v1/topics/orders", "")
+	status, text := second.request(http.MethodDelete, "/api/v1/topics/orders", "")
 	require.Equal(t, http.StatusNoContent, status, text)
-	status, text = second.ask(http.MethodPost, "/api/v1/restore", saved)
+	status, text = second.request(http.MethodPost, "/api/v1/restore", saved)
 	require.Equal(t, http.StatusAccepted, status, text)
 	first.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
-	status, text = second.ask(http.MethodPost, "/api/v1/restore", `{"v":7}`)
+	status, text = second.request(http.MethodPost, "/api/v1/restore", `{"v":7}`)
 	require.Equal(t, http.StatusUnprocessableEntity, status, text)
 
 	require.Equal(t, program.OK, first.stop())

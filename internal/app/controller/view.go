@@ -17,20 +17,21 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// joinTimeout bounds the question who leads.
-const joinTimeout = 2 * time.Second
+// leaderLookupTimeout is the timeout for looking up the current leader.
+const leaderLookupTimeout = 2 * time.Second
 
-// view is the route as its controller shows it: what should be mirrored and how far it is, with what the workers say of it.
+// view implements api.Mirror for the whole route. It combines the assignment and the measured lag with the reports of
+// the workers.
 type view struct {
 	controller *controller.Controller
-	mapped     func(topic string) string // a topic's name on the target; empty if only the workers know it
+	mapped     func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
 	workers    *workerPool
 	draining   atomic.Bool
-	joined     atomic.Bool // it has known a leader
+	joined     atomic.Bool // this controller has seen a leader at least once
 }
 
-// look asks the workers until ctx ends.
-func (v *view) look(ctx context.Context, every time.Duration) {
+// pollWorkers polls the workers while this controller is the leader, until ctx ends.
+func (v *view) pollWorkers(ctx context.Context, every time.Duration) {
 	backoff.Every(ctx, every, func() {
 		if _, err := v.controller.Term(); err == nil {
 			_ = v.workers.poll(ctx) // the pool logs the workers that stop responding
@@ -50,9 +51,9 @@ func (v *view) Snapshot() api.Snapshot {
 func (v *view) snapshot() api.Snapshot {
 	t, err := v.controller.Term()
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), leaderLookupTimeout)
 		defer cancel()
-		return v.standingBy(v.controller.Leader(ctx))
+		return v.standbySnapshot(v.controller.Leader(ctx))
 	}
 	v.joined.Store(true)
 	discovered, problem := t.DiscoveryStatus() // before the state, which then has the discovered topics
@@ -72,7 +73,7 @@ func (v *view) snapshot() api.Snapshot {
 		topic := s.Topics[name]
 		for n := range topic.Partitions {
 			p := route.Partition{Topic: name, Partition: n}
-			one, reported := v.shown(s, topic, p, known)
+			one, reported := v.partitionStatus(s, topic, p, known)
 			if other := topic.Standby(n); other != "" && one.State == api.StateMirroring && one.Reason == "" {
 				one.Reason = "hot standby: " + other
 			}
@@ -89,25 +90,25 @@ func (v *view) snapshot() api.Snapshot {
 	taken := func(p api.Partition) bool { return p.State != api.StateUnassigned }
 	switch n := len(out.Partitions); {
 	case n > 0 && !slices.ContainsFunc(out.Partitions, taken):
-		out.State, out.Reason = api.StateDegraded, fmt.Sprintf("no worker can take any of its partitions, of which there are %d", n)
-	case n > 0 && out.State != api.StateMirroring: // the workers know more than the discovery
+		out.State, out.Reason = api.StateDegraded, fmt.Sprintf("no worker is available; unassigned partitions: %d", n)
+	case n > 0 && out.State != api.StateMirroring: // a problem that the workers report takes priority over a discovery problem
 	case !discovered && (n == 0 || problem == ""):
-		out.State, out.Reason = api.StateStarting, cmp.Or(problem, "asking both clusters for their topics")
+		out.State, out.Reason = api.StateStarting, cmp.Or(problem, "listing the topics of both clusters")
 	case problem != "":
 		out.State, out.Reason = api.StateDegraded, problem
 	}
 	return out
 }
 
-// standingBy is what one that does not lead says, by who does as far as it knows.
-func (v *view) standingBy(leader coordination.Leader, err error) api.Snapshot {
+// standbySnapshot returns the status of a controller that is not the leader, given the result of the leader lookup.
+func (v *view) standbySnapshot(leader coordination.Leader, err error) api.Snapshot {
 	if err == nil && leader.ID != "" {
 		v.joined.Store(true)
-		return api.Snapshot{State: api.StateStandby, Reason: leader.ID + " leads"}
+		return api.Snapshot{State: api.StateStandby, Reason: leader.ID + " is the leader"}
 	}
-	out := api.Snapshot{State: api.StateStarting, Reason: "nobody leads the cluster, or ZooKeeper does not answer"}
+	out := api.Snapshot{State: api.StateStarting, Reason: "no leader has been elected, or ZooKeeper is not responding"}
 	if err != nil {
-		out.Reason = "the cluster can't be reached: " + err.Error()
+		out.Reason = "cannot look up the leader in ZooKeeper: " + err.Error()
 	}
 	if v.joined.Load() {
 		out.State = api.StateSuspended
@@ -128,21 +129,22 @@ func addMeasuredLag(lag controller.Sample, one *api.Partition) {
 	}
 }
 
-// shown is a partition by what its worker last said, as long as that is the owner, which told says; else by what should be. Where it goes on the
-// target any worker knows that ever had it.
-func (v *view) shown(s *coordination.State, topic coordination.Topic, p route.Partition, known *reports) (one api.Partition, told bool) {
+// partitionStatus returns the status of a partition. It uses the owner's latest report if there is one, and reported is
+// then true. Otherwise it derives the status from the coordination state, and takes the target topic from any worker
+// that reports the partition.
+func (v *view) partitionStatus(s *coordination.State, topic coordination.Topic, p route.Partition, known *reports) (one api.Partition, reported bool) {
 	owner := topic.Owner(p.Partition)
 	last := known.partition(p, owner)
-	if one, told = last, last.Worker != "" && last.Worker == owner; !told {
+	if one, reported = last, last.Worker != "" && last.Worker == owner; !reported {
 		one = api.Partition{
 			Topic: p.Topic, Partition: p.Partition, TargetPartition: p.Partition, Worker: owner,
 			Extent:   api.Extent{SourceStart: route.NoOffset, SourceEnd: route.NoOffset, SourceLastStable: route.NoOffset},
 			Position: route.NoOffset, Acked: route.NoOffset, TargetEnd: route.NoOffset, Committed: route.NoOffset,
 			LagRecords: -1, LagBytes: -1,
 		}
-		one.State, one.Reason = standing(s, topic, p, owner)
+		one.State, one.Reason = assignedState(s, topic, p, owner)
 		if quiet := known.silentFor(owner); quiet > 0 && one.State == api.StateMirroring {
-			one.State, one.Reason = api.StateDegraded, "its worker "+owner+" has not answered for "+quiet.String()
+			one.State, one.Reason = api.StateDegraded, "its worker "+owner+" has not responded for "+quiet.String()
 		}
 		if last.TargetTopic != "" {
 			one.TargetTopic, one.TargetPartition = last.TargetTopic, last.TargetPartition
@@ -151,16 +153,16 @@ func (v *view) shown(s *coordination.State, topic coordination.Topic, p route.Pa
 	if one.TargetTopic == "" {
 		one.TargetTopic = v.mapped(p.Topic)
 	}
-	return one, told
+	return one, reported
 }
 
-// standing says how a partition is, as far as ideal state and external view tell.
-func standing(s *coordination.State, topic coordination.Topic, p route.Partition, owner string) (state, reason string) {
+// assignedState derives the state of a partition from the ideal state and the external view.
+func assignedState(s *coordination.State, topic coordination.Topic, p route.Partition, owner string) (state, reason string) {
 	switch {
 	case owner == "":
-		return api.StateUnassigned, "no worker can take it"
+		return api.StateUnassigned, "no worker is available"
 	case !s.Workers[owner].Live:
-		return api.StateUnassigned, "its worker " + owner + " is gone"
+		return api.StateUnassigned, "its worker " + owner + " is down"
 	case topic.Off(p.Partition):
 		return api.StatePaused, "it is blacklisted"
 	case s.Paused(p.Topic):
@@ -172,10 +174,11 @@ func standing(s *coordination.State, topic coordination.Topic, p route.Partition
 	case coordination.Failed:
 		return api.StateHalted, "its worker reports ERROR"
 	}
-	return api.StateStarting, "its worker has not begun yet"
+	return api.StateStarting, "its worker has not started it yet"
 }
 
-// Excluded implements api.Mirror. What is given to workers and not copied by them stands beside what is not mirrored at all.
+// Excluded implements api.Mirror. It lists the topics that discovery skips, and the assigned topics that the workers do
+// not copy.
 func (v *view) Excluded() []api.Excluded {
 	out := []api.Excluded{}
 	if t, err := v.controller.Term(); err == nil {

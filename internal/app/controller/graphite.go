@@ -9,33 +9,33 @@ import (
 	"github.com/causeway-mirror/causeway/internal/graphite"
 )
 
-// figures are what uReplicator's controller reported.
-type figures struct {
+// graphiteMetrics reports the Graphite metrics of uReplicator's controller, under the same names.
+type graphiteMetrics struct {
 	controller *controller.Controller
 	meters     []*graphite.Meter
 }
 
-func newFigures(c *controller.Controller, now time.Time) *figures {
+func newGraphiteMetrics(c *controller.Controller, now time.Time) *graphiteMetrics {
 	count := func(name string, read func(controller.Tally) int64) *graphite.Meter {
 		return graphite.NewMeter(name, now, func() float64 { return float64(read(c.Tally())) })
 	}
-	return &figures{controller: c, meters: []*graphite.Meter{
+	return &graphiteMetrics{controller: c, meters: []*graphite.Meter{
 		count("worker.rebalance.rate", func(t controller.Tally) int64 { return t.Rebalances }),
 		count("offsetMonitor.executed", func(t controller.Tally) int64 { return t.LagRuns }),
 	}}
 }
 
-// list collects figures.
-type list []graphite.Sample
+// sampleList collects Graphite samples.
+type sampleList []graphite.Sample
 
-func (l *list) add(name string, value int) {
+func (l *sampleList) add(name string, value int) {
 	*l = append(*l, graphite.Sample{Name: name, Value: float64(value)})
 }
 
-// read gives them as they are now. What only a leader knows is 0 elsewhere, or left out where there is one for each topic or worker.
-func (f *figures) read() []graphite.Sample {
+// read returns the current samples. A controller that is not the leader omits the metrics that only the leader has.
+func (f *graphiteMetrics) read() []graphite.Sample {
 	now := time.Now()
-	var all list
+	var all sampleList
 	for _, m := range f.meters {
 		all = append(all, m.Samples(now)...)
 	}
@@ -58,7 +58,7 @@ func (f *figures) read() []graphite.Sample {
 	return all
 }
 
-func (*figures) validation(all *list, t *controller.Term) {
+func (*graphiteMetrics) validation(all *sampleList, t *controller.Term) {
 	v := t.Validate()
 	all.add("topic.totalNumber", v.Topics)
 	all.add("topic.errorNumber", v.ErrorTopics)
@@ -82,7 +82,7 @@ func (*figures) validation(all *list, t *controller.Term) {
 	}
 }
 
-func (*figures) workers(all *list, t *controller.Term) {
+func (*graphiteMetrics) workers(all *sampleList, t *controller.Term) {
 	live, idle, draining := 0, 0, 0
 	for _, l := range t.Loads() {
 		if l.Worker.Live {
@@ -101,7 +101,7 @@ func (*figures) workers(all *list, t *controller.Term) {
 	all.add("worker.blacklistedTopicPartitions", len(t.Off()))
 }
 
-func (*figures) lag(all *list, t *controller.Term) {
+func (*graphiteMetrics) lag(all *sampleList, t *controller.Term) {
 	_, missed := t.LagRun()
 	all.add("OffsetMonitorFailureCount", missed)
 	all.add("NumNoProgressPartitions", len(t.Still()))
@@ -110,5 +110,5 @@ func (*figures) lag(all *list, t *controller.Term) {
 	}
 }
 
-// dotless is a topic as a part of a name.
+// dotless replaces the dots in a topic name, because Graphite uses dots as path separators.
 func dotless(topic string) string { return strings.ReplaceAll(topic, ".", "_") }

@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func place(t *testing.T, text string) control.Place {
+func offsetSpec(t *testing.T, text string) control.Place {
 	t.Helper()
 	p, err := control.ParsePlace(text)
 	require.NoError(t, err)
@@ -30,7 +30,7 @@ func TestPauseOfATopicLeavesPartitionsThatArePausedAlone(t *testing.T) {
 		require.NoError(t, term.PauseTopic(ctx, "orders", true))
 		require.NoError(t, term.PauseTopic(ctx, "orders", true))
 		require.True(t, r.cluster.State().Paused("orders"))
-		require.Equal(t, []route.Partition{part("orders", 1)}, term.Off(), "what is paused as a whole stays where it is")
+		require.Equal(t, []route.Partition{part("orders", 1)}, term.Off(), "pausing a topic must not blacklist its partitions")
 		require.NoError(t, term.PauseTopic(ctx, "orders", false))
 		require.False(t, r.cluster.State().Paused("orders"))
 		require.Equal(t, []route.Partition{part("orders", 1)}, term.Off())
@@ -59,7 +59,7 @@ func TestLimitsAreSetAndLifted(t *testing.T) {
 		require.ErrorAs(t, term.LimitTopic(ctx, "nowhere", slow), &gone)
 		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 2), slow), &gone)
 
-		// a backup brings them back where there are none
+		// A restore adds the limits only if the topic has none.
 		saved := term.Save()
 		require.NoError(t, term.LimitTopic(ctx, "orders", control.Limits{}))
 		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{}))
@@ -69,7 +69,7 @@ func TestLimitsAreSetAndLifted(t *testing.T) {
 		require.Equal(t, slow, r.cluster.State().Settings["orders"].Limits)
 		require.NoError(t, term.LimitTopic(ctx, "orders", slower))
 		require.NoError(t, term.Restore(ctx, saved))
-		require.Equal(t, slower, r.cluster.State().Settings["orders"].Limits, "nothing is taken away")
+		require.Equal(t, slower, r.cluster.State().Settings["orders"].Limits, "a restore must not replace existing limits")
 		saved.Topics[0].Settings.Limits.BytesPerSecond = -1
 		require.ErrorAs(t, term.Restore(ctx, saved), &invalid)
 	})
@@ -84,20 +84,20 @@ func TestCommandsAreLeftForTheWorkers(t *testing.T) {
 		p := part("orders", 1)
 		r.source.set(func() { r.source.ends[p] = 50 })
 		for _, text := range []string{"earliest", "latest", "50", "2026-01-02T03:04:05Z"} {
-			require.NoError(t, term.Reset(ctx, p, place(t, text)))
-			left, _ := r.cluster.ordered(p)
+			require.NoError(t, term.Reset(ctx, p, offsetSpec(t, text)))
+			left, _ := r.cluster.lastCommand(p)
 			require.Equal(t, "reset to "+text, left.String())
 		}
 		var invalid *control.InvalidError
-		require.ErrorAs(t, term.Reset(ctx, p, place(t, "51")), &invalid)
+		require.ErrorAs(t, term.Reset(ctx, p, offsetSpec(t, "51")), &invalid)
 		require.Equal(t, "to: 51: the source ends at 50", invalid.Error())
-		require.NoError(t, term.Reset(ctx, part("orders", 0), place(t, "51")), "where the end is not known the worker decides")
+		require.NoError(t, term.Reset(ctx, part("orders", 0), offsetSpec(t, "51")), "if the end offset is unknown, the worker validates the offset")
 		r.source.set(func() { r.source.err = errFake })
-		require.ErrorIs(t, term.Reset(ctx, p, place(t, "5")), errFake)
-		require.NoError(t, term.Reset(ctx, p, place(t, "earliest")), "the source is not needed for it")
+		require.ErrorIs(t, term.Reset(ctx, p, offsetSpec(t, "5")), errFake)
+		require.NoError(t, term.Reset(ctx, p, offsetSpec(t, "earliest")), "this reset does not need the source")
 
 		require.NoError(t, term.Retry(ctx, p))
-		left, _ := r.cluster.ordered(p)
+		left, _ := r.cluster.lastCommand(p)
 		require.Equal(t, "retry", left.String())
 		require.Empty(t, r.cluster.reset())
 		r.cluster.mu.Lock()
@@ -105,25 +105,26 @@ func TestCommandsAreLeftForTheWorkers(t *testing.T) {
 		r.cluster.mu.Unlock()
 		r.cluster.edit(func(*coordination.State) {})
 		require.NoError(t, term.Retry(ctx, p))
-		require.Contains(t, r.cluster.reset(), p, "one in ERROR is brought out of it")
+		require.Contains(t, r.cluster.reset(), p, "a partition in the ERROR state is reset")
 
 		var gone *control.NotFoundError
-		require.ErrorAs(t, term.Reset(ctx, part("orders", 2), place(t, "earliest")), &gone)
+		require.ErrorAs(t, term.Reset(ctx, part("orders", 2), offsetSpec(t, "earliest")), &gone)
 		require.ErrorAs(t, term.Retry(ctx, part("nowhere", 0)), &gone)
 	})
 }
 
-// A partition that came out of ERROR by itself in that moment, or was about to, made the retry fail, and whoever runs it was not told of it.
+// Regression test: if the partition left the ERROR state during the call, Retry failed and stored no command for the
+// worker.
 func TestARetryIsLeftAlsoWhenThePartitionLeavesERROR(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := newTerm(r.Controller, r.cluster)
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		p := part("orders", 0)
-		r.cluster.failing[p], r.cluster.refused = true, true
+		r.cluster.failing[p], r.cluster.rejectResets = true, true
 		r.cluster.edit(func(*coordination.State) {})
 		require.NoError(t, term.Retry(t.Context(), p))
-		left, _ := r.cluster.ordered(p)
+		left, _ := r.cluster.lastCommand(p)
 		require.Equal(t, "retry", left.String())
 	})
 }
@@ -136,7 +137,7 @@ func TestPausedTopicIsNotStuck(t *testing.T) {
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		p := part("orders", 0)
-		r.positions.set(p, 10)
+		r.checkpoints.set(p, 10)
 		r.source.set(func() { r.source.ends[p] = 20 })
 		require.NoError(t, term.PauseTopic(t.Context(), "orders", true))
 		owner := r.cluster.State().Topics["orders"].Owner(0)
@@ -144,25 +145,25 @@ func TestPausedTopicIsNotStuck(t *testing.T) {
 		require.Equal(t, owner, r.cluster.State().Topics["orders"].Owner(0))
 		require.NoError(t, term.PauseTopic(t.Context(), "orders", false))
 		pass(time.Hour)
-		require.NotEqual(t, owner, r.cluster.State().Topics["orders"].Owner(0), "the test proves nothing: it does not count as stuck")
+		require.NotEqual(t, owner, r.cluster.State().Topics["orders"].Owner(0), "control case: the partition must count as stuck when it is not paused")
 	})
 }
 
-// In cluster mode, a reset that the worker rejected was answered with success.
+// Regression test: in cluster mode, Reset returned success although the worker had rejected the command.
 func TestResetReturnsTheRejectionOfTheWorkerOrStaysPending(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, ctx, p := newRig(t, DefaultConfig(), "w1"), t.Context(), part("orders", 0)
 		term := r.lead(t)
 		require.NoError(t, term.Add(ctx, "orders", 1))
 		r.cluster.reject = "out of range"
-		require.ErrorIs(t, term.Reset(ctx, p, place(t, "5")), control.ErrInvalid)
+		require.ErrorIs(t, term.Reset(ctx, p, offsetSpec(t, "5")), control.ErrInvalid)
 
 		r.cluster.reject = neverCompleted
-		began := time.Now()
-		require.NoError(t, term.Reset(ctx, p, place(t, "5")))
-		require.Equal(t, resetWait, time.Since(began))
+		start := time.Now()
+		require.NoError(t, term.Reset(ctx, p, offsetSpec(t, "5")))
+		require.Equal(t, resetWait, time.Since(start))
 		require.NoError(t, term.TakeOff(ctx, p, true))
-		require.NoError(t, term.Reset(ctx, p, place(t, "5")))
-		require.Equal(t, resetWait, time.Since(began), "no worker runs a paused partition, so there is nothing to wait for")
+		require.NoError(t, term.Reset(ctx, p, offsetSpec(t, "5")))
+		require.Equal(t, resetWait, time.Since(start), "no worker runs a paused partition, so there is nothing to wait for")
 	})
 }
