@@ -29,7 +29,7 @@ func termWithTopic(t *testing.T, backup Backup) *Term {
 }
 
 func TestABackupIsWrittenWhenSomethingHasChanged(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "new", "folder")
+	dir := filepath.Join(t.TempDir(), "new", "backups")
 	term := termWithTopic(t, Backup{Dir: dir, Name: "env-mirrors"})
 	b := newBackups(term)
 	require.NoError(t, b.run(t.Context()))

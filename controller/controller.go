@@ -34,11 +34,11 @@ type Deps struct {
 
 // Controller takes part in leader election and manages the route while it is the leader.
 type Controller struct {
-	cfg     Config
-	deps    Deps
-	metrics *metrics
+	cfg      Config
+	deps     Deps
+	metrics  *metrics
 	counters *counters
-	term    atomic.Pointer[Term]
+	term     atomic.Pointer[Term]
 
 	elected   chan struct{} // closed when the first term starts
 	first     sync.Once
@@ -98,18 +98,18 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 // Term is one term of leadership. Its methods are safe for concurrent use. After the term has ended, writes fail with
 // control.ErrNotLeader or with an error from the backend.
 type Term struct {
-	cfg     Config
-	deps    Deps
-	metrics *metrics
-	counters *counters
-	cluster coordination.Cluster
-	start   time.Time
-	writeToken   chan struct{} // holds one token unless a goroutine is changing ideal states
-	kick    chan struct{} // wakes the watch goroutine
-	lag     *lagTable
-	loads   *loadTable
-	repairs *repairs
-	lastRun atomic.Int64 // time of the last rebalance for load, in Unix nanoseconds
+	cfg        Config
+	deps       Deps
+	metrics    *metrics
+	counters   *counters
+	cluster    coordination.Cluster
+	start      time.Time
+	writeToken chan struct{} // holds one token unless a goroutine is changing ideal states
+	kick       chan struct{} // wakes the watch goroutine
+	lag        *lagTable
+	loads      *loadTable
+	repairs    *repairs
+	lastRun    atomic.Int64 // time of the last rebalance for load, in Unix nanoseconds
 
 	schedule  *schedule
 	discovery discoveryState

@@ -31,19 +31,19 @@ type fakeCluster struct {
 
 	backend *local.Backend
 
-	mu      sync.Mutex
-	overlay coordination.State  // the fields that the backend does not provide: Workers (Live only), Unreadable and Maintenance
-	base    *coordination.State // the backend's snapshot from which state was built
-	state   *coordination.State
-	writes  int    // topics written, creations included
-	rival   func() // called once before the next write, to simulate a concurrent writer
-	resets  []route.Partition
-	calls   int                      // number of calls of Reset
-	hold    chan struct{}            // if set, Reset waits until it is closed
+	mu           sync.Mutex
+	overlay      coordination.State  // the fields that the backend does not provide: Workers (Live only), Unreadable and Maintenance
+	base         *coordination.State // the backend's snapshot from which state was built
+	state        *coordination.State
+	writes       int    // topics written, creations included
+	rival        func() // called once before the next write, to simulate a concurrent writer
+	resets       []route.Partition
+	calls        int                      // number of calls of Reset
+	hold         chan struct{}            // if set, Reset waits until it is closed
 	rejectResets bool                     // Reset fails because no partition is in the ERROR state
-	failing map[route.Partition]bool // partitions that workers report as ERROR
-	orders  map[route.Partition]control.Command
-	reject  string // the result of every command
+	failing      map[route.Partition]bool // partitions that workers report as ERROR
+	orders       map[route.Partition]control.Command
+	reject       string // the result of every command
 }
 
 // neverCompleted, as fakeCluster.reject, keeps every command pending.
@@ -303,13 +303,13 @@ func (c *fakeCluster) owners() map[string]int {
 
 // fakeKafka is a Kafka cluster with partition counts and end offsets.
 type fakeKafka struct {
-	mu     sync.Mutex
-	counts map[string]int32
-	hidden map[string]error
-	ends   map[route.Partition]route.Offset
-	held   map[route.Partition]route.Offset // records after the end that open transactions hold back
-	err    error
-	queried  int // number of topics whose partition counts were returned
+	mu      sync.Mutex
+	counts  map[string]int32
+	hidden  map[string]error
+	ends    map[route.Partition]route.Offset
+	held    map[route.Partition]route.Offset // records after the end that open transactions hold back
+	err     error
+	queried int // number of topics whose partition counts were returned
 
 	topicID route.TopicID // of every topic
 }
@@ -436,12 +436,12 @@ func (f *fakeCheckpoints) set(p route.Partition, at route.Offset) {
 type rig struct {
 	*Controller
 
-	cluster   *fakeCluster
-	source    *fakeKafka
-	target    *fakeKafka
+	cluster     *fakeCluster
+	source      *fakeKafka
+	target      *fakeKafka
 	checkpoints *fakeCheckpoints
-	registry  *prometheus.Registry
-	events    *events.Log
+	registry    *prometheus.Registry
+	events      *events.Log
 }
 
 func newRig(t *testing.T, cfg Config, workers ...string) *rig {

@@ -39,26 +39,26 @@ const maxEndSamples = 64
 
 // lagHistory is the lag history of one partition.
 type lagHistory struct {
-	last  Sample
-	known time.Time // when Records was last known
-	endSamples []endSample    // distinct end offsets after the committed offset, oldest first
-	stalledSince time.Time // start of the current stall; zero if the partition is not stalled
-	rate  float64   // smoothed rate at which the source partition grows, in records per second
-	moves int       // moves for lack of progress since the partition last advanced
-	moved time.Time
-	loadedAt time.Time // when the checkpoint was last read
+	last         Sample
+	known        time.Time   // when Records was last known
+	endSamples   []endSample // distinct end offsets after the committed offset, oldest first
+	stalledSince time.Time   // start of the current stall; zero if the partition is not stalled
+	rate         float64     // smoothed rate at which the source partition grows, in records per second
+	moves        int         // moves for lack of progress since the partition last advanced
+	moved        time.Time
+	loadedAt     time.Time // when the checkpoint was last read
 }
 
 // lagTable holds the lag history of all partitions during a term.
 type lagTable struct {
-	cfg Lag
+	cfg      Lag
 	stuckCfg Stuck // when to move a stalled partition to another worker
 
-	mu     sync.Mutex
+	mu        sync.Mutex
 	histories map[route.Partition]*lagHistory
-	ran    time.Time // end of the last run
-	missed int       // partitions that the last run could not measure
-	outage time.Time // when no worker could last reach Kafka
+	ran       time.Time // end of the last run
+	missed    int       // partitions that the last run could not measure
+	outage    time.Time // when no worker could last reach Kafka
 }
 
 func newLagTable(cfg Config) *lagTable {

@@ -173,7 +173,7 @@ const maxSummaryGroups = 10
 func summary(moves []assign.Move) string {
 	kinds := map[assign.Move][]route.Partition{} // the key is the move without its partition
 	for _, m := range moves {
-		kind := assign.Move{From: cmp.Or(m.From, "nobody"), To: cmp.Or(m.To, "nobody"), Reason: m.Reason}
+		kind := assign.Move{From: cmp.Or(m.From, "none"), To: cmp.Or(m.To, "none"), Reason: m.Reason}
 		kinds[kind] = append(kinds[kind], m.Partition)
 	}
 	order := slices.SortedFunc(maps.Keys(kinds), func(a, b assign.Move) int {

@@ -17,7 +17,7 @@ func TestARebalanceTellsWhoMovesWhereAndWhy(t *testing.T) {
 		return assign.Move{Partition: route.Partition{Topic: "orders", Partition: n}, From: from, To: to, Reason: why}
 	}
 	require.Empty(t, summary(nil))
-	require.Equal(t, "2 from w2 to w1 (owner_gone); orders-3 from nobody to w1 (new)", summary([]assign.Move{
+	require.Equal(t, "2 from w2 to w1 (owner_gone); orders-3 from none to w1 (new)", summary([]assign.Move{
 		move(3, "", "w1", assign.New), move(1, "w2", "w1", assign.OwnerGone), move(2, "w2", "w1", assign.OwnerGone),
 	}))
 	var many []assign.Move

@@ -14,7 +14,7 @@ import (
 // Bounds of the backoff between two resets of a partition that a worker reports as ERROR.
 const (
 	minResetBackoff = time.Second
-	maxResetBackoff  = time.Minute
+	maxResetBackoff = time.Minute
 )
 
 // repairs tracks how often partitions in the ERROR state were reset.

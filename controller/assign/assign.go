@@ -15,9 +15,9 @@ const UnknownWeight = -1
 // a worker that is listed and unusable.
 type Worker struct {
 	ID       string
-	Live     bool    // has a session
-	Enabled  bool    // may own partitions
-	Draining bool    // gives up its partitions and gets no new ones
+	Live     bool // has a session
+	Enabled  bool // may own partitions
+	Draining bool // gives up its partitions and gets no new ones
 	// Silent means that the worker has a session but does not respond. It keeps its partitions and gets no new ones.
 	// The flag is ignored if no usable worker responds.
 	Silent   bool

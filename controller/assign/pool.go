@@ -8,13 +8,13 @@ import (
 // worker is a Worker with the partitions that it currently holds.
 type worker struct {
 	Worker
-	active bool
-	holds  []int // indices into pool.parts, ascending
-	load   float64
-	topics []int   // number of mirrored partitions, indexed by part.topic
-	stuck  int     // number of stuck partitions that it owned or has received
-	pinned bool    // at least one partition is pinned to it
-	indivisible   float64 // load that cannot be split: the sum of the fixed partitions, or the largest partition
+	active      bool
+	holds       []int // indices into pool.parts, ascending
+	load        float64
+	topics      []int   // number of mirrored partitions, indexed by part.topic
+	stuck       int     // number of stuck partitions that it owned or has received
+	pinned      bool    // at least one partition is pinned to it
+	indivisible float64 // load that cannot be split: the sum of the fixed partitions, or the largest partition
 }
 
 // keeps reports whether the worker is silent but otherwise usable, and therefore keeps its partitions.
@@ -36,11 +36,11 @@ type part struct {
 // pool is the working state of one assignment. Workers are sorted by ID, and parts by topic and partition.
 type pool struct {
 	Options
-	even     bool // all weights are equal
-	workers  []*worker
-	byID     map[string]*worker
-	active   []*worker // workers that may receive partitions
-	parts    []part
+	even       bool // all weights are equal
+	workers    []*worker
+	byID       map[string]*worker
+	active     []*worker // workers that may receive partitions
+	parts      []part
 	unassigned []int // indices of the parts that need an owner
 }
 

@@ -69,9 +69,9 @@ func TestEveryDecisionKeepsTheRules(t *testing.T) {
 		o := drawOptions(t)
 		plan := Decide(workers, partitions, o)
 		byID := map[string]Worker{}
-		usable, nobodyAnswers := 0, !slices.ContainsFunc(workers, Worker.usable)
+		usable, allSilent := 0, !slices.ContainsFunc(workers, Worker.usable)
 		for _, w := range workers {
-			w.Silent = w.Silent && !nobodyAnswers
+			w.Silent = w.Silent && !allSilent
 			byID[w.ID] = w
 			if w.usable() {
 				usable++

@@ -14,7 +14,7 @@ type RouteStore interface {
 	// UpdateRoute changes the record atomically, unless change returns an error. It may call change more than once. A
 	// missing record is the zero Route. It works before Campaign or Run, and waits for the backend as they do.
 	UpdateRoute(ctx context.Context, change func(*Route) error) error
-	// RouteLocation tells an operator where the record is, such as "the file state/route.json".
+	// RouteLocation describes the location of the record for an operator, such as "the file state/route.json".
 	RouteLocation() string
 }
 

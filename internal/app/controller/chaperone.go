@@ -17,7 +17,7 @@ import (
 
 const (
 	topicsPerRequest = 100 // per request to Chaperone
-	windowLength = 10 * time.Minute
+	windowLength     = 10 * time.Minute
 )
 
 // chaperone is a client of Chaperone, the audit service that uReplicator uses. The service reports the bytes and

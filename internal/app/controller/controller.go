@@ -37,7 +37,7 @@ type Controller struct {
 	peers       *http.Transport // to the APIs of workers and other controllers
 	workers     *workerPool
 	view        *view
-	deadLetters     *deadLetterStore
+	deadLetters *deadLetterStore
 	offsets     translator
 }
 

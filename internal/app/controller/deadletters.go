@@ -24,9 +24,9 @@ type deadLetterStore struct {
 	route    string
 	// drops is true if route.loops is drop. The reverse route must then recognize replayed records as this route's
 	// records, or it would copy them back to their source.
-	drops    bool
-	log      hclog.Logger
-	replaying     chan struct{}
+	drops     bool
+	log       hclog.Logger
+	replaying chan struct{}
 }
 
 func newDeadLetterStore(s *settings, c *controller.Controller, log hclog.Logger) *deadLetterStore {
@@ -57,7 +57,7 @@ func (o *deadLetterStore) RetryDeadLetters(ctx context.Context, topic string) (a
 	})
 	result.PutBack, result.Refused, result.Foreign = r.PutBack, r.Refused, r.Foreign
 	if r.PutBack > 0 || r.Refused > 0 {
-		o.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", result.DeadLetterTopic, "put_back", r.PutBack, "refused", r.Refused)
+		o.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", result.DeadLetterTopic, "replayed", r.PutBack, "rejected", r.Refused)
 		if err != nil {
 			err = fmt.Errorf("after %d records were written and %d were rejected again: %w", r.PutBack, r.Refused, err)
 		}

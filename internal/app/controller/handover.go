@@ -38,7 +38,7 @@ type assignment struct {
 
 type handover struct {
 	checked time.Time // the latest call of Started
-	started   bool
+	started bool
 }
 
 func newHandovers(workers *workerPool, log hclog.Logger) *handovers {
@@ -47,7 +47,7 @@ func newHandovers(workers *workerPool, log hclog.Logger) *handovers {
 
 // Started reports whether a worker is known to mirror a partition, or the partition is halted or paused there, so that
 // further waiting would not help. It does not block.
-func (h *handovers) Begun(topic, partition, worker string) bool {
+func (h *handovers) Started(topic, partition, worker string) bool {
 	n, err := strconv.ParseInt(partition, 10, 32)
 	if err != nil {
 		return true // not a Kafka partition

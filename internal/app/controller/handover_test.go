@@ -33,27 +33,27 @@ func TestNewOwnerIsAskedWhetherItHasBegun(t *testing.T) {
 	go func() { defer close(ended); b.run(ctx) }() // owned by the test, which waits for it
 	t.Cleanup(func() { cancel(); <-ended })
 	require.Zero(t, requests.Load(), "no worker must be queried without a pending handover")
-	require.False(t, b.Begun("orders", "0", "w1"))
-	require.Eventually(t, func() bool { b.Begun("orders", "0", "w1"); return requests.Load() >= 2 }, 10*time.Second, 5*time.Millisecond)
-	require.False(t, b.Begun("orders", "0", "w1"), "it is starting")
+	require.False(t, b.Started("orders", "0", "w1"))
+	require.Eventually(t, func() bool { b.Started("orders", "0", "w1"); return requests.Load() >= 2 }, 10*time.Second, 5*time.Millisecond)
+	require.False(t, b.Started("orders", "0", "w1"), "it is starting")
 	state.Store(api.StateMirroring)
-	require.Eventually(t, func() bool { return b.Begun("orders", "0", "w1") }, 10*time.Second, 5*time.Millisecond)
-	require.False(t, b.Begun("orders", "1", "w1"))
-	require.False(t, b.Begun("orders", "0", "w2"), "a worker without an address")
-	require.True(t, b.Begun("orders", "zero", "w1"), "a name that is not a Kafka partition does not delay a handover")
+	require.Eventually(t, func() bool { return b.Started("orders", "0", "w1") }, 10*time.Second, 5*time.Millisecond)
+	require.False(t, b.Started("orders", "1", "w1"))
+	require.False(t, b.Started("orders", "0", "w2"), "a worker without an address")
+	require.True(t, b.Started("orders", "zero", "w1"), "a name that is not a Kafka partition does not delay a handover")
 }
 
 // The partition moves away from a worker and back.
 func TestNewOwnerThatHadThePartitionBeforeIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	b := newHandovers(poolOf(t, addresses{}), hclog.NewNullLogger())
-	require.False(t, b.Begun("orders", "0", "w1"))
+	require.False(t, b.Started("orders", "0", "w1"))
 	for _, one := range b.pending {
 		one.started = true
 	}
-	require.True(t, b.Begun("orders", "0", "w1"))
+	require.True(t, b.Started("orders", "0", "w1"))
 	for _, one := range b.pending {
 		one.checked = time.Now().Add(-time.Hour)
 	}
-	require.False(t, b.Begun("orders", "0", "w1"), "the result of an earlier handover must not be reused")
+	require.False(t, b.Started("orders", "0", "w1"), "the result of an earlier handover must not be reused")
 }

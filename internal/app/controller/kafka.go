@@ -25,12 +25,12 @@ const requestTimeout = 30 * time.Second
 // kafka implements controller.Kafka for one cluster. It connects at the first request. If only the cluster's ZooKeeper
 // address is configured, it first reads the broker addresses from ZooKeeper.
 type kafka struct {
-	at        endpoint
-	role      string // source or target
-	committed bool   // Ends returns the last stable offsets
-	log       hclog.Logger
-	connecting      chan struct{} // holds a token while a goroutine connects
-	client    atomic.Pointer[wire.Client]
+	at         endpoint
+	role       string // source or target
+	committed  bool   // Ends returns the last stable offsets
+	log        hclog.Logger
+	connecting chan struct{} // holds a token while a goroutine connects
+	client     atomic.Pointer[wire.Client]
 }
 
 func newKafka(at endpoint, role string, committed bool, log hclog.Logger) *kafka {

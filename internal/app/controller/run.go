@@ -84,7 +84,7 @@ func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller
 	}
 	var started *handovers
 	if s.coordination.Overlap {
-		s.coordination.Begun = func(topic, partition, worker string) bool { return started.Begun(topic, partition, worker) }
+		s.coordination.Begun = func(topic, partition, worker string) bool { return started.Started(topic, partition, worker) }
 	}
 	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.route.String()}, p.Registry)
 	coordinator := zookeeper.NewCoordinator(s.coordination, p.Address(), p.Log.Named("helix"), labelled)

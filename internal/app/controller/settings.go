@@ -37,7 +37,7 @@ type settings struct {
 	dropsLoops     bool                      // route.loops is drop
 	committed      bool                      // lag is measured against the last stable offset
 	controller     controller.Config
-	checkpoints      zk.Config // without an address lag is not measured
+	checkpoints    zk.Config // without an address lag is not measured
 	trees          config.ZooKeeperTrees
 	compat         ureplicator.Config
 	chaperone      string

@@ -257,8 +257,8 @@ func TestWhatASilentWorkerHasIsDegraded(t *testing.T) {
 		Workers: map[string]coordination.Worker{"w1": {ID: "w1", Live: true}},
 	}
 	p := route.Partition{Topic: "orders"}
-	one, told := v.partitionStatus(s, topic, p, c.current())
-	require.False(t, told)
+	one, reported := v.partitionStatus(s, topic, p, c.current())
+	require.False(t, reported)
 	require.Equal(t, api.StateMirroring, one.State)
 	require.EqualValues(t, -1, one.LagRecords, "a lag that has not been measured is unknown, not 0")
 	require.EqualValues(t, -1, one.LagBytes)

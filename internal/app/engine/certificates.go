@@ -15,7 +15,7 @@ import (
 // because they may be replaced while the process runs.
 type Certificates struct {
 	clusters []cluster.Config
-	expiry     *prometheus.Desc
+	expiry   *prometheus.Desc
 }
 
 // NewCertificates returns a collector for the client certificates of the given clusters.

@@ -66,13 +66,13 @@ func TestCertificateThatEndsSoonIsAnEventUntilItIsRenewed(t *testing.T) {
 		log := events.NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
 		clusters := []cluster.Config{{Name: "plain"}, {Name: "ours", TLS: writeCertificate(t, dir, 15*day)}}
 		go warnOfExpiry(t.Context(), log, clusters) // stops with the test's context
-		told := func(n int, within time.Duration) bool {
+		eventCount := func(n int, within time.Duration) bool {
 			return log.Await(t.Context(), within, events.CertificateExpiring, func() bool { return len(log.Since(0)) >= n })
 		}
-		require.False(t, told(1, day+time.Hour))
-		require.True(t, told(2, 2*day))
+		require.False(t, eventCount(1, day+time.Hour))
+		require.True(t, eventCount(2, 2*day))
 		require.Equal(t, "cluster ours: valid until 2000-01-16T00:00:00Z", log.Since(0)[0].Reason)
 		writeCertificate(t, dir, 90*day)
-		require.False(t, told(3, 2*day))
+		require.False(t, eventCount(3, 2*day))
 	})
 }

@@ -20,13 +20,13 @@ func TestExitCodes(t *testing.T) {
 		code     int
 		out, err string
 	}{
-		"version":  {[]string{"--version"}, nil, OK, "causeway-test dev ", ""},
-		"usage":    {[]string{"-help"}, nil, OK, "usage: causeway-test", ""},
-		"success":   {[]string{"-x"}, func() error { return nil }, OK, "", ""},
-		"failures": {[]string{"-x"}, func() error { return errors.Join(errors.New("a"), errors.New("b")) }, Failure, "", "causeway-test: a\ncauseway-test: b\n"},
-		"misuse":   {[]string{"-x"}, func() error { return fmt.Errorf("-x: no: %w", ErrUsage) }, Usage, "", "causeway-test: -x: no: try -help\n"},
+		"version":           {[]string{"--version"}, nil, OK, "causeway-test dev ", ""},
+		"usage":             {[]string{"-help"}, nil, OK, "usage: causeway-test", ""},
+		"success":           {[]string{"-x"}, func() error { return nil }, OK, "", ""},
+		"failures":          {[]string{"-x"}, func() error { return errors.Join(errors.New("a"), errors.New("b")) }, Failure, "", "causeway-test: a\ncauseway-test: b\n"},
+		"misuse":            {[]string{"-x"}, func() error { return fmt.Errorf("-x: no: %w", ErrUsage) }, Usage, "", "causeway-test: -x: no: try -help\n"},
 		"an internal error": {[]string{"-x"}, func() error { return fmt.Errorf("%w: stuck", ErrFault) }, Fault, "", "causeway-test: internal error: stuck\n"},
-		"a panic":  {[]string{"-x"}, func() error { panic("BUG: oh") }, Fault, "", "causeway-test: internal error: BUG: oh\n"},
+		"a panic":           {[]string{"-x"}, func() error { panic("BUG: oh") }, Fault, "", "causeway-test: internal error: BUG: oh\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	saveFromTimeout       = 5 * time.Second // the data path waits for this write
+	saveFromTimeout   = 5 * time.Second // the data path waits for this write
 	commandRetryDelay = time.Second
 )
 

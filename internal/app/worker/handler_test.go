@@ -91,13 +91,13 @@ func (st *fixture) command(t *testing.T, c control.Command, topic, partition str
 // commands returns the number of pending commands.
 func (st *fixture) commands(t *testing.T) (n int) {
 	t.Helper()
-	folder := helix.Cluster(st.cluster).Property("causeway", "commands")
-	topics, err := st.session.Children(t.Context(), folder, nil)
+	node := helix.Cluster(st.cluster).Property("causeway", "commands")
+	topics, err := st.session.Children(t.Context(), node, nil)
 	if err != nil {
 		require.ErrorIs(t, err, helix.ErrNotFound)
 	}
 	for _, topic := range topics {
-		names, err := st.session.Children(t.Context(), folder+"/"+topic, nil)
+		names, err := st.session.Children(t.Context(), node+"/"+topic, nil)
 		if err == nil {
 			n += len(names)
 		}
@@ -114,7 +114,7 @@ func to(t *testing.T, text string) control.Command {
 
 func TestCommandsAreCarriedOutOnceByWhoRunsThePartition(t *testing.T) {
 	t.Parallel()
-	st := newFixture(t, "desk-commands")
+	st := newFixture(t, "handler-commands")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	st.command(t, to(t, "earliest"), "orders", "0") // before any worker runs the partition
 	st.command(t, control.Command{}, "elsewhere", "3")
@@ -146,7 +146,7 @@ func TestCommandsAreCarriedOutOnceByWhoRunsThePartition(t *testing.T) {
 
 func TestSettingsAreKnownBeforeAPartitionBegins(t *testing.T) {
 	t.Parallel()
-	st := newFixture(t, "desk-settings")
+	st := newFixture(t, "handler-settings")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	paused := control.Topic{Settings: control.Settings{Paused: true}}
 	paused.Set(1, control.Settings{Limits: control.Limits{BytesPerSecond: 1000}})

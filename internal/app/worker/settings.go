@@ -14,13 +14,13 @@ import (
 type settings struct {
 	config.File
 
-	id       string
-	noHTTP     bool            // no HTTP is served
-	hostname string          // advertised to other processes; if empty, the machine's host name is used
+	id             string
+	noHTTP         bool            // no HTTP is served
+	hostname       string          // advertised to other processes; if empty, the machine's host name is used
 	rateAdjustable bool            // PUT /ratelimiter may change route.limits.records_per_second
-	graphite graphite.Config // without an address nothing is reported
-	warnings []string
-	reload   process.Loader // nil with uReplicator's options
+	graphite       graphite.Config // without an address nothing is reported
+	warnings       []string
+	reload         process.Loader // nil with uReplicator's options
 }
 
 // read parses the command line, which has either a configuration file or uReplicator's options.

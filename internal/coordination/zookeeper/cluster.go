@@ -23,7 +23,7 @@ import (
 // Names that uReplicator uses in a cluster's ZooKeeper tree, and timing constants.
 const (
 	drainTag         = "blacklisted"
-	excludedNode   = "BLACKLISTED_TOPICS"
+	excludedNode     = "BLACKLISTED_TOPICS"
 	keyBalancing     = "AutoBalancing"
 	balancingOn      = "enable"
 	balancingOff     = "disable"
@@ -43,18 +43,18 @@ type cluster struct {
 	log     hclog.Logger
 	woken   chan struct{}
 
-	mu       sync.Mutex
-	state    *coordination.State
-	changed  chan struct{}
-	wrote    map[string]ownWrite // topics whose last write the watches may not have reported yet
-	tagged   map[string]ownTag   // the same for the drain tags of workers
-	seen     map[string]seenTopic
-	balance  bool
-	excluded map[string]bool
-	pins     map[route.Partition]string
-	settings map[string]control.Topic // by topic; omits topics without settings
-	unreadable     map[string]int32         // topics whose ideal state has become unreadable, with the last readable version
-	warned      map[string]bool          // problems with ideal states that have already been logged
+	mu         sync.Mutex
+	state      *coordination.State
+	changed    chan struct{}
+	wrote      map[string]ownWrite // topics whose last write the watches may not have reported yet
+	tagged     map[string]ownTag   // the same for the drain tags of workers
+	seen       map[string]seenTopic
+	balance    bool
+	excluded   map[string]bool
+	pins       map[route.Partition]string
+	settings   map[string]control.Topic // by topic; omits topics without settings
+	unreadable map[string]int32         // topics whose ideal state has become unreadable, with the last readable version
+	warned     map[string]bool          // problems with ideal states that have already been logged
 }
 
 // ownWrite is the record that this term last wrote, or that it read after a rejected write.

@@ -25,10 +25,10 @@ const (
 	topicsNode      = "topics"      // <topic>: the pauses and limits that operators have set
 	commandsNode    = "commands"    // <topic>/<partition>: a pending command; the worker removes it after executing it
 	rejectionsNode  = "rejections"  // <topic>/<partition>: why the latest command was rejected
-	fieldRejected     = "command"
-	fieldReason       = "reason"
-	fieldAddress      = "address" // base URL
-	fieldWorker       = "worker"
+	fieldRejected   = "command"
+	fieldReason     = "reason"
+	fieldAddress    = "address" // base URL
+	fieldWorker     = "worker"
 )
 
 // Coordinator implements coordination.Coordinator with a Helix controller.
