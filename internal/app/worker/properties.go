@@ -154,7 +154,7 @@ func (s *settings) readProducer(v *legacyflags.Values) error {
 	s.Worker.Streams = max(1, f.Int("num.of.producers"))
 	s.Worker.CommitInterval = conf.Duration(max(millis(f.Int("offset.commit.interval.ms")), 10*time.Millisecond))
 	if acks := f.String("acks"); acks != "all" && acks != "-1" {
-		v.Warn("%s: acks %q is ignored: Causeway always produces with acks=all", f.path, acks)
+		v.Warn("%s: acks %q is ignored: the producer always waits for all in-sync replicas", f.path, acks)
 	}
 	if f.String("producer.type") == "sync" {
 		v.Warn("%s: producer.type sync is ignored: requests are pipelined, and the order of records is still preserved", f.path)
