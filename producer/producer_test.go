@@ -301,18 +301,18 @@ func TestLatePartitionGoesItsOwnWayAndComesBack(t *testing.T) {
 	eventually(t, func() bool { return slow.slot.dedicated.Load() }, "the slow partition moves to a dedicated link")
 	close(release)
 	r.finish(slow)
-	for i := range 20 { // the partition returns once its responses are fast
+	conns := map[int32]int32{} // the connection of each partition's latest batch
+	// The partition returns once its responses are fast.
+	for range 20 {
 		slow.add(1)
 		quick.add(1)
 		r.finish(slow, quick)
-		if !slow.slot.dedicated.Load() {
+		for _, g := range r.k.received() {
+			conns[g.part.Partition] = g.conn
+		}
+		if conns[0] == conns[1] {
 			break
 		}
-		require.Less(t, i, 19)
-	}
-	conns := map[int32]int32{}
-	for _, g := range r.k.received() {
-		conns[g.part.Partition] = g.conn
 	}
 	require.Equal(t, conns[1], conns[0], "the partition did not return to the shared connection")
 }
