@@ -126,7 +126,7 @@ func TestReadsTakeTheAddressFromAFile(t *testing.T) {
 	require.Contains(t, stderr, "causeway: cannot reach the mirror at --api http://127.0.0.1:1: connection refused; check that the controller or mirror is running, or use another --api URL\n")
 	code, _, stderr = command(t.Context(), "status", "--api", "http://nobody.invalid:8080")
 	require.Equal(t, exitFailure, code)
-	require.Regexp(t, `cannot reach the mirror at --api http://nobody\.invalid:8080: lookup nobody\.invalid.*; is the controller`, stderr)
+	require.Regexp(t, `cannot reach the mirror at --api http://nobody\.invalid:8080: lookup nobody\.invalid.*; check that the controller`, stderr)
 	code, _, stderr = command(t.Context(), "status", "--log-level", "loud")
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, `log.level (--log-level) "loud"`)
