@@ -17,9 +17,9 @@ func TestBrokersKilledAndRestarted(t *testing.T) {
 	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, Heap: "256m"})
 	const topic = "orders"
 	src.CreateTopic(t, topic, 4, nil)
-	m := newMirrorer(t, "mirror", between(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "300ms")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "300ms")...)
 	m.start(t)
-	m.flowing(t, src, topic)
+	m.awaitMirroring(t, src, topic)
 	f := startPlainFeed(t, src.Bootstrap(), topic, 3000)
 	bounce := func(b *kafkatest.Broker) {
 		m.caughtUp(t, topic)

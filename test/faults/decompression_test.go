@@ -91,7 +91,7 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "causeway.yaml")
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil,
 		"route: {topics: {overrides: {%s: %[4]s, %[2]s: %[4]s, %[3]s: %[4]s}}}", filtered, expanding, oversized, "{filter: {key: {matches: keep}}}"), 0o600))
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), `bomb\.[a-z]+`,
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), `bomb\.[a-z]+`,
 		"--rename", "{topic}.copy", "--config", config, "--memory", "256MiB", "--commit-interval", "200ms")...)
 	m.start(t)
 	for topic, want := range map[string]int{filtered: 4 * 216, raw: 240, expanding: 90} {
@@ -101,9 +101,9 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 	t.Logf("peak after mirroring: %d MiB", m.peak(t)>>20)
 	require.Less(t, m.peak(t), memory*4/3)
 
-	require.Eventually(t, func() bool { return m.places(t, oversized)[0].State == "halted" }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return m.partitions(t, oversized)[0].State == "halted" }, time.Minute, 50*time.Millisecond)
 	for _, part := range []string{"MEMORY_LIMIT", "419430", "worker.memory"} { // the code, the size and the config key
-		require.Contains(t, m.places(t, oversized)[0].Reason, part)
+		require.Contains(t, m.partitions(t, oversized)[0].Reason, part)
 	}
 
 	m.committed(t, raw, 240)

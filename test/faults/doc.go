@@ -1,6 +1,7 @@
-// Package faults holds the tests of what the mirror promises when things fail: whole processes of `causeway standalone` on real brokers,
-// killed, paused and cut off while records flow, and brokers treated likewise. There is nothing in it but tests.
+// Package faults tests the mirror's guarantees under failure. The tests run `causeway standalone` processes against
+// real brokers, and kill, pause or disconnect the processes and the brokers while records are being mirrored. The
+// package contains only tests.
 //
-// Each test ends with the same verdict, given by kafkatest.CompareTopics, which uses none of Causeway's own code: the target holds each
-// record of the source once, in order, bytes equal.
+// Most tests end with kafkatest.CompareTopics, which uses none of Causeway's own code. It checks that the target has
+// every source record exactly once, in order and with identical bytes.
 package faults

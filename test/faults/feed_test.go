@@ -11,51 +11,52 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// feed writes to a source topic until it is ended.
+// feed produces to a source topic in the background until end is called.
 type feed struct {
 	stop    context.CancelFunc
 	ended   chan struct{}
-	written int64 // after ended
-	err     error // after ended
+	written int64 // valid once ended is closed
+	err     error // valid once ended is closed
 }
 
-// startFeed writes about so many records a second, in turns of a second: paced ones, which make small batches, and ones all at once, which
-// make large ones, with changing sizes and codecs; every fourth in transactions, some of them aborted. It ends with the test.
+// startFeed produces about rate records per second, in steps of one second. Rate-limited steps (small batches)
+// alternate with bursts (large batches), and record sizes and codecs vary. Every fourth step uses transactions and
+// aborts some of them. The feed stops when the test ends.
 func startFeed(t *testing.T, bootstrap []string, topic string, rate int) *feed {
 	t.Helper()
-	return feedTurns(t, bootstrap, func(turn int) kafkatest.LoadOptions {
-		o := turnOf(topic, turn, rate)
-		if turn%4 == 3 {
+	return feedSteps(t, bootstrap, func(step int) kafkatest.LoadOptions {
+		o := stepOptions(topic, step, rate)
+		if step%4 == 3 {
 			o.TxnRecords, o.AbortEvery = max(rate/6, 1), 3
 		}
 		return o
 	})
 }
 
-// startPlainFeed is startFeed without transactions, which don't outlive the brokers that they are made on.
+// startPlainFeed is startFeed without transactions, which would fail when a source broker is killed.
 func startPlainFeed(t *testing.T, bootstrap []string, topic string, rate int) *feed {
 	t.Helper()
-	return feedTurns(t, bootstrap, func(turn int) kafkatest.LoadOptions { return turnOf(topic, turn, rate) })
+	return feedSteps(t, bootstrap, func(step int) kafkatest.LoadOptions { return stepOptions(topic, step, rate) })
 }
 
-func feedTurns(t *testing.T, bootstrap []string, turns func(turn int) kafkatest.LoadOptions) *feed {
+func feedSteps(t *testing.T, bootstrap []string, steps func(step int) kafkatest.LoadOptions) *feed {
 	t.Helper()
-	return feedWithin(t, bootstrap, time.Second, turns)
+	return feedWithPause(t, bootstrap, time.Second, steps)
 }
 
-// feedWithin writes turns one after the other, with a pause after every second one.
-func feedWithin(t *testing.T, bootstrap []string, pause time.Duration, turns func(turn int) kafkatest.LoadOptions) *feed {
+// feedWithPause produces the steps in sequence and pauses after every second step.
+func feedWithPause(t *testing.T, bootstrap []string, pause time.Duration, steps func(step int) kafkatest.LoadOptions) *feed {
 	t.Helper()
 	stopping, stop := context.WithCancel(t.Context())
 	f := &feed{stop: stop, ended: make(chan struct{})}
-	ctx := context.WithoutCancel(t.Context()) // a turn that has begun is finished, so that the source is complete
-	go func() {                               // owned by the feed: end and the cleanup wait for it
+	ctx := context.WithoutCancel(t.Context()) // always finish a step, so that the record count is exact
+	go func() {                               // end and the test cleanup wait for this goroutine
 		defer close(f.ended)
-		for turn := 0; stopping.Err() == nil && f.err == nil; turn++ {
+		for step := 0; stopping.Err() == nil && f.err == nil; step++ {
 			var res kafkatest.LoadResult
-			res, f.err = kafkatest.Generate(ctx, bootstrap, turns(turn))
+			res, f.err = kafkatest.Generate(ctx, bootstrap, steps(step))
 			f.written += res.Committed
-			if turn%2 == 1 {
+			if step%2 == 1 {
 				await(stopping, pause)
 			}
 		}
@@ -67,13 +68,13 @@ func feedWithin(t *testing.T, bootstrap []string, pause time.Duration, turns fun
 	return f
 }
 
-func turnOf(topic string, turn, rate int) kafkatest.LoadOptions {
+func stepOptions(topic string, step, rate int) kafkatest.LoadOptions {
 	o := kafkatest.LoadOptions{
-		Topic: topic, First: turn * rate, Records: rate, ValueBytes: []int{30, 200, 1000}[turn%3],
-		Codec: []string{"lz4", "none", "zstd", "gzip", "snappy"}[turn%5], BatchBytes: []int{2 << 10, 64 << 10, 8 << 10, 512 << 10}[turn%4],
-		Headers: turn % 3,
+		Topic: topic, First: step * rate, Records: rate, ValueBytes: []int{30, 200, 1000}[step%3],
+		Codec: []string{"lz4", "none", "zstd", "gzip", "snappy"}[step%5], BatchBytes: []int{2 << 10, 64 << 10, 8 << 10, 512 << 10}[step%4],
+		Headers: step % 3,
 	}
-	if turn%2 == 0 {
+	if step%2 == 0 {
 		// Tiny batches cost the shared broker most of its CPU time, and a slow broker slows down all tests.
 		o.Rate, o.Linger = rate, time.Duration(rounds(15, 5))*time.Millisecond
 	}
@@ -89,7 +90,7 @@ func await(ctx context.Context, d time.Duration) {
 	}
 }
 
-// end ends the feed after its turn and returns how many records it wrote.
+// end stops the feed after its current step and returns the number of committed records.
 func (f *feed) end(t *testing.T) int64 {
 	t.Helper()
 	f.stop()
@@ -98,5 +99,5 @@ func (f *feed) end(t *testing.T) int64 {
 	return f.written
 }
 
-// upTo is a random time, not longer than most.
-func upTo(most time.Duration) time.Duration { return rand.N(most) }
+// upTo returns a random duration shorter than limit.
+func upTo(limit time.Duration) time.Duration { return rand.N(limit) }

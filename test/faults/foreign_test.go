@@ -17,15 +17,15 @@ import (
 // foreign is the key of a header that only the other producer's records have.
 const foreign = "foreign"
 
-// visit writes marked records to random partitions of a topic, all the time, until the function that it returns is called; that returns how
-// many it wrote. It ends with the test as well.
-func visit(t *testing.T, k *kafkatest.Cluster, topic string) (end func() int64) {
+// startForeignProducer continuously produces records with the foreign header to a topic. The returned function stops
+// the producer and returns the number of records written. The producer also stops when the test ends.
+func startForeignProducer(t *testing.T, k *kafkatest.Cluster, topic string) (end func() int64) {
 	t.Helper()
 	cl := k.Client(t, kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(time.Millisecond))
 	ctx, stop := context.WithCancel(t.Context())
 	var written atomic.Int64
 	ended := make(chan struct{})
-	go func() { // owned by the test: end and the cleanup wait for it
+	go func() { // end and the test cleanup wait for this goroutine
 		defer close(ended)
 		for n := 0; ctx.Err() == nil; n++ {
 			r := &kgo.Record{Value: strconv.AppendInt(nil, int64(n), 10), Headers: []kgo.RecordHeader{{Key: foreign}}}
@@ -51,16 +51,16 @@ func visit(t *testing.T, k *kafkatest.Cluster, topic string) (end func() int64) 
 	}
 }
 
-// TestAnotherProducerWritesToTheTarget: the target topic is not ours alone. Batches of another producer lie between ours everywhere, also
-// where a kill leaves the question how far we got.
+// TestAnotherProducerWritesToTheTarget interleaves another producer's batches with the mirror's batches on the target.
+// After each kill, the mirror must still determine which of its own records were written.
 func TestAnotherProducerWritesToTheTarget(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic, to = "visited", "visited.copy"
 	k.CreateTopic(t, topic, 4, nil)
 	k.CreateTopic(t, to, 4, nil)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
-	leave := visit(t, k, to)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	stopForeign := startForeignProducer(t, k, to)
 	f := startFeed(t, k.Bootstrap(), topic, 3000)
 	commits := []string{"100ms", "1h"}
 	for round := range rounds(6, 60) {
@@ -73,14 +73,14 @@ func TestAnotherProducerWritesToTheTarget(t *testing.T) {
 	m.start(t)
 	m.caughtUp(t, topic)
 	m.stop(t)
-	foreigners := leave()
-	require.Greater(t, foreigners, int64(1000))
+	foreignRecords := stopForeign()
+	require.Greater(t, foreignRecords, int64(1000))
 	d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{
 		Source: k.Bootstrap(), Target: k.Bootstrap(), Topic: topic, ToTopic: to, Foreign: foreign,
 	})
 	require.NoError(t, err)
-	t.Logf("%s, among %d foreign ones", d, foreigners)
+	t.Logf("%s; %d foreign records", d, foreignRecords)
 	require.True(t, d.Equal(), d.String())
 	require.GreaterOrEqual(t, d.Records, written)
-	kafkatest.AwaitRecords(t, k.Bootstrap(), to, written+foreigners, time.Minute) // theirs are all there as well
+	kafkatest.AwaitRecords(t, k.Bootstrap(), to, written+foreignRecords, time.Minute) // no foreign record is lost either
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// recordsOf is how many offsets a topic has, over all partitions; 0 if there is no such topic.
+// recordsOf returns the sum of a topic's log end offsets, or 0 if the topic does not exist.
 func recordsOf(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
 	t.Helper()
 	cl := k.Client(t)
@@ -21,13 +21,13 @@ func recordsOf(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
 	return sum
 }
 
-// storedUnanswered holds a broker's answers back and says whether a topic was seen to grow then. It is not if all that a mirror sends without an
-// answer is there before the first look.
-func storedUnanswered(t *testing.T, k *kafkatest.Cluster, topic string) bool {
+// appendedWithoutResponse withholds the broker's responses and reports whether the topic then grows. It returns false
+// if all of the mirror's in-flight requests were already appended before the first check.
+func appendedWithoutResponse(t *testing.T, k *kafkatest.Cluster, topic string) bool {
 	t.Helper()
 	k.Broker(0).Proxy().HoldAnswers()
 	held := recordsOf(t, k, topic)
-	for began := time.Now(); time.Since(began) < 2*time.Second; pass(t, 20*time.Millisecond) {
+	for started := time.Now(); time.Since(started) < 2*time.Second; sleep(t, 20*time.Millisecond) {
 		if recordsOf(t, k, topic) > held {
 			return true
 		}
@@ -35,8 +35,8 @@ func storedUnanswered(t *testing.T, k *kafkatest.Cluster, topic string) bool {
 	return false
 }
 
-// TestKilledBetweenAppendAndAnswer: the target stores batches and nobody is told. The process is killed then, or goes on and finds its
-// connections lost.
+// TestKilledBetweenAppendAndResponse lets the target append batches whose responses never reach the mirror. Then the
+// mirror is either killed or loses its connections.
 func TestKilledBetweenAppendAndAnswer(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -44,14 +44,14 @@ func TestKilledBetweenAppendAndAnswer(t *testing.T) {
 	k.CreateTopic(t, topic, 4, nil)
 	k.CreateTopic(t, to, 4, nil)
 	proxy := k.Broker(0).Proxy()
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.ProxyBootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "100ms")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.ProxyBootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "100ms")...)
 	m.start(t)
-	m.flowing(t, k, topic)
+	m.awaitMirroring(t, k, topic)
 	f := startFeed(t, k.Bootstrap(), topic, 3000)
 	for round := range rounds(4, 30) {
 		randomDelay(t, 300*time.Millisecond)
-		for began := time.Now(); !storedUnanswered(t, k, to); m.caughtUp(t, topic) {
-			require.Less(t, time.Since(began), time.Minute, "nothing is stored while answers are held")
+		for started := time.Now(); !appendedWithoutResponse(t, k, to); m.caughtUp(t, topic) {
+			require.Less(t, time.Since(started), time.Minute, "no batch was appended while responses were withheld")
 			require.NoError(t, proxy.Heal())
 		}
 		randomDelay(t, 500*time.Millisecond)
@@ -71,15 +71,15 @@ func TestKilledBetweenAppendAndAnswer(t *testing.T) {
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, to, written)
 }
 
-// TestKilledBetweenAnswerAndCommit: everything is acknowledged and no position is stored, again and again: each start finds the first
-// checkpoint and a target that is far ahead of it.
+// TestKilledBetweenResponseAndCommit repeatedly kills the mirror after records are acknowledged but before a checkpoint
+// is stored. Each restart finds the initial checkpoint and a target that is far ahead of it.
 func TestKilledBetweenAnswerAndCommit(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, to = "uncommitted", "uncommitted.copy"
 	k.CreateTopic(t, topic, 4, nil)
 	k.CreateTopic(t, to, 4, nil)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1h")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1h")...)
 	f := startFeed(t, k.Bootstrap(), topic, 3000)
 	for range rounds(4, 30) {
 		m.start(t)

@@ -19,8 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// stableOf are a topic's last stable offsets by partition, as the brokers say them.
-func stableOf(t *testing.T, k *kafkatest.Cluster, topic string) (stable []int64) {
+// lastStableOffsets returns a topic's last stable offsets, indexed by partition.
+func lastStableOffsets(t *testing.T, k *kafkatest.Cluster, topic string) (stable []int64) {
 	t.Helper()
 	list, err := kadm.NewClient(k.Client(t)).ListCommittedOffsets(t.Context(), topic)
 	require.NoError(t, err)
@@ -32,8 +32,9 @@ func stableOf(t *testing.T, k *kafkatest.Cluster, topic string) (stable []int64)
 	return stable
 }
 
-// firstBatch is how many records the first batch of a one-partition topic holds, as its header says; the cleaner leaves a header without any.
-func firstBatch(t *testing.T, cl *kgo.Client, topic string) int {
+// firstBatchRecords returns the record count in the header of the first batch of a one-partition topic. The log cleaner
+// can leave a batch with no records.
+func firstBatchRecords(t *testing.T, cl *kgo.Client, topic string) int {
 	t.Helper()
 	topics, err := kadm.NewClient(cl).ListTopics(t.Context(), topic)
 	require.NoError(t, err)
@@ -49,10 +50,10 @@ func firstBatch(t *testing.T, cl *kgo.Client, topic string) int {
 	require.NoError(t, err)
 	raw := resp.Topics[0].Partitions[0].RecordBatches
 	require.Greater(t, len(raw), 60)
-	return int(binary.BigEndian.Uint32(raw[57:])) // KIP-98's header
+	return int(binary.BigEndian.Uint32(raw[57:])) // the record count in a v2 batch header (KIP-98)
 }
 
-// abort writes a record that nobody will see.
+// abort produces one record in a transaction and aborts the transaction.
 func abort(t *testing.T, cl *kgo.Client, topic string) {
 	t.Helper()
 	require.NoError(t, cl.BeginTransaction())
@@ -60,8 +61,8 @@ func abort(t *testing.T, cl *kgo.Client, topic string) {
 	require.NoError(t, cl.EndTransaction(t.Context(), kgo.TryAbort))
 }
 
-// TestC29LagIsZeroWhereNothingMoreIsToBeRead: what stands last in a log may be nothing that a reader sees: a marker, an aborted transaction, batches
-// of which the cleaner has left the header alone.
+// TestC29LagIsZeroWhenNoVisibleRecordsRemain covers logs that end with data that consumers do not see: a transaction
+// marker, an aborted transaction, or batches that the log cleaner has emptied.
 func TestC29LagIsZeroWhereNothingMoreIsToBeRead(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -77,19 +78,19 @@ func TestC29LagIsZeroWhereNothingMoreIsToBeRead(t *testing.T) {
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Key: []byte("k"), Value: []byte("v")}, &kgo.Record{Key: []byte("k")}).FirstErr())
 	rolling := k.Client(t, kgo.TransactionalID("rolling"))
 	require.Eventually(t, func() bool {
-		abort(t, rolling, emptied) // since the newest segment is never cleaned
-		return firstBatch(t, cl, emptied) == 0
+		abort(t, rolling, emptied) // roll the segment, because the active segment is never compacted
+		return firstBatchRecords(t, cl, emptied) == 0
 	}, time.Minute, 300*time.Millisecond, "the cleaner has not emptied the batch")
 	require.Zero(t, kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), emptied, emptied).Records)
 
 	topics := []string{committed, aborted, emptied}
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), strings.Join(topics, ","), "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), strings.Join(topics, ","), "--rename", "{topic}.copy")...)
 	m.start(t)
 	for _, topic := range topics {
 		m.caughtUp(t, topic)
-		stable := stableOf(t, k, topic)[0]
+		stable := lastStableOffsets(t, k, topic)[0]
 		require.Eventually(t, func() bool {
-			p := m.places(t, topic)
+			p := m.partitions(t, topic)
 			return len(p) == 1 && p[0].State == "mirroring" && p[0].LagRecords == 0 && p[0].Position == stable && p[0].Acked == stable
 		}, 10*time.Second, 20*time.Millisecond, topic)
 		require.Zero(t, m.metric(t, "causeway_lag_records", topic, 0))
@@ -100,20 +101,20 @@ func TestC29LagIsZeroWhereNothingMoreIsToBeRead(t *testing.T) {
 	}
 }
 
-// metric is the value of a partition's series.
-func (m *mirrorer) metric(t *testing.T, name, topic string, partition int) float64 {
+// metric returns the value of a per-partition metric.
+func (m *mirrorProcess) metric(t *testing.T, name, topic string, partition int) float64 {
 	t.Helper()
 	_, body := get(t, m.api(t)+"/metrics")
 	series := `(?m)^` + name + `\{partition="` + strconv.Itoa(partition) + `",[^}]*topic="` + regexp.QuoteMeta(topic) + `"\} (\S+)$`
 	found := regexp.MustCompile(series).FindStringSubmatch(body)
-	require.NotNil(t, found, "no %s of %s-%d", name, topic, partition)
+	require.NotNil(t, found, "metric %s not found for %s-%d", name, topic, partition)
 	value, err := strconv.ParseFloat(found[1], 64)
 	require.NoError(t, err)
 	return value
 }
 
-// limit bounds the records a second of a topic; 0 lifts the bound.
-func (m *mirrorer) limit(t *testing.T, topic string, records int) {
+// limit sets a topic's rate limit in records per second. 0 removes the limit.
+func (m *mirrorProcess) limit(t *testing.T, topic string, records int) {
 	t.Helper()
 	body := strings.NewReader(fmt.Sprintf(`{"records_per_second":%d}`, records))
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, m.api(t)+"/api/v1/topics/"+topic+"/limits", body)
@@ -124,15 +125,16 @@ func (m *mirrorer) limit(t *testing.T, topic string, records int) {
 	require.Equal(t, http.StatusAccepted, resp.StatusCode)
 }
 
-// judged is what brokers said at one time: how far the source can be read, how far the copy has come, and how many bytes it is short of the source.
-type judged struct {
+// brokerSnapshot holds, per partition, the source's last stable offset, the target's log end offset, and the difference
+// between the two log sizes in bytes.
+type brokerSnapshot struct {
 	at                    time.Time
 	stable, copied, short []int64
 }
 
-func judge(t *testing.T, k *kafkatest.Cluster, topic, to string) judged {
+func takeSnapshot(t *testing.T, k *kafkatest.Cluster, topic, to string) brokerSnapshot {
 	t.Helper()
-	j := judged{at: time.Now(), stable: stableOf(t, k, topic), copied: endsOf(t, k, to)}
+	j := brokerSnapshot{at: time.Now(), stable: lastStableOffsets(t, k, topic), copied: logEndOffsets(t, k, to)}
 	j.short = make([]int64, len(j.stable))
 	dirs, err := kadm.NewClient(k.Client(t)).DescribeAllLogDirs(t.Context(), nil)
 	require.NoError(t, err)
@@ -146,72 +148,73 @@ func judge(t *testing.T, k *kafkatest.Cluster, topic, to string) judged {
 	return j
 }
 
-// TestC31LagIsWhatAnIndependentReaderFinds asks the mirror at random moments, while it falls behind and while it catches up: what it says of each
-// partition lies between what the brokers said one poll before and what they say right after. Each record of the topic is one of the copy.
+// TestC31LagMatchesBrokerOffsets samples the reported lag at random times, while the mirror falls behind and while it
+// catches up. Each value must lie between the brokers' values from one poll interval earlier and from just after the
+// sample. Source and target offsets are equal in this test.
 func TestC31LagIsWhatAnIndependentReaderFinds(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
-	const topic, to, poll = "measured", "measured.copy", 5 * time.Second // what a limit holds back learns of the end with its next fetch
+	const topic, to, poll = "measured", "measured.copy", 5 * time.Second // a rate-limited partition learns the end offset on its next fetch
 	k.CreateTopic(t, topic, 2, nil)
 	k.CreateTopic(t, to, 2, nil)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
 	m.start(t)
-	m.flowing(t, k, topic)
+	m.awaitMirroring(t, k, topic)
 	m.limit(t, topic, 1000)
-	f := feedTurns(t, k.Bootstrap(), func(turn int) kafkatest.LoadOptions { // of one size, or a mean would tell little of what is to come
-		return kafkatest.LoadOptions{Topic: topic, First: turn * 1500, Records: 1500, Rate: 3000}
+	f := feedSteps(t, k.Bootstrap(), func(step int) kafkatest.LoadOptions { // equal record sizes keep the lag estimate in bytes accurate
+		return kafkatest.LoadOptions{Topic: topic, First: step * 1500, Records: 1500, Rate: 3000}
 	})
-	history, asked, deepest, limited := []judged{judge(t, k, topic, to)}, 0, int64(0), true
-	ask := func() {
+	history, samples, maxLag, limited := []brokerSnapshot{takeSnapshot(t, k, topic, to)}, 0, int64(0), true
+	sample := func() {
 		randomDelay(t, 400*time.Millisecond)
-		places := m.places(t, topic)
-		require.Len(t, places, 2)
+		partitions := m.partitions(t, topic)
+		require.Len(t, partitions, 2)
 		metrics := []float64{m.metric(t, "causeway_lag_records", topic, 0), m.metric(t, "causeway_lag_records", topic, 1)}
-		now := judge(t, k, topic, to)
+		now := takeSnapshot(t, k, topic, to)
 		for history = append(history, now); len(history) > 1 && now.at.Sub(history[1].at) > poll; history = history[1:] {
 			continue
 		}
 		before := history[0]
 		if now.at.Sub(before.at) < poll {
-			return // there is nothing yet to hold it against
+			return // no snapshot is old enough to compare with yet
 		}
-		asked++
-		for i, p := range places {
-			deepest = max(deepest, p.LagRecords)
-			require.GreaterOrEqual(t, p.Acked+p.LagRecords, before.stable[i], "%d: behind the source's end of %v ago", i, now.at.Sub(before.at))
-			require.LessOrEqual(t, p.Acked+p.LagRecords, now.stable[i], "%d: beyond the source's end", i)
-			require.GreaterOrEqual(t, p.Acked, before.copied[i], "%d: behind the copy of %v ago", i, now.at.Sub(before.at))
-			require.LessOrEqual(t, p.Acked, now.copied[i], "%d: beyond the copy", i)
-			if limited && p.LagRecords > 1000 { // of few it says little, and soon it is another
+		samples++
+		for i, p := range partitions {
+			maxLag = max(maxLag, p.LagRecords)
+			require.GreaterOrEqual(t, p.Acked+p.LagRecords, before.stable[i], "partition %d: below the source's last stable offset of %v ago", i, now.at.Sub(before.at))
+			require.LessOrEqual(t, p.Acked+p.LagRecords, now.stable[i], "partition %d: above the source's last stable offset", i)
+			require.GreaterOrEqual(t, p.Acked, before.copied[i], "partition %d: below the target's log end offset of %v ago", i, now.at.Sub(before.at))
+			require.LessOrEqual(t, p.Acked, now.copied[i], "partition %d: above the target's log end offset", i)
+			if limited && p.LagRecords > 1000 { // the estimate is too noisy for a small lag
 				about := now.short[i]
-				require.Greater(t, p.LagBytes, about/3, "%d: bytes", i)
-				require.Less(t, p.LagBytes, about*3, "%d: bytes", i)
+				require.Greater(t, p.LagBytes, about/3, "partition %d: lag in bytes", i)
+				require.Less(t, p.LagBytes, about*3, "partition %d: lag in bytes", i)
 			}
 			require.GreaterOrEqual(t, metrics[i], float64(before.stable[i]-now.copied[i]))
 			require.LessOrEqual(t, metrics[i], float64(now.stable[i]-before.copied[i]))
 		}
 	}
-	for began := time.Now(); asked < 10 || time.Since(began) < time.Duration(rounds(10, 60))*time.Second; {
-		ask()
+	for started := time.Now(); samples < 10 || time.Since(started) < time.Duration(rounds(10, 60))*time.Second; {
+		sample()
 	}
-	require.Greater(t, deepest, int64(1000), "it has never been behind")
+	require.Greater(t, maxLag, int64(1000), "the mirror never lagged")
 	require.Greater(t, m.metric(t, "causeway_lag_seconds", topic, 0), 2.0)
 	m.limit(t, topic, 0)
 	limited = false
 	written := f.end(t)
 	for range 5 {
-		ask()
+		sample()
 	}
 	m.caughtUp(t, topic)
 
-	// what belongs to an open transaction can't be read yet: it is no lag
+	// Records in an open transaction cannot be read yet, so they do not count as lag.
 	cl := k.Client(t, kgo.TransactionalID(topic), kgo.DefaultProduceTopic(topic))
 	require.NoError(t, cl.BeginTransaction())
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Value: []byte("open")}).FirstErr())
 	idle := func() bool {
-		places := m.places(t, topic)
-		for i, p := range places {
+		partitions := m.partitions(t, topic)
+		for i, p := range partitions {
 			for _, unit := range []string{"records", "bytes", "seconds"} {
 				if m.metric(t, "causeway_lag_"+unit, topic, i) != 0 {
 					return false
@@ -221,9 +224,9 @@ func TestC31LagIsWhatAnIndependentReaderFinds(t *testing.T) {
 				return false
 			}
 		}
-		return len(places) == 2
+		return len(partitions) == 2
 	}
-	require.Eventually(t, idle, 2*poll, 50*time.Millisecond, "idle, and not at 0")
+	require.Eventually(t, idle, 2*poll, 50*time.Millisecond, "the lag of an idle mirror is not 0")
 	require.NoError(t, cl.EndTransaction(t.Context(), kgo.TryAbort))
 	m.caughtUp(t, topic)
 	m.stop(t)

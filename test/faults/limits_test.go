@@ -13,7 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The target forgets producer ids within seconds, and the mirror is idle or dead for longer than that, with all its positions uncommitted.
+// The target expires producer IDs after two seconds. The mirror is idle or down for longer than that, and does not
+// commit its progress.
 func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -23,9 +24,9 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 	}})
 	const topic = "expiring"
 	src.CreateTopic(t, topic, 3, nil)
-	m := newMirrorer(t, "mirror", between(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "1h")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "1h")...)
 	m.start(t)
-	m.flowing(t, src, topic)
+	m.awaitMirroring(t, src, topic)
 	written := int64(0)
 	for round := range rounds(4, 30) {
 		written += kafkatest.Load(t, src.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500, First: round * 500, Rate: 1000}).Committed
@@ -34,7 +35,7 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 			randomDelay(t, 4*time.Second)
 			m.start(t)
 			if round%4 == 0 {
-				m.caughtUp(t, topic) // what a killed owner may have left on its way is waited for, as records are old here within a second
+				m.caughtUp(t, topic) // the restart waits for old in-flight requests, because the producer ID expires so quickly
 			}
 		} else {
 			randomDelay(t, 4*time.Second)
@@ -45,17 +46,18 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
 }
 
-// The target takes no batch of more than 100 kB: larger ones are split, a larger record halts its partition alone until the limit is raised.
+// The target rejects batches over 100 kB. The mirror splits larger batches. A single larger record halts only its own
+// partition, until the limit is raised.
 func TestRecordTooLargeUntilTheLimitIsRaised(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "oversized-record"
 	k.CreateTopic(t, topic, 3, nil)
 	k.CreateTopic(t, topic+".copy", 3, map[string]string{"max.message.bytes": "100000"})
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
 	m.program = programWithShortTimers
 	m.start(t)
-	m.flowing(t, k, topic)
+	m.awaitMirroring(t, k, topic)
 	cl := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 1, Value: make([]byte, 500_000)}).FirstErr())
 	written := kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 3000, BatchBytes: 512 << 10, Codec: "none", ValueBytes: 500}).Committed
@@ -69,7 +71,7 @@ func TestRecordTooLargeUntilTheLimitIsRaised(t *testing.T) {
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", written)
 }
 
-// limitBatches sets the largest batch that a topic takes, in bytes.
+// limitBatches sets a topic's max.message.bytes.
 func limitBatches(t *testing.T, k *kafkatest.Cluster, topic, limit string) {
 	t.Helper()
 	_, err := kadm.NewClient(k.Client(t)).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: &limit}}, topic)

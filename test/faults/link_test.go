@@ -11,7 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// sides are the two ways that may be bad: each test takes the other one directly.
+// sides returns two pairs of bootstrap addresses. In each pair, only the named side goes through the fault-injecting
+// proxy.
 func sides(k *kafkatest.Cluster) map[string]struct{ src, dst []string } {
 	return map[string]struct{ src, dst []string }{
 		"source": {k.ProxyBootstrap(), k.Bootstrap()},
@@ -21,39 +22,39 @@ func sides(k *kafkatest.Cluster) map[string]struct{ src, dst []string } {
 
 func TestLinkCutAndBlackholed(t *testing.T) {
 	t.Parallel()
-	for name, version := range lines(kafkatest.Kafka4) {
+	for name, version := range kafkaVersions(kafkatest.Kafka4) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			t.Run("stopped in the dark", func(t *testing.T) {
+			t.Run("stopped while the target is unresponsive", func(t *testing.T) {
 				t.Parallel()
-				stoppedInTheDark(t, kafkatest.Shared(t, version))
+				stopWithUnresponsiveTarget(t, kafkatest.Shared(t, version))
 			})
 			for _, side := range []string{"source", "target"} {
 				t.Run(side, func(t *testing.T) {
 					t.Parallel()
 					k := kafkatest.Shared(t, version)
-					proxy, way := k.Broker(0).Proxy(), sides(k)[side]
+					proxy, addrs := k.Broker(0).Proxy(), sides(k)[side]
 					topic := "cut-" + side
 					k.CreateTopic(t, topic, 4, nil)
-					m := newMirrorer(t, "mirror", between(way.src, way.dst, topic, "--rename", "{topic}.copy", "--commit-interval", "300ms")...)
+					m := newMirrorProcess(t, "mirror", routeFlags(addrs.src, addrs.dst, topic, "--rename", "{topic}.copy", "--commit-interval", "300ms")...)
 					m.start(t)
-					m.flowing(t, k, topic)
+					m.awaitMirroring(t, k, topic)
 					f := startFeed(t, k.Bootstrap(), topic, 4000)
 					for round := range rounds(20, 200) {
 						if round%5 == 4 {
-							m.caughtUp(t, topic) // it must go on between, not only at the end
+							m.caughtUp(t, topic) // the mirror must also make progress between faults
 						}
-						proxy.SetDelay(upTo(20 * time.Millisecond)) // so that there is something in flight to lose
+						proxy.SetDelay(upTo(20 * time.Millisecond)) // keeps requests in flight when the link is cut
 						randomDelay(t, 400*time.Millisecond)
 						proxy.Cut()
 					}
 					proxy.SetDelay(0)
 					proxy.Blackhole()
-					pass(t, time.Duration(rounds(4, 60))*time.Second)
+					sleep(t, time.Duration(rounds(4, 60))*time.Second)
 					require.NoError(t, proxy.Heal())
-					grows(t, k, topic+".copy")
+					awaitGrowth(t, k, topic+".copy")
 					proxy.Refuse()
-					pass(t, time.Second)
+					sleep(t, time.Second)
 					require.NoError(t, proxy.Heal())
 					written := f.end(t)
 					m.caughtUp(t, topic)
@@ -65,24 +66,25 @@ func TestLinkCutAndBlackholed(t *testing.T) {
 	}
 }
 
-// stoppedInTheDark ends the process while the target answers nothing: it must leave in time, and what was unanswered is found out later.
-func stoppedInTheDark(t *testing.T, k *kafkatest.Cluster) {
+// stopWithUnresponsiveTarget stops the process while the target does not respond. The process must exit in time, and
+// the next start must determine the outcome of the in-flight requests.
+func stopWithUnresponsiveTarget(t *testing.T, k *kafkatest.Cluster) {
 	t.Helper()
 	const topic = "dark"
 	k.CreateTopic(t, topic, 4, nil)
 	config := filepath.Join(t.ArtifactDir(), "causeway.yaml")
 	require.NoError(t, os.WriteFile(config, []byte("worker: {shutdown_timeout: 5s}\n"), 0o600))
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.ProxyBootstrap(), topic, "--rename", "{topic}.copy", "--config", config)...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.ProxyBootstrap(), topic, "--rename", "{topic}.copy", "--config", config)...)
 	m.start(t)
-	m.flowing(t, k, topic)
+	m.awaitMirroring(t, k, topic)
 	proxy := k.Broker(0).Proxy()
 	written := int64(0)
-	for round, dark := range []func(){proxy.HoldAnswers, proxy.Blackhole, proxy.Refuse} {
+	for round, disrupt := range []func(){proxy.HoldAnswers, proxy.Blackhole, proxy.Refuse} {
 		f := startFeed(t, k.Bootstrap(), topic, 2000)
-		grows(t, k, topic+".copy")
-		dark()
-		grows(t, k, topic)
-		written += f.end(t) // until here, what is unanswered grows
+		awaitGrowth(t, k, topic+".copy")
+		disrupt()
+		awaitGrowth(t, k, topic)
+		written += f.end(t) // unacknowledged records accumulate until the feed stops
 		took := m.stop(t)
 		t.Logf("round %d: stopped in %v", round, took)
 		require.Less(t, took, 10*time.Second, "shutdown_timeout is 5s")

@@ -11,14 +11,14 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The mirror dies with records stored beyond its checkpoint, and before it comes back the source deletes some of them: what is written later
-// must not be taken for what is gone.
+// The mirror is killed with mirrored records past its checkpoint, and the source deletes some of those records before
+// the restart. The mirror must not mistake newer records for the deleted ones and skip them.
 func TestSourceDeletesBeyondTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "beheaded"
 	k.CreateTopic(t, topic, 1, nil)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1h")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1h")...)
 	m.start(t)
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 10_000})
 	m.caughtUp(t, topic)
@@ -35,23 +35,24 @@ func TestSourceDeletesBeyondTheCheckpoint(t *testing.T) {
 	ends, err := admin.ListEndOffsets(t.Context(), topic+".copy")
 	require.NoError(t, err)
 	end, _ := ends.Lookup(topic+".copy", 0)
-	require.Equal(t, int64(17_000), end.Offset, "each record once, although the source has only the last 12,000 of them")
+	require.Equal(t, int64(17_000), end.Offset, "the target must have each record once, although the source has only the last 12,000")
 }
 
-// The target topic is deleted and made anew while nothing is sent: no error tells of it, since a new log takes any sequence.
+// The target topic is deleted and recreated while the mirror is idle. The broker returns no error, because a new log
+// accepts any sequence number, so the mirror must detect the change itself.
 func TestTargetMadeAnewWhileIdle(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "anew"
 	k.CreateTopic(t, topic, 1, nil)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
 	m.start(t)
-	m.flowing(t, k, topic)
+	m.awaitMirroring(t, k, topic)
 	k.Remake(t, topic+".copy", 1)
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500})
 	require.Eventually(t, func() bool {
-		_, told := get(t, m.api(t)+"/api/v1/events")
-		return strings.Contains(told, "target_changed") && strings.Contains(told, "partition_halted")
+		_, events := get(t, m.api(t)+"/api/v1/events")
+		return strings.Contains(events, "target_changed") && strings.Contains(events, "partition_halted")
 	}, 30*time.Second, 100*time.Millisecond)
 	m.stop(t)
 }

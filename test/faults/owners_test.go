@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestThreeOwnersAtOnce runs three processes that all believe that every partition is theirs.
+// TestThreeOwnersAtOnce runs three processes that each own every partition at the same time.
 func TestThreeOwnersAtOnce(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -19,15 +19,15 @@ func TestThreeOwnersAtOnce(t *testing.T) {
 		k.CreateTopic(t, topic, 3, nil)
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 300, First: 900_000_000})
 	}
-	flags := between(k.Bootstrap(), k.Bootstrap(), "owned-a,owned-b", "--rename", "{topic}.copy", "--commit-interval", "500ms", "--streams", "2")
-	first := newMirrorer(t, "first", flags...)
+	flags := routeFlags(k.Bootstrap(), k.Bootstrap(), "owned-a,owned-b", "--rename", "{topic}.copy", "--commit-interval", "500ms", "--streams", "2")
+	first := newMirrorProcess(t, "first", flags...)
 	first.start(t)
 	for _, topic := range topics {
 		first.caughtUp(t, topic)
 	}
 	first.stop(t)
 
-	owners := []*mirrorer{newMirrorer(t, "one", flags...), newMirrorer(t, "two", flags...), newMirrorer(t, "three", flags...)}
+	owners := []*mirrorProcess{newMirrorProcess(t, "one", flags...), newMirrorProcess(t, "two", flags...), newMirrorProcess(t, "three", flags...)}
 	feeds := []*feed{startFeed(t, k.Bootstrap(), topics[0], 2000), startFeed(t, k.Bootstrap(), topics[1], 2000)}
 	for _, m := range owners {
 		first.copyTo(t, m)
@@ -64,30 +64,30 @@ func TestThreeOwnersAtOnce(t *testing.T) {
 	}
 }
 
-// TestC10PausedOwnerWakesUp lets a second process take over from one that is not dead, and wakes that one up.
+// TestC10PausedOwnerResumes lets a second process take over from a paused process, and then resumes the paused process.
 func TestC10PausedOwnerWakesUp(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic, to = "paused", "paused.copy"
 	k.CreateTopic(t, topic, 4, nil)
 	k.CreateTopic(t, to, 4, nil)
-	flags := between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1s")
-	before := newMirrorer(t, "0", flags...)
+	flags := routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1s")
+	before := newMirrorProcess(t, "0", flags...)
 	before.start(t)
 	f := startFeed(t, k.Bootstrap(), topic, 4000)
-	grows(t, k, to)
+	awaitGrowth(t, k, to)
 	for round := range rounds(3, 15) {
 		randomDelay(t, 2*time.Second)
 		before.pause(t)
-		after := newMirrorer(t, string(rune('1'+round)), flags...)
+		after := newMirrorProcess(t, string(rune('1'+round)), flags...)
 		before.copyTo(t, after)
 		after.start(t)
-		grows(t, k, to)
+		awaitGrowth(t, k, to)
 		randomDelay(t, time.Second)
 		before.resume(t)
-		randomDelay(t, 2*time.Second) // both live
+		randomDelay(t, 2*time.Second) // both processes are running
 		after.pause(t)
-		grows(t, k, to) // the old one is as good as the new one
+		awaitGrowth(t, k, to) // the old owner can still mirror
 		after.resume(t)
 		randomDelay(t, time.Second)
 		if round%2 == 0 {
@@ -103,9 +103,9 @@ func TestC10PausedOwnerWakesUp(t *testing.T) {
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, to, written)
 }
 
-// grows waits until records arrive in a topic.
-func grows(t *testing.T, k *kafkatest.Cluster, topic string) {
+// awaitGrowth waits until a topic receives new records.
+func awaitGrowth(t *testing.T, k *kafkatest.Cluster, topic string) {
 	t.Helper()
 	before := recordsOf(t, k, topic)
-	require.Eventually(t, func() bool { return recordsOf(t, k, topic) > before }, caughtWithin, 50*time.Millisecond, "nothing arrives in %s", topic)
+	require.Eventually(t, func() bool { return recordsOf(t, k, topic) > before }, catchUpTimeout, 50*time.Millisecond, "topic %s received no new records", topic)
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// reset sets the position of a topic's only partition.
-func (m *mirrorer) reset(t *testing.T, topic, to string) {
+// reset moves a one-partition topic to the given source offset through the API.
+func (m *mirrorProcess) reset(t *testing.T, topic, to string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, m.api(t)+"/api/v1/topics/"+topic+"/partitions/0/reset", strings.NewReader(`{"to":"`+to+`"}`))
 	require.NoError(t, err)
@@ -28,8 +28,8 @@ func (m *mirrorer) reset(t *testing.T, topic, to string) {
 	require.Equal(t, http.StatusAccepted, resp.StatusCode)
 }
 
-// putBack has the dead letters of a topic put back, and gives the answer.
-func (m *mirrorer) putBack(t *testing.T, topic string) string {
+// replayDeadLetters replays a topic's dead letters and returns the response body.
+func (m *mirrorProcess) replayDeadLetters(t *testing.T, topic string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, m.api(t)+"/api/v1/dead-letters/"+topic+"/retry", nil)
 	require.NoError(t, err)
@@ -41,36 +41,37 @@ func (m *mirrorer) putBack(t *testing.T, topic string) string {
 	return string(body)
 }
 
-// TestC6C14SourceThatChangedHaltsByPolicy: by policy nothing is gone on from before an operator has said where, also where the offsets would fit.
+// TestC6C14ChangedSourceHaltsByPolicy checks that with the halt policy, a truncated or recreated source topic stays
+// halted until an operator resets it, even if the old offset is valid in the new log.
 func TestC6C14SourceThatChangedHaltsByPolicy(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
-	const purged, reborn = "halting.purged", "halting.reborn"
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), purged+","+reborn, "--rename", "{topic}.copy")...)
+	const purged, recreated = "halting.purged", "halting.reborn"
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), purged+","+recreated, "--rename", "{topic}.copy")...)
 	m.args = append(m.args, "--config", m.file(t, "route: {on: {truncated: halt, recreated: halt}}\n"))
-	for _, topic := range []string{purged, reborn} {
+	for _, topic := range []string{purged, recreated} {
 		k.CreateTopic(t, topic, 1, nil)
 		load(t, k, topic, 0, 100)
 	}
 	m.start(t)
 	m.caughtUp(t, purged)
-	m.caughtUp(t, reborn)
+	m.caughtUp(t, recreated)
 	m.stop(t)
 	load(t, k, purged, 100, 900)
 	var before kadm.Offsets
 	before.AddOffset(purged, 0, 600, -1)
 	_, err := kadm.NewClient(k.Client(t)).DeleteRecords(t.Context(), before)
 	require.NoError(t, err)
-	k.Remake(t, reborn, 1)
-	load(t, k, reborn, 1000, 300)
+	k.Remake(t, recreated, 1)
+	load(t, k, recreated, 1000, 300)
 
 	m.start(t)
 	e := m.awaitEvent(t, "source_truncated", purged, 30*time.Second)
 	require.Equal(t, [2]int64{100, 599}, [2]int64{*e.FirstOffset, *e.LastOffset})
-	m.awaitEvent(t, "topic_recreated", reborn, 30*time.Second)
-	for _, topic := range []string{purged, reborn} {
+	m.awaitEvent(t, "topic_recreated", recreated, 30*time.Second)
+	for _, topic := range []string{purged, recreated} {
 		require.Eventually(t, func() bool {
-			p := m.places(t, topic)
+			p := m.partitions(t, topic)
 			return len(p) == 1 && p[0].State == "halted"
 		}, 30*time.Second, 50*time.Millisecond, topic)
 		require.EqualValues(t, 100, recordsOf(t, k, topic+".copy"))
@@ -79,10 +80,10 @@ func TestC6C14SourceThatChangedHaltsByPolicy(t *testing.T) {
 	}
 	m.stop(t)
 	require.Equal(t, ranges([2]int{0, 100}, [2]int{600, 1000}), numbers(t, k, purged+".copy", 500))
-	require.Equal(t, ranges([2]int{0, 100}, [2]int{1000, 1300}), numbers(t, k, reborn+".copy", 400))
+	require.Equal(t, ranges([2]int{0, 100}, [2]int{1000, 1300}), numbers(t, k, recreated+".copy", 400))
 }
 
-// values are those of the n records of a topic of one partition.
+// values returns the record values of a one-partition topic that must have exactly n records.
 func values(t *testing.T, k *kafkatest.Cluster, topic string, n int) (all [][]byte) {
 	t.Helper()
 	for _, r := range records(t, k, topic, n) {
@@ -91,7 +92,7 @@ func values(t *testing.T, k *kafkatest.Cluster, topic string, n int) (all [][]by
 	return all
 }
 
-// records are the n of a topic of one partition. That there are more is a failure.
+// records returns the records of a one-partition topic that must have exactly n records.
 func records(t *testing.T, k *kafkatest.Cluster, topic string, n int) (all []*kgo.Record) {
 	t.Helper()
 	require.EqualValues(t, n, recordsOf(t, k, topic), topic)
@@ -104,8 +105,9 @@ func records(t *testing.T, k *kafkatest.Cluster, topic string, n int) (all []*kg
 	return all
 }
 
-// TestC7RefusedRecordsByPolicy: exactly the record that the target refuses is left out and told, also out of the middle of a batch, and stands on
-// the dead-letter topic if it shall; or the target's limit is raised for it.
+// TestC7RejectedRecordsByPolicy checks the policies for a record that the target rejects in the middle of a batch. With
+// skip, only that record is omitted and reported. With dead-letter, it is also written to the dead-letter topic. With
+// raise, the mirror raises the target's size limit.
 func TestC7RefusedRecordsByPolicy(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -132,7 +134,7 @@ func TestC7RefusedRecordsByPolicy(t *testing.T) {
 		require.NoError(t, cl.ProduceSync(t.Context(), batch...).FirstErr())
 	}
 	rest := append(append([][]byte{}, small[:6]...), small[7:10]...)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), bulky+","+keyless, "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), bulky+","+keyless, "--rename", "{topic}.copy")...)
 	m.args = append(m.args, "--config", m.file(t, "route: {on: {oversized: dead-letter, refused: skip}, sync: {configs: {exclude: [cleanup.policy]}}}\n"))
 	m.start(t)
 	for topic, why := range map[string]string{bulky: "MESSAGE_TOO_LARGE", keyless: "INVALID_RECORD"} {
@@ -140,13 +142,13 @@ func TestC7RefusedRecordsByPolicy(t *testing.T) {
 		e := m.awaitEvent(t, "range_skipped", topic, 10*time.Second)
 		require.Equal(t, [2]int64{6, 6}, [2]int64{*e.FirstOffset, *e.LastOffset})
 		require.Contains(t, e.Reason, why)
-		require.Regexp(t, `\b6\b`, m.places(t, topic)[0].Reason)
+		require.Regexp(t, `\b6\b`, m.partitions(t, topic)[0].Reason)
 	}
 	m.kill(t)
-	letters := records(t, k, bulky+".dead-letter", 1)
-	require.Equal(t, noise, letters[0].Value)
+	deadLetters := records(t, k, bulky+".dead-letter", 1)
+	require.Equal(t, noise, deadLetters[0].Value)
 	headers := map[string]string{}
-	for _, h := range letters[0].Headers {
+	for _, h := range deadLetters[0].Headers {
 		headers[h.Key] = string(h.Value)
 	}
 	require.Equal(t, []string{"source", bulky, "0", "6", bulky + ".copy"}, []string{
@@ -158,12 +160,12 @@ func TestC7RefusedRecordsByPolicy(t *testing.T) {
 	m.caughtUp(t, bulky)
 	_, listed := get(t, m.api(t)+"/api/v1/dead-letters/"+bulky)
 	require.Regexp(t, `^\{"items":\[\{[^}]*"offset":6,[^}]*"reason":"[^"]*MESSAGE_TOO_LARGE[^}]*"bytes":15000\d\d\}\],"next":""\}`, listed)
-	require.Contains(t, m.putBack(t, bulky), `"put_back":0,"refused":1,`)
+	require.Contains(t, m.replayDeadLetters(t, bulky), `"put_back":0,"refused":1,`)
 	limitBatches(t, k, bulky+".copy", "5242880")
-	require.Eventually(t, func() bool { // a broker may answer a change before it heeds it
-		return strings.Contains(m.putBack(t, bulky), `"put_back":1,"refused":0,`)
-	}, upWithin, 200*time.Millisecond)
-	require.Contains(t, m.putBack(t, bulky), `"put_back":0,"refused":0,`)
+	require.Eventually(t, func() bool { // the broker may acknowledge a config change before applying it
+		return strings.Contains(m.replayDeadLetters(t, bulky), `"put_back":1,"refused":0,`)
+	}, startTimeout, 200*time.Millisecond)
+	require.Contains(t, m.replayDeadLetters(t, bulky), `"put_back":0,"refused":0,`)
 	_, listed = get(t, m.api(t)+"/api/v1/dead-letters/"+bulky)
 	require.Contains(t, listed, `"items":[]`)
 	m.stop(t)
@@ -175,7 +177,7 @@ func TestC7RefusedRecordsByPolicy(t *testing.T) {
 	require.Equal(t, noise, all[19].Value)
 	require.Empty(t, all[19].Headers)
 
-	r := newMirrorer(t, "raising", between(k.Bootstrap(), k.Bootstrap(), raised, "--rename", "{topic}.copy")...)
+	r := newMirrorProcess(t, "raising", routeFlags(k.Bootstrap(), k.Bootstrap(), raised, "--rename", "{topic}.copy")...)
 	r.args = append(r.args, "--config", r.file(t, "route: {on: {oversized: raise}}\n"))
 	r.start(t)
 	r.caughtUp(t, raised)
@@ -184,12 +186,13 @@ func TestC7RefusedRecordsByPolicy(t *testing.T) {
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), raised, raised+".copy", 10)
 }
 
-// TestDeletedTopicStopsByPolicy: a topic that is deleted is no trouble then, and one that comes back under its name is copied from its first record.
+// TestDeletedTopicStopsByPolicy checks that with deleted: stop, a deleted source topic is not an error, and that a
+// recreated topic is mirrored from its first record.
 func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, other = "deleted.stops", "deleted.not"
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic+","+other, "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic+","+other, "--rename", "{topic}.copy")...)
 	m.program = programWithShortTimers
 	m.args = append(m.args, "--config", m.file(t, "route: {on: {deleted: stop}}\n"))
 	for _, name := range []string{topic, other} {
@@ -202,7 +205,7 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	deleted, err := admin.DeleteTopic(t.Context(), topic)
 	require.NoError(t, errors.Join(err, deleted.Err))
 	m.awaitEvent(t, "topic_deleted", topic, 25*time.Second) // also shows that the timers are short: the usual one is 30 s
-	p := m.places(t, topic)
+	p := m.partitions(t, topic)
 	require.Len(t, p, 1)
 	require.Equal(t, []any{"stopped", int64(-1)}, []any{p[0].State, p[0].LagRecords})
 	require.NotEmpty(t, p[0].Reason)

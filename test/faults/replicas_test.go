@@ -17,13 +17,13 @@ func TestTargetOfThreeBrokers(t *testing.T) { //nolint:tparallel // the subtests
 	testkit.Integration(t)
 	t.Parallel()
 	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3, Proxy: true, Heap: "256m"})
-	_ = t.Run("HeadsLostInWindows", func(t *testing.T) { headsLostInWindows(t, dst) }) &&
-		t.Run("LeaderLostWhileFollowerSleeps", func(t *testing.T) { leaderLostWhileFollowerSleeps(t, dst) }) &&
+	_ = t.Run("UnreplicatedBatchesLost", func(t *testing.T) { unreplicatedBatchesLost(t, dst) }) &&
+		t.Run("LeaderLostWhileFollowerPaused", func(t *testing.T) { leaderLostWhileFollowerPaused(t, dst) }) &&
 		t.Run("EverythingAtOnce", func(t *testing.T) { everythingAtOnce(t, dst) }) &&
 		t.Run("UncleanElection", func(t *testing.T) { uncleanElection(t, dst) })
 }
 
-// leaderAndFollower finds the brokers of a topic's first partition: its leader and another one.
+// leaderAndFollower returns the leader and one follower of a topic's first partition.
 func leaderAndFollower(t *testing.T, k *kafkatest.Cluster, topic string) (leader, follower *kafkatest.Broker) {
 	t.Helper()
 	topics, err := kadm.NewClient(k.Client(t)).ListTopics(t.Context(), topic)
@@ -37,22 +37,23 @@ func leaderAndFollower(t *testing.T, k *kafkatest.Cluster, topic string) (leader
 	return k.Broker(int(p.Leader)), follower
 }
 
-// leaderLostWhileFollowerSleeps: a follower lags, or is still held to be in sync while it hangs; the mirror dies with batches that not
-// every replica has; then the leader dies and another log, perhaps a shorter one, goes on.
-func leaderLostWhileFollowerSleeps(t *testing.T, dst *kafkatest.Cluster) {
+// leaderLostWhileFollowerPaused pauses a follower, which may or may not drop out of the ISR. It kills the mirror while
+// some batches are not fully replicated. Then it kills the leader, so that a replica with a possibly shorter log
+// becomes the leader.
+func leaderLostWhileFollowerPaused(t *testing.T, dst *kafkatest.Cluster) {
 	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "replicated"
 	src.CreateTopic(t, topic, 3, nil)
 	dst.CreateTopic(t, topic, 3, map[string]string{"min.insync.replicas": "1"})
-	m := newMirrorer(t, "mirror", between(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "200ms")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "200ms")...)
 	m.start(t)
-	m.flowing(t, src, topic)
+	m.awaitMirroring(t, src, topic)
 	f := startFeed(t, src.Bootstrap(), topic, 2000)
 	for round := range rounds(2, 12) {
 		leader, follower := leaderAndFollower(t, dst, topic)
 		require.NoError(t, follower.Pause())
-		randomDelay(t, 5*time.Second) // out of sync after 3 s, out of the cluster after 4 s
+		randomDelay(t, 5*time.Second) // the follower leaves the ISR after 3 s and the cluster after 4 s
 		m.kill(t)
 		m.start(t)
 		randomDelay(t, time.Second)
@@ -61,7 +62,7 @@ func leaderLostWhileFollowerSleeps(t *testing.T, dst *kafkatest.Cluster) {
 			m.kill(t)
 			m.start(t)
 		}
-		pass(t, 2*time.Second+upTo(4*time.Second))
+		sleep(t, 2*time.Second+upTo(4*time.Second))
 		require.NoError(t, follower.Resume())
 		require.NoError(t, leader.Start(t.Context()))
 		dst.AwaitInSync(t, topic)
@@ -72,17 +73,18 @@ func leaderLostWhileFollowerSleeps(t *testing.T, dst *kafkatest.Cluster) {
 	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
 }
 
-// uncleanElection: a replica that lacks what was acknowledged becomes the leader while two mirrors run. One halts and says so, the
-// other sends again what is lost. Only with ZooKeeper can two of three brokers die without the third.
+// uncleanElection elects a leader that lacks acknowledged records, while two mirrors run. The mirror with the halt
+// policy must halt and report it. The mirror with the resend policy must resend the lost records. The cluster must use
+// ZooKeeper, because a KRaft quorum would not survive the loss of two of the three nodes.
 func uncleanElection(t *testing.T, dst *kafkatest.Cluster) {
 	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "unclean"
 	src.CreateTopic(t, topic, 1, nil)
-	mirrors := map[string]*mirrorer{}
+	mirrors := map[string]*mirrorProcess{}
 	for _, policy := range []string{"halt", "resend"} {
 		dst.CreateTopic(t, topic+"."+policy, 1, map[string]string{"unclean.leader.election.enable": "true", "min.insync.replicas": "1"})
-		m := newMirrorer(t, policy, between(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}."+policy)...)
+		m := newMirrorProcess(t, policy, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}."+policy)...)
 		m.program = programWithShortTimers
 		m.start(t, "--config", m.file(t, "route: {id: "+policy+", on: {target_lost: "+policy+"}}\n"))
 		mirrors[policy] = m
@@ -105,7 +107,7 @@ func uncleanElection(t *testing.T, dst *kafkatest.Cluster) {
 	mirrors["resend"].awaitRange(t, "target_changed", topic, 100, 159)
 	mirrors["resend"].caughtUp(t, topic)
 	require.Equal(t, ranges([2]int{0, 200}), numbers(t, dst, topic+".resend", 200))
-	mirrors["halt"].awaitEvent(t, "target_changed", topic, caughtWithin)
-	mirrors["halt"].awaitEvent(t, "partition_halted", topic, caughtWithin)
+	mirrors["halt"].awaitEvent(t, "target_changed", topic, catchUpTimeout)
+	mirrors["halt"].awaitEvent(t, "partition_halted", topic, catchUpTimeout)
 	require.Equal(t, ranges([2]int{0, 100}), numbers(t, dst, topic+".halt", 100))
 }

@@ -38,7 +38,7 @@ func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 	produceOld(src, compacted)
 	produceOld(src, forever)
 
-	m := newMirrorer(t, "mirror", between(src.Bootstrap(), dst.Bootstrap(), compacted+","+forever)...)
+	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), compacted+","+forever)...)
 	m.start(t)
 	m.caughtUp(t, compacted)
 	m.caughtUp(t, forever)
@@ -62,7 +62,7 @@ func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 		t.Parallel()
 		const topic = "kept-by-default"
 		dst.CreateTopic(t, topic, 1, nil)
-		back := newMirrorer(t, "back", between(dst.Bootstrap(), src.Bootstrap(), topic)...)
+		back := newMirrorProcess(t, "back", routeFlags(dst.Bootstrap(), src.Bootstrap(), topic)...)
 		back.start(t)
 		back.caughtUp(t, topic)
 		described, err := kadm.NewClient(src.Client(t)).DescribeTopicConfigs(t.Context(), topic)

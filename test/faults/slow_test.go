@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// limitProducer bounds the bytes a second that a client may write; 0 lifts the bound.
+// limitProducer sets a client's produce quota in bytes per second. 0 removes the quota.
 func limitProducer(t *testing.T, k *kafkatest.Cluster, client string, bytesPerSecond float64) {
 	t.Helper()
 	changed, err := kadm.NewClient(k.Client(t)).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
@@ -26,7 +26,8 @@ func limitProducer(t *testing.T, k *kafkatest.Cluster, client string, bytesPerSe
 	require.NoError(t, changed[0].Err, changed[0].ErrMessage)
 }
 
-// TestC13SlowTargetKeepsWhatItHas: a target that takes a tenth of what comes does not keep positions from being stored, so that a kill costs nothing.
+// TestC13SlowTargetDoesNotBlockCheckpoints checks that checkpoints keep advancing while the target is throttled, so
+// that a kill loses no progress.
 func TestC13SlowTargetKeepsWhatItHas(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -35,28 +36,28 @@ func TestC13SlowTargetKeepsWhatItHas(t *testing.T) {
 	k.CreateTopic(t, to, 1, nil)
 	limitProducer(t, k, client, 1<<20)
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: records, ValueBytes: 1000, Codec: "none", BatchBytes: 16 << 10})
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "500ms")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "500ms")...)
 	properties := filepath.Join(m.dir, "target.properties")
 	require.NoError(t, os.WriteFile(properties, []byte("client.id="+client+"\n"), 0o600))
 	m.args = append(m.args, "--target-config", properties)
 	m.start(t)
 	m.api(t)
-	const behind = 5 * time.Second
+	const maxCommitDelay = 5 * time.Second
 	type seen struct {
 		at    time.Time
 		acked int64
 	}
 	var before []seen
-	last := place{}
-	for began := time.Now(); time.Since(began) < 8*time.Second; pass(t, 100*time.Millisecond) {
-		p := m.places(t, topic)
+	last := partitionStatus{}
+	for started := time.Now(); time.Since(started) < 8*time.Second; sleep(t, 100*time.Millisecond) {
+		p := m.partitions(t, topic)
 		if len(p) == 0 {
 			continue
 		}
 		last = p[0]
 		now := time.Now()
 		before = append(before, seen{now, last.Acked})
-		for ; now.Sub(before[0].at) > behind; before = before[1:] {
+		for ; now.Sub(before[0].at) > maxCommitDelay; before = before[1:] {
 			require.GreaterOrEqual(t, last.Committed, before[0].acked, "acknowledged %v ago", now.Sub(before[0].at))
 		}
 	}
@@ -70,7 +71,8 @@ func TestC13SlowTargetKeepsWhatItHas(t *testing.T) {
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, to, records)
 }
 
-// TestC7RecordTooLargeForTheTarget: what is small when it is compressed passes, a record that is too large stops its own partition and is named.
+// TestC7RecordTooLargeForTheTarget checks that a large record is mirrored if it fits after compression. A record that
+// does not fit halts only its own partition, and the event reports its offset.
 func TestC7RecordTooLargeForTheTarget(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -87,7 +89,7 @@ func TestC7RecordTooLargeForTheTarget(t *testing.T) {
 		require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Value: value}).FirstErr())
 	}
 	load(t, k, other, 0, 1000)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic+","+other, "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic+","+other, "--rename", "{topic}.copy")...)
 	m.program = programWithShortTimers
 	m.start(t)
 	m.caughtUp(t, other)
@@ -96,16 +98,16 @@ func TestC7RecordTooLargeForTheTarget(t *testing.T) {
 	require.Contains(t, e.Reason, "MESSAGE_TOO_LARGE")
 	_, body := m.health(t)
 	require.Contains(t, body, `"halted":["bulky-0"]`)
-	pass(t, 3*time.Second) // a halted partition is retried every 2 s, and that leaves nothing to wait for
+	sleep(t, 3*time.Second) // a halted partition is retried every 2 s; the retry has no visible effect to wait for
 	_, metrics := get(t, m.api(t)+"/metrics")
-	require.Regexp(t, `causeway_produce_errors_total\{error="MESSAGE_TOO_LARGE"[^}]*\} 1\n`, metrics, "the record was sent again for nothing")
+	require.Regexp(t, `causeway_produce_errors_total\{error="MESSAGE_TOO_LARGE"[^}]*\} 1\n`, metrics, "the record was resent although the limit had not changed")
 	m.stop(t)
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), other, other+".copy", 1000)
 	require.EqualValues(t, 1, recordsOf(t, k, topic+".copy"))
 	require.True(t, bytes.Equal(zeros, first(t, k, topic+".copy").Value))
 }
 
-// first is the first record of a topic.
+// first returns the first record of a topic.
 func first(t *testing.T, k *kafkatest.Cluster, topic string) *kgo.Record {
 	t.Helper()
 	cl := k.Client(t, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))

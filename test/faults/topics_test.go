@@ -26,7 +26,8 @@ func load(t *testing.T, k *kafkatest.Cluster, topic string, first, records int) 
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: first, Records: records})
 }
 
-// numbers are those of the n records of a topic of one partition, in order, as a read_committed consumer has them. That there are more is a failure.
+// numbers returns the record numbers of a one-partition topic in order, read with isolation level read_committed. The
+// topic must have exactly n records.
 func numbers(t *testing.T, k *kafkatest.Cluster, topic string, n int) (all []int) {
 	t.Helper()
 	require.EqualValues(t, n, recordsOf(t, k, topic), topic)
@@ -45,7 +46,7 @@ func numbers(t *testing.T, k *kafkatest.Cluster, topic string, n int) (all []int
 	return all
 }
 
-// ranges are the numbers of some ranges, each from one to but not including another.
+// ranges returns all numbers in the given half-open ranges.
 func ranges(bounds ...[2]int) (all []int) {
 	for _, b := range bounds {
 		for i := b[0]; i < b[1]; i++ {
@@ -55,19 +56,19 @@ func ranges(bounds ...[2]int) (all []int) {
 	return all
 }
 
-// file writes the native file.
-func (m *mirrorer) file(t *testing.T, text string) (path string) {
+// file writes the configuration file and returns its path.
+func (m *mirrorProcess) file(t *testing.T, text string) (path string) {
 	t.Helper()
 	path = filepath.Join(m.dir, "causeway.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
-// discoverOften is a file for tests that don't wait for the default of 30 s.
+// discoverOften is a configuration that shortens the topic discovery interval from its default of 30 s.
 const discoverOften = "route: {topics: {discover_interval: 1s}}\n"
 
-// happening is an event as the API gives it.
-type happening struct {
+// apiEvent is an event in an API response.
+type apiEvent struct {
 	Type        string `json:"type"`
 	Topic       string `json:"topic"`
 	Partition   *int32 `json:"partition"`
@@ -77,10 +78,10 @@ type happening struct {
 }
 
 // events returns the events of a type, or none if the API does not respond.
-func (m *mirrorer) events(t *testing.T, kind string) []happening {
+func (m *mirrorProcess) events(t *testing.T, kind string) []apiEvent {
 	t.Helper()
 	var list struct {
-		Items []happening `json:"items"`
+		Items []apiEvent `json:"items"`
 	}
 	code, body := get(t, m.api(t)+"/api/v1/events?limit=1000&type="+kind)
 	if code != http.StatusOK || json.Unmarshal([]byte(body), &list) != nil {
@@ -89,8 +90,8 @@ func (m *mirrorer) events(t *testing.T, kind string) []happening {
 	return list.Items
 }
 
-// awaitEvent waits until there is an event of a type about a topic.
-func (m *mirrorer) awaitEvent(t *testing.T, kind, topic string, within time.Duration) (e happening) {
+// awaitEvent waits for an event of the given type for a topic, and returns it.
+func (m *mirrorProcess) awaitEvent(t *testing.T, kind, topic string, within time.Duration) (e apiEvent) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		for _, e = range m.events(t, kind) {
@@ -99,12 +100,12 @@ func (m *mirrorer) awaitEvent(t *testing.T, kind, topic string, within time.Dura
 			}
 		}
 		return false
-	}, within, 50*time.Millisecond, "no %s of %s", kind, topic)
+	}, within, 50*time.Millisecond, "no %s event for topic %s", kind, topic)
 	return e
 }
 
-// place is a partition as the API gives it.
-type place struct {
+// partitionStatus is a partition in an API response.
+type partitionStatus struct {
 	State      string  `json:"state"`
 	Reason     string  `json:"reason"`
 	Position   int64   `json:"position"`
@@ -118,11 +119,11 @@ type place struct {
 	HeldBack     int64 `json:"held_back_records"`
 }
 
-// places are the partitions of a topic, in order.
-func (m *mirrorer) places(t *testing.T, topic string) []place {
+// partitions returns the status of a topic's partitions, in order.
+func (m *mirrorProcess) partitions(t *testing.T, topic string) []partitionStatus {
 	t.Helper()
 	var list struct {
-		Items []place `json:"items"`
+		Items []partitionStatus `json:"items"`
 	}
 	if code, body := get(t, m.api(t)+"/api/v1/partitions?limit=1000&topic="+topic); code == http.StatusOK {
 		require.NoError(t, json.Unmarshal([]byte(body), &list))
@@ -130,14 +131,14 @@ func (m *mirrorer) places(t *testing.T, topic string) []place {
 	return list.Items
 }
 
-// health is what /readyz says.
-func (m *mirrorer) health(t *testing.T) (code int, body string) {
+// health returns the response of /readyz.
+func (m *mirrorProcess) health(t *testing.T) (code int, body string) {
 	t.Helper()
 	return get(t, m.api(t)+"/readyz")
 }
 
-// endsOf are a topic's end offsets by partition, 0 where it is not known yet.
-func endsOf(t *testing.T, k *kafkatest.Cluster, topic string) (ends []int64) {
+// logEndOffsets returns a topic's log end offsets, indexed by partition. An unknown offset is 0.
+func logEndOffsets(t *testing.T, k *kafkatest.Cluster, topic string) (ends []int64) {
 	t.Helper()
 	list, err := kadm.NewClient(k.Client(t)).ListEndOffsets(t.Context(), topic)
 	require.NoError(t, err)
@@ -148,14 +149,15 @@ func endsOf(t *testing.T, k *kafkatest.Cluster, topic string) (ends []int64) {
 	return ends
 }
 
-// TestC6PurgedBeforeTheyWereCopied: what the source deletes while the mirror is away is told with its offsets, and nothing else is missing.
+// TestC6PurgedBeforeTheyWereCopied deletes source records while the mirror is stopped. The mirror must report the
+// deleted offset range and mirror all other records.
 func TestC6PurgedBeforeTheyWereCopied(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, to = "purged", "purged.copy"
 	k.CreateTopic(t, topic, 1, nil)
 	load(t, k, topic, 0, 100)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
 	m.start(t)
 	m.caughtUp(t, topic)
 	m.stop(t)
@@ -172,19 +174,20 @@ func TestC6PurgedBeforeTheyWereCopied(t *testing.T) {
 		require.Equal(t, [3]int64{0, 100, 599}, [3]int64{int64(*e.Partition), *e.FirstOffset, *e.LastOffset})
 	}
 	m.caughtUp(t, topic)
-	require.Regexp(t, `\b100\b.*\b599\b`, m.places(t, topic)[0].Reason)
+	require.Regexp(t, `\b100\b.*\b599\b`, m.partitions(t, topic)[0].Reason)
 	_, metrics := get(t, m.api(t)+"/metrics")
 	require.Regexp(t, `causeway_skipped_records_total\{reason="source_truncated"[^}]*\} 500\n`, metrics)
 	m.stop(t)
 	require.Equal(t, ranges([2]int{0, 100}, [2]int{600, 1000}), numbers(t, k, to, 500))
 }
 
-// TestC14RecreatedWhileAway: a topic that was made anew is copied from its first record, also where the old one's position lies within it.
+// TestC14RecreatedWhileStopped checks that a recreated topic is mirrored from its first record, even if the old
+// checkpoint's offset is valid in the new log.
 func TestC14RecreatedWhileAway(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	topics := map[string]int{"reborn-shorter": 200, "reborn-longer": 800}
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), "reborn-shorter,reborn-longer", "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), "reborn-shorter,reborn-longer", "--rename", "{topic}.copy")...)
 	for topic := range topics {
 		k.CreateTopic(t, topic, 1, nil)
 		load(t, k, topic, 0, 500)
@@ -207,27 +210,27 @@ func TestC14RecreatedWhileAway(t *testing.T) {
 	m.stop(t)
 }
 
-// TestC15NewTopicsAndLatest: a topic that appears is copied from its first record; one that was there begins where it ended, and a restart does not
-// change that.
+// TestC15NewTopicsAndLatest tests --start latest. An existing topic starts at its log end offset, and a topic that is
+// created later starts at its first record. A restart skips no records.
 func TestC15NewTopicsAndLatest(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const old, fresh = "appear.old", "appear.fresh"
 	k.CreateTopic(t, old, 1, nil)
 	load(t, k, old, 0, 100)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), `appear\..*`, "--rename", "copy.{topic}", "--start", "latest")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), `appear\..*`, "--rename", "copy.{topic}", "--start", "latest")...)
 	m.args = append(m.args, "--config", m.file(t, discoverOften))
 	m.start(t)
 	require.Eventually(t, func() bool {
-		p := m.places(t, old)
+		p := m.partitions(t, old)
 		return len(p) == 1 && p[0].State == "mirroring" && p[0].Acked == 100
-	}, upWithin, 50*time.Millisecond)
+	}, startTimeout, 50*time.Millisecond)
 
-	began := time.Now()
+	started := time.Now()
 	k.CreateTopic(t, fresh, 1, nil)
 	load(t, k, fresh, 0, 1000)
 	m.awaitEvent(t, "topic_discovered", fresh, 10*time.Second)
-	kafkatest.AwaitRecords(t, k.Bootstrap(), "copy."+fresh, 1000, 10*time.Second-time.Since(began))
+	kafkatest.AwaitRecords(t, k.Bootstrap(), "copy."+fresh, 1000, 10*time.Second-time.Since(started))
 	load(t, k, old, 100, 50)
 	m.caughtUp(t, old)
 	m.stop(t)
@@ -240,13 +243,14 @@ func TestC15NewTopicsAndLatest(t *testing.T) {
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), fresh, "copy."+fresh, 1000)
 }
 
-// keyed writes records with keys to a topic, whatever partitions it has at the time, until it is ended.
-func keyed(t *testing.T, k *kafkatest.Cluster, topic string) (end func() int64) {
+// startKeyedProducer produces keyed records to a topic, including partitions that are added later. The returned
+// function stops the producer and returns the number of records written.
+func startKeyedProducer(t *testing.T, k *kafkatest.Cluster, topic string) (end func() int64) {
 	t.Helper()
 	cl := k.Client(t, kgo.DefaultProduceTopic(topic), kgo.MetadataMaxAge(time.Second), kgo.MetadataMinAge(100*time.Millisecond))
 	ctx, stop := context.WithCancel(t.Context())
 	ended, written := make(chan struct{}), int64(0)
-	go func() { // owned by the test: end and the cleanup wait for it
+	go func() { // end and the test cleanup wait for this goroutine
 		defer close(ended)
 		for i := 0; ctx.Err() == nil; i++ {
 			r := &kgo.Record{Key: fmt.Appendf(nil, "k%d", i%100), Value: fmt.Appendf(nil, "%012d", i)}
@@ -267,8 +271,9 @@ func keyed(t *testing.T, k *kafkatest.Cluster, topic string) (end func() int64) 
 	}
 }
 
-// TestC16PartitionsAreAdded: those that are added under load are copied whole, each to the one with its number. A target that has more keeps the
-// numbers, one that has fewer and can't be grown gets nothing.
+// TestC16PartitionsAreAdded checks that partitions added under load are mirrored completely, each to the target
+// partition with the same number. The same mapping applies if the target has more partitions. If the target has fewer
+// partitions and cannot be expanded, the topic halts.
 func TestC16PartitionsAreAdded(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -280,12 +285,12 @@ func TestC16PartitionsAreAdded(t *testing.T) {
 	k.CreateTopic(t, "copy."+narrower, 2, nil)
 	load(t, k, wider, 0, 1000)
 	load(t, k, narrower, 0, 1000)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), grown+","+wider, "--rename", "copy.{topic}")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), grown+","+wider, "--rename", "copy.{topic}")...)
 	m.args = append(m.args, "--config", m.file(t, discoverOften))
 	m.start(t)
-	fixed := newMirrorer(t, "fixed", between(k.Bootstrap(), k.Bootstrap(), narrower, "--rename", "copy.{topic}", "--create-topics=false")...)
+	fixed := newMirrorProcess(t, "fixed", routeFlags(k.Bootstrap(), k.Bootstrap(), narrower, "--rename", "copy.{topic}", "--create-topics=false")...)
 	fixed.start(t)
-	end := keyed(t, k, grown)
+	end := startKeyedProducer(t, k, grown)
 	m.caughtUp(t, grown)
 
 	admin := kadm.NewClient(k.Client(t))
@@ -295,23 +300,24 @@ func TestC16PartitionsAreAdded(t *testing.T) {
 		topics, err := admin.ListTopics(t.Context(), "copy."+grown)
 		return err == nil && len(topics["copy."+grown].Partitions) == 6
 	}, 10*time.Second, 50*time.Millisecond)
-	require.Eventually(t, func() bool { return !slices.Contains(endsOf(t, k, grown), 0) }, 30*time.Second, 50*time.Millisecond,
-		"nobody writes to the new partitions")
+	require.Eventually(t, func() bool { return !slices.Contains(logEndOffsets(t, k, grown), 0) }, 30*time.Second, 50*time.Millisecond,
+		"the new partitions received no records")
 	written := end()
 	m.caughtUp(t, grown)
 	m.caughtUp(t, wider)
 	fixed.awaitEvent(t, "partition_halted", narrower, 30*time.Second)
-	for _, p := range fixed.places(t, narrower) {
+	for _, p := range fixed.partitions(t, narrower) {
 		require.Equal(t, "halted", p.State)
 	}
 	m.stop(t)
 	fixed.stop(t)
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), grown, "copy."+grown, written)
-	require.Equal(t, append(endsOf(t, k, wider), 0, 0), endsOf(t, k, "copy."+wider))
-	require.Equal(t, []int64{0, 0}, endsOf(t, k, "copy."+narrower))
+	require.Equal(t, append(logEndOffsets(t, k, wider), 0, 0), logEndOffsets(t, k, "copy."+wider))
+	require.Equal(t, []int64{0, 0}, logEndOffsets(t, k, "copy."+narrower))
 }
 
-// TestC17NamesThatLookLikeCopies: a dot makes no topic a copy, nor does a target's name before it.
+// TestC17NamesThatLookLikeCopies checks that a topic is not mistaken for a mirrored topic because its name contains a
+// dot or starts with the target cluster's name.
 func TestC17NamesThatLookLikeCopies(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -321,7 +327,7 @@ func TestC17NamesThatLookLikeCopies(t *testing.T) {
 		load(t, k, topic, 0, 10)
 	}
 	patterns := strings.ReplaceAll(strings.Join(topics, ","), ".", `\.`)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), patterns, "--target-name", "backup", "--rename", "copy.{topic}")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), patterns, "--target-name", "backup", "--rename", "copy.{topic}")...)
 	m.start(t)
 	for _, topic := range topics {
 		m.caughtUp(t, topic)

@@ -11,30 +11,31 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestTransactionOpenOverAKillIsCopiedOnceItIsCommitted: what lies behind an open transaction waits, over the death of the mirror as well.
+// TestOpenTransactionIsMirroredAfterKillAndCommit checks that records after an open transaction are held back until it
+// commits, including across a kill of the mirror.
 func TestTransactionOpenOverAKillIsCopiedOnceItIsCommitted(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic, to = "open", "open.copy"
 	k.CreateTopic(t, topic, 1, nil)
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
 	m.start(t)
-	m.flowing(t, k, topic)
+	m.awaitMirroring(t, k, topic)
 	cl := k.Client(t, kgo.TransactionalID("slow"), kgo.TransactionTimeout(5*time.Minute))
 	require.NoError(t, cl.BeginTransaction())
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("000000000001 first")}).FirstErr())
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500, First: 100})
 	onlyHeldBackRecordsRemain := func() bool {
-		p := m.places(t, topic)
+		p := m.partitions(t, topic)
 		return len(p) == 1 && p[0].LagRecords == 0 && p[0].HeldBack == 501
 	}
-	require.Eventually(t, onlyHeldBackRecordsRemain, caughtWithin, 50*time.Millisecond)
+	require.Eventually(t, onlyHeldBackRecordsRemain, catchUpTimeout, 50*time.Millisecond)
 	m.kill(t)
 	m.start(t)
-	require.Eventually(t, onlyHeldBackRecordsRemain, caughtWithin, 50*time.Millisecond)
+	require.Eventually(t, onlyHeldBackRecordsRemain, catchUpTimeout, 50*time.Millisecond)
 	require.NoError(t, cl.EndTransaction(t.Context(), kgo.TryCommit))
 	admin := kadm.NewClient(k.Client(t))
-	require.Eventually(t, func() bool { // the marker is written after the answer
+	require.Eventually(t, func() bool { // the broker writes the marker after the EndTxn response
 		stable, err := admin.ListCommittedOffsets(t.Context(), topic)
 		end, errEnd := admin.ListEndOffsets(t.Context(), topic)
 		s, _ := stable.Lookup(topic, 0)

@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// translated is a source offset on the target, as the API gives it.
+// translated is an offset translation in an API response.
 type translated struct {
 	Topic        string `json:"topic"`
 	TargetOffset int64  `json:"target_offset"`
@@ -23,8 +23,8 @@ type translated struct {
 	Reason       string `json:"reason"`
 }
 
-// translate asks for translations, by a query.
-func (m *mirrorer) translate(t *testing.T, query string) (all []translated) {
+// translate calls the offset translation API with the given query string.
+func (m *mirrorProcess) translate(t *testing.T, query string) (all []translated) {
 	t.Helper()
 	var list struct {
 		Items []translated `json:"items"`
@@ -35,22 +35,23 @@ func (m *mirrorer) translate(t *testing.T, query string) (all []translated) {
 	return list.Items
 }
 
-// committed waits until the position of a topic's only partition is stored.
-func (m *mirrorer) committed(t *testing.T, topic string, at int64) {
+// committed waits until the checkpoint of a one-partition topic reaches the given offset.
+func (m *mirrorProcess) committed(t *testing.T, topic string, at int64) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		p := m.places(t, topic)
+		p := m.partitions(t, topic)
 		return len(p) == 1 && p[0].Committed >= at
 	}, 30*time.Second, 50*time.Millisecond, topic)
 }
 
-// TestOffsetsAreTranslated: a reader of the target that goes on at what an offset is translated to has every record from that offset on, and no earlier
-// one where it is exact; also beside another writer, among aborted records, and for offsets of before a new epoch.
+// TestOffsetsAreTranslated checks that a consumer that resumes at a translated offset misses no record, and rereads
+// none if the translation is exact. It covers another producer on the target, aborted records, and offsets from before
+// an epoch bump.
 func TestOffsetsAreTranslated(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const plain, holed, group = "translated.plain", "translated.holed", "translated-readers"
-	m := newMirrorer(t, "mirror", between(k.Bootstrap(), k.Bootstrap(), plain+","+holed, "--rename", "{topic}.copy", "--commit-interval", "300ms")...)
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), plain+","+holed, "--rename", "{topic}.copy", "--commit-interval", "300ms")...)
 	k.CreateTopic(t, plain, 1, nil)
 	k.CreateTopic(t, holed, 1, nil)
 	load(t, k, plain, 0, 100)
@@ -59,7 +60,7 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	transact(t, k, holed, ranges([2]int{50, 70}), kgo.TryCommit)    // 62 to 81, and a marker
 	m.start(t)
 	m.caughtUp(t, plain)
-	load(t, k, plain+".copy", 5000, 7) // somebody else's
+	load(t, k, plain+".copy", 5000, 7) // records from another producer
 	load(t, k, plain, 100, 200)
 	m.caughtUp(t, plain)
 	m.caughtUp(t, holed)
@@ -85,7 +86,7 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	require.NoError(t, err, string(shown))
 	require.Regexp(t, `translated\.plain-0 +150 +translated\.plain\.copy-0 +157 +exact\n`, string(shown))
 
-	m.reset(t, plain, "250") // what follows is there twice, in a new epoch
+	m.reset(t, plain, "250") // mirrors the records from offset 250 again, in a new producer epoch
 	m.awaitEvent(t, "checkpoint_overridden", plain, 30*time.Second)
 	m.caughtUp(t, plain)
 	m.committed(t, plain, 300)

@@ -60,8 +60,8 @@ func TestVerifyAcceptsCopiesOfOldFormatsAndCleanedLogs(t *testing.T) {
 		alter(mixed, map[string]string{format: version})
 		write(mixed)
 	}
-	flags := between(source.Bootstrap(), target.Bootstrap(), `verified\..*`)
-	m := newMirrorer(t, "mirror", flags...)
+	flags := routeFlags(source.Bootstrap(), target.Bootstrap(), `verified\..*`)
+	m := newMirrorProcess(t, "mirror", flags...)
 	m.start(t)
 	for topic := range topics {
 		m.caughtUp(t, topic)

@@ -12,9 +12,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// Between every pair of the two lines of Kafka that are in use, what arrives is what was written: by the judgement of an independent reader and
-// of `causeway verify`, which must also see a copy that is short by one record.
-func TestEveryPairOfVersions(t *testing.T) { //nolint:tparallel // its pairs one after the other: they are heavy
+// For pairs of Kafka 3 and Kafka 4 clusters, both an independent consumer and `causeway verify` must find the target
+// equal to the source. `causeway verify` must also detect a single missing record.
+func TestEveryPairOfVersions(t *testing.T) { //nolint:tparallel // the pairs run sequentially because they are expensive
 	t.Parallel()
 	records := 30_000
 	if testkit.Long() {
@@ -33,7 +33,7 @@ func TestEveryPairOfVersions(t *testing.T) { //nolint:tparallel // its pairs one
 			topic := "pair-" + pair.name
 			pair.src.CreateTopic(t, topic, 8, nil)
 			kafkatest.Load(t, pair.src.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: records, Headers: 1})
-			m := newMirrorer(t, "mirror", between(pair.src.Bootstrap(), pair.dst.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+			m := newMirrorProcess(t, "mirror", routeFlags(pair.src.Bootstrap(), pair.dst.Bootstrap(), topic, "--rename", "{topic}.copy")...)
 			m.start(t)
 			m.caughtUp(t, topic)
 			m.stop(t)
@@ -46,7 +46,7 @@ func TestEveryPairOfVersions(t *testing.T) { //nolint:tparallel // its pairs one
 			out, err := exec.CommandContext(t.Context(), program, verify...).CombinedOutput()
 			require.NoError(t, err, string(out))
 			kafkatest.Load(t, pair.src.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 1, First: records})
-			short := slices.Concat(verify, []string{"--timeout", "1s"}) // it waits so long for the record that does not come
+			short := slices.Concat(verify, []string{"--timeout", "1s"}) // how long verify waits for the missing record
 			out, err = exec.CommandContext(t.Context(), program, short...).CombinedOutput()
 			var exit *exec.ExitError
 			require.ErrorAs(t, err, &exit, string(out))

@@ -14,8 +14,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestC18TwoWayMirrorsOfOneName: what was copied there is not copied back, and both routes are named. Each record is once on the target; what else
-// the route has is copied. Names that differ are no loop, unless they are taken again and again.
+// TestC18ReplicationLoopIsRejected runs two routes that mirror the same topic name in opposite directions. The second
+// route must halt that topic with a reason that names both routes, and keep mirroring its other topics. A renamed topic
+// is a loop only if the new name matches the topic pattern again.
 func TestC18TwoWayMirrorsOfOneName(t *testing.T) {
 	t.Parallel()
 	a, b := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
@@ -30,23 +31,23 @@ func TestC18TwoWayMirrorsOfOneName(t *testing.T) {
 	load(t, a, pair, 0, 10)
 	load(t, b, pair, 10, 20)
 	load(t, a, grows, 0, 30)
-	way := func(name string, from, to *kafkatest.Cluster, names ...string) *mirrorer {
-		m := newMirrorer(t, name, between(from.Bootstrap(), to.Bootstrap(), `ways\.same,ways\.pair,(.*\.)?ways\.grows`,
+	startRoute := func(name string, from, to *kafkatest.Cluster, names ...string) *mirrorProcess {
+		m := newMirrorProcess(t, name, routeFlags(from.Bootstrap(), to.Bootstrap(), `ways\.same,ways\.pair,(.*\.)?ways\.grows`,
 			"--source-name", names[0], "--target-name", names[1])...)
 		m.args = append(m.args, "--config",
 			m.file(t, `route: {topics: {discover_interval: 1s, rename: "{source}.{topic}", mapping: {ways.same: ways.same}}}`))
 		m.start(t)
 		return m
 	}
-	there := way("there", a, b, "sjc", "dca")
-	there.caughtUp(t, same)
-	there.caughtUp(t, grows)
-	back := way("back", b, a, "dca", "sjc")
+	forward := startRoute("there", a, b, "sjc", "dca")
+	forward.caughtUp(t, same)
+	forward.caughtUp(t, grows)
+	back := startRoute("back", b, a, "dca", "sjc")
 	for _, topic := range []string{same, "sjc." + grows} {
 		e := back.awaitEvent(t, "loop_refused", topic, 60*time.Second)
 		require.Contains(t, e.Reason, "@sjc@dca@1")
 		require.Contains(t, e.Reason, "@dca@sjc@1")
-		for _, p := range back.places(t, topic) {
+		for _, p := range back.partitions(t, topic) {
 			require.Equal(t, "halted", p.State)
 			require.Equal(t, e.Reason, p.Reason)
 		}
@@ -54,18 +55,18 @@ func TestC18TwoWayMirrorsOfOneName(t *testing.T) {
 		require.Contains(t, excluded, "@sjc@dca@1")
 	}
 	back.caughtUp(t, pair)
-	there.caughtUp(t, pair)
+	forward.caughtUp(t, pair)
 
 	load(t, a, same, 100, 50)
 	load(t, b, same, 1000, 7)
-	there.caughtUp(t, same)
-	back.caughtUp(t, pair) // a round trip on the route in which a loop would run
-	require.Equal(t, "halted", back.places(t, same)[0].State)
+	forward.caughtUp(t, same)
+	back.caughtUp(t, pair) // would give a loop time to mirror records
+	require.Equal(t, "halted", back.partitions(t, same)[0].State)
 	code, body := back.health(t)
 	require.Equal(t, http.StatusOK, code, body)
-	_, excluded := get(t, there.api(t)+"/api/v1/excluded-topics?filter=ways")
-	require.NotContains(t, excluded, "@dca@sjc@1", "the route that was there goes on")
-	there.stop(t)
+	_, excluded := get(t, forward.api(t)+"/api/v1/excluded-topics?filter=ways")
+	require.NotContains(t, excluded, "@dca@sjc@1", "the first route must keep mirroring")
+	forward.stop(t)
 	back.stop(t)
 	require.EqualValues(t, 150, recordsOf(t, a, same))
 	require.EqualValues(t, 157, recordsOf(t, b, same))
@@ -74,8 +75,9 @@ func TestC18TwoWayMirrorsOfOneName(t *testing.T) {
 	require.EqualValues(t, 30, recordsOf(t, b, "sjc."+grows))
 }
 
-// TestC18TwoWayMirrorsOfOneNameDropWhatComesBack: both clusters are written to, both routes copy the topic under its name, and each record stands once
-// on each cluster, in the order of its writer, while one of the routes is killed and started again.
+// TestC18ReplicationLoopDropsReturnedRecords produces to the same topic on both clusters and mirrors it in both
+// directions, while one route is repeatedly killed. Each cluster must end up with every record exactly once, in the
+// order of its producer.
 func TestC18TwoWayMirrorsOfOneNameDropWhatComesBack(t *testing.T) {
 	t.Parallel()
 	a, b := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
@@ -83,19 +85,19 @@ func TestC18TwoWayMirrorsOfOneNameDropWhatComesBack(t *testing.T) {
 	clusters := []*kafkatest.Cluster{a, b}
 	for i, k := range clusters {
 		k.CreateTopic(t, topic, partitions, nil)
-		load(t, k, topic, 900_000_000+i*1_000_000, 1000) // what is there before
+		load(t, k, topic, 900_000_000+i*1_000_000, 1000) // records that exist before mirroring starts
 	}
-	way := func(name, from, to string, src, dst *kafkatest.Cluster) *mirrorer {
-		m := newMirrorer(t, name, between(src.Bootstrap(), dst.Bootstrap(), topic, "--source-name", from, "--target-name", to, "--commit-interval", "300ms")...)
+	startRoute := func(name, from, to string, src, dst *kafkatest.Cluster) *mirrorProcess {
+		m := newMirrorProcess(t, name, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--source-name", from, "--target-name", to, "--commit-interval", "300ms")...)
 		m.args = append(m.args, "--config", m.file(t, "route: {loops: drop, topics: {discover_interval: 1s}}"))
 		m.start(t)
 		return m
 	}
-	there, back := way("there", "sjc", "dca", a, b), way("back", "dca", "sjc", b, a)
+	forward, back := startRoute("there", "sjc", "dca", a, b), startRoute("back", "dca", "sjc", b, a)
 	write := func(k *kafkatest.Cluster, first int) *feed {
-		return feedTurns(t, k.Bootstrap(), func(turn int) kafkatest.LoadOptions {
-			o := turnOf(topic, turn, 1000)
-			if o.First += first; turn%3 == 2 {
+		return feedSteps(t, k.Bootstrap(), func(step int) kafkatest.LoadOptions {
+			o := stepOptions(topic, step, 1000)
+			if o.First += first; step%3 == 2 {
 				o.TxnRecords = 300
 			}
 			return o
@@ -104,44 +106,45 @@ func TestC18TwoWayMirrorsOfOneNameDropWhatComesBack(t *testing.T) {
 	feeds := []*feed{write(a, 0), write(b, fromB)}
 	for range rounds(3, 30) {
 		randomDelay(t, 1500*time.Millisecond)
-		there.kill(t)
-		there.start(t)
+		forward.kill(t)
+		forward.start(t)
 	}
 	written := int64(2000)
 	for _, f := range feeds {
 		written += f.end(t)
 	}
-	// A counter dies with its process, and the writers may have paused since before the last kill: these records come back to the one that runs now.
+	// Counters reset when the process restarts, and the producers may have been idle since the last kill. Produce more
+	// records so that the running process sees some return.
 	const last = 100
 	load(t, b, topic, 950_000_000, last)
 	written += last
-	for range 2 { // what one brings the other has to read past
-		there.caughtUp(t, topic)
+	for range 2 { // each route must read past the records that the other route wrote
+		forward.caughtUp(t, topic)
 		back.caughtUp(t, topic)
 	}
 	for _, k := range clusters {
 		requireOnce(t, k, topic, int(written))
 	}
-	require.GreaterOrEqual(t, there.counter(t, "causeway_returned_records_total", topic), float64(last))
-	there.caughtUp(t, topic) // a loop would copy records in this round
+	require.GreaterOrEqual(t, forward.counter(t, "causeway_returned_records_total", topic), float64(last))
+	forward.caughtUp(t, topic) // a loop would copy records in this round
 	back.caughtUp(t, topic)
-	there.stop(t)
+	forward.stop(t)
 	back.stop(t)
 	for _, k := range clusters {
 		requireOnce(t, k, topic, int(written))
 	}
 }
 
-// requireOnce fails unless a topic has so many numbered records, each once, and the records of each writer in order in each partition. A writer has
-// numbers of its own, in millions.
+// requireOnce checks that the topic has exactly the given number of records, without duplicates, and that each
+// producer's records are in order within each partition. The millions of a record's number identify its producer.
 func requireOnce(t *testing.T, k *kafkatest.Cluster, topic string, written int) {
 	t.Helper()
-	type place struct{ writer, partition int }
-	seen, last := map[int]int{}, map[place]int{}
+	type producerPartition struct{ writer, partition int }
+	seen, last := map[int]int{}, map[producerPartition]int{}
 	for _, r := range committed(t, k, topic) {
 		number, err := strconv.Atoi(string(r.Value[:12]))
 		require.NoError(t, err)
-		at := place{number / 1_000_000, int(r.Partition)}
+		at := producerPartition{number / 1_000_000, int(r.Partition)}
 		require.Greater(t, number, last[at]-1, "out of order in partition %d", r.Partition)
 		last[at] = number
 		seen[number]++
@@ -150,11 +153,11 @@ func requireOnce(t *testing.T, k *kafkatest.Cluster, topic string, written int) 
 	require.Len(t, seen, written)
 }
 
-// committed are the records of a topic up to its end at the time of the call, as a read_committed consumer has them.
+// committed reads the topic up to its current log end offsets with isolation level read_committed.
 func committed(t *testing.T, k *kafkatest.Cluster, topic string) (all []*kgo.Record) {
 	t.Helper()
 	left := map[int32]int64{}
-	for p, end := range endsOf(t, k, topic) {
+	for p, end := range logEndOffsets(t, k, topic) {
 		if end > 0 {
 			left[int32(p)] = end
 		}
@@ -164,7 +167,7 @@ func committed(t *testing.T, k *kafkatest.Cluster, topic string) (all []*kgo.Rec
 	defer cancel()
 	for len(left) > 0 {
 		fetched := cl.PollFetches(ctx)
-		require.NoError(t, ctx.Err(), "%s can't be read to its end: %v", topic, left)
+		require.NoError(t, ctx.Err(), "cannot read %s to the log end offsets %v", topic, left)
 		fetched.EachRecord(func(r *kgo.Record) {
 			if !r.Attrs.IsControl() {
 				all = append(all, r)
@@ -177,12 +180,12 @@ func committed(t *testing.T, k *kafkatest.Cluster, topic string) (all []*kgo.Rec
 	return all
 }
 
-// counter is the value of a topic's series.
-func (m *mirrorer) counter(t *testing.T, name, topic string) float64 {
+// counter returns the value of a per-topic metric.
+func (m *mirrorProcess) counter(t *testing.T, name, topic string) float64 {
 	t.Helper()
 	_, body := get(t, m.api(t)+"/metrics")
 	found := regexp.MustCompile(`(?m)^` + name + `\{[^}]*topic="` + regexp.QuoteMeta(topic) + `"\} (\S+)$`).FindStringSubmatch(body)
-	require.NotNil(t, found, "no %s of %s", name, topic)
+	require.NotNil(t, found, "metric %s not found for topic %s", name, topic)
 	value, err := strconv.ParseFloat(found[1], 64)
 	require.NoError(t, err)
 	return value

@@ -15,7 +15,7 @@ import (
 func TestEverythingAtOnceWithKRaft(t *testing.T) { // not parallel: a small machine cannot keep six brokers alive
 	testkit.Integration(t)
 	if !testkit.Long() {
-		t.Skip("at full length only; test/chaos has similar faults on three KRaft brokers")
+		t.Skip("long runs only; test/chaos has similar faults on three KRaft brokers")
 	}
 	everythingAtOnce(t, kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, Brokers: 3, Proxy: true, Heap: "192m"}))
 }
@@ -28,10 +28,10 @@ func everythingAtOnce(t *testing.T, dst *kafkatest.Cluster) {
 	topic := "tormented-" + dst.Version()
 	src.CreateTopic(t, topic, 6, nil)
 	dst.CreateTopic(t, topic, 6, map[string]string{"min.insync.replicas": "1"})
-	flags := between(src.Bootstrap(), dst.ProxyBootstrap(), topic, "--commit-interval", "500ms")
-	owners := []*mirrorer{newMirrorer(t, "one", flags...), newMirrorer(t, "two", flags...)}
+	flags := routeFlags(src.Bootstrap(), dst.ProxyBootstrap(), topic, "--commit-interval", "500ms")
+	owners := []*mirrorProcess{newMirrorProcess(t, "one", flags...), newMirrorProcess(t, "two", flags...)}
 	owners[0].start(t)
-	owners[0].flowing(t, src, topic)
+	owners[0].awaitMirroring(t, src, topic)
 	owners[0].stop(t)
 	owners[0].copyTo(t, owners[1])
 	owners[0].start(t)
@@ -60,7 +60,7 @@ func everythingAtOnce(t *testing.T, dst *kafkatest.Cluster) {
 			require.NoError(t, b.Proxy().Heal())
 		case 6:
 			require.NoError(t, b.Pause())
-			randomDelay(t, 7*time.Second) // after 3 s it is not in sync any more, after 4 s it leads nothing and does not know it
+			randomDelay(t, 7*time.Second) // the broker leaves the ISR after 3 s; after 4 s it loses leadership without noticing
 			require.NoError(t, b.Resume())
 			dst.AwaitInSync(t, topic)
 		case 7:

@@ -17,8 +17,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// wrapSoon lets the sequences of a topic of which nothing was copied yet begin a little before they wrap.
-func wrapSoon(t *testing.T, m *mirrorer, topic string, parts int) {
+// wrapSoon sets the stored sequence numbers of a topic to just below the point where they wrap around. No record of the
+// topic may have been mirrored yet.
+func wrapSoon(t *testing.T, m *mirrorProcess, topic string, parts int) {
 	t.Helper()
 	s, err := bolt.Open(m.state())
 	require.NoError(t, err)
@@ -35,9 +36,10 @@ func wrapSoon(t *testing.T, m *mirrorer, topic string, parts int) {
 	}
 }
 
-// Acknowledgement windows lose their heads: the followers freeze, the leader goes on appending and dies or freezes itself, and a log without its
-// tail goes on. Meanwhile sequences wrap.
-func headsLostInWindows(t *testing.T, dst *kafkatest.Cluster) {
+// unreplicatedBatchesLost makes the target lose batches that are in flight. The followers are paused while the leader
+// keeps appending. Then the leader is killed or paused, and a follower that lacks those batches becomes the leader. The
+// sequence numbers wrap around during the test.
+func unreplicatedBatchesLost(t *testing.T, dst *kafkatest.Cluster) {
 	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "windows"
@@ -45,7 +47,7 @@ func headsLostInWindows(t *testing.T, dst *kafkatest.Cluster) {
 	dst.CreateTopic(t, topic, 2, map[string]string{"min.insync.replicas": "2"})
 	conf := filepath.Join(t.TempDir(), "causeway.yaml")
 	require.NoError(t, os.WriteFile(conf, []byte("worker: {ack_window: 32, commit_interval: 300ms}\n"), 0o600))
-	m := newMirrorer(t, "mirror", between(src.Bootstrap(), dst.Bootstrap(), topic, "--config", conf)...)
+	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--config", conf)...)
 	m.start(t)
 	require.Eventually(t, func() bool {
 		_, parts := get(t, m.api(t)+"/api/v1/partitions")
@@ -55,13 +57,13 @@ func headsLostInWindows(t *testing.T, dst *kafkatest.Cluster) {
 	wrapSoon(t, m, topic, 2)
 	m.start(t)
 	f := startFeed(t, src.Bootstrap(), topic, 3000)
-	kafkatest.AwaitRecords(t, dst.Bootstrap(), topic, 3000, caughtWithin) // the sequences have wrapped
+	kafkatest.AwaitRecords(t, dst.Bootstrap(), topic, 3000, catchUpTimeout) // the sequence numbers have wrapped around
 	for round := range rounds(3, 15) {
 		leader, follower := leaderAndFollower(t, dst, topic)
 		other := dst.Broker(3 - leader.ID() - follower.ID())
 		require.NoError(t, follower.Pause())
 		require.NoError(t, other.Pause())
-		pass(t, 900*time.Millisecond)
+		sleep(t, 900*time.Millisecond)
 		switch round % 3 {
 		case 0:
 			require.NoError(t, leader.Kill())
@@ -101,5 +103,5 @@ func awaitOtherLeader(t *testing.T, k *kafkatest.Cluster, topic string, old, run
 		return err == nil && len(resp.Topics) == 1 && slices.ContainsFunc(resp.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			return p.Partition == 0 && p.Leader >= 0 && int(p.Leader) != old.ID()
 		})
-	}, caughtWithin, 100*time.Millisecond, "broker %d is still the leader", old.ID())
+	}, catchUpTimeout, 100*time.Millisecond, "broker %d is still the leader", old.ID())
 }

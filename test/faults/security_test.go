@@ -20,29 +20,30 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// guarded is a broker that knows who asks, by certificate, and what he may do. The test itself comes through another door, where all is allowed.
-// There is one replica of everything, two are to be in sync, and nobody gets a topic that he has not made.
-type guarded struct {
+// securedCluster is a single broker that authenticates the mirror with mutual TLS and enforces ACLs. The test itself
+// connects to a plaintext listener as a super user. The broker default of min.insync.replicas is 2, although every
+// topic has only one replica.
+type securedCluster struct {
 	*kafkatest.Cluster
 
 	dir       string
-	old, next *testkit.Authority // both are trusted
-	stranger  *testkit.Authority // by nobody
+	old, next *testkit.Authority // the broker trusts both
+	untrusted *testkit.Authority // never trusted
 	admin     *kadm.Client
 }
 
-// reader and writer are the mirror's two names.
+// reader and writer are the mirror's principals on the source and on the target.
 const (
 	reader = "reader"
 	writer = "writer"
 )
 
-func newGuarded(t *testing.T) *guarded {
+func newSecuredCluster(t *testing.T) *securedCluster {
 	t.Helper()
-	g := &guarded{dir: t.TempDir(), old: testkit.NewAuthority(t), next: testkit.NewAuthority(t), stranger: testkit.NewAuthority(t)}
-	for name, ca := range map[string]*testkit.Authority{"old": g.old, "next": g.next, "stranger": g.stranger} {
+	g := &securedCluster{dir: t.TempDir(), old: testkit.NewAuthority(t), next: testkit.NewAuthority(t), untrusted: testkit.NewAuthority(t)}
+	for name, ca := range map[string]*testkit.Authority{"old": g.old, "next": g.next, "stranger": g.untrusted} {
 		ca.Issue(t, "broker", g.path("crt"), g.path("key"))
-		g.replace(t, g.path(name), g.path("key"), g.path("crt")) // one file: Kafka's form of a key store in PEM
+		g.replace(t, g.path(name), g.path("key"), g.path("crt")) // Kafka's PEM key store is a single file
 	}
 	g.replace(t, g.path("trusted"), g.old.File, g.next.File)
 	g.Cluster = kafkatest.Start(t, kafkatest.Options{Proxy: true, Heap: "256m", Config: map[string]string{
@@ -60,10 +61,10 @@ func newGuarded(t *testing.T) *guarded {
 
 func principal(name string) string { return "User:CN=" + name }
 
-func (g *guarded) path(name string) string { return filepath.Join(g.dir, name) }
+func (g *securedCluster) path(name string) string { return filepath.Join(g.dir, name) }
 
-// replace makes one file of others, whole.
-func (*guarded) replace(t *testing.T, file string, of ...string) {
+// replace atomically replaces file with the concatenation of the given files.
+func (*securedCluster) replace(t *testing.T, file string, of ...string) {
 	t.Helper()
 	var all []byte
 	for _, name := range of {
@@ -75,8 +76,8 @@ func (*guarded) replace(t *testing.T, file string, of ...string) {
 	require.NoError(t, os.Rename(file+".new", file))
 }
 
-// identify gives the mirror's two names new certificates, and returns when they end.
-func (g *guarded) identify(t *testing.T, ca *testkit.Authority, life time.Duration) (end time.Time) {
+// issueClientCerts issues new certificates for both principals and returns their expiry time.
+func (g *securedCluster) issueClientCerts(t *testing.T, ca *testkit.Authority, life time.Duration) (end time.Time) {
 	t.Helper()
 	for _, name := range []string{reader, writer} {
 		end = ca.IssueFor(t, life, name, g.path("crt"), g.path("key")).NotAfter
@@ -86,8 +87,9 @@ func (g *guarded) identify(t *testing.T, ca *testkit.Authority, life time.Durati
 	return end
 }
 
-// show has the broker show another certificate to connections that come from now on, which all are.
-func (g *guarded) show(t *testing.T, name string) {
+// switchBrokerCert changes the broker's certificate and closes all connections, so that clients see the new
+// certificate.
+func (g *securedCluster) switchBrokerCert(t *testing.T, name string) {
 	t.Helper()
 	path := g.path(name)
 	changed, err := g.admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "listener.name.proxied.ssl.keystore.location", Value: &path}}, 0)
@@ -96,7 +98,7 @@ func (g *guarded) show(t *testing.T, name string) {
 	g.Broker(0).Proxy().Cut()
 }
 
-func (g *guarded) allow(t *testing.T, b *kadm.ACLBuilder) {
+func (g *securedCluster) allow(t *testing.T, b *kadm.ACLBuilder) {
 	t.Helper()
 	made, err := g.admin.CreateACLs(t.Context(), b.ResourcePatternType(kadm.ACLPatternLiteral))
 	require.NoError(t, err)
@@ -105,17 +107,17 @@ func (g *guarded) allow(t *testing.T, b *kadm.ACLBuilder) {
 	}
 }
 
-// denied is what one name may not do with one topic.
+// denied returns an ACL that denies a principal one operation on one topic.
 func denied(name, topic string, op kadm.ACLOperation) *kadm.ACLBuilder {
 	return kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Deny(principal(name)).DenyHosts().Operations(op)
 }
 
-func (g *guarded) deny(t *testing.T, name, topic string, op kadm.ACLOperation) {
+func (g *securedCluster) deny(t *testing.T, name, topic string, op kadm.ACLOperation) {
 	t.Helper()
 	g.allow(t, kadm.NewACLs().Topics(topic).Deny(principal(name)).Operations(op))
 }
 
-func (g *guarded) grant(t *testing.T, name, topic string, op kadm.ACLOperation) {
+func (g *securedCluster) grant(t *testing.T, name, topic string, op kadm.ACLOperation) {
 	t.Helper()
 	gone, err := g.admin.DeleteACLs(t.Context(), denied(name, topic, op))
 	require.NoError(t, err)
@@ -123,8 +125,8 @@ func (g *guarded) grant(t *testing.T, name, topic string, op kadm.ACLOperation) 
 	require.Len(t, gone[0].Deleted, 1)
 }
 
-// config is the mirror's file.
-func (g *guarded) config(t *testing.T, topics string) string {
+// config writes the mirror's configuration file and returns its path.
+func (g *securedCluster) config(t *testing.T, topics string) string {
 	t.Helper()
 	end := func(name string) string {
 		return fmt.Sprintf("{name: %s, bootstrap: [%s], tls: {ca_file: %s, cert_file: %s, key_file: %s}}",
@@ -136,10 +138,10 @@ func (g *guarded) config(t *testing.T, topics string) string {
 	return path
 }
 
-// awaitHealth waits until /readyz has the status, and all of the words in its body.
-func (m *mirrorer) awaitHealth(t *testing.T, within time.Duration, status int, words ...string) {
+// awaitHealth waits until /readyz returns the given status and its body contains all of the words.
+func (m *mirrorProcess) awaitHealth(t *testing.T, within time.Duration, status int, words ...string) {
 	t.Helper()
-	code, body, began := 0, "", time.Now()
+	code, body, started := 0, "", time.Now()
 	require.Eventually(t, func() bool {
 		code, body = m.health(t)
 		for _, word := range words {
@@ -148,16 +150,16 @@ func (m *mirrorer) awaitHealth(t *testing.T, within time.Duration, status int, w
 			}
 		}
 		return code == status
-	}, within, 50*time.Millisecond, "readyz is not %d with %q", status, words)
-	t.Logf("after %v: %d %s", time.Since(began).Round(10*time.Millisecond), code, strings.TrimSpace(body))
+	}, within, 50*time.Millisecond, "/readyz did not return status %d with %q", status, words)
+	t.Logf("after %v: %d %s", time.Since(started).Round(10*time.Millisecond), code, strings.TrimSpace(body))
 }
 
-// longestPause watches the records of a topic while something is done, and returns the longest time in which none came.
+// longestPause calls do and returns the longest time during the call in which the topic received no records.
 func longestPause(t *testing.T, k *kafkatest.Cluster, topic string, do func()) (longest time.Duration) {
 	t.Helper()
 	cl := k.Client(t)
 	admin, done, ended := kadm.NewClient(cl), make(chan struct{}), make(chan struct{})
-	go func() { // owned by this function, which waits for it
+	go func() { // longestPause waits for this goroutine
 		defer close(ended)
 		last, since := int64(-1), time.Now()
 		for {
@@ -185,30 +187,30 @@ func longestPause(t *testing.T, k *kafkatest.Cluster, topic string, do func()) (
 	return longest
 }
 
-// TestGuardedClusters mirrors between clusters with certificates and rights, and has both change while records flow. The process is never started
-// again, and nobody helps it.
+// TestMutualTLSAndACLChanges changes certificates and ACLs while records are being mirrored. The mirror must recover
+// from each change without a restart or an operator action.
 func TestGuardedClusters(t *testing.T) { //nolint:tparallel // its subtests share one mirror
 	testkit.Integration(t)
 	t.Parallel()
 	kafkatest.Require(t)
-	g := newGuarded(t)
+	g := newSecuredCluster(t)
 	topics := []string{"orders", "payments", "clicks"}
 	feeds := map[string]*feed{}
 	for _, topic := range topics {
 		g.CreateTopic(t, topic, 2, nil)
-		feeds[topic] = feedTurns(t, g.Bootstrap(), func(turn int) kafkatest.LoadOptions {
-			return kafkatest.LoadOptions{Topic: topic, First: turn * 200, Records: 200, Rate: 100}
+		feeds[topic] = feedSteps(t, g.Bootstrap(), func(step int) kafkatest.LoadOptions {
+			return kafkatest.LoadOptions{Topic: topic, First: step * 200, Records: 200, Rate: 100}
 		})
 	}
 	g.replace(t, g.path("ca"), g.old.File)
-	g.identify(t, g.old, time.Hour)
-	m := newMirrorer(t, "mirror", "--config", g.config(t, strings.Join(topics, ", ")), "--commit-interval", "300ms")
+	g.issueClientCerts(t, g.old, time.Hour)
+	m := newMirrorProcess(t, "mirror", "--config", g.config(t, strings.Join(topics, ", ")), "--commit-interval", "300ms")
 	m.start(t)
 	for _, topic := range topics {
 		m.caughtUp(t, topic)
 	}
 
-	t.Run("C20 source rights for reading alone, usable target topics", func(t *testing.T) {
+	t.Run("C20 read-only source ACLs suffice and target topics are usable", func(t *testing.T) {
 		all, err := g.admin.ListTopics(t.Context(), "copy.orders", "copy.payments", "copy.clicks")
 		require.NoError(t, err)
 		for _, topic := range all {
@@ -221,57 +223,57 @@ func TestGuardedClusters(t *testing.T) { //nolint:tparallel // its subtests shar
 	t.Run("C26 certificates are replaced and expire", func(t *testing.T) {
 		pause := longestPause(t, g.Cluster, "copy.orders", func() {
 			proxy := g.Broker(0).Proxy()
-			end := g.identify(t, g.old, 8*time.Second)
+			end := g.issueClientCerts(t, g.old, 8*time.Second)
 			proxy.Cut()
 			m.awaitCertificates(t, end)
-			fresh := g.identify(t, g.next, time.Hour)
+			fresh := g.issueClientCerts(t, g.next, time.Hour)
 			proxy.Cut()
 			m.awaitCertificates(t, fresh)
 			g.replace(t, g.path("ca"), g.old.File, g.next.File)
-			g.show(t, "next")
-			pass(t, time.Second)
+			g.switchBrokerCert(t, "next")
+			sleep(t, time.Second)
 			g.replace(t, g.path("ca"), g.next.File)
-			pass(t, time.Until(end))
+			sleep(t, time.Until(end))
 			proxy.Cut()
-			pass(t, 2*time.Second)
+			sleep(t, 2*time.Second)
 		})
 		t.Logf("longest pause %v", pause)
 		require.Less(t, pause, 5*time.Second)
 	})
-	t.Run("C8 C28 rights are revoked and granted again", func(t *testing.T) {
+	t.Run("C8 C28 ACLs are revoked and granted again", func(t *testing.T) {
 		g.deny(t, writer, "copy.payments", kadm.OpWrite)
 		g.deny(t, reader, "orders", kadm.OpRead)
 		m.awaitHealth(t, 30*time.Second, http.StatusOK, `"orders-0"`, `"orders-1"`, `"payments-0"`, `"payments-1"`)
 		_, body := get(t, m.api(t)+"/api/v1/partitions?limit=100")
 		require.Len(t, regexp.MustCompile(`"reason":"[^"]*TOPIC_AUTHORIZATION_FAILED`).FindAllString(body, -1), 4)
-		grows(t, g.Cluster, "copy.clicks")
-		require.Regexp(t, deniedWrite(writer), g.Broker(0).Log(), "it does not tell what it denies: what it did not tell of the source proves nothing")
+		awaitGrowth(t, g.Cluster, "copy.clicks")
+		require.Regexp(t, deniedWrite(writer), g.Broker(0).Log(), "the broker does not log denied writes, so the check of the source principal proves nothing")
 		g.grant(t, writer, "copy.payments", kadm.OpWrite)
 		g.grant(t, reader, "orders", kadm.OpRead)
 		m.awaitHealth(t, 15*time.Second, http.StatusOK, `"halted":[]`)
 	})
-	t.Run("killed, and without the right to ask the target what it has", func(t *testing.T) {
+	t.Run("killed without READ permission on the target topic", func(t *testing.T) {
 		g.deny(t, writer, "copy.clicks", kadm.OpRead)
 		m.kill(t)
 		m.start(t)
 		m.awaitHealth(t, 30*time.Second, http.StatusOK, `"clicks-0"`, `"clicks-1"`)
 		_, body := get(t, m.api(t)+"/api/v1/partitions?limit=100")
 		require.Len(t, regexp.MustCompile(`"reason":"[^"]*READ`).FindAllString(body, -1), 2)
-		grows(t, g.Cluster, "copy.orders")
+		awaitGrowth(t, g.Cluster, "copy.orders")
 		g.grant(t, writer, "copy.clicks", kadm.OpRead)
 		m.awaitHealth(t, 15*time.Second, http.StatusOK, `"halted":[]`)
 		_, body = get(t, m.api(t)+"/api/v1/events")
 		require.NotContains(t, body, "duplicates_possible")
 	})
 	t.Run("C28 target with a certificate of an unknown authority", func(t *testing.T) {
-		g.show(t, "stranger")
+		g.switchBrokerCert(t, "stranger")
 		m.awaitHealth(t, 30*time.Second, http.StatusServiceUnavailable, "degraded", "certificate")
-		g.show(t, "next")
+		g.switchBrokerCert(t, "next")
 		m.awaitHealth(t, 30*time.Second, http.StatusOK)
 	})
 	t.Run("C28 packets to the source are dropped", func(t *testing.T) {
 		g.Broker(0).Proxy().Blackhole()
-		m.awaitHealth(t, 30*time.Second, http.StatusServiceUnavailable, "degraded", "broker 0") // of whichever end it is noticed first: both are one broker
+		m.awaitHealth(t, 30*time.Second, http.StatusServiceUnavailable, "degraded", "broker 0") // source and target are the same broker, so either may be reported
 		require.NoError(t, g.Broker(0).Proxy().Heal())
 		m.awaitHealth(t, 30*time.Second, http.StatusOK)
 	})
@@ -287,13 +289,13 @@ func TestGuardedClusters(t *testing.T) { //nolint:tparallel // its subtests shar
 	}
 }
 
-// deniedWrite finds in a broker's log that somebody was kept from changing something.
+// deniedWrite matches the broker log line for a denied modifying operation of the principal.
 func deniedWrite(name string) *regexp.Regexp {
 	return regexp.MustCompile("(?i)Principal = " + principal(name) + " is Denied operation = (Write|Create|Alter|Alter_?Configs|Delete|Idempotent_?Write) ")
 }
 
-// awaitCertificates waits until the mirror says that its certificates for both clusters end at a time.
-func (m *mirrorer) awaitCertificates(t *testing.T, end time.Time) {
+// awaitCertificates waits until the mirror's metrics report the given expiry time for both client certificates.
+func (m *mirrorProcess) awaitCertificates(t *testing.T, end time.Time) {
 	t.Helper()
 	for _, name := range []string{reader, writer} {
 		require.Eventually(t, func() bool {
@@ -304,6 +306,6 @@ func (m *mirrorer) awaitCertificates(t *testing.T, end time.Time) {
 			}
 			seconds, err := strconv.ParseFloat(found[1], 64)
 			return err == nil && math.Abs(time.Until(end).Seconds()-seconds) < 2
-		}, 5*time.Second, 50*time.Millisecond, "%s: another end than %v", name, end)
+		}, 5*time.Second, 50*time.Millisecond, "%s: the reported certificate expiry is not %v", name, end)
 	}
 }
