@@ -14,11 +14,11 @@ import (
 
 func TestControllerIsNotCaughtUpWithAHangingTransactionOrAMistypedTopic(t *testing.T) {
 	t.Parallel()
-	l, b, _ := crew(t, 0)
+	l, b, _ := startCluster(t, 0)
 	const topic = "held-back"
 	l.kafka.CreateTopic(t, topic, 1, nil)
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
-	w := newWorker(t, "one", strings.Replace(nativeFile(l, "one", l.zookeeper.Addr()), "route:\n", "route:\n  transaction_stall_timeout: 100ms\n", 1))
+	w := newWorker(t, "one", strings.Replace(workerConfig(l, "one", l.zookeeper.Addr()), "route:\n", "route:\n  transaction_stall_timeout: 100ms\n", 1))
 	w.start(t)
 	b.post(t, "/api/v1/topics", `{"topic":"`+topic+`"}`, http.StatusCreated)
 	b.caughtUp(t, topic)
@@ -27,7 +27,7 @@ func TestControllerIsNotCaughtUpWithAHangingTransactionOrAMistypedTopic(t *testi
 		require.Eventually(t, func() bool {
 			code, body := get(t, b.base+path)
 			return code == status && strings.Contains(body, text)
-		}, caughtWithin, poll, "%s: %s", path, text)
+		}, catchUpTimeout, poll, "%s: %s", path, text)
 	}
 
 	open := l.kafka.Client(t, kgo.TransactionalID(topic), kgo.TransactionTimeout(5*time.Minute), kgo.DefaultProduceTopic(topic))

@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// actor is a process of the cluster with a link of its own to ZooKeeper.
+// actor is a worker or controller process with its own proxy to ZooKeeper.
 type actor struct {
 	process
 
@@ -23,7 +23,7 @@ type actor struct {
 	link *kafkatest.Proxy
 }
 
-// process is a worker or a boss.
+// process is a worker or a controller.
 type process interface {
 	start(t *testing.T)
 	api(t *testing.T) string
@@ -33,52 +33,53 @@ type process interface {
 	resume(t *testing.T)
 }
 
-// chaos is a cluster to which things happen.
+// chaos is a cluster into which the test injects faults.
 type chaos struct {
 	*lab
 
-	t      *testing.T
-	random *rand.Rand
-	crew   []actor
-	bosses []actor
+	t           *testing.T
+	random      *rand.Rand
+	workers     []actor
+	controllers []actor
 }
 
-// fault is one thing that may happen.
+// fault is a failure that the test can inject.
 type fault struct {
 	name   string
-	strike func()
+	inject func()
 }
 
-func (c *chaos) worker() actor { return c.one(c.crew) }
-func (c *chaos) boss() actor   { return c.one(c.bosses) }
+func (c *chaos) worker() actor     { return c.pick(c.workers) }
+func (c *chaos) controller() actor { return c.pick(c.controllers) }
 
-func (c *chaos) one(all []actor) actor {
+func (c *chaos) pick(all []actor) actor {
 	a := all[c.random.IntN(len(all))]
-	c.t.Log("of", a.id)
+	c.t.Log("selected", a.id)
 	return a
 }
 
 func (c *chaos) upTo(d time.Duration) time.Duration { return time.Duration(c.random.Int64N(int64(d))) }
 
-// away breaks a link in one of the ways in which links break, and mends it after a time.
-func (c *chaos) away(link *kafkatest.Proxy, lasting time.Duration) {
+// disconnect breaks a link in a random way and restores it after the given duration.
+func (c *chaos) disconnect(link *kafkatest.Proxy, duration time.Duration) {
 	c.t.Helper()
-	ways := []fault{{"nobody listens", link.Refuse}, {"all is swallowed", link.Blackhole}, {"answers are swallowed", link.HoldAnswers}}
+	ways := []fault{{"connections refused", link.Refuse}, {"all packets dropped", link.Blackhole}, {"responses withheld", link.HoldAnswers}}
 	way := ways[c.random.IntN(len(ways))]
-	c.t.Logf("%s for %v", way.name, lasting)
-	way.strike()
-	pass(c.t, lasting)
+	c.t.Logf("%s for %v", way.name, duration)
+	way.inject()
+	sleep(c.t, duration)
 	require.NoError(c.t, link.Heal())
 }
 
 const (
-	// beyond is longer than a session lives after its last sign.
-	beyond = session + 2*time.Second
-	// within is not, but long enough for some of its partitions to be suspended: that is at two thirds of it.
-	within = session * 3 / 4
+	// pastSession is long enough for a ZooKeeper session to expire.
+	pastSession = session + 2*time.Second
+	// withinSession is shorter than the session timeout, but longer than the two thirds of it after which a worker
+	// suspends its partitions.
+	withinSession = session * 3 / 4
 )
 
-// faults are all that may happen.
+// faults returns all faults that the test injects.
 func (c *chaos) faults() []fault {
 	killed := func(one func() actor) func() {
 		return func() { a := one(); a.kill(c.t); a.start(c.t) }
@@ -86,22 +87,22 @@ func (c *chaos) faults() []fault {
 	terminated := func(one func() actor) func() {
 		return func() {
 			a := one()
-			a.api(c.t) // one that has only just been started heeds no signal yet
+			a.api(c.t) // a process that has just started does not handle signals yet
 			a.stop(c.t)
-			pass(c.t, time.Second)
+			sleep(c.t, time.Second)
 			a.start(c.t)
 		}
 	}
 	paused := func(one func() actor) func() {
-		return func() { a := one(); a.pause(c.t); pass(c.t, beyond); a.resume(c.t) }
+		return func() { a := one(); a.pause(c.t); sleep(c.t, pastSession); a.resume(c.t) }
 	}
-	cut := func(one func() actor, lasting time.Duration) func() {
-		return func() { c.away(one().link, lasting) }
+	cut := func(one func() actor, duration time.Duration) func() {
+		return func() { c.disconnect(one().link, duration) }
 	}
 	restarted := func(after time.Duration) func() {
 		return func() {
 			require.NoError(c.t, c.zookeeper.Kill())
-			pass(c.t, after)
+			sleep(c.t, after)
 			require.NoError(c.t, c.zookeeper.Start(c.t.Context()))
 		}
 	}
@@ -110,29 +111,29 @@ func (c *chaos) faults() []fault {
 		{"worker killed", killed(c.worker)},
 		{"worker terminated", terminated(c.worker)},
 		{"worker paused", paused(c.worker)},
-		{"worker without zookeeper, for less than its session", cut(c.worker, within)},
-		{"worker without zookeeper, for longer than its session", cut(c.worker, beyond)},
-		{"controller killed", killed(c.boss)},
-		{"controller terminated", terminated(c.boss)},
-		{"controller paused", paused(c.boss)},
-		{"controller without zookeeper, for less than its session", cut(c.boss, within)},
-		{"controller without zookeeper, for longer than its session", cut(c.boss, beyond)},
+		{"worker without zookeeper, for less than its session", cut(c.worker, withinSession)},
+		{"worker without zookeeper, for longer than its session", cut(c.worker, pastSession)},
+		{"controller killed", killed(c.controller)},
+		{"controller terminated", terminated(c.controller)},
+		{"controller paused", paused(c.controller)},
+		{"controller without zookeeper, for less than its session", cut(c.controller, withinSession)},
+		{"controller without zookeeper, for longer than its session", cut(c.controller, pastSession)},
 		{"zookeeper restarted", restarted(0)},
-		{"zookeeper away for longer than all sessions", restarted(beyond)},
+		{"zookeeper down for longer than all sessions", restarted(pastSession)},
 		{"connections to the broker cut", broker.Cut},
-		{"broker out of reach", func() { c.away(broker, c.upTo(4*time.Second)) }},
+		{"broker unreachable", func() { c.disconnect(broker, c.upTo(4*time.Second)) }},
 	}
 }
 
-// strike deals faults in an order that nobody chose, each once before any comes again, until the time is over and each was there.
-func (c *chaos) strike(lasting time.Duration) {
-	for end := time.Now().Add(lasting); ; {
+// injectFaults injects all faults in random order, and repeats complete rounds until the duration has passed.
+func (c *chaos) injectFaults(duration time.Duration) {
+	for end := time.Now().Add(duration); ; {
 		all := c.faults()
 		c.random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		for _, f := range all {
 			c.t.Log(time.Now().UTC().Format("15:04:05.000"), f.name)
-			f.strike()
-			pass(c.t, c.upTo(2*time.Second))
+			f.inject()
+			sleep(c.t, c.upTo(2*time.Second))
 		}
 		if time.Now().After(end) {
 			return
@@ -140,14 +141,14 @@ func (c *chaos) strike(lasting time.Duration) {
 	}
 }
 
-// TestControllersAndWorkersComeAndGo runs two controllers and three workers under load, ends and pauses them, and cuts their links to ZooKeeper and
-// to the brokers: each record arrives once, in order.
+// TestControllersAndWorkersUnderRandomFaults runs two controllers and three workers under load. It stops and pauses
+// them, and cuts their links to ZooKeeper and to the brokers. Every record must be mirrored once and in order.
 func TestControllersAndWorkersComeAndGo(t *testing.T) {
 	testkit.Integration(t)
-	t.Parallel() // its faults take their time, not the CPU's
-	lasting := time.Duration(0)
+	t.Parallel() // the test mostly waits and uses little CPU
+	duration := time.Duration(0)
 	if testkit.Long() {
-		lasting = 5 * time.Minute
+		duration = 5 * time.Minute
 	}
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -158,19 +159,19 @@ func TestControllersAndWorkersComeAndGo(t *testing.T) {
 		},
 		t: t, random: rand.New(rand.NewPCG(seed, 0)),
 	}
-	var bosses []*boss
+	var controllers []*controllerProcess
 	for _, id := range []string{"boss-1", "boss-2"} {
 		link := c.link(t)
-		b := newBoss(t, c.lab, id, link.Addr())
-		bosses = append(bosses, b)
-		c.bosses = append(c.bosses, actor{process: b, id: id, link: link})
+		b := newController(t, c.lab, id, link.Addr())
+		controllers = append(controllers, b)
+		c.controllers = append(c.controllers, actor{process: b, id: id, link: link})
 	}
 	for _, id := range []string{"w_1", "w_2", "w_3"} {
 		link := c.link(t)
-		c.crew = append(c.crew, actor{process: newWorker(t, id, nativeFile(c.lab, id, link.Addr())), id: id, link: link})
+		c.workers = append(c.workers, actor{process: newWorker(t, id, workerConfig(c.lab, id, link.Addr())), id: id, link: link})
 	}
-	everybody := slices.Concat(c.bosses, c.crew)
-	for _, a := range everybody {
+	actors := slices.Concat(c.controllers, c.workers)
+	for _, a := range actors {
 		a.start(t)
 	}
 	feeds := map[string]*feed{}
@@ -178,24 +179,24 @@ func TestControllersAndWorkersComeAndGo(t *testing.T) {
 		topic = c.cluster + "." + topic
 		c.kafka.CreateTopic(t, topic, partitions, nil)
 		feeds[topic] = c.startFeed(t, topic, 500)
-		bosses[i%2].post(t, "/topics", fmt.Sprintf(`{"topic":%q,"numPartitions":%d}`, topic, partitions), http.StatusOK)
+		controllers[i%2].post(t, "/topics", fmt.Sprintf(`{"topic":%q,"numPartitions":%d}`, topic, partitions), http.StatusOK)
 	}
-	c.strike(lasting)
+	c.injectFaults(duration)
 	for topic, f := range feeds {
 		written := f.end(t)
-		bosses[0].caughtUp(t, topic)
+		controllers[0].caughtUp(t, topic)
 		c.requireCopy(t, topic, written)
 	}
 	require.Eventually(t, func() bool {
-		code, body := get(t, bosses[1].base+"/validation")
+		code, body := get(t, controllers[1].base+"/validation")
 		return code == http.StatusOK && strings.Contains(body, fmt.Sprintf(`"numOnlineTopicPartitions":%d`, 3*partitions))
-	}, upWithin, poll, "not every partition is online")
-	for _, a := range everybody {
+	}, startTimeout, poll, "not every partition is online")
+	for _, a := range actors {
 		a.stop(t)
 	}
 }
 
-// link is a proxy of its own before ZooKeeper.
+// link starts a new proxy in front of ZooKeeper.
 func (l *lab) link(t *testing.T) *kafkatest.Proxy {
 	t.Helper()
 	p, err := kafkatest.NewProxy(l.zookeeper.Addr())

@@ -13,19 +13,19 @@ import (
 // TestControllerShowsAConfigConflict uses an idle topic, which has no commit that would store the worker's events.
 func TestControllerShowsAConfigConflict(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, "conflicting", 2_000_000)
+	d := newSmallCluster(t, "conflicting", 2_000_000)
 	const topic = "conflicting-retention"
 	d.kafka.CreateTopic(t, topic, 2, map[string]string{"retention.ms": "-1"})
 	d.kafka.CreateTopic(t, topic+".copy", 2, nil)
-	d.boss.post(t, "/topics", `{"topic":"`+topic+`","numPartitions":2}`, http.StatusOK)
+	d.controller.post(t, "/topics", `{"topic":"`+topic+`","numPartitions":2}`, http.StatusOK)
 	require.Eventually(t, func() bool {
-		states, _ := shown(t, d.boss.base, topic)
-		_, listed := get(t, d.boss.base+"/api/v1/events?type=config_conflict")
+		states, _ := partitionStates(t, d.controller.base, topic)
+		_, listed := get(t, d.controller.base+"/api/v1/events?type=config_conflict")
 		return slices.Equal(states, []string{"degraded", "degraded"}) && strings.Count(listed, "retention.ms=") == 1
-	}, upWithin, 50*time.Millisecond)
+	}, startTimeout, 50*time.Millisecond)
 	require.Eventually(t, func() bool { // on a busy machine, the timeout can expire before the offsets are read
-		code, body := get(t, d.boss.base+"/api/v1/wait?lag=0&timeout=500ms&topic="+topic)
+		code, body := get(t, d.controller.base+"/api/v1/wait?lag=0&timeout=500ms&topic="+topic)
 		require.NotEqual(t, http.StatusOK, code, body)
 		return strings.Contains(body, "retention.ms")
-	}, upWithin, 50*time.Millisecond)
+	}, startTimeout, 50*time.Millisecond)
 }

@@ -17,18 +17,18 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// boss is a controller process that is started again and again under one id and port.
-type boss struct {
-	*worker // its folder, log and last start
+// controllerProcess is a controller that can be restarted with the same ID and port.
+type controllerProcess struct {
+	*worker // provides the directory, the log and the running process
 
 	base string
 }
 
-func newBoss(t *testing.T, l *lab, id, zookeeper string) *boss {
+func newController(t *testing.T, l *lab, id, zookeeper string) *controllerProcess {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
-	b := &boss{worker: prepareWorker(t, id), base: fmt.Sprintf("http://127.0.0.1:%d", ports[0])}
+	b := &controllerProcess{worker: prepareWorker(t, id), base: fmt.Sprintf("http://127.0.0.1:%d", ports[0])}
 	file := fmt.Sprintf(`route:
   source: {name: src, bootstrap: [%[1]s]}
   target: {name: dst, bootstrap: [%[1]s]}
@@ -44,15 +44,15 @@ server: {listen: "127.0.0.1:%[6]d"}
 	return b
 }
 
-func (b *boss) start(t *testing.T) {
+func (b *controllerProcess) start(t *testing.T) {
 	t.Helper()
 	b.run = kafkatest.NewProgram(b.id, b.dir, append([]string{filepath.Join(programs, "controller")}, b.args...)...)
 	b.seen = len(b.run.Log())
 	require.NoError(t, b.run.Start())
 }
 
-// post calls until the answer has the status.
-func (b *boss) post(t *testing.T, path, body string, status int) {
+// post repeats a POST request until the response has the given status.
+func (b *controllerProcess) post(t *testing.T, path, body string, status int) {
 	t.Helper()
 	last := ""
 	ok := func() bool {
@@ -66,16 +66,16 @@ func (b *boss) post(t *testing.T, path, body string, status int) {
 		last = fmt.Sprintf("%d %s", resp.StatusCode, text)
 		return err == nil && resp.StatusCode == status
 	}
-	for deadline := time.Now().Add(upWithin); !ok(); pass(t, 50*time.Millisecond) {
+	for deadline := time.Now().Add(startTimeout); !ok(); sleep(t, 50*time.Millisecond) {
 		require.True(t, time.Now().Before(deadline), "POST %s %s: %s", path, body, last)
 	}
 }
 
-// caughtUp waits until all that is in a topic at the call is committed.
-func (b *boss) caughtUp(t *testing.T, topic string) {
+// caughtUp waits until every record that is in the topic now has been mirrored and committed.
+func (b *controllerProcess) caughtUp(t *testing.T, topic string) {
 	t.Helper()
 	q := url.Values{"topic": {topic}, "lag": {"0"}, "timeout": {"10s"}}
-	deadline := time.Now().Add(caughtWithin)
+	deadline := time.Now().Add(catchUpTimeout)
 	for {
 		code, body := get(t, b.base+"/api/v1/wait?"+q.Encode())
 		if code == http.StatusOK {
@@ -85,6 +85,6 @@ func (b *boss) caughtUp(t *testing.T, topic string) {
 			_, parts := get(t, b.base+"/api/v1/partitions")
 			require.FailNow(t, "not caught up", "%s: topic %s: %d %s\n%s", b.id, topic, code, body, parts)
 		}
-		pass(t, 50*time.Millisecond)
+		sleep(t, 50*time.Millisecond)
 	}
 }

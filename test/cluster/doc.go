@@ -1,6 +1,7 @@
-// Package cluster holds the tests of what a cluster of workers promises: whole processes on a real ZooKeeper and real brokers, killed, paused,
-// terminated and cut off while records flow. There is nothing in it but tests.
+// Package cluster tests the guarantees of a cluster of controllers and workers. The tests run the real programs against
+// a real ZooKeeper and real brokers, and kill, pause, terminate or disconnect them while records are being mirrored.
+// The package contains only tests.
 //
-// Each test ends with the same verdict, given by kafkatest, which uses none of Causeway's own code: the target holds each record of the source
-// once, in order, bytes equal.
+// Most tests end with a comparison by package kafkatest, which uses none of Causeway's own code. It checks that the
+// target has every source record exactly once, in order and with identical bytes.
 package cluster

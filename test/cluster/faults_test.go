@@ -13,14 +13,15 @@ import (
 
 const partitions = 4
 
-// TestC10WorkersComeAndGo hands partitions from worker to worker under load, in every way in which a worker can go.
+// TestC10WorkerHandovers hands partitions from one worker to another under load, for each way in which a worker can
+// lose them.
 func TestC10WorkersComeAndGo(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	topic := "come-and-go"
 	l.kafka.CreateTopic(t, topic, partitions, nil)
 	feed := l.startFeed(t, topic, 2000)
-	one, two := newWorker(t, "one", nativeFile(l, "one", l.zookeeper.Addr())), newWorker(t, "two", nativeFile(l, "two", l.zookeeper.Addr()))
+	one, two := newWorker(t, "one", workerConfig(l, "one", l.zookeeper.Addr())), newWorker(t, "two", workerConfig(l, "two", l.zookeeper.Addr()))
 	one.start(t)
 	two.start(t)
 	one.ready(t)
@@ -28,26 +29,26 @@ func TestC10WorkersComeAndGo(t *testing.T) {
 	l.assign(t, topic, partitions, "one")
 	one.caughtUp(t, topic, partitions)
 
-	// moved: the old owner is through before the new one begins
+	// Move: the old owner finishes before the new owner starts.
 	l.assign(t, topic, partitions, "two")
 	two.caughtUp(t, topic, partitions)
 	require.Empty(t, one.states(t))
 
-	// terminated: its partitions pause for a moment only
-	began := time.Now()
+	// SIGTERM: the partitions pause only briefly.
+	started := time.Now()
 	two.stop(t)
-	stopped := time.Since(began)
+	stopped := time.Since(started)
 	l.awaitGone(t, "two")
-	gone := time.Since(began)
+	gone := time.Since(started)
 	l.assign(t, topic, partitions, "one")
 	l.awaitStates(t, topic, partitions, "one", helix.Online)
-	online := time.Since(began)
+	online := time.Since(started)
 	one.caughtUp(t, topic, partitions)
-	paused := time.Since(began)
-	t.Logf("a terminated worker: ended after %v, gone %v, its partitions online elsewhere %v, caught up %v", stopped, gone, online, paused)
-	require.Less(t, paused, 15*time.Second) // 3 s on a machine of its own
+	paused := time.Since(started)
+	t.Logf("after SIGTERM: worker exited after %v, left the cluster after %v, partitions online elsewhere after %v, caught up after %v", stopped, gone, online, paused)
+	require.Less(t, paused, 15*time.Second) // takes 3 s on an idle machine
 
-	// killed: its node stays for the session's time
+	// SIGKILL: the worker's ephemeral node remains until its session expires.
 	two.start(t)
 	two.ready(t)
 	one.kill(t)
@@ -55,7 +56,7 @@ func TestC10WorkersComeAndGo(t *testing.T) {
 	l.assign(t, topic, partitions, "two")
 	two.caughtUp(t, topic, partitions)
 
-	// paused for longer than its session: another one takes over, and the first one wakes up in the belief that it owns everything
+	// Pause past the session timeout: another worker takes over, and the paused worker resumes with its old assignment.
 	one.start(t)
 	one.ready(t)
 	require.NoError(t, two.run.Pause())
@@ -63,13 +64,14 @@ func TestC10WorkersComeAndGo(t *testing.T) {
 	l.assign(t, topic, partitions, "one")
 	one.caughtUp(t, topic, partitions)
 	require.NoError(t, two.run.Resume())
-	// It may answer once more before it notices that time has passed; then it suspends everything, joins anew and has nothing.
-	require.Eventually(t, func() bool { return len(two.states(t)) == 0 }, upWithin, 20*time.Millisecond)
+	// The worker may respond once more before it notices the pause. Then it suspends all partitions and rejoins with
+	// none.
+	require.Eventually(t, func() bool { return len(two.states(t)) == 0 }, startTimeout, 20*time.Millisecond)
 	two.ready(t)
-	_, told := get(t, two.api(t)+"/api/v1/events?type=lease_lost")
-	require.Contains(t, told, `"lease_lost"`)
+	_, eventsBody := get(t, two.api(t)+"/api/v1/events?type=lease_lost")
+	require.Contains(t, eventsBody, `"lease_lost"`)
 
-	// killed and started again at once, under the same name
+	// SIGKILL, followed by an immediate restart with the same ID.
 	one.kill(t)
 	one.start(t)
 	one.caughtUp(t, topic, partitions)
@@ -81,28 +83,30 @@ func TestC10WorkersComeAndGo(t *testing.T) {
 	l.requireCopy(t, topic, written)
 }
 
-// TestZooKeeperComesAndGoes takes ZooKeeper away from a worker under load, for a moment and for longer than its session.
+// TestZooKeeperOutages disconnects a worker from ZooKeeper under load, both briefly and for longer than its session
+// timeout.
 func TestZooKeeperComesAndGoes(t *testing.T) {
 	t.Parallel()
 	l := newLabOn(t, kafkatest.StartZooKeeper(t))
 	topic := "zookeeper-comes"
 	l.kafka.CreateTopic(t, topic, partitions, nil)
 	proxy := l.zookeeper.Proxy()
-	w := newWorker(t, "one", nativeFile(l, "one", proxy.Addr()))
+	w := newWorker(t, "one", workerConfig(l, "one", proxy.Addr()))
 	feed := l.startFeed(t, topic, 2000)
 	w.start(t)
 	l.assign(t, topic, partitions, "one")
 	w.ready(t)
 	w.caughtUp(t, topic, partitions)
 
-	// restarted: nothing happens to the partitions
+	// A ZooKeeper restart does not affect the partitions.
 	require.NoError(t, l.zookeeper.Kill())
 	require.NoError(t, l.zookeeper.Start(t.Context()))
 	w.caughtUp(t, topic, partitions)
 
-	// silent for two thirds of the session and a little: suspended, and resumed in the same session
+	// After two thirds of the session timeout without a response, the worker suspends its partitions. It resumes them
+	// in the same session.
 	proxy.Blackhole()
-	require.Eventually(t, func() bool { return w.states(t)["suspended"] == partitions }, session, 10*time.Millisecond, "goes on although nobody may know that it lives")
+	require.Eventually(t, func() bool { return w.states(t)["suspended"] == partitions }, session, 10*time.Millisecond, "the worker keeps mirroring although its session may have expired")
 	code, body := get(t, w.api(t)+"/readyz")
 	require.Equal(t, 503, code)
 	require.Contains(t, body, "suspended")
@@ -110,7 +114,7 @@ func TestZooKeeperComesAndGoes(t *testing.T) {
 	w.caughtUp(t, topic, partitions)
 	w.ready(t)
 
-	// cut off for longer than the session: it comes back as a new member
+	// After its session has expired, the worker rejoins as a new member.
 	proxy.Refuse()
 	l.awaitGone(t, "one")
 	require.Eventually(t, func() bool { return w.states(t)["suspended"] == partitions }, session, 10*time.Millisecond)
@@ -119,15 +123,15 @@ func TestZooKeeperComesAndGoes(t *testing.T) {
 	l.awaitStates(t, topic, partitions, "one", helix.Online)
 	w.caughtUp(t, topic, partitions)
 
-	// away when the worker ends: what could not be stored is found again on the target
+	// The worker stops while ZooKeeper is unreachable. The next start recovers the unsaved progress from the target.
 	proxy.Refuse()
-	pass(t, time.Second)
+	sleep(t, time.Second)
 	w.stop(t)
 	require.NoError(t, proxy.Heal())
 	w.start(t)
 	w.caughtUp(t, topic, partitions)
 	proxy.Refuse()
-	pass(t, time.Second)
+	sleep(t, time.Second)
 	w.kill(t)
 	require.NoError(t, proxy.Heal())
 	w.start(t)
@@ -142,6 +146,6 @@ func TestZooKeeperComesAndGoes(t *testing.T) {
 		require.NoError(t, err)
 		sum += n
 	}
-	require.GreaterOrEqual(t, sum, written, "what is reported OFFLINE is committed")
+	require.GreaterOrEqual(t, sum, written, "a partition must be committed before it is reported OFFLINE")
 	w.stop(t)
 }

@@ -15,15 +15,16 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// session is the workers' session timeout: short, or tests of its end would take long.
+// session is the workers' ZooKeeper session timeout. It is short to keep the expiry tests fast.
 const session = 4 * time.Second
 
-// lab is a cluster of workers: brokers, a ZooKeeper, and a controller in the test's process that does what assign says.
+// lab is the environment for workers: Kafka brokers, ZooKeeper, and optionally an in-process Helix controller that
+// applies the assignments made with assign.
 type lab struct {
 	kafka     *kafkatest.Cluster
-	zookeeper *kafkatest.ZooKeeper // nil where there are several
-	servers   string               // of ZooKeeper, as a client takes them
-	cluster   string               // also the group
+	zookeeper *kafkatest.ZooKeeper // nil for an ensemble of several servers
+	servers   string               // ZooKeeper connection string
+	cluster   string               // Helix cluster name, also used as the offsets group
 	session   *helix.Session
 	admin     *helix.Admin
 }
@@ -33,7 +34,7 @@ func newLab(t *testing.T) *lab {
 	return newLabOn(t, kafkatest.SharedZooKeeper(t))
 }
 
-// newLabOn is newLab on a ZooKeeper of the test's own.
+// newLabOn is like newLab but uses the given ZooKeeper.
 func newLabOn(t *testing.T, zookeeper *kafkatest.ZooKeeper) *lab {
 	t.Helper()
 	l := &lab{
@@ -57,7 +58,7 @@ func (l *lab) connect(t *testing.T) (cfg helix.Config, log hclog.Logger) {
 	return cfg, log
 }
 
-// setUp makes the cluster.
+// setUp creates the Helix cluster.
 func (l *lab) setUp(t *testing.T) (cfg helix.Config, log hclog.Logger) {
 	t.Helper()
 	cfg, log = l.connect(t)
@@ -66,7 +67,7 @@ func (l *lab) setUp(t *testing.T) (cfg helix.Config, log hclog.Logger) {
 	return cfg, log
 }
 
-// lead sets the cluster up and has it controlled until the test ends.
+// lead creates the Helix cluster and runs an in-process controller until the test ends.
 func (l *lab) lead(t *testing.T) {
 	t.Helper()
 	cfg, log := l.setUp(t)
@@ -78,14 +79,15 @@ func (l *lab) lead(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
-	go func() { ended <- c.Run(ctx) }() // owned by the test: the cleanup waits for it
+	go func() { ended <- c.Run(ctx) }() // the test cleanup waits for this goroutine
 	t.Cleanup(func() {
 		cancel()
 		require.NoError(t, <-ended)
 	})
 }
 
-// brokers are the addresses for the programs under test, as a YAML list has them. Where the cluster has proxies, they go through them.
+// brokers returns the bootstrap addresses for the programs under test, separated by commas for a YAML list. It returns
+// the proxy addresses if the cluster has proxies.
 func (l *lab) brokers() string {
 	if all := l.kafka.ProxyBootstrap(); len(all) > 0 {
 		return strings.Join(all, ", ")
@@ -100,7 +102,7 @@ func (l testLog) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// assign gives all partitions of a topic to a worker; empty: to nobody.
+// assign assigns all partitions of a topic to a worker. An empty id unassigns them.
 func (l *lab) assign(t *testing.T, topic string, partitions int, id string) {
 	t.Helper()
 	set := func(is *helix.IdealState) error {
@@ -123,7 +125,7 @@ func (l *lab) assign(t *testing.T, topic string, partitions int, id string) {
 	require.NoError(t, l.admin.AddResource(t.Context(), is))
 }
 
-// live says whether a worker is a member.
+// live reports whether a worker is a live instance of the cluster.
 func (l *lab) live(t *testing.T, id string) bool {
 	t.Helper()
 	found, _, err := l.session.Exists(t.Context(), "/"+l.cluster+"/LIVEINSTANCES/"+id, nil)
@@ -133,10 +135,10 @@ func (l *lab) live(t *testing.T, id string) bool {
 
 func (l *lab) awaitGone(t *testing.T, id string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return !l.live(t, id) }, 20*time.Second, 5*time.Millisecond, "%s stays alive", id)
+	require.Eventually(t, func() bool { return !l.live(t, id) }, 20*time.Second, 5*time.Millisecond, "%s is still a live instance", id)
 }
 
-// awaitStates waits until all partitions of a topic are reported by a worker as being in a state.
+// awaitStates waits until a worker reports the given state for all partitions of a topic.
 func (l *lab) awaitStates(t *testing.T, topic string, partitions int, id string, state helix.State) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -151,10 +153,10 @@ func (l *lab) awaitStates(t *testing.T, topic string, partitions int, id string,
 			}
 		}
 		return n == partitions
-	}, 30*time.Second, 10*time.Millisecond, "%s: not %d partitions %s on %s", topic, partitions, state, id)
+	}, 30*time.Second, 10*time.Millisecond, "topic %s: expected %d partitions in state %s on %s", topic, partitions, state, id)
 }
 
-// stored is the plain offset of a partition; empty if there is none.
+// stored returns a partition's offset from its uReplicator-style ZooKeeper node, or "" if the node does not exist.
 func (l *lab) stored(t *testing.T, topic string, partition int) string {
 	t.Helper()
 	data, _, err := l.session.Get(t.Context(), l.offsetPath(topic, partition), nil)
@@ -168,7 +170,8 @@ func (l *lab) offsetPath(topic string, partition int) string {
 	return "/consumers/" + l.cluster + "/offsets/" + topic + "/" + strconv.Itoa(partition)
 }
 
-// requireCopy fails unless the copy has each record once, in order, and at least so many.
+// requireCopy requires that the target has each source record once and in order, and has at least the given number of
+// records.
 func (l *lab) requireCopy(t *testing.T, topic string, least int64) {
 	t.Helper()
 	d := kafkatest.Compare(t, l.kafka.Bootstrap(), l.kafka.Bootstrap(), topic, topic+".copy")
@@ -177,26 +180,26 @@ func (l *lab) requireCopy(t *testing.T, topic string, least int64) {
 	require.GreaterOrEqual(t, d.Records, least)
 }
 
-// feed writes to a topic until it is ended.
+// feed produces to a topic in the background until end is called.
 type feed struct {
 	stop    context.CancelFunc
 	ended   chan struct{}
-	written int64 // after ended
-	err     error // after ended
+	written int64 // valid once ended is closed
+	err     error // valid once ended is closed
 }
 
 func (l *lab) startFeed(t *testing.T, topic string, rate int) *feed {
 	t.Helper()
 	stopping, stop := context.WithCancel(t.Context())
 	f := &feed{stop: stop, ended: make(chan struct{})}
-	ctx := context.WithoutCancel(t.Context()) // a turn that has begun is finished, so that the source is complete
-	go func() {                               // owned by the feed: end and the cleanup wait for it
+	ctx := context.WithoutCancel(t.Context()) // always finish a step, so that the record count is exact
+	go func() {                               // end and the test cleanup wait for this goroutine
 		defer close(f.ended)
-		for turn := 0; stopping.Err() == nil && f.err == nil; turn++ {
+		for step := 0; stopping.Err() == nil && f.err == nil; step++ {
 			var res kafkatest.LoadResult
 			res, f.err = kafkatest.Generate(ctx, l.kafka.Bootstrap(), kafkatest.LoadOptions{
-				Topic: topic, First: turn * rate, Records: rate, Rate: rate, BatchBytes: []int{2 << 10, 64 << 10}[turn%2],
-				Linger: 20 * time.Millisecond, // a batch a record would be the brokers' work alone
+				Topic: topic, First: step * rate, Records: rate, Rate: rate, BatchBytes: []int{2 << 10, 64 << 10}[step%2],
+				Linger: 20 * time.Millisecond, // one batch per record would overload the brokers
 			})
 			f.written += res.Committed
 		}
@@ -208,7 +211,7 @@ func (l *lab) startFeed(t *testing.T, topic string, rate int) *feed {
 	return f
 }
 
-// end ends the feed after its turn and returns how many records it wrote.
+// end stops the feed after its current step and returns the number of records written.
 func (f *feed) end(t *testing.T) int64 {
 	t.Helper()
 	f.stop()

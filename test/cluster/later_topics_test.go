@@ -16,13 +16,13 @@ func TestStartLatestDoesNotSkipATopicThatAppearsLater(t *testing.T) {
 	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: "later-topics"}
 	file := func(id string) string {
 		const latest = "start: latest\n  topics: {include: [appears-first, appears-later], "
-		return strings.Replace(nativeFile(l, id, l.zookeeper.Addr()), "topics: {", latest, 1)
+		return strings.Replace(workerConfig(l, id, l.zookeeper.Addr()), "topics: {", latest, 1)
 	}
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
 	address := kafkad.Loopback(ports[0])
 	controllerFile := strings.ReplaceAll(file("boss"), "127.0.0.1:0", address) + "controller: {id: boss, lag_interval: 1s}\n"
-	b, w := &boss{worker: newWorker(t, "boss", controllerFile), base: "http://" + address}, newWorker(t, "one", file("one"))
+	b, w := &controllerProcess{worker: newWorker(t, "boss", controllerFile), base: "http://" + address}, newWorker(t, "one", file("one"))
 	const records = 100
 	create := func(topic string) {
 		l.kafka.CreateTopic(t, topic+".copy", 2, nil)

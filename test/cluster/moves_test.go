@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// rounds is how often something is done: more often in long runs.
+// rounds returns long in long runs and short otherwise.
 func rounds(short, long int) int {
 	if testkit.Long() {
 		return long
@@ -27,15 +27,15 @@ func rounds(short, long int) int {
 	return short
 }
 
-// crew starts a controller and so many workers in a cluster of their own.
-func crew(t *testing.T, workers int) (l *lab, b *boss, all []*worker) {
+// startCluster starts a controller and the given number of workers in a new Helix cluster.
+func startCluster(t *testing.T, workers int) (l *lab, b *controllerProcess, all []*worker) {
 	t.Helper()
 	l = &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: strings.ToLower(t.Name())}
-	b = newBoss(t, l, "boss", l.zookeeper.Addr())
+	b = newController(t, l, "boss", l.zookeeper.Addr())
 	b.start(t)
 	for i := range workers {
 		id := fmt.Sprintf("w_%d", i+1)
-		w := newWorker(t, id, nativeFile(l, id, l.zookeeper.Addr()))
+		w := newWorker(t, id, workerConfig(l, id, l.zookeeper.Addr()))
 		w.start(t)
 		all = append(all, w)
 	}
@@ -45,8 +45,8 @@ func crew(t *testing.T, workers int) (l *lab, b *boss, all []*worker) {
 	return l, b, all
 }
 
-// owners are the workers of a topic's partitions, as the controller has it from them.
-func (b *boss) owners(t *testing.T, topic string) map[int]string {
+// owners returns the worker of each partition of a topic, as reported by the controller.
+func (b *controllerProcess) owners(t *testing.T, topic string) map[int]string {
 	t.Helper()
 	var list struct {
 		Items []struct {
@@ -64,10 +64,11 @@ func (b *boss) owners(t *testing.T, topic string) map[int]string {
 	return ids
 }
 
-// TestC12MovedAgainAndAgain moves partitions from worker to worker through the API while records flow: each partition has all of its records once.
+// TestC12RepeatedMoves moves partitions between workers through the API under load. Every record must be mirrored
+// exactly once.
 func TestC12MovedAgainAndAgain(t *testing.T) {
 	t.Parallel()
-	l, b, workers := crew(t, 3)
+	l, b, workers := startCluster(t, 3)
 	const topic, parts = "moved", 12
 	l.kafka.CreateTopic(t, topic, parts, nil)
 	f := l.startFeed(t, topic, 1000)
@@ -82,11 +83,11 @@ func TestC12MovedAgainAndAgain(t *testing.T) {
 			next = workers[rand.IntN(len(workers))]
 		}
 		want[p] = next.id
-		code, answer := b.send(t, http.MethodPost, fmt.Sprintf("/api/v1/topics/%s/partitions/%d/move", topic, p), fmt.Sprintf(`{"worker":%q}`, next.id))
-		require.Equal(t, http.StatusAccepted, code, answer)
-		pass(t, 100*time.Millisecond)
+		code, response := b.send(t, http.MethodPost, fmt.Sprintf("/api/v1/topics/%s/partitions/%d/move", topic, p), fmt.Sprintf(`{"worker":%q}`, next.id))
+		require.Equal(t, http.StatusAccepted, code, response)
+		sleep(t, 100*time.Millisecond)
 	}
-	require.Eventually(t, func() bool { return maps.Equal(b.owners(t, topic), want) }, upWithin, 50*time.Millisecond, "not everything has moved")
+	require.Eventually(t, func() bool { return maps.Equal(b.owners(t, topic), want) }, startTimeout, 50*time.Millisecond, "not all partitions have moved")
 	written := f.end(t)
 	b.caughtUp(t, topic)
 	l.requireCopy(t, topic, written)
@@ -96,8 +97,8 @@ func TestC12MovedAgainAndAgain(t *testing.T) {
 	l.requireCopy(t, topic, written)
 }
 
-// counted are the partitions by state, as the controller's metric has them.
-func (b *boss) counted(t *testing.T) map[string]string {
+// partitionCounts returns the controller's metric of partitions by state.
+func (b *controllerProcess) partitionCounts(t *testing.T) map[string]string {
 	t.Helper()
 	states := map[string]string{}
 	_, body := get(t, b.base+"/metrics")
@@ -107,7 +108,7 @@ func (b *boss) counted(t *testing.T) map[string]string {
 	return states
 }
 
-// ends are a topic's end offsets by partition; nil while the topic is not whole.
+// ends returns a topic's log end offsets, indexed by partition, or nil if any partition is unavailable.
 func (l *lab) ends(t *testing.T, topic string) (all []int64) {
 	t.Helper()
 	list, err := kadm.NewClient(l.kafka.Client(t)).ListEndOffsets(t.Context(), topic)
@@ -122,10 +123,11 @@ func (l *lab) ends(t *testing.T, topic string) (all []int64) {
 	return all
 }
 
-// advance waits until each partition of a topic has records behind its former end, and returns how long that took.
+// advance waits until every partition of a topic has grown past its former log end offset, and returns the time that
+// took.
 func (l *lab) advance(t *testing.T, topic string, former []int64, within time.Duration) time.Duration {
 	t.Helper()
-	for began := time.Now(); ; pass(t, 100*time.Millisecond) {
+	for started := time.Now(); ; sleep(t, 100*time.Millisecond) {
 		behind := len(former)
 		for p, end := range l.ends(t, topic) {
 			if end > former[p] {
@@ -133,26 +135,28 @@ func (l *lab) advance(t *testing.T, topic string, former []int64, within time.Du
 			}
 		}
 		if behind == 0 {
-			return time.Since(began)
+			return time.Since(started)
 		}
-		require.Less(t, time.Since(began), within, "%d of %d partitions do not advance", behind, len(former))
+		require.Less(t, time.Since(started), within, "%d of %d partitions do not advance", behind, len(former))
 	}
 }
 
-// TestC9AllPartitionsAdvanceAfterEachDeath kills one of three workers again and again: soon after each death every partition advances.
+// TestC9AllPartitionsAdvanceAfterEachKill repeatedly kills one of three workers. Every partition must advance soon
+// after each kill.
 func TestC9AllPartitionsAdvanceAfterEachDeath(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	l, b, workers := crew(t, 3)
+	l, b, workers := startCluster(t, 3)
 	l.connect(t)
 	const topic, parts = "deaths", 300
 	l.kafka.CreateTopic(t, topic, parts, nil)
-	// A broker waits for the disk at the first entry of a partition's index, and everybody with it: that is over when this is copied.
+	// The broker blocks on disk I/O when it writes the first index entry of a partition, which stalls all requests.
+	// Mirror some records first, so that this does not affect the measurement.
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 20 * parts, ValueBytes: 1000, Codec: "none", BatchBytes: 4 << 10})
 	b.post(t, "/topics", fmt.Sprintf(`{"topic":%q,"numPartitions":%d}`, topic, parts), http.StatusOK)
 	b.caughtUp(t, topic)
 	f := l.startFeed(t, topic, 900)
-	within := upWithin // other tests keep the machine busy meanwhile
+	within := startTimeout // other tests keep the machine busy meanwhile
 	if testkit.Long() {
 		within = 15 * time.Second
 	}
@@ -165,8 +169,8 @@ func TestC9AllPartitionsAdvanceAfterEachDeath(t *testing.T) {
 		t.Logf("round %d: all %d advance after %v", round, parts, took.Round(10*time.Millisecond))
 	}
 	want := map[string]string{"all": strconv.Itoa(parts), "online": strconv.Itoa(parts), "offline": "0", "error": "0"}
-	for deadline := time.Now().Add(upWithin); !maps.Equal(b.counted(t), want); pass(t, 200*time.Millisecond) {
-		require.True(t, time.Now().Before(deadline), "the controller counts partitions that nobody mirrors: %v", b.counted(t))
+	for deadline := time.Now().Add(startTimeout); !maps.Equal(b.partitionCounts(t), want); sleep(t, 200*time.Millisecond) {
+		require.True(t, time.Now().Before(deadline), "the controller reports partitions that are not online: %v", b.partitionCounts(t))
 	}
 	written := f.end(t)
 	b.caughtUp(t, topic)

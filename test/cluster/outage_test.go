@@ -25,7 +25,7 @@ const degradedWithin = 30 * time.Second
 type linkedCluster struct {
 	*lab
 
-	leader  *boss
+	leader  *controllerProcess
 	workers []*worker
 	links   map[string][]*kafkatest.Proxy // by "source" and "target", one for each worker
 	topic   string
@@ -34,10 +34,10 @@ type linkedCluster struct {
 func newLinkedCluster(t *testing.T) *linkedCluster {
 	t.Helper()
 	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: kafkatest.Name(t, "cluster")}
-	c := &linkedCluster{lab: l, leader: newBoss(t, l, "leader", l.zookeeper.Addr()), links: map[string][]*kafkatest.Proxy{}, topic: kafkatest.Name(t, "orders")}
+	c := &linkedCluster{lab: l, leader: newController(t, l, "leader", l.zookeeper.Addr()), links: map[string][]*kafkatest.Proxy{}, topic: kafkatest.Name(t, "orders")}
 	c.leader.start(t)
 	for _, id := range []string{"w_1", "w_2"} {
-		file := nativeFile(l, id, l.zookeeper.Addr())
+		file := workerConfig(l, id, l.zookeeper.Addr())
 		for _, side := range []string{"source", "target"} { // in the order of the file
 			proxy := kafkatest.Shared(t, kafkatest.Kafka3).Broker(0).Proxy()
 			c.links[side] = append(c.links[side], proxy)
@@ -49,7 +49,7 @@ func newLinkedCluster(t *testing.T) *linkedCluster {
 	}
 	l.kafka.CreateTopic(t, c.topic, 2, nil)
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: c.topic, Records: 100})
-	require.Eventually(t, func() bool { return statusOf(t, c.leader.base).Workers == 2 }, upWithin, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return statusOf(t, c.leader.base).Workers == 2 }, startTimeout, 20*time.Millisecond)
 	c.leader.post(t, "/api/v1/topics", `{"topic":"`+c.topic+`"}`, http.StatusCreated)
 	for p, w := range c.workers {
 		c.leader.post(t, fmt.Sprintf("/api/v1/topics/%s/partitions/%d/move", c.topic, p), `{"worker":"`+w.id+`"}`, http.StatusAccepted)
@@ -78,7 +78,7 @@ func runCLI(t *testing.T, base string, args ...string) (code int, output string)
 type outage struct {
 	side    string
 	busy    bool
-	workers int // that lose their connection
+	workers int // number of workers that lose their connection
 }
 
 func (o outage) run(t *testing.T, fail func(*kafkatest.Proxy)) {

@@ -20,7 +20,7 @@ func (w *worker) reload(t *testing.T, file string, outcome events.Type) {
 	before := strings.Count(w.log(), string(outcome))
 	require.NoError(t, os.WriteFile(w.args[1], []byte(file), 0o600))
 	require.NoError(t, syscall.Kill(w.run.Pid(), syscall.SIGHUP))
-	require.Eventually(t, func() bool { return strings.Count(w.log(), string(outcome)) > before }, upWithin, poll, "%s: no %s", w.id, outcome)
+	require.Eventually(t, func() bool { return strings.Count(w.log(), string(outcome)) > before }, startTimeout, poll, "%s: no %s", w.id, outcome)
 }
 
 func TestDeselectedTopicsStopAndResumeAfterReloads(t *testing.T) {
@@ -31,13 +31,13 @@ func TestDeselectedTopicsStopAndResumeAfterReloads(t *testing.T) {
 	address := kafkad.Loopback(ports[0])
 	workerFile := func(topics string) string {
 		return strings.NewReplacer("topics: {", "topics: {"+topics+", ", "commit_interval: 2s", "commit_interval: 100ms").
-			Replace(nativeFile(l, "one", l.zookeeper.Addr()))
+			Replace(workerConfig(l, "one", l.zookeeper.Addr()))
 	}
 	controllerFile := func(topics string) string {
 		return strings.ReplaceAll(workerFile(topics), "127.0.0.1:0", address) + "controller: {id: boss}\n"
 	}
 	const both, kept, dropped, manual = "include: [reload-kept, reload-dropped]", "reload-kept", "reload-dropped", "reload-manual"
-	b, w := &boss{worker: newWorker(t, "boss", controllerFile(both)), base: "http://" + address}, newWorker(t, "one", workerFile(both))
+	b, w := &controllerProcess{worker: newWorker(t, "boss", controllerFile(both)), base: "http://" + address}, newWorker(t, "one", workerFile(both))
 	load := func(first int) {
 		for _, topic := range []string{kept, dropped, manual} {
 			kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: first, Records: 10})
@@ -47,7 +47,7 @@ func TestDeselectedTopicsStopAndResumeAfterReloads(t *testing.T) {
 		require.Eventually(t, func() bool {
 			states := w.states(t)
 			return len(states) == 1 && states["mirroring"] == n
-		}, upWithin, poll)
+		}, startTimeout, poll)
 	}
 	b.start(t)
 	w.start(t)

@@ -17,7 +17,7 @@ import (
 func TestRollingRestartEndsBalanced(t *testing.T) {
 	t.Parallel()
 	const partitions, share = 12, 4
-	l, b, workers := crew(t, 3)
+	l, b, workers := startCluster(t, 3)
 	topic := kafkatest.Name(t, "orders")
 	l.kafka.CreateTopic(t, topic, partitions, nil)
 	f := l.startFeed(t, topic, 60)
@@ -29,7 +29,7 @@ func TestRollingRestartEndsBalanced(t *testing.T) {
 				states := w.states(t)
 				maps.DeleteFunc(states, func(_ string, n int) bool { return n == 0 })
 				return maps.Equal(states, want)
-			}, upWithin, poll, "%s does not mirror its share", w.id)
+			}, startTimeout, poll, "%s does not mirror its share", w.id)
 		}
 	}
 	awaitBalance()
@@ -51,7 +51,7 @@ func TestRollingRestartEndsBalanced(t *testing.T) {
 }
 
 // countMoves sums the controller's move counters over all reasons.
-func countMoves(t *testing.T, b *boss) (moves int) {
+func countMoves(t *testing.T, b *controllerProcess) (moves int) {
 	t.Helper()
 	code, body := get(t, b.base+"/metrics")
 	require.Equal(t, http.StatusOK, code)

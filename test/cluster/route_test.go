@@ -14,7 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The worker of a second route with the same coordination.cluster was given partitions, and wrote them to its own target.
+// Regression test: a worker of a second route with the same coordination.cluster was assigned partitions and wrote them
+// to its own target.
 func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	t.Parallel()
 	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: kafkatest.Name(t, "route")}
@@ -28,7 +29,7 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	source, target := "src, bootstrap: ["+l.brokers(), "dst, bootstrap: ["+l.brokers()
 	otherSource, otherTarget := "src, bootstrap: ["+kafkad.Loopback(ports[0]), "dst, bootstrap: ["+kafkad.Loopback(ports[0])
 	file := func(id string, changes ...string) string {
-		return strings.NewReplacer(changes...).Replace(nativeFile(l, id, l.zookeeper.Addr()))
+		return strings.NewReplacer(changes...).Replace(workerConfig(l, id, l.zookeeper.Addr()))
 	}
 	start := func(id string, changes ...string) *worker {
 		w := newWorker(t, id, file(id, changes...))
@@ -36,15 +37,15 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 		return w
 	}
 	record := helix.Cluster(l.cluster).Property("causeway", "route")
-	requireRefusal := func(w *worker, key, value string) {
-		require.Eventually(t, func() bool { return !w.run.Running() }, upWithin, poll, "%s keeps running", w.id)
+	requireRejection := func(w *worker, key, value string) {
+		require.Eventually(t, func() bool { return !w.run.Running() }, startTimeout, poll, "%s keeps running", w.id)
 		require.Equal(t, 1, w.run.ExitCode())
 		for _, text := range []string{key, value, record} {
 			require.Contains(t, w.log(), text)
 		}
 	}
 
-	b := newBoss(t, l, "boss", l.zookeeper.Addr())
+	b := newController(t, l, "boss", l.zookeeper.Addr())
 	b.start(t)
 	own := start("own", topics, topics+", mapping: {unmirrored: x}")
 	b.post(t, "/api/v1/topics", fmt.Sprintf(`{"topic":%q}`, topic), http.StatusCreated)
@@ -53,20 +54,20 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	// This worker cannot know that its target is another cluster, and its own checkpoint store does not show it either.
 	late := start("late", target, otherTarget, "offsets: {group: "+l.cluster, "offsets: {store: file, dir: "+t.TempDir())
 	b.post(t, "/api/v1/topics/"+topic+"/partitions/0/move", `{"worker":"late"}`, http.StatusAccepted)
-	require.Eventually(t, func() bool { return len(late.states(t)) > 0 }, upWithin, poll)
+	require.Eventually(t, func() bool { return len(late.states(t)) > 0 }, startTimeout, poll)
 	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(ports[0]), kfake.ClusterID("other-cluster"))
 	require.NoError(t, err)
 	t.Cleanup(other.Close)
-	requireRefusal(late, "route.target.bootstrap", "other-cluster")
+	requireRejection(late, "route.target.bootstrap", "other-cluster")
 	require.Nil(t, other.TopicInfo(topic+".copy"), "the worker created a topic on its own target")
 
-	foreignController := &boss{worker: newWorker(t, "foreign", file("foreign", source, otherSource))}
+	foreignController := &controllerProcess{worker: newWorker(t, "foreign", file("foreign", source, otherSource))}
 	foreignController.start(t)
-	requireRefusal(foreignController.worker, "route.source.bootstrap", "other-cluster")
-	requireRefusal(start("target", target, otherTarget), "route.target.bootstrap", "other-cluster")
-	requireRefusal(start("rename", "{topic}.copy", "ams.{topic}"), "route.topics.rename", "ams.{topic}")
+	requireRejection(foreignController.worker, "route.source.bootstrap", "other-cluster")
+	requireRejection(start("target", target, otherTarget), "route.target.bootstrap", "other-cluster")
+	requireRejection(start("rename", "{topic}.copy", "ams.{topic}"), "route.topics.rename", "ams.{topic}")
 	mapped := start("mapping", topics, topics+", mapping: {"+topic+": "+topic+".elsewhere}")
-	requireRefusal(mapped, "route.topics.mapping."+topic, topic+".elsewhere")
+	requireRejection(mapped, "route.topics.mapping."+topic, topic+".elsewhere")
 	instances, err := l.session.Children(t.Context(), "/"+l.cluster+"/INSTANCES", nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"late", "own"}, instances)
@@ -74,7 +75,7 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	// Other addresses, other names and the mapping of a topic that is not mirrored do not make another route.
 	direct := "new, bootstrap: [" + strings.Join(l.kafka.Bootstrap(), ", ")
 	same := start("same", target, direct, topics, topics+", mapping: {unmirrored: y}")
-	require.Eventually(t, func() bool { return l.live(t, "same") }, upWithin, poll)
+	require.Eventually(t, func() bool { return l.live(t, "same") }, startTimeout, poll)
 
 	// The documented way to change the route.
 	for _, w := range []*worker{b.worker, own, same} {
@@ -82,5 +83,5 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	}
 	require.NoError(t, l.session.Delete(t.Context(), record, helix.AnyVersion))
 	mapped.start(t)
-	require.Eventually(t, func() bool { return l.live(t, "mapping") }, upWithin, poll)
+	require.Eventually(t, func() bool { return l.live(t, "mapping") }, startTimeout, poll)
 }

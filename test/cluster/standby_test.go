@@ -16,11 +16,11 @@ import (
 )
 
 // addStandby starts a second controller and waits until it knows the leader.
-func (c *linkedCluster) addStandby(t *testing.T) *boss {
+func (c *linkedCluster) addStandby(t *testing.T) *controllerProcess {
 	t.Helper()
-	standby := newBoss(t, c.lab, "standby", c.zookeeper.Addr())
+	standby := newController(t, c.lab, "standby", c.zookeeper.Addr())
 	standby.start(t)
-	require.Eventually(t, func() bool { return statusOf(t, standby.base).Leader == c.leader.id }, upWithin, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return statusOf(t, standby.base).Leader == c.leader.id }, startTimeout, 20*time.Millisecond)
 	return standby
 }
 
@@ -29,7 +29,7 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 	c := newLinkedCluster(t)
 	standby := c.addStandby(t)
 	client := &http.Client{
-		Timeout: upWithin, Transport: &http.Transport{DisableKeepAlives: true},
+		Timeout: startTimeout, Transport: &http.Transport{DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 
@@ -73,7 +73,7 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 	code, body := get(t, standby.base+"/api/v1/status")
 	require.Equal(t, http.StatusServiceUnavailable, code, body)
 	require.Contains(t, body, `"code":"no_leader"`)
-	require.Eventually(t, func() bool { return statusOf(t, standby.base).Leader == standby.id }, upWithin, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return statusOf(t, standby.base).Leader == standby.id }, startTimeout, 50*time.Millisecond)
 }
 
 func TestAnyControllerTranslatesAllPartitions(t *testing.T) {

@@ -15,7 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestZooKeeperIsAwaitedAtTheStart: a worker that is started first waits, says for what, and can be ended meanwhile.
+// TestZooKeeperIsAwaitedAtTheStart checks that a worker waits for an unreachable ZooKeeper, reports the address in
+// /readyz, and can be stopped while it waits.
 func TestZooKeeperIsAwaitedAtTheStart(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -25,38 +26,38 @@ func TestZooKeeperIsAwaitedAtTheStart(t *testing.T) {
 	l.assign(t, topic, 1, "one")
 	proxy := l.link(t)
 	proxy.Refuse()
-	w := newWorker(t, "one", nativeFile(l, "one", proxy.Addr()))
+	w := newWorker(t, "one", workerConfig(l, "one", proxy.Addr()))
 	w.start(t)
 	code, body := get(t, w.api(t)+"/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, code)
 	require.Contains(t, body, proxy.Addr())
 	code, _ = get(t, w.api(t)+"/healthz")
-	require.Equal(t, http.StatusOK, code, "it lives all the same")
+	require.Equal(t, http.StatusOK, code, "the worker must be healthy while it waits")
 	w.stop(t)
 	w.start(t)
 	w.api(t)
 	require.NoError(t, proxy.Heal())
 	w.ready(t)
-	require.Eventually(t, func() bool { return w.states(t)["mirroring"] == 1 }, upWithin, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return w.states(t)["mirroring"] == 1 }, startTimeout, 20*time.Millisecond)
 	w.caughtUp(t, topic, 1)
 	l.requireCopy(t, topic, 100)
 }
 
-// TestPathThatIsNotThereIsWaitedFor: what a slip of the pen names looks like an empty cluster, so a worker does not make it. A controller does, and
-// says so: it may be a new one.
+// TestWorkerWaitsForMissingChroot checks that a worker does not create a missing ZooKeeper chroot, because a mistyped
+// path would look like an empty cluster. A controller creates it with a warning, because the cluster may be new.
 func TestPathThatIsNotThereIsWaitedFor(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	w := newWorker(t, "one", nativeFile(l, "one", l.servers+"/not-there"))
+	w := newWorker(t, "one", workerConfig(l, "one", l.servers+"/not-there"))
 	w.start(t)
 	require.Eventually(t, func() bool {
 		code, body := get(t, w.api(t)+"/readyz")
 		return code == http.StatusServiceUnavailable && strings.Contains(body, "/not-there")
-	}, upWithin, poll)
+	}, startTimeout, poll)
 	found, _, err := l.session.Exists(t.Context(), "/not-there", nil)
 	require.NoError(t, err)
-	require.False(t, found, "made by a worker")
-	b := newBoss(t, l, "boss", l.servers+"/not-there")
+	require.False(t, found, "the worker created the chroot")
+	b := newController(t, l, "boss", l.servers+"/not-there")
 	b.start(t)
 	w.ready(t)
 	require.Regexp(t, `\[WARN\].*path=/not-there`, b.run.Log())
@@ -64,7 +65,8 @@ func TestPathThatIsNotThereIsWaitedFor(t *testing.T) {
 	b.stop(t)
 }
 
-// TestSlipInThePathOfPositionsCopiesNothing: what was copied already used to be copied again from the start.
+// TestMistypedOffsetsChrootMirrorsNothing is a regression test. A typo in offsets.zookeeper used to hide the
+// checkpoints, so all records were mirrored again.
 func TestSlipInThePathOfPositionsCopiesNothing(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -72,16 +74,16 @@ func TestSlipInThePathOfPositionsCopiesNothing(t *testing.T) {
 	l.kafka.CreateTopic(t, topic, 1, nil)
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
 	l.assign(t, topic, 1, "one")
-	w := newWorker(t, "one", strings.Replace(nativeFile(l, "one", l.servers), "offsets: {", `offsets: {zookeeper: "`+l.servers+`/slip", `, 1))
+	w := newWorker(t, "one", strings.Replace(workerConfig(l, "one", l.servers), "offsets: {", `offsets: {zookeeper: "`+l.servers+`/slip", `, 1))
 	w.start(t)
 	require.Eventually(t, func() bool {
 		code, body := get(t, w.api(t)+"/readyz")
 		return code == http.StatusServiceUnavailable && strings.Contains(body, "/slip")
-	}, upWithin, poll, "a roll-out would go on over a worker that copies nothing")
-	for range 10 { // nothing can be awaited: the worker must not start the partition
+	}, startTimeout, poll, "the worker must not be ready, or a rollout would continue")
+	for range 10 { // there is no condition to wait for: the worker must not start the partition
 		states, err := l.admin.CurrentStates(t.Context(), "one", topic)
-		require.True(t, err != nil || len(states) == 0, "%v: without positions nothing begins", states)
-		pass(t, 100*time.Millisecond)
+		require.True(t, err != nil || len(states) == 0, "%v: no partition may start without the checkpoint store", states)
+		sleep(t, 100*time.Millisecond)
 	}
 	require.NoError(t, l.session.CreateAll(t.Context(), "/slip", nil))
 	l.awaitStates(t, topic, 1, "one", helix.Online)
@@ -91,20 +93,22 @@ func TestSlipInThePathOfPositionsCopiesNothing(t *testing.T) {
 	w.stop(t)
 }
 
-// TestSecondWorkerOfOneNameIsRefused: it waits as long as a former self would need to go, steals nothing, and ends with one clear line.
+// TestDuplicateWorkerIDIsRejected starts a second worker with an ID that is in use. It must wait for one session
+// timeout, in case the ID belongs to its own previous process, and then exit with an error. The first worker must not
+// be affected.
 func TestSecondWorkerOfOneNameIsRefused(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	topic := "one-name"
 	l.kafka.CreateTopic(t, topic, 1, nil)
 	l.assign(t, topic, 1, "one")
-	first, second := newWorker(t, "one", nativeFile(l, "one", l.zookeeper.Addr())), newWorker(t, "double", nativeFile(l, "one", l.zookeeper.Addr()))
+	first, second := newWorker(t, "one", workerConfig(l, "one", l.zookeeper.Addr())), newWorker(t, "double", workerConfig(l, "one", l.zookeeper.Addr()))
 	first.start(t)
 	first.ready(t)
-	began := time.Now()
+	started := time.Now()
 	second.start(t)
-	require.Eventually(t, func() bool { return !second.run.Running() }, upWithin, 20*time.Millisecond, "two workers have one name")
-	require.GreaterOrEqual(t, time.Since(began), session, "a former self gets time to go")
+	require.Eventually(t, func() bool { return !second.run.Running() }, startTimeout, 20*time.Millisecond, "two workers are running with the same ID")
+	require.GreaterOrEqual(t, time.Since(started), session, "the worker must wait for a previous session to expire")
 	require.Equal(t, 1, second.run.ExitCode())
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
 	first.ready(t)
@@ -113,8 +117,8 @@ func TestSecondWorkerOfOneNameIsRefused(t *testing.T) {
 	first.stop(t)
 }
 
-// oldFiles are a uReplicator worker's, and the options that name them.
-func oldFiles(t *testing.T, l *lab, w *worker, mapping string) {
+// writeLegacyConfig writes the configuration files of a uReplicator worker and adds the flags that refer to them.
+func writeLegacyConfig(t *testing.T, l *lab, w *worker, mapping string) {
 	t.Helper()
 	brokers := strings.Join(l.kafka.Bootstrap(), ",")
 	for name, text := range map[string]string{
@@ -134,8 +138,9 @@ func oldFiles(t *testing.T, l *lab, w *worker, mapping string) {
 	w.args = append(w.args, "-worker_port", "0", "-topic_partition_count_observer", "true")
 }
 
-// TestPositionsOfUReplicatorAreGoneOnFrom starts a worker by uReplicator's options on the offsets that uReplicator has left: what is before them
-// stays away, what is after them arrives once. Later an operator sets one back, as one does for uReplicator.
+// TestWorkerResumesFromUReplicatorOffsets starts a worker with uReplicator's flags and committed offsets. The worker
+// must mirror exactly the records from the committed offset onward. Then the test rewinds the offset in ZooKeeper, as
+// an operator would for uReplicator.
 func TestPositionsOfUReplicatorAreGoneOnFrom(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -145,16 +150,16 @@ func TestPositionsOfUReplicatorAreGoneOnFrom(t *testing.T) {
 	require.NoError(t, l.session.CreateAll(t.Context(), l.offsetPath(topic, 0), []byte("120")))
 	l.assign(t, topic, 1, "old")
 	w := prepareWorker(t, "old")
-	oldFiles(t, l, w, topic+" "+topic+".copy\n")
+	writeLegacyConfig(t, l, w, topic+" "+topic+".copy\n")
 	w.start(t)
 	l.awaitStates(t, topic, 1, "old", helix.Online)
-	require.Eventually(t, func() bool { return l.stored(t, topic, 0) == "300" }, upWithin, 20*time.Millisecond)
-	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180, upWithin)
+	require.Eventually(t, func() bool { return l.stored(t, topic, 0) == "300" }, startTimeout, 20*time.Millisecond)
+	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180, startTimeout)
 
 	require.NoError(t, l.session.Put(t.Context(), l.offsetPath(topic, 0), []byte("250")))
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 300, Records: 10})
-	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180+10+60, upWithin) // the new ones, and then all from 250 on
-	require.Eventually(t, func() bool { return l.stored(t, topic, 0) == "310" }, upWithin, 20*time.Millisecond)
+	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180+10+60, startTimeout) // the 10 new records, then offsets 250 to 309 again
+	require.Eventually(t, func() bool { return l.stored(t, topic, 0) == "310" }, startTimeout, 20*time.Millisecond)
 	require.Contains(t, w.log(), "checkpoint_overridden")
 	require.NoError(t, w.run.Stop())
 	require.Equal(t, 0, w.run.ExitCode())

@@ -19,23 +19,24 @@ import (
 )
 
 const (
-	upWithin     = 60 * time.Second  // until a process serves its API; several start on few cores
-	stopWithin   = 32 * time.Second  // from SIGTERM to the end: the default shutdown timeout and a little
-	caughtWithin = 120 * time.Second // until everything is on the target after the last fault
-	logLines     = 200               // of each process, printed by a failed test
-	poll         = 10 * time.Millisecond
+	startTimeout   = 60 * time.Second  // until a process serves its API; several may start at once on few cores
+	stopTimeout    = 32 * time.Second  // from SIGTERM to exit: the default shutdown timeout plus a margin
+	catchUpTimeout = 120 * time.Second // until the target has all records after the last fault
+	logLines       = 200               // log lines per process that a failed test prints
+	poll           = 10 * time.Millisecond
 )
 
-// worker is a worker process that is started again and again under one id.
+// worker is a worker process that can be restarted with the same ID.
 type worker struct {
 	id   string
 	dir  string
 	args []string
-	run  *kafkatest.Program // the last start; nil before the first
+	run  *kafkatest.Program // the most recent process; nil before the first start
 	seen int                // length of the log before the last start
 }
 
-// newWorker prepares a process with the native file. It is killed with the test.
+// newWorker prepares a process whose configuration file has the given content. The process is killed when the test
+// ends.
 func newWorker(t *testing.T, id, file string) *worker {
 	t.Helper()
 	w := prepareWorker(t, id)
@@ -70,21 +71,21 @@ func (w *worker) start(t *testing.T) {
 	require.NoError(t, next.Start())
 }
 
-// kill ends the process with SIGKILL. That it ended by itself before is a failure.
+// kill sends SIGKILL. It fails the test if the process has already exited.
 func (w *worker) kill(t *testing.T) {
 	t.Helper()
-	require.True(t, w.run.Running(), "%s ended by itself", w.id)
+	require.True(t, w.run.Running(), "%s exited unexpectedly", w.id)
 	require.NoError(t, w.run.Kill())
 }
 
-// stop ends the process with SIGTERM, which it must heed in time and with exit code 0.
+// stop sends SIGTERM and requires a timely exit with code 0.
 func (w *worker) stop(t *testing.T) {
 	t.Helper()
-	require.True(t, w.run.Running(), "%s ended by itself", w.id)
-	began := time.Now()
+	require.True(t, w.run.Running(), "%s exited unexpectedly", w.id)
+	started := time.Now()
 	require.NoError(t, w.run.Stop())
 	require.Equal(t, 0, w.run.ExitCode(), "exit code of %s after SIGTERM", w.id)
-	require.Less(t, time.Since(began), stopWithin, "shutdown of %s", w.id)
+	require.Less(t, time.Since(started), stopTimeout, "shutdown of %s", w.id)
 }
 
 func (w *worker) pause(t *testing.T) {
@@ -97,10 +98,10 @@ func (w *worker) resume(t *testing.T) {
 	require.NoError(t, w.run.Resume())
 }
 
-// log is what the last start wrote.
+// log returns the log output since the last start.
 func (w *worker) log() string { return w.run.Log()[w.seen:] }
 
-// api waits until the process says where its API is.
+// api waits until the process logs its API address, and returns the address.
 func (w *worker) api(t *testing.T) string {
 	t.Helper()
 	address := regexp.MustCompile(`api=(http://[^ ]+:[0-9]+)`)
@@ -108,19 +109,19 @@ func (w *worker) api(t *testing.T) string {
 	require.Eventually(t, func() bool {
 		found = address.FindStringSubmatch(w.log())
 		return found != nil || !w.run.Running()
-	}, upWithin, 10*time.Millisecond, "%s does not serve", w.id)
-	require.NotNil(t, found, "%s ended by itself:\n%s", w.id, w.log())
+	}, startTimeout, 10*time.Millisecond, "%s did not start its API", w.id)
+	require.NotNil(t, found, "%s exited unexpectedly:\n%s", w.id, w.log())
 	return found[1]
 }
 
-// ready waits until the process says that it is.
+// ready waits until /readyz returns 200.
 func (w *worker) ready(t *testing.T) {
 	t.Helper()
 	api := w.api(t)
-	require.Eventually(t, func() bool { code, _ := get(t, api+"/readyz"); return code == http.StatusOK }, upWithin, 20*time.Millisecond)
+	require.Eventually(t, func() bool { code, _ := get(t, api+"/readyz"); return code == http.StatusOK }, startTimeout, 20*time.Millisecond)
 }
 
-// caughtUp waits until the worker has all partitions of the topic, and all that is in it then is on the target: of a share a worker answers for its share.
+// caughtUp waits until the worker owns exactly share partitions and has mirrored every record that they hold now.
 func (w *worker) caughtUp(t *testing.T, topic string, share int) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -129,9 +130,9 @@ func (w *worker) caughtUp(t *testing.T, topic string, share int) {
 			has += n
 		}
 		return has == share
-	}, caughtWithin, 20*time.Millisecond, "%s does not get all of %s", w.id, topic)
+	}, catchUpTimeout, 20*time.Millisecond, "%s does not own the expected number of partitions of %s", w.id, topic)
 	q := url.Values{"topic": {topic}, "lag": {"0"}, "timeout": {"10s"}}
-	deadline := time.Now().Add(caughtWithin)
+	deadline := time.Now().Add(catchUpTimeout)
 	for {
 		code, body := get(t, w.api(t)+"/api/v1/wait?"+q.Encode())
 		if code == http.StatusOK {
@@ -139,9 +140,9 @@ func (w *worker) caughtUp(t *testing.T, topic string, share int) {
 		}
 		if time.Now().After(deadline) {
 			_, parts := get(t, w.api(t)+"/api/v1/partitions")
-			require.FailNow(t, "not caught up", "%s: topic %s after %v: %s\n%s", w.id, topic, caughtWithin, body, parts)
+			require.FailNow(t, "not caught up", "%s: topic %s after %v: %s\n%s", w.id, topic, catchUpTimeout, body, parts)
 		}
-		pass(t, 50*time.Millisecond)
+		sleep(t, 50*time.Millisecond)
 	}
 }
 
@@ -160,7 +161,7 @@ func (w *worker) states(t *testing.T) map[string]int {
 	return status.Route.Partitions
 }
 
-// get asks the API; a process that does not answer is code 0.
+// get sends a GET request. If there is no response, it returns code 0 and the error text.
 func get(t *testing.T, address string) (code int, body string) {
 	t.Helper()
 	client := &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -178,8 +179,9 @@ func get(t *testing.T, address string) (code int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// pass sleeps. Use it only for the duration of a fault or of a measurement, and between polls; await everything else.
-func pass(t *testing.T, d time.Duration) {
+// sleep waits for d. Use it only for the duration of a fault or a measurement, and between polls. Otherwise wait for a
+// condition.
+func sleep(t *testing.T, d time.Duration) {
 	t.Helper()
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -189,8 +191,9 @@ func pass(t *testing.T, d time.Duration) {
 	}
 }
 
-// nativeFile is a worker's; positions are stored seldom, so that what is stored at the end of a partition matters.
-func nativeFile(l *lab, id, zookeeper string) string {
+// workerConfig returns the content of a worker's configuration file. The commit interval is long, so that the tests
+// depend on the final checkpoint that a worker stores when it releases a partition.
+func workerConfig(l *lab, id, zookeeper string) string {
 	return fmt.Sprintf(`route:
   source: {name: src, bootstrap: [%[1]s]}
   target: {name: dst, bootstrap: [%[1]s]}

@@ -43,7 +43,7 @@ func newSecuredLab(t *testing.T) *securedLab {
 		conn, _, err := zk.Connect([]string{z.Addr()}, time.Minute, zk.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
 		require.NoError(t, err)
 		t.Cleanup(conn.Close)
-		require.Eventually(t, func() bool { return conn.State() == zk.StateHasSession }, upWithin, poll)
+		require.Eventually(t, func() bool { return conn.State() == zk.StateHasSession }, startTimeout, poll)
 		return conn
 	}
 	l.owner, l.anonymous = connect(), connect()
@@ -69,10 +69,10 @@ func (l *securedLab) auth(password string) string {
 }
 
 // start starts a controller and a worker. security is added to their coordination section.
-func (l *securedLab) start(t *testing.T, id, chroot, security string) (*boss, *worker) {
+func (l *securedLab) start(t *testing.T, id, chroot, security string) (*controllerProcess, *worker) {
 	t.Helper()
 	address := l.secureAddr + chroot
-	b, w := newBoss(t, l.lab, id+"-controller", address), newWorker(t, id+"-worker", nativeFile(l.lab, id+"-worker", address))
+	b, w := newController(t, l.lab, id+"-controller", address), newWorker(t, id+"-worker", workerConfig(l.lab, id+"-worker", address))
 	for _, file := range []string{b.args[1], w.args[1]} {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
@@ -85,7 +85,7 @@ func (l *securedLab) start(t *testing.T, id, chroot, security string) (*boss, *w
 }
 
 // mirror adds a new topic and waits until it is copied.
-func (l *securedLab) mirror(t *testing.T, b *boss, topic string) {
+func (l *securedLab) mirror(t *testing.T, b *controllerProcess, topic string) {
 	t.Helper()
 	l.kafka.CreateTopic(t, topic, 1, nil)
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
@@ -110,7 +110,7 @@ func (l *securedLab) requireClosed(t *testing.T, node string) []string {
 	return nodes
 }
 
-// causeway runs the CLI with a worker's file.
+// causeway runs the CLI with a worker's configuration file.
 func causeway(t *testing.T, w *worker, args ...string) (exitCode int, output string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), append(args, w.args...)...)
@@ -130,7 +130,7 @@ func requireReason(t *testing.T, w *worker, parts ...string) {
 		code, body = get(t, api+"/readyz")
 		missing := func(part string) bool { return !strings.Contains(body, part) || !strings.Contains(w.log(), part) }
 		return code == http.StatusServiceUnavailable && !slices.ContainsFunc(parts, missing)
-	}, upWithin, 50*time.Millisecond, w.id)
+	}, startTimeout, 50*time.Millisecond, w.id)
 	t.Log(w.id, body)
 	require.NotContains(t, w.log(), zooKeeperPassword)
 }
@@ -189,7 +189,7 @@ func TestSecuredZooKeeper(t *testing.T) {
 		wrong := strings.Replace(string(file), "offsets: {", "offsets: {auth: {username: causeway, password: x}, ", 1)
 		require.NoError(t, os.WriteFile(w.args[1], []byte(wrong), 0o600))
 		w.start(t)
-		require.Eventually(t, func() bool { return !w.run.Running() }, upWithin, poll)
+		require.Eventually(t, func() bool { return !w.run.Running() }, startTimeout, poll)
 		require.NotZero(t, w.run.ExitCode())
 		require.Contains(t, w.log(), "offsets.auth")
 		l.requireCopy(t, topic, 100)
@@ -207,7 +207,7 @@ func TestSecuredZooKeeper(t *testing.T) {
 
 		b, w = l.start(t, "after", chroot, l.auth(zooKeeperPassword))
 		const hint = "causeway zookeeper secure"
-		require.Eventually(t, func() bool { return strings.Contains(w.log(), hint) && strings.Contains(b.log(), hint) }, upWithin, poll)
+		require.Eventually(t, func() bool { return strings.Contains(w.log(), hint) && strings.Contains(b.log(), hint) }, startTimeout, poll)
 		_, output = causeway(t, w, "check")
 		require.Regexp(t, `warning +coordination.auth.*`+hint, output)
 		code, _ := causeway(t, w, "zookeeper", "secure")

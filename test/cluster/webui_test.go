@@ -17,8 +17,8 @@ func TestClusterIsSteeredFromThePage(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	chromium := testkit.Browser(t)
-	l, b, workers := crew(t, 2)
-	d := &desk{lab: l, boss: b, topic: "steered"}
+	l, b, workers := startCluster(t, 2)
+	d := &smallCluster{lab: l, controller: b, topic: "steered"}
 	press := func(view string, args ...string) {
 		act := exec.CommandContext(t.Context(), "node", append([]string{"../ui/act.mjs", b.base + "/ui/#/" + view}, args...)...)
 		act.Env = append(os.Environ(), "CHROMIUM="+chromium)
@@ -27,9 +27,9 @@ func TestClusterIsSteeredFromThePage(t *testing.T) {
 	}
 	awaitSecondWorker := func(state string) {
 		require.Eventually(t, func() bool {
-			states, _ := shown(t, workers[1].api(t), d.topic)
+			states, _ := partitionStates(t, workers[1].api(t), d.topic)
 			return slices.Equal(states, []string{state, state})
-		}, caughtWithin, poll, state)
+		}, catchUpTimeout, poll, state)
 	}
 	l.kafka.CreateTopic(t, d.topic, 2, nil)
 	l.kafka.CreateTopic(t, d.topic+".copy", 2, nil)

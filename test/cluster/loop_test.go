@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestTwoWayClustersDropWhatComesBack: two routes of two workers each copy a topic there and back under its name, while both sides are written to and a
-// worker is killed. Each record stands once on each side.
+// TestTwoWayClustersDropReturnedRecords mirrors one topic in both directions with two workers per route. Both sides
+// receive new records, and one worker is killed. Each side must end up with every record exactly once.
 func TestTwoWayClustersDropWhatComesBack(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -31,26 +31,27 @@ func TestTwoWayClustersDropWhatComesBack(t *testing.T) {
 	}
 	for _, l := range []*lab{a, b} {
 		l.kafka.CreateTopic(t, topic, partitions, nil)
-		write(l) // on a target that holds records the workers don't share one producer id
+		write(l) // the workers do not share one producer ID if the target already has records
 	}
-	there := a.dropTo(t, b, topic)
-	// The worst that a late write can do to the marker, and nobody looks at it again in time.
+	forward := a.startDroppingRoute(t, b, topic)
+	// Delete the route's marker group. This is the worst effect that a late write can have, and the long
+	// discover_interval keeps the workers from restoring the marker in time.
 	deleted, err := kadm.NewClient(b.kafka.Client(t)).DeleteGroup(t.Context(), "__causeway.@east@west@1")
 	require.NoError(t, err)
 	require.NoError(t, deleted.Err)
-	back := b.dropTo(t, a, topic)
+	back := b.startDroppingRoute(t, a, topic)
 
 	write(b)
 	write(a)
-	there[0].kill(t)
+	forward[0].kill(t)
 	write(b)
 	write(a)
-	a.awaitGone(t, there[0].id)
-	a.assign(t, topic, partitions, there[1].id)
+	a.awaitGone(t, forward[0].id)
+	a.assign(t, topic, partitions, forward[1].id)
 	write(b)
 	write(a)
-	for range 2 { // what one brings the other has to read past
-		there[1].caughtUp(t, topic, partitions)
+	for range 2 { // each route must read past the records that the other route wrote
+		forward[1].caughtUp(t, topic, partitions)
 		for _, w := range back {
 			w.caughtUp(t, topic, partitions/2)
 		}
@@ -59,7 +60,7 @@ func TestTwoWayClustersDropWhatComesBack(t *testing.T) {
 	b.requireOnce(t, topic, written)
 }
 
-// newSite is a cluster of workers that is called after the brokers that it reads.
+// newSite creates a Helix cluster that is named after its source Kafka cluster.
 func newSite(t *testing.T, name, version string) *lab {
 	t.Helper()
 	l := &lab{kafka: kafkatest.Shared(t, version), zookeeper: kafkatest.SharedZooKeeper(t), cluster: name}
@@ -68,8 +69,9 @@ func newSite(t *testing.T, name, version string) *lab {
 	return l
 }
 
-// dropTo starts two workers, gives each half of a topic at the same moment, and waits until they have copied it.
-func (l *lab) dropTo(t *testing.T, to *lab, topic string) []*worker {
+// startDroppingRoute starts two workers with loops: drop, assigns half of a topic to each at the same time, and waits
+// until they have caught up.
+func (l *lab) startDroppingRoute(t *testing.T, to *lab, topic string) []*worker {
 	t.Helper()
 	workers := make([]*worker, 2)
 	for i := range workers {
@@ -99,7 +101,7 @@ server: {listen: "127.0.0.1:0"}
 	return workers
 }
 
-// requireOnce fails unless a topic has so many numbered records, each once.
+// requireOnce checks that the topic has exactly the given number of records, without duplicates.
 func (l *lab) requireOnce(t *testing.T, topic string, written int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
