@@ -19,15 +19,16 @@ import (
 // overlapping moves and hot standbys.
 const smokeSeed = 104
 
-// settings are CHAOS_SEED and CHAOS_FOR. Without a seed, only the short run has a fixed one.
-func settings(t *testing.T) (seed uint64, lasting time.Duration) {
+// settings reads CHAOS_SEED and CHAOS_FOR. Without CHAOS_SEED, the default short run uses smokeSeed and all other runs
+// use a random seed.
+func settings(t *testing.T) (seed uint64, duration time.Duration) {
 	t.Helper()
-	seed, lasting = smokeSeed, 12*time.Second
+	seed, duration = smokeSeed, 12*time.Second
 	if testkit.Long() || os.Getenv("CHAOS_FOR") != "" {
 		seed = rand.Uint64()
 	}
 	if testkit.Long() {
-		lasting = 10 * time.Minute
+		duration = 10 * time.Minute
 	}
 	var err error
 	if text := os.Getenv("CHAOS_SEED"); text != "" {
@@ -35,38 +36,39 @@ func settings(t *testing.T) (seed uint64, lasting time.Duration) {
 		require.NoError(t, err, "CHAOS_SEED")
 	}
 	if text := os.Getenv("CHAOS_FOR"); text != "" {
-		lasting, err = time.ParseDuration(text)
+		duration, err = time.ParseDuration(text)
 		require.NoError(t, err, "CHAOS_FOR")
 	}
-	return seed, lasting
+	return seed, duration
 }
 
-// TestChaos does to a cluster what a seed says: each record arrives once, in order, but for what events name.
+// TestChaos applies the fault schedule of a seed to a cluster. Every record must be mirrored once and in order, unless
+// an event reports it as skipped.
 func TestChaos(t *testing.T) {
 	testkit.Integration(t)
-	seed, lasting := settings(t)
-	t.Logf("CHAOS_SEED=%d CHAOS_FOR=%v %+v", seed, lasting, companyOf(seed))
+	seed, duration := settings(t)
+	t.Logf("CHAOS_SEED=%d CHAOS_FOR=%v %+v", seed, duration, ownershipModeOf(seed))
 	versions := []string{kafkatest.Kafka4}
-	if lasting > time.Minute {
+	if duration > time.Minute {
 		versions = []string{kafkatest.Kafka3, kafkatest.Kafka4}
 	}
-	s := newStage(t, companyOf(seed), versions...)
-	subjects := everything(len(versions), len(s.workers), len(s.disks))
-	if lasting <= time.Minute {
+	s := newEnvironment(t, ownershipModeOf(seed), versions...)
+	subjects := allSubjects(len(versions), len(s.workers), len(s.disks))
+	if duration <= time.Minute {
 		for i := range subjects {
 			subjects[i].rest /= 3
 		}
 	}
-	schedule := plan(seed, lasting, subjects)
+	schedule := plan(seed, duration, subjects)
 	for _, a := range schedule {
 		t.Log(a)
 	}
-	t.Log("logs are below", t.ArtifactDir())
-	err := s.play(t.Context(), schedule, max(lasting, healedWithin))
+	t.Log("logs are in", t.ArtifactDir())
+	err := s.play(t.Context(), schedule, max(duration, recoveryTimeout))
 	t.Log("all faults are over")
 	require.NoError(t, err)
 	s.heal(t)
-	s.verdict(t)
+	s.verify(t)
 	for _, a := range s.actors() {
 		require.NoError(t, a.alive())
 		require.NoError(t, a.Stop())
@@ -74,28 +76,29 @@ func TestChaos(t *testing.T) {
 	}
 }
 
-// play does all actions, each at its time or when the former one of its subject is over. None begins after until: on a slow machine the brokers'
-// would go on alone for long after all others.
-func (s *stage) play(ctx context.Context, schedule []action, until time.Duration) error {
-	courses := map[string][]action{}
+// play runs each action at its scheduled time, or later if the previous action on the same subject is still running. No
+// action starts after until. Otherwise, on a slow machine, the broker faults would continue long after all other
+// faults.
+func (s *environment) play(ctx context.Context, schedule []action, until time.Duration) error {
+	sequences := map[string][]action{}
 	for _, a := range schedule {
-		courses[a.subject] = append(courses[a.subject], a)
+		sequences[a.subject] = append(sequences[a.subject], a)
 	}
-	began := time.Now()
+	started := time.Now()
 	all, ctx := errgroup.WithContext(ctx)
-	for _, course := range courses {
+	for _, sequence := range sequences {
 		all.Go(func() error {
-			for i, a := range course {
-				await(ctx, a.at-time.Since(began))
+			for i, a := range sequence {
+				await(ctx, a.at-time.Since(started))
 				if err := ctx.Err(); err != nil {
-					return err // of another course, whose own error came first
+					return err // another goroutine failed first, and Wait returns its error
 				}
-				if time.Since(began) > until {
-					s.t.Logf("%s: no time for %d of %d actions", a.subject, len(course)-i, len(course))
+				if time.Since(started) > until {
+					s.t.Logf("%s: out of time; skipping %d of %d actions", a.subject, len(sequence)-i, len(sequence))
 					return nil
 				}
-				s.t.Logf("%s: at %.3fs %s %s", time.Now().UTC().Format("15:04:05.000"), time.Since(began).Seconds(), a.subject, a.kind)
-				if err := s.strike(ctx, a); err != nil {
+				s.t.Logf("%s: at %.3fs %s %s", time.Now().UTC().Format("15:04:05.000"), time.Since(started).Seconds(), a.subject, a.kind)
+				if err := s.inject(ctx, a); err != nil {
 					return err
 				}
 			}
@@ -105,16 +108,16 @@ func (s *stage) play(ctx context.Context, schedule []action, until time.Duration
 	return all.Wait()
 }
 
-// heal waits until everything flows again, ends the feeds and waits until all is copied.
-func (s *stage) heal(t *testing.T) {
+// heal waits until the cluster has recovered, stops the feeds and waits until all records are mirrored.
+func (s *environment) heal(t *testing.T) {
 	t.Helper()
 	for _, c := range s.clusters {
 		require.NoError(t, inSync(t.Context(), c))
 	}
-	began := time.Now()
+	started := time.Now()
 	require.NoError(t, s.caughtUp(t.Context()))
-	t.Logf("everything is copied %v after the last fault", time.Since(began))
-	await(t.Context(), time.Second) // fresh records for each partition
+	t.Logf("caught up %v after the last fault", time.Since(started))
+	await(t.Context(), time.Second) // let the feeds produce new records to every partition
 	for _, f := range s.feeds {
 		require.NoError(t, f.end())
 	}

@@ -12,18 +12,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// disk is a small file system of its own, in which a worker spills.
+// disk is a small tmpfs that holds a worker's spill directory.
 type disk struct{ dir string }
 
 const diskBytes = 8 << 20
 
-// newDisk mounts a file system below a folder; nil if only root may.
+// newDisk mounts a tmpfs at dir. It returns nil if the process is not allowed to mount.
 func newDisk(t *testing.T, dir string) *disk {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", diskBytes))
 	if errors.Is(err, syscall.EPERM) {
-		t.Log("!!! only root may mount: NO DISK IS FULL IN THIS RUN !!!")
+		t.Log("!!! mounting requires root: THIS RUN DOES NOT TEST FULL DISKS !!!")
 		return nil
 	}
 	require.NoError(t, err)
@@ -31,15 +31,15 @@ func newDisk(t *testing.T, dir string) *disk {
 	return &disk{dir}
 }
 
-// strike takes all room that is left, and gives it back.
-func (d *disk) strike(ctx context.Context, a action) error {
+// inject fills the disk and frees the space again after the action's duration.
+func (d *disk) inject(ctx context.Context, a action) error {
 	filler := filepath.Join(d.dir, "filler")
 	if err := os.WriteFile(filler, make([]byte, 2*diskBytes), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("fill a disk: %w", err)
 	}
-	await(ctx, a.lasting)
+	await(ctx, a.duration)
 	if err := os.Remove(filler); err != nil {
-		return fmt.Errorf("give room back: %w", err)
+		return fmt.Errorf("free disk space: %w", err)
 	}
 	return nil
 }

@@ -1,8 +1,10 @@
-// Package chaos runs whole clusters of Causeway's programs under faults that a seed chooses: processes are killed, terminated and paused, links
-// cut and delayed, brokers and ZooKeeper restarted, whole clusters out of reach, disks full, leaders moved, records deleted and topics made anew,
-// several of these at once. There is nothing in it but tests; `make chaos` runs it for ten minutes.
+// Package chaos runs complete Causeway clusters under random, overlapping faults that are derived from a seed. It
+// kills, terminates and pauses processes, cuts and delays links, restarts brokers and ZooKeeper, makes whole Kafka
+// clusters unreachable, fills disks, moves partition leaders, deletes records and recreates topics. The package
+// contains only tests. `make chaos` runs it for ten minutes.
 //
-// A schedule (schedule_test.go) is pure: the same seed gives the same actions. A stage (stage_test.go) is what they happen to. The verdict
-// (verdict_test.go) is given by readers that use none of Causeway's own code: each record of the source is on the target once, in order, but for
-// what events name.
+// The schedule (schedule_test.go) is deterministic: the same seed produces the same actions. The actions are applied to
+// the environment in environment_test.go. The final check (verify_test.go) uses none of Causeway's own code. It
+// requires that every source record is on the target once and in order, except for records that events report as
+// skipped.
 package chaos

@@ -18,31 +18,32 @@ import (
 
 // Kinds of faults.
 const (
-	killed     = "killed"
-	terminated = "terminated"
-	paused     = "paused"
-	refused    = "refused"    // nobody listens
-	swallowed  = "swallowed"  // all is held, both ways
-	unanswered = "unanswered" // what comes back is held
-	cut        = "cut"
-	delayed    = "delayed"
-	moved      = "moved"
-	deleted    = "records deleted"
-	remade     = "made anew"
-	cutOff     = "all refused" // of every broker of a cluster: what outlasts overflow_timeout is spilled
-	filled     = "full"
+	killed        = "killed"
+	terminated    = "terminated"
+	paused        = "paused"
+	refused       = "refused"        // new connections are refused
+	blackholed    = "blackholed"     // traffic is held in both directions
+	responsesHeld = "responses held" // only responses are held
+	cut           = "cut"
+	delayed       = "delayed"
+	moved         = "moved"
+	deleted       = "records deleted"
+	recreated     = "recreated"
+	cutOff        = "all refused" // by every broker of a cluster; workers spill if it lasts longer than overflow_timeout
+	filled        = "full"
 )
 
-// everything is what may happen where so many clusters of brokers (1: source and target in one), workers and disks are.
-func everything(clusters, workers, disks int) (all []subject) {
-	const beyond = session * 2 // longer than a session lives
+// allSubjects returns the fault subjects for the given numbers of Kafka clusters, workers and disks. With one cluster,
+// that cluster is both source and target.
+func allSubjects(clusters, workers, disks int) (all []subject) {
+	const pastSession = session * 2 // long enough for a session to expire
 	process := []kind{
 		{killed, 0, 2 * time.Second},
 		{terminated, 0, 2 * time.Second},
-		{paused, time.Second, beyond},
-		{refused, time.Second, beyond},
-		{swallowed, time.Second, beyond},
-		{unanswered, time.Second, beyond},
+		{paused, time.Second, pastSession},
+		{refused, time.Second, pastSession},
+		{blackholed, time.Second, pastSession},
+		{responsesHeld, time.Second, pastSession},
 	}
 	for i := range workers {
 		all = append(all, subject{fmt.Sprintf("worker-%d", i+1), process, 10 * time.Second})
@@ -51,8 +52,8 @@ func everything(clusters, workers, disks int) (all []subject) {
 		all = append(all, subject{fmt.Sprintf("controller-%d", i+1), process, 15 * time.Second})
 	}
 	all = append(all,
-		subject{"zookeeper", []kind{{killed, 0, beyond}, {paused, time.Second, beyond}}, 30 * time.Second},
-		subject{"topics", []kind{{deleted, 0, 0}, {remade, 0, 0}}, 10 * time.Second},
+		subject{"zookeeper", []kind{{killed, 0, pastSession}, {paused, time.Second, pastSession}}, 30 * time.Second},
+		subject{"topics", []kind{{deleted, 0, 0}, {recreated, 0, 0}}, 10 * time.Second},
 	)
 	for i := range clusters {
 		all = append(all,
@@ -62,8 +63,8 @@ func everything(clusters, workers, disks int) (all []subject) {
 			subject{fmt.Sprintf("links-%d", i), []kind{
 				{cut, 0, 0},
 				{refused, 0, 4 * time.Second},
-				{swallowed, 0, 4 * time.Second},
-				{unanswered, 0, 4 * time.Second},
+				{blackholed, 0, 4 * time.Second},
+				{responsesHeld, 0, 4 * time.Second},
 				{delayed, time.Second, 10 * time.Second},
 				{cutOff, time.Second, 6 * time.Second},
 			}, 8 * time.Second},
@@ -76,35 +77,35 @@ func everything(clusters, workers, disks int) (all []subject) {
 	return all
 }
 
-// strike does what an action says and returns when it is over and mended.
-func (s *stage) strike(ctx context.Context, a action) error {
+// inject applies an action and returns after the fault has been reverted.
+func (s *environment) inject(ctx context.Context, a action) error {
 	class, number, _ := strings.Cut(a.subject, "-")
 	switch class {
 	case "worker":
-		return strikeProcess(ctx, s.workers[number[0]-'1'], a)
+		return injectProcessFault(ctx, s.workers[number[0]-'1'], a)
 	case "controller":
-		return strikeProcess(ctx, s.controllers[number[0]-'1'], a)
+		return injectProcessFault(ctx, s.controllers[number[0]-'1'], a)
 	case "zookeeper":
-		return server(ctx, s.zookeeper, a)
+		return injectServerFault(ctx, s.zookeeper, a)
 	case "brokers":
-		return strikeBroker(ctx, s.clusters[number[0]-'0'], a)
+		return injectBrokerFault(ctx, s.clusters[number[0]-'0'], a)
 	case "links":
-		return strikeLinks(ctx, s.clusters[number[0]-'0'].Brokers(), a)
+		return injectClusterLinkFault(ctx, s.clusters[number[0]-'0'].Brokers(), a)
 	case "disk":
-		return s.disks[number[0]-'1'].strike(ctx, a)
+		return s.disks[number[0]-'1'].inject(ctx, a)
 	case "leaders":
 		return moveLeaders(ctx, s.clusters[number[0]-'0'])
 	case "topics":
 		if a.kind == deleted {
 			return s.purge(ctx, int32(a.choice%partitions))
 		}
-		return s.remake(ctx)
+		return s.recreateTopic(ctx)
 	}
-	return fmt.Errorf("nobody knows %s", a.subject)
+	return fmt.Errorf("unknown subject %s", a.subject)
 }
 
-// strikeProcess strikes a worker or controller.
-func strikeProcess(ctx context.Context, of *actor, a action) error {
+// injectProcessFault applies an action to a worker or controller.
+func injectProcessFault(ctx context.Context, of *actor, a action) error {
 	if err := of.alive(); err != nil {
 		return err
 	}
@@ -114,12 +115,12 @@ func strikeProcess(ctx context.Context, of *actor, a action) error {
 		if err := of.Kill(); err != nil {
 			return err
 		}
-		await(ctx, a.lasting)
+		await(ctx, a.duration)
 		return of.Start()
 	case terminated:
-		// One that has only just been started heeds no signal yet.
-		serves := func(ctx context.Context) error { return ask(ctx, http.MethodGet, of.base+"/healthz", "", nil) }
-		if err := kafkad.Poll(ctx, healedWithin, serves); err != nil {
+		// A process that has just started does not handle signals yet.
+		serves := func(ctx context.Context) error { return callAPI(ctx, http.MethodGet, of.base+"/healthz", "", nil) }
+		if err := kafkad.Poll(ctx, recoveryTimeout, serves); err != nil {
 			return err
 		}
 		if err := of.Stop(); err != nil {
@@ -128,21 +129,21 @@ func strikeProcess(ctx context.Context, of *actor, a action) error {
 		if code := of.ExitCode(); code != 0 {
 			return fmt.Errorf("%s: exit code %d after SIGTERM", of.id, code)
 		}
-		await(ctx, a.lasting)
+		await(ctx, a.duration)
 		return of.Start()
 	case paused:
 		if err := of.Pause(); err != nil {
 			return err
 		}
-		await(ctx, a.lasting)
+		await(ctx, a.duration)
 		return of.Resume()
 	default:
-		return link(ctx, of.link, a)
+		return injectLinkFault(ctx, of.link, a)
 	}
 }
 
-// serving is a server that comes back with what it had.
-type serving interface {
+// restartable is a server that keeps its data across restarts.
+type restartable interface {
 	Kill() error
 	Stop() error
 	Pause() error
@@ -150,45 +151,46 @@ type serving interface {
 	Start(ctx context.Context) error
 }
 
-func server(ctx context.Context, of serving, a action) error {
+func injectServerFault(ctx context.Context, of restartable, a action) error {
 	end := map[string]func() error{killed: of.Kill, terminated: of.Stop, paused: of.Pause}[a.kind]
 	if err := end(); err != nil {
 		return err
 	}
-	await(ctx, a.lasting)
+	await(ctx, a.duration)
 	if a.kind == paused {
 		return of.Resume()
 	}
 	return of.Start(ctx)
 }
 
-// strikeBroker strikes one of a cluster's brokers and waits until every replica is in sync: with two away nobody could write.
-func strikeBroker(ctx context.Context, of *kafkatest.Cluster, a action) error {
+// injectBrokerFault applies an action to one broker and waits until the replicas are in sync again. With two brokers
+// out of sync, min.insync.replicas would block all writes.
+func injectBrokerFault(ctx context.Context, of *kafkatest.Cluster, a action) error {
 	brokers := of.Brokers()
-	if err := server(ctx, brokers[a.choice%uint64(len(brokers))], a); err != nil {
+	if err := injectServerFault(ctx, brokers[a.choice%uint64(len(brokers))], a); err != nil {
 		return err
 	}
 	return inSync(ctx, of)
 }
 
-// strikeLinks strikes the link to one of the brokers, or those to all of them.
-func strikeLinks(ctx context.Context, of []*kafkatest.Broker, a action) error {
+// injectClusterLinkFault applies an action to the link to one broker, or to the links to all brokers.
+func injectClusterLinkFault(ctx context.Context, of []*kafkatest.Broker, a action) error {
 	if a.kind != cutOff {
-		return link(ctx, of[a.choice%uint64(len(of))].Proxy(), a)
+		return injectLinkFault(ctx, of[a.choice%uint64(len(of))].Proxy(), a)
 	}
 	for _, b := range of {
 		b.Proxy().Refuse()
 	}
-	await(ctx, a.lasting)
-	var faults []error
+	await(ctx, a.duration)
+	var errs []error
 	for _, b := range of {
-		faults = append(faults, b.Proxy().Heal())
+		errs = append(errs, b.Proxy().Heal())
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// link strikes a link and mends it.
-func link(ctx context.Context, of *kafkatest.Proxy, a action) error {
+// injectLinkFault applies an action to a link and then restores the link.
+func injectLinkFault(ctx context.Context, of *kafkatest.Proxy, a action) error {
 	switch a.kind {
 	case cut:
 		of.Cut()
@@ -196,31 +198,31 @@ func link(ctx context.Context, of *kafkatest.Proxy, a action) error {
 		of.SetDelay(time.Duration(1+a.choice%100) * time.Millisecond)
 	case refused:
 		of.Refuse()
-	case swallowed:
+	case blackholed:
 		of.Blackhole()
 	default:
 		of.HoldAnswers()
 	}
-	await(ctx, a.lasting)
+	await(ctx, a.duration)
 	of.SetDelay(0)
 	return of.Heal()
 }
 
-// admin calls f with a client of a cluster until it succeeds: brokers come and go meanwhile.
+// admin retries f with an admin client until it succeeds, because brokers may be restarting.
 func admin(ctx context.Context, of *kafkatest.Cluster, f func(context.Context, *kadm.Client) error) error {
 	cl, err := client(of)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	return kafkad.Poll(ctx, healedWithin, func(ctx context.Context) error {
+	return kafkad.Poll(ctx, recoveryTimeout, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 		return f(ctx, kadm.NewClient(cl))
 	})
 }
 
-// client gives up a request soon, so that what is done by it is tried again.
+// client returns a client with a short retry timeout, so that the caller retries the whole operation.
 func client(of *kafkatest.Cluster) (*kgo.Client, error) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(of.Bootstrap()...), kgo.RetryTimeout(5*time.Second), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
@@ -229,10 +231,10 @@ func client(of *kafkatest.Cluster) (*kgo.Client, error) {
 	return cl, nil
 }
 
-// inSync waits until all replicas of all topics are in sync, or after a while all but one: a follower of 3.9.2 was seen to stay out for minutes,
-// which is one more fault, and no reason to end without a verdict.
+// inSync waits until all replicas of all topics are in sync. After a while it tolerates one missing replica per
+// partition: a Kafka 3.9.2 follower was seen to stay out of the ISR for minutes, and that should not abort the run.
 func inSync(ctx context.Context, of *kafkatest.Cluster) error {
-	began := time.Now()
+	started := time.Now()
 	return admin(ctx, of, func(ctx context.Context, adm *kadm.Client) error {
 		topics, err := adm.ListTopicsWithInternal(ctx)
 		if err != nil {
@@ -241,8 +243,8 @@ func inSync(ctx context.Context, of *kafkatest.Cluster) error {
 		for _, topic := range topics {
 			for _, p := range topic.Partitions {
 				out := len(p.Replicas) - len(p.ISR)
-				if p.Leader < 0 || out > 1 || out == 1 && time.Since(began) < healedWithin/4 {
-					return fmt.Errorf("%s-%d: leader %d, in sync are %v of %v", p.Topic, p.Partition, p.Leader, p.ISR, p.Replicas)
+				if p.Leader < 0 || out > 1 || out == 1 && time.Since(started) < recoveryTimeout/4 {
+					return fmt.Errorf("%s-%d: leader %d, ISR %v, replicas %v", p.Topic, p.Partition, p.Leader, p.ISR, p.Replicas)
 				}
 			}
 		}
@@ -250,7 +252,7 @@ func inSync(ctx context.Context, of *kafkatest.Cluster) error {
 	})
 }
 
-// moveLeaders gives each partition's leadership to the next of its replicas, as far as that one is in sync.
+// moveLeaders moves each partition's leadership to its next replica, if that replica is in sync.
 func moveLeaders(ctx context.Context, of *kafkatest.Cluster) error {
 	return admin(ctx, of, func(ctx context.Context, adm *kadm.Client) error {
 		topics, err := adm.ListTopics(ctx)
@@ -270,24 +272,24 @@ func moveLeaders(ctx context.Context, of *kafkatest.Cluster) error {
 		if _, err := adm.AlterPartitionAssignments(ctx, order); err != nil {
 			return fmt.Errorf("change the order of replicas: %w", err)
 		}
-		_, err = adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, all) // a partition's own error is one that is being moved or remade
+		_, err = adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, all) // ignore partition errors: the partition is being moved or recreated
 		return err
 	})
 }
 
-// purge deletes all records that a partition of the purged topic holds.
-func (s *stage) purge(ctx context.Context, partition int32) error {
+// purge deletes all records of one partition of the purged topic.
+func (s *environment) purge(ctx context.Context, partition int32) error {
 	return admin(ctx, s.source(), func(ctx context.Context, adm *kadm.Client) error {
 		var before kadm.Offsets
 		before.AddOffset(purged, partition, -1, -1)
-		answers, err := adm.DeleteRecords(ctx, before)
-		return errors.Join(err, answers.Error())
+		responses, err := adm.DeleteRecords(ctx, before)
+		return errors.Join(err, responses.Error())
 	})
 }
 
-// remake deletes the reborn topic and makes it anew.
-func (s *stage) remake(ctx context.Context) error {
-	f := s.feeds[reborn]
+// recreateTopic deletes and recreates the topic named by recreatedTopic.
+func (s *environment) recreateTopic(ctx context.Context) error {
+	f := s.feeds[recreatedTopic]
 	if err := f.end(); err != nil {
 		return err
 	}
@@ -296,9 +298,9 @@ func (s *stage) remake(ctx context.Context) error {
 		return err
 	}
 	defer cl.Close()
-	err = s.source().RemakeUnder(ctx, cl, reborn, partitions, 5*healedWithin) // it takes moments in which no broker is away, and faults go on
+	err = s.source().RemakeUnder(ctx, cl, recreatedTopic, partitions, 5*recoveryTimeout) // needs a moment when all brokers are up, while other faults continue
 	f.mu.Lock()
-	f.life++
+	f.incarnation++
 	f.mu.Unlock()
 	f.start(ctx)
 	return err

@@ -14,39 +14,39 @@ import (
 
 // entry is a record that the source has acknowledged.
 type entry struct {
-	offset int64
-	number int
-	life   int // of the topic: how often it was made anew before
+	offset      int64
+	number      int
+	incarnation int // how many times the topic had been recreated
 }
 
-// feed writes keyed, numbered records to a topic until it is ended.
+// feed produces keyed, numbered records to a topic until end is called.
 type feed struct {
 	topic     string
 	bootstrap []string
-	rate      int  // records a second
-	txn       bool // in transactions, each fourth of them aborted
+	rate      int  // records per second
+	txn       bool // use transactions and abort every fourth
 
 	stop  context.CancelFunc
 	ended chan struct{}
 
-	mu     sync.Mutex
-	ledger map[int32][]entry // guarded by mu; by partition, in order; without transactions only
-	next   int               // guarded by mu; number of the next record
-	life   int               // guarded by mu
-	err    error             // guarded by mu; the first record that failed
+	mu          sync.Mutex
+	ledger      map[int32][]entry // guarded by mu; by partition, in order; empty if txn is set
+	next        int               // guarded by mu; number of the next record
+	incarnation int               // guarded by mu
+	err         error             // guarded by mu; the first produce error
 }
 
-// start begins, again after end.
+// start starts the feed. It may be called again after end.
 func (f *feed) start(ctx context.Context) {
 	ctx, f.stop = context.WithCancel(context.WithoutCancel(ctx))
 	f.ended = make(chan struct{})
-	go func() { // owned by the feed: end waits for it
+	go func() { // end waits for this goroutine
 		defer close(f.ended)
 		for ctx.Err() == nil {
 			if err := f.run(ctx); err != nil && !f.txn {
 				f.fail(err)
 				return
-			} // a transaction does not outlive every death of its coordinator: the next client of its id aborts what it left
+			} // a transaction may fail with its coordinator; the next client with the same transactional ID aborts it
 		}
 	}()
 }
@@ -59,7 +59,7 @@ func (f *feed) fail(err error) {
 	}
 }
 
-// end waits until all that was written is acknowledged.
+// end stops the feed and waits until all records are acknowledged.
 func (f *feed) end() error {
 	f.stop()
 	<-f.ended
@@ -68,9 +68,9 @@ func (f *feed) end() error {
 	return f.err
 }
 
-const turn = 200 * time.Millisecond
+const stepInterval = 200 * time.Millisecond
 
-// run writes a client's records, turn by turn, with sizes and codecs that change.
+// run produces records with one client, step by step, until ctx is canceled or a step fails.
 func (f *feed) run(ctx context.Context) error {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(f.bootstrap...), kgo.DefaultProduceTopic(f.topic), kgo.AlwaysRetryEOF(), kgo.ProducerLinger(20 * time.Millisecond),
@@ -85,20 +85,20 @@ func (f *feed) run(ctx context.Context) error {
 		return fmt.Errorf("create producer: %w", err)
 	}
 	defer cl.Close()
-	whole := context.WithoutCancel(ctx) // a turn that has begun is finished, so that the ledger is complete
+	whole := context.WithoutCancel(ctx) // always finish a step, so that the ledger is complete
 	for n := 0; ctx.Err() == nil; n++ {
-		began := time.Now()
-		if err := f.turn(whole, cl, n); err != nil {
+		started := time.Now()
+		if err := f.produceStep(whole, cl, n); err != nil {
 			return err
 		}
-		await(ctx, turn-time.Since(began))
+		await(ctx, stepInterval-time.Since(started))
 	}
 	return flush(whole, cl)
 }
 
-// flush waits until all is acknowledged, but not for ever: a cluster that takes nothing any more is a failure.
+// flush waits until all records are acknowledged. It times out if the cluster no longer accepts writes.
 func flush(ctx context.Context, cl *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*healedWithin)
+	ctx, cancel := context.WithTimeout(ctx, 2*recoveryTimeout)
 	defer cancel()
 	if err := cl.Flush(ctx); err != nil {
 		return fmt.Errorf("%d records are not acknowledged: %w", cl.BufferedProduceRecords(), err)
@@ -106,7 +106,7 @@ func flush(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-func (f *feed) turn(ctx context.Context, cl *kgo.Client, n int) error {
+func (f *feed) produceStep(ctx context.Context, cl *kgo.Client, n int) error {
 	if !f.txn {
 		f.write(ctx, cl)
 		if n%10 != 9 {
@@ -123,11 +123,11 @@ func (f *feed) turn(ctx context.Context, cl *kgo.Client, n int) error {
 	return errors.Join(cl.Flush(ctx), cl.EndTransaction(ctx, kgo.TransactionEndTry(n%4 != 3)))
 }
 
-// write hands over a turn's records.
+// write produces the records of one step asynchronously.
 func (f *feed) write(ctx context.Context, cl *kgo.Client) {
 	f.mu.Lock()
-	first, life := f.next, f.life
-	count := max(1, f.rate*int(turn/time.Millisecond)/1000)
+	first, incarnation := f.next, f.incarnation
+	count := max(1, f.rate*int(stepInterval/time.Millisecond)/1000)
 	f.next += count
 	f.mu.Unlock()
 	for i := range count {
@@ -141,7 +141,7 @@ func (f *feed) write(ctx context.Context, cl *kgo.Client) {
 				f.fail(err)
 			default:
 				f.mu.Lock()
-				f.ledger[r.Partition] = append(f.ledger[r.Partition], entry{r.Offset, number, life})
+				f.ledger[r.Partition] = append(f.ledger[r.Partition], entry{r.Offset, number, incarnation})
 				f.mu.Unlock()
 			}
 		})
@@ -154,7 +154,7 @@ func (f *feed) number() int {
 	return f.next
 }
 
-// await waits, or until ctx ends.
+// await waits for d or until ctx is canceled.
 func await(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

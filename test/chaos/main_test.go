@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// programs is the folder of the binaries under test. It is global because TestMain, which builds them once, and the tests share nothing else.
+// programs is the directory of the binaries under test. TestMain builds them once.
 var programs string
 
 func TestMain(m *testing.M) {

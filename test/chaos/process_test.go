@@ -15,19 +15,20 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// actor is a process of the cluster under one id and port, with links of its own to ZooKeeper.
+// actor is a worker or controller process with a fixed ID and port, and its own proxy to ZooKeeper.
 type actor struct {
 	*kafkatest.Program
 
 	id   string
-	base string // of its API
+	base string // base URL of the API
 	link *kafkatest.Proxy
 
 	mu   sync.Mutex
-	peak int // guarded by mu; the most memory, in bytes, that any of its runs was seen to have resident
+	peak int // guarded by mu; peak resident memory in bytes, across restarts
 }
 
-// newActor prepares a process of a program; file has its native file from the address of its ZooKeeper and of its API. It is killed with the test.
+// newActor prepares a process. file returns its configuration for the given ZooKeeper and listen addresses. The process
+// is killed when the test ends.
 func newActor(t *testing.T, program, id, zookeeper string, file func(zookeeper, listen string) string) *actor {
 	t.Helper()
 	link, err := kafkatest.NewProxy(zookeeper)
@@ -53,24 +54,25 @@ func newActor(t *testing.T, program, id, zookeeper string, file func(zookeeper, 
 	return a
 }
 
-// alive is an error if the process has ended by itself.
+// alive returns an error if the process has exited.
 func (a *actor) alive() error {
 	if a.Running() {
 		return nil
 	}
-	return fmt.Errorf("%s ended by itself with code %d", a.id, a.ExitCode())
+	return fmt.Errorf("%s exited unexpectedly with code %d", a.id, a.ExitCode())
 }
 
 var highWater = regexp.MustCompile(`(?m)^VmHWM:\s+(\d+) kB$`)
 
-// sample notes the most memory that the present run has had resident (proc(5), VmHWM); one that is just ending has none.
+// sample records the peak resident memory of the running process (VmHWM in proc(5)). It does nothing if the process is
+// exiting.
 func (a *actor) sample() {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.Pid()))
 	if err != nil {
 		return
 	}
 	if found := highWater.FindSubmatch(status); found != nil {
-		kilobytes, _ := strconv.Atoi(string(found[1])) // digits
+		kilobytes, _ := strconv.Atoi(string(found[1])) // the pattern matches only digits
 		a.mu.Lock()
 		a.peak = max(a.peak, kilobytes<<10)
 		a.mu.Unlock()

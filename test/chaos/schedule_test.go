@@ -12,35 +12,35 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// kind is a fault by name, and how long it lasts: at least and at most, both 0 for one that is over at once.
+// kind is a type of fault with its minimum and maximum duration. Both are 0 for an instantaneous fault.
 type kind struct {
 	name        string
 	least, most time.Duration
 }
 
-// subject is something that one fault at a time happens to.
+// subject is a component that receives one fault at a time.
 type subject struct {
 	name  string
 	kinds []kind
-	rest  time.Duration // between the end of a fault and the next one, on average
+	rest  time.Duration // average time between the end of one fault and the start of the next
 }
 
 // action is one fault of a schedule.
 type action struct {
-	at      time.Duration // since the beginning
-	subject string
-	kind    string
-	lasting time.Duration
-	choice  uint64 // for what is left to choose where it strikes: a broker, a partition, a delay
+	at       time.Duration // offset from the start of the run
+	subject  string
+	kind     string
+	duration time.Duration
+	choice   uint64 // random value that selects the broker, partition or delay
 }
 
 func (a action) String() string {
-	return fmt.Sprintf("%8.3fs %s %s for %.3fs (%d)", a.at.Seconds(), a.subject, a.kind, a.lasting.Seconds(), a.choice)
+	return fmt.Sprintf("%8.3fs %s %s for %.3fs (%d)", a.at.Seconds(), a.subject, a.kind, a.duration.Seconds(), a.choice)
 }
 
-// plan is the schedule of a seed, ordered by time. Each subject has a course of its own that the others don't change; on it each kind of fault
-// comes once before any comes again.
-func plan(seed uint64, lasting time.Duration, subjects []subject) (all []action) {
+// plan returns the schedule for a seed, ordered by time. Each subject has its own random sequence, independent of the
+// other subjects. Within a sequence, every kind of fault occurs once before any is repeated.
+func plan(seed uint64, duration time.Duration, subjects []subject) (all []action) {
 	for _, s := range subjects {
 		name := fnv.New64a()
 		_, _ = name.Write([]byte(s.name)) // a hash does not fail
@@ -48,11 +48,11 @@ func plan(seed uint64, lasting time.Duration, subjects []subject) (all []action)
 		between := func(least, most time.Duration) time.Duration {
 			return least + time.Duration(random.Int64N(int64(most-least+1)))
 		}
-		for at := between(0, s.rest); at < lasting; {
+		for at := between(0, s.rest); at < duration; {
 			for _, i := range random.Perm(len(s.kinds)) {
 				k := s.kinds[i]
-				a := action{at: at, subject: s.name, kind: k.name, lasting: between(k.least, k.most), choice: random.Uint64()}
-				if at += a.lasting; at > lasting {
+				a := action{at: at, subject: s.name, kind: k.name, duration: between(k.least, k.most), choice: random.Uint64()}
+				if at += a.duration; at > duration {
 					break
 				}
 				all = append(all, a)
@@ -65,26 +65,26 @@ func plan(seed uint64, lasting time.Duration, subjects []subject) (all []action)
 }
 
 func TestSeedReproducesTheSchedule(t *testing.T) {
-	subjects := everything(2, 3, 3)
+	subjects := allSubjects(2, 3, 3)
 	one := plan(7, 10*time.Minute, subjects)
 	require.Equal(t, one, plan(7, 10*time.Minute, subjects))
 	require.NotEqual(t, one, plan(8, 10*time.Minute, subjects))
 
-	// taking a subject away leaves the courses of the others
+	// Removing a subject does not change the sequences of the other subjects.
 	rest := slices.DeleteFunc(slices.Clone(one), func(a action) bool { return a.subject == subjects[0].name })
 	require.Equal(t, rest, plan(7, 10*time.Minute, subjects[1:]))
 }
 
 func TestScheduleHasEachFaultAndOneAtATimeOfASubject(t *testing.T) {
-	const lasting = 10 * time.Minute
-	subjects := everything(2, 3, 3)
+	const duration = 10 * time.Minute
+	subjects := allSubjects(2, 3, 3)
 	seen, until := map[string]int{}, map[string]time.Duration{}
 	last := time.Duration(0)
-	for _, a := range plan(1, lasting, subjects) {
+	for _, a := range plan(1, duration, subjects) {
 		require.GreaterOrEqual(t, a.at, last)
 		require.GreaterOrEqual(t, a.at, until[a.subject], a)
-		last, until[a.subject] = a.at, a.at+a.lasting
-		require.LessOrEqual(t, until[a.subject], lasting, a)
+		last, until[a.subject] = a.at, a.at+a.duration
+		require.LessOrEqual(t, until[a.subject], duration, a)
 		seen[a.subject+" "+a.kind]++
 	}
 	for _, s := range subjects {

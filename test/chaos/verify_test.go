@@ -1,0 +1,291 @@
+package chaos_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// apiEvent is an event in an API response.
+type apiEvent struct {
+	ID          int64  `json:"id"`
+	Type        string `json:"type"`
+	Topic       string `json:"topic"`
+	Partition   *int32 `json:"partition"`
+	FirstOffset int64  `json:"first_offset"`
+	LastOffset  int64  `json:"last_offset"`
+}
+
+// verify checks the target topics and the workers' memory use. Call it after the feeds have stopped and the workers
+// have caught up.
+func (s *environment) verify(t *testing.T) {
+	t.Helper()
+	for _, topic := range []string{plain, transactional} {
+		d := kafkatest.Compare(t, s.source().Bootstrap(), s.target().Bootstrap(), topic, topic+".copy")
+		t.Log(topic, d.String())
+		if !d.Equal() || d.Records == 0 {
+			t.Errorf("%s: the target differs from the source: %s", topic, d)
+		}
+	}
+	report := s.reportedEvents(t)
+	for _, topic := range []string{plain, purged, recreatedTopic} {
+		copied := s.read(t, topic+".copy")
+		records := 0
+		deadline := time.Now().Add(eventTimeout)
+		for p := range int32(partitions) {
+			records += len(copied[p])
+			problems := func() []string { return report.check(topic, p, s.feeds[topic].ledger[p], copied[p]) }
+			for len(problems()) > 0 && time.Now().Before(deadline) {
+				await(t.Context(), time.Second)
+				report = s.reportedEvents(t)
+			}
+			for _, problem := range problems() {
+				t.Errorf("%s-%d: %s", topic, p, problem)
+			}
+		}
+		t.Logf("%s: the target has %d records from %d topic incarnations", topic, records, s.feeds[topic].incarnation+1)
+	}
+	t.Logf("events: %d skipped ranges, %d spills, %d full disks", len(report.skipped), report.spilled, report.full)
+	for _, a := range s.actors() {
+		t.Logf("%s: peak memory %d MiB", a.id, a.peak>>20)
+	}
+	for _, w := range s.workers {
+		if w.peak > memory<<20 {
+			t.Errorf("%s exceeded its memory limit: %d MiB", w.id, w.peak>>20)
+		}
+	}
+}
+
+// eventTimeout is how long a worker's event may take to reach a controller, which polls every few seconds.
+const eventTimeout = 20 * time.Second
+
+// reportedEvents reads the skipped ranges from the controller's API, as an operator would, and the other events from
+// the logs.
+func (s *environment) reportedEvents(t *testing.T) eventReport {
+	t.Helper()
+	var list struct {
+		Items []apiEvent `json:"items"`
+	}
+	require.NoError(t, callAPI(t.Context(), http.MethodGet, s.controllers[0].base+"/api/v1/events?limit=10000", "", &list))
+	report := s.logged(t)
+	for _, e := range list.Items {
+		if e.Type == "range_skipped" {
+			report.skipped = append(report.skipped, e)
+		}
+	}
+	report.skipped = latest(report.skipped)
+	return report
+}
+
+// eventReport holds the events that the mirror reported.
+type eventReport struct {
+	skipped   []apiEvent // of type range_skipped
+	uncertain []apiEvent // of type duplicates_possible
+	recreated []apiEvent // of type topic_recreated
+
+	spilled, full int // number of spill_started and disk_full events
+}
+
+// check compares the records that a source partition acknowledged with the record numbers on the target, and returns
+// the first few differences.
+//
+// A record may be missing if an event reports its offset as skipped, or if it was at the end of a topic that was then
+// deleted. A record that is reported as skipped may be present only if a duplicates_possible event covers it. That
+// happens when the source deletes records that a killed owner had in flight, because the next owner cannot determine
+// whether they were written.
+func (d *eventReport) check(topic string, p int32, given []entry, copied []int) (problems []string) {
+	const few = 5
+	indexOf := make(map[int]int, len(given)) // maps a record number to its index in given
+	for i, e := range given {
+		indexOf[e.number] = i
+	}
+	present := make([]bool, len(given))
+	last := -1
+	for i, number := range copied {
+		at, known := indexOf[number]
+		switch {
+		case !known:
+			problems = append(problems, fmt.Sprintf("target record %d has number %d, which the source never acknowledged", i, number))
+		case present[at]:
+			problems = append(problems, fmt.Sprintf("target record %d is a duplicate of number %d", i, number))
+		case at < last:
+			problems = append(problems, fmt.Sprintf("target record %d, number %d, comes after number %d", i, number, given[last].number))
+		case last >= 0 && given[at].incarnation != given[last].incarnation && !about(d.recreated, topic, p):
+			problems = append(problems, fmt.Sprintf("no event reports that the topic was recreated at number %d", number))
+		}
+		if known {
+			present[at] = true
+			last = max(last, at)
+		}
+		if len(problems) >= few {
+			return problems
+		}
+	}
+	overstated := false // reported only once, so that it does not hide later losses
+	for i, e := range given {
+		reported := covers(d.skipped, topic, p, e.offset)
+		switch {
+		case present[i] && reported && !overstated && !d.mayBeWritten(topic, p, e.offset):
+			overstated = true
+			problems = append(problems, fmt.Sprintf("offset %d is reported as skipped but is on the target", e.offset))
+		case !present[i] && !reported && !deletedEnd(given, present, i):
+			problems = append(problems, fmt.Sprintf("offset %d, number %d of incarnation %d, is lost", e.offset, e.number, e.incarnation))
+		}
+		if len(problems) >= few {
+			return problems
+		}
+	}
+	return problems
+}
+
+// mayBeWritten reports whether a duplicates_possible event covers a skipped offset or the first offset after its gap.
+// The latter means that a new epoch found writes from a previous owner (docs/adr/013).
+func (d *eventReport) mayBeWritten(topic string, p int32, offset int64) bool {
+	return covers(d.uncertain, topic, p, offset) || slices.ContainsFunc(d.skipped, func(gap apiEvent) bool {
+		return covers([]apiEvent{gap}, topic, p, offset) && covers(d.uncertain, topic, p, gap.LastOffset+1)
+	})
+}
+
+// latest keeps only the last event for each gap, identified by its last offset. A later event narrows the gap if more
+// records turn out to be on the target.
+func latest(all []apiEvent) []apiEvent {
+	return slices.DeleteFunc(slices.Clone(all), func(e apiEvent) bool {
+		return slices.ContainsFunc(all, func(later apiEvent) bool {
+			return later.ID > e.ID && later.LastOffset == e.LastOffset && e.Partition != nil && about([]apiEvent{later}, e.Topic, *e.Partition)
+		})
+	})
+}
+
+func about(all []apiEvent, topic string, p int32) bool {
+	return slices.ContainsFunc(all, func(e apiEvent) bool { return e.Topic == topic && e.Partition != nil && *e.Partition == p })
+}
+
+// covers reports whether any of the events includes the offset.
+func covers(all []apiEvent, topic string, p int32, offset int64) bool {
+	return slices.ContainsFunc(all, func(e apiEvent) bool {
+		return about([]apiEvent{e}, topic, p) && e.FirstOffset <= offset && offset <= e.LastOffset
+	})
+}
+
+// deletedEnd reports whether entry i is in the tail of a topic incarnation that was deleted before the tail was
+// mirrored.
+func deletedEnd(given []entry, present []bool, i int) bool {
+	if given[i].incarnation == given[len(given)-1].incarnation {
+		return false
+	}
+	for j := i + 1; j < len(given) && given[j].incarnation == given[i].incarnation; j++ {
+		if present[j] {
+			return false
+		}
+	}
+	return true
+}
+
+var logged = regexp.MustCompile(`event: type=(\S+) .* topic=(\S+) partition=(\d+)(?: first_offset=(\d+) last_offset=(\d+))?`)
+
+// logged reads events from the workers' logs. Events that are not errors do not survive a process restart anywhere
+// else.
+func (s *environment) logged(t *testing.T) (d eventReport) {
+	t.Helper()
+	for _, w := range s.workers {
+		text, err := os.ReadFile(filepath.Join(w.Dir, "out.log"))
+		require.NoError(t, err)
+		for _, found := range logged.FindAllStringSubmatch(string(text), -1) {
+			number := func(i int) int64 {
+				n, _ := strconv.ParseInt(found[i], 10, 64) // an absent offset becomes 0
+				return n
+			}
+			p := int32(number(3))
+			e := apiEvent{Type: found[1], Topic: found[2], Partition: &p, FirstOffset: number(4), LastOffset: number(5)}
+			switch e.Type {
+			case "topic_recreated":
+				d.recreated = append(d.recreated, e)
+			case "duplicates_possible":
+				d.uncertain = append(d.uncertain, e)
+			case "spill_started":
+				d.spilled++
+			}
+		}
+		d.full += strings.Count(string(text), "event: type=disk_full ") // this event has no partition
+	}
+	return d
+}
+
+// read returns the numbers of all records of a target topic by partition, in order.
+func (s *environment) read(t *testing.T, topic string) map[int32][]int {
+	t.Helper()
+	cl := s.target().Client(t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), topic)
+	require.NoError(t, err)
+	require.NoError(t, ends.Error())
+	left := 0
+	ends.Each(func(o kadm.ListedOffset) { left += int(o.Offset) })
+	out := map[int32][]int{}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for left > 0 {
+		fetches := cl.PollFetches(ctx)
+		require.NoError(t, ctx.Err(), "%s: timed out with %d records left to read", topic, left)
+		fetches.EachRecord(func(r *kgo.Record) {
+			number, err := strconv.Atoi(string(r.Value[:12]))
+			require.NoError(t, err)
+			out[r.Partition] = append(out[r.Partition], number)
+			left--
+		})
+	}
+	return out
+}
+
+// TestVerificationDetectsEachError runs check on one partition with one or two incarnations of three records, for each
+// way in which the target can be wrong.
+func TestVerdictSeesEachFault(t *testing.T) {
+	zero := int32(0)
+	of := func(first, last int64) []apiEvent {
+		return []apiEvent{{Topic: purged, Partition: &zero, FirstOffset: first, LastOffset: last}}
+	}
+	one := []entry{{0, 10, 0}, {1, 11, 0}, {2, 12, 0}}
+	two := append(slices.Clone(one), entry{0, 20, 1}, entry{1, 21, 1}, entry{2, 22, 1})
+	for name, c := range map[string]struct {
+		given    []entry
+		copied   []int
+		reported eventReport
+		want     string // the only expected difference, or empty
+	}{
+		"complete":                          {one, []int{10, 11, 12}, eventReport{}, ""},
+		"lost":                              {one, []int{10, 12}, eventReport{}, "offset 1, number 11 of incarnation 0, is lost"},
+		"lost at the end":                   {one, []int{10, 11}, eventReport{}, "offset 2, number 12 of incarnation 0, is lost"},
+		"twice":                             {one, []int{10, 11, 11, 12}, eventReport{}, "target record 2 is a duplicate of number 11"},
+		"disordered":                        {one, []int{10, 12, 11}, eventReport{}, "target record 2, number 11, comes after number 12"},
+		"foreign":                           {one, []int{10, 11, 12, 99}, eventReport{}, "target record 3 has number 99, which the source never acknowledged"},
+		"reported gap":                      {one, []int{10, 12}, eventReport{skipped: of(1, 1)}, ""},
+		"reported gap too wide":             {one, []int{10, 11}, eventReport{skipped: of(1, 2)}, "offset 1 is reported as skipped but is on the target"},
+		"possible duplicates in the gap":    {one, []int{10, 11}, eventReport{skipped: of(1, 2), uncertain: of(1, 2)}, ""},
+		"possible duplicates after the gap": {one, []int{10, 11}, eventReport{skipped: of(1, 2), uncertain: of(3, 3)}, ""},
+		"recreated":                         {two, []int{10, 11, 20, 21, 22}, eventReport{recreated: of(0, 0)}, ""},
+		"recreated without an event":        {two, []int{10, 20, 21, 22}, eventReport{}, "no event reports that the topic was recreated at number 20"},
+		"recreated with a gap":              {two, []int{10, 12, 20, 21, 22}, eventReport{recreated: of(0, 0)}, "offset 1, number 11 of incarnation 0, is lost"},
+		"recreated with a lost tail":        {two, []int{10, 20, 21}, eventReport{recreated: of(0, 0)}, "offset 2, number 22 of incarnation 1, is lost"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var want []string
+			if c.want != "" {
+				want = []string{c.want}
+			}
+			require.Equal(t, want, c.reported.check(purged, 0, c.given, c.copied))
+		})
+	}
+}
