@@ -1,5 +1,6 @@
-// Package gateway tests `causeway gateway` before real brokers with the clients that people have: Kafka's own tools and Java clients, franz-go,
-// sarama, and the mirror.
+// Package gateway tests `causeway gateway` in front of real brokers with common clients: Kafka's command-line tools and
+// Java clients, franz-go, sarama, and the mirror.
 //
-// That clients reach brokers through it and not beside it is told by its metrics: on one machine brokers would be in reach.
+// All processes run on one machine, so the clients could reach the brokers directly. The tests use the gateway's
+// metrics to check that the traffic goes through the gateway.
 package gateway

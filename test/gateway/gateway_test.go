@@ -24,19 +24,19 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// within is for all that one client does.
-const within = 2 * time.Minute
+// clientTimeout limits the total run time of one client.
+const clientTimeout = 2 * time.Minute
 
-// gate is a gateway at work.
-type gate struct {
+// gatewayProcess is a running gateway.
+type gatewayProcess struct {
 	at, metrics string // host:port
 	run         *kafkatest.Program
 }
 
-// open starts `causeway gateway` before a cluster, with the first broker alone to ask.
-func open(t *testing.T, c *kafkatest.Cluster) *gate {
+// startGateway starts `causeway gateway` in front of a cluster, with only the first broker as its upstream address.
+func startGateway(t *testing.T, c *kafkatest.Cluster) *gatewayProcess {
 	t.Helper()
-	g := &gate{run: kafkatest.NewProgram("gateway", t.TempDir(), program, "gateway", "--upstream", c.Bootstrap()[0], "--listen", "127.0.0.1:0",
+	g := &gatewayProcess{run: kafkatest.NewProgram("gateway", t.TempDir(), program, "gateway", "--upstream", c.Bootstrap()[0], "--listen", "127.0.0.1:0",
 		"--advertise", "127.0.0.1", "--metrics", "127.0.0.1:0")}
 	require.NoError(t, g.run.Start())
 	t.Cleanup(func() {
@@ -45,19 +45,19 @@ func open(t *testing.T, c *kafkatest.Cluster) *gate {
 		}
 		require.NoError(t, g.run.Kill())
 	})
-	said := regexp.MustCompile(`(?s)proxying \S+ on (\S+), advertised as .*metrics at http://(\S+)/metrics`)
+	startupLog := regexp.MustCompile(`(?s)proxying \S+ on (\S+), advertised as .*metrics at http://(\S+)/metrics`)
 	require.Eventually(t, func() bool {
-		m := said.FindStringSubmatch(g.run.Log())
+		m := startupLog.FindStringSubmatch(g.run.Log())
 		if m != nil {
 			g.at, g.metrics = m[1], m[2]
 		}
 		return m != nil
-	}, within, 10*time.Millisecond)
+	}, clientTimeout, 10*time.Millisecond)
 	return g
 }
 
-// metric is the value of one of the gateway's metrics, labels included.
-func (g *gate) metric(t *testing.T, name string) float64 {
+// metric returns the value of a gateway metric, or 0 if it is absent. name includes the labels.
+func (g *gatewayProcess) metric(t *testing.T, name string) float64 {
 	t.Helper()
 	resp, err := http.Get("http://" + g.metrics + "/metrics")
 	require.NoError(t, err)
@@ -74,7 +74,7 @@ func (g *gate) metric(t *testing.T, name string) float64 {
 	return 0
 }
 
-// java runs one of Kafka's own programs to its end and returns what it printed.
+// java runs a Kafka command-line tool to completion and returns its standard output.
 func java(t *testing.T, version string, stdin io.Reader, class string, args ...string) (string, error) {
 	t.Helper()
 	program, err := kafkatest.JDK("java")
@@ -85,7 +85,7 @@ func java(t *testing.T, version string, stdin io.Reader, class string, args ...s
 	if err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), within)
+	ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, append([]string{"-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(libs, "*"), class}, args...)...)
 	cmd.Stdin = stdin
@@ -110,7 +110,7 @@ func producerTool(version string) string {
 	return "org.apache.kafka.tools.ConsoleProducer"
 }
 
-// numbers are lines from one number to before another.
+// numbers returns one line for each number in [from, to).
 func numbers(from, to int) (lines []string) {
 	for i := from; i < to; i++ {
 		lines = append(lines, fmt.Sprintf("record %06d", i))
@@ -123,7 +123,7 @@ func viaKgo(t *testing.T, at, topic string, lines []string) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(at))
 	require.NoError(t, err)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), within)
+	ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
 	defer cancel()
 	var records []*kgo.Record
 	for _, line := range lines {
@@ -132,7 +132,7 @@ func viaKgo(t *testing.T, at, topic string, lines []string) {
 	require.NoError(t, cl.ProduceSync(ctx, records...).FirstErr())
 }
 
-// viaSarama also reads one record back.
+// viaSarama produces the lines with sarama and consumes the first one.
 func viaSarama(t *testing.T, at, topic string, lines []string) {
 	t.Helper()
 	cfg := sarama.NewConfig()
@@ -154,31 +154,32 @@ func viaSarama(t *testing.T, at, topic string, lines []string) {
 	select {
 	case m := <-reader.Messages():
 		require.Equal(t, lines[0], string(m.Value))
-	case <-time.After(within):
-		require.Fail(t, "nothing comes")
+	case <-time.After(clientTimeout):
+		require.Fail(t, "timed out waiting for a record")
 	}
 }
 
-// TestEverybodyWorksThroughTheGateway has a gateway before a cluster of each kind, and brokers that are started anew meanwhile.
+// TestClientsWorkThroughTheGateway runs clients through a gateway to Kafka 3 and to Kafka 4, and restarts a broker in
+// each cluster during the test.
 func TestEverybodyWorksThroughTheGateway(t *testing.T) {
-	clusters, gates := map[string]*kafkatest.Cluster{}, map[string]*gate{}
+	clusters, gateways := map[string]*kafkatest.Cluster{}, map[string]*gatewayProcess{}
 	for version, brokers := range map[string]int{kafkatest.Kafka3: 1, kafkatest.Kafka4: 3} {
 		clusters[version] = kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: brokers})
-		gates[version] = open(t, clusters[version])
-		t.Run("clients of "+version, func(t *testing.T) { clients(t, clusters[version], gates[version]) })
+		gateways[version] = startGateway(t, clusters[version])
+		t.Run("clients of "+version, func(t *testing.T) { clients(t, clusters[version], gateways[version]) })
 	}
 	t.Run("the mirror", func(t *testing.T) {
 		src, dst := kafkatest.Kafka3, kafkatest.Kafka4
-		mirrors(t, clusters[src], clusters[dst], gates[src], gates[dst])
+		mirrors(t, clusters[src], clusters[dst], gateways[src], gateways[dst])
 	})
-	for _, g := range gates {
+	for _, g := range gateways {
 		require.NoError(t, g.run.Stop())
 		require.Equal(t, 0, g.run.ExitCode())
 	}
 }
 
-// clients has Kafka's tools, Java's consumers in a group, franz-go and sarama do what they do.
-func clients(t *testing.T, c *kafkatest.Cluster, g *gate) {
+// clients runs Kafka's tools, a Java consumer group, franz-go and sarama through the gateway.
+func clients(t *testing.T, c *kafkatest.Cluster, g *gatewayProcess) {
 	t.Helper()
 	const each = 500
 	version, brokers := c.Version(), len(c.Brokers())
@@ -192,7 +193,7 @@ func clients(t *testing.T, c *kafkatest.Cluster, g *gate) {
 	read := make(chan output, 1)
 	go func() {
 		text, err := java(t, version, nil, consumerTool, "--bootstrap-server", g.at, "--topic", "words", "--group", "readers", "--from-beginning",
-			"--max-messages", strconv.Itoa(4*each), "--timeout-ms", strconv.Itoa(int(within/time.Millisecond)))
+			"--max-messages", strconv.Itoa(4*each), "--timeout-ms", strconv.Itoa(int(clientTimeout/time.Millisecond)))
 		read <- output{text, err}
 	}()
 	typed := strings.NewReader(strings.Join(numbers(0, each), "\n") + "\n")
@@ -226,9 +227,9 @@ func clients(t *testing.T, c *kafkatest.Cluster, g *gate) {
 	}
 }
 
-// newGroups has Kafka 4's kinds of groups read what is in the topic: that of which the brokers assign the partitions (KIP-848), and a share group
-// (KIP-932), whose answers name brokers in fields of their own.
-func newGroups(t *testing.T, g *gate, want []string) {
+// newGroups consumes the topic with the group types that are new in Kafka 4: a consumer group with broker-side
+// assignment (KIP-848) and a share group (KIP-932). Share group responses carry broker addresses in their own fields.
+func newGroups(t *testing.T, g *gatewayProcess, want []string) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(g.at))
 	require.NoError(t, err)
@@ -248,7 +249,7 @@ func newGroups(t *testing.T, g *gate, want []string) {
 		shareTool:    {"--group", "sharers"},
 	} {
 		args = append(args, "--bootstrap-server", g.at, "--topic", "words", "--max-messages", strconv.Itoa(len(want)),
-			"--timeout-ms", strconv.Itoa(int(within/time.Millisecond)))
+			"--timeout-ms", strconv.Itoa(int(clientTimeout/time.Millisecond)))
 		text, err := java(t, kafkatest.Kafka4, nil, class, args...)
 		require.NoError(t, err)
 		lines := strings.Split(strings.TrimSpace(text), "\n")
@@ -260,13 +261,13 @@ func newGroups(t *testing.T, g *gate, want []string) {
 	}
 }
 
-// mirrors has the mirror reach neither its source nor its target otherwise.
-func mirrors(t *testing.T, src, dst *kafkatest.Cluster, from, to *gate) {
+// mirrors runs a mirror that reaches both its source and its target through gateways.
+func mirrors(t *testing.T, src, dst *kafkatest.Cluster, from, to *gatewayProcess) {
 	t.Helper()
 	const records, size = 20000, 500
 	src.CreateTopic(t, "mirrored", 4, nil)
 	kafkatest.Load(t, src.Bootstrap(), kafkatest.LoadOptions{Topic: "mirrored", Records: records, ValueBytes: size, Codec: "none"})
-	bytes := func(g *gate, direction string) float64 {
+	bytes := func(g *gatewayProcess, direction string) float64 {
 		return g.metric(t, fmt.Sprintf(`causeway_gateway_bytes_total{direction=%q,route="gateway"}`, direction))
 	}
 	read, written := bytes(from, "out"), bytes(to, "in")
@@ -279,18 +280,18 @@ func mirrors(t *testing.T, src, dst *kafkatest.Cluster, from, to *gate) {
 		}
 		require.NoError(t, mirror.Kill())
 	})
-	require.Eventually(t, func() bool { return bytes(to, "in")-written > records*size && copied(t, src, dst) }, within, 500*time.Millisecond)
+	require.Eventually(t, func() bool { return bytes(to, "in")-written > records*size && copied(t, src, dst) }, clientTimeout, 500*time.Millisecond)
 	require.Greater(t, bytes(from, "out")-read, float64(records*size))
 	require.NoError(t, mirror.Stop())
 	require.Equal(t, 0, mirror.ExitCode())
 }
 
-// copied says whether all has arrived; what is different is a failure.
+// copied reports whether the target has all records. Extra or out-of-order records fail the test.
 func copied(t *testing.T, src, dst *kafkatest.Cluster) bool {
 	t.Helper()
 	d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{Source: src.Bootstrap(), Target: dst.Bootstrap(), Topic: "mirrored"})
 	if err != nil {
-		return false // the topic is not there yet
+		return false // the topic does not exist yet
 	}
 	require.Zero(t, d.Extra, d.String())
 	require.Zero(t, d.Disordered, d.String())
