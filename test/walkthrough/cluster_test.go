@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestAClusterIsStartedLookedAtAndChanged walks docs/cluster.md with one controller and two workers, the second of which comes when the first has
-// been looked at. Then it changes the cluster as docs/cli.md does.
+// TestClusterGuide follows docs/cluster.md with one controller and two workers. The second worker starts after the
+// inspection commands. Then the test runs the cluster commands in docs/cli.md.
 func TestAClusterIsStartedLookedAtAndChanged(t *testing.T) {
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	ports, err := kafkad.FreePorts(3)
@@ -39,28 +39,28 @@ func TestAClusterIsStartedLookedAtAndChanged(t *testing.T) {
 	for _, b := range s.tagged(t, "change", 3) {
 		s.do(t, b)
 	}
-	s.tagged(t, "trial", 2) // TestTheTrialOfAClusterIsPasted
+	s.tagged(t, "trial", 2) // run by TestClusterTrialScript
 	require.Empty(t, s.blocks, "commands that no test runs")
 	for _, b := range readDocument(t, "cli.md").blocks["changes"] {
 		s.do(t, b)
 	}
 	awaitCommands(t, kafka.ZooKeeper().Addr(), "sjc1-dca1")
 	written += kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "clicks", First: int(written), Records: 100}).Committed
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.clicks", written, patience)
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.clicks", written, waitTimeout)
 	d := kafkatest.Compare(t, kafka.Bootstrap(), kafka.Bootstrap(), "clicks", "sjc1.clicks")
 	require.True(t, d.Equal(), d.String())
 	require.Equal(t, written, d.Records)
 }
 
-// awaitCommands waits until workers have done all that was asked of them: a reset to the latest that waits for a partition on its way from one worker to
-// another would leave out what is written meanwhile.
+// awaitCommands waits until the workers have executed all admin commands. A reset to latest can stay pending while its
+// partition moves between workers, and would then skip records that the test produces in the meantime.
 func awaitCommands(t *testing.T, zookeeper, cluster string) {
 	t.Helper()
-	look, err := helix.Open(t.Context(), helix.Config{ZooKeeper: zookeeper, Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}, hclog.NewNullLogger())
+	zkSession, err := helix.Open(t.Context(), helix.Config{ZooKeeper: zookeeper, Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}, hclog.NewNullLogger())
 	require.NoError(t, err)
-	defer look.Close()
+	defer zkSession.Close()
 	require.Eventually(t, func() bool {
-		waiting, err := look.Children(t.Context(), "/"+cluster+"/PROPERTYSTORE/causeway/commands", nil)
+		waiting, err := zkSession.Children(t.Context(), "/"+cluster+"/PROPERTYSTORE/causeway/commands", nil)
 		return err == nil && len(waiting) == 0 || errors.Is(err, helix.ErrNotFound)
-	}, patience, 50*time.Millisecond, "what operators asked for is not done")
+	}, waitTimeout, 50*time.Millisecond, "admin commands are still pending")
 }

@@ -1,15 +1,23 @@
-// Package walkthrough holds the tests that do what the documents tell their readers to: the files, command lines and calls of
-// docs/migrate-from-ureplicator.md, docs/migrate-from-mirrormaker2.md, docs/cluster.md and docs/operations.md, in their order, and the changes of
-// docs/cli.md, with real programs on a real ZooKeeper and real brokers, and with Helix 0.6.8 where uReplicator's processes stood; and those of the
-// README, docs/cli.md, docs/api.md, docs/gateway.md, docs/troubleshooting.md and docs/events.md beside clusters in memory. There is nothing in it but tests.
+// Package walkthrough runs the files, commands and API calls of the documentation, in the documented order. The package
+// contains only tests.
 //
-// Others run the commands of other documents: test/deploy those of docs/runbook.md, the command lines of docs/deploy.md's files and of the chart,
-// test/gateway people's clients through the gateway. All commands of causeway in all documents are parsed by internal/cli. No test runs what needs
-// Docker, systemd or a Kubernetes cluster (docs/deploy.md), or other people's tools (Kafka's, in docs/operations.md and the migrations).
-// Not as they stand, but with other arguments in the tests of internal/cli and api, run: verify --from checkpoint and offsets translate of
-// docs/cli.md, and the two calls of docs/api.md that have a header.
+// These documents run with the real programs, ZooKeeper and brokers, and with Helix 0.6.8 in place of uReplicator:
+// docs/migrate-from-ureplicator.md, docs/migrate-from-mirrormaker2.md, docs/cluster.md, docs/operations.md, and the
+// cluster commands in docs/cli.md. These run against in-memory clusters: the README, docs/cli.md, docs/api.md,
+// docs/gateway.md, docs/troubleshooting.md and docs/events.md.
 //
-// A test finds its code blocks by the tag in their fence ("```sh test=TAG"), so headings may change.
-// Only names of hosts and ports are replaced. A line that begins with # below a call tells the answer: its status and how its body begins; below
-// a command it tells how what is printed begins.
+// Other packages cover the rest:
+//   - test/deploy runs the commands in docs/runbook.md, and the command lines in the files of docs/deploy.md and in the
+//     Helm chart.
+//   - test/gateway runs common Kafka clients through the gateway.
+//   - internal/cli parses every causeway command in every document.
+//   - The tests of internal/cli and internal/api run a few examples with different arguments: `verify --from
+//     checkpoint` and `offsets translate` from docs/cli.md, and the two calls with a header from docs/api.md.
+//
+// No test runs examples that need Docker, systemd or Kubernetes (docs/deploy.md), or third-party tools (Kafka's tools
+// in docs/operations.md and in the migration guides).
+//
+// A test finds its code blocks by the tag in the fence ("```sh test=TAG"), so headings may change. Only host names and
+// ports are replaced. After an API call, a line that starts with # gives the expected status and the start of the
+// response body. After any other command, it gives the start of the expected output.
 package walkthrough

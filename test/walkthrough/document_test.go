@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// document is what a reader is told to write and to type.
+// document holds the files and commands in a document's code blocks.
 type document struct {
 	files  map[string]string  // by name
-	blocks map[string][]block // of commands, by the tag in their fence: "```sh test=TAG"
+	blocks map[string][]block // command blocks, by the tag in their fence: "```sh test=TAG"
 }
 
 // block is the commands of one sh block.
@@ -23,14 +23,14 @@ type block []command
 // command is one command line.
 type command struct {
 	words  []string
-	status int    // of the answer to a call; 0: the document tells none
-	body   string // how the answer begins, or what a program prints
+	status int    // expected HTTP status; 0 if the document gives none
+	body   string // expected start of the response body or of the program's output
 }
 
 var (
-	fence  = regexp.MustCompile("(?s)\n```(sh|properties|yaml|json)(?: (?:test=)?([a-z.-]+))?\n(.*?\n)```")
-	answer = regexp.MustCompile(`^([1-5][0-9][0-9])(?: (.*))?$`)
-	word   = regexp.MustCompile(`'([^']*)'|(\S+)`)
+	fence            = regexp.MustCompile("(?s)\n```(sh|properties|yaml|json)(?: (?:test=)?([a-z.-]+))?\n(.*?\n)```")
+	expectedResponse = regexp.MustCompile(`^([1-5][0-9][0-9])(?: (.*))?$`)
+	word             = regexp.MustCompile(`'([^']*)'|(\S+)`)
 )
 
 func documentText(t *testing.T, name string) string {
@@ -55,18 +55,18 @@ func readDocument(t *testing.T, name string) document {
 	return d
 }
 
-// commands reads a block. Every line is a command, or the answer of the one before it.
+// commands parses a code block. Each line is a command, or a comment with the expected output of the previous command.
 func commands(t *testing.T, content string) block {
 	t.Helper()
 	var b block
 	for line := range strings.Lines(content) {
 		line = strings.TrimSpace(line)
 		if text, ok := strings.CutPrefix(line, "# "); ok {
-			require.NotEmpty(t, b, "an answer without a command: %s", line)
-			b[len(b)-1].answered(t, text)
+			require.NotEmpty(t, b, "expected output without a command: %s", line)
+			b[len(b)-1].setExpected(t, text)
 			continue
 		}
-		require.False(t, strings.HasPrefix(line, "#"), "a comment that is no answer: %s", line)
+		require.False(t, strings.HasPrefix(line, "#"), "comment is not in the expected-output format: %s", line)
 		var c command
 		for _, m := range word.FindAllStringSubmatch(line, -1) {
 			c.words = append(c.words, m[1]+m[2])
@@ -78,15 +78,15 @@ func commands(t *testing.T, content string) block {
 	return b
 }
 
-// answered takes what the document tells of a command's answer.
-func (c *command) answered(t *testing.T, text string) {
+// setExpected parses the documented output of a command.
+func (c *command) setExpected(t *testing.T, text string) {
 	t.Helper()
-	require.True(t, c.status == 0 && c.body == "", "a second answer: %s", text)
+	require.True(t, c.status == 0 && c.body == "", "more than one line of expected output: %s", text)
 	if c.body = text; c.words[0] != "curl" {
 		return
 	}
-	m := answer.FindStringSubmatch(text)
-	require.NotNil(t, m, "a comment that is no answer: %s", text)
+	m := expectedResponse.FindStringSubmatch(text)
+	require.NotNil(t, m, "expected response does not start with an HTTP status: %s", text)
 	c.status, _ = strconv.Atoi(m[1])
 	c.body = m[2]
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/causeway-mirror/causeway/test/transcript"
 )
 
-// session is that of the old processes: short, or waiting for its end would take long.
+// session is the ZooKeeper session timeout of the old processes. It is short so that their sessions expire quickly.
 const session = 6 * time.Second
 
-// leave writes the offsets that uReplicator has committed when it is replaced.
-func leave(t *testing.T, zookeeper, topic string, offsets ...int) {
+// writeLegacyOffsets writes the offsets that uReplicator had committed before the migration.
+func writeLegacyOffsets(t *testing.T, zookeeper, topic string, offsets ...int) {
 	t.Helper()
 	s, err := helix.Open(t.Context(), helix.Config{ZooKeeper: zookeeper, Cluster: "mirrors", SessionTimeout: time.Minute}, hclog.NewNullLogger())
 	require.NoError(t, err)
@@ -30,8 +30,9 @@ func leave(t *testing.T, zookeeper, topic string, offsets ...int) {
 	}
 }
 
-// TestUReplicatorIsReplaced walks docs/migrate-from-ureplicator.md: in a cluster that Helix 0.6.8 leads, with its participants, the workers are
-// replaced one by one and then the controller. What uReplicator has committed does not come again, and what it has not comes once.
+// TestUReplicatorIsReplaced follows docs/migrate-from-ureplicator.md. It starts with a controller and participants of
+// Helix 0.6.8, replaces the workers one by one, and then replaces the controller. Only the records after uReplicator's
+// committed offsets may be mirrored, each exactly once.
 func TestUReplicatorIsReplaced(t *testing.T) {
 	peers.Require(t)
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -47,10 +48,10 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	kafka.CreateTopic(t, "payments", 2, nil)
 	kafka.CreateTopic(t, "refunds", 1, nil)
 	written := kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "orders", Records: 400, Keys: -1}).Committed
-	leave(t, zookeeper, "orders", 150, 120)
+	writeLegacyOffsets(t, zookeeper, "orders", 150, 120)
 	const committed = 150 + 120
 
-	// what stands there before: a controller and two workers of Helix 0.6.8
+	// The initial state: a controller and two workers of Helix 0.6.8.
 	java := peers.Start(t, peers.Helix06, zookeeper, session)
 	admin := java.Admin(t, "mirrors")
 	admin.AddCluster(map[string]string{"allowParticipantAutoJoin": "true"})
@@ -65,7 +66,7 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 		require.Eventually(t, func() bool {
 			view := admin.ExternalView("orders").Replicas
 			return view["0"]["mirror_1"] == "ONLINE" && view["1"]["mirror_2"] == "ONLINE" && len(view["0"]) == 1 && len(view["1"]) == 1
-		}, patience, often)
+		}, waitTimeout, pollInterval)
 	}
 	settled()
 	more := func() {
@@ -97,15 +98,16 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	s.do(t, s.tagged(t, "automation", 1)[0])
 	require.Empty(t, s.blocks, "commands that no test runs")
 	more()
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.orders", written-committed, patience)
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.orders", written-committed, waitTimeout)
 	require.Eventually(t, func() bool {
 		_, body := fetch(t, "GET", kafkad.Loopback(ports[2])+"/validation", "")
 		return strings.Contains(body, `"numOnlineTopicPartitions":4`) && strings.Contains(body, `"numErrorTopicPartitions":0`)
-	}, patience, often)
-	require.Equal(t, written-committed, records(t, kafka, "sjc1.orders"), "each record that uReplicator has not committed, once")
+	}, waitTimeout, pollInterval)
+	require.Equal(t, written-committed, records(t, kafka, "sjc1.orders"), "the target must have each record after uReplicator's committed offsets exactly once")
 }
 
-// TestDifferencesAreDocumented finds each difference that the transcript of uReplicator's answers allows in the document's table.
+// TestDifferencesAreDocumented checks that the migration guide lists every allowed difference from uReplicator's
+// recorded responses.
 func TestDifferencesAreDocumented(t *testing.T) {
 	allowed, err := transcript.Differences("../transcript/testdata/differences.tsv")
 	require.NoError(t, err)

@@ -13,16 +13,16 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// byMirrorMaker has MirrorMaker 2 itself copy the records of bills, with the document's properties on a cluster of one broker, and ends it. What it
-// then keeps of its positions must be what the document shows.
-func byMirrorMaker(t *testing.T, kafka *kafkatest.Cluster, records int64) {
+// runMirrorMaker runs the real MirrorMaker 2 with the document's properties on a single broker until it has mirrored
+// the topic bills. The offsets that MirrorMaker 2 stores must match those in the document.
+func runMirrorMaker(t *testing.T, kafka *kafkatest.Cluster, records int64) {
 	t.Helper()
 	kafkatest.RequireMirrorMaker(t, kafkatest.Kafka4)
 	text := documentText(t, "migrate-from-mirrormaker2.md")
-	arrow := regexp.MustCompile("(?s)\n```\n(clusters = .*?)```").FindStringSubmatch(text)
-	require.NotNil(t, arrow, "the document has no properties of MirrorMaker 2")
+	propertiesBlock := regexp.MustCompile("(?s)\n```\n(clusters = .*?)```").FindStringSubmatch(text)
+	require.NotNil(t, propertiesBlock, "the document has no properties of MirrorMaker 2")
 	properties := map[string]string{}
-	for line := range strings.Lines(arrow[1]) {
+	for line := range strings.Lines(propertiesBlock[1]) {
 		key, value, found := strings.Cut(strings.TrimSpace(line), " = ")
 		require.True(t, found, line)
 		properties[key] = strings.NewReplacer("kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0]).Replace(value)
@@ -36,27 +36,27 @@ func byMirrorMaker(t *testing.T, kafka *kafkatest.Cluster, records int64) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, mm2.Kill()) })
 	require.NoError(t, mm2.Start())
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.bills", records, 2*patience)
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.bills", records, 2*waitTimeout)
 	require.NoError(t, mm2.Stop())
 
-	kept := map[string]string{}
+	stored := map[string]string{}
 	for _, partition := range kafkatest.Records(t, kafka.Bootstrap(), "mm2-offsets.sjc1.internal") {
 		for _, r := range partition {
 			if strings.Contains(string(r.Key), `"topic":"bills"`) {
-				kept[string(r.Key)] = string(r.Value)
+				stored[string(r.Key)] = string(r.Value)
 			}
 		}
 	}
 	shown := regexp.MustCompile(`(?m)^(\["MirrorSourceConnector",.*\])\t(.*)$`).FindAllStringSubmatch(text, -1)
-	require.Len(t, kept, len(shown))
+	require.Len(t, stored, len(shown))
 	for _, line := range shown {
-		require.Equal(t, line[2], kept[line[1]], "position of %s", line[1])
+		require.Equal(t, line[2], stored[line[1]], "stored offset of %s", line[1])
 	}
 }
 
-// TestMirrorMakerIsReplaced walks docs/migrate-from-mirrormaker2.md where MirrorMaker 2 has copied the first 30 records of each partition: what came
-// since is copied, and nothing else. MirrorMaker 2 takes half a minute to copy them: at full length it does, and else the copy is put there as it would
-// have left it.
+// TestMirrorMakerIsReplaced follows docs/migrate-from-mirrormaker2.md after MirrorMaker 2 has mirrored the first 30
+// records of each partition. Causeway must mirror only the later records. MirrorMaker 2 takes half a minute, so short
+// runs write its target topic directly.
 func TestMirrorMakerIsReplaced(t *testing.T) {
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	ports, err := kafkad.FreePorts(1)
@@ -66,7 +66,7 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 	kafka.CreateTopic(t, "bills", 2, nil)
 	kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", Records: 60})
 	if testkit.Long() {
-		byMirrorMaker(t, kafka, 60)
+		runMirrorMaker(t, kafka, 60)
 	} else {
 		kafka.CreateTopic(t, "sjc1.bills", 2, nil)
 		kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "sjc1.bills", Records: 60})
@@ -80,7 +80,7 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 	s.do(t, blocks[1][:1])
 	require.EqualValues(t, 60, records(t, kafka, "sjc1.bills"), "nothing is copied before the import")
 	s.do(t, blocks[1][1:])
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.bills", 100, patience)
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.bills", 100, waitTimeout)
 	require.EqualValues(t, 100, records(t, kafka, "sjc1.bills"))
 	d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{
 		Source: kafka.Bootstrap(), Target: kafka.Bootstrap(), Topic: "bills", ToTopic: "sjc1.bills", IgnoreTimestamps: !testkit.Long(),

@@ -11,8 +11,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestADisasterIsPractised walks the drill of docs/operations.md: between a real cluster and one that answers from memory, both ways, under load that
-// goes from the one to the other and home again. The mirror that is killed goes on where it was.
+// TestDisasterRecoveryDrill follows the drill in docs/operations.md. It mirrors in both directions between a real
+// cluster and an in-memory cluster, while the producers fail over and fail back. The killed mirror must resume from its
+// checkpoints.
 func TestADisasterIsPractised(t *testing.T) {
 	home := kafkatest.Shared(t, kafkatest.Kafka3)
 	away, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID("away"), kfake.SeedTopics(2, "invoices"))
@@ -41,7 +42,7 @@ func TestADisasterIsPractised(t *testing.T) {
 	s.do(t, steps[0])
 	require.FileExists(t, filepath.Join(s.dir, "before.json"))
 
-	write(home.Bootstrap(), 200) // some of it is on its way
+	write(home.Bootstrap(), 200) // some of these records are in flight at the kill
 	require.NoError(t, there.Kill())
 	write(away.ListenAddrs(), 150)
 	s.do(t, steps[1])
@@ -49,6 +50,6 @@ func TestADisasterIsPractised(t *testing.T) {
 	write(home.Bootstrap(), 50)
 	require.NoError(t, there.Start())
 	s.do(t, steps[2])
-	kafkatest.AwaitRecords(t, away.ListenAddrs(), "sjc1.invoices", written[home.Bootstrap()[0]], patience)
-	kafkatest.AwaitRecords(t, home.Bootstrap(), "dca1.invoices", written[away.ListenAddrs()[0]], patience)
+	kafkatest.AwaitRecords(t, away.ListenAddrs(), "sjc1.invoices", written[home.Bootstrap()[0]], waitTimeout)
+	kafkatest.AwaitRecords(t, home.Bootstrap(), "dca1.invoices", written[away.ListenAddrs()[0]], waitTimeout)
 }

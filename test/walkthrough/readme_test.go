@@ -22,11 +22,11 @@ func (*site) onlyBlock(t *testing.T, name, tag string) block {
 	return blocks[0]
 }
 
-// TestANewcomerTypesTheReadme types what the README tells who has two clusters, and what docs/troubleshooting.md and docs/events.md tell who looks at
-// the mirror afterwards, between clusters that answer from memory. Its lines for a cluster of workers are those of docs/cluster.md.
+// TestReadmeCommands runs the README's quick start against in-memory clusters, followed by the diagnostic commands in
+// docs/troubleshooting.md and docs/events.md. The README's cluster commands must also appear in docs/cluster.md.
 func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the environment
 	source, target, listen := inMemory(t, "a", "orders", "payments.eu"), inMemory(t, "b"), freeAddress(t)
-	t.Setenv("CAUSEWAY_API", "http://"+listen) // where the README has port 8080
+	t.Setenv("CAUSEWAY_API", "http://"+listen) // replaces the README's port 8080
 	s := newSite(t, "../README.md", "kafka-a:9092", source, "kafka-a:9093", source, "kafka-b:9092", target, "kafka-b:9093", target)
 	quick := s.tagged(t, "quick-start", 4)
 	require.Equal(t, []string{"make", "demo"}, quick[0][0].words)
@@ -40,25 +40,25 @@ func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the
 	mirror := quick[1][1]
 	mirror.words = append(slices.Clone(mirror.words), "--listen", listen)
 	s.start(t, "mirror", mirror)
-	s.do(t, quick[2][1:]) // it waits until all is there, and compares
-	s.shows(t, quick[2][0], "8 mirroring")
+	s.do(t, quick[2][1:]) // waits for the mirror to catch up, then verifies the target
+	s.requireOutput(t, quick[2][0], "8 mirroring")
 	for _, name := range []string{"client-a.properties", "client-b.properties"} {
 		require.NoError(t, os.WriteFile(filepath.Join(s.dir, name), []byte("security.protocol=PLAINTEXT\n"), 0o600))
 	}
 	secure := quick[3][0]
 	secure.words = slices.Clone(secure.words)
-	secure.words[1], secure.body = "check", "" // takes the flags of standalone
-	s.ends(t, secure)
+	secure.words[1], secure.body = "check", "" // check accepts the flags of standalone
+	s.runToCompletion(t, secure)
 
 	file := fmt.Sprintf("route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders, payments.eu]}}\n", source, target)
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "causeway.yaml"), []byte(file), 0o600))
 	s.do(t, s.onlyBlock(t, "troubleshooting.md", "intro"))
 	s.do(t, s.onlyBlock(t, "troubleshooting.md", "verify"))
-	s.ends(t, s.onlyBlock(t, "events.md", "intro")[0]) // the other one follows, and shows nothing where nothing halts
+	s.runToCompletion(t, s.onlyBlock(t, "events.md", "intro")[0]) // the second command follows events, and prints nothing unless a partition halts
 }
 
-// shows runs a program that shows what it sees until it is stopped, and waits until it shows a text.
-func (s *site) shows(t *testing.T, c command, text string) {
+// requireOutput starts a command that runs until it is stopped, waits until it prints text, and stops it.
+func (s *site) requireOutput(t *testing.T, c command, text string) {
 	t.Helper()
 	run := s.start(t, strings.Join(c.words[1:], ""), c)
 	awaitLog(t, run, text)
@@ -67,9 +67,9 @@ func (s *site) shows(t *testing.T, c command, text string) {
 
 func awaitLog(t *testing.T, run *kafkatest.Program, text string) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for !strings.Contains(run.Log(), text) {
 		require.True(t, time.Now().Before(deadline), "%s printed %s", run.Name, run.Log())
-		<-time.After(often)
+		<-time.After(pollInterval)
 	}
 }

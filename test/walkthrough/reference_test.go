@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// inMemory starts a cluster of one broker that has these topics, with four partitions and 200 records each, and returns its address.
+// inMemory starts an in-memory broker and returns its address. Each of the topics has four partitions and 200 records.
 func inMemory(t *testing.T, name string, topics ...string) string {
 	t.Helper()
 	options := []kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(name)}
@@ -43,7 +43,7 @@ func freeAddress(t *testing.T) string {
 	return kafkad.Loopback(ports[0])
 }
 
-// TestTheReferenceIsTyped types the examples of docs/cli.md and docs/api.md that are about a mirror in one process.
+// TestReferenceExamples runs the standalone mode examples in docs/cli.md and docs/api.md.
 func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the environment
 	source, target, listen := inMemory(t, "a", "orders"), inMemory(t, "b"), freeAddress(t)
 	t.Setenv("CAUSEWAY_API", "http://"+listen)
@@ -55,7 +55,7 @@ func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the env
 	s.do(t, s.tagged(t, "check", 1)[0])
 
 	wait, mirrors := s.tagged(t, "wait", 1)[0], s.tagged(t, "standalone", 1)[0]
-	for i, c := range mirrors[:2] { // each to a target of its own, which the last one must find empty
+	for i, c := range mirrors[:2] { // each uses its own target, because the last example needs an empty target
 		c.words = append(c.words, "--listen", listen)
 		run := s.start(t, "mirror-"+strconv.Itoa(i), c, "kafka-b:9092", inMemory(t, "b"))
 		s.do(t, wait)
@@ -64,17 +64,17 @@ func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the env
 	mirror := s.start(t, "mirror", mirrors[2])
 	s.do(t, wait)
 	reads := s.tagged(t, "reads", 1)[0]
-	s.shows(t, reads[0], "4 mirroring")
+	s.requireOutput(t, reads[0], "4 mirroring")
 	s.do(t, reads[1:len(reads)-1])
 	verify := s.tagged(t, "verify", 1)[0]
-	s.ends(t, verify[0])
+	s.runToCompletion(t, verify[0])
 
 	api := readDocument(t, "api.md").blocks
 	s.do(t, api["history"][0])
-	s.do(t, api["lists"][0][:2]) // the third is a stream, as events --follow reads it
+	s.do(t, api["lists"][0][:2]) // the third call is a stream, which events --follow covers
 	s.do(t, api["intro"][0])
 	s.do(t, api["intro"][1])
-	s.shows(t, reads[len(reads)-1], "orders")
+	s.requireOutput(t, reads[len(reads)-1], "orders")
 	require.NoError(t, mirror.Stop())
 
 	authority := testkit.NewAuthority(t)
@@ -85,11 +85,11 @@ func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the env
 	s.write(t, ".")
 	s.start(t, "guarded", mirrors[2])
 	pause := s.tagged(t, "token", 1)[0][0]
-	s.ends(t, command{words: append(slices.Clone(wait[0].words), pause.words[4:8]...)}) // with its --api and --api-ca
-	s.ends(t, pause)
+	s.runToCompletion(t, command{words: append(slices.Clone(wait[0].words), pause.words[4:8]...)}) // with its --api and --api-ca
+	s.runToCompletion(t, pause)
 }
 
-// TestTheGatewaysAreStarted starts the gateways of docs/gateway.md, and asks the broker behind each through it.
+// TestGatewayExamples starts the gateways in docs/gateway.md and sends a request to the broker through each.
 func TestTheGatewaysAreStarted(t *testing.T) {
 	broker, plain, secure := inMemory(t, "behind", "orders"), freeAddress(t), freeAddress(t)
 	_, port, err := net.SplitHostPort(freeAddress(t))
@@ -98,7 +98,7 @@ func TestTheGatewaysAreStarted(t *testing.T) {
 	cert, key := authority.Files(t, "gateway")
 	s := newSite(t, "gateway.md", "kafka-1:9092", broker, "kafka-2:9092", broker, ":9092", plain, ":9093", secure,
 		"gate.example.com", "127.0.0.1", "9100-9119", fmt.Sprintf("%s-%[1]s", port), "gate.pem", cert, "gate.key", key)
-	byName := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) { // the names are in no DNS, nor in the certificate
+	byName := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) { // the host names are not in DNS or in the certificate
 		name, _, _ := net.SplitHostPort(address)
 		return (&tls.Dialer{Config: &tls.Config{ServerName: name, InsecureSkipVerify: true}}).DialContext(ctx, network, secure)
 	})
@@ -113,7 +113,7 @@ func TestTheGatewaysAreStarted(t *testing.T) {
 		require.Eventually(t, func() bool {
 			ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), "orders")
 			return err == nil && ends.Error() == nil && len(ends["orders"]) == 4
-		}, patience, often, tag)
+		}, waitTimeout, pollInterval, tag)
 	}
 	require.Empty(t, s.blocks, "commands that no test runs")
 }

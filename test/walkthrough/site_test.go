@@ -19,25 +19,25 @@ import (
 )
 
 const (
-	// patience is how long a state that is read may take to come about: processes start, sessions end, and all on few cores.
-	patience = 60 * time.Second
-	often    = 50 * time.Millisecond
+	// waitTimeout limits each wait. It allows for process startup and session expiry on a machine with few cores.
+	waitTimeout  = 60 * time.Second
+	pollInterval = 50 * time.Millisecond
 )
 
-// site is the machines of which a document tells.
+// site simulates the hosts that a document describes.
 type site struct {
 	document
 
-	dir      string            // of the binaries and of the programs' folders
-	hosts    []string          // pairs for strings.NewReplacer: what the document says, what is here
-	programs map[string]string // path by name, of those that were built
-	environ  []string          // added to the environment of commands that end by themselves
+	dir      string            // parent of the programs' working directories
+	hosts    []string          // pairs for strings.NewReplacer: text in the document, local replacement
+	programs map[string]string // paths of the built programs, by name
+	environ  []string          // extra environment variables for runToCompletion
 }
 
 func newSite(t *testing.T, name string, hosts ...string) *site {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("programs are built and run")
+		t.Skip("builds and runs the programs; skipped with -short")
 	}
 	return &site{document: readDocument(t, name), dir: t.ArtifactDir(), hosts: hosts, programs: map[string]string{}}
 }
@@ -63,23 +63,24 @@ func (s *site) tagged(t *testing.T, tag string, blocks int) []block {
 	return found
 }
 
-// write writes the document's files into a program's folder. more are further replacements, which come first.
+// write writes the document's files to a program's directory. more holds extra replacement pairs, which take
+// precedence.
 func (s *site) write(t *testing.T, program string, more ...string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(s.dir, program)
 	require.NoError(t, os.MkdirAll(dir, 0o750))
 	for name, text := range s.files {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(s.here(text, more...)), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(s.localize(text, more...)), 0o600))
 	}
 	return dir
 }
 
-// here replaces what is different on this machine.
-func (s *site) here(text string, more ...string) string {
+// localize replaces the document's host names, ports and paths with local ones.
+func (s *site) localize(text string, more ...string) string {
 	return strings.NewReplacer(append(more, s.hosts...)...).Replace(text)
 }
 
-// binary builds a program at its first call.
+// binary returns the path of a program, and builds the program on first use.
 func (s *site) binary(t *testing.T, name string) string {
 	t.Helper()
 	if at := s.programs[name]; at != "" {
@@ -91,10 +92,10 @@ func (s *site) binary(t *testing.T, name string) string {
 	return at
 }
 
-// start runs a command line that starts a program which stays. It is stopped with the test, and must end as one that was told to.
+// start starts a long-running program. The program is stopped when the test ends and must exit with code 0.
 func (s *site) start(t *testing.T, name string, c command, more ...string) *kafkatest.Program {
 	t.Helper()
-	args := strings.Split(s.here(strings.Join(c.words[1:], "\x00"), more...), "\x00")
+	args := strings.Split(s.localize(strings.Join(c.words[1:], "\x00"), more...), "\x00")
 	run := kafkatest.NewProgram(name, s.write(t, name, more...), append([]string{s.binary(t, c.words[0])}, args...)...)
 	require.NoError(t, run.Start())
 	t.Cleanup(func() {
@@ -108,36 +109,36 @@ func (s *site) start(t *testing.T, name string, c command, more ...string) *kafk
 	return run
 }
 
-// do runs the commands of a block that end by themselves: calls, which must get the answer that the document tells, and causeway's own.
+// do runs the curl calls and the short-lived commands of a block, and checks their documented output.
 func (s *site) do(t *testing.T, b block) {
 	t.Helper()
 	for _, c := range b {
 		if c.words[0] != "curl" {
-			s.ends(t, c)
+			s.runToCompletion(t, c)
 			continue
 		}
 		s.call(t, c)
 	}
 }
 
-// ends runs a program that ends by itself, and prints what the document tells.
-func (s *site) ends(t *testing.T, c command) {
+// runToCompletion runs a command, which must succeed and print the documented output.
+func (s *site) runToCompletion(t *testing.T, c command) {
 	t.Helper()
-	args := strings.Split(s.here(strings.Join(c.words[1:], "\x00")), "\x00")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	args := strings.Split(s.localize(strings.Join(c.words[1:], "\x00")), "\x00")
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	run := exec.CommandContext(ctx, s.binary(t, c.words[0]), args...)
-	run.Dir = s.dir // files that a command writes are those that the next one reads
+	run.Dir = s.dir // shared, so that a command can read files that an earlier command wrote
 	run.Env = append(os.Environ(), s.environ...)
 	out, err := run.CombinedOutput()
 	require.NoError(t, err, "%v: %s", c.words, out)
 	require.True(t, strings.HasPrefix(string(out), c.body), "%v printed %s", c.words, out)
 }
 
-// call makes a call as curl does.
+// call sends the request of a curl command. It retries a GET until the response matches the document.
 func (s *site) call(t *testing.T, c command) {
 	t.Helper()
-	require.NotZero(t, c.status, "the document does not tell what %v is answered", c.words)
+	require.NotZero(t, c.status, "the document gives no expected response for %v", c.words)
 	method, address, body := "", "", ""
 	var authorization []string
 	for i := 1; i < len(c.words); i++ {
@@ -153,29 +154,29 @@ func (s *site) call(t *testing.T, c command) {
 			i++
 			body = c.words[i]
 		default:
-			require.Empty(t, address, "what is %s?", c.words[i])
+			require.Empty(t, address, "unexpected curl argument %s", c.words[i])
 			address = c.words[i]
 		}
 	}
 	if method == "" {
 		method = http.MethodGet
-		require.Empty(t, body, "a body is for a write: %v", c.words)
+		require.Empty(t, body, "a request with a body needs -X: %v", c.words)
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for {
-		status, got := fetch(t, method, s.here(address), body, authorization...)
+		status, got := fetch(t, method, s.localize(address), body, authorization...)
 		if status == c.status && strings.HasPrefix(got, c.body) {
 			return
 		}
 		if method != http.MethodGet || time.Now().After(deadline) {
 			require.Equal(t, [2]any{c.status, c.body}, [2]any{status, got}, "%v", c.words)
-			require.FailNow(t, "the answer does not begin so", "%v: %s", c.words, got)
+			require.FailNow(t, "the response does not start as documented", "%v: %s", c.words, got)
 		}
-		<-time.After(often)
+		<-time.After(pollInterval)
 	}
 }
 
-// fetch makes one call; a server that is not there yet is status 0.
+// fetch sends one request. If there is no response, it returns status 0 and the error text.
 func fetch(t *testing.T, method, address, body string, authorization ...string) (status int, text string) {
 	t.Helper()
 	if !strings.Contains(address, "://") {
@@ -186,9 +187,9 @@ func fetch(t *testing.T, method, address, body string, authorization ...string) 
 	req.Header.Set("Accept", "*/*")
 	req.Header["Authorization"] = authorization
 	if body != "" {
-		req.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl says of what -d gives
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded") // curl's default for -d
 	}
-	client := &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := &http.Client{Timeout: waitTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	if err != nil {
 		return 0, err.Error()
@@ -201,7 +202,7 @@ func fetch(t *testing.T, method, address, body string, authorization ...string) 
 	return resp.StatusCode, string(read)
 }
 
-// records counts a topic's.
+// records returns the number of records in a topic.
 func records(t *testing.T, kafka *kafkatest.Cluster, topic string) int64 {
 	t.Helper()
 	ends, err := kadm.NewClient(kafka.Client(t)).ListEndOffsets(t.Context(), topic)

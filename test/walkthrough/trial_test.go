@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// paste gives a shell the blocks of a document that have a tag, stops at the first command that fails, and returns what was printed. They must leave
-// nothing running.
+// paste runs a document's tagged code blocks in bash and returns the output. It fails if a command fails or if a
+// background job is still running at the end.
 func (s *site) paste(t *testing.T, name, tag, source, target string) string {
 	t.Helper()
 	var blocks strings.Builder
@@ -24,7 +24,7 @@ func (s *site) paste(t *testing.T, name, tag, source, target string) string {
 		blocks.WriteString(block[1])
 	}
 	require.NotZero(t, blocks.Len(), "%s: %s", name, tag)
-	script := regexp.MustCompile(`bin/causeway[a-z-]*`).ReplaceAllStringFunc(s.here(blocks.String()), func(program string) string {
+	script := regexp.MustCompile(`bin/causeway[a-z-]*`).ReplaceAllStringFunc(s.localize(blocks.String()), func(program string) string {
 		return s.binary(t, program[len("bin/"):])
 	})
 	shell := exec.CommandContext(t.Context(), "bash", "-ec", "trap 'jobs -rp | xargs -r kill -9; wait' EXIT\n"+script+`test -z "$(jobs -rp)"`)
@@ -35,7 +35,8 @@ func (s *site) paste(t *testing.T, name, tag, source, target string) string {
 	return string(out)
 }
 
-// TestTheTrialIsPasted does what the README tells people without clusters to, beside the demo.
+// TestTrialScript starts the demo and runs the trial script in docs/cli.md, which is for readers who have no Kafka
+// clusters.
 func TestTheTrialIsPasted(t *testing.T) {
 	s := newSite(t, "cli.md", "127.0.0.1:8080", freeAddress(t), "127.0.0.1:8081", freeAddress(t))
 	demos := s.tagged(t, "demo", 1)[0]
@@ -45,22 +46,23 @@ func TestTheTrialIsPasted(t *testing.T) {
 	require.NotNil(t, clusters, demo.Log())
 	s.paste(t, "cli.md", "trial", clusters[1], clusters[2]) // fails unless its `verify` exits with 0
 	require.NoError(t, demo.Stop())
-	if testkit.Long() { // cmd/causeway has shorter ones
+	if testkit.Long() { // cmd/causeway has shorter demo tests
 		kafkatest.Require(t)
 		for _, c := range demos[1:] {
-			s.ends(t, command{words: append(c.words, "--listen", freeAddress(t))})
+			s.runToCompletion(t, command{words: append(c.words, "--listen", freeAddress(t))})
 		}
 	}
 }
 
-// TestTheTrialOfAClusterIsPasted does the same with a ZooKeeper, a controller and two workers, of which one is killed.
+// TestClusterTrialScript runs the trial script in docs/cluster.md, which starts ZooKeeper, a controller and two
+// workers, and kills one worker.
 func TestTheTrialOfAClusterIsPasted(t *testing.T) {
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	libs, err := kafkatest.Libs(kafkatest.Kafka3)
 	require.NoError(t, err)
 	ports, err := kafkad.FreePorts(4)
 	require.NoError(t, err)
-	hosts := []string{"$HOME/.cache/causeway/kafka-libs-" + kafkatest.Kafka3, libs, "orders", "tried"} // other tests have orders on that broker
+	hosts := []string{"$HOME/.cache/causeway/kafka-libs-" + kafkatest.Kafka3, libs, "orders", "tried"} // other tests use the topic orders on this broker
 	for i, port := range []string{"2181", "8090", "8091", "8092"} {
 		hosts = append(hosts, port, strconv.Itoa(ports[i]))
 	}
