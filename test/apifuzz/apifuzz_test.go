@@ -17,13 +17,13 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// token is the servers'.
+// token is the API token of the servers under test.
 const token = "s3cret"
 
-// patience is how long processes may take to be ready on a busy machine.
-const patience = 60 * time.Second
+// readyTimeout is how long a process may take to become ready on a busy machine.
+const readyTimeout = 60 * time.Second
 
-// lab is two clusters in memory, and a folder.
+// lab holds two in-memory clusters and a temporary directory.
 type lab struct {
 	fuzzer, dir    string
 	source, target *kfake.Cluster
@@ -33,7 +33,7 @@ func newLab(t *testing.T) *lab {
 	t.Helper()
 	l := &lab{fuzzer: os.Getenv("CAUSEWAY_SCHEMATHESIS"), dir: t.TempDir()}
 	if l.fuzzer == "" {
-		t.Skip("CAUSEWAY_SCHEMATHESIS names no program: make api-fuzz installs it")
+		t.Skip("CAUSEWAY_SCHEMATHESIS is not set; run make api-fuzz")
 	}
 	for _, place := range []**kfake.Cluster{&l.source, &l.target} {
 		c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "orders", "clicks"))
@@ -52,7 +52,8 @@ func (l *lab) write(t *testing.T, name, text string) string {
 	return path
 }
 
-// start builds a program and runs it with the native file until the test ends; more are lines of that file. It returns where it answers.
+// start builds a program, runs it until the test ends, and returns the base URL of its API. more is appended to its
+// configuration file.
 func (l *lab) start(t *testing.T, program, more string, args ...string) string {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
@@ -74,19 +75,19 @@ func (l *lab) start(t *testing.T, program, more string, args ...string) string {
 	return "http://" + kafkad.Loopback(ports[0])
 }
 
-// awaitReady waits until a process does its work.
+// awaitReady waits until /readyz returns 200.
 func awaitReady(t *testing.T, address string) {
 	t.Helper()
 	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	require.Eventually(t, func() bool {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address+"/readyz", http.NoBody)
 		require.NoError(t, err)
-		answer, err := client.Do(req)
-		return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
-	}, patience, 50*time.Millisecond, "%s is not ready", address)
+		resp, err := client.Do(req)
+		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+	}, readyTimeout, 50*time.Millisecond, "%s is not ready", address)
 }
 
-// fuzz throws requests at the operations that a filter leaves, with the token and without.
+// fuzz runs schemathesis on the operations that the filter selects, with and without the token.
 func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 	t.Helper()
 	awaitReady(t, address)
@@ -100,7 +101,7 @@ func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 		"--generation-database", "none",
 	}
 	args = append(args, filter...)
-	for name, header := range map[string][]string{"with the token": {"--header", "Authorization: Bearer " + token}, "without": nil} {
+	for name, header := range map[string][]string{"with the token": {"--header", "Authorization: Bearer " + token}, "without the token": nil} {
 		t.Run(name, func(t *testing.T) {
 			out, err := exec.CommandContext(t.Context(), l.fuzzer, append(args, header...)...).CombinedOutput()
 			require.NoError(t, err, string(out))
@@ -108,22 +109,20 @@ func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 	}
 }
 
-// otherMethods is the check that only a controller, which has all methods of a path, can pass.
+// otherMethods is a check that only a controller can pass, because only a controller serves every method of a path.
 const otherMethods = "allow_header_conformance"
 
-// TestAMirrorAnswersAsDescribed is of one process.
 func TestAMirrorAnswersAsDescribed(t *testing.T) {
 	l := newLab(t)
 	address := l.start(t, "causeway", fmt.Sprintf("offsets: {store: file, dir: %q}\n", filepath.Join(l.dir, "state")), "standalone")
 	l.fuzz(t, address, "--include-by", "/x-roles/0 == standalone", "--exclude-checks", otherMethods)
 }
 
-// TestAClusterAnswersAsDescribed is of a controller that leads and its worker.
 func TestAClusterAnswersAsDescribed(t *testing.T) {
 	l := newLab(t)
 	coordination := fmt.Sprintf("coordination: {zookeeper: %q, cluster: fuzzed}\nworker: {id: mirror-1}\n", kafkatest.SharedZooKeeper(t).Addr())
 	worker := l.start(t, "worker", coordination)
 	controller := l.start(t, "controller", coordination)
 	l.fuzz(t, worker, "--include-by", "/x-roles/1 == worker", "--exclude-path", "/", "--exclude-checks", otherMethods)
-	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id", "translateOffsets") // uReplicator's REST has the root, and workers translate
+	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id", "translateOffsets") // uReplicator's REST API serves the root path, and workers serve translations
 }

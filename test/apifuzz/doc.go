@@ -1,4 +1,7 @@
-// Package apifuzz holds the test that has schemathesis (PyPI) make requests of the API's description and send them to live processes: what is valid is
-// answered as described, what is not is refused, nothing is a 5xx, and no write is done without the token. There is nothing in it but a test, which
-// needs the program that CAUSEWAY_SCHEMATHESIS names: `make api-fuzz` installs it.
+// Package apifuzz uses schemathesis (from PyPI) to generate requests from the OpenAPI description and send them to
+// running processes. Valid requests must get the documented responses, invalid requests must be rejected, no response
+// may be a 5xx, and no write may succeed without the token.
+//
+// The package contains only tests. CAUSEWAY_SCHEMATHESIS must be the path of the schemathesis program, which `make
+// api-fuzz` installs.
 package apifuzz
