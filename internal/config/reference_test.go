@@ -25,7 +25,7 @@ var update = flag.Bool("update", false, "write docs/configuration.md anew")
 const referenceHead = "# Configuration\n\n" +
 	"<!-- Written from the structs and their comments by `go test ./internal/config -run Reference -update`: change those. -->\n\n" +
 	"Every key of the file that `causeway standalone`, workers and controllers take with `--config` ([an example](cli.md#config); the gateway has\n" +
-	"[its own](gateway.md#a-file)). An unknown key is an error; `${NAME}` is taken from the environment. A size is bytes, or such as `256MiB`; a duration is such\n" +
+	"[its own](gateway.md#configuration-file)). An unknown key is an error; `${NAME}` is taken from the environment. A size is bytes, or such as `256MiB`; a duration is such\n" +
 	"as `30s`; a secret is text that is shown masked. Where no default stands, it is empty.\n" +
 	"SIGHUP [reloads](operations.md#reloading-the-configuration) some keys.\n"
 

@@ -31,7 +31,7 @@ func metrics(t *testing.T) map[string]metric {
 		if !ok || !strings.HasPrefix(row, "| `causeway_") {
 			continue
 		}
-		later := regexp.MustCompile(`(?i)there from the first one on|only where`).MatchString(meaning)
+		later := regexp.MustCompile(`(?i)absent (until|unless)`).MatchString(meaning)
 		for _, m := range regexp.MustCompile("`?(causeway_[a-z_]+)(?:{([a-z_,]+)})?`").FindAllStringSubmatch("causeway_"+cell, -1) {
 			require.NotContains(t, all, m[1], "listed twice")
 			one := metric{later: later, meaning: meaning}

@@ -91,7 +91,7 @@ func TestEveryAlertIsTestedAndHasItsPage(t *testing.T) {
 		require.True(t, fires, "%s fires in no test", r.Alert)
 		require.Equal(t, runbookURL+strings.ToLower(r.Alert), r.Annotations["runbook_url"])
 		require.Contains(t, pages, r.Alert, "missing from the runbook")
-		for _, part := range []string{"**Means** ", "\n```sh\n", "\n**Do** ", "\n**Over** "} {
+		for _, part := range []string{"**Meaning:** ", "\n```sh\n", "\n**Mitigation:** ", "\n**Resolved when:** "} {
 			require.Contains(t, pages[r.Alert], part, r.Alert)
 		}
 		delete(pages, r.Alert)
