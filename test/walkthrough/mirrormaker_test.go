@@ -47,7 +47,7 @@ func runMirrorMaker(t *testing.T, kafka *kafkatest.Cluster, records int64) {
 			}
 		}
 	}
-	shown := regexp.MustCompile(`(?m)^(\["MirrorSourceConnector",.*\])\t(.*)$`).FindAllStringSubmatch(text, -1)
+	shown := regexp.MustCompile(`(?m)^ *(\["MirrorSourceConnector",.*\])\t(.*)$`).FindAllStringSubmatch(text, -1)
 	require.Len(t, stored, len(shown))
 	for _, line := range shown {
 		require.Equal(t, line[2], stored[line[1]], "stored offset of %s", line[1])
