@@ -1,4 +1,4 @@
-# Everything a developer or CI does here. `make` alone lists the targets.
+# Development and CI tasks. Run `make` without arguments to list the targets.
 GO       ?= go
 FUZZTIME ?= 30s
 CHAOS_FOR ?= 10m
@@ -12,7 +12,7 @@ LINT     := bin/golangci-lint
 FUZZER   := bin/schemathesis-4.32.5/bin/st
 
 UNIT      = $$($(GO) list ./... | grep -v /test/)
-# Of the packages below test/ these alone do something without brokers that could race, and these have benchmarks: what is not linked costs nothing.
+# Under test/, race-check only packages with concurrent tests that need no broker. Benchmark only packages that have benchmarks. Both save link time.
 RACED     = $(if $(filter ./...,$(PKG)),$(UNIT) ./test/kafkatest ./test/bench,$(PKG))
 BENCHED   = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
 
@@ -30,21 +30,21 @@ build: ## build the programs into bin/
 		CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/$$name ./$$dir || exit 1; \
 	done
 
-# The page's sources are TypeScript. What they give is checked in, so that only who changes them needs Node.
-ui: $(UI)/node_modules ## build the page into internal/api/web (needs node and npm)
+# The web UI is written in TypeScript. The build output is checked in, so Node is needed only to change the UI.
+ui: $(UI)/node_modules ## build the web UI into internal/api/web (needs node and npm)
 	cd $(UI) && npm run --silent build
 
-ui-check: $(UI)/node_modules ## check that the page in internal/api/web is what its sources give
+ui-check: $(UI)/node_modules ## check that internal/api/web is up to date with the web UI sources
 	cd $(UI) && npm run --silent check
 
 $(UI)/node_modules: $(UI)/package-lock.json
 	cd $(UI) && npm ci --no-audit --no-fund
 	@touch $(UI)/node_modules
 
-demo: build ## mirror between two embedded clusters, with a page at the address that it prints (Ctrl-C ends it)
+demo: build ## mirror between two embedded clusters and print the web UI address (Ctrl-C to stop)
 	bin/causeway demo
 
-# Every test belongs to exactly one of test and test-integration; test/cmd/suite says how.
+# Every test belongs to exactly one of test and test-integration; see test/cmd/suite.
 test: kafka-if-possible ## run the tests without a JVM and the core guarantees on real brokers (needs java, mvn for the first time)
 	$(GO) run ./test/cmd/suite default $(PKG)
 
@@ -58,15 +58,15 @@ test-long: kafka-if-possible ## run the tests of all tiers at full length
 	CAUSEWAY_LONG=1 $(GO) test -shuffle=on -count=1 -timeout 2h -p 1 $(PKG)
 	$(if $(filter ./...,$(PKG)),CAUSEWAY_LONG=1 $(MAKE) api-fuzz)
 
-# Another run with the same seed has the same schedule; what meets what is up to the machine.
-chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), of the seed CHAOS_SEED if it is set; logs stay in bin/chaos
+# The same seed gives the same fault schedule, but the exact timing depends on the machine.
+chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), with optional CHAOS_SEED; logs go to bin/chaos
 	@mkdir -p bin/chaos
 	CHAOS_FOR=$(CHAOS_FOR) $(GO) test -run '^TestChaos$$' -v -count=1 -timeout 24h -artifacts -outputdir $(CURDIR)/bin/chaos ./test/chaos
 
-kafka: ## fetch the Kafka and Helix jars that tests run, from Maven Central (CAUSEWAY_KAFKA_HOME, default in the user's cache)
+kafka: ## download the Kafka and Helix jars for tests from Maven Central into CAUSEWAY_KAFKA_HOME (default: user cache)
 	$(GO) run ./test/cmd/kafkalibs
 
-# Says loudly, once, what will be missing.
+# Downloads the jars, or prints one warning if Java or Maven is missing.
 kafka-if-possible:
 	@if command -v java >/dev/null && command -v mvn >/dev/null; then \
 		$(GO) run ./test/cmd/kafkalibs >/dev/null || [ "$$CAUSEWAY_REQUIRE_KAFKA" != 1 ]; \
@@ -76,7 +76,7 @@ kafka-if-possible:
 		echo "!!! java or mvn is missing: TESTS ON REAL KAFKA BROKERS MAY BE SKIPPED !!!" >&2; \
 	fi
 
-# The linter's cache belongs to this checkout: what another one left in a common cache names files by paths that the exclusions don't know.
+# Use one linter cache per checkout. A shared cache returns paths from other checkouts, which the exclusions do not match.
 lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 lint: $(LINT) ## check format, style and layers
 	$(GO) run ./test/cmd/layers
@@ -85,7 +85,7 @@ lint: $(LINT) ## check format, style and layers
 fmt: $(LINT) ## format all Go files
 	$(LINT) fmt
 
-# Built once: a run through `go tool` would link it anew each time.
+# Build the linter once, because `go tool` would relink it on every run.
 $(LINT): test/tools/go.mod test/tools/go.sum
 	cd test/tools && $(GO) build -trimpath -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
@@ -99,8 +99,8 @@ fuzz: ## run every fuzz test for FUZZTIME (30s)
 		done; \
 	done
 
-# Python's package manager fetches it, so it is no part of test.
-api-fuzz: api-fuzzer kafka-if-possible ## send requests made of the API's description to live processes (needs python3; CAUSEWAY_LONG=1: 100 an operation)
+# Not part of `make test`, because the fuzzer is installed with pip.
+api-fuzz: api-fuzzer kafka-if-possible ## fuzz the REST API of running processes from its OpenAPI spec (needs python3; CAUSEWAY_LONG=1: 100 requests per operation)
 	CAUSEWAY_SCHEMATHESIS=$(CURDIR)/$(FUZZER) $(GO) test -count=1 -timeout 30m ./test/apifuzz
 
 api-fuzzer: $(FUZZER)
@@ -109,24 +109,24 @@ $(FUZZER):
 	python3 -m venv $(dir $(FUZZER))..
 	$(dir $(FUZZER))pip install -q --disable-pip-version-check schemathesis==4.32.5
 
-bench: ## run every benchmark once, to see that it runs
+bench: ## run every benchmark once as a smoke test
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 10m $(BENCHED)
 
-bench-kafka: kafka ## measure side by side on real brokers
+bench-kafka: kafka ## run the comparison benchmarks on real brokers
 	$(GO) run ./test/bench
 	$(GO) test ./test/bench -run Chart -update
 
-dashboard: ## write the dashboard for Grafana anew from its source
+dashboard: ## regenerate the Grafana dashboard
 	$(GO) run ./deploy/grafana > deploy/grafana/causeway.json.new
 	mv deploy/grafana/causeway.json.new deploy/grafana/causeway.json
 
-# Helm's packages take minutes to compile the first time: they are in a module of their own, and this is no part of test.
-chart-lint: ## lint the Helm chart, render it, and hold the result against its goldens and the types of Kubernetes
+# Helm's packages take minutes to compile the first time, so they are in a separate module and not part of `make test`.
+chart-lint: ## lint and render the Helm chart, and check it against golden files and the Kubernetes API types
 	cd test/chart && $(GO) test -shuffle=on ./...
 
 image: ## build the container image causeway:VERSION (needs docker)
 	docker build --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -t causeway:$(VERSION) .
 
-clean: ## remove what make made, but not the Kafka jars
+clean: ## remove build output (keeps the Kafka jars)
 	rm -rf bin
 	$(GO) clean -testcache

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// Browser skips where there is no browser, or fails if there must be one. It gives the browser's path. For packages right below test/.
+// Browser returns the path of Chromium. If the browser tools are missing, it skips the test, or fails it when
+// CAUSEWAY_REQUIRE_BROWSER=1. Call it only from packages directly under test/.
 func Browser(t testing.TB) string {
 	t.Helper()
 	if testing.Short() {
@@ -24,9 +25,9 @@ func Browser(t testing.TB) string {
 		return path
 	}
 	if os.Getenv("CAUSEWAY_REQUIRE_BROWSER") == "1" {
-		t.Fatalf("a browser is required (CAUSEWAY_REQUIRE_BROWSER=1; Chromium, Node and, below ui, npm ci): %v", err)
+		t.Fatalf("a browser is required (CAUSEWAY_REQUIRE_BROWSER=1); install Chromium and Node, and run npm ci in internal/api/ui: %v", err)
 	}
-	fmt.Fprintf(os.Stderr, "!!! SKIPPING %s, WHICH NEEDS CHROMIUM, NODE AND npm ci BELOW ui: %v\n", t.Name(), err)
+	fmt.Fprintf(os.Stderr, "!!! SKIPPING %s, WHICH NEEDS CHROMIUM, NODE AND npm ci IN internal/api/ui: %v\n", t.Name(), err)
 	t.Skipf("no browser: %v", err)
 	return ""
 }

@@ -17,15 +17,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Authority signs a test's certificates. They are for 127.0.0.1 and localhost, of servers and of clients, and mostly valid for an hour.
+// Authority is a certificate authority for tests. It issues server and client certificates for 127.0.0.1 and localhost,
+// valid for one hour by default.
 type Authority struct {
-	File string // its own certificate, in PEM
+	File string // path of the CA certificate, in PEM format
 
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// NewAuthority makes one.
+// NewAuthority creates a self-signed certificate authority.
 func NewAuthority(t testing.TB) *Authority {
 	t.Helper()
 	a := &Authority{File: filepath.Join(t.TempDir(), "ca.pem")}
@@ -37,13 +38,14 @@ func NewAuthority(t testing.TB) *Authority {
 	return a
 }
 
-// Issue writes a new certificate and its key over two files, in PEM, and returns it.
+// Issue creates a certificate and returns it. It overwrites certFile and keyFile with the certificate and key in PEM
+// format.
 func (a *Authority) Issue(t testing.TB, name, certFile, keyFile string) *x509.Certificate {
 	t.Helper()
 	return a.IssueFor(t, time.Hour, name, certFile, keyFile)
 }
 
-// IssueFor is Issue of a certificate that ends sooner or later than the others.
+// IssueFor is like Issue, with a custom validity period.
 func (a *Authority) IssueFor(t testing.TB, life time.Duration, name, certFile, keyFile string) *x509.Certificate {
 	t.Helper()
 	cert, key := a.sign(t, &x509.Certificate{
@@ -57,7 +59,7 @@ func (a *Authority) IssueFor(t testing.TB, life time.Duration, name, certFile, k
 	return cert
 }
 
-// Files issues a certificate into a folder of its own.
+// Files issues a certificate and writes it to a new temporary directory.
 func (a *Authority) Files(t testing.TB, name string) (certFile, keyFile string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -66,14 +68,14 @@ func (a *Authority) Files(t testing.TB, name string) (certFile, keyFile string) 
 	return certFile, keyFile
 }
 
-// Pool trusts the authority.
+// Pool returns a certificate pool that trusts the authority.
 func (a *Authority) Pool() *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.cert)
 	return pool
 }
 
-// sign completes a template; the authority's own is signed by itself.
+// sign completes and signs a certificate template. The CA's own certificate is self-signed.
 func (a *Authority) sign(t testing.TB, template *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

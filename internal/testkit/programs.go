@@ -18,8 +18,8 @@ const ProgramsVariable = "CAUSEWAY_PROGRAMS"
 // topic is deleted and after 12 s that the target has lost records. That is a fifth of the usual times.
 const ShortTimers = "short-timers"
 
-// Build puts a program of the module at a path: causeway, or causeway-worker, which may be called worker. It links to
-// the program that test/cmd/suite built if there is one.
+// Build writes the named program to the given path. The name is causeway, causeway-worker (or worker), or ShortTimers.
+// If test/cmd/suite has already built the program, Build links to that file.
 func Build(ctx context.Context, name, at string) error {
 	name = strings.TrimPrefix(name, "causeway-")
 	if dir := os.Getenv(ProgramsVariable); dir != "" && os.Link(filepath.Join(dir, name), at) == nil {
@@ -36,22 +36,22 @@ func Build(ctx context.Context, name, at string) error {
 	return nil
 }
 
-// Built runs a package's tests with programs that are built before and removed after them; in short mode without.
+// Built builds programs before a package's tests run and removes them afterwards. In short mode it builds nothing.
 type Built struct {
 	M        Runner
 	Programs []string
-	Use      func(dir string) // takes the folder of the programs
+	Use      func(dir string) // receives the directory that contains the programs
 }
 
-// Run returns the tests' exit code, or 1 if the programs can't be built.
+// Run returns the tests' exit code, or 1 if the programs cannot be built.
 func (b Built) Run() int {
-	flag.Parse() //nolint:revive // testing.Short needs it, and Run of M does it too late
+	flag.Parse() //nolint:revive // testing.Short needs it before M.Run parses the flags
 	if testing.Short() {
 		return b.M.Run()
 	}
 	dir, err := os.MkdirTemp("", "causeway-programs-")
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "create folder of the programs:", err)
+		fmt.Fprintln(os.Stderr, "create directory of the programs:", err)
 		return 1
 	}
 	defer os.RemoveAll(dir) // best effort

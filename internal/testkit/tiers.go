@@ -36,6 +36,6 @@ func checkMark(t *testing.T, mark string) {
 	}
 }
 
-// Long says whether tests are to run at full length (CAUSEWAY_LONG=1, as make test-long sets it): longer chaos, more seeds, more
-// deaths. Without it, a test tries the same things fewer times; it never skips what it is named for.
+// Long reports whether tests should run at full length (CAUSEWAY_LONG=1, set by make test-long), with longer chaos
+// runs, more seeds and more crashes. Otherwise a test runs the same scenarios with fewer repetitions.
 func Long() bool { return os.Getenv("CAUSEWAY_LONG") == "1" }

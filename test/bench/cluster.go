@@ -10,38 +10,40 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// extent is how large the part is.
-type extent struct {
-	partitions int // under load
-	rate       int // records a second into all of them
-	// Incidents are repeated with the short session timeout; those that take about as long as it also happen once with the default.
+// testSize holds the size parameters of the cluster benchmark.
+type testSize struct {
+	partitions int // number of partitions under load
+	rate       int // records per second, over all partitions
+	// Session timeouts. Incidents are repeated with the short timeout. Those whose duration depends on the timeout also
+	// run once with the default.
 	short, usual time.Duration
 	rounds       int
-	calm         time.Duration // before each incident, beyond what it takes
-	rest         time.Duration // before all partitions are watched
-	topics       int           // of the large cluster
-	more         int           // topics that are added to it one by one
-	idle         time.Duration // how long idle partitions are watched
+	calm         time.Duration // extra baseline time before each incident
+	rest         time.Duration // wait before measuring idle partitions
+	topics       int           // number of topics in the scale test
+	more         int           // number of topics added one at a time
+	idle         time.Duration // how long idle partitions are measured
 }
 
-func (l *lab) extent() extent {
+func (l *testEnv) testSize() testSize {
 	if l.opts.quick {
-		return extent{
+		return testSize{
 			partitions: 6, rate: 200, short: 4 * time.Second, usual: 6 * time.Second, rounds: 1, calm: time.Second, rest: time.Second,
 			topics: 20, more: 1, idle: 3 * time.Second,
 		}
 	}
-	return extent{
+	return testSize{
 		partitions: 12, rate: 600, short: 6 * time.Second, usual: 30 * time.Second, rounds: min(l.opts.pairs, 3), calm: 5 * time.Second, rest: 10 * time.Second,
 		topics: 1000, more: 5, idle: time.Minute,
 	}
 }
 
-// crowdPartitions is how many partitions each topic of the large cluster has.
-const crowdPartitions = 10
+// scalePartitions is the number of partitions per topic in the scale test.
+const scalePartitions = 10
 
-// cluster asks what happens to a cluster of workers when processes come and go under load, and how it does with thousands of partitions.
-func (l *lab) cluster(ctx context.Context) (rep *report, err error) {
+// cluster measures how a cluster of workers handles processes that start and stop under load, and how it scales to
+// thousands of partitions.
+func (l *testEnv) cluster(ctx context.Context) (rep *report, err error) {
 	if err := l.build(ctx, "cmd/worker", "cmd/controller"); err != nil {
 		return nil, err
 	}
@@ -50,62 +52,62 @@ func (l *lab) cluster(ctx context.Context) (rep *report, err error) {
 		return nil, fmt.Errorf("start zookeeper: %w", err)
 	}
 	defer func() { err = errors.Join(err, zookeeper.Close()) }()
-	size := l.extent()
+	size := l.testSize()
 	steps := []struct {
 		name string
-		do   func(name string, book *ledger) error
+		do   func(name string, metrics *metricLog) error
 	}{
-		{"short", func(name string, book *ledger) error {
-			return l.drill(ctx, drill{crew: l.newCrew(zookeeper, name, size.short), book: book, size: size}, repeatedly(size.rounds))
+		{"short", func(name string, metrics *metricLog) error {
+			return l.faultTest(ctx, faultTest{deployment: l.newDeployment(zookeeper, name, size.short), metrics: metrics, size: size}, repeatedly(size.rounds))
 		}},
-		{"usual", func(name string, book *ledger) error {
-			return l.drill(ctx, drill{crew: l.newCrew(zookeeper, name, size.usual), book: book, size: size}, once)
+		{"usual", func(name string, metrics *metricLog) error {
+			return l.faultTest(ctx, faultTest{deployment: l.newDeployment(zookeeper, name, size.usual), metrics: metrics, size: size}, once)
 		}},
-		{"crowd", func(name string, book *ledger) error {
-			return l.crowd(ctx, masses{crew: l.newCrew(zookeeper, name, size.usual), book: book, size: size})
+		{"crowd", func(name string, metrics *metricLog) error {
+			return l.runScaleTest(ctx, scaleTest{deployment: l.newDeployment(zookeeper, name, size.usual), metrics: metrics, size: size})
 		}},
 	}
-	books, errs := make([]*ledger, len(steps)), make([]error, len(steps))
+	books, errs := make([]*metricLog, len(steps)), make([]error, len(steps))
 	var running sync.WaitGroup
 	for i, step := range steps {
-		books[i] = newLedger()
+		books[i] = newMetricLog()
 		running.Go(func() {
 			if err := step.do(step.name, books[i]); err != nil {
-				l.say("%s: %v", step.name, err)
+				l.logf("%s: %v", step.name, err)
 				errs[i] = fmt.Errorf("%s: %w", step.name, err)
 			}
 		})
 		if !l.opts.quick {
-			running.Wait() // a quick run's figures say nothing, and all at once it is over soon
+			running.Wait() // a quick run measures nothing useful, so its tests run concurrently
 		}
 	}
 	running.Wait()
-	book := newLedger()
+	metrics := newMetricLog()
 	for _, b := range books {
-		book.take(b)
+		metrics.merge(b)
 	}
-	return &report{about: size.about(), figures: book.table()}, errors.Join(errs...)
+	return &report{about: size.about(), results: metrics.table()}, errors.Join(errs...)
 }
 
-func (e extent) about() string {
+func (e testSize) about() string {
 	return fmt.Sprintf("Two controllers, three workers and one ZooKeeper, with default settings except for the session timeout. The failure tests run %d records/s in %d partitions, and "+
 		"a consumer records when each target partition advances. A partition counts as unaffected if its longest pause is at most %.1f s longer than "+
 		"the longest pause in an equal period before the event. The scale tests use %d topics with %d partitions each and one controller. uReplicator was measured on another day, on the same type of machine.",
-		e.rate, e.partitions, noise, e.topics, crowdPartitions)
+		e.rate, e.partitions, noise, e.topics, scalePartitions)
 }
 
-// repeatedly has each incident happen so many times.
-func repeatedly(rounds int) func(context.Context, *drill) error {
-	return func(ctx context.Context, d *drill) error {
+// repeatedly runs each incident for the given number of rounds.
+func repeatedly(rounds int) func(context.Context, *faultTest) error {
+	return func(ctx context.Context, d *faultTest) error {
 		for round := range rounds {
-			d.crew.l.say("%s: round %d", d.crew.name, round+1)
-			id := drillWorkers()[round%len(drillWorkers())]
+			d.deployment.l.logf("%s: round %d", d.deployment.name, round+1)
+			id := testWorkers()[round%len(testWorkers())]
 			for _, step := range []func() error{
 				func() error { return d.kill(ctx, id) },
 				func() error { return d.join(ctx, id) },
 				func() error { return d.terminate(ctx, id) },
 				func() error { return d.join(ctx, id) },
-				func() error { return d.behead(ctx) },
+				func() error { return d.killLeader(ctx) },
 			} {
 				if err := step(); err != nil {
 					return err
@@ -116,7 +118,7 @@ func repeatedly(rounds int) func(context.Context, *drill) error {
 	}
 }
 
-// once has a worker and a leader killed.
-func once(ctx context.Context, d *drill) error {
-	return errors.Join(d.kill(ctx, drillWorkers()[0]), d.behead(ctx))
+// once kills one worker and the leader controller.
+func once(ctx context.Context, d *faultTest) error {
+	return errors.Join(d.kill(ctx, testWorkers()[0]), d.killLeader(ctx))
 }

@@ -12,27 +12,27 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// gates are gateways before both clusters.
-type gates struct {
+// gateways holds the gateways in front of the source and target clusters.
+type gateways struct {
 	from, to string
 	end      func() error
 }
 
-func (l *lab) openGates(ctx context.Context) (*gates, error) {
-	from, endFrom, err := l.openGate(ctx, l.source)
+func (l *testEnv) openGateways(ctx context.Context) (*gateways, error) {
+	from, endFrom, err := l.openGateway(ctx, l.source)
 	if err != nil {
 		return nil, err
 	}
-	to, endTo, err := l.openGate(ctx, l.target)
+	to, endTo, err := l.openGateway(ctx, l.target)
 	if err != nil {
 		return nil, errors.Join(err, endFrom())
 	}
-	return &gates{from, to, func() error { return errors.Join(endFrom(), endTo()) }}, nil
+	return &gateways{from, to, func() error { return errors.Join(endFrom(), endTo()) }}, nil
 }
 
-// gateway asks what is left of the throughput when the mirror reaches its source, or both clusters, through gateways.
-func (l *lab) gateway(ctx context.Context) (rep *report, err error) {
-	g, err := l.openGates(ctx)
+// gateway measures throughput when the mirror reaches the source, or both clusters, through gateways.
+func (l *testEnv) gateway(ctx context.Context) (rep *report, err error) {
+	g, err := l.openGateways(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -40,29 +40,30 @@ func (l *lab) gateway(ctx context.Context) (rep *report, err error) {
 	records := l.records(3_000_000, 200_000)
 	rep = newReport(fmt.Sprintf("8 partitions, lz4, 64 KB batches, %s records of %d bytes. `source` fetches through a gateway, and `both` also produces through a gateway. The gateways run on the same machine, but only the mirror's CPU time is counted.",
 		thousands(float64(records)), valueSize))
-	s, err := l.race(ctx, race{
+	s, err := l.runCase(ctx, benchCase{
 		name: "8, lz4, 64 KB", job: l.job("gateway", 8, "lz4", records), batch: 64 << 10, pairs: l.opts.pairs, target: l.target,
-		entrants: []entrant{l.causeway("direct", ""), l.through("source", g.from, ""), l.through("both", g.from, g.to)},
-		compare:  [][2]string{{"source", "direct"}, {"both", "direct"}},
+		candidates: []candidate{l.causeway("direct", ""), l.viaGateways("source", g.from, ""), l.viaGateways("both", g.from, g.to)},
+		compare:    [][2]string{{"source", "direct"}, {"both", "direct"}},
 	})
 	rep.add(s)
 	return rep, err
 }
 
-// gatewayLatency asks by how much gateways make records later.
-func (l *lab) gatewayLatency(ctx context.Context) (rep *report, err error) {
-	g, err := l.openGates(ctx)
+// gatewayLatency measures the latency that gateways add.
+func (l *testEnv) gatewayLatency(ctx context.Context) (rep *report, err error) {
+	g, err := l.openGateways(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, g.end()) }()
-	return l.late(ctx, 20*time.Second, entrant{name: "source"}, l.causeway("direct", "", "--start", "latest"), l.through("both", g.from, g.to, "--start", "latest"))
+	return l.measureLatency(ctx, 20*time.Second, candidate{name: "source"}, l.causeway("direct", "", "--start", "latest"), l.viaGateways("both", g.from, g.to, "--start", "latest"))
 }
 
-// through is a mirror that has the addresses of gateways in place of brokers', where they are not empty.
-func (l *lab) through(name, from, to string, flags ...string) entrant {
+// viaGateways returns a Causeway candidate that connects through the gateways at from and to. An empty address means a
+// direct connection.
+func (l *testEnv) viaGateways(name, from, to string, flags ...string) candidate {
 	mirror := l.causeway(name, "", flags...)
-	return entrant{name: name, start: func(r turn) (*kafkatest.Program, error) {
+	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
 		if from != "" {
 			r.from = []string{from}
 		}
@@ -73,21 +74,21 @@ func (l *lab) through(name, from, to string, flags ...string) entrant {
 	}}
 }
 
-// openGate starts a gateway before a cluster and returns where it is.
-func (l *lab) openGate(ctx context.Context, s *site) (at string, end func() error, err error) {
+// openGateway starts a gateway in front of a cluster and returns its address.
+func (l *testEnv) openGateway(ctx context.Context, s *kafkaCluster) (at string, end func() error, err error) {
 	l.runs++
 	dir := filepath.Join(l.dir, fmt.Sprintf("gateway-%d", l.runs))
 	if err = os.Mkdir(dir, 0o750); err != nil {
-		return "", nil, fmt.Errorf("create folder: %w", err)
+		return "", nil, fmt.Errorf("create directory: %w", err)
 	}
 	p, err := launch("gateway", dir, l.program("causeway"), "gateway", "--upstream", s.Bootstrap()[0], "--listen", "127.0.0.1:0", "--advertise", "127.0.0.1")
 	if err != nil {
 		return "", nil, err
 	}
 	end = func() error { return errors.Join(p.Kill(), os.RemoveAll(dir)) }
-	said := regexp.MustCompile(`proxying \S+ on (\S+), advertised as `)
+	pattern := regexp.MustCompile(`proxying \S+ on (\S+), advertised as `)
 	err = until(ctx, 10*time.Second, func() (bool, error) {
-		if m := said.FindStringSubmatch(p.Log()); m != nil {
+		if m := pattern.FindStringSubmatch(p.Log()); m != nil {
 			at = m[1]
 		}
 		return at != "", nil

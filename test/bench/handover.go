@@ -10,11 +10,11 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// handoverGoal is how many ms longer a pause may be than the longest of undisturbed time.
+// handoverGoal is how much longer than the longest baseline pause a pause may be, in milliseconds.
 const handoverGoal = 50
 
-// handover asks how long the copy of a partition pauses when its owner changes and two workers may have it at once.
-func (l *lab) handover(ctx context.Context) (rep *report, err error) {
+// handover measures how long a partition pauses when its owner changes and two workers may mirror it at the same time.
+func (l *testEnv) handover(ctx context.Context) (rep *report, err error) {
 	if err := l.build(ctx, "cmd/worker", "cmd/controller"); err != nil {
 		return nil, err
 	}
@@ -23,36 +23,36 @@ func (l *lab) handover(ctx context.Context) (rep *report, err error) {
 		return nil, fmt.Errorf("start zookeeper: %w", err)
 	}
 	defer func() { err = errors.Join(err, zookeeper.Close()) }()
-	size := l.extent()
-	book := newLedger()
-	moves := l.newCrew(zookeeper, "overlap", size.short)
+	size := l.testSize()
+	metrics := newMetricLog()
+	moves := l.newDeployment(zookeeper, "overlap", size.short)
 	moves.handover = "overlap"
-	deaths := l.newCrew(zookeeper, "standby", size.short)
+	deaths := l.newDeployment(zookeeper, "standby", size.short)
 	deaths.replicas = 2
 	err = errors.Join(
-		l.drill(ctx, drill{crew: moves, book: book, size: size}, func(ctx context.Context, d *drill) error {
-			return errors.Join(d.warm(ctx), l.eachRound((*drill).swap)(ctx, d))
+		l.faultTest(ctx, faultTest{deployment: moves, metrics: metrics, size: size}, func(ctx context.Context, d *faultTest) error {
+			return errors.Join(d.warm(ctx), l.eachRound((*faultTest).swap)(ctx, d))
 		}),
-		l.drill(ctx, drill{crew: deaths, book: book, size: size}, l.eachRound((*drill).widow)),
+		l.faultTest(ctx, faultTest{deployment: deaths, metrics: metrics, size: size}, l.eachRound((*faultTest).failOver)),
 	)
-	return &report{about: size.aboutHandover(), figures: book.table()}, err
+	return &report{about: size.aboutHandover(), results: metrics.table()}, err
 }
 
-func (e extent) aboutHandover() string {
+func (e testSize) aboutHandover() string {
 	return fmt.Sprintf("Two controllers, three workers, %d records/s in %d partitions, session timeout %v. A pause is the longest time for which any target partition did "+
 		"not grow. The baseline is a period of equal length just before the event. In a planned move, all partitions move to other workers at once, with "+
 		"`controller.rebalance.handover: overlap`. The first moves warm up the brokers and are not counted. In a failover, a worker of a topic with `replicas: 2` gets SIGKILL. The measurement ends before its session expires, so only the standby can have taken over.",
 		e.rate, e.partitions, e.short)
 }
 
-// warmUp is how often each partition moves before it counts.
+// warmUp is the number of times each partition moves before measurement starts.
 const warmUp = 3
 
-// warm moves everything without counting it.
-func (d *drill) warm(ctx context.Context) error {
-	counted := d.book
-	defer func() { d.book = counted }()
-	d.book = newLedger()
+// warm moves all partitions without recording results.
+func (d *faultTest) warm(ctx context.Context) error {
+	counted := d.metrics
+	defer func() { d.metrics = counted }()
+	d.metrics = newMetricLog()
 	for round := range warmUp {
 		if err := d.swap(ctx, round); err != nil {
 			return err
@@ -61,12 +61,12 @@ func (d *drill) warm(ctx context.Context) error {
 	return nil
 }
 
-// eachRound has something happen once a pair.
-func (l *lab) eachRound(happen func(*drill, context.Context, int) error) func(context.Context, *drill) error {
-	return func(ctx context.Context, d *drill) error {
+// eachRound runs an incident once per round (see -pairs).
+func (l *testEnv) eachRound(incident func(*faultTest, context.Context, int) error) func(context.Context, *faultTest) error {
+	return func(ctx context.Context, d *faultTest) error {
 		for round := range l.opts.pairs {
-			l.say("%s: round %d", d.crew.name, round+1)
-			if err := happen(d, ctx, round); err != nil {
+			l.logf("%s: round %d", d.deployment.name, round+1)
+			if err := incident(d, ctx, round); err != nil {
 				return err
 			}
 		}
@@ -74,50 +74,51 @@ func (l *lab) eachRound(happen func(*drill, context.Context, int) error) func(co
 	}
 }
 
-// stretch compares the longest pause of any partition while something happens with that of as much time before.
-func (d *drill) stretch(ctx context.Context, event string, lasts time.Duration, happen func() error) error {
+// measurePause compares the longest pause of any partition during an incident with the longest pause in an equal period
+// before it.
+func (d *faultTest) measurePause(ctx context.Context, event string, lasts time.Duration, incident func() error) error {
 	calm := time.Now()
 	if err := pause(ctx, lasts); err != nil {
 		return err
 	}
 	at := time.Now()
-	if err := happen(); err != nil {
+	if err := incident(); err != nil {
 		return err
 	}
 	if err := pause(ctx, time.Until(at.Add(lasts))); err != nil {
 		return err
 	}
 	var usual, longest time.Duration
-	for p := range d.pulse.partitions {
-		before, _ := d.pulse.gap(p, calm, at)
-		after, _ := d.pulse.gap(p, at, at.Add(lasts))
+	for p := range d.probe.partitions {
+		before, _ := d.probe.gap(p, calm, at)
+		after, _ := d.probe.gap(p, at, at.Add(lasts))
 		usual, longest = max(usual, before), max(longest, after)
 	}
 	ms := func(d time.Duration) float64 { return d.Seconds() * 1000 }
-	d.book.note(figure{event, "longest pause minus baseline, ms", 0, handoverGoal, ""}, ms(longest-usual))
-	d.book.note(figure{event, "longest pause, ms", 0, none, ""}, ms(longest))
-	d.book.note(figure{event, "longest pause in the baseline, ms", 0, none, ""}, ms(usual))
+	d.metrics.note(metric{event, "longest pause minus baseline, ms", 0, handoverGoal, ""}, ms(longest-usual))
+	d.metrics.note(metric{event, "longest pause, ms", 0, none, ""}, ms(longest))
+	d.metrics.note(metric{event, "longest pause in the baseline, ms", 0, none, ""}, ms(usual))
 	return nil
 }
 
 // swap moves every partition to the next worker.
-func (d *drill) swap(ctx context.Context, _ int) error {
-	before, err := d.crew.owners(ctx, d.pulse.topic)
+func (d *faultTest) swap(ctx context.Context, _ int) error {
+	before, err := d.deployment.owners(ctx, d.probe.topic)
 	if err != nil {
 		return err
 	}
-	leads, _, err := d.crew.leader(ctx)
+	leads, _, err := d.deployment.leader(ctx)
 	if err != nil {
 		return err
 	}
 	next := map[string]string{}
-	for i, id := range drillWorkers() {
-		next[id] = drillWorkers()[(i+1)%len(drillWorkers())]
+	for i, id := range testWorkers() {
+		next[id] = testWorkers()[(i+1)%len(testWorkers())]
 	}
-	return d.stretch(ctx, "planned move, overlapping", d.crew.session, func() error {
+	return d.measurePause(ctx, "planned move, overlapping", d.deployment.session, func() error {
 		for p, id := range before {
-			path := fmt.Sprintf("/api/v1/topics/%s/partitions/%d/move", d.pulse.topic, p)
-			status, err := d.crew.call(ctx, leads, request{http.MethodPost, path, fmt.Sprintf(`{"worker":%q}`, next[id])}, nil)
+			path := fmt.Sprintf("/api/v1/topics/%s/partitions/%d/move", d.probe.topic, p)
+			status, err := d.deployment.call(ctx, leads, request{http.MethodPost, path, fmt.Sprintf(`{"worker":%q}`, next[id])}, nil)
 			if err != nil || status != http.StatusAccepted {
 				return fmt.Errorf("move partition %d: status %d: %w", p, status, err)
 			}
@@ -126,27 +127,27 @@ func (d *drill) swap(ctx context.Context, _ int) error {
 	})
 }
 
-// paired says that each partition is mirrored by as many workers as it is to be.
-func (d *drill) paired(ctx context.Context) (bool, error) {
-	n, err := d.crew.mirroring(ctx)
-	return n == d.crew.replicas*d.pulse.partitions, err
+// paired reports whether every partition is mirrored by the configured number of workers.
+func (d *faultTest) paired(ctx context.Context) (bool, error) {
+	n, err := d.deployment.mirroring(ctx)
+	return n == d.deployment.replicas*d.probe.partitions, err
 }
 
-// widow kills a worker of a topic with hot standbys, and starts it again when others have its place.
-func (d *drill) widow(ctx context.Context, round int) error {
+// failOver kills a worker of a topic with hot standbys, and restarts it after other workers have replaced it.
+func (d *faultTest) failOver(ctx context.Context, round int) error {
 	if err := until(ctx, settleWithin, func() (bool, error) { return d.paired(ctx) }); err != nil {
-		return fmt.Errorf("wait for the pairs: %w", err)
+		return fmt.Errorf("wait for hot standbys: %w", err)
 	}
-	id := drillWorkers()[round%len(drillWorkers())]
-	lasts := d.crew.session * 3 / 4
-	if err := d.stretch(ctx, "failover to a hot standby", lasts, d.crew.member(id).program.Kill); err != nil {
+	id := testWorkers()[round%len(testWorkers())]
+	lasts := d.deployment.session * 3 / 4
+	if err := d.measurePause(ctx, "failover to a hot standby", lasts, d.deployment.member(id).program.Kill); err != nil {
 		return err
 	}
-	if err := pause(ctx, d.crew.session); err != nil { // its place is another's then
+	if err := pause(ctx, d.deployment.session); err != nil { // wait until the worker has been replaced
 		return err
 	}
-	if err := d.crew.start(kindWorker, id, usualMemory); err != nil {
+	if err := d.deployment.start(kindWorker, id, defaultMemory); err != nil {
 		return err
 	}
-	return pause(ctx, d.crew.session)
+	return pause(ctx, d.deployment.session)
 }

@@ -10,70 +10,71 @@ import (
 )
 
 const (
-	// aftermath is how long nothing happens after an incident is over, so that what still follows is seen.
+	// aftermath is how long measurement continues after an incident, to catch delayed effects.
 	aftermath = time.Second
-	// noise is how much longer than usual the longest gap of a partition may be that is not to pause: the machine itself causes as much.
+	// noise is the extra pause tolerated for an unaffected partition. The machine alone causes this much variation.
 	noise = 0.1 // seconds
-	// settleWithin is how long the consequences of an incident may take beyond the session timeout.
+	// settleWithin is how long recovery from an incident may take in addition to the session timeout.
 	settleWithin = time.Minute
-	// outcomeEvery is how often it is tried whether a controller takes a write again.
+	// outcomeEvery is the interval for checking whether a controller accepts writes again.
 	outcomeEvery = 20 * time.Millisecond
 )
 
-// drill is a crew under load to which things happen, and what they cost.
-type drill struct {
-	crew  *crew
-	pulse *pulse
-	book  *ledger
-	size  extent
-	mark  string // goes with each event's name
-	doors int    // counts, for names of topics
-	// needless is how many partitions more than balance needs each incident moved.
-	needless []float64
+// faultTest runs incidents against a deployment under load and records their impact.
+type faultTest struct {
+	deployment *deployment
+	probe      *probe
+	metrics    *metricLog
+	size       testSize
+	mark       string // suffix of each event name
+	topicCount int    // counter for topic names
+	// extraMoves holds, for each incident, the number of partition moves that balancing did not require.
+	extraMoves []float64
 }
 
-func drillControllers() []string { return []string{"c_1", "c_2"} }
-func drillWorkers() []string     { return []string{"w_1", "w_2", "w_3"} }
+func testControllers() []string { return []string{"c_1", "c_2"} }
+func testWorkers() []string     { return []string{"w_1", "w_2", "w_3"} }
 
-// drill starts a crew and a pulse, has things happen to them and compares the copy with its source.
-func (l *lab) drill(ctx context.Context, d drill, happen func(context.Context, *drill) error) (err error) {
-	d.mark = fmt.Sprintf(", session %v", d.crew.session)
-	if d.pulse, err = l.startPulse(ctx, d.crew.topic("0"), d.size.partitions, d.size.rate); err != nil {
+// faultTest starts a deployment and a probe, runs the incidents, and compares the target with the source.
+func (l *testEnv) faultTest(ctx context.Context, d faultTest, incident func(context.Context, *faultTest) error) (err error) {
+	d.mark = fmt.Sprintf(", session %v", d.deployment.session)
+	if d.probe, err = l.startProbe(ctx, d.deployment.topic("0"), d.size.partitions, d.size.rate); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, d.crew.close(), d.pulse.close(ctx)) }()
-	if err := d.crew.startAll(drillControllers(), drillWorkers()); err != nil {
+	defer func() { err = errors.Join(err, d.deployment.close(), d.probe.close(ctx)) }()
+	if err := d.deployment.startAll(testControllers(), testWorkers()); err != nil {
 		return err
 	}
-	if err := until(ctx, crewServes, func() (bool, error) {
-		if d.crew.replicas > 1 {
+	if err := until(ctx, deploymentTimeout, func() (bool, error) {
+		if d.deployment.replicas > 1 {
 			return d.paired(ctx)
 		}
 		shares, err := d.shares(ctx)
-		return len(shares) == len(drillWorkers()) && slices.Max(shares)-slices.Min(shares) <= 1, err
+		return len(shares) == len(testWorkers()) && slices.Max(shares)-slices.Min(shares) <= 1, err
 	}); err != nil {
-		return fmt.Errorf("wait for the crew: %w", err)
+		return fmt.Errorf("wait for the workers: %w", err)
 	}
-	if err := happen(ctx, &d); err != nil {
+	if err := incident(ctx, &d); err != nil {
 		return err
 	}
-	diff, err := d.pulse.end(ctx)
+	diff, err := d.probe.end(ctx)
 	if err != nil {
 		return err
 	}
-	l.say("%s: %v", d.crew.name, diff)
-	d.book.note(figure{"all events" + d.mark, figureLost, 0, 0, ""}, float64(diff.Lost))
-	d.book.note(figure{"all events" + d.mark, figureTwice, 0, 0, ""}, float64(diff.Extra+diff.Disordered))
-	for _, moves := range d.needless {
-		d.book.note(figure{"all events" + d.mark, "unnecessary partition moves", 0, 0, ""}, moves)
+	l.logf("%s: %v", d.deployment.name, diff)
+	d.metrics.note(metric{"all events" + d.mark, figureLost, 0, 0, ""}, float64(diff.Lost))
+	d.metrics.note(metric{"all events" + d.mark, metricDuplicates, 0, 0, ""}, float64(diff.Extra+diff.Disordered))
+	for _, moves := range d.extraMoves {
+		d.metrics.note(metric{"all events" + d.mark, "unnecessary partition moves", 0, 0, ""}, moves)
 	}
 	return nil
 }
 
-// shares is how many partitions each worker has that has any; nothing unless all partitions have an owner.
-func (d *drill) shares(ctx context.Context) ([]int, error) {
-	owners, err := d.crew.owners(ctx, d.pulse.topic)
-	if err != nil || len(owners) < d.pulse.partitions {
+// shares returns the partition count of each worker that owns partitions. The result is empty unless every partition
+// has an owner.
+func (d *faultTest) shares(ctx context.Context) ([]int, error) {
+	owners, err := d.deployment.owners(ctx, d.probe.topic)
+	if err != nil || len(owners) < d.probe.partitions {
 		return nil, err
 	}
 	count := map[string]int{}
@@ -87,65 +88,66 @@ func (d *drill) shares(ctx context.Context) ([]int, error) {
 	return shares, nil
 }
 
-// toll is what an incident cost. Gaps are seconds in which a partition's copy did not grow.
-type toll struct {
-	moved    int     // partitions that have another owner
-	resumed  float64 // from the incident until the last of these advanced again
-	paused   float64 // longest gap of one that moved
-	others   float64 // longest gap of one that did not, beyond what is usual
-	repeated float64 // records that came twice
+// impact is the effect of one incident. A gap is a period, in seconds, in which a target partition did not grow.
+type impact struct {
+	moved    int     // partitions whose owner changed
+	resumed  float64 // time until the last moved partition advanced again
+	paused   float64 // longest gap of a moved partition
+	others   float64 // longest gap of any other partition, minus the baseline
+	repeated float64 // duplicated records
 }
 
-// suffer has something happen that takes about so long and waits until owners are as they shall be and all partitions advance.
-func (d *drill) suffer(ctx context.Context, lasts time.Duration, happen func() error, over func(owners map[int]string) bool) (toll, error) {
+// runIncident triggers an incident of about the given duration. It waits until the owners are as expected and all
+// partitions advance.
+func (d *faultTest) runIncident(ctx context.Context, lasts time.Duration, incident func() error, over func(owners map[int]string) bool) (impact, error) {
 	calm := time.Now()
 	if err := pause(ctx, lasts+d.size.calm); err != nil {
-		return toll{}, err
+		return impact{}, err
 	}
-	before, err := d.crew.owners(ctx, d.pulse.topic)
+	before, err := d.deployment.owners(ctx, d.probe.topic)
 	if err != nil {
-		return toll{}, err
+		return impact{}, err
 	}
-	repeats, at := d.pulse.repeats(), time.Now()
-	if err := happen(); err != nil {
-		return toll{}, err
+	repeats, at := d.probe.repeats(), time.Now()
+	if err := incident(); err != nil {
+		return impact{}, err
 	}
 	var after map[int]string
-	if err := until(ctx, d.crew.session+settleWithin, func() (bool, error) {
+	if err := until(ctx, d.deployment.session+settleWithin, func() (bool, error) {
 		var err error
-		after, err = d.crew.owners(ctx, d.pulse.topic)
-		return len(after) == d.pulse.partitions && over(after), err
+		after, err = d.deployment.owners(ctx, d.probe.topic)
+		return len(after) == d.probe.partitions && over(after), err
 	}); err != nil {
-		return toll{}, fmt.Errorf("wait until partitions have moved: %w", err)
+		return impact{}, fmt.Errorf("wait until partitions have moved: %w", err)
 	}
 	settled := time.Now()
-	if err := until(ctx, settleWithin, func() (bool, error) { return d.pulse.beatsSince(settled) }); err != nil {
-		return toll{}, fmt.Errorf("wait until all partitions advance: %w", err)
+	if err := until(ctx, settleWithin, func() (bool, error) { return d.probe.advancedSince(settled) }); err != nil {
+		return impact{}, fmt.Errorf("wait until all partitions advance: %w", err)
 	}
 	if err := pause(ctx, aftermath); err != nil {
-		return toll{}, err
+		return impact{}, err
 	}
-	if after, err = d.crew.owners(ctx, d.pulse.topic); err != nil {
-		return toll{}, err
+	if after, err = d.deployment.owners(ctx, d.probe.topic); err != nil {
+		return impact{}, err
 	}
 	t := d.gaps(before, after, calm, at, time.Now())
-	t.repeated = float64(d.pulse.repeats() - repeats)
+	t.repeated = float64(d.probe.repeats() - repeats)
 	return t, nil
 }
 
-// gaps sums up the time from an incident to now, against that from calm on.
-func (d *drill) gaps(before, after map[int]string, calm, at, now time.Time) toll {
-	var t toll
+// gaps computes the impact from the incident until now. The baseline period starts at calm.
+func (d *faultTest) gaps(before, after map[int]string, calm, at, now time.Time) impact {
+	var t impact
 	usual := 0.0
-	if equal := at.Add(at.Sub(now)); equal.After(calm) { // the longest of few gaps is shorter than that of many
+	if equal := at.Add(at.Sub(now)); equal.After(calm) { // use equal periods, because a longer period tends to have a longer gap
 		calm = equal
 	}
-	for p := range d.pulse.partitions {
-		gap, _ := d.pulse.gap(p, calm, at)
+	for p := range d.probe.partitions {
+		gap, _ := d.probe.gap(p, calm, at)
 		usual = max(usual, gap.Seconds())
 	}
-	for p := range d.pulse.partitions {
-		gap, end := d.pulse.gap(p, at, now)
+	for p := range d.probe.partitions {
+		gap, end := d.probe.gap(p, at, now)
 		if before[p] == after[p] {
 			t.others = max(t.others, gap.Seconds()-usual)
 			continue
@@ -156,13 +158,13 @@ func (d *drill) gaps(before, after map[int]string, calm, at, now time.Time) toll
 	return t
 }
 
-// noteOthers notes what is to be nothing after each incident.
-func (d *drill) noteOthers(event string, t toll, needless int) {
-	d.book.note(figure{event, "extra pause of other partitions, s", 2, noise, ""}, t.others)
-	d.needless = append(d.needless, float64(needless))
+// noteOthers records the metrics that should be zero after every incident.
+func (d *faultTest) noteOthers(event string, t impact, extraMoves int) {
+	d.metrics.note(metric{event, "extra pause of other partitions, s", 2, noise, ""}, t.others)
+	d.extraMoves = append(d.extraMoves, float64(extraMoves))
 }
 
-// gone says that a worker has nothing.
+// gone returns a predicate that is true when the worker owns no partitions.
 func gone(id string) func(map[int]string) bool {
 	return func(owners map[int]string) bool {
 		for _, owner := range owners {
@@ -185,92 +187,93 @@ func owned(owners map[int]string, id string) int {
 	return n
 }
 
-// kill ends a worker with SIGKILL.
-func (d *drill) kill(ctx context.Context, id string) error {
-	owners, err := d.crew.owners(ctx, d.pulse.topic)
+// kill sends SIGKILL to a worker.
+func (d *faultTest) kill(ctx context.Context, id string) error {
+	owners, err := d.deployment.owners(ctx, d.probe.topic)
 	if err != nil {
 		return err
 	}
-	t, err := d.suffer(ctx, d.crew.session, d.crew.member(id).program.Kill, gone(id))
+	t, err := d.runIncident(ctx, d.deployment.session, d.deployment.member(id).program.Kill, gone(id))
 	if err != nil {
 		return fmt.Errorf("worker killed: %w", err)
 	}
 	event := "worker killed -9" + d.mark
-	d.book.note(figure{event, "until all its partitions advance again, s", 1, d.crew.session.Seconds() + 3, "26 (session 20, delay 5)"}, t.resumed)
-	d.book.note(figure{event, figureDuplicates, 0, 0, "26,647"}, t.repeated)
+	d.metrics.note(metric{event, "until all its partitions advance again, s", 1, d.deployment.session.Seconds() + 3, "26 (session 20, delay 5)"}, t.resumed)
+	d.metrics.note(metric{event, figureDuplicates, 0, 0, "26,647"}, t.repeated)
 	d.noteOthers(event, t, t.moved-owned(owners, id))
 	return nil
 }
 
-// terminate ends a worker with SIGTERM.
-func (d *drill) terminate(ctx context.Context, id string) error {
-	owners, err := d.crew.owners(ctx, d.pulse.topic)
+// terminate sends SIGTERM to a worker.
+func (d *faultTest) terminate(ctx context.Context, id string) error {
+	owners, err := d.deployment.owners(ctx, d.probe.topic)
 	if err != nil {
 		return err
 	}
-	t, err := d.suffer(ctx, 0, d.crew.member(id).program.Stop, gone(id))
+	t, err := d.runIncident(ctx, 0, d.deployment.member(id).program.Stop, gone(id))
 	if err != nil {
 		return fmt.Errorf("worker terminated: %w", err)
 	}
 	event := "worker terminated" + d.mark
-	d.book.note(figure{event, "longest pause of its partitions, s", 2, 3, "5.2 (delay 5)"}, t.paused)
-	d.book.note(figure{event, figureDuplicates, 0, 0, "0"}, t.repeated)
+	d.metrics.note(metric{event, "longest pause of its partitions, s", 2, 3, "5.2 (delay 5)"}, t.paused)
+	d.metrics.note(metric{event, figureDuplicates, 0, 0, "0"}, t.repeated)
 	d.noteOthers(event, t, t.moved-owned(owners, id))
 	return nil
 }
 
-// join starts a worker and waits until it has a share. How much that is to be depends on how much flows through each partition at that moment;
-// that anything moves to or from others is never needed, nor that the new one gets more than they have.
-func (d *drill) join(ctx context.Context, id string) error {
-	start := func() error { return d.crew.start(kindWorker, id, usualMemory) }
+// join starts a worker and waits until it owns partitions. Its fair share depends on the current traffic of each
+// partition. A move is counted as unnecessary if it is between other workers, or gives the new worker more partitions
+// than the others have.
+func (d *faultTest) join(ctx context.Context, id string) error {
+	start := func() error { return d.deployment.start(kindWorker, id, defaultMemory) }
 	var owners map[int]string
-	t, err := d.suffer(ctx, 0, start, func(now map[int]string) bool { owners = now; return owned(now, id) > 0 })
+	t, err := d.runIncident(ctx, 0, start, func(now map[int]string) bool { owners = now; return owned(now, id) > 0 })
 	if err != nil {
 		return fmt.Errorf("worker joins: %w", err)
 	}
 	event := "worker joins" + d.mark
-	d.book.note(figure{event, "longest pause of partitions that move, s", 2, 3, "1.0–1.2"}, t.paused)
-	d.book.note(figure{event, figureDuplicates, 0, 0, "17,582"}, t.repeated)
-	d.noteOthers(event, t, t.moved-min(owned(owners, id), d.pulse.partitions/len(drillWorkers())))
+	d.metrics.note(metric{event, "longest pause of partitions that move, s", 2, 3, "1.0–1.2"}, t.paused)
+	d.metrics.note(metric{event, figureDuplicates, 0, 0, "17,582"}, t.repeated)
+	d.noteOthers(event, t, t.moved-min(owned(owners, id), d.probe.partitions/len(testWorkers())))
 	return nil
 }
 
-// behead kills the controller that leads and writes by the other one.
-func (d *drill) behead(ctx context.Context) (err error) {
-	leads, standsBy, err := d.crew.leader(ctx)
+// killLeader kills the leader controller and sends writes to the other controller until one succeeds.
+func (d *faultTest) killLeader(ctx context.Context) (err error) {
+	leads, standby, err := d.deployment.leader(ctx)
 	if err != nil {
 		return err
 	}
-	d.doors++
-	door := fmt.Sprintf("%s-door-%d", d.crew.name, d.doors)
-	l := d.crew.l
+	d.topicCount++
+	door := fmt.Sprintf("%s-door-%d", d.deployment.name, d.topicCount)
+	l := d.deployment.l
 	if err := errors.Join(l.source.createTopic(ctx, door, 1, 1), l.target.createTopic(ctx, door+copySuffix, 1, 1)); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, l.source.clean(ctx, door), l.target.clean(ctx, door)) }()
 	wrote := 0.0
-	t, err := d.suffer(ctx, d.crew.session, func() error {
-		began := time.Now()
+	t, err := d.runIncident(ctx, d.deployment.session, func() error {
+		startTime := time.Now()
 		if err := leads.program.Kill(); err != nil {
 			return err
 		}
 		post := request{http.MethodPost, "/api/v1/topics", fmt.Sprintf(`{"topic":%q,"partitions":1}`, door)}
-		err := untilEvery(ctx, outcomeEvery, d.crew.session+settleWithin, func() (bool, error) {
-			status, err := d.crew.call(ctx, standsBy, post, nil)
-			return status == http.StatusCreated || status == http.StatusConflict, err // of an attempt whose answer was lost
+		err := untilEvery(ctx, outcomeEvery, d.deployment.session+settleWithin, func() (bool, error) {
+			status, err := d.deployment.call(ctx, standby, post, nil)
+			return status == http.StatusCreated || status == http.StatusConflict, err // 409 means an earlier attempt succeeded
 		})
-		wrote = time.Since(began).Seconds()
+		wrote = time.Since(startTime).Seconds()
 		return err
 	}, func(map[int]string) bool { return true })
 	if err != nil {
 		return fmt.Errorf("leader killed: %w", err)
 	}
 	event := "leading controller killed -9" + d.mark
-	d.book.note(figure{event, "until a REST write succeeds, s", 1, d.crew.session.Seconds() + 2, ""}, wrote)
-	d.book.note(figure{event, figureDuplicates, 0, 0, ""}, t.repeated)
+	d.metrics.note(metric{event, "until a REST write succeeds, s", 1, d.deployment.session.Seconds() + 2, ""}, wrote)
+	d.metrics.note(metric{event, figureDuplicates, 0, 0, ""}, t.repeated)
 	d.noteOthers(event, t, t.moved)
-	if _, err := d.crew.call(ctx, standsBy, request{method: http.MethodDelete, path: "/api/v1/topics/" + door}, nil); err != nil {
+	if _, err := d.deployment.call(ctx, standby, request{method: http.MethodDelete, path: "/api/v1/topics/" + door}, nil); err != nil {
 		return err
 	}
-	return d.crew.start(kindController, leads.id, usualMemory)
+	return d.deployment.start(kindController, leads.id, defaultMemory)
 }

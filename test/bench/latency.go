@@ -17,60 +17,61 @@ import (
 )
 
 const (
-	latencyRate       = 5000 // records a second
+	latencyRate       = 5000 // records per second
 	latencyPartitions = 8
-	// latencyWarmUp passes before records count; Java compiles its hot paths meanwhile.
+	// latencyWarmUp is excluded from measurement, so that the JVM can compile its hot paths.
 	latencyWarmUp = 10 * time.Second
 	latencyValue  = 200 // bytes
-	// latencyArrival is how long the last records of a run may be on their way.
+	// latencyArrival is how long to wait for the last records of a run.
 	latencyArrival = 15 * time.Second
 )
 
-// latency asks how old a record is when a consumer of the target gets it, under a steady light load, compared with a consumer of the source.
-func (l *lab) latency(ctx context.Context) (*report, error) {
-	return l.late(ctx, time.Minute, entrant{name: "source"}, l.floor("floor", "-follow"), l.causeway("causeway", "", "--start", "latest"), l.mirrorMaker())
+// latency measures the time from producing a record to consuming it from the target, under a light steady load. A
+// consumer of the source is the baseline.
+func (l *testEnv) latency(ctx context.Context) (*report, error) {
+	return l.measureLatency(ctx, time.Minute, candidate{name: "source"}, l.floor("floor", "-follow"), l.causeway("causeway", "", "--start", "latest"), l.mirrorMaker())
 }
 
-// late asks it of some entrants, each for so long a time.
-func (l *lab) late(ctx context.Context, length time.Duration, entrants ...entrant) (*report, error) {
+// measureLatency measures the latency of each candidate for the given duration.
+func (l *testEnv) measureLatency(ctx context.Context, length time.Duration, candidates ...candidate) (*report, error) {
 	if l.opts.quick {
 		length = 5 * time.Second
 	}
 	rep := &report{
 		about: fmt.Sprintf("%d records/s of %d bytes in %d partitions, lz4, one replica. Each run lasts %v, after a warm-up of %v. Latency is measured from the produce call until a consumer receives the record. Each value is the median over all runs. `source` is the baseline: a consumer of the source topic.",
 			latencyRate, latencyValue, latencyPartitions, length, latencyWarmUp),
-		figures: table{head: []string{"case", "mirror", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "% of a core", "resident MB", "runs", "remarks"}},
+		results: table{head: []string{"case", "mirror", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "% of a core", "resident MB", "runs", "remarks"}},
 	}
 	results := map[string][]delays{}
 	var err error
 	for round := range l.opts.pairs {
-		for i := range entrants {
-			e := entrants[(round+i)%len(entrants)]
+		for i := range candidates {
+			e := candidates[(round+i)%len(candidates)]
 			d := l.delay(ctx, e, length)
-			l.say("latency: round %d, %s: p50 %s ms, p99 %s ms %s", round+1, e.name, decimal(d.p50, 1), decimal(d.p99, 1), d.note)
+			l.logf("latency: round %d, %s: p50 %s ms, p99 %s ms %s", round+1, e.name, decimal(d.p50, 1), decimal(d.p99, 1), d.note)
 			results[e.name] = append(results[e.name], d)
 		}
 		if err = ctx.Err(); err != nil {
 			break
 		}
 	}
-	for _, e := range entrants {
+	for _, e := range candidates {
 		rep.addDelays(fmt.Sprintf("%d/s", latencyRate), e.name, results[e.name])
 	}
 	return rep, err
 }
 
-// delays is the outcome of one run, in milliseconds. Missing figures are NaN.
+// delays is the result of one run, in milliseconds. Missing values are NaN.
 type delays struct {
 	p50, p99, p999, largest float64
 	result
 }
 
-func (r *report) addDelays(name, entrant string, all []delays) {
-	pick := func(figure func(delays) float64) float64 {
+func (r *report) addDelays(name, candidate string, all []delays) {
+	pick := func(metric func(delays) float64) float64 {
 		var values []float64
 		for _, d := range all {
-			values = append(values, figure(d))
+			values = append(values, metric(d))
 		}
 		return median(known(values))
 	}
@@ -78,10 +79,10 @@ func (r *report) addDelays(name, entrant string, all []delays) {
 	for _, d := range all {
 		results = append(results, d.result)
 	}
-	r.figures.add(name, entrant,
+	r.results.add(name, candidate,
 		decimal(pick(func(d delays) float64 { return d.p50 }), 1), decimal(pick(func(d delays) float64 { return d.p99 }), 1),
 		decimal(pick(func(d delays) float64 { return d.p999 }), 1), decimal(pick(func(d delays) float64 { return d.largest }), 1),
-		decimal(pick(func(d delays) float64 { return 100 * d.rate / d.perCPU }), 1), // records/s ÷ records per CPU s is CPU s a second
+		decimal(pick(func(d delays) float64 { return 100 * d.rate / d.perCPU }), 1), // (records/s) / (records per CPU s) = share of a core
 		thousands(pick(func(d delays) float64 { return d.resident })), strconv.Itoa(len(all)), notes(results))
 }
 
@@ -89,43 +90,43 @@ func noDelays(err error) delays {
 	return delays{math.NaN(), math.NaN(), math.NaN(), math.NaN(), failed(err)}
 }
 
-// delay runs one entrant on a new topic; one that has no start is the source itself.
-func (l *lab) delay(ctx context.Context, e entrant, length time.Duration) delays {
-	t, err := l.newTurn(l.job("latency", latencyPartitions, "lz4", 0))
+// delay runs one candidate on a new topic. A candidate without a start function measures the source itself.
+func (l *testEnv) delay(ctx context.Context, e candidate, length time.Duration) delays {
+	t, err := l.newJobRun(l.job("latency", latencyPartitions, "lz4", 0))
 	if err != nil {
 		return noDelays(err)
 	}
 	t.topic = "latency-" + t.name
 	d := l.delayed(ctx, t, e, length)
-	err = errors.Join(l.source.clean(ctx, t.topic, "mm2-"), l.target.clean(ctx, t.copied(), "mm2-"), os.RemoveAll(t.dir))
+	err = errors.Join(l.source.clean(ctx, t.topic, "mm2-"), l.target.clean(ctx, t.targetTopic(), "mm2-"), os.RemoveAll(t.dir))
 	if err != nil && d.note == "" {
-		d.note = "cleaning up failed: " + err.Error()
+		d.note = "cleanup failed: " + err.Error()
 	}
 	return d
 }
 
-func (l *lab) delayed(ctx context.Context, t turn, e entrant, length time.Duration) delays {
+func (l *testEnv) delayed(ctx context.Context, t jobRun, e candidate, length time.Duration) delays {
 	if err := l.source.createTopic(ctx, t.topic, t.partitions, 1); err != nil {
 		return noDelays(err)
 	}
 	s := stopwatch{from: t.from, at: t.from, topic: t.topic, read: t.topic, length: length}
 	var mirror *kafkatest.Program
 	if e.start != nil {
-		if err := l.target.createTopic(ctx, t.copied(), t.partitions, 1); err != nil {
+		if err := l.target.createTopic(ctx, t.targetTopic(), t.partitions, 1); err != nil {
 			return noDelays(err)
 		}
 		var err error
 		if mirror, err = e.start(t); err != nil {
 			return noDelays(err)
 		}
-		defer func() { _ = mirror.Kill() }() // ended or not, it is gone
-		s.at, s.read = t.to, t.copied()
+		defer func() { _ = mirror.Kill() }() // it may have exited already
+		s.at, s.read = t.to, t.targetTopic()
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.opts.limit)
 	defer cancel()
 	d, err := s.run(ctx, mirror)
 	if mirror != nil && !mirror.Running() {
-		err = errors.Join(errors.New("the process ended by itself: "+lastLine(mirror.Log())), err)
+		err = errors.Join(errors.New("the process exited unexpectedly: "+lastLine(mirror.Log())), err)
 	}
 	if err != nil {
 		return noDelays(err)
@@ -133,15 +134,15 @@ func (l *lab) delayed(ctx context.Context, t turn, e entrant, length time.Durati
 	return d
 }
 
-// stopwatch writes records that carry the time and reads them elsewhere.
+// stopwatch produces timestamped records to one cluster and consumes them from another.
 type stopwatch struct {
 	from, at    []string // bootstrap addresses to write to and read from
 	topic, read string
-	length      time.Duration // of what counts, after warming up
+	length      time.Duration // measurement period, after the warm-up
 }
 
-// run waits until the first record arrives, so that the mirror's start does not count, and then measures. The mirror's own use is that of
-// the time that counts.
+// run waits for the first record, to exclude the mirror's startup, and then measures. The mirror's resource use covers
+// only the measurement period.
 func (s stopwatch) run(ctx context.Context, mirror *kafkatest.Program) (delays, error) {
 	producer, err := kgo.NewClient(kgo.SeedBrokers(s.from...), kgo.DefaultProduceTopic(s.topic), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
@@ -169,7 +170,7 @@ func (s stopwatch) run(ctx context.Context, mirror *kafkatest.Program) (delays, 
 		return delays{}, err
 	}
 	var d delays
-	err = until(ctx, latencyArrival, func() (bool, error) { // what was sent last may still be on its way
+	err = until(ctx, latencyArrival, func() (bool, error) { // the last records may still be in flight
 		var missed error
 		d, missed = in.delays(before, after)
 		return missed == nil, errors.Join(missed, context.Cause(ctx))
@@ -177,23 +178,23 @@ func (s stopwatch) run(ctx context.Context, mirror *kafkatest.Program) (delays, 
 	return d, err
 }
 
-// window lets the warm-up and then the time that counts pass, and returns the mirror's state at both ends of the latter.
+// window waits for the warm-up and the measurement period. It returns samples from the start and end of that period.
 func (s stopwatch) window(ctx context.Context, mirror *kafkatest.Program) (before, after sample, err error) {
 	if err := pause(ctx, latencyWarmUp); err != nil {
 		return before, after, err
 	}
-	if before, err = look(mirror); err != nil {
+	if before, err = sampleUsage(mirror); err != nil {
 		return before, after, err
 	}
 	if err := pause(ctx, s.length); err != nil {
 		return before, after, err
 	}
-	after, err = look(mirror)
+	after, err = sampleUsage(mirror)
 	return before, after, err
 }
 
-// look notes the time and what the mirror, if there is one, has used.
-func look(mirror *kafkatest.Program) (sample, error) {
+// sampleUsage returns the current time and the mirror's resource use, if there is a mirror.
+func sampleUsage(mirror *kafkatest.Program) (sample, error) {
 	s := sample{at: time.Now()}
 	if mirror == nil {
 		s.usage = usage{cpu: math.NaN(), resident: math.NaN(), peak: math.NaN()}
@@ -204,12 +205,12 @@ func look(mirror *kafkatest.Program) (sample, error) {
 	return s, err
 }
 
-// send writes at latencyRate until ctx ends. Each value begins with the time of the call.
+// send produces at latencyRate until ctx is canceled. Each value starts with its send time.
 func (a *arrivals) send(ctx context.Context, producer *kgo.Client, fail context.CancelCauseFunc) {
 	const every = time.Second / latencyRate
-	began := time.Now()
+	startTime := time.Now()
 	for i := 0; ctx.Err() == nil; i++ {
-		if wait := time.Until(began.Add(time.Duration(i) * every)); wait > 0 && pause(ctx, wait) != nil {
+		if wait := time.Until(startTime.Add(time.Duration(i) * every)); wait > 0 && pause(ctx, wait) != nil {
 			return
 		}
 		value := make([]byte, latencyValue)
@@ -226,14 +227,14 @@ func (a *arrivals) send(ctx context.Context, producer *kgo.Client, fail context.
 	}
 }
 
-// arrivals is what was sent and what came, and when.
+// arrivals records when each record was sent and received.
 type arrivals struct {
 	mu   sync.Mutex
 	sent []int64   // guarded by mu; Unix nanoseconds
 	all  []arrival // guarded by mu
 }
 
-type arrival struct{ sent, came int64 } // in Unix nanoseconds
+type arrival struct{ sent, received int64 } // in Unix nanoseconds
 
 func (a *arrivals) collect(ctx context.Context, consumer *kgo.Client, fail context.CancelCauseFunc) {
 	for ctx.Err() == nil {
@@ -259,8 +260,8 @@ func (a *arrivals) count() int {
 	return len(a.all)
 }
 
-// delays sums up the records that were sent in the window. Without those that are still missing the rest would look better than it was, so
-// that all must have come.
+// delays summarizes the records sent in the window. It returns an error if any are missing, because omitting late
+// records would understate the latency.
 func (a *arrivals) delays(before, after sample) (delays, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -274,21 +275,21 @@ func (a *arrivals) delays(before, after sample) (delays, error) {
 	var ms []float64
 	for _, r := range a.all {
 		if within(r.sent) {
-			ms = append(ms, float64(r.came-r.sent)/1e6)
+			ms = append(ms, float64(r.received-r.sent)/1e6)
 		}
 	}
 	if len(ms) < sent {
-		return delays{}, fmt.Errorf("only %d of %d records came", len(ms), sent)
+		return delays{}, fmt.Errorf("only %d of %d records arrived", len(ms), sent)
 	}
 	after.records = int64(len(ms))
 	d := delays{quantile(ms, 0.5), quantile(ms, 0.99), quantile(ms, 0.999), quantile(ms, 1), between(before, after)}
 	if float64(sent) < 0.95*latencyRate*after.at.Sub(before.at).Seconds() {
-		d.note = fmt.Sprintf("the writer only came to %s records/s", thousands(d.rate))
+		d.note = fmt.Sprintf("the producer reached only %s records/s", thousands(d.rate))
 	}
 	return d, nil
 }
 
-// pause lets time pass.
+// pause sleeps for d or until ctx is canceled.
 func pause(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

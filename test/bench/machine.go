@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// machine is what the figures were measured on.
+// machine describes the machine on which the benchmark runs.
 type machine struct {
 	cpu, kernel, java, revision string
 	memory                      float64 // GB of 2^30 bytes
@@ -28,7 +28,8 @@ func thisMachine(ctx context.Context) machine {
 	}
 }
 
-// conditions is one paragraph that says when and where a part was measured, and how many cores others kept busy before.
+// conditions returns a paragraph that states when and where a part was measured, and how many cores were busy before it
+// started.
 func (m machine) conditions(at time.Time, busy float64) string {
 	text := fmt.Sprintf("Measured %s: %s, %d cores, %.0f GB, Linux %s; %s, Java %s, Kafka %s, Causeway %s.",
 		at.UTC().Format(time.DateOnly), m.cpu, runtime.NumCPU(), m.memory, m.kernel, runtime.Version(), m.java, kafkatest.Kafka3, m.revision)
@@ -48,7 +49,7 @@ func javaVersion(printed string) string {
 	return version
 }
 
-// javaProgram is the Java that the brokers run on, too.
+// javaProgram returns the Java executable that the brokers use.
 func javaProgram() string {
 	if home := os.Getenv("JAVA_HOME"); home != "" {
 		return home + "/bin/java"
@@ -56,7 +57,7 @@ func javaProgram() string {
 	return "java"
 }
 
-// read returns a small file's text, nothing if it can't be read.
+// read returns the contents of a small file, or "" if it cannot be read.
 func read(path string) string {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -65,7 +66,7 @@ func read(path string) string {
 	return string(text)
 }
 
-// output returns what a program prints, nothing if it fails.
+// output returns a program's output, or "" if the program fails.
 func output(ctx context.Context, name string, args ...string) string {
 	text, err := exec.CommandContext(ctx, name, args...).CombinedOutput()
 	if err != nil {

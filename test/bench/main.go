@@ -17,34 +17,34 @@ import (
 type options struct {
 	parts   []string
 	pairs   int
-	records int64 // 0: each part's own
+	records int64 // 0: each part's default
 	quick   bool
 	mm2     bool
 	matrix  bool
-	limit   time.Duration // of one run
+	limit   time.Duration // timeout of one run
 	out     string        // document to write results to; empty: none
 }
 
-// part is one question and how it is answered. What it returns is written even if there is an error as well.
+// part is one benchmark. Its report is written even if it also returns an error.
 type part struct {
 	name    string
-	measure func(*lab, context.Context) (*report, error)
+	measure func(*testEnv, context.Context) (*report, error)
 }
 
 func parts() []part {
 	return []part{
-		{"volume", (*lab).volume},
-		{"wan", (*lab).wan},
-		{"replicas", (*lab).replicas},
-		{"hot", (*lab).hot},
-		{"filter", (*lab).filter},
-		{"latency", (*lab).latency},
-		{"gateway", (*lab).gateway},
-		{"gateway-latency", (*lab).gatewayLatency},
-		{"spill", (*lab).spill},
-		{"purgatory", (*lab).purgatory},
-		{"handover", (*lab).handover},
-		{"cluster", (*lab).cluster}, // last: thousands of partitions keep brokers busy also after they are deleted
+		{"volume", (*testEnv).volume},
+		{"wan", (*testEnv).wan},
+		{"replicas", (*testEnv).replicas},
+		{"hot", (*testEnv).hot},
+		{"filter", (*testEnv).filter},
+		{"latency", (*testEnv).latency},
+		{"gateway", (*testEnv).gateway},
+		{"gateway-latency", (*testEnv).gatewayLatency},
+		{"spill", (*testEnv).spill},
+		{"purgatory", (*testEnv).purgatory},
+		{"handover", (*testEnv).handover},
+		{"cluster", (*testEnv).cluster}, // last, because its partitions keep the brokers busy even after deletion
 	}
 }
 
@@ -63,7 +63,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	l, err := newLab(ctx, o, stdout)
+	l, err := newTestEnv(ctx, o, stdout)
 	if err != nil {
 		return err
 	}
@@ -80,25 +80,25 @@ func run(ctx context.Context, args []string, stdout io.Writer) (err error) {
 	return errors.Join(append(errs, ctx.Err())...)
 }
 
-// runPart measures one part, prints its report and puts it into the document.
-func (l *lab) runPart(ctx context.Context, p part) error {
-	began := time.Now()
+// runPart runs one part, prints its report and writes it to the document.
+func (l *testEnv) runPart(ctx context.Context, p part) error {
+	startTime := time.Now()
 	busy := busyCores(ctx)
-	l.say("part %s", p.name)
+	l.logf("part %s", p.name)
 	rep, err := p.measure(l, ctx)
 	if err != nil {
-		l.say("part %s: %v", p.name, err)
+		l.logf("part %s: %v", p.name, err)
 	}
 	if rep == nil {
 		return err
 	}
-	rep.conditions = l.machine.conditions(began, busy)
+	rep.conditions = l.machine.conditions(startTime, busy)
 	if l.opts.quick {
-		rep.conditions += " Tiny loads (-quick): these figures say nothing."
+		rep.conditions += " Run with -quick: the loads are too small for meaningful results."
 	}
 	text := rep.String()
 	_, errPrint := fmt.Fprintf(l.stdout, "\n%s\n", text)
-	if l.opts.out == "" || ctx.Err() != nil { // an interrupted part is not worth keeping
+	if l.opts.out == "" || ctx.Err() != nil { // do not save the results of an interrupted part
 		return errors.Join(err, errPrint)
 	}
 	return errors.Join(err, errPrint, writeSection(l.opts.out, p.name, text))
@@ -111,14 +111,14 @@ func parse(args []string) (options, error) {
 	for _, p := range parts() {
 		names = append(names, p.name)
 	}
-	list := flags.String("parts", strings.Join(names, ","), "what to measure")
-	flags.IntVar(&o.pairs, "pairs", 5, "how often each mirror runs, in turn with the others")
-	flags.Int64Var(&o.records, "records", 0, "records of each run; 0 lets each part choose")
-	flags.BoolVar(&o.quick, "quick", false, "tiny loads, one run each, to see that everything works; -out must be given to write the result")
-	flags.BoolVar(&o.mm2, "mm2", true, "run MirrorMaker 2, too")
-	flags.BoolVar(&o.matrix, "matrix", true, "in part volume, the ten other combinations of partitions, codec and batch size, too")
-	flags.DurationVar(&o.limit, "limit", 5*time.Minute, "a run ends then, and what it did until then counts")
-	flags.StringVar(&o.out, "out", "docs/performance.md", "document whose generated sections are replaced; empty only prints")
+	list := flags.String("parts", strings.Join(names, ","), "comma-separated benchmarks to run")
+	flags.IntVar(&o.pairs, "pairs", 5, "number of runs per mirror, alternating with the other mirrors")
+	flags.Int64Var(&o.records, "records", 0, "records per run; 0 uses each part's default")
+	flags.BoolVar(&o.quick, "quick", false, "smoke test with tiny loads and one run each; writes results only if -out is given")
+	flags.BoolVar(&o.mm2, "mm2", true, "also run MirrorMaker 2")
+	flags.BoolVar(&o.matrix, "matrix", true, "in part volume, also run the ten other combinations of partitions, codec and batch size")
+	flags.DurationVar(&o.limit, "limit", 5*time.Minute, "maximum duration of a run; progress up to this limit is measured")
+	flags.StringVar(&o.out, "out", "docs/performance.md", "document whose generated sections are replaced; if empty, results are only printed")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -137,11 +137,11 @@ func parse(args []string) (options, error) {
 	o.parts = strings.Split(*list, ",")
 	for _, name := range o.parts {
 		if !slices.Contains(names, name) {
-			return o, fmt.Errorf("-parts: %q is none of %s", name, strings.Join(names, ", "))
+			return o, fmt.Errorf("-parts: %q is not one of %s", name, strings.Join(names, ", "))
 		}
 	}
 	if o.pairs < 1 || o.records < 0 {
-		return o, errors.New("-pairs must be at least 1 and -records not negative")
+		return o, errors.New("-pairs must be at least 1 and -records must not be negative")
 	}
 	return o, nil
 }

@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	// measureFrom is the share of the records that may pass before measuring begins: until then a mirror may be starting.
+	// measureFrom is the fraction of records copied before measurement starts, to exclude the mirror's startup.
 	measureFrom = 0.1
 	pollEvery   = 20 * time.Millisecond
 )
 
-// result is one run of one mirror. Missing figures are NaN.
+// result is one run of one mirror. Missing values are NaN.
 type result struct {
-	rate     float64 // records a second
-	perCPU   float64 // records a CPU second of the mirror's process
+	rate     float64 // records per second
+	perCPU   float64 // records per CPU second of the mirror's process
 	resident float64 // MB at the end
 	peak     float64 // MB
-	note     string  // what was the matter, if anything
+	note     string  // description of a problem, if any
 }
 
 func failed(err error) result {
@@ -43,27 +43,27 @@ type sample struct {
 	usage
 }
 
-// between is what happened from a to b.
+// between computes the result for the period from sample a to sample b.
 func between(a, b sample) result {
 	seconds, cpu, records := b.at.Sub(a.at).Seconds(), b.cpu-a.cpu, float64(b.records-a.records)
 	r := result{rate: records / seconds, perCPU: records / cpu, resident: b.resident, peak: b.peak}
 	if records <= 0 {
-		r.rate, r.perCPU, r.note = math.NaN(), math.NaN(), "over before it could be measured"
+		r.rate, r.perCPU, r.note = math.NaN(), math.NaN(), "finished too quickly to be measured"
 	} else if cpu <= 0 {
 		r.perCPU, r.note = math.NaN(), "used less CPU time than can be measured"
 	}
 	return r
 }
 
-// watch measures a running mirror from outside until the target topic holds so many records. A run that takes longer than the limit is
-// measured as far as it came.
-func watch(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkatest.Program, job watched) result {
+// watch measures a running mirror until the target topic has the expected number of records. If the run exceeds the
+// time limit, its progress up to then is measured.
+func watch(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkatest.Program, job runLimits) result {
 	deadline := time.Now().Add(job.limit)
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	var first sample
 	for {
-		now, err := take(ctx, adm, topic, mirror)
+		now, err := takeSample(ctx, adm, topic, mirror)
 		if err != nil {
 			return failed(err)
 		}
@@ -89,16 +89,17 @@ func watch(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkates
 	}
 }
 
-// watched says when a run is over.
-type watched struct {
+// runLimits defines when a run is complete.
+type runLimits struct {
 	records int64
 	limit   time.Duration
 }
 
-// take reads the target and the process. Few questions to the target fail; the next ones are answered.
-func take(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkatest.Program) (sample, error) {
+// takeSample reads the target's log end offsets and the resource use of the process. Offset requests occasionally fail
+// and succeed on the next attempt.
+func takeSample(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkatest.Program) (sample, error) {
 	if !mirror.Running() {
-		return sample{}, errors.New("the process ended by itself: " + lastLine(mirror.Log()))
+		return sample{}, errors.New("the process exited unexpectedly: " + lastLine(mirror.Log()))
 	}
 	ends, err := adm.ListEndOffsets(ctx, topic)
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// bench is a Go benchmark, run as a process of its own.
+// bench is a Go benchmark that runs in a separate process.
 type bench struct {
 	pkg, name string
 	times     int
 }
 
-// build compiles the tests of its package.
-func (b bench) build(ctx context.Context, l *lab) error {
+// build compiles the test binary of the benchmark's package.
+func (b bench) build(ctx context.Context, l *testEnv) error {
 	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", l.program(b.pkg+".test"), module+"/"+b.pkg)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the tests of %s: %w\n%s", b.pkg, err, out)
@@ -27,41 +27,42 @@ func (b bench) build(ctx context.Context, l *lab) error {
 	return nil
 }
 
-var metric = regexp.MustCompile(`([0-9.e+]+) (\S+)`)
+var metricPattern = regexp.MustCompile(`([0-9.e+]+) (\S+)`)
 
-// run returns what it reports, by unit.
-func (b bench) run(ctx context.Context, l *lab) (map[string]float64, error) {
+// run runs the benchmark and returns its reported metrics, by unit.
+func (b bench) run(ctx context.Context, l *testEnv) (map[string]float64, error) {
 	cmd := exec.CommandContext(ctx, l.program(b.pkg+".test"), "-test.run", "^$", "-test.bench", b.name, "-test.benchtime", strconv.Itoa(b.times)+"x")
-	cmd.Env = append(os.Environ(), "TMPDIR="+l.dir) // the disk on which everything else is written, too
+	cmd.Env = append(os.Environ(), "TMPDIR="+l.dir) // use the same disk as the other benchmarks
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("run %s: %w\n%s", b.name, err, out)
 	}
-	figures := map[string]float64{}
-	for _, f := range metric.FindAllStringSubmatch(string(out), -1) {
+	resultColumns := map[string]float64{}
+	for _, f := range metricPattern.FindAllStringSubmatch(string(out), -1) {
 		if x, err := strconv.ParseFloat(f[1], 64); err == nil {
-			figures[f[2]] = x
+			resultColumns[f[2]] = x
 		}
 	}
-	return figures, nil
+	return resultColumns, nil
 }
 
 const megabyte = 1 << 20
 
-// dd writes a file of so many megabytes and syncs it, and returns MB/s.
-func (l *lab) dd(ctx context.Context, megabytes int) (float64, error) {
+// dd writes and syncs a file of the given size, and returns the rate in MB/s.
+func (l *testEnv) dd(ctx context.Context, megabytes int) (float64, error) {
 	file := filepath.Join(l.dir, "dd")
 	defer os.Remove(file)
-	began := time.Now()
+	startTime := time.Now()
 	cmd := exec.CommandContext(ctx, "dd", "if=/dev/zero", "of="+file, "bs=1M", "count="+strconv.Itoa(megabytes), "conv=fsync")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return math.NaN(), fmt.Errorf("dd: %w\n%s", err, out)
 	}
-	return float64(megabytes) * megabyte / 1e6 / time.Since(began).Seconds(), nil
+	return float64(megabytes) * megabyte / 1e6 / time.Since(startTime).Seconds(), nil
 }
 
-// spill asks how fast a spill is written, synced, and read again, against a plain file of the same size on the same disk.
-func (l *lab) spill(ctx context.Context) (*report, error) {
+// spill measures how fast spill data is written, synced and read back, compared with a plain file of the same size on
+// the same disk.
+func (l *testEnv) spill(ctx context.Context) (*report, error) {
 	size := 2048
 	if l.opts.quick {
 		size = 64
@@ -87,18 +88,18 @@ func (l *lab) spill(ctx context.Context) (*report, error) {
 		}
 		for i, x := range []float64{dd, w["write-MB/s"], w["drain-MB/s"], c["plain-read-MB/s"], c["drain-MB/s"]} {
 			all[i] = append(all[i], x)
-			l.say("spill: round %d: %s: %.0f MB/s", round+1, what[i], x)
+			l.logf("spill: round %d: %s: %.0f MB/s", round+1, what[i], x)
 		}
 	}
 	rep := &report{
 		about: fmt.Sprintf("%d MB are written in batches of 64 KiB, with checksums, and synced at the default interval and at the end. They are then read in order, once from the page cache and once from disk. "+
 			"`dd` is `dd if=/dev/zero bs=1M count=%d conv=fsync` on the same disk, before each run.", size, size),
-		figures: table{head: []string{"case", "measurement", "MB/s", "runs"}},
+		results: table{head: []string{"case", "measurement", "MB/s", "runs"}},
 		ratios:  table{head: []string{"case", "ratio", "MB/s"}},
 	}
 	name := fmt.Sprintf("%d MB", size)
 	for i, of := range all {
-		rep.figures.add(name, what[i], thousands(median(of)), strconv.Itoa(len(of)))
+		rep.results.add(name, what[i], thousands(median(of)), strconv.Itoa(len(of)))
 	}
 	for _, pair := range [][2]int{{1, 0}, {2, 0}, {4, 3}} {
 		rep.ratios.add(name, what[pair[0]]+" / "+what[pair[1]], ratios(all[pair[0]], all[pair[1]]).String())
@@ -106,8 +107,8 @@ func (l *lab) spill(ctx context.Context) (*report, error) {
 	return rep, nil
 }
 
-// purgatory asks what it costs to wait.
-func (l *lab) purgatory(ctx context.Context) (*report, error) {
+// purgatory measures the memory and CPU cost of delayed operations.
+func (l *testEnv) purgatory(ctx context.Context) (*report, error) {
 	b := bench{"purgatory", "^BenchmarkCrowd$", 1}
 	if err := b.build(ctx, l); err != nil {
 		return nil, err
@@ -125,11 +126,11 @@ func (l *lab) purgatory(ctx context.Context) (*report, error) {
 	}
 	rep := &report{
 		about:   "100,000 operations wait at the same time, each on its own key. The table shows their total heap size, how fast they are added and completed, and their median delay when all expire within one second.",
-		figures: table{head: []string{"case", "measurement", "median", "runs"}},
+		results: table{head: []string{"case", "measurement", "median", "runs"}},
 	}
 	for i, what := range []string{"heap, MB", "added per second", "completed per second"} {
-		rep.figures.add("100,000", what, thousands(median(all[units[i]])), strconv.Itoa(len(all[units[i]])))
+		rep.results.add("100,000", what, thousands(median(all[units[i]])), strconv.Itoa(len(all[units[i]])))
 	}
-	rep.figures.add("100,000", "expiry delay, ms", decimal(median(all["late-ms"]), 2), strconv.Itoa(len(all["late-ms"])))
+	rep.results.add("100,000", "expiry delay, ms", decimal(median(all["late-ms"]), 2), strconv.Itoa(len(all["late-ms"])))
 	return rep, nil
 }

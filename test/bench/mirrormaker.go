@@ -10,10 +10,10 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// mirrorMaker runs MirrorMaker 2 in its dedicated mode, tuned for volume as vendors advise. The source's alias is the run's name, which
-// gives each run new positions and the target topic that name as a prefix.
-func (l *lab) mirrorMaker() entrant {
-	return entrant{name: "mm2", start: func(r turn) (*kafkatest.Program, error) {
+// mirrorMaker runs MirrorMaker 2 in dedicated mode, tuned for throughput as vendors recommend. The run's name is the
+// source alias, so each run has its own offsets and its own target topic prefix.
+func (l *testEnv) mirrorMaker() candidate {
+	return candidate{name: "mm2", start: func(r jobRun) (*kafkatest.Program, error) {
 		if l.mm2Jars == "" {
 			return nil, errMissing
 		}
@@ -30,7 +30,7 @@ func (l *lab) mirrorMaker() entrant {
 	}}
 }
 
-func mirrorMakerProperties(r turn) string {
+func mirrorMakerProperties(r jobRun) string {
 	text := `clusters = SOURCE, target
 SOURCE.bootstrap.servers = FROM
 target.bootstrap.servers = TO

@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// ticksPerSecond is USER_HZ, in which Linux gives CPU times to programs on every architecture Go knows.
+// ticksPerSecond is USER_HZ, the unit of CPU times in /proc on all architectures that Go supports.
 const ticksPerSecond = 100
 
-// usage is what a process has used so far.
+// usage is the resource use of a process.
 type usage struct {
 	cpu      float64 // user and system seconds
 	resident float64 // MB of 2^20 bytes
-	peak     float64 // MB, the most it ever had
+	peak     float64 // peak resident MB
 }
 
-// usageOf reads what a running process has used from /proc.
+// usageOf reads the resource use of a running process from /proc.
 func usageOf(pid int) (usage, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -35,9 +35,10 @@ func usageOf(pid int) (usage, error) {
 	return u, err
 }
 
-// cpuSeconds reads user and system time from the text of /proc/PID/stat. The program's name, in brackets, may hold anything.
+// cpuSeconds parses user and system time from /proc/PID/stat. The program name, in parentheses, may contain any
+// character.
 func cpuSeconds(stat string) (float64, error) {
-	const user, system = 11, 12 // counted from behind the name
+	const user, system = 11, 12 // field indexes after the name
 	end := strings.LastIndexByte(stat, ')')
 	fields := strings.Fields(stat[end+1:])
 	if end < 0 || len(fields) <= system {
@@ -48,7 +49,8 @@ func cpuSeconds(stat string) (float64, error) {
 	return (u + s) / ticksPerSecond, errors.Join(errUser, errSystem)
 }
 
-// kilobytes reads one value of /proc/PID/status or /proc/meminfo; 0 if it is not there, as in a zombie.
+// kilobytes parses one value of /proc/PID/status or /proc/meminfo. It returns 0 if the key is missing, as it is for a
+// zombie process.
 func kilobytes(text, key string) float64 {
 	value := field(text, key)
 	n, err := strconv.ParseFloat(strings.TrimSuffix(value, " kB"), 64)
@@ -58,7 +60,7 @@ func kilobytes(text, key string) float64 {
 	return n
 }
 
-// field returns what stands behind "key:" at the beginning of a line.
+// field returns the rest of the line that starts with "key:".
 func field(text, key string) string {
 	for line := range strings.Lines(text) {
 		name, value, ok := strings.Cut(line, ":")
@@ -69,25 +71,25 @@ func field(text, key string) string {
 	return ""
 }
 
-// busyFor is how long busyCores looks.
+// busyFor is the sampling period of busyCores.
 const busyFor = 3 * time.Second
 
-// busyCores is how many cores somebody keeps busy while this program waits; 0 if unknown. The load average would still count what the part
-// before has done.
+// busyCores returns the number of cores that other processes keep busy, or 0 if unknown. It does not use the load
+// average, which would still include the previous part.
 func busyCores(ctx context.Context) float64 {
 	before := busySeconds(read("/proc/stat"))
-	began := time.Now()
+	startTime := time.Now()
 	select {
 	case <-ctx.Done():
 		return 0
 	case <-time.After(busyFor):
 	}
-	return (busySeconds(read("/proc/stat")) - before) / time.Since(began).Seconds()
+	return (busySeconds(read("/proc/stat")) - before) / time.Since(startTime).Seconds()
 }
 
-// busySeconds sums what all cores have worked, from the text of /proc/stat.
+// busySeconds returns the total busy time of all cores from the contents of /proc/stat.
 func busySeconds(stat string) float64 {
-	const idle, ioWait, steal = 3, 4, 7 // of the first line's columns: user nice system idle iowait irq softirq steal …
+	const idle, ioWait, steal = 3, 4, 7 // columns: user nice system idle iowait irq softirq steal …
 	first, _, _ := strings.Cut(stat, "\n")
 	fields := strings.Fields(strings.TrimPrefix(first, "cpu "))
 	var ticks float64

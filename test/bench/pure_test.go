@@ -26,7 +26,7 @@ func TestMedian(t *testing.T) {
 			t.Parallel()
 			before := append([]float64(nil), c.values...)
 			require.Equal(t, c.want, median(c.values))
-			require.Equal(t, before, c.values, "the order of the runs is kept: pairs are made by it")
+			require.Equal(t, before, c.values, "the input order must be preserved, because runs are paired by index")
 		})
 	}
 	require.True(t, math.IsNaN(median(nil)))
@@ -50,7 +50,7 @@ func TestRatiosArePairwise(t *testing.T) {
 	t.Parallel()
 	nan := math.NaN()
 	require.Equal(t, spread{2, 0.5, 4}, ratios([]float64{10, 40, 5}, []float64{5, 10, 10}))
-	require.Equal(t, spread{3, 2, 4}, ratios([]float64{10, 1, nan, 40, 7}, []float64{5, nan, 1, 10, 0}), "pairs that lack one, or have a zero, do not count")
+	require.Equal(t, spread{3, 2, 4}, ratios([]float64{10, 1, nan, 40, 7}, []float64{5, nan, 1, 10, 0}), "pairs with a missing value or a zero divisor are ignored")
 	require.True(t, math.IsNaN(ratios([]float64{nan}, []float64{1}).median))
 	require.Equal(t, missing, ratios(nil, nil).String())
 	require.Equal(t, "2.00 (0.50–4.00)", spread{2, 0.5, 4}.String())
@@ -103,13 +103,13 @@ func TestFieldsOfProc(t *testing.T) {
 
 func TestBetweenSamples(t *testing.T) {
 	t.Parallel()
-	began := time.Unix(100, 0)
-	a := sample{at: began, records: 1000, usage: usage{cpu: 2}}
-	b := sample{at: began.Add(2 * time.Second), records: 5000, usage: usage{cpu: 2.5, resident: 30, peak: 40}}
+	startTime := time.Unix(100, 0)
+	a := sample{at: startTime, records: 1000, usage: usage{cpu: 2}}
+	b := sample{at: startTime.Add(2 * time.Second), records: 5000, usage: usage{cpu: 2.5, resident: 30, peak: 40}}
 	require.Equal(t, result{rate: 2000, perCPU: 8000, resident: 30, peak: 40}, between(a, b))
 	same := between(b, b)
 	require.True(t, math.IsNaN(same.rate))
-	require.NotEmpty(t, same.note, "what is not known is said, not made up")
+	require.NotEmpty(t, same.note, "an unmeasurable result must have a note")
 	b.cpu = a.cpu
 	free := between(a, b)
 	require.Equal(t, 2000.0, free.rate)
@@ -136,7 +136,7 @@ func TestReportOfFailures(t *testing.T) {
 	})
 	text := rep.String()
 	require.Contains(t, text, "1 of 2: failed: file does not exist")
-	require.Contains(t, text, "| 3.00 (3.00–3.00) | 12.00 (12.00–12.00) |", "only the second pair is one")
+	require.Contains(t, text, "| 3.00 (3.00–3.00) | 12.00 (12.00–12.00) |", "only the second pair is complete")
 	require.Contains(t, text, "| 2,500 ")
 	require.NotContains(t, text, "never")
 }
@@ -161,7 +161,7 @@ func TestDelaysCountTheWindowOnly(t *testing.T) {
 	require.InDelta(t, 0.5, d.rate/d.perCPU, 1e-9, "share of a core")
 	in.all = in.all[:len(in.all)/2]
 	_, err = in.delays(before, after)
-	require.Error(t, err, "records that are missing are not left out silently")
+	require.Error(t, err, "missing records must cause an error")
 }
 
 func TestSections(t *testing.T) {
@@ -170,7 +170,7 @@ func TestSections(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("# Head\n\n<!-- bench wan: generated, begin -->\nold\n<!-- bench wan: generated, end -->\n\nTail\n"), 0o600))
 	require.NoError(t, writeSection(path, "wan", "new\n"))
 	require.Equal(t, "# Head\n\n<!-- bench wan: generated, begin -->\nnew\n<!-- bench wan: generated, end -->\n\nTail\n", read(path))
-	require.NoError(t, writeSection(path, "hot", "more"), "a document without the markers gets them")
+	require.NoError(t, writeSection(path, "hot", "more"), "missing markers must be added")
 	require.NoError(t, writeSection(path, "hot", "most"))
 	require.Equal(t, 1, strings.Count(read(path), "most"))
 	require.NotContains(t, read(path), "more")
@@ -183,7 +183,7 @@ func TestFlags(t *testing.T) {
 	t.Parallel()
 	o, err := parse([]string{"-quick"})
 	require.NoError(t, err)
-	require.Empty(t, o.out, "a quick run does not overwrite figures")
+	require.Empty(t, o.out, "a quick run must not overwrite the results")
 	require.Equal(t, 1, o.pairs)
 	o, err = parse([]string{"-quick", "-out", "x", "-pairs", "3", "-parts", "wan,hot"})
 	require.NoError(t, err)
@@ -200,7 +200,7 @@ func TestDocumentHasAllSections(t *testing.T) {
 	for _, p := range parts() {
 		changed, err := section(document, p.name, "x")
 		require.NoError(t, err)
-		require.NotContains(t, changed, "\n## "+p.name+"\n", "the document has no place for part %s", p.name)
+		require.NotContains(t, changed, "\n## "+p.name+"\n", "the document has no section for part %s", p.name)
 	}
 }
 
@@ -214,11 +214,11 @@ func TestLongestGap(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name         string
-		beats        []time.Time
+		arrivedAt    []time.Time
 		longest, end int
 	}{
 		{"in the middle", at(8, 10, 12, 17, 18, 20), 5, 17},
-		{"what began before counts from the beginning on", at(2, 13, 14, 16, 18, 20), 3, 13},
+		{"gap that started earlier counts from the start of the period", at(2, 13, 14, 16, 18, 20), 3, 13},
 		{"at the end", at(10, 11, 12, 13, 30), 7, 20},
 		{"never", nil, 10, 20},
 		{"all before", at(1, 2), 10, 20},
@@ -226,7 +226,7 @@ func TestLongestGap(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			longest, end := longestGap(c.beats, time.Unix(10, 0), time.Unix(20, 0))
+			longest, end := longestGap(c.arrivedAt, time.Unix(10, 0), time.Unix(20, 0))
 			require.Equal(t, time.Duration(c.longest)*time.Second, longest)
 			require.Equal(t, int64(c.end), end.Unix())
 		})
@@ -235,13 +235,13 @@ func TestLongestGap(t *testing.T) {
 
 func TestLedgerShowsGoals(t *testing.T) {
 	t.Parallel()
-	g := newLedger()
-	g.note(figure{"killed", "pause, s", 1, 9, "26"}, 7)
-	g.note(figure{"killed", "duplicates", 0, 0, ""}, 0)
-	g.note(figure{"killed", "pause, s", 1, 9, "26"}, 9.5)
-	g.note(figure{"killed", "pause, s", 1, 9, "26"}, 8)
-	g.note(figure{"idle", "resident MB", 0, none, ""}, 123)
-	g.note(figure{"idle", "pause, s", 2, noise, ""}, 0.2)
+	g := newMetricLog()
+	g.note(metric{"killed", "pause, s", 1, 9, "26"}, 7)
+	g.note(metric{"killed", "duplicates", 0, 0, ""}, 0)
+	g.note(metric{"killed", "pause, s", 1, 9, "26"}, 9.5)
+	g.note(metric{"killed", "pause, s", 1, 9, "26"}, 8)
+	g.note(metric{"idle", "resident MB", 0, none, ""}, 123)
+	g.note(metric{"idle", "pause, s", 2, noise, ""}, 0.2)
 	shown := g.table()
 	require.Equal(t, [][]string{
 		{"killed", "pause, s", "8.0", "9.5", "≤ 9", "2 of 3", "3", "26"},
@@ -257,13 +257,13 @@ func TestNodesThatWereWritten(t *testing.T) {
 	before := nodes{"/c/IDEALSTATES/a": at(1, 0), "/c/EXTERNALVIEW/a": at(2, 0), "/c/IDEALSTATES/b": at(3, 0), "/c/IDEALSTATES/d": at(4, 0)}
 	after := nodes{"/c/IDEALSTATES/a": at(5, 100), "/c/EXTERNALVIEW/a": at(6, 300), "/c/IDEALSTATES/b": at(3, 0), "/c/IDEALSTATES/e": at(7, 2000)}
 	require.Equal(t, 2, before.changedIn(after), "a was written, d is gone, e is new")
-	require.Equal(t, 3, before.behind(after))
-	require.Equal(t, 300*time.Millisecond, after.busy(), "what comes after a pause is another commit")
+	require.Equal(t, 3, before.writtenIn(after))
+	require.Equal(t, 300*time.Millisecond, after.busy(), "writes after a pause belong to another commit")
 }
 
 func TestBusySecondsLeavesOutWhatWaits(t *testing.T) {
 	t.Parallel()
 	stat := "cpu  100 20 30 9000 500 4 6 10 77 5\ncpu0 50 10 15 4500 250 2 3 5 38 2\n"
-	require.InDelta(t, 1.7, busySeconds(stat), 1e-9) // guests are counted in user already
+	require.InDelta(t, 1.7, busySeconds(stat), 1e-9) // guest time is already included in user time
 	require.Zero(t, busySeconds(""))
 }

@@ -12,28 +12,29 @@ import (
 // report is the generated section of one part.
 type report struct {
 	conditions string // when and where
-	about      string // what the cases are
-	figures    table
+	about      string // description of the cases
+	results    table
 	ratios     table
 }
 
 func newReport(about string) *report {
 	return &report{
 		about:   about,
-		figures: table{head: []string{"case", "mirror", "records/s", "records per CPU s", "resident MB", "peak MB", "runs", "remarks"}},
+		results: table{head: []string{"case", "mirror", "records/s", "records per CPU s", "resident MB", "peak MB", "runs", "remarks"}},
 		ratios:  table{head: []string{"case", "ratio", "records/s", "records per CPU s"}},
 	}
 }
 
-// add takes a finished case: medians of each entrant, and the first entrant's ratios, pair by pair, to those named.
+// add adds a finished case: the medians of each candidate, and the pairwise ratios of the candidates selected for
+// comparison.
 func (r *report) add(s *series) {
 	for _, name := range s.order {
 		results := s.results[name]
-		if len(results) == 0 { // interrupted before its turn
+		if len(results) == 0 { // interrupted before this candidate ran
 			continue
 		}
 		f := columns(results)
-		r.figures.add(s.name, name, thousands(median(known(f.rate))), thousands(median(known(f.perCPU))), thousands(median(known(f.resident))),
+		r.results.add(s.name, name, thousands(median(known(f.rate))), thousands(median(known(f.perCPU))), thousands(median(known(f.resident))),
 			thousands(median(known(f.peak))), strconv.Itoa(len(results)), notes(results))
 	}
 	for _, p := range s.compare {
@@ -45,21 +46,21 @@ func (r *report) add(s *series) {
 	}
 }
 
-// String is the section in Markdown.
+// String renders the section as Markdown.
 func (r *report) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\n%s\n\n%s", r.conditions, r.about, r.figures.String())
+	fmt.Fprintf(&b, "%s\n\n%s\n\n%s", r.conditions, r.about, r.results.String())
 	if len(r.ratios.rows) > 0 {
 		fmt.Fprintf(&b, "\nRatios between consecutive runs: median (min–max).\n\n%s", r.ratios.String())
 	}
 	return b.String()
 }
 
-// figures are the same figure of all runs, in the order of the runs.
-type figures struct{ rate, perCPU, resident, peak []float64 }
+// resultColumns holds each measurement of all runs, in run order.
+type resultColumns struct{ rate, perCPU, resident, peak []float64 }
 
-func columns(results []result) figures {
-	var f figures
+func columns(results []result) resultColumns {
+	var f resultColumns
 	for _, r := range results {
 		f.rate = append(f.rate, r.rate)
 		f.perCPU = append(f.perCPU, r.perCPU)
@@ -69,7 +70,8 @@ func columns(results []result) figures {
 	return f
 }
 
-// notes says what was the matter, each thing once and, unless that is all of them, with how many runs it happened in.
+// notes summarizes the distinct problems of the runs. If a problem did not occur in every run, the number of affected
+// runs is included.
 func notes(results []result) string {
 	var order []string
 	times := map[string]int{}
@@ -83,7 +85,7 @@ func notes(results []result) string {
 		times[r.note]++
 	}
 	for i, note := range order {
-		text := strings.ReplaceAll(note, "|", "/") // would end the table's cell
+		text := strings.ReplaceAll(note, "|", "/") // a pipe would end the table cell
 		if times[note] < len(results) {
 			text = fmt.Sprintf("%d of %d: %s", times[note], len(results), text)
 		}
@@ -92,7 +94,8 @@ func notes(results []result) string {
 	return strings.Join(order, "; ")
 }
 
-// section replaces what stands between the markers of a part, or appends markers and text to a document that has none.
+// section replaces the text between the markers of a part. If the document has no markers, it appends them with the
+// text.
 func section(document, part, text string) (string, error) {
 	begin, end := fmt.Sprintf("<!-- bench %s: generated, begin -->", part), fmt.Sprintf("<!-- bench %s: generated, end -->", part)
 	text = "\n" + strings.TrimSpace(text) + "\n"
@@ -110,7 +113,7 @@ func section(document, part, text string) (string, error) {
 	return head + begin + text + end + tail, nil
 }
 
-// writeSection changes one part's section in a document, which need not exist. Readers see the old document or the new one.
+// writeSection atomically updates one part's section in a document, creating the document if needed.
 func writeSection(path, part, text string) error {
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

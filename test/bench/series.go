@@ -11,50 +11,51 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// race is one case: entrants that do the same job in turn.
-type race struct {
-	name     string
-	job      job
-	batch    int // bytes of a source batch before compression
-	pairs    int
-	entrants []entrant
-	compare  [][2]string // which ratios to report, by entrant
-	target   *site
+// benchCase is one benchmark case, in which the candidates run the same job one after another.
+type benchCase struct {
+	name       string
+	job        job
+	batch      int // uncompressed size of a source batch, in bytes
+	pairs      int
+	candidates []candidate
+	compare    [][2]string // pairs of candidate names whose ratios are reported
+	target     *kafkaCluster
 }
 
-// series is the outcome of a race.
+// series holds the results of a benchCase.
 type series struct {
 	name    string
 	order   []string
-	results map[string][]result // by entrant, in the order of the rounds
+	results map[string][]result // by candidate, in round order
 	compare [][2]string
 }
 
-// race fills the source topic, lets every entrant copy it in each round, and removes it. Who begins changes with each round. The first copy
-// of all is not counted: it warms the brokers up. An entrant's failure is its result; an error is one of the place.
-func (l *lab) race(ctx context.Context, c race) (*series, error) {
-	l.races++
-	c.job.topic = fmt.Sprintf("%s-%d", c.job.topic, l.races) // a name of its own: brokers take their time to forget one
+// runCase fills the source topic, has every candidate copy it in each round, and deletes the topic. A different
+// candidate starts each round. The very first copy only warms up the brokers. A candidate's failure is recorded in its
+// result; the returned error is for failures of the test environment.
+func (l *testEnv) runCase(ctx context.Context, c benchCase) (*series, error) {
+	l.cases++
+	c.job.topic = fmt.Sprintf("%s-%d", c.job.topic, l.cases) // unique name, because topic deletion is slow
 	s := &series{name: c.name, results: map[string][]result{}, compare: c.compare}
-	for _, e := range c.entrants {
+	for _, e := range c.candidates {
 		s.order = append(s.order, e.name)
 	}
 	if err := l.diskFree(); err != nil {
 		return s, err
 	}
-	l.say("%s: writing %d records to the source", c.name, c.job.records)
+	l.logf("%s: writing %d records to the source", c.name, c.job.records)
 	if err := l.fill(ctx, c); err != nil {
 		return s, err
 	}
-	warm := l.attempt(ctx, c, c.entrants[0])
+	warm := l.attempt(ctx, c, c.candidates[0])
 	if warm.note != "" {
-		l.say("%s: warming up: %s", c.name, warm.note)
+		l.logf("%s: warming up: %s", c.name, warm.note)
 	}
 	for round := range c.pairs {
-		for i := range c.entrants {
-			e := c.entrants[(round+i)%len(c.entrants)]
+		for i := range c.candidates {
+			e := c.candidates[(round+i)%len(c.candidates)]
 			r := l.attempt(ctx, c, e)
-			l.say("%s: round %d, %s: %s records/s, %s records per CPU s, %s MB %s", c.name, round+1, e.name, thousands(r.rate), thousands(r.perCPU), thousands(r.resident), r.note)
+			l.logf("%s: round %d, %s: %s records/s, %s records per CPU s, %s MB %s", c.name, round+1, e.name, thousands(r.rate), thousands(r.perCPU), thousands(r.resident), r.note)
 			s.results[e.name] = append(s.results[e.name], r)
 			if ctx.Err() != nil {
 				return s, ctx.Err()
@@ -65,7 +66,7 @@ func (l *lab) race(ctx context.Context, c race) (*series, error) {
 }
 
 // fill creates the source topic and writes the records.
-func (l *lab) fill(ctx context.Context, c race) error {
+func (l *testEnv) fill(ctx context.Context, c benchCase) error {
 	if err := l.source.createTopic(ctx, c.job.topic, c.job.partitions, 1); err != nil {
 		return err
 	}
@@ -78,43 +79,43 @@ func (l *lab) fill(ctx context.Context, c race) error {
 	return nil
 }
 
-// attempt is one run of one entrant, from an empty target topic to the removal of what it left.
-func (l *lab) attempt(ctx context.Context, c race, e entrant) result {
+// attempt runs one candidate against an empty target topic and cleans up afterwards.
+func (l *testEnv) attempt(ctx context.Context, c benchCase, e candidate) result {
 	if err := l.diskFree(); err != nil {
 		return failed(err)
 	}
-	r, err := l.newTurn(c.job)
+	r, err := l.newJobRun(c.job)
 	if err != nil {
 		return failed(err)
 	}
-	if err := c.target.createTopic(ctx, r.copied(), r.partitions, r.replicas); err != nil {
+	if err := c.target.createTopic(ctx, r.targetTopic(), r.partitions, r.replicas); err != nil {
 		return failed(err)
 	}
-	syscall.Sync() // what the run before wrote must not be this one's burden
+	syscall.Sync() // flush the previous run's writes so they do not slow this run
 	res := l.measure(ctx, c, r, e)
-	err = errors.Join(c.target.clean(ctx, r.copied(), "mm2-"), l.source.clean(ctx, "mm2-"), os.RemoveAll(r.dir))
+	err = errors.Join(c.target.clean(ctx, r.targetTopic(), "mm2-"), l.source.clean(ctx, "mm2-"), os.RemoveAll(r.dir))
 	if err != nil && res.note == "" {
-		res.note = "cleaning up failed: " + err.Error()
+		res.note = "cleanup failed: " + err.Error()
 	}
 	return res
 }
 
-func (l *lab) newTurn(j job) (turn, error) {
+func (l *testEnv) newJobRun(j job) (jobRun, error) {
 	l.runs++
-	r := turn{job: j, name: fmt.Sprintf("run%d", l.runs)}
+	r := jobRun{job: j, name: fmt.Sprintf("run%d", l.runs)}
 	r.dir = filepath.Join(l.dir, r.name)
 	if err := os.Mkdir(r.dir, 0o750); err != nil {
-		return r, fmt.Errorf("create folder of the run: %w", err)
+		return r, fmt.Errorf("create directory of the run: %w", err)
 	}
 	return r, nil
 }
 
-func (l *lab) measure(ctx context.Context, c race, r turn, e entrant) result {
+func (l *testEnv) measure(ctx context.Context, c benchCase, r jobRun, e candidate) result {
 	mirror, err := e.start(r)
 	if err != nil {
 		return failed(err)
 	}
-	res := watch(ctx, c.target.adm, r.copied(), mirror, watched{records: r.records, limit: l.opts.limit})
+	res := watch(ctx, c.target.adm, r.targetTopic(), mirror, runLimits{records: r.records, limit: l.opts.limit})
 	if err := mirror.Kill(); err != nil && res.note == "" {
 		res.note = err.Error()
 	}

@@ -14,13 +14,13 @@ import (
 
 func TestMain(m *testing.M) { kafkatest.Main(m) }
 
-// smokeLab has one cluster that is both source and target: copies have other names.
-func smokeLab(t *testing.T) *lab {
+// smokeEnv uses one cluster as both source and target. Target topics have different names.
+func smokeEnv(t *testing.T) *testEnv {
 	t.Helper()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
-	l := &lab{opts: options{pairs: 1, quick: true, limit: time.Minute}, stdout: t.Output(), dir: t.TempDir()}
-	for _, place := range []**site{&l.source, &l.target} {
-		s, err := newSite(k)
+	l := &testEnv{opts: options{pairs: 1, quick: true, limit: time.Minute}, stdout: t.Output(), dir: t.TempDir()}
+	for _, place := range []**kafkaCluster{&l.source, &l.target} {
+		s, err := newKafkaCluster(k)
 		require.NoError(t, err)
 		t.Cleanup(s.adm.Close)
 		*place = s
@@ -31,28 +31,28 @@ func smokeLab(t *testing.T) *lab {
 	return l
 }
 
-// requireNoTopics fails if a topic is left whose name begins so.
-func (l *lab) requireNoTopics(ctx context.Context, t *testing.T, prefix string) {
+// requireNoTopics fails the test if a topic whose name contains prefix still exists.
+func (l *testEnv) requireNoTopics(ctx context.Context, t *testing.T, prefix string) {
 	t.Helper()
 	topics, err := l.target.adm.ListTopics(ctx)
 	require.NoError(t, err)
 	for name := range topics {
-		require.NotContains(t, name, prefix, "topics are removed")
+		require.NotContains(t, name, prefix, "topics must be deleted")
 	}
 }
 
-// A race as the parts run it, with the smallest load and without MirrorMaker, so that the program can't rot unnoticed.
+// This test runs one benchmark case with minimal load and without MirrorMaker, to check that the program still works.
 func TestRaceOnRealBroker(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	l := smokeLab(t)
+	l := smokeEnv(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	require.NoError(t, l.build(ctx, "cmd/causeway", "test/bench/floor"))
-	s, err := l.race(ctx, race{
+	s, err := l.runCase(ctx, benchCase{
 		name: "smoke", job: l.job("smoke", 2, "lz4", 20_000), batch: 4 << 10, pairs: 1, target: l.target,
-		entrants: []entrant{l.floor("floor"), l.causeway("causeway", ""), l.recordCopier(), l.mirrorMaker()},
-		compare:  [][2]string{{"causeway", "floor"}},
+		candidates: []candidate{l.floor("floor"), l.causeway("causeway", ""), l.recordCopier(), l.mirrorMaker()},
+		compare:    [][2]string{{"causeway", "floor"}},
 	})
 	require.NoError(t, err)
 	for _, name := range []string{"floor", "causeway", "kgo"} {
@@ -68,33 +68,34 @@ func TestRaceOnRealBroker(t *testing.T) {
 	require.Contains(t, rep.String(), "causeway / floor")
 	left, err := os.ReadDir(l.dir)
 	require.NoError(t, err)
-	require.Len(t, left, 2, "only the two programs are left of the runs")
+	require.Len(t, left, 2, "only the two binaries may remain after the runs")
 	l.requireNoTopics(ctx, t, "smoke")
 }
 
-// The part `cluster` with few partitions and short sessions. How long things take says nothing here; that no record is lost or comes twice does.
+// This test runs the cluster part with few partitions and short sessions. It ignores timings and checks that no record
+// is lost or duplicated.
 func TestClusterOnRealBroker(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	if !testkit.Long() {
-		t.Skip("at full length only; test/cluster checks the same faults")
+		t.Skip("runs only with CAUSEWAY_LONG=1; test/cluster checks the same faults")
 	}
-	l := smokeLab(t)
+	l := smokeEnv(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
 	rep, err := l.cluster(ctx)
 	require.NoError(t, err)
 	t.Log("\n" + rep.String())
 	events := map[string]bool{}
-	for _, row := range rep.figures.rows {
-		event, figure, largest := row[0], row[1], row[3]
+	for _, row := range rep.results.rows {
+		event, metric, largest := row[0], row[1], row[3]
 		events[event] = true
-		switch figure {
-		case figureLost, figureTwice, figureDuplicates:
-			require.Equal(t, "0", largest, "%s: %s", event, figure)
+		switch metric {
+		case figureLost, metricDuplicates, figureDuplicates:
+			require.Equal(t, "0", largest, "%s: %s", event, metric)
 		}
 	}
-	require.Len(t, events, 13, "an event of each kind, and those that happen with both session timeouts twice")
+	require.Len(t, events, 13, "one event of each kind, and two for kinds that run with both session timeouts")
 	for _, prefix := range []string{"short", "usual"} {
 		l.requireNoTopics(ctx, t, prefix)
 	}

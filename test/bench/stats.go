@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// median returns the middle value, or the mean of the two in the middle; NaN of none.
+// median returns the median, or NaN if there are no values.
 func median(values []float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
@@ -18,7 +18,7 @@ func median(values []float64) float64 {
 	return (sorted[middle-1] + sorted[middle]) / 2
 }
 
-// quantile returns the smallest value that at least the share q of all are not above; NaN of none.
+// quantile returns the q-quantile by the nearest-rank method, or NaN if there are no values.
 func quantile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
@@ -28,10 +28,10 @@ func quantile(values []float64, q float64) float64 {
 	return sorted[min(max(at, 0), len(sorted)-1)]
 }
 
-// spread is the quotients of measurements that were made one after the other.
+// spread summarizes the ratios between paired measurements.
 type spread struct{ median, low, high float64 }
 
-// ratios divides pair by pair. A pair of which one is missing (NaN) does not count; without any pair all are NaN.
+// ratios divides a by b pairwise, skipping pairs with a missing value (NaN). If no pair remains, all fields are NaN.
 func ratios(a, b []float64) spread {
 	var quotients []float64
 	for i := range min(len(a), len(b)) {
@@ -45,7 +45,7 @@ func ratios(a, b []float64) spread {
 	return spread{median(quotients), slices.Min(quotients), slices.Max(quotients)}
 }
 
-// known leaves out what is missing.
+// known returns the values that are not NaN.
 func known(values []float64) []float64 {
 	return slices.DeleteFunc(slices.Clone(values), math.IsNaN)
 }

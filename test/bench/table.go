@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// table is a Markdown table whose columns are aligned, so that it can be read as it is, too.
+// table is a Markdown table with aligned columns, so that it is also readable as plain text.
 type table struct {
 	head []string
 	rows [][]string
@@ -15,7 +15,8 @@ type table struct {
 
 func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
 
-// String renders the table. Columns but the first two, which are words, stand at the right, and so does none that holds words.
+// String renders the table. Numeric columns are right-aligned. The first two columns and other text columns are
+// left-aligned.
 func (t *table) String() string {
 	width := make([]int, len(t.head))
 	all := append([][]string{t.head}, t.rows...)
@@ -46,10 +47,11 @@ func (t *table) String() string {
 	return b.String()
 }
 
-// missing stands where there is no figure.
+// missing is shown in place of a missing value.
 const missing = "–"
 
-// thousands writes a figure rounded to three digits, with commas: nothing here is known better.
+// thousands formats a number with thousands separators, rounded to three significant digits, which is the precision of
+// the measurements.
 func thousands(x float64) string {
 	if math.IsNaN(x) || math.IsInf(x, 0) {
 		return missing
@@ -65,7 +67,7 @@ func thousands(x float64) string {
 	return digits
 }
 
-// decimal writes a figure with so many decimals.
+// decimal formats a number with the given number of decimal places.
 func decimal(x float64, decimals int) string {
 	if math.IsNaN(x) || math.IsInf(x, 0) {
 		return missing
@@ -73,7 +75,7 @@ func decimal(x float64, decimals int) string {
 	return fmt.Sprintf("%.*f", decimals, x)
 }
 
-// String writes the median and, in brackets, the least and the largest.
+// String formats the median, followed by the minimum and maximum in parentheses.
 func (s spread) String() string {
 	if math.IsNaN(s.median) {
 		return missing

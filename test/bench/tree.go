@@ -12,13 +12,13 @@ import (
 
 const (
 	treeSession = 30 * time.Second
-	// treeReads is how many reads are under way at once.
+	// treeReads is the number of concurrent reads.
 	treeReads = 32
-	// burstEnds is how long ZooKeeper writes no position until the next one belongs to another commit.
+	// burstEnds is the minimum pause between checkpoint writes that separates two commits.
 	burstEnds = 500 * time.Millisecond
 )
 
-// tree reads the nodes of a Helix cluster and of the group of the same name.
+// tree reads the znodes of a Helix cluster and of the group with the same name.
 type tree struct {
 	conn *zk.Conn
 	name string
@@ -34,21 +34,21 @@ func openTree(address, name string) (*tree, error) {
 
 func (t *tree) close() { t.conn.Close() }
 
-// silent keeps the client from writing into the report: what fails is an error of the call.
+// silent keeps the ZooKeeper client's logs out of the report. Failures are returned as errors.
 type silent struct{}
 
 func (silent) Printf(string, ...any) {}
 
-// stamp is when a node was written last.
+// stamp identifies the last write to a znode.
 type stamp struct {
 	zxid int64
 	at   time.Time
 }
 
-// nodes are nodes by path.
+// nodes maps znode paths to their last write.
 type nodes map[string]stamp
 
-// topics are those with an ideal state.
+// topics returns the topics that have an ideal state.
 func (t *tree) topics() ([]string, error) {
 	names, _, err := t.conn.Children("/" + t.name + "/IDEALSTATES")
 	if err != nil {
@@ -58,9 +58,9 @@ func (t *tree) topics() ([]string, error) {
 	return names, nil
 }
 
-// states are the nodes of all topics: ideal states, external views, and current states of all workers.
+// states returns the ideal state, external view and current state znodes of all topics.
 func (t *tree) states() (nodes, error) {
-	folders := []string{"/" + t.name + "/IDEALSTATES", "/" + t.name + "/EXTERNALVIEW"}
+	directories := []string{"/" + t.name + "/IDEALSTATES", "/" + t.name + "/EXTERNALVIEW"}
 	instances := "/" + t.name + "/INSTANCES"
 	workers, _, err := t.conn.Children(instances)
 	if err != nil {
@@ -73,27 +73,27 @@ func (t *tree) states() (nodes, error) {
 			return nil, fmt.Errorf("list sessions of %s: %w", worker, err)
 		}
 		for _, session := range sessions {
-			folders = append(folders, path.Join(at, session))
+			directories = append(directories, path.Join(at, session))
 		}
 	}
 	var paths []string
-	for _, folder := range folders {
-		names, _, err := t.conn.Children(folder)
+	for _, directory := range directories {
+		names, _, err := t.conn.Children(directory)
 		if err != nil {
-			return nil, fmt.Errorf("list %s: %w", folder, err)
+			return nil, fmt.Errorf("list %s: %w", directory, err)
 		}
 		for _, name := range names {
-			paths = append(paths, path.Join(folder, name))
+			paths = append(paths, path.Join(directory, name))
 		}
 	}
 	return t.stamps(paths)
 }
 
-// positions are the nodes of the positions of topics; those that are not there are left out.
-func (t *tree) positions(topics []string) (nodes, error) {
+// checkpoints returns the existing checkpoint znodes of the topics.
+func (t *tree) checkpoints(topics []string) (nodes, error) {
 	var paths []string
 	for _, topic := range topics {
-		for p := range crowdPartitions {
+		for p := range scalePartitions {
 			paths = append(paths, fmt.Sprintf("/consumers/%s/offsets/%s/%d", t.name, topic, p))
 		}
 	}
@@ -108,7 +108,7 @@ func (t *tree) stamps(paths []string) (nodes, error) {
 		g.Go(func() error {
 			there, stat, err := t.conn.Exists(at)
 			if err != nil {
-				return fmt.Errorf("look at %s: %w", at, err)
+				return fmt.Errorf("stat %s: %w", at, err)
 			}
 			if there {
 				read[i] = stamp{stat.Mzxid, time.UnixMilli(stat.Mtime)}
@@ -128,7 +128,7 @@ func (t *tree) stamps(paths []string) (nodes, error) {
 	return found, nil
 }
 
-// changedIn counts topics of which nodes were written or removed since.
+// changedIn counts the topics whose znodes were written or deleted between n and later.
 func (n nodes) changedIn(later nodes) int {
 	topics := map[string]bool{}
 	for at, s := range n {
@@ -139,8 +139,8 @@ func (n nodes) changedIn(later nodes) int {
 	return len(topics)
 }
 
-// behind counts nodes that were written since.
-func (n nodes) behind(later nodes) int {
+// writtenIn counts the znodes that were written between n and later.
+func (n nodes) writtenIn(later nodes) int {
 	count := 0
 	for at, s := range later {
 		if s.zxid > n[at].zxid {
@@ -150,7 +150,7 @@ func (n nodes) behind(later nodes) int {
 	return count
 }
 
-// busy is how long it took to write the nodes: from the first to the last of those that were written without a pause, summed up.
+// busy returns the time spent writing the znodes: the sum of the durations of all write bursts.
 func (n nodes) busy() time.Duration {
 	var times []time.Time
 	for _, s := range n {

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// volume asks how much a mirror copies, and how cheaply, when a backlog waits: batches of the size that busy producers make and of the
-// producers' default, compressed and not, on few and many partitions.
-func (l *lab) volume(ctx context.Context) (*report, error) {
+// volume measures throughput and CPU cost when copying a backlog. It varies the batch size, the compression and the
+// number of partitions.
+func (l *testEnv) volume(ctx context.Context) (*report, error) {
 	records := l.records(2_000_000, 200_000)
 	rep := newReport(fmt.Sprintf("Each run copies %s records of %d bytes, with one source broker, one target broker and one replica. The case column shows the partition count, the codec and the uncompressed batch size.", thousands(float64(records)), valueSize))
 	for _, partitions := range []int{8, 1, 64} {
@@ -17,20 +17,20 @@ func (l *lab) volume(ctx context.Context) (*report, error) {
 				if !main && (l.opts.quick || !l.opts.matrix) {
 					continue
 				}
-				c := race{
+				c := benchCase{
 					name:  fmt.Sprintf("%d, %s, %d KB", partitions, codec, kilobytes),
 					job:   l.job("volume", partitions, codec, records),
 					batch: kilobytes << 10, pairs: l.opts.pairs, target: l.target,
-					entrants: []entrant{l.floor("floor"), l.causeway("causeway", ""), l.mirrorMaker()},
-					compare:  [][2]string{{"causeway", "floor"}, {"causeway", "mm2"}},
+					candidates: []candidate{l.floor("floor"), l.causeway("causeway", ""), l.mirrorMaker()},
+					compare:    [][2]string{{"causeway", "floor"}, {"causeway", "mm2"}},
 				}
 				if main {
-					c.entrants = append(c.entrants, l.recordCopier())
+					c.candidates = append(c.candidates, l.recordCopier())
 					c.compare = append(c.compare, [2]string{"causeway", "kgo"})
 				} else {
 					c.pairs = min(c.pairs, 2)
 				}
-				s, err := l.race(ctx, c)
+				s, err := l.runCase(ctx, c)
 				rep.add(s)
 				if err != nil {
 					return rep, fmt.Errorf("case %s: %w", c.name, err)
@@ -41,8 +41,8 @@ func (l *lab) volume(ctx context.Context) (*report, error) {
 	return rep, nil
 }
 
-// job is a copy from the source to the target broker directly.
-func (l *lab) job(topic string, partitions int, codec string, records int64) job {
+// job returns a job that copies directly from the source broker to the target broker.
+func (l *testEnv) job(topic string, partitions int, codec string, records int64) job {
 	return job{
 		from: l.source.Bootstrap(), to: l.target.Bootstrap(), topic: topic,
 		partitions: partitions, replicas: 1, codec: codec, records: records,

@@ -11,15 +11,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
-// config is how our roles reach the lab's cluster through addr.
-func (l *lab) config(addr string, session time.Duration) helix.Config {
+// config returns the Go client configuration for reaching the test cluster through addr.
+func (l *testEnv) config(addr string, session time.Duration) helix.Config {
 	cfg := helix.DefaultConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.SessionTimeout = addr, helix.Cluster(l.cluster), session
 	return cfg
 }
 
-// open starts a session of ours on the lab's cluster and closes it at the end of the test.
-func (l *lab) open() *helix.Session {
+// open opens a Go session on the test cluster and closes it when the test ends.
+func (l *testEnv) open() *helix.Session {
 	l.Helper()
 	s, err := helix.Open(l.Context(), l.config(l.addr, 20*time.Second), hclog.NewNullLogger())
 	require.NoError(l, err)
@@ -27,28 +27,28 @@ func (l *lab) open() *helix.Session {
 	return s
 }
 
-// ours is our administrator of the lab's cluster.
-func (l *lab) ours() *helix.Admin {
+// goAdmin returns the Go admin client for the test cluster.
+func (l *testEnv) goAdmin() *helix.Admin {
 	l.Helper()
 	return helix.NewAdmin(l.open(), helix.Cluster(l.cluster))
 }
 
-// eachRelease runs a test beside each release, in a cluster that does not exist yet.
-func eachRelease(t *testing.T, test func(l *lab)) {
+// eachRelease runs a test against each Helix release, with a cluster that does not exist yet.
+func eachRelease(t *testing.T, test func(l *testEnv)) {
 	t.Helper()
 	t.Parallel()
 	for _, version := range releases {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			test(newLab(t, version))
+			test(newTestEnv(t, version))
 		})
 	}
 }
 
-// HA1, HA3, and everything else that our administrator writes, read and obeyed by Java.
+// HA1, HA3: Java reads and applies everything that the Go admin client writes.
 func TestJavaWorksInAClusterThatOursMadeAndRuns(t *testing.T) {
-	eachRelease(t, func(l *lab) {
-		ctx, ours := l.Context(), l.ours()
+	eachRelease(t, func(l *testEnv) {
+		ctx, ours := l.Context(), l.goAdmin()
 		require.NoError(l, ours.CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "false"}))
 		require.Contains(l, l.admin.Do("clusters"), l.cluster)
 		for _, instance := range []string{a, b} {
@@ -59,7 +59,7 @@ func TestJavaWorksInAClusterThatOursMadeAndRuns(t *testing.T) {
 		require.Equal(l, []string{a, "a", "1", "true", "[blacklisted]", "{}"}, l.admin.Do("instance", a))
 		require.Equal(l, []string{a, b}, l.admin.Do("instances"))
 
-		require.True(l, l.javaLeads().Leads())
+		require.True(l, l.startJavaController().Leads())
 		p := l.java.Participant(l.T, l.cluster, a) // joins without auto-join
 		l.java.Participant(l.T, l.cluster, b)
 
@@ -69,7 +69,7 @@ func TestJavaWorksInAClusterThatOursMadeAndRuns(t *testing.T) {
 		require.NoError(l, ours.AddResource(ctx, is))
 		l.settled("0:a_1=ONLINE 1:b_2=ONLINE")
 		read := l.admin.IdealState(topicA)
-		require.Equal(l, "0:a_1=ONLINE 1:b_2=ONLINE", written(read.Replicas))
+		require.Equal(l, "0:a_1=ONLINE 1:b_2=ONLINE", formatReplicas(read.Replicas))
 		require.Equal(l, "2", read.Simple["NUM_PARTITIONS"])
 
 		p.Hold("2", "OFFLINE", "ONLINE")
@@ -84,7 +84,7 @@ func TestJavaWorksInAClusterThatOursMadeAndRuns(t *testing.T) {
 		l.settled("0:a_1=ONLINE 1:a_1=ONLINE 2:a_1=ONLINE")
 		require.ErrorIs(l, ours.ResetPartitions(ctx, a, topicA, "2"), helix.ErrRefused, "HA6")
 
-		l.obeysSwitches(ctx, ours)
+		l.checkEnableDisable(ctx, ours)
 
 		require.ErrorIs(l, ours.DropInstance(ctx, a), helix.ErrRefused, "HA5")
 		require.NoError(l, ours.DropResource(ctx, topicA))
@@ -93,8 +93,9 @@ func TestJavaWorksInAClusterThatOursMadeAndRuns(t *testing.T) {
 	})
 }
 
-// obeysSwitches switches off and on what can be, with topicA's partitions 0, 1, 2 ONLINE on a.
-func (l *lab) obeysSwitches(ctx context.Context, ours *helix.Admin) {
+// checkEnableDisable disables and re-enables everything that can be disabled. Partitions 0, 1 and 2 of topicA must be
+// ONLINE on instance a.
+func (l *testEnv) checkEnableDisable(ctx context.Context, ours *helix.Admin) {
 	l.Helper()
 	const on, off, some = "0:a_1=ONLINE 1:a_1=ONLINE 2:a_1=ONLINE", "0:a_1=OFFLINE 1:a_1=OFFLINE 2:a_1=OFFLINE", "0:a_1=ONLINE 1:a_1=OFFLINE 2:a_1=OFFLINE"
 	require.NoError(l, ours.EnableInstance(ctx, a, false))
@@ -120,10 +121,10 @@ func (l *lab) obeysSwitches(ctx context.Context, ours *helix.Admin) {
 	l.settled(on)
 }
 
-// HA2, and what Java's administrator writes, read and changed by ours.
+// HA2: the Go admin client reads and modifies data written by the Java admin client.
 func TestOurAdminReadsAndKeepsWhatJavaWrites(t *testing.T) {
-	beside(t, func(l *lab) {
-		ctx, ours := l.Context(), l.ours()
+	withJavaCluster(t, func(l *testEnv) {
+		ctx, ours := l.Context(), l.goAdmin()
 		require.NoError(l, ours.CheckCluster(ctx))
 		l.admin.Do("addInstance", a)
 		l.admin.AddResource(topicA, ideal("REPLICAS=3 MAX_PARTITIONS_PER_INSTANCE=7 0:a_1=ONLINE,b_2=OFFLINE 1:"))
@@ -139,13 +140,13 @@ func TestOurAdminReadsAndKeepsWhatJavaWrites(t *testing.T) {
 		require.NoError(l, err)
 		require.Equal(l, 2, is.Partitions())
 		require.True(l, is.Enabled())
-		require.Equal(l, "0:a_1=ONLINE,b_2=OFFLINE 1:", written(is.Record.Map))
+		require.Equal(l, "0:a_1=ONLINE,b_2=OFFLINE 1:", formatReplicas(is.Record.Map))
 
 		is.Assign("1", b, helix.Online)
 		require.NoError(l, ours.SetIdealState(ctx, is))
 		require.NoError(l, ours.EnablePartitions(ctx, a, topicA, []string{"1"}, true))
 		read := l.admin.IdealState(topicA)
-		require.Equal(l, "0:a_1=ONLINE,b_2=OFFLINE 1:b_2=ONLINE", written(read.Replicas))
+		require.Equal(l, "0:a_1=ONLINE,b_2=OFFLINE 1:b_2=ONLINE", formatReplicas(read.Replicas))
 		require.Equal(l, "3", read.Simple["REPLICAS"])
 		require.Equal(l, "7", read.Simple["MAX_PARTITIONS_PER_INSTANCE"])
 		require.Equal(l, "3", l.tree.record("CONFIGS", "PARTICIPANT", a).Map["HELIX_DISABLED_PARTITION"]["another"])

@@ -16,13 +16,14 @@ import (
 	"github.com/causeway-mirror/causeway/test/helix/peers"
 )
 
-const our = "our_1" // our controller
+const goController = "our_1" // name of the Go controller
 
-// leads starts a controller of ours in the lab's cluster, which ends by stop or with the test. It does not wait for anything.
-func (l *lab) leads() (stop func()) {
+// startGoController starts a Go controller, which runs until stop is called or the test ends. It does not wait for
+// leadership.
+func (l *testEnv) startGoController() (stop func()) {
 	l.Helper()
 	cfg := helix.DefaultControllerConfig()
-	cfg.Config, cfg.Name = l.config(l.addr, 10*time.Second), our
+	cfg.Config, cfg.Name = l.config(l.addr, 10*time.Second), goController
 	require.NoError(l, cfg.Validate())
 	c := helix.NewController(cfg, helix.ControllerDeps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(l.Context()))
@@ -41,8 +42,8 @@ func (l *lab) leads() (stop func()) {
 	return stop
 }
 
-// leader waits until that controller leads.
-func (l *lab) leader(name string) {
+// awaitLeader waits until the named controller is the leader.
+func (l *testEnv) awaitLeader(name string) {
 	l.Helper()
 	wait(l.T, name, func() string {
 		if r := l.tree.record("CONTROLLER", "LEADER"); r != nil {
@@ -52,24 +53,24 @@ func (l *lab) leader(name string) {
 	}, "leader")
 }
 
-// weLead starts a controller of ours and waits until it leads.
-func (l *lab) weLead() (stop func()) {
+// startGoLeader starts a Go controller and waits until it is the leader.
+func (l *testEnv) startGoLeader() (stop func()) {
 	l.Helper()
-	stop = l.leads()
-	l.leader(our)
+	stop = l.startGoController()
+	l.awaitLeader(goController)
 	return stop
 }
 
 // until waits for a line in a Java participant's log.
-func (l *lab) until(p *peers.Participant, line string) {
+func (l *testEnv) until(p *peers.Participant, line string) {
 	l.Helper()
-	wait(l.T, true, func() bool { return slices.Contains(happened(p), line) }, line)
+	wait(l.T, true, func() bool { return slices.Contains(javaLog(p), line) }, line)
 }
 
-// ran is the transitions of one partition that a Java participant has begun.
+// ran returns the transitions that a Java participant has started for one partition.
 func ran(p *peers.Participant, partition string) []string {
 	var all []string
-	for _, line := range happened(p) {
+	for _, line := range javaLog(p) {
 		if rest, ok := strings.CutPrefix(line, "begin "+partition+" "); ok {
 			all = append(all, rest)
 		}
@@ -77,16 +78,17 @@ func ran(p *peers.Participant, partition string) []string {
 	return all
 }
 
-// HC1, HC22: the administrator has installed another definition of the state model; ours replaces it, as Java's controllers do.
+// HC1, HC22: the admin client has installed a different state model definition. The Go controller replaces it, as Java
+// controllers do.
 func TestOurControllerTakesOffice(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.weLead()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startGoLeader()
 		leader, stat := l.tree.stat("CONTROLLER", "LEADER")
 		require.Equal(l, hexID(stat.EphemeralOwner), leader.Simple["SESSION_ID"])
 		require.NotEmpty(l, leader.Simple["HELIX_VERSION"])
 		require.NotNil(l, leader.List)
 		require.NotNil(l, leader.Map)
-		wait(l.T, []string{our}, func() []string { return l.tree.record("CONTROLLER", "HISTORY").List[l.cluster] })
+		wait(l.T, []string{goController}, func() []string { return l.tree.record("CONTROLLER", "HISTORY").List[l.cluster] })
 		model := newRecord("OnlineOffline")
 		model.Simple["INITIAL_STATE"] = "OFFLINE"
 		model.List = map[string][]string{
@@ -101,23 +103,23 @@ func TestOurControllerTakesOffice(t *testing.T) {
 	})
 }
 
-// HC2: Java's controller dies while a transition is under way.
+// HC2: the Java controller dies while a transition is in progress.
 func TestOurControllerSucceedsJavas(t *testing.T) {
-	beside(t, func(l *lab) {
+	withJavaCluster(t, func(l *testEnv) {
 		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
 		doomed.Controller(l.T, l.cluster, ctrl)
-		l.leads()
+		l.startGoController()
 		p := l.java.Participant(l.T, l.cluster, a)
 		p.Hold("0", "OFFLINE", "ONLINE")
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
 		l.states(a, "1=ONLINE")
-		l.leader(ctrl)
+		l.awaitLeader(ctrl)
 		pending := l.onlyMessage(a)
 		require.NoError(l, doomed.Kill())
-		l.leader(our)
+		l.awaitLeader(goController)
 		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE 2:a_1=ONLINE"))
 		l.until(p, "end 2 OFFLINE-ONLINE")
-		require.Equal(l, pending, l.onlyMessage(a), "nothing was sent a second time")
+		require.Equal(l, pending, l.onlyMessage(a), "no message may be sent twice")
 		p.Succeed("0", "OFFLINE", "ONLINE")
 		l.settled("0:a_1=ONLINE 1:a_1=ONLINE 2:a_1=ONLINE")
 		require.Equal(l, []string{"OFFLINE-ONLINE"}, ran(p, "0"))
@@ -126,9 +128,9 @@ func TestOurControllerSucceedsJavas(t *testing.T) {
 
 // HC3.
 func TestJavasControllerSucceedsOurs(t *testing.T) {
-	beside(t, func(l *lab) {
-		stop := l.weLead()
-		heir := l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		stop := l.startGoLeader()
+		heir := l.startJavaController()
 		require.False(l, heir.Leads())
 		p := l.java.Participant(l.T, l.cluster, a)
 		p.Hold("0", "OFFLINE", "ONLINE")
@@ -136,7 +138,7 @@ func TestJavasControllerSucceedsOurs(t *testing.T) {
 		l.until(p, "begin 0 OFFLINE-ONLINE")
 		l.view("1:a_1=ONLINE")
 		stop()
-		l.leader(ctrl)
+		l.awaitLeader(ctrl)
 		wait(l.T, true, heir.Leads)
 		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE 1:a_1=OFFLINE"))
 		l.view("1:a_1=OFFLINE")
@@ -146,10 +148,10 @@ func TestJavasControllerSucceedsOurs(t *testing.T) {
 	})
 }
 
-// HC4, for participants of each release: the rule is the controller's.
+// HC4, with participants of each release. The controller is responsible for the handover order.
 func TestOurControllerHandsOverInOrder(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.weLead()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startGoLeader()
 		p, q := l.java.Participant(l.T, l.cluster, a), l.java.Participant(l.T, l.cluster, b)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
 		l.settled("0:a_1=ONLINE")
@@ -168,8 +170,8 @@ func TestOurControllerHandsOverInOrder(t *testing.T) {
 
 // HC5, HC6.
 func TestOurControllerCountsReplicas(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.weLead()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startGoLeader()
 		l.java.Participant(l.T, l.cluster, a)
 		l.java.Participant(l.T, l.cluster, b)
 		l.admin.AddResource(topicA, ideal("REPLICAS=2 0:a_1=ONLINE,b_2=ONLINE"))
@@ -180,18 +182,18 @@ func TestOurControllerCountsReplicas(t *testing.T) {
 		absent.Simple = map[string]string{"REBALANCE_MODE": "CUSTOMIZED", "STATE_MODEL_DEF_REF": "OnlineOffline", "NUM_PARTITIONS": "2"}
 		absent.Map = map[string]map[string]string{"0": {a: "ONLINE", b: "ONLINE"}, "1": {a: "ONLINE"}}
 		l.tree.put(absent, "IDEALSTATES", "absent")
-		wait(l.T, "0:a_1=ONLINE,b_2=ONLINE 1:a_1=ONLINE", func() string { return written(l.admin.ExternalView("absent").Replicas) })
-		l.admin.AddResource("last", ideal("0:a_1=ONLINE")) // everything before has been looked at when this is there
-		wait(l.T, "0:a_1=ONLINE", func() string { return written(l.admin.ExternalView("last").Replicas) })
+		wait(l.T, "0:a_1=ONLINE,b_2=ONLINE 1:a_1=ONLINE", func() string { return formatReplicas(l.admin.ExternalView("absent").Replicas) })
+		l.admin.AddResource("last", ideal("0:a_1=ONLINE")) // once this appears, all earlier changes have been processed
+		wait(l.T, "0:a_1=ONLINE", func() string { return formatReplicas(l.admin.ExternalView("last").Replicas) })
 		require.Empty(l, l.tree.states(a, "none"))
 	})
 }
 
 // HC7, HC8, HC9.
 func TestOurControllerLeavesErrorsAlone(t *testing.T) {
-	beside(t, func(l *lab) {
-		ctx, ours := l.Context(), l.ours()
-		l.weLead()
+	withJavaCluster(t, func(l *testEnv) {
+		ctx, ours := l.Context(), l.goAdmin()
+		l.startGoLeader()
 		p := l.java.Participant(l.T, l.cluster, a)
 		p.Fail("0", "OFFLINE", "ONLINE")
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
@@ -221,10 +223,10 @@ func TestOurControllerLeavesErrorsAlone(t *testing.T) {
 	})
 }
 
-// HC10, HC11, HC12: a participant dies in the middle of a transition and comes back.
+// HC10, HC11, HC12: a participant dies during a transition and restarts.
 func TestJavasParticipantDiesUnderOurController(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.weLead()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startGoLeader()
 		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
 		p := doomed.Participant(l.T, l.cluster, a)
 		p.Hold("1", "OFFLINE", "ONLINE")
@@ -237,7 +239,7 @@ func TestJavasParticipantDiesUnderOurController(t *testing.T) {
 		require.NoError(l, doomed.Kill())
 		wait(l.T, "", func() string { return l.tree.session(a) })
 		l.view("")
-		require.Equal(l, []string{before}, l.tree.children("INSTANCES", a, "CURRENTSTATES"), "nothing of it is removed")
+		require.Equal(l, []string{before}, l.tree.children("INSTANCES", a, "CURRENTSTATES"), "the old session's current states must not be removed")
 
 		back := l.java.Participant(l.T, l.cluster, a)
 		l.settled("0:a_1=ONLINE 1:a_1=ONLINE")
@@ -250,14 +252,14 @@ func TestJavasParticipantDiesUnderOurController(t *testing.T) {
 
 // HC13, HC14.
 func TestOurControllerPausesAndCleansUp(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.weLead()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startGoLeader()
 		p := l.java.Participant(l.T, l.cluster, a)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
 		l.settled("0:a_1=ONLINE")
 		l.admin.Do("enableCluster", "false")
 		l.admin.SetIdealState(topicA, ideal("0:a_1=OFFLINE"))
-		q := l.java.Participant(l.T, l.cluster, b) // much that would make it send
+		q := l.java.Participant(l.T, l.cluster, b) // would trigger messages if the controller were not paused
 		require.Equal(l, []string{"OFFLINE-ONLINE"}, ran(p, "0"))
 		l.admin.SetIdealState(topicA, ideal("0:a_1=OFFLINE 1:b_2=ONLINE"))
 		l.admin.Do("enableCluster", "true")
@@ -272,11 +274,11 @@ func TestOurControllerPausesAndCleansUp(t *testing.T) {
 	})
 }
 
-// HC15: batches, but not of DROPPED, which Java's participants mishandle.
+// HC15: transitions are batched, except those to DROPPED, which Java participants mishandle in a batch.
 func TestOurControllerSendsBatches(t *testing.T) {
-	beside(t, func(l *lab) {
+	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(200, 1000)
-		l.weLead()
+		l.startGoLeader()
 		p := l.java.Participant(l.T, l.cluster, a)
 		p.Hold("0", "OFFLINE", "ONLINE")
 		l.admin.AddResource(topicA, ideal("BATCH_MESSAGE_MODE=true "+many(partitions, a, "ONLINE")))
@@ -299,10 +301,10 @@ func TestOurControllerSendsBatches(t *testing.T) {
 	})
 }
 
-// HC16, HC17, HC23, HC24, and what a Java administrator may leave about.
+// HC16, HC17, HC23, HC24, and unusual data that a Java admin client may leave in ZooKeeper.
 func TestOurControllerTakesWhatItFinds(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.weLead()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startGoLeader()
 		l.java.Participant(l.T, l.cluster, a)
 		l.java.Participant(l.T, l.cluster, b)
 		l.tree.remove("CONFIGS", "PARTICIPANT", a)
@@ -315,8 +317,8 @@ func TestOurControllerTakesWhatItFinds(t *testing.T) {
 		}
 		l.admin.AddResource(topicA, ideal("enableCompression=true 0:a_1=ONLINE @src@dst@0:b_2=ONLINE"))
 		l.view("0:a_1=ONLINE @src@dst@0:b_2=ONLINE")
-		require.Equal(l, "\x1f\x8b", string(l.tree.bytes("IDEALSTATES", topicA)[:2]), "Java has compressed it")
-		require.Equal(l, "\x1f\x8b", string(l.tree.bytes("EXTERNALVIEW", topicA)[:2]), "so ours compresses the view")
+		require.Equal(l, "\x1f\x8b", string(l.tree.bytes("IDEALSTATES", topicA)[:2]), "Java must have compressed the ideal state")
+		require.Equal(l, "\x1f\x8b", string(l.tree.bytes("EXTERNALVIEW", topicA)[:2]), "the Go controller must compress the external view too")
 
 		l.tree.putBytes([]byte("{"), "INSTANCES", a, "CURRENTSTATES", l.tree.session(a), "broken")
 		l.admin.SetIdealState(topicA, ideal("0:b_2=ONLINE @src@dst@0:a_1=ONLINE"))

@@ -1,6 +1,7 @@
-// Package helix holds the tests that our Helix and Java's understand each other, in both roles and in both directions: package helix of
-// this module beside real controllers, participants and administrators of Helix 0.6.8 and 1.4.3 (package peers), in one cluster on a real
-// ZooKeeper. There is nothing in it but tests.
+// Package helix tests that Causeway's Go implementation of Helix interoperates with Java Helix. It runs the Go
+// controller, participant and admin client together with those of Helix 0.6.8 and 1.4.3 (see package peers), in one
+// cluster on a real ZooKeeper. The package contains only tests.
 //
-// They look at znodes with a plain ZooKeeper client and records of their own, so that what is judged is what is on the wire.
+// The tests read znodes with a plain ZooKeeper client and their own record type, so they check the stored format
+// independently of the code under test.
 package helix

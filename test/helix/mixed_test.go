@@ -16,13 +16,13 @@ import (
 	"github.com/causeway-mirror/causeway/test/helix/peers"
 )
 
-// TestAllKindsInOneCluster hands partitions from kind to kind, once round, as a site does that replaces one worker after the other: under
-// each release's controller, then under ours, which takes over in the middle.
+// This test moves partitions through every kind of participant and back, as in a rolling replacement of workers. It
+// runs under the controller of each release, and then under the Go controller, which takes over partway through.
 func TestAllKindsInOneCluster(t *testing.T) {
-	beside(t, func(l *lab) {
+	withJavaCluster(t, func(l *testEnv) {
 		const partitions, c = 6, "c_3"
-		old := l.javaLeads()
-		l.leads()
+		old := l.startJavaController()
+		l.startGoController()
 		w := l.worker(a)
 		p := peers.Shared(l.T, peers.Helix06).Participant(l.T, l.cluster, b)
 		q := peers.Shared(l.T, peers.Helix14).Participant(l.T, l.cluster, c)
@@ -32,14 +32,14 @@ func TestAllKindsInOneCluster(t *testing.T) {
 			for n := range partitions {
 				replicas[strconv.Itoa(n)] = map[string]string{owners[(n+round)%len(owners)]: "ONLINE"}
 			}
-			return written(replicas)
+			return formatReplicas(replicas)
 		}
 		l.admin.AddResource(topicA, ideal(assignment(0)))
 		l.settled(assignment(0))
 		l.admin.SetIdealState(topicA, ideal(assignment(1)))
 		l.settled(assignment(1))
 		old.Stop()
-		l.leader(our)
+		l.awaitLeader(goController)
 		l.admin.SetIdealState(topicA, ideal(assignment(2)))
 		l.settled(assignment(2))
 		l.admin.SetIdealState(topicA, ideal(assignment(3)))
@@ -50,7 +50,7 @@ func TestAllKindsInOneCluster(t *testing.T) {
 			name := strconv.Itoa(n)
 			for i, got := range [][]string{w.ran(name), ran(p, name), ran(q, name)} {
 				want := turn
-				if owners[n%len(owners)] == owners[i] { // it comes back to whom it was with at first
+				if owners[n%len(owners)] == owners[i] { // the partition returns to its first owner
 					want = slices.Concat(turn, turn[:1])
 				}
 				require.Equal(l, want, got, "partition %d on %s", n, owners[i])
@@ -59,11 +59,11 @@ func TestAllKindsInOneCluster(t *testing.T) {
 	})
 }
 
-// HP27, with one message a transition.
+// HP27, with one message per transition.
 func TestOurParticipantTakesVeryManyPartitions(t *testing.T) {
-	beside(t, func(l *lab) {
+	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(300, 5000)
-		l.javaLeads()
+		l.startJavaController()
 		l.worker(a)
 		l.admin.AddResource(topicA, ideal(many(partitions, a, "ONLINE")))
 		l.settled(many(partitions, a, "ONLINE"))
@@ -73,10 +73,10 @@ func TestOurParticipantTakesVeryManyPartitions(t *testing.T) {
 	})
 }
 
-// HP24: the name belongs to a live Java participant.
+// HP24: a live Java participant already uses the instance name.
 func TestOurParticipantTakesNoLiveName(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		p := l.java.Participant(l.T, l.cluster, a)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
 		l.settled("0:a_1=ONLINE")
@@ -98,8 +98,8 @@ func TestOurParticipantTakesNoLiveName(t *testing.T) {
 }
 
 func TestOurSpectatorSeesWhatJavaSays(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		p := l.java.Participant(l.T, l.cluster, a)
 		l.java.Participant(l.T, l.cluster, b)
 		s := l.open()

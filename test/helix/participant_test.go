@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Numbers like HP4 are those of the list of conformance cases: H for Helix, P for our participant beside a Java controller, C for our
-// controller with Java participants, A for the administrators.
+// IDs such as HP4 refer to the list of conformance cases. HP cases test the Go participant with a Java controller, HC
+// cases test the Go controller with Java participants, and HA cases test the admin clients.
 
 // HP1.
 func TestOurParticipantJoinsByItself(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
 		l.worker(a)
 		l.view("0:a_1=ONLINE 1:a_1=ONLINE")
@@ -43,8 +43,8 @@ func TestOurParticipantJoinsByItself(t *testing.T) {
 
 // HP4, HP5, HP6.
 func TestOurParticipantIsTakenOfflineAndDropped(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		w := l.worker(a)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
 		l.view("0:a_1=ONLINE 1:a_1=ONLINE")
@@ -71,8 +71,8 @@ func TestOurParticipantIsTakenOfflineAndDropped(t *testing.T) {
 
 // HP7, HP8, HP9.
 func TestOurParticipantFailsIsResetAndDropped(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		w := l.worker(a)
 		w.hold("0", "OFFLINE", "ONLINE")
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
@@ -84,7 +84,7 @@ func TestOurParticipantFailsIsResetAndDropped(t *testing.T) {
 				l.settled("0:a_1=ERROR 1:a_1=ONLINE 2:a_1=ONLINE")
 				l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
 				l.settled("0:a_1=ERROR 1:a_1=ONLINE")
-				require.Equal(l, []string{"OFFLINE-ONLINE"}, w.ran("0"), "nothing more was sent for it")
+				require.Equal(l, []string{"OFFLINE-ONLINE"}, w.ran("0"), "no further transition may be sent for the failed partition")
 			}
 			l.admin.ResetPartition(a, topicA, "0")
 		})
@@ -102,8 +102,8 @@ func TestOurParticipantFailsIsResetAndDropped(t *testing.T) {
 
 // HP10, HP11, HP12, HP13.
 func TestOurParticipantIsDisabledAndEnabled(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		w := l.worker(a)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
 		l.settled("0:a_1=ONLINE 1:a_1=ONLINE")
@@ -121,7 +121,7 @@ func TestOurParticipantIsDisabledAndEnabled(t *testing.T) {
 		l.admin.EnableInstance(a, false)
 		l.settled("0:a_1=OFFLINE 1:a_1=OFFLINE")
 		l.admin.SetIdealState(topicA, ideal("1:a_1=ONLINE"))
-		l.admin.AddResource("other", ideal("0:a_1=ONLINE")) // the controller has looked when its view is there
+		l.admin.AddResource("other", ideal("0:a_1=ONLINE")) // once its view exists, the controller has processed the change
 		wait(l.T, true, func() bool { return l.tree.exists("EXTERNALVIEW", topicA) })
 		l.settled("0:a_1=OFFLINE 1:a_1=OFFLINE")
 		l.admin.EnableInstance(a, true)
@@ -129,7 +129,7 @@ func TestOurParticipantIsDisabledAndEnabled(t *testing.T) {
 		require.Contains(l, w.ran("0"), "OFFLINE-DROPPED")
 
 		if !l.old() {
-			return // 1.4 does not leave what is in ERROR alone
+			return // Helix 1.4 drops replicas in ERROR
 		}
 		w.fail("5", "OFFLINE", "ONLINE")
 		l.admin.SetIdealState(topicA, ideal("1:a_1=ONLINE 5:a_1=ONLINE"))
@@ -142,10 +142,10 @@ func TestOurParticipantIsDisabledAndEnabled(t *testing.T) {
 	})
 }
 
-// HP14: the next owner is a Java participant, then ours again.
+// HP14: a partition moves to a Java participant and back to the Go participant.
 func TestAPartitionMovesBetweenOurParticipantAndJavas(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		w := l.worker(a)
 		p := l.java.Participant(l.T, l.cluster, b)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
@@ -154,10 +154,10 @@ func TestAPartitionMovesBetweenOurParticipantAndJavas(t *testing.T) {
 		w.hold("0", "ONLINE", "OFFLINE")
 		l.admin.SetIdealState(topicA, ideal("0:b_2=ONLINE"))
 		w.until("begin 0 ONLINE-OFFLINE")
-		l.admin.AddResource("other", ideal("9:b_2=ONLINE")) // the controller has looked again when this is ONLINE
-		wait(l.T, true, func() bool { return slices.Contains(happened(p), "end 9 OFFLINE-ONLINE") })
+		l.admin.AddResource("other", ideal("9:b_2=ONLINE")) // once this is ONLINE, the controller has run again
+		wait(l.T, true, func() bool { return slices.Contains(javaLog(p), "end 9 OFFLINE-ONLINE") })
 		if l.old() {
-			require.NotContains(l, happened(p), "begin 0 OFFLINE-ONLINE", "the old owner has not ended")
+			require.NotContains(l, javaLog(p), "begin 0 OFFLINE-ONLINE", "the new owner must wait until the old owner is OFFLINE")
 		}
 		w.succeed("0", "ONLINE", "OFFLINE")
 		l.settled("0:b_2=ONLINE")
@@ -165,7 +165,7 @@ func TestAPartitionMovesBetweenOurParticipantAndJavas(t *testing.T) {
 
 		p.Hold("0", "ONLINE", "OFFLINE")
 		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE"))
-		wait(l.T, true, func() bool { return slices.Contains(happened(p), "begin 0 ONLINE-OFFLINE") })
+		wait(l.T, true, func() bool { return slices.Contains(javaLog(p), "begin 0 ONLINE-OFFLINE") })
 		p.Succeed("0", "ONLINE", "OFFLINE")
 		l.settled("0:a_1=ONLINE")
 	})
@@ -173,15 +173,15 @@ func TestAPartitionMovesBetweenOurParticipantAndJavas(t *testing.T) {
 
 // HP15.
 func TestTheIdealStateChangesBackWhileOursIsAtWork(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		w := l.worker(a)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
 		l.settled("0:a_1=ONLINE")
 		w.hold("0", "ONLINE", "OFFLINE")
 		l.admin.SetIdealState(topicA, ideal("0:a_1=OFFLINE"))
 		w.until("begin 0 ONLINE-OFFLINE")
-		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE")) // the controller has looked when 1 is ONLINE
+		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE")) // once 1 is ONLINE, the controller has processed the change
 		l.states(a, "0=ONLINE 1=ONLINE")
 		require.Len(l, l.tree.children("INSTANCES", a, "MESSAGES"), 1)
 		w.succeed("0", "ONLINE", "OFFLINE")
@@ -190,10 +190,10 @@ func TestTheIdealStateChangesBackWhileOursIsAtWork(t *testing.T) {
 	})
 }
 
-// HP16, HP17, HP18: messages that nobody should have sent, while a Java controller leads.
+// HP16, HP17, HP18: the participant receives invalid messages while a Java controller is the leader.
 func TestOurParticipantPassesOverWhatMeansNothing(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		w := l.worker(a)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
 		l.settled("0:a_1=ONLINE")
@@ -218,16 +218,16 @@ func TestOurParticipantPassesOverWhatMeansNothing(t *testing.T) {
 
 // HP25, HP26.
 func TestOurParticipantTakesBatches(t *testing.T) {
-	beside(t, func(l *lab) {
+	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(200, 1000)
-		l.javaLeads()
+		l.startJavaController()
 		w := l.worker(a)
 		w.hold("17", "OFFLINE", "ONLINE")
 		l.admin.AddResource(topicA, ideal("BATCH_MESSAGE_MODE=true "+many(partitions, a, "ONLINE")))
 		w.until("begin 17 OFFLINE-ONLINE")
 		require.Len(l, l.tree.children("INSTANCES", a, "MESSAGES"), 1)
 		l.failAndReset(a, "17", w.fail, w.succeed, func() {
-			require.Equal(l, "ONLINE", l.tree.states(a, topicA)["18"], "the others of the batch are not touched")
+			require.Equal(l, "ONLINE", l.tree.states(a, topicA)["18"], "the other partitions in the batch must not be affected")
 			l.admin.ResetPartition(a, topicA, "17")
 		})
 		l.settled(many(partitions, a, "ONLINE"))

@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// proxy is a way to ZooKeeper that a test can cut.
-func (l *lab) proxy() *kafkatest.Proxy {
+// proxy returns a ZooKeeper proxy whose connections a test can cut.
+func (l *testEnv) proxy() *kafkatest.Proxy {
 	l.Helper()
 	p, err := kafkatest.NewProxy(l.addr)
 	require.NoError(l, err)
@@ -28,8 +28,8 @@ func (l *lab) proxy() *kafkatest.Proxy {
 
 // HP19.
 func TestOurParticipantReturnsAfterItsSession(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		way := l.proxy()
 		w := l.workerVia(way.Addr(), a, 2*time.Second)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
@@ -43,9 +43,9 @@ func TestOurParticipantReturnsAfterItsSession(t *testing.T) {
 		l.settled("0:a_1=ONLINE")
 		now := l.tree.session(a)
 		require.NotEqual(l, before, now)
-		require.Equal(l, []string{now}, l.tree.children("INSTANCES", a, "CURRENTSTATES"), "what was of the old session is carried over and gone")
+		require.Equal(l, []string{now}, l.tree.children("INSTANCES", a, "CURRENTSTATES"), "the old session's states must be carried over and then deleted")
 		require.Equal(l, []string{"OFFLINE-ONLINE", "OFFLINE-ONLINE"}, w.ran("0"))
-		require.Equal(l, []string{"OFFLINE-ONLINE", "OFFLINE-DROPPED"}, w.ran("1"), "what went while it was away is dropped")
+		require.Equal(l, []string{"OFFLINE-ONLINE", "OFFLINE-DROPPED"}, w.ran("1"), "a partition removed during the outage must be dropped")
 		require.Contains(l, w.log(), "reset 0")
 		require.Contains(l, w.log(), "reset 1")
 	})
@@ -53,8 +53,8 @@ func TestOurParticipantReturnsAfterItsSession(t *testing.T) {
 
 // HP20.
 func TestOurParticipantReturnsWithinItsSession(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		way := l.proxy()
 		w := l.workerVia(way.Addr(), a, 30*time.Second)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
@@ -71,10 +71,10 @@ func TestOurParticipantReturnsWithinItsSession(t *testing.T) {
 	})
 }
 
-// HP21: the first process dies without a word, the second one starts at once.
+// HP21: the first process dies without closing its session, and the second starts immediately.
 func TestOurParticipantWaitsForItsFormerSelf(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		way := l.proxy()
 		first := l.workerVia(way.Addr(), a, 4*time.Second)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
@@ -82,7 +82,7 @@ func TestOurParticipantWaitsForItsFormerSelf(t *testing.T) {
 		before := l.tree.session(a)
 		way.Refuse()
 		first.stop()
-		require.Equal(l, before, l.tree.session(a), "ZooKeeper does not know yet")
+		require.Equal(l, before, l.tree.session(a), "the old session must not have expired yet")
 
 		second := l.worker(a)
 		l.settled("0:a_1=ONLINE")
@@ -95,14 +95,14 @@ func TestOurParticipantWaitsForItsFormerSelf(t *testing.T) {
 
 // HP22, HP23.
 func TestOurParticipantLeavesAndComesBackToOldMessages(t *testing.T) {
-	beside(t, func(l *lab) {
-		l.javaLeads()
+	withJavaCluster(t, func(l *testEnv) {
+		l.startJavaController()
 		first := l.worker(a)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
 		l.settled("0:a_1=ONLINE")
 		old := l.tree.transition("old", a, "0", "ONLINE", "OFFLINE")
 		first.stop()
-		require.Empty(l, l.tree.session(a), "it leaves at once")
+		require.Empty(l, l.tree.session(a), "the participant must leave immediately")
 		l.view("")
 
 		l.tree.put(old, "INSTANCES", a, "MESSAGES", "old")
@@ -114,11 +114,11 @@ func TestOurParticipantLeavesAndComesBackToOldMessages(t *testing.T) {
 
 // HP28.
 func TestTheJavaControllerOfOursDies(t *testing.T) {
-	beside(t, func(l *lab) {
+	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(150, 1000)
 		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
 		require.True(l, doomed.Controller(l.T, l.cluster, "ctrl_9").Leads())
-		heir := l.javaLeads()
+		heir := l.startJavaController()
 		require.False(l, heir.Leads())
 		w := l.worker(a)
 		w.hold("0", "OFFLINE", "ONLINE")
@@ -134,11 +134,11 @@ func TestTheJavaControllerOfOursDies(t *testing.T) {
 	})
 }
 
-// HP29: only later releases know cancellation.
+// HP29: only newer Helix releases support canceling a transition.
 func TestJavaTakesBackWhatOursHasNotDone(t *testing.T) {
-	beside(t, func(l *lab) {
+	withJavaCluster(t, func(l *testEnv) {
 		l.admin.Do("setConfig", "STATE_TRANSITION_CANCELLATION_ENABLED=true")
-		l.javaLeads()
+		l.startJavaController()
 		w := l.worker(a)
 		w.hold("0", "OFFLINE", "ONLINE")
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
@@ -150,7 +150,7 @@ func TestJavaTakesBackWhatOursHasNotDone(t *testing.T) {
 	})
 }
 
-// HP30: Java prints a session id of 2^63 and more without a sign.
+// HP30: Java formats session IDs of 2^63 and above as unsigned numbers.
 func TestSessionIdsWithTheHighestBit(t *testing.T) {
 	t.Parallel()
 	peers.Require(t)
@@ -158,12 +158,12 @@ func TestSessionIdsWithTheHighestBit(t *testing.T) {
 	for _, version := range releases {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			l := &lab{T: t, version: version, cluster: clusterOf(t), addr: addr}
+			l := &testEnv{T: t, version: version, cluster: clusterOf(t), addr: addr}
 			l.java = peers.Start(t, version, addr, 20*time.Second)
 			l.admin = l.java.Admin(t, l.cluster)
 			l.tree = openTree(t, addr, l.cluster)
 			l.admin.AddCluster(map[string]string{"allowParticipantAutoJoin": "true"})
-			l.javaLeads()
+			l.startJavaController()
 			w := l.worker(a)
 			require.Len(t, l.tree.session(a), 16, "the highest bit is set")
 			require.Equal(t, l.tree.session(a), l.tree.record("LIVEINSTANCES", a).Simple["SESSION_ID"])
@@ -176,8 +176,8 @@ func TestSessionIdsWithTheHighestBit(t *testing.T) {
 	}
 }
 
-// startHighZooKeeper starts a server whose number in its ensemble, which begins every session id, is 200, and returns its address. Only a
-// server of an ensemble has a number, so it is one of one.
+// startHighZooKeeper starts a ZooKeeper server with server ID 200 and returns its address. The server ID is the top
+// byte of every session ID. Only ensemble members have a server ID, so this is an ensemble of one.
 func startHighZooKeeper(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -203,6 +203,6 @@ func startHighZooKeeper(t *testing.T) string {
 			return false
 		}
 		return conn.Close() == nil
-	}, "the server listens")
+	}, "the server did not start listening")
 	return addr
 }

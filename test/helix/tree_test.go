@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// znRecord is Helix's record as it is on the wire, decoded strictly: members that are missing or null stay nil.
+// znRecord is Helix's ZNRecord in its stored form. It is decoded strictly: missing or null fields stay nil.
 type znRecord struct {
 	ID     string                       `json:"id"`
 	Simple map[string]string            `json:"simpleFields"`
@@ -25,12 +25,13 @@ type znRecord struct {
 	Map    map[string]map[string]string `json:"mapFields"`
 }
 
-// newRecord is an empty record with a name.
+// newRecord returns an empty record with the given ID.
 func newRecord(id string) *znRecord {
 	return &znRecord{ID: id, Simple: map[string]string{}, List: map[string][]string{}, Map: map[string]map[string]string{}}
 }
 
-// tree is a cluster's znodes, seen by a client that knows nothing of Helix. Paths are given in parts below the cluster.
+// tree accesses a cluster's znodes with a plain ZooKeeper client. Paths are given as segments relative to the cluster
+// root.
 type tree struct {
 	t       *testing.T
 	conn    *zk.Conn
@@ -47,14 +48,14 @@ func openTree(t *testing.T, addr, cluster string) *tree {
 
 type mute struct{}
 
-// Printf prints nothing: what goes wrong on the way comes back as an error.
+// Printf discards the client's logs. Failures are returned as errors.
 func (mute) Printf(string, ...any) {}
 
 func (tr *tree) path(parts ...string) string {
 	return path.Join(append([]string{"/", tr.cluster}, parts...)...)
 }
 
-// children is the sorted names below a node; nil if there are none or no such node.
+// children returns the sorted child names of a znode, or nil if it has none or does not exist.
 func (tr *tree) children(parts ...string) []string {
 	tr.t.Helper()
 	names, _, err := tr.conn.Children(tr.path(parts...))
@@ -73,14 +74,14 @@ func (tr *tree) exists(parts ...string) bool {
 	return ok
 }
 
-// record reads a node; nil if there is none or it is empty.
+// record reads and decodes a znode. It returns nil if the znode is missing or empty.
 func (tr *tree) record(parts ...string) *znRecord {
 	tr.t.Helper()
 	r, _ := tr.stat(parts...)
 	return r
 }
 
-// stat is record with the node's numbers.
+// stat is like record, and also returns the znode's Stat.
 func (tr *tree) stat(parts ...string) (*znRecord, *zk.Stat) {
 	tr.t.Helper()
 	data, stat, err := tr.conn.Get(tr.path(parts...))
@@ -93,7 +94,7 @@ func (tr *tree) stat(parts ...string) (*znRecord, *zk.Stat) {
 	return r, stat
 }
 
-// bytes reads a node as it is.
+// bytes returns the raw data of a znode.
 func (tr *tree) bytes(parts ...string) []byte {
 	tr.t.Helper()
 	data, _, err := tr.conn.Get(tr.path(parts...))
@@ -101,7 +102,7 @@ func (tr *tree) bytes(parts ...string) []byte {
 	return data
 }
 
-// put creates a node with a record, or replaces what is there.
+// put creates or overwrites a znode with a record.
 func (tr *tree) put(r *znRecord, parts ...string) {
 	tr.t.Helper()
 	data, err := json.Marshal(r)
@@ -123,7 +124,7 @@ func (tr *tree) remove(parts ...string) {
 	require.NoError(tr.t, tr.conn.Delete(tr.path(parts...), -1))
 }
 
-// session is the session id of an instance's live node, as the node's owner tells it; "" if it is not live.
+// session returns the session ID that owns an instance's live instance znode, or "" if the instance is not live.
 func (tr *tree) session(instance string) string {
 	tr.t.Helper()
 	ok, stat, err := tr.conn.Exists(tr.path("LIVEINSTANCES", instance))
@@ -134,7 +135,7 @@ func (tr *tree) session(instance string) string {
 	return hexID(stat.EphemeralOwner)
 }
 
-// states is the current states of a resource in an instance's live session, by partition; empty if it has none.
+// states returns the current state of each partition of a resource in an instance's live session.
 func (tr *tree) states(instance, resource string) map[string]string {
 	tr.t.Helper()
 	states := map[string]string{}
@@ -146,7 +147,7 @@ func (tr *tree) states(instance, resource string) map[string]string {
 	return states
 }
 
-// line is states like "0=ONLINE 1=ERROR".
+// line formats the current states, such as "0=ONLINE 1=ERROR".
 func (tr *tree) line(instance, resource string) string {
 	tr.t.Helper()
 	states := tr.states(instance, resource)
@@ -157,7 +158,7 @@ func (tr *tree) line(instance, resource string) string {
 	return strings.Join(fields, " ")
 }
 
-// transition is a message that a controller might send.
+// transition builds a state transition message like those that a controller sends.
 func (tr *tree) transition(id, instance, partition, from, to string) *znRecord {
 	tr.t.Helper()
 	m := newRecord(id)
@@ -169,7 +170,7 @@ func (tr *tree) transition(id, instance, partition, from, to string) *znRecord {
 	return m
 }
 
-// dump is the whole cluster for a failed test.
+// dump formats all znodes of the cluster for the output of a failed test.
 func (tr *tree) dump() string {
 	var b strings.Builder
 	tr.dumpBelow(&b, tr.path())
@@ -193,7 +194,7 @@ func (tr *tree) dumpBelow(b *strings.Builder, node string) {
 	}
 }
 
-// hexID is a session's id as Helix writes it: hexadecimal, without a sign.
+// hexID formats a session ID as Helix does, in unsigned hexadecimal.
 func hexID(id int64) string { return strconv.FormatUint(uint64(id), 16) }
 
 func equal(x, y any) bool { return reflect.DeepEqual(x, y) }

@@ -16,17 +16,17 @@ import (
 	"github.com/causeway-mirror/causeway/test/helix/peers"
 )
 
-// script is what a participant of ours does when it is told to change a state, and what it did.
+// script controls how a Go participant handles state transitions, and logs them.
 type script struct {
 	mu    sync.Mutex
 	fails map[string]bool          // guarded by mu; by "partition from-to"
-	gates map[string]chan struct{} // guarded by mu; closed when the transition may go on
-	lines []string                 // guarded by mu; "begin 0 OFFLINE-ONLINE", "end …", "failed …", in the order in which it happened
+	gates map[string]chan struct{} // guarded by mu; closed when the transition may continue
+	lines []string                 // guarded by mu; in order: "begin 0 OFFLINE-ONLINE", "end …", "failed …"
 }
 
 func newScript() *script { return &script{fails: map[string]bool{}, gates: map[string]chan struct{}{}} }
 
-// run is one transition.
+// run executes one transition.
 func (s *script) run(ctx context.Context, partition, from, to string) error {
 	key := partition + " " + from + "-" + to
 	s.mu.Lock()
@@ -44,23 +44,23 @@ func (s *script) run(ctx context.Context, partition, from, to string) error {
 	defer s.mu.Unlock()
 	if s.fails[key] {
 		s.lines = append(s.lines, "failed "+key)
-		return errors.New("told to fail")
+		return errors.New("injected failure")
 	}
 	s.lines = append(s.lines, "end "+key)
 	return nil
 }
 
-// hold lets a transition of one partition wait until succeed or fail is called for it.
+// hold blocks a transition of one partition until succeed or fail is called for it.
 func (s *script) hold(partition, from, to string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.gates[partition+" "+from+"-"+to] = make(chan struct{})
 }
 
-// fail lets a transition of one partition fail.
+// fail makes a transition of one partition fail.
 func (s *script) fail(partition, from, to string) { s.set(partition+" "+from+"-"+to, true) }
 
-// succeed ends what hold or fail began.
+// succeed undoes hold or fail.
 func (s *script) succeed(partition, from, to string) { s.set(partition+" "+from+"-"+to, false) }
 
 func (s *script) set(key string, fails bool) {
@@ -80,14 +80,14 @@ func (s *script) note(line string) {
 	s.lines = append(s.lines, line)
 }
 
-// log is what happened so far.
+// log returns the lines logged so far.
 func (s *script) log() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.lines)
 }
 
-// ran is the transitions of one partition that were begun, like "OFFLINE-ONLINE".
+// ran returns the transitions started for one partition, such as "OFFLINE-ONLINE".
 func (s *script) ran(partition string) []string {
 	var ran []string
 	for _, line := range s.log() {
@@ -98,44 +98,44 @@ func (s *script) ran(partition string) []string {
 	return ran
 }
 
-// Transition is the handler's.
+// Transition runs the scripted transition.
 func (s *script) Transition(ctx context.Context, t helix.Transition) error {
 	return s.run(ctx, t.Name, string(t.From), string(t.To))
 }
 
-// Reset is the handler's.
+// Reset logs the partitions that are reset.
 func (s *script) Reset(_ context.Context, partitions []helix.Partition) {
 	for _, p := range partitions {
 		s.note("reset " + p.Name)
 	}
 }
 
-// Suspend is the handler's.
+// Suspend does nothing.
 func (*script) Suspend() {}
 
-// Resume is the handler's.
+// Resume does nothing.
 func (*script) Resume() {}
 
-// worker is a participant of ours.
+// worker is a Go participant.
 type worker struct {
 	*script
 
-	l      *lab
+	l      *testEnv
 	cancel context.CancelFunc
-	done   chan error // closed after the error of Run
+	done   chan error // receives the result of Run and is then closed
 }
 
-// worker lets an instance of ours join the cluster, and leave it at the end of the test.
-func (l *lab) worker(instance string) *worker {
+// worker runs a Go participant in the cluster until the test ends.
+func (l *testEnv) worker(instance string) *worker {
 	l.Helper()
 	return l.workerVia(l.addr, instance, 20*time.Second)
 }
 
-// workerVia is worker for another way to ZooKeeper and another session timeout.
-func (l *lab) workerVia(addr, instance string, session time.Duration) *worker {
+// workerVia is like worker, with a custom ZooKeeper address and session timeout.
+func (l *testEnv) workerVia(addr, instance string, session time.Duration) *worker {
 	l.Helper()
 	cfg := helix.DefaultParticipantConfig()
-	cfg.Config, cfg.Instance, cfg.RetryLeast = l.config(addr, session), instance, 0 // who resets what, is for the tests to say
+	cfg.Config, cfg.Instance, cfg.RetryLeast = l.config(addr, session), instance, 0 // no automatic reset; the tests decide
 	require.NoError(l, cfg.Validate())
 	w := &worker{script: newScript(), l: l, done: make(chan error, 1)}
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: w.script, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
@@ -148,14 +148,14 @@ func (l *lab) workerVia(addr, instance string, session time.Duration) *worker {
 	l.Cleanup(w.stop)
 	l.Cleanup(func() {
 		if l.Failed() {
-			l.Logf("%s of ours: %q", instance, w.log())
+			l.Logf("Go participant %s: %q", instance, w.log())
 		}
 	})
-	wait(l.T, true, func() bool { return p.Session() != nil }, "our participant joins")
+	wait(l.T, true, func() bool { return p.Session() != nil }, "the Go participant did not join")
 	return w
 }
 
-// stop ends the participant, as a process does that is told to. It may be called again.
+// stop shuts down the participant gracefully. It is idempotent.
 func (w *worker) stop() {
 	w.l.Helper()
 	w.cancel()
@@ -168,8 +168,8 @@ func (w *worker) until(line string) {
 	wait(w.l.T, true, func() bool { return slices.Contains(w.log(), line) }, line)
 }
 
-// happened is a Java participant's log in the same form.
-func happened(p *peers.Participant) []string {
+// javaLog returns a Java participant's transitions in the format of script.log.
+func javaLog(p *peers.Participant) []string {
 	var lines []string
 	for _, tr := range p.Transitions() {
 		lines = append(lines, tr.Phase+" "+tr.Partition+" "+tr.From+"-"+tr.To)

@@ -15,31 +15,32 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// Broker is one member of a Cluster. Kill, Stop, Pause and Resume are those of its process; its data stays until the cluster is closed.
+// Broker is one member of a Cluster. Kill, Stop, Pause and Resume act on its process. Its data is retained until the
+// cluster is closed.
 type Broker struct {
 	*process
 	cluster *Cluster
 	proxy   *Proxy // nil without Options.Proxy
 	id      int
 
-	port           int // of the listener that Bootstrap names
-	proxiedPort    int // of the listener behind the proxy
-	securePort     int // of the listener with TLS and SASL, if there is one
+	port           int // port of the listener that Bootstrap returns
+	proxiedPort    int // port of the listener that the proxy forwards to
+	securePort     int // port of the SASL_SSL listener, if enabled
 	controllerPort int // KRaft only
 }
 
-// ID is the broker's id in the cluster.
+// ID returns the broker ID.
 func (b *Broker) ID() int { return b.id }
 
-// Addr is the address of the broker's own listener.
+// Addr returns the broker's direct address, which bypasses the proxy.
 func (b *Broker) Addr() string { return kafkad.Loopback(b.port) }
 
-// Proxy is the proxy before the broker's second listener; nil without Options.Proxy.
+// Proxy returns the proxy in front of the broker, or nil if Options.Proxy is not set.
 func (b *Broker) Proxy() *Proxy { return b.proxy }
 
-// Start starts the broker, again after Kill or Stop, and returns when it serves and is part of the cluster's metadata.
-// A broker registered in ZooKeeper can come back only when its old session is over; Start waits for that first. On a machine so busy that
-// the new session is over too soon, it tries again.
+// Start starts or restarts the broker, and returns when it serves requests and appears in the cluster metadata. With
+// ZooKeeper, a broker can register only after its previous session has expired, so Start waits for that first. It
+// retries if the new session expires during startup on an overloaded machine.
 func (b *Broker) Start(ctx context.Context) error {
 	for try := 1; ; try++ {
 		err := b.startOnce(ctx)
@@ -51,7 +52,7 @@ func (b *Broker) Start(ctx context.Context) error {
 
 func (b *Broker) startOnce(ctx context.Context) error {
 	if zk := b.cluster.zk; zk != nil {
-		if err := zk.sessionOver(ctx, fmt.Sprintf("/brokers/ids/%d", b.id)); err != nil {
+		if err := zk.awaitSessionExpiry(ctx, fmt.Sprintf("/brokers/ids/%d", b.id)); err != nil {
 			return fmt.Errorf("start %s: %w", b.Name, err)
 		}
 	}
@@ -70,14 +71,14 @@ func (b *Broker) startOnce(ctx context.Context) error {
 	})
 }
 
-// registered asks the broker itself whether it knows itself as a member with the address it was given. The client's own view of the cluster would
-// not do: it is renewed every few minutes.
+// registered checks that the broker's own metadata lists it with the expected port. It sends a Metadata request because
+// the client's cached metadata is refreshed only every few minutes.
 func (b *Broker) registered(ctx context.Context, cl *kgo.Client) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // none
 	md, err := req.RequestWith(ctx, cl.SeedBrokers()[0])
 	if err != nil {
-		return fmt.Errorf("ask for its cluster: %w", err)
+		return fmt.Errorf("request metadata: %w", err)
 	}
 	if md.ControllerID < 0 {
 		return errors.New("no controller yet")
@@ -88,31 +89,31 @@ func (b *Broker) registered(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-// format prepares the folder of a KRaft node. ZooKeeper's brokers need none of it.
+// format formats the log directory of a KRaft node. It does nothing in ZooKeeper mode.
 func (b *Broker) format(ctx context.Context) error {
 	if b.cluster.useZooKeeper() {
 		return nil
 	}
 	const clusterID = "Q2F1c2V3YXlUZXN0cy4uLg" // any 16 bytes in base64
-	in, err := install(b.cluster.opts.Version, formatRole, b.cluster.known)
+	in, err := install(b.cluster.opts.Version, formatRole, b.cluster.archive)
 	if err != nil {
 		return err
 	}
 	return in.Format(ctx, b.Dir, b.properties(), clusterID)
 }
 
-// properties is the path of the broker's configuration.
+// properties returns the path of the broker's configuration file.
 func (b *Broker) properties() string { return filepath.Join(b.Dir, "server.properties") }
 
-// configure writes the configuration and fixes the command line.
+// configure writes the configuration file and builds the command line.
 func (b *Broker) configure() error {
 	if err := os.MkdirAll(filepath.Join(b.Dir, "data"), 0o750); err != nil {
-		return fmt.Errorf("create folder of %s: %w", b.Name, err)
+		return fmt.Errorf("create directory of %s: %w", b.Name, err)
 	}
 	if err := os.WriteFile(b.properties(), kafkad.Render(b.config()), 0o600); err != nil {
 		return fmt.Errorf("write configuration of %s: %w", b.Name, err)
 	}
-	in, err := install(b.cluster.opts.Version, brokerRole, b.cluster.known)
+	in, err := install(b.cluster.opts.Version, brokerRole, b.cluster.archive)
 	if err != nil {
 		return err
 	}

@@ -16,21 +16,22 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// Options says what cluster to start. The zero value is one broker of Kafka4.
+// Options configures a test cluster. The zero value is a single Kafka4 broker.
 type Options struct {
 	// Version is the Kafka release. 1.x to 3.x run with ZooKeeper, later ones with KRaft, every node being broker and controller.
 	// Default: Kafka4.
 	Version string
-	// Brokers is their number, 1 or 3. Default: 1. With three, internal topics and those of CreateTopic have three replicas.
+	// Brokers is the number of brokers, 1 or 3. Default: 1. With 3, internal topics and topics created by CreateTopic
+	// have three replicas.
 	Brokers int
-	// Config goes into every broker's server.properties and wins over the harness's own lines.
+	// Config is added to every broker's server.properties and overrides the defaults of this package.
 	Config map[string]string
-	// Proxy puts a Proxy before each broker: clients that start from ProxyBootstrap reach every broker through its proxy,
-	// those that start from Bootstrap and the brokers themselves go directly.
+	// Proxy puts a Proxy in front of each broker. Clients that bootstrap from ProxyBootstrap reach every broker through
+	// its proxy. Clients that use Bootstrap, and the brokers themselves, connect directly.
 	Proxy bool
 	// Secure adds a listener with TLS and SASL to each broker; see Cluster.Secure.
 	Secure bool
-	// Heap is each broker's maximum heap as Java's -Xmx takes it. Default: 512m.
+	// Heap is each broker's maximum heap size, in the format of Java's -Xmx. Default: 512m.
 	Heap string
 }
 
@@ -38,12 +39,13 @@ type Options struct {
 type Cluster struct {
 	opts    Options
 	root    string
-	known   classes
+	archive classArchive
 	zk      *ZooKeeper // nil with KRaft
 	brokers []*Broker
 }
 
-// Start starts a cluster for one test and ends it with the test. If the test failed, the ends of the servers' logs are printed.
+// Start starts a cluster and closes it when the test ends. If the test fails, the last lines of the server logs are
+// printed.
 func Start(t testing.TB, opts Options) *Cluster {
 	t.Helper()
 	Require(t)
@@ -62,19 +64,19 @@ func Start(t testing.TB, opts Options) *Cluster {
 	return c
 }
 
-// Open starts a cluster outside a test and returns when every broker serves. Close ends it.
+// Open starts a cluster outside a test and returns when every broker is ready. The caller must call Close.
 func Open(ctx context.Context, opts Options) (*Cluster, error) {
 	if opts.Version == "" {
 		opts.Version = Kafka4
 	}
-	known, err := classesOf(ctx, opts.Version)
+	archive, err := classArchiveFor(ctx, opts.Version)
 	if err != nil {
 		return nil, err
 	}
-	return open(ctx, opts, known)
+	return open(ctx, opts, archive)
 }
 
-func open(ctx context.Context, opts Options, known classes) (*Cluster, error) {
+func open(ctx context.Context, opts Options, archive classArchive) (*Cluster, error) {
 	if opts.Brokers == 0 {
 		opts.Brokers = 1
 	}
@@ -84,14 +86,14 @@ func open(ctx context.Context, opts Options, known classes) (*Cluster, error) {
 	var err error
 	for range kafkad.StartTries {
 		var root string
-		if root, err = newFolder(); err != nil {
+		if root, err = newClusterDir(); err != nil {
 			return nil, err
 		}
-		c := &Cluster{opts: opts, root: root, known: known}
+		c := &Cluster{opts: opts, root: root, archive: archive}
 		if err = c.open(ctx); err == nil {
 			return c, nil
 		}
-		again := c.unlucky()
+		again := c.retriableStartFailure()
 		if errClose := c.Close(); errClose != nil {
 			return nil, errors.Join(err, errClose)
 		}
@@ -104,7 +106,7 @@ func open(ctx context.Context, opts Options, known classes) (*Cluster, error) {
 
 func (c *Cluster) open(ctx context.Context) error {
 	if c.useZooKeeper() {
-		zk, err := openZooKeeper(ctx, c.root, c.known)
+		zk, err := openZooKeeper(ctx, c.root, c.archive)
 		if err != nil {
 			return err
 		}
@@ -130,8 +132,8 @@ func (c *Cluster) open(ctx context.Context) error {
 	return c.addUser(ctx)
 }
 
-// layout gives every broker its ports, folder and configuration. A controller's address stands in all configurations, so all
-// ports are found first.
+// layout assigns ports, a directory and a configuration to every broker. All ports are allocated first, because every
+// configuration lists all KRaft controllers.
 func (c *Cluster) layout() error {
 	ports, err := kafkad.FreePorts(4 * c.opts.Brokers)
 	if err != nil {
@@ -155,16 +157,16 @@ func (c *Cluster) layout() error {
 	return nil
 }
 
-// useZooKeeper says whether the release is one that this harness runs with ZooKeeper.
+// useZooKeeper reports whether this Kafka release runs in ZooKeeper mode.
 func (c *Cluster) useZooKeeper() bool {
 	major, _, _ := strings.Cut(c.opts.Version, ".")
 	return slices.Contains([]string{"1", "2", "3"}, major)
 }
 
-// replicas is the replication factor of internal topics and of CreateTopic: enough to outlive one broker where there are three.
+// replicas returns the replication factor for internal topics and for CreateTopic.
 func (c *Cluster) replicas() int { return min(3, c.opts.Brokers) }
 
-// each calls f for all brokers at once and joins the errors.
+// each calls f concurrently for all brokers and joins the errors.
 func (c *Cluster) each(f func(*Broker) error) error {
 	errs := make([]error, len(c.brokers))
 	var wg sync.WaitGroup
@@ -190,7 +192,7 @@ func (c *Cluster) Close() error {
 	return errors.Join(err, os.RemoveAll(c.root))
 }
 
-// Bootstrap is the brokers' own addresses, host:port each.
+// Bootstrap returns the direct address (host:port) of each broker.
 func (c *Cluster) Bootstrap() []string {
 	addrs := make([]string, 0, len(c.brokers))
 	for _, b := range c.brokers {
@@ -199,7 +201,7 @@ func (c *Cluster) Bootstrap() []string {
 	return addrs
 }
 
-// ProxyBootstrap is the addresses of the proxies before the brokers; empty without Options.Proxy.
+// ProxyBootstrap returns the address of each broker's proxy. It is empty if Options.Proxy is not set.
 func (c *Cluster) ProxyBootstrap() []string {
 	var addrs []string
 	for _, b := range c.brokers {
@@ -210,19 +212,19 @@ func (c *Cluster) ProxyBootstrap() []string {
 	return addrs
 }
 
-// Broker returns the broker with that id; ids count from 0.
+// Broker returns the broker with the given ID. IDs start at 0.
 func (c *Cluster) Broker(id int) *Broker { return c.brokers[id] }
 
-// Brokers returns all brokers in the order of their ids.
+// Brokers returns all brokers, ordered by ID.
 func (c *Cluster) Brokers() []*Broker { return c.brokers }
 
-// ZooKeeper is the cluster's ZooKeeper server; nil with KRaft.
+// ZooKeeper returns the cluster's ZooKeeper server, or nil with KRaft.
 func (c *Cluster) ZooKeeper() *ZooKeeper { return c.zk }
 
-// Version is the cluster's Kafka release.
+// Version returns the cluster's Kafka version.
 func (c *Cluster) Version() string { return c.opts.Version }
 
-// Logs is the last lines of every server's log.
+// Logs returns the last lines of every server's log.
 func (c *Cluster) Logs() string {
 	var b strings.Builder
 	if c.zk != nil {
@@ -234,7 +236,7 @@ func (c *Cluster) Logs() string {
 	return b.String()
 }
 
-func (c *Cluster) unlucky() bool {
+func (c *Cluster) retriableStartFailure() bool {
 	for _, b := range c.brokers {
 		if b.Unlucky() {
 			return true
@@ -243,7 +245,7 @@ func (c *Cluster) unlucky() bool {
 	return false
 }
 
-// Client returns a franz-go client of the cluster's own listeners, closed at the end of the test.
+// Client returns a franz-go client that connects directly to the brokers. It is closed when the test ends.
 func (c *Cluster) Client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Bootstrap()...)}, opts...)...)

@@ -50,17 +50,17 @@ func TestKillAndRestartKeepsData(t *testing.T) {
 	} {
 		t.Run(opts.Version, func(t *testing.T) {
 			t.Parallel()
-			began := time.Now()
+			start := time.Now()
 			c := kafkatest.Start(t, opts)
-			t.Logf("started in %v", time.Since(began))
+			t.Logf("started in %v", time.Since(start))
 			c.CreateTopic(t, "t", 1, nil)
 			cl := c.Client(t)
 			produce(t, cl, "t", 0, 100)
 			require.NoError(t, c.Broker(0).Kill())
 			require.False(t, c.Broker(0).Running())
-			began = time.Now()
+			start = time.Now()
 			require.NoError(t, c.Broker(0).Start(t.Context()))
-			t.Logf("restarted in %v", time.Since(began))
+			t.Logf("restarted in %v", time.Since(start))
 			produce(t, cl, "t", 100, 100)
 			require.NoError(t, c.Broker(0).Stop())
 			require.NoError(t, c.Broker(0).Start(t.Context()))
@@ -82,7 +82,7 @@ func TestPausedBrokerGoesOnWhereItStood(t *testing.T) {
 	cl.Produce(t.Context(), &kgo.Record{Topic: "t", Value: []byte("record 10")}, func(_ *kgo.Record, err error) { acked <- err })
 	select {
 	case err := <-acked:
-		t.Fatalf("a paused broker answered: %v", err)
+		t.Fatalf("a paused broker responded: %v", err)
 	case <-time.After(time.Second):
 	}
 	require.NoError(t, c.Broker(0).Resume())
@@ -94,14 +94,14 @@ func TestThreeBrokersOutliveOne(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	if !testkit.Long() {
-		t.Skip("at full length only; test/faults and test/chaos also kill one of three brokers")
+		t.Skip("runs only with CAUSEWAY_LONG=1; test/faults and test/chaos also kill one of three brokers")
 	}
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			began := time.Now()
+			start := time.Now()
 			c := kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: 3})
-			t.Logf("started in %v", time.Since(began))
+			t.Logf("started in %v", time.Since(start))
 			require.Len(t, c.Bootstrap(), 3)
 			c.CreateTopic(t, "t", 1, map[string]string{"min.insync.replicas": "2"})
 			cl := c.Client(t)

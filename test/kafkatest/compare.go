@@ -8,26 +8,26 @@ import (
 	"testing"
 )
 
-// Diff is what Compare found. The zero value but for Records means that the copy is exact.
+// Diff is the result of Compare. The copy is exact if every field except Records is zero.
 type Diff struct {
-	Records    int64  // records of the source
-	Lost       int64  // records of the source that the target lacks
-	Extra      int64  // records of the target that the source lacks, such as second copies
-	Disordered int64  // records of the target that stand behind one that follows them at the source
-	First      string // the first difference in words; empty if there is none
+	Records    int64  // number of source records
+	Lost       int64  // source records missing from the target
+	Extra      int64  // target records not in the source, such as duplicates
+	Disordered int64  // target records that are out of source order
+	First      string // description of the first difference, or empty
 }
 
-// Equal says whether the target holds what the source holds, in the same order, partition by partition.
+// Equal reports whether every target partition has the same records in the same order as the source partition.
 func (d Diff) Equal() bool { return d.First == "" && d.Lost == 0 && d.Extra == 0 && d.Disordered == 0 }
 
-// String is one line for a log.
+// String returns a one-line summary.
 func (d Diff) String() string {
 	return fmt.Sprintf("records=%d lost=%d extra=%d disordered=%d %s", d.Records, d.Lost, d.Extra, d.Disordered, d.First)
 }
 
-// Compare reads a topic on both clusters as a read_committed consumer would, up to the ends at the time of the call, and compares
-// partition by partition: keys, values, headers, timestamps and order. An empty toTopic means the same name. That it could not
-// read fails the test; a difference does not, since some tests expect one.
+// Compare reads a topic from both clusters with read_committed, up to the last stable offsets at the time of the call.
+// It compares keys, values, headers, timestamps and order in each partition. An empty toTopic means the same name. A
+// read error fails the test. A difference does not, because some tests expect one.
 func Compare(t testing.TB, src, dst []string, topic, toTopic string) Diff {
 	t.Helper()
 	d, err := CompareTopics(t.Context(), Comparison{Source: src, Target: dst, Topic: topic, ToTopic: toTopic})
@@ -37,22 +37,22 @@ func Compare(t testing.TB, src, dst []string, topic, toTopic string) Diff {
 	return d
 }
 
-// Comparison says what CompareTopics compares.
+// Comparison holds the arguments of CompareTopics.
 type Comparison struct {
 	Source, Target   []string // bootstrap addresses
 	Topic            string
 	ToTopic          string // the topic on the target; empty means Topic
 	IgnoreTimestamps bool   // for targets whose topic has log append time
-	// Foreign is the key of a header that marks records of the target that another producer wrote; they are passed over.
+	// Foreign is a header key. Target records with this header come from another producer and are skipped.
 	Foreign string
 }
 
-// CompareTopics is Compare outside a test. It holds sixteen bytes a record of each side in memory.
+// CompareTopics is Compare for use outside a test. It uses 16 bytes of memory per source and target record.
 func CompareTopics(ctx context.Context, c Comparison) (Diff, error) {
 	if c.ToTopic == "" {
 		c.ToTopic = c.Topic
 	}
-	var src, dst map[int32][]mark
+	var src, dst map[int32][]recordHash
 	var errSrc, errDst error
 	var wg sync.WaitGroup
 	wg.Go(func() { src, errSrc = fingerprints(ctx, c.Source, c.Topic, "", !c.IgnoreTimestamps) })
@@ -71,14 +71,14 @@ func CompareTopics(ctx context.Context, c Comparison) (Diff, error) {
 	return d, nil
 }
 
-// mark is a record's fingerprint and where it stood.
-type mark struct {
+// recordHash is the fingerprint and offset of a record.
+type recordHash struct {
 	sum    uint64
 	offset int64
 }
 
-// partition adds the differences of one partition. As long as both sides agree it needs no further memory.
-func (d *Diff) partition(p int32, src, dst []mark) {
+// partition adds the differences of one partition to d. It allocates only if the source and target differ.
+func (d *Diff) partition(p int32, src, dst []recordHash) {
 	d.Records += int64(len(src))
 	same := 0
 	for same < len(src) && same < len(dst) && src[same].sum == dst[same].sum {
@@ -89,13 +89,13 @@ func (d *Diff) partition(p int32, src, dst []mark) {
 	case len(src) == 0 && len(dst) == 0:
 		return
 	case len(dst) == 0:
-		d.note("partition %d: source offset %d and what follows is missing", p, src[0].offset)
+		d.note("partition %d: records from source offset %d onward are missing", p, src[0].offset)
 	case len(src) == 0:
-		d.note("partition %d: target offset %d and what follows is too much", p, dst[0].offset)
+		d.note("partition %d: unexpected records from target offset %d onward", p, dst[0].offset)
 	default:
-		d.note("partition %d: target offset %d is not source offset %d", p, dst[0].offset, src[0].offset)
+		d.note("partition %d: record at target offset %d differs from source offset %d", p, dst[0].offset, src[0].offset)
 	}
-	unmatched := make(map[uint64][]int, len(src)) // positions at the source, ascending, not yet found at the target
+	unmatched := make(map[uint64][]int, len(src)) // ascending indexes in src not yet found in dst
 	for i, r := range src {
 		unmatched[r.sum] = append(unmatched[r.sum], i)
 	}

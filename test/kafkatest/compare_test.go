@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// copyTopic is the simplest mirror there is: it reads n records and writes them again, but those that skip says to leave out.
+// copyTopic is a minimal mirror. It consumes n records and produces each to the target unless skip returns true.
 func copyTopic(t *testing.T, clusters [2]*kafkatest.Cluster, topic string, n int, skip func(*kgo.Record) bool) {
 	t.Helper()
 	from, to := clusters[0], clusters[1]

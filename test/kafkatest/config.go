@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// config is the broker's server.properties: small, quick to notice a death, and with the options of the test on top.
+// config returns the broker's server.properties: a small footprint, fast failure detection, and the test's overrides.
 func (b *Broker) config() map[string]string {
 	c := b.cluster
 	conf := kafkad.Small(filepath.Join(b.Dir, "data"), c.replicas())
@@ -20,8 +20,8 @@ func (b *Broker) config() map[string]string {
 		"replica.lag.time.max.ms":      "3000",
 		"controlled.shutdown.enable":   "true",
 		"group.min.session.timeout.ms": "500",
-		"log.cleaner.backoff.ms":       "200", // else a compacted topic is looked at every 15 s
-		// Leaders move only when a broker dies or a test asks for it.
+		"log.cleaner.backoff.ms":       "200", // the default checks compacted topics only every 15 s
+		// Leadership moves only when a broker fails or a test requests it.
 		"auto.leader.rebalance.enable":                                "false",
 		"unclean.leader.election.enable":                              "false",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
@@ -60,7 +60,7 @@ func (b *Broker) config() map[string]string {
 	return conf
 }
 
-// voters is the list of the cluster's controllers as Kafka's controller.quorum.voters takes it.
+// voters returns the value of controller.quorum.voters.
 func (c *Cluster) voters() string {
 	var list []string
 	for _, b := range c.brokers {

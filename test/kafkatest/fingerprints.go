@@ -16,16 +16,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// stillFor is how long a reader goes without a record until it asks whether there are more.
-const stillFor = 3 * time.Second
+// idleTimeout is how long a reader waits for a record before it checks whether any records remain.
+const idleTimeout = 3 * time.Second
 
-// fingerprints reads a topic up to its last stable offsets at the time of the call and returns each partition's records in order, without
-// those that have a header of the key foreign, if that is not empty.
-func fingerprints(ctx context.Context, bootstrap []string, topic, foreign string, timestamps bool) (map[int32][]mark, error) {
-	out := map[int32][]mark{}
+// fingerprints reads a topic up to its current last stable offsets and returns the record hashes of each partition in
+// order. If foreign is not empty, records with that header key are skipped.
+func fingerprints(ctx context.Context, bootstrap []string, topic, foreign string, timestamps bool) (map[int32][]recordHash, error) {
+	out := map[int32][]recordHash{}
 	partitions, err := visit(ctx, bootstrap, topic, func(r *kgo.Record) {
-		if !marked(r, foreign) {
-			out[r.Partition] = append(out[r.Partition], mark{fingerprint(r, timestamps), r.Offset})
+		if !hasHeader(r, foreign) {
+			out[r.Partition] = append(out[r.Partition], recordHash{fingerprint(r, timestamps), r.Offset})
 		}
 	})
 	for p := range int32(partitions) {
@@ -36,8 +36,8 @@ func fingerprints(ctx context.Context, bootstrap []string, topic, foreign string
 	return out, err
 }
 
-// Records returns what a read_committed consumer reads of a topic, by partition and in order, up to the last stable offsets at the time of the call.
-// Partitions without any are there, too. That it could not read fails the test.
+// Records returns the committed records of a topic up to its current last stable offsets, indexed by partition and in
+// order. Empty partitions are included. A read error fails the test.
 func Records(t testing.TB, bootstrap []string, topic string) [][]*kgo.Record {
 	t.Helper()
 	found := map[int32][]*kgo.Record{}
@@ -52,21 +52,21 @@ func Records(t testing.TB, bootstrap []string, topic string) [][]*kgo.Record {
 	return out
 }
 
-// visit reads a topic up to its last stable offsets at the time of the call, shows each record, and returns the number of partitions.
-func visit(ctx context.Context, bootstrap []string, topic string, show func(*kgo.Record)) (partitions int, err error) {
+// visit calls fn for each committed record up to the current last stable offsets, and returns the number of partitions.
+func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.Record)) (partitions int, err error) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.AlwaysRetryEOF(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
 	if err != nil {
 		return 0, fmt.Errorf("create consumer: %w", err)
 	}
 	defer cl.Close()
-	partitions, ends, err := extents(ctx, cl, topic)
+	partitions, ends, err := stableOffsets(ctx, cl, topic)
 	if err != nil {
 		return 0, err
 	}
 	next := map[int32]int64{} // offset after the last record read
 	for len(ends) > 0 {
-		poll, cancel := context.WithTimeout(ctx, stillFor)
+		poll, cancel := context.WithTimeout(ctx, idleTimeout)
 		fetches := cl.PollFetches(poll)
 		cancel()
 		if ctx.Err() != nil {
@@ -84,7 +84,7 @@ func visit(ctx context.Context, bootstrap []string, topic string, show func(*kgo
 			next[r.Partition] = r.Offset + 1
 			end, ok := ends[r.Partition]
 			if ok && r.Offset < end && !r.Attrs.IsControl() {
-				show(r)
+				fn(r)
 			}
 			if r.Offset >= end-1 {
 				delete(ends, r.Partition)
@@ -94,21 +94,21 @@ func visit(ctx context.Context, bootstrap []string, topic string, show func(*kgo
 	return partitions, nil
 }
 
-// marked says whether a record has a header of that key; false if the key is empty.
-func marked(r *kgo.Record, key string) bool {
+// hasHeader reports whether a record has a header with the key. It returns false for an empty key.
+func hasHeader(r *kgo.Record, key string) bool {
 	return key != "" && slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == key })
 }
 
-// extents returns the number of partitions, and the last stable offset of each that is not empty.
-func extents(ctx context.Context, cl *kgo.Client, topic string) (partitions int, ends map[int32]int64, err error) {
+// stableOffsets returns the number of partitions and the last stable offset of each non-empty partition.
+func stableOffsets(ctx context.Context, cl *kgo.Client, topic string) (partitions int, ends map[int32]int64, err error) {
 	adm := kadm.NewClient(cl)
 	stable, err := adm.ListCommittedOffsets(ctx, topic)
 	if err != nil {
-		return 0, nil, fmt.Errorf("list ends of %s: %w", topic, err)
+		return 0, nil, fmt.Errorf("list last stable offsets of %s: %w", topic, err)
 	}
 	starts, err := adm.ListStartOffsets(ctx, topic)
 	if err != nil {
-		return 0, nil, fmt.Errorf("list starts of %s: %w", topic, err)
+		return 0, nil, fmt.Errorf("list log start offsets of %s: %w", topic, err)
 	}
 	if err := errors.Join(stable.Error(), starts.Error()); err != nil {
 		return 0, nil, fmt.Errorf("list offsets of %s: %w", topic, err)
@@ -126,7 +126,7 @@ func extents(ctx context.Context, cl *kgo.Client, topic string) (partitions int,
 	return partitions, ends, nil
 }
 
-// fatal returns the first error of a poll that is not just the end of its own time.
+// fatal returns the first fetch error other than the poll timeout.
 func fatal(fetches kgo.Fetches) error {
 	for _, e := range fetches.Errors() {
 		if !errors.Is(e.Err, context.DeadlineExceeded) {
@@ -136,7 +136,8 @@ func fatal(fetches kgo.Fetches) error {
 	return nil
 }
 
-// fingerprint hashes what a mirror must keep of a record. Lengths are hashed with the bytes, and null differs from empty.
+// fingerprint hashes the record fields that replication must preserve. It includes lengths, and distinguishes null from
+// empty.
 func fingerprint(r *kgo.Record, timestamps bool) uint64 {
 	h := fnv.New64a()
 	number := func(n int64) {
@@ -163,8 +164,8 @@ func fingerprint(r *kgo.Record, timestamps bool) uint64 {
 	return h.Sum64()
 }
 
-// AwaitRecords waits until the topic holds at least so many offsets over all partitions that read_committed consumers may read;
-// with transactions, markers and aborted records count, too. It fails the test when that takes longer than within.
+// AwaitRecords waits until the topic's last stable offsets add up to at least records. Transaction markers and aborted
+// records count too. It fails the test if the timeout (within) expires.
 func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64, within time.Duration) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...))

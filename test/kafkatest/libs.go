@@ -32,7 +32,8 @@ var pom []byte
 //go:embed old.xml
 var oldPom []byte
 
-// Libs returns the folder with the jars of a Kafka release and fetches them from Maven Central if it is not there yet (see Cached).
+// Libs returns the directory with the jars of a Kafka release, downloading them from Maven Central if needed (see
+// Cached).
 func Libs(version string) (string, error) {
 	model := pom
 	if version == Kafka1 || version == Kafka2 {
@@ -41,9 +42,9 @@ func Libs(version string) (string, error) {
 	return Cached("kafka-libs-"+version, func(dir string) error { return FetchJars(dir, model, "-Dkafka="+version) })
 }
 
-// Cached returns the folder NAME below CAUSEWAY_KAFKA_HOME, or else below causeway in the user's cache folder, which is kept from run to
-// run. If it is not there yet, fill makes it from nothing. Several processes may call it at once; one fills, the others wait. The folder
-// appears under its name only when it is complete, so that a broken download is never used.
+// Cached returns the named cache directory under CAUSEWAY_KAFKA_HOME, or by default under causeway in the user's cache
+// directory. If it does not exist, fill is called to create it. A file lock lets several processes call Cached
+// concurrently. The directory is renamed into place only when complete, so a partial download is never used.
 func Cached(name string, fill func(dir string) error) (string, error) {
 	home, err := libsHome()
 	if err != nil {
@@ -54,22 +55,22 @@ func Cached(name string, fill func(dir string) error) (string, error) {
 		return dir, nil
 	}
 	if err := os.MkdirAll(home, 0o750); err != nil {
-		return "", fmt.Errorf("create cache folder: %w", err)
+		return "", fmt.Errorf("create cache directory: %w", err)
 	}
 	lock, err := os.OpenFile(dir+".lock", os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return "", fmt.Errorf("open lock of %s: %w", name, err)
 	}
-	defer lock.Close() // closing gives the lock up; nothing was written
+	defer lock.Close() // releases the lock
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("lock %s: %w", name, err)
 	}
-	if exists(dir) { // another process filled it while this one waited
+	if exists(dir) { // another process created it while we waited for the lock
 		return dir, nil
 	}
 	tmp, err := os.MkdirTemp(home, "fetch-")
 	if err != nil {
-		return "", fmt.Errorf("create folder for %s: %w", name, err)
+		return "", fmt.Errorf("create directory for %s: %w", name, err)
 	}
 	defer os.RemoveAll(tmp) // best effort
 	made := filepath.Join(tmp, "made")
@@ -82,8 +83,8 @@ func Cached(name string, fill func(dir string) error) (string, error) {
 	return dir, nil
 }
 
-// FetchJars makes dir and puts there, through Maven, the jars that a project depends on: model is its POM, properties are arguments like
-// -Dname=value that it needs.
+// FetchJars creates dir and uses Maven to download a project's dependencies into it. model is the POM, and properties
+// are Maven arguments such as -Dname=value.
 func FetchJars(dir string, model []byte, properties ...string) error {
 	file := dir + ".pom.xml"
 	if err := os.WriteFile(file, model, 0o600); err != nil {
@@ -98,7 +99,7 @@ func FetchJars(dir string, model []byte, properties ...string) error {
 
 func libsHome() (string, error) { return kafkad.Cache(os.Getenv("CAUSEWAY_KAFKA_HOME")) }
 
-// JDK returns the path of a program of the Java installation, such as java or javac: of JAVA_HOME if set, else of the search path.
+// JDK returns the path of a JDK program such as java or javac, from JAVA_HOME if set and otherwise from PATH.
 func JDK(program string) (string, error) { return kafkad.JDK(os.Getenv("JAVA_HOME"), program) }
 
 // briefJVMs is set by UseBriefJVMs.
@@ -108,22 +109,23 @@ var briefJVMs bool //nolint:gochecknoglobals // a property of the process, like 
 // lowers the peak throughput. Call it before the first server starts.
 func UseBriefJVMs() { briefJVMs = true }
 
-// install is what servers of a Kafka release are run from. CAUSEWAY_KAFKA_LOG sets their log level.
-func install(version, role string, known classes) (kafkad.Install, error) {
+// install returns the installation used to run servers of a Kafka release. CAUSEWAY_KAFKA_LOG sets their log level.
+func install(version, role string, archive classArchive) (kafkad.Install, error) {
 	java, err := JDK("java")
 	if err != nil {
 		return kafkad.Install{}, fmt.Errorf("find java: %w", err)
 	}
 	libs, err := Libs(version)
 	return kafkad.Install{
-		Java: java, Libs: libs, LogLevel: os.Getenv("CAUSEWAY_KAFKA_LOG"), Brief: (testing.Testing() || briefJVMs) && !testkit.Long(), Flags: known.flags(role),
+		Java: java, Libs: libs, LogLevel: os.Getenv("CAUSEWAY_KAFKA_LOG"), Brief: (testing.Testing() || briefJVMs) && !testkit.Long(), Flags: archive.flags(role),
 	}, err
 }
 
-// Missing says why real brokers of a release can't be run on this machine; nil if they can.
+// Missing returns the reason why brokers of a release cannot run on this machine, or nil if they can.
 func Missing(version string) error { return MissingJars("kafka-libs-" + version) }
 
-// MissingJars says why Java programs with the jars of that cached folder can't be run on this machine; nil if they can.
+// MissingJars returns the reason why Java programs that need the named cache directory cannot run on this machine, or
+// nil if they can.
 func MissingJars(name string) error {
 	if _, err := JDK("java"); err != nil {
 		return errors.New("java is not installed")

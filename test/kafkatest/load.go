@@ -14,35 +14,35 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// LoadOptions says what Load writes. Only Topic and Records are required.
+// LoadOptions configures Load. Only Topic and Records are required.
 type LoadOptions struct {
 	// Topic must exist, see Cluster.CreateTopic.
 	Topic string
-	// Records is how many to write, of those in aborted transactions included.
+	// Records is the number of records to write, including those in aborted transactions.
 	Records int
-	// First is the number of the first record. The number stands in twelve digits at the head of each value.
+	// First is the number of the first record. Each value starts with its record number, in twelve digits.
 	First int
-	// ValueBytes is each value's length, at least 12. Default: 200. Values compress about as event logs do.
+	// ValueBytes is the length of each value, at least 12. Default: 200. Values compress about as well as event logs.
 	ValueBytes int
 	// Codec is none, gzip, snappy, lz4 or zstd. Default: lz4.
 	Codec string
-	// BatchBytes bounds a batch before compression. Default: 65536.
+	// BatchBytes is the maximum batch size before compression. Default: 65536.
 	BatchBytes int
-	// Keys is the number of different keys; 0 gives each record its own, a negative one none at all.
+	// Keys is the number of distinct keys. With 0, every key is unique. With a negative number, records have no key.
 	Keys int
 	// Headers is the number of headers of each record.
 	Headers int
-	// TxnRecords is how many records make a transaction; 0 means none are used.
+	// TxnRecords is the number of records per transaction; 0 disables transactions.
 	TxnRecords int
-	// AbortEvery aborts each so manieth transaction, counted from 1; 0 aborts none.
+	// AbortEvery aborts every nth transaction; 0 aborts none.
 	AbortEvery int
-	// Rate bounds records a second; 0 means as fast as it goes.
+	// Rate is the maximum number of records per second; 0 means unlimited.
 	Rate int
 	// Linger is how long a batch waits for more records. Default: 5 ms.
 	Linger time.Duration
 }
 
-// LoadResult is what Load wrote.
+// LoadResult counts the records that Load wrote.
 type LoadResult struct {
 	Committed int64 // records that a read_committed consumer sees
 	Aborted   int64
@@ -59,7 +59,8 @@ func Load(t testing.TB, bootstrap []string, opts LoadOptions) LoadResult {
 	return res
 }
 
-// Generate is Load outside a test. It ends early, with an error, when ctx does; the result then counts what was acknowledged.
+// Generate is Load for use outside a test. If ctx is canceled, it returns an error and the number of records
+// acknowledged so far.
 func Generate(ctx context.Context, bootstrap []string, opts LoadOptions) (LoadResult, error) {
 	opts = opts.withDefaults()
 	cl, err := opts.client(bootstrap)
@@ -70,14 +71,14 @@ func Generate(ctx context.Context, bootstrap []string, opts LoadOptions) (LoadRe
 	g := &generator{cl: cl, opts: opts, rng: rand.New(rand.NewPCG(uint64(opts.First), 1))}
 	g.fill()
 	if err = g.run(ctx); err == nil && opts.TxnRecords > 0 {
-		err = g.settle(ctx)
+		err = g.awaitMarkers(ctx)
 	}
 	return g.res, err
 }
 
-// settle waits until no transaction is open: a coordinator answers before it has written the markers, and until then readers of committed records
-// see less than was committed.
-func (g *generator) settle(ctx context.Context) error {
+// awaitMarkers waits until no transaction is open. The coordinator responds to EndTxn before it writes the transaction
+// markers, and until then read_committed consumers cannot see the committed records.
+func (g *generator) awaitMarkers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	admin := kadm.NewClient(g.cl)
@@ -128,7 +129,7 @@ func (o LoadOptions) client(bootstrap []string) (*kgo.Client, error) {
 		kgo.SeedBrokers(bootstrap...), kgo.DefaultProduceTopic(o.Topic), kgo.ProducerBatchCompression(codec),
 		kgo.ProducerBatchMaxBytes(int32(o.BatchBytes)), kgo.ProducerLinger(o.Linger),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MaxBufferedRecords(50_000),
-		kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1), // brokers are killed while they are written to, and come back without knowing all topics
+		kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1), // brokers may be killed, and restart with incomplete metadata
 	}
 	if o.TxnRecords > 0 {
 		all = append(all, kgo.TransactionalID(fmt.Sprintf("load-%s-%d", o.Topic, o.First)))
@@ -151,7 +152,7 @@ type generator struct {
 	failed atomic.Pointer[error]
 }
 
-// fill makes a stock of bodies to choose from, because making each anew would cost more than sending it.
+// fill generates a pool of values in advance, because generating a value costs more than sending it.
 func (g *generator) fill() {
 	words := []string{"user", "session", "page", "click", "view", "amount", "currency", "region", "device", "latency", "status", "reason"}
 	for range 512 {
@@ -170,19 +171,19 @@ func (g *generator) run(ctx context.Context) error {
 		perTxn = g.opts.TxnRecords
 		txns = (g.opts.Records + perTxn - 1) / perTxn
 	}
-	began := time.Now()
+	start := time.Now()
 	for i := range txns {
 		low := i * perTxn
 		abort := g.opts.AbortEvery > 0 && (i+1)%g.opts.AbortEvery == 0
-		if err := g.batch(ctx, began, low, min(low+perTxn, g.opts.Records), abort); err != nil {
+		if err := g.batch(ctx, start, low, min(low+perTxn, g.opts.Records), abort); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// batch writes records low to high-1: one transaction, or all without.
-func (g *generator) batch(ctx context.Context, began time.Time, low, high int, abort bool) error {
+// batch writes records low to high-1, in one transaction if transactions are enabled.
+func (g *generator) batch(ctx context.Context, start time.Time, low, high int, abort bool) error {
 	txn := g.opts.TxnRecords > 0
 	if txn {
 		if err := g.cl.BeginTransaction(); err != nil {
@@ -190,7 +191,7 @@ func (g *generator) batch(ctx context.Context, began time.Time, low, high int, a
 		}
 	}
 	g.acked.Store(0)
-	err := g.produce(ctx, began, low, high)
+	err := g.produce(ctx, start, low, high)
 	if errFlush := g.cl.Flush(ctx); err == nil {
 		err = errFlush
 	}
@@ -209,10 +210,10 @@ func (g *generator) batch(ctx context.Context, began time.Time, low, high int, a
 	return err
 }
 
-func (g *generator) produce(ctx context.Context, began time.Time, low, high int) error {
+func (g *generator) produce(ctx context.Context, start time.Time, low, high int) error {
 	for i := low; i < high; i++ {
 		if g.opts.Rate > 0 {
-			if err := sleepUntil(ctx, began.Add(time.Duration(i)*time.Second/time.Duration(g.opts.Rate))); err != nil {
+			if err := sleepUntil(ctx, start.Add(time.Duration(i)*time.Second/time.Duration(g.opts.Rate))); err != nil {
 				return err
 			}
 		}
@@ -245,7 +246,7 @@ func (g *generator) record(number int) *kgo.Record {
 	return r
 }
 
-// sleepUntil returns at that time, or earlier with an error when ctx ends.
+// sleepUntil sleeps until the given time. It returns an error if ctx is canceled first.
 func sleepUntil(ctx context.Context, at time.Time) error {
 	wait := time.Until(at)
 	if wait <= 0 {

@@ -15,8 +15,8 @@ import (
 //go:embed mirrormaker.xml
 var mirrorMakerPom []byte
 
-// MirrorMakerLibs returns the folder with the jars of a release's MirrorMaker 2 and fetches them from Maven Central if it is not there yet (see
-// Cached).
+// MirrorMakerLibs returns the directory with the MirrorMaker 2 jars of a release, downloading them from Maven Central
+// if needed (see Cached).
 func MirrorMakerLibs(version string) (string, error) {
 	return Cached(mirrorMakerName(version), func(dir string) error { return FetchJars(dir, mirrorMakerPom, "-Dkafka="+version) })
 }
@@ -39,9 +39,9 @@ func RequireMirrorMaker(t testing.TB, version string) {
 	}
 }
 
-// MirrorMaker prepares MirrorMaker 2 of a release in its dedicated mode, one node, as that release starts it but for a small heap. It is configured by
-// properties and logs from INFO on; flags are further ones of its JVM. Both its folder, which must exist, and its positions, which stand on its
-// target, outlast it.
+// MirrorMaker prepares a single MirrorMaker 2 node in dedicated mode, with a small heap and log level INFO. properties
+// is its configuration and flags are extra JVM options. dir must exist. The directory and the offsets stored on the
+// target cluster remain after the process exits.
 func MirrorMaker(version, dir string, properties map[string]string, flags ...string) (*Program, error) {
 	java, err := JDK("java")
 	if err != nil {
@@ -63,14 +63,14 @@ func MirrorMaker(version, dir string, properties map[string]string, flags ...str
 	return NewProgram("mm2", dir, args...), nil
 }
 
-// Positions reads the topic in which MirrorMaker 2 keeps its positions: the source offset of the last record that it says is copied, by topic and
-// partition.
+// Positions reads MirrorMaker 2's offsets topic. For each topic and partition it returns the source offset of the last
+// record that MirrorMaker 2 has committed as copied.
 func Positions(t testing.TB, bootstrap []string, topic string) map[string]map[int32]int64 {
 	t.Helper()
 	found := map[string]map[int32]int64{}
 	for _, partition := range Records(t, bootstrap, topic) {
 		for _, r := range partition {
-			var key []json.RawMessage // the connector's name, what of the source
+			var key []json.RawMessage // [connector name, source partition]
 			var of struct {
 				Topic     string `json:"topic"`
 				Partition int32  `json:"partition"`
@@ -83,7 +83,7 @@ func Positions(t testing.TB, bootstrap []string, topic string) map[string]map[in
 				err = json.Unmarshal(key[1], &of)
 			}
 			if err != nil {
-				t.Fatalf("read position %q %q: %v", r.Key, r.Value, err)
+				t.Fatalf("decode offset record %q %q: %v", r.Key, r.Value, err)
 			}
 			if found[of.Topic] == nil {
 				found[of.Topic] = map[int32]int64{}

@@ -2,19 +2,19 @@ package kafkatest
 
 import "github.com/causeway-mirror/causeway/internal/kafkad"
 
-// process is one server, mostly Java's, that may be ended and started again.
+// process is a server process, usually a JVM, that can be stopped and restarted.
 type process = kafkad.Process
 
-// Program is any other program that a test runs beside the brokers. Kill, Stop, Pause, Resume and Log are those of a Broker. Its owner
-// kills it at the end of the test.
+// Program is any other process that a test runs. Kill, Stop, Pause, Resume and Log work as for a Broker. The caller
+// must kill it when the test ends.
 type Program struct{ *process }
 
-// NewProgram prepares a program. It appends its output to out.log in dir, which must exist and is its working folder.
+// NewProgram prepares a program. It appends its output to out.log in dir, which must exist and is its working directory.
 func NewProgram(name, dir string, args ...string) *Program {
 	return &Program{&process{Name: name, Dir: dir, Args: args}}
 }
 
-// Start starts the program, again after its end, and does not wait for anything.
+// Start starts or restarts the program. It does not wait for the program to be ready.
 func (p *Program) Start() error { return p.Launch() }
 
 func closed(c <-chan struct{}) bool {

@@ -10,13 +10,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// inFlight is how many chunks of up to 64 KiB a proxied connection holds in each direction: so many that a delay does not become
-// a limit of throughput.
+// inFlight is the number of chunks (up to 64 KiB each) that a proxied connection buffers in each direction. It is large
+// enough that a delay does not limit throughput.
 const inFlight = 1 << 13
 
-// Proxy forwards TCP connections to one address and misbehaves on demand. It changes how bytes travel, and the bytes only
-// as rewrite.go describes.
-// All methods may be called at any time from any goroutine.
+// Proxy forwards TCP connections to one address and injects network faults on demand. It modifies the bytes only as
+// described in rewrite.go. All methods are safe for concurrent use.
 type Proxy struct {
 	target string
 	addr   string
@@ -39,7 +38,7 @@ const (
 	toClient
 )
 
-// NewProxy starts a proxy to target (host:port) on a free loopback port. Close ends it.
+// NewProxy starts a proxy to target (host:port) on a free loopback port. The caller must call Close.
 func NewProxy(target string) (*Proxy, error) {
 	ln, err := kafkad.ListenFree()
 	if err != nil {
@@ -56,18 +55,18 @@ func NewProxy(target string) (*Proxy, error) {
 	return p, nil
 }
 
-// Addr is the address the proxy listens on; it stays the same for the proxy's life.
+// Addr returns the address the proxy listens on. It never changes.
 func (p *Proxy) Addr() string { return p.addr }
 
-// SetDelay makes every byte that is read from now on arrive that much later, in each direction: a round trip takes twice as long.
-// Setting up a connection is not delayed.
+// SetDelay delays all bytes read from now on by oneWay in each direction, so a round trip takes twice oneWay.
+// Connection setup is not delayed.
 func (p *Proxy) SetDelay(oneWay time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delay = oneWay
 }
 
-// Cut resets all connections; bytes in flight are lost. New connections are served.
+// Cut resets all connections; bytes in flight are lost. New connections are still accepted.
 func (p *Proxy) Cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,12 +75,12 @@ func (p *Proxy) Cut() {
 	}
 }
 
-// Blackhole lets nothing through any more in either direction, without closing anything: connections stay, new ones are accepted,
-// and what is sent waits for Heal.
+// Blackhole blocks traffic in both directions until Heal is called. Existing connections stay open, new connections are
+// accepted, and data is buffered.
 func (p *Proxy) Blackhole() { p.hold(toServer, toClient) }
 
-// HoldAnswers lets nothing through to clients any more, but all of theirs to the server: requests are carried out and nobody learns of it
-// until Heal.
+// HoldAnswers blocks responses until Heal is called. Requests still reach the server, so they take effect without the
+// client knowing.
 func (p *Proxy) HoldAnswers() { p.hold(toClient) }
 
 func (p *Proxy) hold(directions ...int) {
@@ -94,18 +93,18 @@ func (p *Proxy) hold(directions ...int) {
 	}
 }
 
-// Refuse cuts all connections and has the kernel refuse new ones, as if no server ran.
+// Refuse resets all connections and stops listening, so clients get "connection refused".
 func (p *Proxy) Refuse() {
 	p.mu.Lock()
 	if p.ln != nil {
-		_ = p.ln.Close() // a listener that can't be closed is closed
+		_ = p.ln.Close() // the listener is unusable even if Close fails
 		p.ln = nil
 	}
 	p.mu.Unlock()
 	p.Cut()
 }
 
-// Heal ends Blackhole, HoldAnswers and Refuse. The delay stays as it is.
+// Heal undoes Blackhole, HoldResponses and Refuse. It does not change the delay.
 func (p *Proxy) Heal() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,7 +116,7 @@ func (p *Proxy) Heal() error {
 	if p.ln != nil || p.ended {
 		return nil
 	}
-	ln, err := net.Listen("tcp", p.addr) // a listen on loopback does not wait
+	ln, err := net.Listen("tcp", p.addr) // listening on loopback does not block
 	if err != nil {
 		return fmt.Errorf("listen again: %w", err)
 	}
@@ -125,7 +124,7 @@ func (p *Proxy) Heal() error {
 	return nil
 }
 
-// Close ends the proxy and all its connections, and waits for its goroutines.
+// Close stops the proxy, closes all connections and waits for its goroutines.
 func (p *Proxy) Close() error {
 	p.mu.Lock()
 	p.ended = true
@@ -150,7 +149,7 @@ func (p *Proxy) serveLocked(ln net.Listener) {
 	})
 }
 
-// connect joins an accepted connection with a new one to the target and pumps until both ended.
+// connect dials the target for an accepted connection and copies data until both directions are closed.
 func (p *Proxy) connect(client net.Conn) {
 	l := &link{a: client, cut: make(chan struct{})}
 	if !p.add(l) {
@@ -190,13 +189,13 @@ func (p *Proxy) remove(l *link) {
 	delete(p.links, l)
 }
 
-// chunk is bytes and when they are to arrive.
+// chunk is a block of bytes and its delivery time.
 type chunk struct {
 	due   time.Time
 	bytes []byte
 }
 
-// pump carries bytes from src to dst until src ends, then ends dst's incoming side; a failure on either side cuts the link.
+// pump copies src to dst until src is closed, then half-closes dst. A write error resets the link.
 func (p *Proxy) pump(l *link, direction int, dst, src net.Conn) {
 	queue := make(chan chunk, inFlight)
 	var reader sync.WaitGroup
@@ -206,7 +205,7 @@ func (p *Proxy) pump(l *link, direction int, dst, src net.Conn) {
 		p.read(l, src, queue)
 	})
 	for c := range queue {
-		if !p.arrive(l, direction, c.due) {
+		if !p.awaitDelivery(l, direction, c.due) {
 			return
 		}
 		if _, err := dst.Write(c.bytes); err != nil {
@@ -215,11 +214,11 @@ func (p *Proxy) pump(l *link, direction int, dst, src net.Conn) {
 		}
 	}
 	if tcp, ok := dst.(*net.TCPConn); ok {
-		_ = tcp.CloseWrite() // the other side may be gone already
+		_ = tcp.CloseWrite() // the peer may have disconnected already
 	}
 }
 
-// read fills the queue until src ends or the link is cut.
+// read fills the queue until src is closed or the link is cut.
 func (p *Proxy) read(l *link, src net.Conn, queue chan<- chunk) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -240,8 +239,8 @@ func (p *Proxy) read(l *link, src net.Conn, queue chan<- chunk) {
 	}
 }
 
-// arrive waits until a chunk is due and bytes flow; false if the link was cut meanwhile.
-func (p *Proxy) arrive(l *link, direction int, due time.Time) bool {
+// awaitDelivery waits until a chunk is due and the direction is not blocked. It returns false if the link is cut first.
+func (p *Proxy) awaitDelivery(l *link, direction int, due time.Time) bool {
 	if wait := time.Until(due); wait > 0 {
 		timer := time.NewTimer(wait)
 		defer timer.Stop()
@@ -255,7 +254,7 @@ func (p *Proxy) arrive(l *link, direction int, due time.Time) bool {
 	open := p.open[direction]
 	p.mu.Unlock()
 	select {
-	case <-l.cut: // first, since both may be ready and a cut link delivers nothing
+	case <-l.cut: // checked first, because a cut link must not deliver anything
 		return false
 	default:
 	}
@@ -267,7 +266,7 @@ func (p *Proxy) arrive(l *link, direction int, due time.Time) bool {
 	}
 }
 
-// link is one connection from a client and, once dialed, the one to the target.
+// link pairs a client connection with its connection to the target.
 type link struct {
 	cut chan struct{} // closed by reset
 
@@ -275,7 +274,7 @@ type link struct {
 	a, b net.Conn // guarded by mu
 }
 
-// join adds the connection to the target; false, and closed, if the link was reset meanwhile.
+// join adds the connection to the target. If the link has been reset, it closes that connection and returns false.
 func (l *link) join(server net.Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -287,10 +286,10 @@ func (l *link) join(server net.Conn) bool {
 	return true
 }
 
-// reset closes both connections at once: what is in flight is lost, and a peer that still reads gets a reset instead of an end.
+// reset closes both connections immediately. Data in flight is lost, and the peers get a TCP reset instead of EOF.
 func (l *link) reset() { l.end(true) }
 
-// end closes both connections; unless abrupt, the kernel still delivers what was written. Only the first call does anything.
+// end closes both connections. Unless abrupt is set, the kernel still delivers written data. Repeated calls do nothing.
 func (l *link) end(abrupt bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// echo returns a proxy before a server that sends back what it gets.
+// echo returns a proxy in front of an echo server.
 func echo(t *testing.T) *kafkatest.Proxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -52,7 +52,7 @@ func dial(t *testing.T, p *kafkatest.Proxy) net.Conn {
 	return c
 }
 
-// ping sends a byte and waits so long for its echo.
+// ping sends a byte and waits for its echo until the timeout expires.
 func ping(c net.Conn, within time.Duration) error {
 	if _, err := c.Write([]byte{1}); err != nil {
 		return err
@@ -69,13 +69,13 @@ func TestProxyDelaysWithoutLimitingThroughput(t *testing.T) {
 	p := echo(t)
 	c := dial(t, p)
 	p.SetDelay(200 * time.Millisecond)
-	began := time.Now()
+	start := time.Now()
 	require.NoError(t, ping(c, time.Minute))
-	require.GreaterOrEqual(t, time.Since(began), 400*time.Millisecond)
+	require.GreaterOrEqual(t, time.Since(start), 400*time.Millisecond)
 
-	// 32 MiB there and back in little more than one round trip: what is in flight isn't bounded by a window of 64 KiB.
+	// Echoing 32 MiB must take only a few round trips, so the data in flight cannot be limited to 64 KiB.
 	sent := bytes.Repeat([]byte("0123456789abcdef"), 2<<20)
-	began = time.Now()
+	start = time.Now()
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		_, _ = c.Write(sent)
@@ -86,7 +86,7 @@ func TestProxyDelaysWithoutLimitingThroughput(t *testing.T) {
 	wg.Wait()
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(sent, got), "%d of %d bytes", len(got), len(sent))
-	require.Less(t, time.Since(began), 20*time.Second)
+	require.Less(t, time.Since(start), 20*time.Second)
 }
 
 func TestProxyCutResetsConnectionsAndServesNewOnes(t *testing.T) {
@@ -136,14 +136,14 @@ func TestProxyHoldsAnswersAlone(t *testing.T) {
 	require.NoError(t, err)
 	got := make([]byte, 3)
 	_, err = io.ReadFull(s, got)
-	require.NoError(t, err, "requests pass")
+	require.NoError(t, err, "requests must be forwarded")
 	require.Equal(t, "ask", string(got))
 	_, err = s.Write([]byte("answer"))
 	require.NoError(t, err)
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(300*time.Millisecond)))
 	var timeout net.Error
 	_, err = c.Read(got)
-	require.ErrorAs(t, err, &timeout, "answers don't")
+	require.ErrorAs(t, err, &timeout, "responses must be blocked")
 	require.NoError(t, p.Heal())
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
 	got = make([]byte, 6)
@@ -186,9 +186,9 @@ func TestClientsStayBehindTheProxy(t *testing.T) {
 
 			produce(t, cl, topic, 0, 10)
 			proxy.SetDelay(100 * time.Millisecond)
-			began := time.Now()
+			start := time.Now()
 			produce(t, cl, topic, 10, 10)
-			require.GreaterOrEqual(t, time.Since(began), 200*time.Millisecond)
+			require.GreaterOrEqual(t, time.Since(start), 200*time.Millisecond)
 			proxy.Cut()
 			produce(t, cl, topic, 20, 10)
 			consume(t, c, topic, 30)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Require skips a test that needs real brokers where there can be none, or fails it if CAUSEWAY_REQUIRE_KAFKA=1 says that there
-// must be. It also skips in -short mode, which is for the quick loop. Start and Shared call it themselves.
+// Require skips the test if real brokers cannot run on this machine, or fails it if CAUSEWAY_REQUIRE_KAFKA=1. It also
+// skips in -short mode. Start and Shared call it.
 func Require(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

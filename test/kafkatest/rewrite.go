@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// LimitVersions makes the broker behind the proxy look older to clients that connect from now on: the newest version of each request
-// named is at most what the map says, and a request with a negative version does not exist. nil ends it.
+// LimitVersions makes the broker look older to new connections. The map gives the maximum advertised version for each
+// API key. A negative version hides the API. A nil map removes the limits.
 func (p *Proxy) LimitVersions(newest map[int16]int16) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -31,7 +31,7 @@ func (p *Proxy) advertiseInsteadOf(port int) {
 // rewriter changes one response frame, which includes its size. version is that of the request.
 type rewriter func(frame []byte, version int16) []byte
 
-// rewriting wraps the two ends of a connection so that responses are changed as LimitVersions and advertiseInsteadOf ask.
+// rewriting wraps both ends of a connection to modify responses as configured by LimitVersions and advertiseInsteadOf.
 func (p *Proxy) rewriting(client, server net.Conn) (c, s net.Conn) {
 	rewriters := map[kmsg.Key]rewriter{}
 	p.mu.Lock()
@@ -51,7 +51,7 @@ func (p *Proxy) rewriting(client, server net.Conn) (c, s net.Conn) {
 		&responseTap{Conn: server, in: bufio.NewReader(server), pending: pending}
 }
 
-// requestTap notes the requests whose responses are to be changed.
+// requestTap records the requests whose responses must be modified.
 type requestTap struct {
 	net.Conn
 
@@ -79,7 +79,7 @@ func (r *requestTap) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// responseTap changes the responses that requestTap noted.
+// responseTap modifies the responses to the requests that requestTap recorded.
 type responseTap struct {
 	net.Conn
 

@@ -21,13 +21,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// Secure says how a client gets through a cluster's SASL_SSL listener.
+// Secure holds the client settings for a cluster's SASL_SSL listener.
 type Secure struct {
 	// Bootstrap is the brokers' addresses, host:port each.
 	Bootstrap []string
 	// CAFile is the PEM file of the authority that signed the brokers' certificate, which is for 127.0.0.1 and localhost.
 	CAFile string
-	// CertFile and KeyFile are a client's certificate and key, which brokers ask for but do not insist on.
+	// CertFile and KeyFile are a client certificate and key. Brokers request a certificate but do not require it.
 	CertFile, KeyFile string
 	// User and Password are valid with PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512.
 	User, Password string
@@ -53,7 +53,7 @@ func (c *Cluster) Secure() Secure {
 	return s
 }
 
-// secureConfig is what a broker's configuration needs for the listener SECURE.
+// secureConfig returns the broker settings for the SECURE listener.
 func (c *Cluster) secureConfig() map[string]string {
 	const module = "org.apache.kafka.common.security."
 	return map[string]string{
@@ -77,10 +77,10 @@ func (c *Cluster) addUser(ctx context.Context) error {
 		return fmt.Errorf("create client: %w", err)
 	}
 	defer cl.Close()
-	// One request each: KRaft's controllers refuse two changes of one user at a time.
+	// Send one request per mechanism, because KRaft rejects a request that alters the same user twice.
 	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
 		err = kafkad.Poll(ctx, kafkad.ReadyWithin, func(ctx context.Context) error {
-			// Made anew each time, since the call fills in the salt.
+			// Create the value for each attempt, because the call fills in the salt.
 			user := kadm.UpsertSCRAM{User: secureUser, Mechanism: mechanism, Iterations: 4096, Password: securePassword}
 			altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{user})
 			if err != nil {
@@ -95,7 +95,7 @@ func (c *Cluster) addUser(ctx context.Context) error {
 	return nil
 }
 
-// writeCertificates makes an authority and certificates for brokers and clients, valid for a day.
+// writeCertificates creates a CA and the broker and client certificates, valid for one day.
 func (c *Cluster) writeCertificates() error {
 	ca, err := issue("causeway test authority", nil)
 	if err != nil {
@@ -110,7 +110,7 @@ func (c *Cluster) writeCertificates() error {
 		return err
 	}
 	for name, text := range map[string][]byte{
-		"ca.pem": ca.certPEM, "broker.both": append(broker.keyPEM, broker.certPEM...), // one file: Kafka's form of a PEM key store
+		"ca.pem": ca.certPEM, "broker.both": append(broker.keyPEM, broker.certPEM...), // a PEM key store is a single file
 		"client.pem": client.certPEM, "client.key": client.keyPEM,
 	} {
 		if err := os.WriteFile(filepath.Join(c.root, name), text, 0o600); err != nil {
@@ -127,7 +127,7 @@ type identity struct {
 	certPEM, keyPEM []byte
 }
 
-// issue makes an identity signed by ca, or an authority if ca is nil.
+// issue creates an identity signed by ca, or a self-signed CA if ca is nil.
 func issue(name string, ca *identity) (*identity, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -155,7 +155,7 @@ func issue(name string, ca *identity) (*identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sign certificate: %w", err)
 	}
-	pkcs8, err := x509.MarshalPKCS8PrivateKey(key) // the only form of a key that Kafka reads
+	pkcs8, err := x509.MarshalPKCS8PrivateKey(key) // Kafka reads only PKCS #8 keys
 	if err != nil {
 		return nil, fmt.Errorf("encode key: %w", err)
 	}

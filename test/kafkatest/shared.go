@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// serversVariable is the environment variable through which test binaries learn of servers that StartShared started.
+// serversVariable is the environment variable that passes the servers started by StartShared to test binaries.
 const serversVariable = "CAUSEWAY_SHARED_SERVERS"
 
 // zooKeeperKey names the shared ZooKeeper in the registry. A broker's key is its Kafka version.
@@ -28,7 +28,7 @@ var shared registry //nolint:gochecknoglobals // see above
 type server struct {
 	Port          int
 	ZooKeeperPort int    // of a broker's own ZooKeeper; 0 with KRaft
-	Dir           string // holds its logs
+	Dir           string // contains the server's logs
 }
 
 type registry struct {
@@ -153,9 +153,9 @@ func (r *registry) get(key string) (server, error) {
 }
 
 func (r *registry) start(key string) (server, error) {
-	ctx := context.Background() // the server outlives the test that asks first
+	ctx := context.Background() // the server outlives the test that starts it
 	if key == zooKeeperKey {
-		root, err := newFolder()
+		root, err := newClusterDir()
 		if err != nil {
 			return server{}, err
 		}

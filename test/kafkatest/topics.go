@@ -15,8 +15,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// CreateTopic creates a topic and waits until every partition has a leader that serves it: metadata tells of a leader before it has made the log, and
-// a producer gives up after a few answers that say so. The brokers do not create topics by themselves.
+// CreateTopic creates a topic and waits until every partition leader serves requests. Metadata can name a leader before
+// it has created the log, and a producer fails after a few such errors. Automatic topic creation is disabled on these
+// brokers.
 func (c *Cluster) CreateTopic(t testing.TB, topic string, partitions int, configs map[string]string) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
@@ -38,7 +39,7 @@ func (c *Cluster) CreateTopic(t testing.TB, topic string, partitions int, config
 		if err != nil {
 			return err
 		}
-		if err := leaders(topics[topic], partitions); err != nil {
+		if err := checkLeaders(topics[topic], partitions); err != nil {
 			return err
 		}
 		ends, err := adm.ListEndOffsets(ctx, topic)
@@ -49,7 +50,7 @@ func (c *Cluster) CreateTopic(t testing.TB, topic string, partitions int, config
 	}
 }
 
-// Remake deletes a topic and makes it anew, and returns when each broker tells of the new one.
+// Remake deletes and recreates a topic, and returns when every broker reports the new topic ID.
 func (c *Cluster) Remake(t testing.TB, topic string, partitions int) {
 	t.Helper()
 	if err := c.RemakeUnder(t.Context(), c.Client(t), topic, partitions, kafkad.ReadyWithin); err != nil {
@@ -57,70 +58,70 @@ func (c *Cluster) Remake(t testing.TB, topic string, partitions int) {
 	}
 }
 
-// RemakeUnder is Remake while brokers come and go: what fails is tried again for so long.
+// RemakeUnder is like RecreateTopic but tolerates broker failures. It retries until the timeout (within) expires.
 func (c *Cluster) RemakeUnder(ctx context.Context, cl *kgo.Client, topic string, partitions int, within time.Duration) error {
 	adm := kadm.NewClient(cl)
-	var was kadm.TopicID
+	var oldID kadm.TopicID
 	return kafkad.Poll(ctx, within, func(ctx context.Context) error {
 		topics, err := adm.ListTopics(ctx, topic)
 		if err != nil {
-			return fmt.Errorf("remake topic %s: %w", topic, err)
+			return fmt.Errorf("recreate topic %s: %w", topic, err)
 		}
 		id := topics[topic].ID
-		if was == (kadm.TopicID{}) {
-			was = id
+		if oldID == (kadm.TopicID{}) {
+			oldID = id
 		}
 		switch id {
-		case was:
-			if err := remove(ctx, cl, was); !errors.Is(err, kerr.UnknownTopicID) {
+		case oldID:
+			if err := remove(ctx, cl, oldID); !errors.Is(err, kerr.UnknownTopicID) {
 				return errors.Join(fmt.Errorf("topic %s is being deleted", topic), err)
 			}
-			fallthrough // the controller knows better than the broker that listed it
+			fallthrough // the topic is already deleted; the broker's metadata was stale
 		case kadm.TopicID{}:
-			_, err := adm.CreateTopic(ctx, int32(partitions), int16(c.replicas()), nil, topic) // refused until the old one is gone
-			return errors.Join(fmt.Errorf("topic %s is being made anew", topic), err)
+			_, err := adm.CreateTopic(ctx, int32(partitions), int16(c.replicas()), nil, topic) // rejected until deletion completes
+			return errors.Join(fmt.Errorf("topic %s is being recreated", topic), err)
 		default:
-			return c.knows(ctx, cl, topic, id)
+			return c.checkTopicID(ctx, cl, topic, id)
 		}
 	})
 }
 
-// remove deletes a topic by its id: a request that is sent twice must not delete the next topic of that name, which has been made meanwhile.
+// remove deletes a topic by ID, so that a retried request cannot delete a newer topic with the same name.
 func remove(ctx context.Context, cl *kgo.Client, id kadm.TopicID) error {
-	req, asked := kmsg.NewPtrDeleteTopicsRequest(), kmsg.NewDeleteTopicsRequestTopic()
-	asked.TopicID = id
-	req.Topics = append(req.Topics, asked)
-	answer, err := req.RequestWith(ctx, cl)
+	req, reqTopic := kmsg.NewPtrDeleteTopicsRequest(), kmsg.NewDeleteTopicsRequestTopic()
+	reqTopic.TopicID = id
+	req.Topics = append(req.Topics, reqTopic)
+	response, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return fmt.Errorf("delete topic %s: %w", id, err)
 	}
-	for _, t := range answer.Topics {
+	for _, t := range response.Topics {
 		err = errors.Join(err, kerr.ErrorForCode(t.ErrorCode))
 	}
 	return err
 }
 
-// knows returns an error unless each broker knows topic by that id and by no other. A producer that hears of a topic's former id first gives
-// up all that it is to write.
-func (c *Cluster) knows(ctx context.Context, cl *kgo.Client, topic string, id kadm.TopicID) error {
+// checkTopicID returns an error unless every broker reports the given ID for the topic. A producer that first receives
+// the old topic ID fails all its buffered records.
+func (c *Cluster) checkTopicID(ctx context.Context, cl *kgo.Client, topic string, id kadm.TopicID) error {
 	for _, b := range c.brokers {
 		req := kmsg.NewPtrMetadataRequest()
-		asked := kmsg.NewMetadataRequestTopic()
-		asked.Topic = &topic
-		req.Topics = append(req.Topics, asked)
-		answer, err := cl.Broker(b.id).Request(ctx, req)
+		reqTopic := kmsg.NewMetadataRequestTopic()
+		reqTopic.Topic = &topic
+		req.Topics = append(req.Topics, reqTopic)
+		response, err := cl.Broker(b.id).Request(ctx, req)
 		if err != nil {
-			return fmt.Errorf("ask broker %d for topic %s: %w", b.id, topic, err)
+			return fmt.Errorf("request metadata from broker %d for topic %s: %w", b.id, topic, err)
 		}
-		told := answer.(*kmsg.MetadataResponse).Topics //nolint:errcheck,forcetypeassert // a request's answer is of its kind
-		if len(told) != 1 || told[0].TopicID != id {
-			return fmt.Errorf("broker %d does not know topic %s by its id %s yet", b.id, topic, id)
+		topics := response.(*kmsg.MetadataResponse).Topics //nolint:errcheck,forcetypeassert // the response type matches the request
+		if len(topics) != 1 || topics[0].TopicID != id {
+			return fmt.Errorf("broker %d does not yet report topic %s with ID %s", b.id, topic, id)
 		}
 	}
 	return nil
 }
 
-// AwaitInSync waits until every replica of the topic is in sync, as it has to be before a test takes the next broker away.
+// AwaitInSync waits until every replica of the topic is in sync. Call it before stopping another broker.
 func (c *Cluster) AwaitInSync(t testing.TB, topic string) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
@@ -136,18 +137,18 @@ func (c *Cluster) AwaitInSync(t testing.TB, topic string) {
 		}
 		for _, p := range topics[topic].Partitions {
 			if len(p.ISR) < len(p.Replicas) {
-				return fmt.Errorf("partition %d: in sync are %v of %v", p.Partition, p.ISR, p.Replicas)
+				return fmt.Errorf("partition %d: ISR is %v, replicas are %v", p.Partition, p.ISR, p.Replicas)
 			}
 		}
-		return leaders(topics[topic], len(topics[topic].Partitions))
+		return checkLeaders(topics[topic], len(topics[topic].Partitions))
 	})
 	if err != nil {
 		t.Fatalf("wait for replicas of topic %s: %v", topic, err)
 	}
 }
 
-// leaders returns an error unless topic has so many partitions and each has a leader.
-func leaders(topic kadm.TopicDetail, partitions int) error {
+// checkLeaders returns an error unless the topic has the given number of partitions and each has a leader.
+func checkLeaders(topic kadm.TopicDetail, partitions int) error {
 	if topic.Err != nil {
 		return topic.Err
 	}
@@ -165,7 +166,7 @@ func leaders(topic kadm.TopicDetail, partitions int) error {
 	return nil
 }
 
-// DeleteTopic deletes a topic by name and waits until it can be created again. Unlike Remake, it
+// DeleteTopic deletes a topic by name and waits until it can be created again. Unlike RecreateTopic, it
 // works on brokers without topic IDs.
 func (c *Cluster) DeleteTopic(t testing.TB, topic string) {
 	t.Helper()

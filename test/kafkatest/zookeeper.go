@@ -15,12 +15,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// zooKeeperTick is the granularity of sessions: a client may ask for a timeout of two ticks or more, and what expires, expires within
-// one tick. Short ticks make tests of expiry fast.
+// zooKeeperTick is ZooKeeper's tickTime. The minimum session timeout is two ticks, and expiry is detected within one
+// tick. A short tick speeds up session expiry tests.
 const zooKeeperTick = 100 * time.Millisecond
 
-// ZooKeeper is a real stand-alone ZooKeeper server. Its data is flushed to disk, so it may be killed and started again on the same port.
-// Kill, Stop, Pause and Resume are those of its process. Sessions of 200 ms to 2 minutes may be asked for.
+// ZooKeeper is a real standalone ZooKeeper server. Its data is flushed to disk, so it can be killed and restarted on
+// the same port. Kill, Stop, Pause and Resume act on its process. It allows session timeouts from 200 ms to 2 minutes.
 type ZooKeeper struct {
 	*process
 	port  int
@@ -46,9 +46,9 @@ func StartZooKeeper(t testing.TB) *ZooKeeper {
 	return z
 }
 
-// openZooKeeper starts a server and its proxy in a new folder below root. A port that was taken meanwhile is replaced. settings are
-// additional lines for zoo.cfg.
-func openZooKeeper(ctx context.Context, root string, known classes, settings ...string) (*ZooKeeper, error) {
+// openZooKeeper starts a server and its proxy in a new directory under root. It retries with another port if the port
+// is in use. settings are additional lines for zoo.cfg.
+func openZooKeeper(ctx context.Context, root string, archive classArchive, settings ...string) (*ZooKeeper, error) {
 	var err error
 	for try := range kafkad.StartTries {
 		var ports []int
@@ -56,7 +56,7 @@ func openZooKeeper(ctx context.Context, root string, known classes, settings ...
 			return nil, err
 		}
 		z := &ZooKeeper{port: ports[0], process: &process{Name: "zookeeper", Dir: filepath.Join(root, fmt.Sprintf("zookeeper-%d", try))}}
-		if err := z.configure(known, settings); err != nil {
+		if err := z.configure(archive, settings); err != nil {
 			return nil, err
 		}
 		if z.proxy, err = NewProxy(z.Addr()); err != nil {
@@ -65,7 +65,7 @@ func openZooKeeper(ctx context.Context, root string, known classes, settings ...
 		if err = z.Start(ctx); err == nil {
 			return z, nil
 		}
-		_ = z.close() // the error that matters is the start's
+		_ = z.close() // report the startup error instead
 		if !z.Unlucky() {
 			return nil, err
 		}
@@ -73,12 +73,12 @@ func openZooKeeper(ctx context.Context, root string, known classes, settings ...
 	return nil, err
 }
 
-func (z *ZooKeeper) configure(known classes, settings []string) error {
+func (z *ZooKeeper) configure(archive classArchive, settings []string) error {
 	data := filepath.Join(z.Dir, "data")
 	if err := os.MkdirAll(data, 0o750); err != nil {
-		return fmt.Errorf("create zookeeper folder: %w", err)
+		return fmt.Errorf("create zookeeper directory: %w", err)
 	}
-	// A short tick lets short sessions be asked for; the ceiling lets long ones be, too.
+	// tickTime and maxSessionTimeout allow both very short and long session timeouts.
 	conf := fmt.Sprintf("dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\ntickTime=%d\nmaxSessionTimeout=120000\nmaxClientCnxns=0\n"+
 		"admin.enableServer=false\n4lw.commands.whitelist=*\n", data, z.port, zooKeeperTick.Milliseconds())
 	conf += strings.Join(settings, "\n")
@@ -86,7 +86,7 @@ func (z *ZooKeeper) configure(known classes, settings []string) error {
 	if err := os.WriteFile(file, []byte(conf), 0o600); err != nil {
 		return fmt.Errorf("write zookeeper configuration: %w", err)
 	}
-	in, err := install(Kafka3, zooKeeperRole, known)
+	in, err := install(Kafka3, zooKeeperRole, archive)
 	if err != nil {
 		return err
 	}
@@ -94,34 +94,34 @@ func (z *ZooKeeper) configure(known classes, settings []string) error {
 	return err
 }
 
-// close kills the server and ends its proxy.
+// close kills the server and closes its proxy.
 func (z *ZooKeeper) close() error { return errors.Join(z.Kill(), z.proxy.Close()) }
 
-// Addr is the server's own host:port.
+// Addr returns the server's direct address (host:port).
 func (z *ZooKeeper) Addr() string { return kafkad.Loopback(z.port) }
 
-// Proxy is the proxy before the server: a client that is given its address can be cut off, held up or refused while others go directly.
-// It stays when the server is killed. A test that needs one of its own makes it with NewProxy(z.Addr()).
+// Proxy returns the proxy in front of the server. Use it to inject network faults for one client while others connect
+// directly. It keeps running when the server is killed. For an additional proxy, call NewProxy(z.Addr()).
 func (z *ZooKeeper) Proxy() *Proxy { return z.proxy }
 
-// Start starts the server, again after Kill or Stop, and returns when it serves.
+// Start starts or restarts the server and returns when it is ready.
 func (z *ZooKeeper) Start(ctx context.Context) error {
 	if err := z.Launch(); err != nil {
 		return err
 	}
 	return z.Until(ctx, func(ctx context.Context) error {
-		answer, err := z.ask(ctx, "ruok")
-		if err == nil && answer != "imok" {
-			err = fmt.Errorf("zookeeper answers %q", answer)
+		response, err := z.sendCommand(ctx, "ruok")
+		if err == nil && response != "imok" {
+			err = fmt.Errorf("unexpected response to ruok: %q", response)
 		}
 		return err
 	})
 }
 
-// sessionOver returns when no session holds the ephemeral node at path any more.
-func (z *ZooKeeper) sessionOver(ctx context.Context, path string) error {
+// awaitSessionExpiry waits until no session owns the ephemeral node at path.
+func (z *ZooKeeper) awaitSessionExpiry(ctx context.Context, path string) error {
 	return kafkad.Poll(ctx, kafkad.ReadyWithin, func(ctx context.Context) error {
-		dump, err := z.ask(ctx, "dump")
+		dump, err := z.sendCommand(ctx, "dump")
 		if err != nil {
 			return err
 		}
@@ -134,20 +134,20 @@ func (z *ZooKeeper) sessionOver(ctx context.Context, path string) error {
 	})
 }
 
-// ask sends one of ZooKeeper's four-letter commands and returns the answer.
-func (z *ZooKeeper) ask(ctx context.Context, command string) (string, error) {
+// sendCommand sends a ZooKeeper four-letter command and returns the response.
+func (z *ZooKeeper) sendCommand(ctx context.Context, command string) (string, error) {
 	d := net.Dialer{Timeout: time.Second}
 	conn, err := d.DialContext(ctx, "tcp", z.Addr())
 	if err != nil {
 		return "", err
 	}
-	defer conn.Close() // read to its end
+	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(5 * time.Second)); err != nil {
 		return "", err
 	}
 	if _, err := io.WriteString(conn, command); err != nil {
 		return "", err
 	}
-	answer, err := io.ReadAll(conn)
-	return string(answer), err
+	response, err := io.ReadAll(conn)
+	return string(response), err
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// silent is a logger for clients whose lost links are the point of the test.
+// silent discards client logs, because these tests cause connection errors on purpose.
 type silent struct{}
 
 func (silent) Printf(string, ...any) {}
 
-// connect returns a client with a session, and the channel that its connection's states come by.
+// connect returns a client with an established session, and its channel of connection events.
 func connect(t *testing.T, addr string, timeout time.Duration) (*zk.Conn, <-chan zk.Event) {
 	t.Helper()
 	conn, states, err := zk.Connect([]string{addr}, timeout, zk.WithLogger(silent{}))
@@ -71,16 +71,16 @@ func TestZooKeeperExpiresShortSessionsBehindItsProxy(t *testing.T) {
 
 	z.Proxy().Cut()
 	awaitState(t, states, zk.StateHasSession)
-	there, _, gone, err := direct.ExistsW("/mine")
+	exists, _, gone, err := direct.ExistsW("/mine")
 	require.NoError(t, err)
-	require.True(t, there, "a cut link does not end a session")
+	require.True(t, exists, "the session must survive a connection reset")
 
 	z.Proxy().Blackhole()
 	select {
 	case e := <-gone:
 		require.Equal(t, zk.EventNodeDeleted, e.Type)
 	case <-time.After(30 * time.Second):
-		t.Fatal("the session never ended")
+		t.Fatal("the session did not expire")
 	}
 	require.NoError(t, z.Proxy().Heal())
 	awaitState(t, states, zk.StateExpired)

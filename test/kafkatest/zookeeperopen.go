@@ -7,28 +7,28 @@ import (
 	"strings"
 )
 
-// OpenZooKeeper is StartZooKeeper outside a test: it starts a server in a new folder below root. Close ends it.
+// OpenZooKeeper starts a server outside a test, in a new directory under root. The caller must call Close.
 func OpenZooKeeper(ctx context.Context, root string) (*ZooKeeper, error) {
-	known, err := classesOf(ctx, Kafka3)
+	archive, err := classArchiveFor(ctx, Kafka3)
 	if err != nil {
 		return nil, err
 	}
-	return openZooKeeper(ctx, root, known)
+	return openZooKeeper(ctx, root, archive)
 }
 
-// Close kills the server and ends its proxy. Its data stays.
+// Close kills the server and closes its proxy. It does not delete the data.
 func (z *ZooKeeper) Close() error { return z.close() }
 
-// Counters are the numbers that the server tells of itself, by the names that its command `mntr` gives them.
+// Counters returns the numeric metrics reported by the server's `mntr` command, by name.
 func (z *ZooKeeper) Counters(ctx context.Context) (map[string]float64, error) {
-	answer, err := z.ask(ctx, "mntr")
+	response, err := z.sendCommand(ctx, "mntr")
 	if err != nil {
-		return nil, fmt.Errorf("ask zookeeper for its counters: %w", err)
+		return nil, fmt.Errorf("read zookeeper metrics: %w", err)
 	}
 	counters := map[string]float64{}
-	for line := range strings.Lines(answer) {
+	for line := range strings.Lines(response) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "\t")
-		if n, err := strconv.ParseFloat(value, 64); err == nil { // others are words
+		if n, err := strconv.ParseFloat(value, 64); err == nil { // skip non-numeric values
 			counters[name] = n
 		}
 	}

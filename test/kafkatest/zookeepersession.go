@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// HasSession says whether the server still knows a session, by its id.
+// HasSession reports whether the session with this ID still exists on the server.
 func (z *ZooKeeper) HasSession(t testing.TB, id int64) bool {
 	t.Helper()
-	dump, err := z.ask(t.Context(), "dump")
+	dump, err := z.sendCommand(t.Context(), "dump")
 	if err != nil {
 		t.Fatal(err)
 	}

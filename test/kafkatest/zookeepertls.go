@@ -37,9 +37,9 @@ func StartTLSZooKeeper(t testing.TB) *TLSZooKeeper {
 	require.NoError(t, os.WriteFile(keyStore, slices.Concat(key, cert), 0o600))
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
-	known, err := classesOf(t.Context(), Kafka3)
+	archive, err := classArchiveFor(t.Context(), Kafka3)
 	require.NoError(t, err)
-	z, err := openZooKeeper(t.Context(), t.TempDir(), known,
+	z, err := openZooKeeper(t.Context(), t.TempDir(), archive,
 		"serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
 		fmt.Sprintf("secureClientPort=%d", ports[0]), "secureClientPortAddress=127.0.0.1",
 		"ssl.keyStore.location="+keyStore, "ssl.trustStore.location="+authority.File, "ssl.clientAuth=need")

@@ -1,14 +1,15 @@
-// Package peers puts Causeway and MirrorMaker 2 through the same cases on the same brokers, and writes down what each did with the records: the table
-// "The same cases with MirrorMaker 2" of docs/guarantee-tests.md. There is nothing in it but tests.
+// Package peers runs Causeway and MirrorMaker 2 through the same test cases on the same brokers. The results form the
+// table "The same cases with MirrorMaker 2" in docs/guarantee-tests.md. The package contains only tests.
 //
 //	CAUSEWAY_LONG=1 go test ./test/peers -timeout 2h -run TestPeers [-write]
 //	CAUSEWAY_LONG=1 go test ./test/peers -run 'TestPeers/C6$' -write       # one case
-//	CAUSEWAY_LONG=1 go test ./test/peers -run 'TestPeers/C11$' -rounds 2    # shorter, not written down
+//	CAUSEWAY_LONG=1 go test ./test/peers -run 'TestPeers/C11$' -rounds 2    # shorter, results not saved
 //
-// It is no part of `make test`: MirrorMaker 2 takes 10 to 20 s for each start, and minutes for a case. `make test-long` runs it. Causeway must hold
-// every case; what MirrorMaker 2 does is written down and is no failure. With -write, the cases that ran replace their lines in
-// testdata/results.json and in the document; a test of every run holds the document against that file, so that nothing in it is typed.
+// The comparison runs in `make test-long`, not in `make test`, because MirrorMaker 2 takes 10 to 20 s to start and
+// minutes per case. Causeway must pass every case. MirrorMaker 2's results are recorded but never fail the test. With
+// -write, the cases that ran update their entries in testdata/results.json and in the document. A quick test checks
+// that the document matches that file.
 //
-// Both mirrors run as processes, with their defaults but for what the table tells; both are judged by a reader that knows neither, by what they say in
-// their logs, and by what they show: Causeway in its API, MirrorMaker 2 through JMX.
+// Both mirrors run as separate processes, with default settings except those listed in the table. They are evaluated by
+// an independent consumer, by their logs, and by their status (Causeway's API and MirrorMaker 2's JMX metrics).
 package peers

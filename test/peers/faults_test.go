@@ -19,8 +19,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// tooLarge is C7: a record that is small only when compressed, one that is too large for the target, ten small ones, and a topic beside them.
-func tooLarge(t *testing.T, s *site) {
+// tooLarge is case C7. The topic has a record that fits only when compressed, a record too large for the target, and
+// ten small records. A second topic must not be affected.
+func tooLarge(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.create(t, 1, map[string]string{"max.message.bytes": "5000000"}, "t")
 	s.create(t, 1, nil, "u")
@@ -35,26 +36,26 @@ func tooLarge(t *testing.T, s *site) {
 	s.produce(t, "t", 0, 10)
 	s.produce(t, "u", 0, 1000)
 	s.start(t)
-	s.settle(t, "u", 1000)
+	s.awaitCopy(t, "u", 1000)
 	if s.kind == causeway {
 		within(t, 30*time.Second, func() bool { return s.event(t, "partition_halted", s.topic("t")) != "" })
 		s.Event = s.event(t, "partition_halted", s.topic("t"))
 	} else {
-		within(t, 30*time.Second, func() bool { return s.told(tooLargeLine) != "" })
-		pass(t, 10*time.Second)
-		s.Event = s.told(`(?i)(?:` + s.topic("t") + `\b.*\boffset\W{1,3}1\b|\boffset\W{1,3}1\b.*` + s.topic("t") + `\b)`)
+		within(t, 30*time.Second, func() bool { return s.findLog(tooLargeLine) != "" })
+		sleep(t, 10*time.Second)
+		s.Event = s.findLog(`(?i)(?:` + s.topic("t") + `\b.*\boffset\W{1,3}1\b|\boffset\W{1,3}1\b.*` + s.topic("t") + `\b)`)
 		s.note("task state in JMX: %s", s.tasks(t))
-		s.note("the log: %s", s.told(tooLargeLine))
+		s.note("the log: %s", s.findLog(tooLargeLine))
 	}
 	s.must(s.Event != "", "the oversized record is not identified")
 	s.produce(t, "u", 1000, 100)
-	s.must(s.settle(t, "u", 1100), "another topic stalls")
+	s.must(s.awaitCopy(t, "u", 1100), "another topic stalls")
 	s.equal(t, "u")
 	s.tooLargeCopied(t)
 }
 
-// tooLargeCopied judges the copy of C7's topic.
-func (s *site) tooLargeCopied(t *testing.T) {
+// tooLargeCopied checks the target topic of case C7.
+func (s *caseRun) tooLargeCopied(t *testing.T) {
 	t.Helper()
 	got, small, zeros := kafkatest.Records(t, s.target.Bootstrap(), s.topic("t"))[0], 0, false
 	for _, r := range got {
@@ -80,18 +81,18 @@ func (s *site) tooLargeCopied(t *testing.T) {
 
 const tooLargeLine = `(?:ERROR|WARN).*(?:RecordTooLarge|too large|larger than|failed to send record)`
 
-// flow is a producer that writes all the time.
+// flow is a producer that writes continuously.
 type flow struct {
 	stop  context.CancelFunc
 	ended chan struct{}
 }
 
-// flow writes numbered records, so many a second, until the flow is ended, and with the test.
-func (s *site) flow(t *testing.T, topic string, rate int) *flow {
+// flow produces rate numbered records per second until end is called or the test ends.
+func (s *caseRun) flow(t *testing.T, topic string, rate int) *flow {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	f := &flow{stop: stop, ended: make(chan struct{})}
-	go func() { // owned by the flow: end and the cleanup wait for it
+	go func() { // end and the test cleanup wait for this goroutine
 		defer close(f.ended)
 		for n := 0; ctx.Err() == nil; n++ {
 			opts := kafkatest.LoadOptions{Topic: s.topic(topic), First: n * rate, Records: rate, Rate: rate, ValueBytes: 100, Keys: 100}
@@ -105,14 +106,14 @@ func (s *site) flow(t *testing.T, topic string, rate int) *flow {
 	return f
 }
 
-// end ends the flow, and waits until what it began is written.
+// end stops the producer and waits for its pending writes.
 func (f *flow) end() {
 	f.stop()
 	<-f.ended
 }
 
-// watch returns a function that says how long at most nothing has come to the copy of a topic since.
-func (s *site) watch(t *testing.T, topic string) (longest func() time.Duration) {
+// watch monitors a target topic. The returned function reports the longest period in which the topic did not grow.
+func (s *caseRun) watch(t *testing.T, topic string) (longest func() time.Duration) {
 	t.Helper()
 	done, ended := make(chan struct{}), make(chan struct{})
 	var most time.Duration
@@ -124,7 +125,7 @@ func (s *site) watch(t *testing.T, topic string) (longest func() time.Duration) 
 		}
 		return n
 	}
-	go func() { // owned by the function that is returned, and by the cleanup
+	go func() { // stopped by the returned function or the test cleanup
 		defer close(ended)
 		last, since := sum(), time.Now()
 		for {
@@ -150,46 +151,47 @@ func (s *site) watch(t *testing.T, topic string) (longest func() time.Duration) 
 	}
 }
 
-// grows waits until the copy of a topic has more than it has.
-func (s *site) grows(t *testing.T, topic string, d time.Duration) bool {
+// grows waits up to d for the target topic to grow, and reports whether it did.
+func (s *caseRun) grows(t *testing.T, topic string, d time.Duration) bool {
 	t.Helper()
 	from := s.copied(t, topic)
 	return within(t, d, func() bool { return s.copied(t, topic) > from })
 }
 
-// restarted is C11: under load the mirror is ended again and again, first by SIGTERM, then by SIGKILL.
-func restarted(t *testing.T, s *site) {
+// restarted is case C11: the mirror is restarted repeatedly under load, first with SIGTERM and then with SIGKILL.
+func restarted(t *testing.T, s *caseRun) {
 	t.Helper()
 	const rate = 5000
 	s.NoEvent = true
 	s.create(t, 8, nil, "t")
 	s.start(t)
 	f := s.flow(t, "t", rate)
-	require.True(t, s.grows(t, "t", patience))
+	require.True(t, s.grows(t, "t", copyTimeout))
 	longest := s.watch(t, "t")
 	for n := range 2 * *rounds {
-		pass(t, 3*time.Second)
+		sleep(t, 3*time.Second)
 		if n < *rounds {
 			s.stop(t)
 		} else {
 			require.NoError(t, s.run.Kill())
 		}
 		s.start(t)
-		require.True(t, s.grows(t, "t", patience), "%s does not go on", s.kind)
+		require.True(t, s.grows(t, "t", copyTimeout), "%s did not resume", s.kind)
 	}
 	s.Pause = longest().Seconds()
 	s.note("%d times SIGTERM, then %d times SIGKILL", *rounds, *rounds)
 	f.end()
-	s.settle(t, "t", logEnds(t, s.source, s.topic("t")))
-	s.quiet(t, "t") // markers are no records
+	s.awaitCopy(t, "t", logEnds(t, s.source, s.topic("t")))
+	s.awaitIdle(t, "t") // offset counts include transaction markers
 	s.compare(t, "t")
 }
 
-// standstill is C28: a right is taken, the target shows a certificate of a stranger, packets to the source are dropped.
-func standstill(t *testing.T, s *site) {
+// stalled is case C28: an ACL is revoked, the target presents an untrusted certificate, and packets to the source are
+// dropped.
+func stalled(t *testing.T, s *caseRun) {
 	t.Helper()
 	for i, k := range []*kafkatest.Cluster{s.source, s.target} {
-		s.ends[i] = end{
+		s.ends[i] = endpoint{
 			bootstrap: k.ProxyBootstrap()[0], ca: s.trusted.File, cert: s.path("reader.crt"), keyFile: s.path("reader.key"), store: s.path("reader"),
 		}
 		everything := kadm.NewACLs().Topics("*").Groups("*").TransactionalIDs("*").Clusters().Allow("User:CN=reader").Operations(kadm.OpAll)
@@ -199,71 +201,72 @@ func standstill(t *testing.T, s *site) {
 	s.create(t, 1, nil, "u")
 	ft, fu := s.flow(t, "t", 100), s.flow(t, "u", 100)
 	s.start(t)
-	require.True(t, s.grows(t, "t", patience))
-	require.True(t, s.grows(t, "u", patience))
+	require.True(t, s.grows(t, "t", copyTimeout))
+	require.True(t, s.grows(t, "u", copyTimeout))
 
 	denied := kadm.NewACLs().Topics(s.topic("t")).Deny("User:CN=reader").Operations(kadm.OpRead)
-	s.trouble(t, fault{"READ revoked", []string{s.topic("t")}, `(?i)not authorized|AUTHORIZATION`, func() { s.acl(t, s.source, denied) }, func() {
+	s.injectFault(t, fault{"READ revoked", []string{s.topic("t")}, `(?i)not authorized|AUTHORIZATION`, func() { s.acl(t, s.source, denied) }, func() {
 		gone, err := kadm.NewClient(s.source.Client(t)).DeleteACLs(t.Context(),
 			kadm.NewACLs().Topics(s.topic("t")).ResourcePatternType(kadm.ACLPatternLiteral).Deny("User:CN=reader").DenyHosts().Operations(kadm.OpRead))
 		require.NoError(t, err)
 		require.Len(t, gone[0].Deleted, 1)
 	}})
-	s.trouble(t, fault{
-		"unknown CA", nil, `(?i)certificate|SSL handshake failed|PKIX`, func() { s.show(t, "stranger") }, func() { s.show(t, "broker") },
+	s.injectFault(t, fault{
+		"unknown CA", nil, `(?i)certificate|SSL handshake failed|PKIX`, func() { s.switchCertificate(t, "stranger") }, func() { s.switchCertificate(t, "broker") },
 	})
 	source := s.source.Broker(0).Proxy()
-	s.trouble(t, fault{
+	s.injectFault(t, fault{
 		"packets dropped", nil, `(?i)timed? ?out|disconnect|unreachable|no answer|broker 0`, source.Blackhole, func() { require.NoError(t, source.Heal()) },
 	})
 	ft.end()
 	fu.end()
 	for _, topic := range []string{"t", "u"} {
-		s.settle(t, topic, logEnds(t, s.source, s.topic(topic)))
+		s.awaitCopy(t, topic, logEnds(t, s.source, s.topic(topic)))
 		s.equal(t, topic)
 	}
 }
 
-// fault is a trouble that begins and ends.
+// fault is a temporary failure that a test injects.
 type fault struct {
 	name          string
-	halted        []string // topics that may stand still alone
-	reason        string   // finds it in a log
+	halted        []string // topics that may be halted individually
+	reason        string   // pattern that matches the cause in the log
 	begin, finish func()
 }
 
-// trouble makes trouble for 40 s and ends it. Within 30 s the mirror's state must say so, with the reason; and it must recover by itself.
-func (s *site) trouble(t *testing.T, f fault) {
+// injectFault injects a fault for 40 s. The mirror's status must report the fault and its cause within 30 s, and the
+// mirror must recover automatically.
+func (s *caseRun) injectFault(t *testing.T, f fault) {
 	t.Helper()
 	s.mark = len(s.run.Log())
 	f.begin()
 	began := time.Now()
-	flagged := within(t, 30*time.Second, func() bool { return s.unwell(t, f.halted) })
+	flagged := within(t, 30*time.Second, func() bool { return s.unhealthy(t, f.halted) })
 	took := time.Since(began)
-	said := s.told(f.reason)
-	pass(t, time.Until(began.Add(40*time.Second)))
+	logLine := s.findLog(f.reason)
+	sleep(t, time.Until(began.Add(40*time.Second)))
 	f.finish()
-	well := within(t, 60*time.Second, func() bool { return !s.unwell(t, f.halted) }) && s.grows(t, "t", 60*time.Second)
+	recovered := within(t, 60*time.Second, func() bool { return !s.unhealthy(t, f.halted) }) && s.grows(t, "t", 60*time.Second)
 	s.must(flagged, "%s: not shown in the status within 30 s", f.name)
 	if flagged {
 		s.note("%s: shown in the status after %.0f s", f.name, took.Seconds())
 	}
-	if said != "" && s.Event == "" {
-		s.Event = said
+	if logLine != "" && s.Event == "" {
+		s.Event = logLine
 	}
-	s.must(said != "" || flagged, "%s: the log does not tell the reason", f.name)
-	s.must(well, "%s: no automatic recovery", f.name)
-	if !well {
+	s.must(logLine != "" || flagged, "%s: the log does not report the cause", f.name)
+	s.must(recovered, "%s: no automatic recovery", f.name)
+	if !recovered {
 		s.note("%s: restarted manually", f.name)
-		_ = s.run.Kill() // it may have ended
+		_ = s.run.Kill() // it may have exited already
 		s.start(t)
-		require.True(t, s.grows(t, "t", patience))
+		require.True(t, s.grows(t, "t", copyTimeout))
 	}
 }
 
-// unwell says whether the mirror's state tells of trouble: Causeway's readiness, or partitions of these topics that it lists as halted; that one
-// of MirrorMaker 2's tasks has failed, or its end.
-func (s *site) unwell(t *testing.T, halted []string) bool {
+// unhealthy reports whether the mirror's status shows a problem. For Causeway, it is not ready or lists halted
+// partitions of the given topics. For MirrorMaker 2, a task has failed or the process has exited.
+func (s *caseRun) unhealthy(t *testing.T, halted []string) bool {
 	t.Helper()
 	if s.kind == mirrorMaker {
 		return !s.run.Running() || strings.Contains(s.tasks(t), "failed")
@@ -277,7 +280,7 @@ func (s *site) unwell(t *testing.T, halted []string) bool {
 	return code != http.StatusOK
 }
 
-func (*site) acl(t *testing.T, k *kafkatest.Cluster, b *kadm.ACLBuilder) {
+func (*caseRun) acl(t *testing.T, k *kafkatest.Cluster, b *kadm.ACLBuilder) {
 	t.Helper()
 	made, err := kadm.NewClient(k.Client(t)).CreateACLs(t.Context(), b.ResourcePatternType(kadm.ACLPatternLiteral))
 	require.NoError(t, err)
@@ -286,8 +289,8 @@ func (*site) acl(t *testing.T, k *kafkatest.Cluster, b *kadm.ACLBuilder) {
 	}
 }
 
-// show has the target's broker show another certificate, and then ends all connections.
-func (s *site) show(t *testing.T, name string) {
+// switchCertificate makes the target broker present another certificate, and then closes all connections.
+func (s *caseRun) switchCertificate(t *testing.T, name string) {
 	t.Helper()
 	path, proxy := s.path(name), s.target.Broker(0).Proxy()
 	changed, err := kadm.NewClient(s.target.Client(t)).AlterBrokerConfigs(t.Context(),
@@ -296,12 +299,12 @@ func (s *site) show(t *testing.T, name string) {
 	require.NoError(t, changed[0].Err, changed[0].ErrMessage)
 	pair, err := tls.LoadX509KeyPair(s.path(name+".crt"), s.path(name+".key"))
 	require.NoError(t, err)
-	require.True(t, within(t, 30*time.Second, func() bool { return bytes.Equal(shown(t, proxy.Addr()), pair.Certificate[0]) }), "the broker shows another")
+	require.True(t, within(t, 30*time.Second, func() bool { return bytes.Equal(serverCertificate(t, proxy.Addr()), pair.Certificate[0]) }), "the broker did not switch to the new certificate")
 	proxy.Cut()
 }
 
-// shown is the certificate that a server shows.
-func shown(t *testing.T, address string) (der []byte) {
+// serverCertificate returns the certificate that a server presents.
+func serverCertificate(t *testing.T, address string) (der []byte) {
 	t.Helper()
 	look := func(all [][]byte, _ [][]*x509.Certificate) error {
 		der = all[0]

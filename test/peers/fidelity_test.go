@@ -19,8 +19,9 @@ import (
 
 func sorted(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
-// abortedTransactions is C1: 10 transactions committed and 10 aborted, of 10 records each, and one that is left open and committed later.
-func abortedTransactions(t *testing.T, s *site) {
+// abortedTransactions is case C1: 10 committed and 10 aborted transactions of 10 records each, and one transaction that
+// stays open and is committed later.
+func abortedTransactions(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.NoEvent = true
 	s.create(t, 1, nil, "t")
@@ -35,16 +36,16 @@ func abortedTransactions(t *testing.T, s *site) {
 	}
 	begin(200)
 	s.start(t)
-	s.settle(t, "t", 100)
+	s.awaitCopy(t, "t", 100)
 	early := s.copied(t, "t")
 	s.must(early == 100, "%d records on the target while 100 are committed", early)
 	require.NoError(t, cl.EndTransaction(t.Context(), kgo.TryCommit))
-	s.settle(t, "t", 110)
+	s.awaitCopy(t, "t", 110)
 	s.equal(t, "t")
 }
 
-// timestampTypes is C4: topics whose brokers keep timestamps or set them, on either side, uncompressed and compressed.
-func timestampTypes(t *testing.T, s *site) {
+// timestampTypes is case C4: CreateTime and LogAppendTime topics on either side, with and without compression.
+func timestampTypes(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.NoEvent = true
 	const key, create, appended = "message.timestamp.type", "CreateTime", "LogAppendTime"
@@ -68,19 +69,19 @@ func timestampTypes(t *testing.T, s *site) {
 	began := time.Now()
 	s.start(t)
 	for _, p := range pairs {
-		s.must(s.settle(t, p.topic, 100), "%s to %s: not all records arrive", p.source, p.target)
-		s.weigh(t, p.topic, texts(kafkatest.Records(t, s.source.Bootstrap(), s.topic(p.topic)), p.target == create), p.target == create)
+		s.must(s.awaitCopy(t, p.topic, 100), "%s to %s: not all records arrive", p.source, p.target)
+		s.compareWith(t, p.topic, texts(kafkatest.Records(t, s.source.Bootstrap(), s.topic(p.topic)), p.target == create), p.target == create)
 		if p.target == appended {
 			for _, r := range kafkatest.Records(t, s.target.Bootstrap(), s.topic(p.topic))[0] {
-				s.must(r.Timestamp.After(began), "%s to %s: not the time at which the target appended", p.source, p.target)
+				s.must(r.Timestamp.After(began), "%s to %s: the timestamp is not the append time of the target", p.source, p.target)
 			}
 		}
 	}
-	s.must(s.told("INVALID_TIMESTAMP|InvalidTimestamp") == "", "INVALID_TIMESTAMP")
+	s.must(s.findLog("INVALID_TIMESTAMP|InvalidTimestamp") == "", "INVALID_TIMESTAMP")
 }
 
-// nothingMore is C29: logs whose last thing is nothing that readers see.
-func nothingMore(t *testing.T, s *site) {
+// invisibleTail is case C29: logs that end with entries that consumers do not see.
+func invisibleTail(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.NoEvent = true
 	s.create(t, 1, nil, "committed", "aborted")
@@ -89,9 +90,9 @@ func nothingMore(t *testing.T, s *site) {
 	kafkatest.Load(t, s.source.Bootstrap(), kafkatest.LoadOptions{Topic: s.topic("aborted"), Records: 100, TxnRecords: 10, AbortEvery: 10})
 	s.empty(t, "emptied")
 	s.start(t)
-	s.must(s.settle(t, "committed", 1000), "not all records arrive")
-	s.settle(t, "aborted", 90)
-	pass(t, 10*time.Second) // for positions to be stored, and figures to be what they will be
+	s.must(s.awaitCopy(t, "committed", 1000), "not all records arrive")
+	s.awaitCopy(t, "aborted", 90)
+	sleep(t, 10*time.Second) // wait for offset commits and for the metrics to stabilize
 	lags := s.lags(t)
 	for _, topic := range []string{"committed", "aborted", "emptied"} {
 		s.equal(t, topic)
@@ -103,7 +104,7 @@ func nothingMore(t *testing.T, s *site) {
 			s.must(false, "%s: a lag of %v is reported", topic, lag)
 		}
 	}
-	require.NoError(t, s.run.Stop()) // so that positions are stored, whatever the interval
+	require.NoError(t, s.run.Stop()) // forces an offset commit regardless of the interval
 	stable, err := kadm.NewClient(s.source.Client(t)).ListCommittedOffsets(t.Context(), s.topic("committed"), s.topic("aborted"), s.topic("emptied"))
 	require.NoError(t, err)
 	if s.kind == mirrorMaker {
@@ -116,24 +117,24 @@ func nothingMore(t *testing.T, s *site) {
 	}
 }
 
-// empty leaves a compacted topic with nothing but headers of batches and markers.
-func (s *site) empty(t *testing.T, topic string) {
+// empty compacts a topic until it contains only empty batches and transaction markers.
+func (s *caseRun) empty(t *testing.T, topic string) {
 	t.Helper()
 	name := s.topic(topic)
 	cl := s.source.Client(t, kgo.DefaultProduceTopic(name))
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Key: []byte("k"), Value: []byte("v")}, &kgo.Record{Key: []byte("k")}).FirstErr())
 	rolling := s.source.Client(t, kgo.TransactionalID(s.alias+"-rolling"), kgo.DefaultProduceTopic(name))
 	require.True(t, within(t, time.Minute, func() bool {
-		require.NoError(t, rolling.BeginTransaction()) // since the newest segment is never cleaned
+		require.NoError(t, rolling.BeginTransaction()) // roll the log, because the active segment is never cleaned
 		require.NoError(t, rolling.ProduceSync(t.Context(), &kgo.Record{Key: []byte("aborted"), Value: []byte("x")}).FirstErr())
 		require.NoError(t, rolling.EndTransaction(t.Context(), kgo.TryAbort))
 		return len(kafkatest.Records(t, s.source.Bootstrap(), name)[0]) == 0
 	}), "the cleaner has not emptied the topic")
 }
 
-// lags are the lags in records that a mirror reports itself, by topic, the highest of its partitions: Causeway by its metrics, MirrorMaker 2 by those of
-// its consumer.
-func (s *site) lags(t *testing.T) map[string]float64 {
+// lags returns the highest partition lag of each topic, in records, as reported by Causeway's metrics or by MirrorMaker
+// 2's consumer metrics.
+func (s *caseRun) lags(t *testing.T) map[string]float64 {
 	t.Helper()
 	found := map[string]float64{}
 	take := func(topic, value string) {
@@ -142,7 +143,7 @@ func (s *site) lags(t *testing.T) map[string]float64 {
 		found[topic] = max(found[topic], n)
 	}
 	if s.kind == mirrorMaker {
-		for bean, value := range s.figures(t, "kafka.consumer:type=consumer-fetch-manager-metrics,client-id=*,topic=*,partition=*", "records-lag") {
+		for bean, value := range s.jmxValues(t, "kafka.consumer:type=consumer-fetch-manager-metrics,client-id=*,topic=*,partition=*", "records-lag") {
 			_, topic, _ := strings.Cut(bean, "topic=")
 			topic, _, _ = strings.Cut(topic, ",")
 			if value != "NaN" {

@@ -8,8 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// program is the path of the causeway binary under test. It is global because TestMain, which builds it once, and the tests share nothing
-// else.
+// program is the path of the causeway binary under test. It is global so that TestMain can pass it to the tests.
 var program string
 
 func TestMain(m *testing.M) {

@@ -22,38 +22,38 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The two mirrors, as the table names them.
+// Names of the two mirrors in the results table.
 const (
 	causeway    = "Causeway"
 	mirrorMaker = "MirrorMaker 2"
 )
 
-// version is that of Kafka: of the brokers and of MirrorMaker 2.
+// version is the Kafka version of the brokers and of MirrorMaker 2.
 const version = kafkatest.Kafka4
 
-// mirror is a process that copies topics under their own names, and may be started again and again.
+// mirror is a restartable process that copies topics without renaming them.
 type mirror struct {
 	kind     string
-	alias    string // of the source; MirrorMaker 2 keeps its positions below it
+	alias    string // source alias, under which MirrorMaker 2 stores its offsets
 	dir      string
-	settings map[string]string // of MirrorMaker 2, beyond those of every case; SOURCE stands for the alias
-	ends     [2]end            // source, target
+	settings map[string]string // extra MirrorMaker 2 settings; SOURCE is replaced by the alias
+	ends     [2]endpoint       // source, target
 	topics   []string
-	jmx      string // where MirrorMaker 2 shows its figures
+	jmx      string // JMX endpoint of MirrorMaker 2
 
-	run  *kafkatest.Program // the last start; nil before the first
+	run  *kafkatest.Program // most recently started process; nil before the first start
 	seen int                // length of the log before the last start
-	mark int                // length of the log from which on it is searched; that of the last start if not set since
+	mark int                // log offset at which searches start; reset by each start
 }
 
-// end is how a mirror reaches a cluster.
-type end struct {
+// endpoint holds the settings for connecting to a cluster.
+type endpoint struct {
 	bootstrap         string
 	ca, cert, keyFile string // PEM; empty without TLS
 	store             string // certificate and key in one file
 }
 
-// start starts the process and does not wait for anything.
+// start starts the process. It does not wait for the process to be ready.
 func (m *mirror) start(t *testing.T) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(m.dir, 0o750))
@@ -75,10 +75,10 @@ func (m *mirror) start(t *testing.T) {
 	require.NoError(t, m.run.Start())
 }
 
-// file is Causeway's: its defaults but for how soon it looks for topics.
+// file writes Causeway's configuration file and returns its path. It shortens the topic discovery interval.
 func (m *mirror) file(t *testing.T) string {
 	t.Helper()
-	of := func(name string, e end) string {
+	of := func(name string, e endpoint) string {
 		tls := ""
 		if e.ca != "" {
 			tls = fmt.Sprintf(", tls: {ca_file: %s, cert_file: %s, key_file: %s}", e.ca, e.cert, e.keyFile)
@@ -92,7 +92,8 @@ func (m *mirror) file(t *testing.T) string {
 	return path
 }
 
-// properties are MirrorMaker 2's: its defaults but for the names, one replica of everything, and how soon it looks for topics.
+// properties returns MirrorMaker 2's configuration: the defaults, except for naming, a replication factor of 1 and the
+// topic discovery interval.
 func (m *mirror) properties() map[string]string {
 	p := map[string]string{
 		"clusters": "SOURCE, target", "SOURCE->target.enabled": "true", "target->SOURCE.enabled": "false", "SOURCE->target.topics": strings.Join(m.topics, ", "),
@@ -124,15 +125,16 @@ func (m *mirror) properties() map[string]string {
 	return named
 }
 
-// stop ends the process with SIGTERM.
+// stop stops the process with SIGTERM.
 func (m *mirror) stop(t *testing.T) {
 	t.Helper()
-	require.True(t, m.run.Running(), "%s ended by itself:\n%s", m.kind, m.run.Tail())
+	require.True(t, m.run.Running(), "%s exited unexpectedly:\n%s", m.kind, m.run.Tail())
 	require.NoError(t, m.run.Stop())
 }
 
-// told is the first line of the log since the mark that matches, without what is this run's alone; empty if there is none.
-func (m *mirror) told(pattern string) string {
+// findLog returns the first log line after the mark that matches pattern, without run-specific details. It returns ""
+// if no line matches.
+func (m *mirror) findLog(pattern string) string {
 	line := regexp.MustCompile(`(?m)^.*(?:` + pattern + `).*$`).FindString(m.run.Log()[m.mark:])
 	return clean(line)
 }
@@ -142,7 +144,7 @@ var (
 	inside = regexp.MustCompile(`\[[^\]]*\] ?|FetchPosition\{|, offsetEpoch=.*?currentLeader=.*?\}+|\(org\.apache[^)]*\)`)
 )
 
-// clean shortens a line of a log to its level and what it says.
+// clean shortens a log line to its level and message.
 func clean(line string) string {
 	line = inside.ReplaceAllString(stamps.ReplaceAllString(line, ""), "")
 	line = strings.Join(strings.Fields(line), " ")
@@ -155,7 +157,7 @@ func clean(line string) string {
 	return "`" + strings.ReplaceAll(line, "`", "'") + "`"
 }
 
-// api is Causeway's answer to a call; code 0 if it does not answer, or is no Causeway.
+// api returns Causeway's response to a request. The code is 0 if there is no response or the mirror is not Causeway.
 func (m *mirror) api(t *testing.T, path string) (code int, body string) {
 	t.Helper()
 	address := regexp.MustCompile(`http://127\.0\.0\.1:[0-9]+`).FindString(m.run.Log()[m.seen:])
@@ -175,8 +177,8 @@ func (m *mirror) api(t *testing.T, path string) (code int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// happening is an event of Causeway.
-type happening struct {
+// apiEvent is an event from Causeway's API.
+type apiEvent struct {
 	Type        string `json:"type"`
 	Topic       string `json:"topic"`
 	Partition   int    `json:"partition"`
@@ -185,11 +187,11 @@ type happening struct {
 	Reason      string `json:"reason"`
 }
 
-// event is an event of Causeway of some type about a topic, in short; empty if there is none.
+// event returns a summary of a Causeway event with the given type and topic, or "" if there is none.
 func (m *mirror) event(t *testing.T, kind, topic string) string {
 	t.Helper()
 	var list struct {
-		Items []happening `json:"items"`
+		Items []apiEvent `json:"items"`
 	}
 	if code, body := m.api(t, "/api/v1/events?limit=1000&type="+kind); code != http.StatusOK || json.Unmarshal([]byte(body), &list) != nil {
 		return ""
@@ -205,8 +207,8 @@ func (m *mirror) event(t *testing.T, kind, topic string) string {
 	return ""
 }
 
-// figures asks MirrorMaker 2 through JMX for an attribute of all beans that match, as the tool prints them; nil if it does not answer.
-func (m *mirror) figures(t *testing.T, beans, attribute string) (values map[string]string) {
+// jmxValues reads an attribute of all matching MirrorMaker 2 beans through JMX. It returns nil if the query fails.
+func (m *mirror) jmxValues(t *testing.T, beans, attribute string) (values map[string]string) {
 	t.Helper()
 	java, err := kafkatest.JDK("java")
 	require.NoError(t, err)
@@ -228,10 +230,10 @@ func (m *mirror) figures(t *testing.T, beans, attribute string) (values map[stri
 	return values
 }
 
-// tasks are the states of the tasks that copy, as JMX has them: running, failed.
+// tasks returns the states of the replication tasks from JMX, such as running or failed.
 func (m *mirror) tasks(t *testing.T) string {
 	t.Helper()
-	found := m.figures(t, "kafka.connect:type=connector-task-metrics,connector=MirrorSourceConnector,task=*", "status")
+	found := m.jmxValues(t, "kafka.connect:type=connector-task-metrics,connector=MirrorSourceConnector,task=*", "status")
 	if found == nil {
 		return "unknown"
 	}

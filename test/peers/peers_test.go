@@ -13,16 +13,16 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// trial is a case that both mirrors go through.
-type trial struct {
+// testCase is a case that both mirrors run.
+type testCase struct {
 	name string
-	// settings are those of MirrorMaker 2 that are tried one after the other, beyond those of every case; the first are mostly none. SOURCE stands for
-	// the source's alias.
+	// settings lists the extra MirrorMaker 2 configurations to try, one per run. The first is usually empty. SOURCE is
+	// replaced by the source alias.
 	settings []map[string]string
-	run      func(t *testing.T, s *site)
+	run      func(t *testing.T, s *caseRun)
 }
 
-func trials() []trial {
+func testCases() []testCase {
 	defaults := map[string]string(nil)
 	committed := map[string]string{"SOURCE.consumer.isolation.level": "read_committed"}
 	once := map[string]string{"target.exactly.once.source.support": "enabled"}
@@ -31,7 +31,7 @@ func trials() []trial {
 		"SOURCE->target.errors.log.enable": "true", "SOURCE->target.errors.log.include.messages": "true",
 		"SOURCE->target.sync.topic.configs.enabled": "false",
 	}
-	return []trial{
+	return []testCase{
 		{"C1", []map[string]string{defaults, committed}, abortedTransactions},
 		{"C4", []map[string]string{defaults}, timestampTypes},
 		{"C6", []map[string]string{defaults}, purged},
@@ -39,43 +39,43 @@ func trials() []trial {
 		{"C11", []map[string]string{defaults, once}, restarted},
 		{"C14", []map[string]string{defaults}, recreated},
 		{"C16", []map[string]string{defaults}, grown},
-		{"C28", []map[string]string{defaults}, standstill},
-		{"C29", []map[string]string{defaults, committed}, nothingMore},
+		{"C28", []map[string]string{defaults}, stalled},
+		{"C29", []map[string]string{defaults, committed}, invisibleTail},
 	}
 }
 
-// TestPeers puts both mirrors through the cases.
+// TestPeers runs all cases with both mirrors.
 func TestPeers(t *testing.T) {
 	if !testkit.Long() {
-		t.Skip("MirrorMaker 2 takes minutes: CAUSEWAY_LONG=1")
+		t.Skip("MirrorMaker 2 takes minutes; set CAUSEWAY_LONG=1 to run this test")
 	}
 	kafkatest.RequireMirrorMaker(t, version)
-	l := newLab(t)
-	for _, c := range trials() {
+	l := newTestEnv(t)
+	for _, c := range testCases() {
 		t.Run(c.name, func(t *testing.T) {
-			ours := l.turn(t, c, causeway, nil, 0)
-			require.Empty(t, ours.Flaws, "Causeway does not hold %s", c.name)
+			ours := l.runCase(t, c, causeway, nil, 0)
+			require.Empty(t, ours.Flaws, "Causeway fails case %s", c.name)
 			for i, settings := range c.settings {
-				l.turn(t, c, mirrorMaker, settings, i+1)
+				l.runCase(t, c, mirrorMaker, settings, i+1)
 			}
 		})
 	}
 }
 
-// turn is one mirror's go at a case. What it finds is written down if that is asked for.
-func (l *lab) turn(t *testing.T, c trial, kind string, settings map[string]string, n int) result {
+// runCase runs one case with one mirror. With -write, it saves the result.
+func (l *testEnv) runCase(t *testing.T, c testCase, kind string, settings map[string]string, n int) result {
 	t.Helper()
 	alias := strings.ToLower(c.name) + "x" + strconv.Itoa(n)
-	s := &site{
-		lab:    l,
-		mirror: &mirror{kind: kind, alias: alias, dir: filepath.Join(t.ArtifactDir(), alias), settings: settings},
-		result: result{Case: c.name, Mirror: kind, Settings: inWords(settings)},
+	s := &caseRun{
+		testEnv: l,
+		mirror:  &mirror{kind: kind, alias: alias, dir: filepath.Join(t.ArtifactDir(), alias), settings: settings},
+		result:  result{Case: c.name, Mirror: kind, Settings: formatSettings(settings)},
 	}
 	if kind == mirrorMaker {
 		s.Version = version
-		s.Common = inWords((&mirror{alias: "SOURCE", topics: []string{"…"}}).properties())
+		s.Common = formatSettings((&mirror{alias: "SOURCE", topics: []string{"…"}}).properties())
 	}
-	s.ends = [2]end{{bootstrap: l.source.Bootstrap()[0]}, {bootstrap: l.target.Bootstrap()[0]}}
+	s.ends = [2]endpoint{{bootstrap: l.source.Bootstrap()[0]}, {bootstrap: l.target.Bootstrap()[0]}}
 	s.topics = []string{alias + "-.*"}
 	require.NoError(t, os.MkdirAll(s.dir, 0o750))
 	t.Cleanup(func() {
@@ -90,13 +90,13 @@ func (l *lab) turn(t *testing.T, c trial, kind string, settings map[string]strin
 	require.NoError(t, s.run.Kill())
 	t.Logf("%+v", s.result)
 	if *write {
-		keep(t, s.result)
+		saveResult(t, s.result)
 	}
 	return s.result
 }
 
-// inWords is settings as the table has them.
-func inWords(settings map[string]string) string {
+// formatSettings formats settings for the results table.
+func formatSettings(settings map[string]string) string {
 	var words []string
 	for _, k := range sorted(settings) {
 		words = append(words, "`"+k+"="+settings[k]+"`")

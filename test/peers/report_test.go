@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Flags of the tests. They are global since flags are.
+// Command-line flags of the tests.
 var (
 	write  = flag.Bool("write", false, "write the results of the cases that run into testdata/results.json and docs/guarantee-tests.md")
-	rounds = flag.Int("rounds", 10, "how often C11 ends a mirror by each signal")
+	rounds = flag.Int("rounds", 10, "number of times case C11 stops a mirror with each signal")
 )
 
 const (
@@ -28,18 +28,18 @@ const (
 	blockEnd    = "<!-- peers: generated, end -->\n"
 )
 
-// result is a line of the table.
+// result is one row of the results table.
 type result struct {
 	Case     string   `json:"case"`
 	Mirror   string   `json:"mirror"`
-	Version  string   `json:"version"` // of MirrorMaker 2; Causeway is that of the same revision
+	Version  string   `json:"version"` // MirrorMaker 2 version; Causeway is built from this revision
 	Settings string   `json:"settings"`
-	Common   string   `json:"common,omitempty"` // MirrorMaker 2's settings of every case
+	Common   string   `json:"common,omitempty"` // MirrorMaker 2 settings used in every case
 	Tally    tally    `json:"tally"`
-	Pause    float64  `json:"pause_seconds"` // the longest; 0 where it means nothing
-	Event    string   `json:"event"`         // what told of it: where, in which words; empty if nothing did
+	Pause    float64  `json:"pause_seconds"` // longest pause; 0 if not applicable
+	Event    string   `json:"event"`         // where and how the problem was reported; empty if it was not
 	NoEvent  bool     `json:"no_event_expected,omitempty"`
-	Flaws    []string `json:"flaws"` // what of the exact result does not hold
+	Flaws    []string `json:"flaws"` // requirements that were not met
 	Notes    []string `json:"notes"`
 }
 
@@ -55,8 +55,8 @@ func readResults(t *testing.T) (all []result) {
 	return all
 }
 
-// keep writes a result down in place of its earlier one.
-func keep(t *testing.T, fresh result) {
+// saveResult stores a result, replacing the previous result of the same run.
+func saveResult(t *testing.T, fresh result) {
 	t.Helper()
 	all := append(slices.DeleteFunc(readResults(t), fresh.same), fresh)
 	slices.SortStableFunc(all, func(a, b result) int {
@@ -83,13 +83,13 @@ func replace(t *testing.T, file, text string) {
 	require.NoError(t, os.Rename(next, file))
 }
 
-// number is that of a case: 14 of C14.
+// number returns the number of a case, such as 14 for C14.
 func number(name string) int {
 	n, _ := strconv.Atoi(strings.TrimPrefix(name, "C"))
 	return n
 }
 
-// block is the document before, in and behind what is generated.
+// block splits the document into the text before, inside and after the generated section.
 func block(t *testing.T) (before, in, after string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.FromSlash(document))
@@ -101,7 +101,7 @@ func block(t *testing.T) (before, in, after string) {
 	return before + blockBegin, in, blockEnd + after
 }
 
-// table is the results in Markdown.
+// table renders the results as Markdown.
 func table(all []result) string {
 	var b strings.Builder
 	b.WriteString("| case | mirror | passes | lost | duplicated | unexpected | reordered | longest pause | event | observations |\n|---|---|---|---|---|---|---|---|---|---|\n")
@@ -139,7 +139,7 @@ func table(all []result) string {
 		of[r.Common] = append(of[r.Common], r.Case)
 	}
 	var missing []string
-	for _, c := range trials() {
+	for _, c := range testCases() {
 		if !slices.ContainsFunc(all, func(r result) bool { return r.Case == c.name && r.Mirror == mirrorMaker }) {
 			missing = append(missing, c.name)
 		}
@@ -155,7 +155,7 @@ func table(all []result) string {
 
 func cell(text string) string { return strings.ReplaceAll(text, "|", "\\|") }
 
-// TestDocumentHasTheResults: the table of docs/guarantee-tests.md is what the program found.
+// TestDocumentHasTheResults checks that the table in docs/guarantee-tests.md matches the stored results.
 func TestDocumentHasTheResults(t *testing.T) {
 	t.Parallel()
 	if *write {
@@ -171,13 +171,13 @@ func TestDocumentHasTheResults(t *testing.T) {
 			cases[r.Case] = map[string]bool{}
 		}
 		cases[r.Case][r.Mirror] = true
-		require.True(t, r.Mirror != causeway || len(r.Flaws) == 0, "Causeway does not hold %s: %v", r.Case, r.Flaws)
+		require.True(t, r.Mirror != causeway || len(r.Flaws) == 0, "Causeway fails case %s: %v", r.Case, r.Flaws)
 	}
-	for _, c := range trials() {
+	for _, c := range testCases() {
 		if mirrors, found := cases[c.name]; found {
 			require.Equal(t, map[string]bool{causeway: true, mirrorMaker: true}, mirrors, "%s has no result", c.name)
 		}
 		delete(cases, c.name)
 	}
-	require.Empty(t, cases, "results of no case")
+	require.Empty(t, cases, "results exist for unknown cases")
 }

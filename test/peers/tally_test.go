@@ -8,19 +8,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// tally is how a copy differs from what it should be.
+// tally counts the differences between the actual and expected records.
 type tally struct {
 	Loss     int64 // records that are missing
-	Dup      int64 // further copies of records that belong there
-	Strange  int64 // records that do not belong there, such as those of aborted transactions
-	Disorder int64 // records behind one that belongs behind them, first copies alone
+	Dup      int64 // duplicates of expected records
+	Strange  int64 // unexpected records, such as those of aborted transactions
+	Disorder int64 // out-of-order records, not counting duplicates
 }
 
 func (c tally) plus(o tally) tally {
 	return tally{c.Loss + o.Loss, c.Dup + o.Dup, c.Strange + o.Strange, c.Disorder + o.Disorder}
 }
 
-// count compares one partition with what it should hold, in order. What is counted must be told apart by its text.
+// count compares one partition with its expected records, in order. Each expected record must have a unique text.
 func count(want, got []string) (c tally) {
 	place, seen := make(map[string]int, len(want)), make(map[string]bool, len(want))
 	for i, w := range want {
@@ -46,7 +46,7 @@ func count(want, got []string) (c tally) {
 	return c
 }
 
-// countAll is count over partitions. Partitions that got has more must be empty.
+// countAll applies count to all partitions. Extra partitions in got are expected to be empty.
 func countAll(want, got [][]string) (c tally) {
 	for p := range max(len(want), len(got)) {
 		var w, g []string
@@ -61,7 +61,7 @@ func countAll(want, got [][]string) (c tally) {
 	return c
 }
 
-// texts are records with all that a mirror must keep of them; without the timestamp where that is not to be kept.
+// texts formats the record fields that a mirror must preserve. Timestamps are optional.
 func texts(records [][]*kgo.Record, timestamps bool) [][]string {
 	out := make([][]string, len(records))
 	for p, list := range records {
@@ -97,7 +97,7 @@ func TestCount(t *testing.T) {
 			require.Equal(t, tc.want, count(want, tc.got))
 		})
 	}
-	require.Equal(t, tally{Loss: 1, Strange: 1}, countAll([][]string{{"a"}}, [][]string{nil, {"a"}}), "a record in another partition is lost where it belongs")
+	require.Equal(t, tally{Loss: 1, Strange: 1}, countAll([][]string{{"a"}}, [][]string{nil, {"a"}}), "a record in the wrong partition counts as both lost and unexpected")
 }
 
 func TestTextsTellNullFromEmpty(t *testing.T) {

@@ -12,29 +12,30 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// purged is C6: of 1,000 records 100 were copied, and the source deletes those up to 600 while the mirror is away.
-func purged(t *testing.T, s *site) {
+// purged is case C6: 100 of 1,000 records are copied, and the source deletes the records before offset 600 while the
+// mirror is stopped.
+func purged(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.create(t, 1, nil, "t")
 	s.produce(t, "t", 0, 100)
 	s.start(t)
-	require.True(t, s.settle(t, "t", 100))
+	require.True(t, s.awaitCopy(t, "t", 100))
 	s.stop(t)
 	s.produce(t, "t", 100, 900)
 	deleted, err := kadm.NewClient(s.source.Client(t)).DeleteRecords(t.Context(), kadm.Offsets{s.topic("t"): {0: {Topic: s.topic("t"), At: 600}}})
 	require.NoError(t, err)
 	require.NoError(t, deleted.Error())
 	s.start(t)
-	s.must(s.settle(t, "t", 500), "what is left at the source does not arrive")
+	s.must(s.awaitCopy(t, "t", 500), "the remaining source records are not copied")
 	want := texts([][]*kgo.Record{append(s.records(0, 100), s.records(600, 400)...)}, true)
-	s.weigh(t, "t", want, true)
+	s.compareWith(t, "t", want, true)
 	if s.kind == causeway {
 		s.Event = s.event(t, "source_truncated", s.topic("t"))
-		s.must(s.event(t, "range_skipped", s.topic("t")) != "", "no event about what was skipped")
+		s.must(s.event(t, "range_skipped", s.topic("t")) != "", "no event for the skipped range")
 	} else {
-		s.Event = s.told(`(?i)(?:offset|position).*out of range.*` + s.topic("t") + `|` + s.topic("t") + `-0.*out of range`)
+		s.Event = s.findLog(`(?i)(?:offset|position).*out of range.*` + s.topic("t") + `|` + s.topic("t") + `-0.*out of range`)
 	}
-	s.must(s.Event != "", "nothing tells of the 500 records")
+	s.must(s.Event != "", "the 500 skipped records are not reported")
 	_, partitions := s.api(t, "/api/v1/partitions?limit=1000")
 	tasks := ""
 	if s.kind == mirrorMaker {
@@ -44,8 +45,9 @@ func purged(t *testing.T, s *site) {
 	s.must(strings.Contains(partitions, "offsets 100 to 599 were skipped") || strings.Contains(tasks, "failed"), "not shown in the status")
 }
 
-// recreated is C14: a topic is deleted and made anew while the mirror is away, shorter or longer than it was.
-func recreated(t *testing.T, s *site) {
+// recreated is case C14: while the mirror is stopped, a topic is deleted and recreated with fewer or more records than
+// before.
+func recreated(t *testing.T, s *caseRun) {
 	t.Helper()
 	fresh := map[string]int{"short": 200, "long": 800}
 	s.create(t, 1, nil, "short", "long")
@@ -54,7 +56,7 @@ func recreated(t *testing.T, s *site) {
 	}
 	s.start(t)
 	for topic := range fresh {
-		require.True(t, s.settle(t, topic, 500))
+		require.True(t, s.awaitCopy(t, topic, 500))
 	}
 	s.stop(t)
 	for topic, n := range fresh {
@@ -64,15 +66,15 @@ func recreated(t *testing.T, s *site) {
 	s.start(t)
 	events := map[string]string{}
 	for topic, n := range fresh {
-		s.settle(t, topic, int64(500+n))
+		s.awaitCopy(t, topic, int64(500+n))
 		before := s.Tally
-		s.weigh(t, topic, texts([][]*kgo.Record{append(s.records(0, 500), s.records(1000, n)...)}, true), true)
+		s.compareWith(t, topic, texts([][]*kgo.Record{append(s.records(0, 500), s.records(1000, n)...)}, true), true)
 		if lost := s.Tally.Loss - before.Loss; lost > 0 {
 			s.note("recreated with %d records: %d of them lost", n, lost)
 		}
 		event := s.event(t, "topic_recreated", s.topic(topic))
 		if s.kind == mirrorMaker {
-			event = s.told(`(?i)` + s.topic(topic) + `\b.*(?:recreated|topic id|out of range)|(?:topic id|out of range).*` + s.topic(topic))
+			event = s.findLog(`(?i)` + s.topic(topic) + `\b.*(?:recreated|topic id|out of range)|(?:topic id|out of range).*` + s.topic(topic))
 		}
 		s.must(event != "", "no report for the topic with %d records", n)
 		events[topic] = event
@@ -85,8 +87,9 @@ func recreated(t *testing.T, s *site) {
 	}
 }
 
-// grown is C16: partitions are added under load. Besides, target topics that have more partitions, and fewer.
-func grown(t *testing.T, s *site) {
+// grown is case C16: partitions are added under load. It also covers target topics with more or fewer partitions than
+// the source.
+func grown(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.NoEvent = true
 	s.create(t, 2, nil, "t", "more")
@@ -97,15 +100,15 @@ func grown(t *testing.T, s *site) {
 	s.produce(t, "fewer", 0, 1000)
 	s.produce(t, "t", 0, 1000)
 	s.start(t)
-	require.True(t, s.settle(t, "t", 1000))
+	require.True(t, s.awaitCopy(t, "t", 1000))
 	admin := kadm.NewClient(s.source.Client(t))
 	_, err := admin.CreatePartitions(t.Context(), 4, s.topic("t"))
 	require.NoError(t, err)
 	began := time.Now()
 	target := kadm.NewClient(s.target.Client(t))
-	for n := range 20 { // keyed: the client learns of the new partitions when it is made anew
+	for n := range 20 { // keyed records; a new client discovers the new partitions
 		s.produce(t, "t", 1000+100*n, 100)
-		pass(t, often)
+		sleep(t, often)
 	}
 	soon := within(t, 30*time.Second, func() bool {
 		topics, err := target.ListTopics(t.Context(), s.topic("t"))
@@ -114,13 +117,13 @@ func grown(t *testing.T, s *site) {
 	})
 	took := time.Since(began)
 	s.must(soon && took <= 10*time.Second, "the target has 6 partitions only after %.0f s", took.Seconds())
-	s.settle(t, "t", 3000)
+	s.awaitCopy(t, "t", 3000)
 	s.equal(t, "t")
 	source := kafkatest.Records(t, s.source.Bootstrap(), s.topic("t"))
 	require.Len(t, source, 6)
 	require.NotEmpty(t, source[5], "no record in a new partition")
-	for _, topic := range []string{"more", "fewer"} { // another number on the target: partition by partition all the same
-		s.settle(t, topic, 1000)
+	for _, topic := range []string{"more", "fewer"} { // partitions must map one to one even if the counts differ
+		s.awaitCopy(t, topic, 1000)
 		s.equal(t, topic)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Call is one call and its answer. Either JSON or Text is the answer's body.
+// Call is a recorded request and its expected response. The response body is in either JSON or Text.
 type Call struct {
 	Section     string         `json:"section"`
 	Method      string         `json:"method"`
@@ -29,7 +29,7 @@ type Call struct {
 	Text        string         `json:"text"`
 }
 
-// String names the call.
+// String identifies the call in test output.
 func (c Call) String() string {
 	name := c.Section + " " + c.Method + " " + c.Path
 	if c.Body != nil {
@@ -60,15 +60,15 @@ func Calls(path string) ([]Call, error) {
 	return out, lines.Err()
 }
 
-// Do makes the call.
-func (c Call) Do(client *http.Client, base string) (Answer, error) {
+// Do sends the request and returns the response.
+func (c Call) Do(client *http.Client, base string) (Response, error) {
 	var body io.Reader = http.NoBody
 	if c.Body != nil {
 		body = strings.NewReader(*c.Body)
 	}
 	req, err := http.NewRequest(c.Method, base+c.Path, body)
 	if err != nil {
-		return Answer{}, err
+		return Response{}, err
 	}
 	if req.Header.Set("Accept", "*/*"); c.Accept != "" {
 		req.Header.Set("Accept", c.Accept)
@@ -78,21 +78,22 @@ func (c Call) Do(client *http.Client, base string) (Answer, error) {
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return Answer{}, err
+		return Response{}, err
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	return Answer{Status: resp.StatusCode, ContentType: resp.Header.Get("Content-Type"), Allow: resp.Header.Get("Allow"), Body: string(text)}, err
+	return Response{Status: resp.StatusCode, ContentType: resp.Header.Get("Content-Type"), Allow: resp.Header.Get("Allow"), Body: string(text)}, err
 }
 
-// Answer is what came back.
-type Answer struct {
+// Response is an HTTP response.
+type Response struct {
 	Status                   int
 	ContentType, Allow, Body string
 }
 
-// Differs says how an answer differs from what the call should get; empty when it does not. orderless: the order of lists does not matter.
-func (c Call) Differs(a Answer, orderless bool) string {
+// Differs describes how a response differs from the expected response, or returns "" if they match. If orderless is
+// set, the order of list elements is ignored.
+func (c Call) Differs(a Response, orderless bool) string {
 	switch {
 	case a.Status != c.Status:
 		return fmt.Sprintf("status %d, want %d, body %q", a.Status, c.Status, a.Body)
@@ -128,7 +129,7 @@ func (c Call) Differs(a Answer, orderless bool) string {
 
 var bracketed = regexp.MustCompile(`\[(.*)\]`)
 
-// sortedList orders what stands in brackets.
+// sortedList sorts the elements of a bracketed list in text.
 func sortedList(text string) string {
 	return bracketed.ReplaceAllStringFunc(text, func(list string) string {
 		items := strings.Split(strings.Trim(list, "[]"), ", ")
@@ -137,7 +138,7 @@ func sortedList(text string) string {
 	})
 }
 
-// sorted orders the lists of texts in parsed JSON.
+// sorted sorts the string arrays in parsed JSON.
 func sorted(v any) any {
 	switch v := v.(type) {
 	case map[string]any:

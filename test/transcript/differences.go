@@ -9,18 +9,20 @@ import (
 	"strings"
 )
 
-// Difference is one way in which an answer may differ. Lines are tab-separated: section, method, path, aspect, value, reason.
+// Difference is an allowed deviation from a recorded response. In the file, its fields are separated by tabs: section,
+// method, path, aspect, value, reason.
 type Difference struct {
 	Line                  int
-	Section, Method, Path string // * stands for any section
+	Section, Method, Path string // section * matches any section
 	Aspect                string // status, text, prefix, pattern or order
 	Value                 string
 	Reason                string
 	used                  bool
 }
 
-// reasons are a weakness of uReplicator (UW, UK, UC, UM, UX and a number), "jvm" for the text of a Java exception, which is replaced by a plain
-// one, and "hash" for an order that uReplicator took from a hash table.
+// reasons matches the valid reasons for a difference: the ID of a uReplicator defect (UW, UK, UC, UM or UX and a
+// number), "jvm" for a Java exception text that is replaced by a plain message, or "hash" for an order that came from a
+// hash table in uReplicator.
 var reasons = regexp.MustCompile(`^((UW|UK|UC|UM|UX)\d+|jvm|hash)$`)
 
 // Differences reads a file of differences. Empty lines and those that begin with # are comments.
@@ -43,15 +45,15 @@ func Differences(path string) ([]*Difference, error) {
 		}
 		d := &Difference{Line: n, Section: fields[0], Method: fields[1], Path: fields[2], Aspect: fields[3], Value: fields[4], Reason: fields[5]}
 		if !reasons.MatchString(d.Reason) {
-			return nil, fmt.Errorf("%s, line %d: reason %q is none", path, n, d.Reason)
+			return nil, fmt.Errorf("%s, line %d: invalid reason %q", path, n, d.Reason)
 		}
 		out = append(out, d)
 	}
 	return out, lines.Err()
 }
 
-// Needed lists the lines that no call has needed.
-func Needed(all []*Difference) (unused []int) {
+// Unused returns the line numbers of the differences that no call needed.
+func Unused(all []*Difference) (unused []int) {
 	for _, d := range all {
 		if !d.used {
 			unused = append(unused, d.Line)
@@ -64,21 +66,22 @@ func (d *Difference) concerns(c Call) bool {
 	return (d.Section == "*" || d.Section == c.Section) && d.Method == c.Method && d.Path == c.Path
 }
 
-// Judge says how an answer differs although all that is allowed is. A difference counts as needed when the answer is not right without it.
-func Judge(c Call, a Answer, allowed []*Difference) (string, error) {
+// Compare describes how a response differs from the recording after the allowed differences are applied. It marks a
+// difference as needed if the response does not match without it.
+func Compare(c Call, a Response, allowed []*Difference) (string, error) {
 	var mine []*Difference
 	for _, d := range allowed {
 		if d.concerns(c) {
 			mine = append(mine, d)
 		}
 	}
-	differs, err := judge(c, a, mine)
+	differs, err := compare(c, a, mine)
 	if err != nil || differs != "" {
 		return differs, err
 	}
 	for i, d := range mine {
 		without := append(append([]*Difference{}, mine[:i]...), mine[i+1:]...)
-		if differs, err = judge(c, a, without); err != nil {
+		if differs, err = compare(c, a, without); err != nil {
 			return "", err
 		}
 		d.used = d.used || differs != ""
@@ -86,7 +89,7 @@ func Judge(c Call, a Answer, allowed []*Difference) (string, error) {
 	return "", nil
 }
 
-func judge(c Call, a Answer, mine []*Difference) (string, error) {
+func compare(c Call, a Response, mine []*Difference) (string, error) {
 	orderless := false
 	for _, d := range mine {
 		value, err := strconv.Unquote(`"` + d.Value + `"`)
@@ -102,7 +105,7 @@ func judge(c Call, a Answer, mine []*Difference) (string, error) {
 			c.JSON, c.Text = nil, value
 		case "prefix":
 			if !strings.HasPrefix(c.Text, value) {
-				continue // another call of the same path
+				continue // applies to another call with the same path
 			}
 			if !strings.HasPrefix(a.Body, value) {
 				return fmt.Sprintf("body %q, want it to begin with %q", a.Body, value), nil
@@ -116,7 +119,7 @@ func judge(c Call, a Answer, mine []*Difference) (string, error) {
 		case "order":
 			orderless = true
 		default:
-			return "", fmt.Errorf("line %d: aspect %q is not known", d.Line, d.Aspect)
+			return "", fmt.Errorf("line %d: unknown aspect %q", d.Line, d.Aspect)
 		}
 	}
 	return c.Differs(a, orderless), nil

@@ -10,8 +10,8 @@ import (
 
 func TestADifferenceIsNeededOnlyIfTheAnswerIsWrongWithoutIt(t *testing.T) {
 	call := Call{Section: "A", Method: "GET", Path: "/health", Status: 503, ContentType: "text/plain", Text: "Unhealthy"}
-	right := Answer{Status: 503, ContentType: "text/plain", Body: "Unhealthy"}
-	better := Answer{Status: 200, ContentType: "text/plain", Body: "OK"}
+	right := Response{Status: 503, ContentType: "text/plain", Body: "Unhealthy"}
+	better := Response{Status: 200, ContentType: "text/plain", Body: "OK"}
 	lines := func() []*Difference {
 		return []*Difference{
 			{Line: 1, Section: "*", Method: "GET", Path: "/health", Aspect: "status", Value: "200", Reason: "UC10"},
@@ -20,22 +20,22 @@ func TestADifferenceIsNeededOnlyIfTheAnswerIsWrongWithoutIt(t *testing.T) {
 		}
 	}
 	allowed := lines()
-	differs, err := Judge(call, better, allowed)
+	differs, err := Compare(call, better, allowed)
 	require.NoError(t, err)
 	require.Empty(t, differs)
-	require.Equal(t, []int{3}, Needed(allowed))
+	require.Equal(t, []int{3}, Unused(allowed))
 
 	allowed = lines()
-	differs, err = Judge(call, right, allowed)
+	differs, err = Compare(call, right, allowed)
 	require.NoError(t, err)
-	require.NotEmpty(t, differs, "a fault that is cured is not an answer that may still be given")
-	require.Equal(t, []int{1, 2, 3}, Needed(allowed))
+	require.NotEmpty(t, differs, "the recorded response must be rejected once a difference replaces it")
+	require.Equal(t, []int{1, 2, 3}, Unused(allowed))
 }
 
 func TestAnswersAreCompared(t *testing.T) {
 	call := Call{Status: 200, ContentType: "a", JSON: map[string]any{"list": []any{"x", "y"}, "n": 1.0}}
-	require.Empty(t, call.Differs(Answer{Status: 200, ContentType: "a", Body: `{"n":1,"list":["x","y"]}`}, false))
-	for _, a := range []Answer{
+	require.Empty(t, call.Differs(Response{Status: 200, ContentType: "a", Body: `{"n":1,"list":["x","y"]}`}, false))
+	for _, a := range []Response{
 		{Status: 201, ContentType: "a", Body: `{"n":1,"list":["x","y"]}`},
 		{Status: 200, ContentType: "b", Body: `{"n":1,"list":["x","y"]}`},
 		{Status: 200, ContentType: "a", Body: `{"n":2,"list":["x","y"]}`},
@@ -44,11 +44,11 @@ func TestAnswersAreCompared(t *testing.T) {
 	} {
 		require.NotEmpty(t, call.Differs(a, false), a)
 	}
-	require.Empty(t, call.Differs(Answer{Status: 200, ContentType: "a", Body: `{"n":1,"list":["y","x"]}`}, true))
+	require.Empty(t, call.Differs(Response{Status: 200, ContentType: "a", Body: `{"n":1,"list":["y","x"]}`}, true))
 	text := Call{Status: 200, Text: "serving [a, b]", Allow: "GET"}
-	require.Empty(t, text.Differs(Answer{Status: 200, Allow: "GET", Body: "serving [b, a]"}, true))
-	require.NotEmpty(t, text.Differs(Answer{Status: 200, Allow: "GET", Body: "serving [b, a]"}, false))
-	require.NotEmpty(t, text.Differs(Answer{Status: 200, Allow: "PUT", Body: "serving [a, b]"}, false))
+	require.Empty(t, text.Differs(Response{Status: 200, Allow: "GET", Body: "serving [b, a]"}, true))
+	require.NotEmpty(t, text.Differs(Response{Status: 200, Allow: "GET", Body: "serving [b, a]"}, false))
+	require.NotEmpty(t, text.Differs(Response{Status: 200, Allow: "PUT", Body: "serving [a, b]"}, false))
 }
 
 func TestADifferenceWithoutAReasonIsRefused(t *testing.T) {

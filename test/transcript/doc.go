@@ -1,6 +1,7 @@
-// Package transcript replays calls of the REST of uReplicator, as its own programs answered them, against ours.
+// Package transcript replays REST calls recorded from uReplicator against Causeway and compares the responses.
 //
-// testdata/calls.jsonl holds the calls in their order, one a line, by section: the state of the cluster in which they were made. An answer is
-// equal when status, content type, the Allow header and the body are, JSON compared parsed. testdata/differences.tsv holds every difference
-// that is allowed, with what justifies it; a line that no call needs is a fault.
+// testdata/calls.jsonl contains the calls in order, one per line. They are grouped into sections by the cluster state
+// in which they were made. Two responses are equal if the status, content type, Allow header and body match; JSON
+// bodies are compared after parsing. testdata/differences.tsv lists every allowed difference with its reason. A line
+// that no call needs fails the test.
 package transcript

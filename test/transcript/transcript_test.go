@@ -21,10 +21,10 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// patience is how long a state that a GET shows may take to come about.
-const patience = 20 * time.Second
+// stateTimeout is how long a GET may take to return the expected state.
+const stateTimeout = 20 * time.Second
 
-// worker is a participant that does at once what it is told.
+// worker is a participant that completes every transition immediately.
 type worker struct{}
 
 func (worker) Transition(context.Context, helix.Transition) error { return nil }
@@ -32,7 +32,7 @@ func (worker) Reset(context.Context, []helix.Partition)           {}
 func (worker) Suspend()                                           {}
 func (worker) Resume()                                            {}
 
-// join lets a worker take part until the test ends.
+// join runs a participant in the cluster until the test ends.
 func join(t *testing.T, zookeeper, cluster, name string) {
 	t.Helper()
 	cfg := helix.DefaultParticipantConfig()
@@ -40,14 +40,14 @@ func join(t *testing.T, zookeeper, cluster, name string) {
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: worker{}, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- p.Run(ctx) }() // owned by the test: its cleanup waits for it
+	go func() { done <- p.Run(ctx) }() // the test cleanup waits for this goroutine
 	t.Cleanup(func() {
 		cancel()
 		<-done
 	})
 }
 
-// start builds and runs a program and gives its base URL, once a call is answered. portOption is followed by the port.
+// start builds and runs a program, and returns its base URL once it responds. The port is passed after portOption.
 func start(t *testing.T, name, portOption, probe string, args ...string) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "causeway-"+name)
@@ -72,7 +72,7 @@ func start(t *testing.T, name, portOption, probe string, args ...string) string 
 	return base
 }
 
-// startController gives it the options of uReplicator's start scripts.
+// startController starts a controller with the options of uReplicator's start scripts.
 func startController(t *testing.T, zookeeper, cluster string) string {
 	t.Helper()
 	return start(t, "controller", "-port", "/health",
@@ -83,7 +83,7 @@ func startController(t *testing.T, zookeeper, cluster string) string {
 	)
 }
 
-// startWorker gives it files as uReplicator's workers have them; no rate is configured.
+// startWorker starts a worker with uReplicator-style configuration files and no rate limit.
 func startWorker(t *testing.T, kafka *kafkatest.Cluster, cluster string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -101,15 +101,16 @@ func startWorker(t *testing.T, kafka *kafkatest.Cluster, cluster string) string 
 	)
 }
 
-// replay makes the calls of a section and compares the answers. What a GET shows may take a moment to come about.
+// replay sends the calls of a section and compares the responses. It retries GET requests, because state changes are
+// asynchronous.
 func replay(t *testing.T, base string, calls []Call, allowed []*Difference) {
 	t.Helper()
 	for _, c := range calls {
-		deadline := time.Now().Add(patience)
+		deadline := time.Now().Add(stateTimeout)
 		for {
 			a, err := c.Do(http.DefaultClient, base)
 			require.NoError(t, err, c)
-			differs, err := Judge(c, a, allowed)
+			differs, err := Compare(c, a, allowed)
 			require.NoError(t, err, c)
 			if differs == "" {
 				break
@@ -145,5 +146,5 @@ func TestControllerAndWorkerAnswerAsUReplicators(t *testing.T) {
 	replay(t, base, sections["B"], allowed)
 	replay(t, base, sections["C"], allowed)
 	replay(t, startWorker(t, kafka, cluster), sections["W"], allowed)
-	require.Empty(t, Needed(allowed), "lines of differences.tsv that no call needs")
+	require.Empty(t, Unused(allowed), "lines of differences.tsv that no call needs")
 }

@@ -15,11 +15,11 @@ import (
 const (
 	clientID       = "floor"
 	produceVersion = 8
-	// unanswered bounds the requests on a connection; more would only wait in the kernel.
-	unanswered = 4096
+	// maxPending limits the requests in flight on a connection. More requests would only queue in the kernel.
+	maxPending = 4096
 )
 
-// conn is one pipelined plaintext connection: requests go out in call order, and answers come back in it.
+// conn is a pipelined plaintext connection. Requests are sent in call order and responses arrive in the same order.
 type conn struct {
 	c     net.Conn
 	fail  context.CancelCauseFunc
@@ -36,14 +36,14 @@ type waiter struct {
 	done func(kmsg.Response)
 }
 
-// dial connects. An error of a later read goes to fail.
+// dial connects to a broker. Later read errors are passed to fail.
 func dial(addr string, fail context.CancelCauseFunc) (*conn, error) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	k := &conn{c: c, fail: fail, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)), await: make(chan waiter, unanswered)}
-	go func() { // owned by the program, which ends with it
+	k := &conn{c: c, fail: fail, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)), await: make(chan waiter, maxPending)}
+	go func() { // runs until the program exits
 		if err := k.read(); err != nil {
 			fail(err)
 		}
@@ -63,20 +63,20 @@ func (k *conn) read() error {
 			return fmt.Errorf("read from %v: %w", k.c.RemoteAddr(), err)
 		}
 		if err := w.resp.ReadFrom(body); err != nil { // no flexible versions are used here
-			return fmt.Errorf("decode answer of %v: %w", k.c.RemoteAddr(), err)
+			return fmt.Errorf("decode response from %v: %w", k.c.RemoteAddr(), err)
 		}
 		w.done(w.resp)
 	}
 	return nil
 }
 
-// call sends a request and waits for its answer.
+// call sends a request and waits for the response.
 func (k *conn) call(req kmsg.Request) (kmsg.Response, error) {
-	answer := make(chan kmsg.Response, 1)
-	if err := k.send(req, func(r kmsg.Response) { answer <- r }); err != nil {
+	response := make(chan kmsg.Response, 1)
+	if err := k.send(req, func(r kmsg.Response) { response <- r }); err != nil {
 		return nil, err
 	}
-	return <-answer, nil
+	return <-response, nil
 }
 
 func (k *conn) send(req kmsg.Request, done func(kmsg.Response)) error {
@@ -91,7 +91,7 @@ func (k *conn) send(req kmsg.Request, done func(kmsg.Response)) error {
 	return err
 }
 
-// sendProduce writes a Produce request with writev: small pieces of header and the batches where they lie.
+// sendProduce writes a Produce request with writev, so that the batches are not copied.
 func (k *conn) sendProduce(req *kmsg.ProduceRequest, done func(kmsg.Response)) error {
 	resp := req.ResponseKind()
 	resp.SetVersion(produceVersion)
@@ -100,7 +100,7 @@ func (k *conn) sendProduce(req *kmsg.ProduceRequest, done func(kmsg.Response)) e
 	defer k.mu.Unlock()
 	k.correlation++
 	order := binary.BigEndian
-	h := order.AppendUint32(k.buf[:0], 0) // the size, later
+	h := order.AppendUint32(k.buf[:0], 0) // size, filled in later
 	h = order.AppendUint16(h, uint16(req.Key()))
 	h = order.AppendUint16(h, produceVersion)
 	h = order.AppendUint32(h, k.correlation)

@@ -6,26 +6,26 @@ import (
 	"sync/atomic"
 )
 
-// requestBytes bounds a produce request: the broker's default limit is a little more.
+// requestBytes is the maximum size of a produce request, slightly below the broker's default message size limit.
 const requestBytes = 1_000_000
 
-// lane is one partition on its way.
+// lane holds the queue and send state of one partition.
 type lane struct {
 	span
 
 	partition int32
-	outlet    *outlet
-	bytes     atomic.Int64 // held
-	queue     [][]byte     // guarded by outlet.mu
-	sequence  int32        // guarded by outlet.mu
+	sendQueue *sendQueue
+	bytes     atomic.Int64 // bytes buffered
+	queue     [][]byte     // guarded by sendQueue.mu
+	sequence  int32        // guarded by sendQueue.mu
 }
 
-// split cuts a fetched record set into its whole batches and moves the position behind them.
+// split splits a fetched record set into complete batches and advances the position past them.
 func (l *lane) split(set []byte) [][]byte {
 	var batches [][]byte
 	for len(set) >= batchHeader {
 		n := atLeaderEpoch + int(binary.BigEndian.Uint32(set[atLength:]))
-		if n > len(set) { // cut off by the fetch's limit
+		if n > len(set) { // truncated by the fetch size limit
 			break
 		}
 		l.next = int64(binary.BigEndian.Uint64(set)) + int64(binary.BigEndian.Uint32(set[atLastDelta:])) + 1
@@ -35,38 +35,38 @@ func (l *lane) split(set []byte) [][]byte {
 	return batches
 }
 
-// outlet is what waits for one target broker.
-type outlet struct {
+// sendQueue holds the batches waiting to be sent to one target broker.
+type sendQueue struct {
 	mu     sync.Mutex
 	cond   *sync.Cond
 	lanes  []*lane // guarded by mu
-	first  int     // guarded by mu; where the next request begins
+	first  int     // guarded by mu; index of the first lane of the next request
 	ready  int     // guarded by mu; batches in all lanes
 	closed bool    // guarded by mu
 }
 
-// taken is a batch that is to be sent.
-type taken struct {
+// queuedBatch is a batch that is ready to be sent.
+type queuedBatch struct {
 	partition int32
 	sequence  int32
 	batch     []byte
 }
 
-func newOutlet() *outlet {
-	o := &outlet{}
+func newSendQueue() *sendQueue {
+	o := &sendQueue{}
 	o.cond = sync.NewCond(&o.mu)
 	return o
 }
 
-func (o *outlet) lane(partition int32, s span) *lane {
-	l := &lane{span: s, partition: partition, outlet: o}
+func (o *sendQueue) lane(partition int32, s span) *lane {
+	l := &lane{span: s, partition: partition, sendQueue: o}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.lanes = append(o.lanes, l)
 	return l
 }
 
-func (o *outlet) put(l *lane, batches [][]byte) {
+func (o *sendQueue) put(l *lane, batches [][]byte) {
 	n := 0
 	for _, b := range batches {
 		n += len(b)
@@ -79,22 +79,23 @@ func (o *outlet) put(l *lane, batches [][]byte) {
 	o.cond.Signal()
 }
 
-// close says that nothing comes any more.
-func (o *outlet) close() {
+// close signals that no more batches will be added.
+func (o *sendQueue) close() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.closed = true
 	o.cond.Signal()
 }
 
-// take waits for batches and returns the next request's, at most one of each lane; nil when there are none and none will come.
-func (o *outlet) take() []taken {
+// take waits for batches and returns those for the next request, at most one per lane. It returns nil when the queue is
+// closed and empty.
+func (o *sendQueue) take() []queuedBatch {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for o.ready == 0 && !o.closed {
 		o.cond.Wait()
 	}
-	var batches []taken
+	var batches []queuedBatch
 	size := 0
 	for i := range o.lanes {
 		l := o.lanes[(o.first+i)%len(o.lanes)]
@@ -109,7 +110,7 @@ func (o *outlet) take() []taken {
 		l.queue = l.queue[1:]
 		o.ready--
 		l.bytes.Add(-int64(len(b)))
-		batches = append(batches, taken{l.partition, l.sequence, b})
+		batches = append(batches, queuedBatch{l.partition, l.sequence, b})
 		l.sequence += count(b)
 		size += len(b)
 	}

@@ -1,10 +1,12 @@
-// Command floor copies one topic between two clusters in the cheapest way there is, or in the usual one, as a yardstick for Causeway.
+// Command floor copies one topic between two clusters. It is the baseline for Causeway's benchmarks.
 //
 //	floor -mode raw|kgo -src HOST:PORT -dst HOST:PORT -topic T -to T2 [-linger] [-follow]
 //
-// Mode raw forwards batches as they come: it only numbers them for the idempotent producer, renews their checksum and hands them to the
-// kernel where they lie (writev). It has no state, no retries, no metrics and survives no fault, so no mirror that has these can be cheaper.
-// Mode kgo reads records with franz-go's consumer and writes them with its producer: decompressed, decoded, encoded, compressed.
+// Mode raw forwards batches without decoding them. It only sets the idempotent producer fields, recomputes the checksum
+// and sends the batches with writev. It has no state, retries, metrics or fault tolerance, so it is a lower bound on
+// the cost of a mirror.
+//
+// Mode kgo uses franz-go's consumer and producer, so every record is decompressed, decoded, encoded and compressed.
 package main
 
 import (
@@ -24,14 +26,14 @@ type options struct {
 	mode      string
 	src, dst  []string
 	topic, to string
-	codec     string // of mode kgo
-	laneBytes int64  // mode raw: bytes held ahead of each partition
-	inFlight  int    // mode raw: unanswered produce requests per target broker
+	codec     string // mode kgo only
+	laneBytes int64  // mode raw: bytes buffered per partition
+	inFlight  int    // mode raw: produce requests in flight per target broker
 	linger    bool
 	follow    bool
 }
 
-// counters are what was copied.
+// counters count the copied data.
 type counters struct{ records, bytes, batches, requests atomic.Int64 }
 
 func main() {
@@ -75,12 +77,12 @@ func parse(args []string) (options, error) {
 	src := flags.String("src", "127.0.0.1:9092", "source brokers, separated by commas")
 	dst := flags.String("dst", "127.0.0.1:9093", "target brokers, separated by commas")
 	flags.StringVar(&o.topic, "topic", "bench", "source topic")
-	flags.StringVar(&o.to, "to", "bench", "target topic, which must exist and have as many partitions")
+	flags.StringVar(&o.to, "to", "bench", "target topic; must exist and have the same number of partitions")
 	flags.StringVar(&o.codec, "codec", "lz4", "mode kgo: none, lz4, snappy, zstd or gzip")
-	flags.Int64Var(&o.laneBytes, "lane", 1<<20, "mode raw: bytes held ahead of each partition")
-	flags.IntVar(&o.inFlight, "inflight", 5, "mode raw: unanswered produce requests per target broker")
-	flags.BoolVar(&o.linger, "linger", false, "stay after the copy until interrupted, so that the process can be measured from outside")
-	flags.BoolVar(&o.follow, "follow", false, "mode raw: begin at the end of the topic and copy what comes until interrupted")
+	flags.Int64Var(&o.laneBytes, "lane", 1<<20, "mode raw: bytes buffered per partition")
+	flags.IntVar(&o.inFlight, "inflight", 5, "mode raw: produce requests in flight per target broker")
+	flags.BoolVar(&o.linger, "linger", false, "keep running after the copy until interrupted, so that the process can be measured")
+	flags.BoolVar(&o.follow, "follow", false, "mode raw: start at the log end offset and copy new records until interrupted")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Positions in a record batch (message format 2) that are read or changed.
+// Byte offsets of the record batch fields (message format 2) that are read or modified.
 const (
 	atLength      = 8
 	atLeaderEpoch = 12
@@ -32,26 +32,26 @@ const (
 	batchHeader   = 61
 )
 
-// copier is one raw copy.
+// copier holds the state of a copy in raw mode.
 type copier struct {
 	options
 
 	counters *counters
-	fail     context.CancelCauseFunc // ends the copy; the program with it
+	fail     context.CancelCauseFunc // aborts the copy, which exits the program
 	source   topology
 	target   topology
 	pid      int64
 	epoch    int16
-	outlets  map[int32]*outlet // by target broker
+	queues   map[int32]*sendQueue // by target broker
 }
 
-// topology is where the partitions of a topic are.
+// topology holds the partition leaders of a topic and their addresses.
 type topology struct {
 	addrs   map[int32]string // by broker
 	leaders map[int32]int32  // by partition
 }
 
-// copyRaw forwards the batches that are there now, or, following, those that come until ctx ends.
+// copyRaw forwards the existing batches. With -follow, it forwards new batches until ctx is canceled.
 func copyRaw(ctx context.Context, o options, c *counters) error {
 	src, err := kgo.NewClient(kgo.SeedBrokers(o.src...))
 	if err != nil {
@@ -69,7 +69,7 @@ func copyRaw(ctx context.Context, o options, c *counters) error {
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	p := &copier{options: o, counters: c, fail: fail, outlets: map[int32]*outlet{}}
+	p := &copier{options: o, counters: c, fail: fail, queues: map[int32]*sendQueue{}}
 	if p.source, err = locate(ctx, src, o.topic); err != nil {
 		return err
 	}
@@ -89,15 +89,16 @@ func copyRaw(ctx context.Context, o options, c *counters) error {
 	return p.run(ctx, spans)
 }
 
-// run starts the loops and returns when all is copied, one of them failed or ctx ended. Loops that are left end with the program.
+// run starts the fetch and produce loops. It returns when the copy is complete, a loop fails or ctx is canceled.
+// Remaining loops run until the program exits.
 func (p *copier) run(ctx context.Context, spans map[int32]span) error {
 	var produces, fetches errgroup.Group
 	for _, broker := range p.target.leaders {
-		if p.outlets[broker] != nil {
+		if p.queues[broker] != nil {
 			continue
 		}
-		out := newOutlet()
-		p.outlets[broker] = out
+		out := newSendQueue()
+		p.queues[broker] = out
 		produces.Go(func() error { return p.produce(broker, out) })
 	}
 	todo := map[int32]map[int32]*lane{} // by source broker and partition
@@ -112,16 +113,16 @@ func (p *copier) run(ctx context.Context, spans map[int32]span) error {
 		if todo[broker] == nil {
 			todo[broker] = map[int32]*lane{}
 		}
-		out := p.outlets[p.target.leaders[partition]]
+		out := p.queues[p.target.leaders[partition]]
 		todo[broker][partition] = out.lane(partition, s)
 	}
 	for broker, lanes := range todo {
 		fetches.Go(func() error { return p.fetch(broker, lanes) })
 	}
 	done := make(chan error, 1)
-	go func() { // owned by run: ends with the copy or the program
+	go func() { // runs until the copy completes or the program exits
 		err := fetches.Wait()
-		for _, out := range p.outlets {
+		for _, out := range p.queues {
 			out.close()
 		}
 		done <- errors.Join(err, produces.Wait())
@@ -158,7 +159,7 @@ func (p *copier) fetch(broker int32, lanes map[int32]*lane) error {
 					return fmt.Errorf("fetch %s-%d: %w", p.topic, part.Partition, err)
 				}
 				l := lanes[part.Partition]
-				l.outlet.put(l, l.split(part.RecordBatches))
+				l.sendQueue.put(l, l.split(part.RecordBatches))
 				if l.next >= l.end {
 					delete(lanes, part.Partition)
 				}
@@ -168,7 +169,7 @@ func (p *copier) fetch(broker int32, lanes map[int32]*lane) error {
 	return nil
 }
 
-// fetchRequest asks for every lane that is not full, and waits while all are.
+// fetchRequest builds a request for every lane that is not full. It blocks while all lanes are full.
 func (p *copier) fetchRequest(lanes map[int32]*lane) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.SetVersion(11)
@@ -193,14 +194,14 @@ func (p *copier) fetchRequest(lanes map[int32]*lane) *kmsg.FetchRequest {
 	return req
 }
 
-// produce sends what one target broker leads, each request with the first batch of every lane that has one.
-func (p *copier) produce(broker int32, out *outlet) error {
+// produce sends batches to one target broker. Each request contains the first batch of every non-empty lane.
+func (p *copier) produce(broker int32, out *sendQueue) error {
 	conn, err := dial(p.target.addrs[broker], p.fail)
 	if err != nil {
 		return err
 	}
 	slots := make(chan struct{}, p.inFlight)
-	var unanswered sync.WaitGroup
+	var inFlight sync.WaitGroup
 	for {
 		slots <- struct{}{}
 		batches := out.take()
@@ -208,23 +209,23 @@ func (p *copier) produce(broker int32, out *outlet) error {
 			break
 		}
 		req := p.produceRequest(batches)
-		unanswered.Add(1)
+		inFlight.Add(1)
 		err := conn.sendProduce(req, func(resp kmsg.Response) {
-			if err := refused(resp); err != nil {
+			if err := produceError(resp); err != nil {
 				p.fail(err)
 			}
 			<-slots
-			unanswered.Done()
+			inFlight.Done()
 		})
 		if err != nil {
 			return err
 		}
 	}
-	unanswered.Wait()
+	inFlight.Wait()
 	return nil
 }
 
-func (p *copier) produceRequest(batches []taken) *kmsg.ProduceRequest {
+func (p *copier) produceRequest(batches []queuedBatch) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.SetVersion(produceVersion)
 	req.Acks, req.TimeoutMillis = -1, 30_000
@@ -244,7 +245,7 @@ func (p *copier) produceRequest(batches []taken) *kmsg.ProduceRequest {
 	return req
 }
 
-func refused(resp kmsg.Response) error {
+func produceError(resp kmsg.Response) error {
 	produced, ok := resp.(*kmsg.ProduceResponse)
 	if !ok {
 		return fmt.Errorf("produce: got %T", resp)
@@ -261,7 +262,8 @@ func refused(resp kmsg.Response) error {
 
 func count(batch []byte) int32 { return int32(binary.BigEndian.Uint32(batch[atCount:])) }
 
-// stamp makes a batch one of this producer: no transaction, the producer's own timestamp type, id and sequence.
+// stamp rewrites a batch header for this producer. It clears the transactional flag, resets the timestamp type, and
+// sets the producer ID, epoch and sequence.
 func stamp(batch []byte, pid int64, epoch int16, sequence int32) {
 	const transactional, logAppendTime = 1 << 4, 1 << 3
 	order := binary.BigEndian

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// copyRecords copies all records that are there now, through franz-go's consumer and producer.
+// copyRecords copies all existing records with franz-go's consumer and producer.
 func copyRecords(ctx context.Context, o options, c *counters) error {
 	codec, ok := map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
@@ -68,10 +68,10 @@ func pump(ctx context.Context, clients [2]*kgo.Client, to string, total int64, c
 	return context.Cause(ctx)
 }
 
-// span is what of a partition is to be copied: from next up to but without end.
+// span is the offset range to copy from a partition: next is inclusive and end is exclusive.
 type span struct{ next, end int64 }
 
-// offsets returns what each partition of the topic holds.
+// offsets returns the offset range of each partition of the topic.
 func offsets(ctx context.Context, cl *kgo.Client, topic string) (map[int32]span, error) {
 	adm := kadm.NewClient(cl)
 	starts, err := adm.ListStartOffsets(ctx, topic)

@@ -1,5 +1,5 @@
-// Command compare is the harness's judge as a program: it reads a topic on two clusters, read_committed, and says whether the target
-// holds what the source holds. Exit 0 equal, 1 different, 2 could not compare.
+// Command compare reads a topic from two clusters with read_committed and reports whether the target matches the
+// source. The exit code is 0 if they are equal, 1 if they differ and 2 if the comparison failed.
 //
 //	go run ./test/cmd/compare -source HOST:PORT -target HOST:PORT -topic T [-to T2] [-timestamps=false]
 package main
@@ -29,8 +29,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	source := flags.String("source", "127.0.0.1:9092", "bootstrap addresses of the source, separated by commas")
 	target := flags.String("target", "127.0.0.1:9093", "bootstrap addresses of the target, separated by commas")
 	topic := flags.String("topic", "bench", "topic on the source")
-	to := flags.String("to", "", "topic on the target, if it has another name there")
-	timestamps := flags.Bool("timestamps", true, "compare timestamps, too")
+	to := flags.String("to", "", "topic on the target, if its name differs")
+	timestamps := flags.Bool("timestamps", true, "also compare timestamps")
 	if flags.Parse(args) != nil {
 		return 2
 	}

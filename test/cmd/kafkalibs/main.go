@@ -1,4 +1,4 @@
-// Command kafkalibs fetches the jars of the Kafka and Helix releases that tests run, and prints the folders they are in.
+// Command kafkalibs downloads the Kafka and Helix jars that the tests use and prints their directories.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Command load is the harness's generator as a program: it writes numbered records to a topic that exists.
+// Command load writes numbered records to an existing topic.
 //
 //	go run ./test/cmd/load -bootstrap HOST:PORT -topic T -records 1000000 -codec lz4
 package main
@@ -34,14 +34,14 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	flags.StringVar(&o.Topic, "topic", "bench", "topic")
 	flags.IntVar(&o.Records, "records", 1_000_000, "records to write")
 	flags.IntVar(&o.First, "first", 0, "number of the first record")
-	flags.IntVar(&o.ValueBytes, "size", 1000, "bytes of a value")
+	flags.IntVar(&o.ValueBytes, "size", 1000, "value size in bytes")
 	flags.StringVar(&o.Codec, "codec", "lz4", "none, gzip, snappy, lz4 or zstd")
-	flags.IntVar(&o.BatchBytes, "batch", 64<<10, "bytes of a batch before compression")
-	flags.IntVar(&o.Keys, "keys", 0, "different keys; 0 gives each record its own, -1 none")
-	flags.IntVar(&o.Headers, "headers", 0, "headers of a record")
-	flags.IntVar(&o.TxnRecords, "transaction", 0, "records of a transaction; 0 uses none")
-	flags.IntVar(&o.AbortEvery, "abort-every", 0, "abort each so manieth transaction; 0 aborts none")
-	flags.IntVar(&o.Rate, "rate", 0, "records a second; 0 is as fast as it goes")
+	flags.IntVar(&o.BatchBytes, "batch", 64<<10, "batch size in bytes before compression")
+	flags.IntVar(&o.Keys, "keys", 0, "number of distinct keys; 0 for a unique key per record, -1 for no keys")
+	flags.IntVar(&o.Headers, "headers", 0, "headers per record")
+	flags.IntVar(&o.TxnRecords, "transaction", 0, "records per transaction; 0 disables transactions")
+	flags.IntVar(&o.AbortEvery, "abort-every", 0, "abort every nth transaction; 0 aborts none")
+	flags.IntVar(&o.Rate, "rate", 0, "records per second; 0 for unlimited")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

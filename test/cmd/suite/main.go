@@ -83,7 +83,7 @@ func prepare(ctx context.Context, programs string) ([]string, error) {
 	return env, nil
 }
 
-// runJobs runs all jobs in order, so many at a time, even if some fail.
+// runJobs runs all jobs in order with the given concurrency. It continues after a job fails.
 func runJobs(ctx context.Context, jobs []job, concurrency int, env []string) error {
 	errs := make([]error, len(jobs))
 	slots := make(chan struct{}, concurrency)

@@ -28,7 +28,7 @@ func integrationPackages() []string {
 // slowPackages start first, in this order, so that none of them runs by itself at the end.
 func slowPackages() []string { return []string{"test/faults", "test/cluster", "connector"} }
 
-// marks say how a test is run.
+// marks determine how a test is run.
 type marks struct{ integration, alone bool }
 
 // String is the value of testkit.MarksVariable.

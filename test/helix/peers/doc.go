@@ -1,15 +1,15 @@
-// Package peers runs real Helix for tests: Java processes that play any number of controllers, participants and administrators of
-// Helix 0.6.8, which uReplicator runs, or 1.4.3, as tests ask.
+// Package peers runs Java Helix for tests. Each Java process hosts any number of controllers, participants and admin
+// clients of Helix 0.6.8, which uReplicator uses, or Helix 1.4.3.
 //
-// It owns: the jars of both releases (fetched once from Maven Central, see Libs), the Java program in the folder java, which it
-// compiles once against each release into the same cache, and the processes it starts. It promises that nothing outlives the test
-// binary: processes are kafkatest.Programs, killed by their id. A test may kill, stop and pause them.
+// The jars of both releases are downloaded once from Maven Central (see Libs). The program in the java directory is
+// compiled once against each release and stored in the same cache. The processes are kafkatest.Programs, so they do not
+// outlive the test binary, and a test can kill, stop and pause them.
 //
-// Tester and process talk over one loopback connection in lines of tab-separated fields; java/Peer.java describes them. What
-// participants do is told as it happens and kept, so that a test can ask afterwards in which order things went.
+// The test and the Java process exchange lines of tab-separated fields over a loopback connection; java/Peer.java
+// describes the protocol. Participants report each transition as it happens, so that a test can check the order later.
 //
-// Goroutines: one per process reads the connection and ends with it; Close waits for it.
+// One goroutine per process reads the connection. Close waits for it.
 //
-// It is imported by tests and programs below test/ only, and imports none of Causeway's packages but internal/testkit and
-// test/kafkatest, so that a fault of our own Helix can't hide itself.
+// Only tests and the programs under test/ import this package. It imports only internal/testkit and test/kafkatest from
+// Causeway, so that a bug in Causeway's Helix implementation cannot affect it.
 package peers

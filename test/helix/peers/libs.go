@@ -17,7 +17,7 @@ import (
 const (
 	// Helix06 is the release that uReplicator runs.
 	Helix06 = "0.6.8"
-	// Helix14 stands for the releases since 1.0: other session ids, other order of hand-over, other clean-up.
+	// Helix14 represents the releases since 1.0, which differ in session IDs, handover order and cleanup.
 	Helix14 = "1.4.3"
 )
 
@@ -27,19 +27,19 @@ var pom []byte
 //go:embed java
 var sources embed.FS
 
-// Libs returns the folder with the jars of a Helix release and fetches them from Maven Central if it is not there yet:
-// helix-libs-VERSION beside the jars of Kafka, see kafkatest.Cached.
+// Libs returns the directory with the jars of a Helix release, downloading them from Maven Central if needed. The
+// directory is helix-libs-VERSION in the cache (see kafkatest.Cached).
 func Libs(version string) (string, error) {
 	return kafkatest.Cached("helix-libs-"+version, func(dir string) error {
 		return kafkatest.FetchJars(dir, pom, "-Dhelix="+version)
 	})
 }
 
-// Require skips a test that needs real Helix where there can be none, or fails it if CAUSEWAY_REQUIRE_KAFKA=1 says that there must be.
-// It also skips in -short mode. Start and Shared call it themselves.
+// Require skips the test if Java Helix cannot run on this machine, or fails it if CAUSEWAY_REQUIRE_KAFKA=1. It also
+// skips in -short mode. Start and Shared call it.
 func Require(t testing.TB) {
 	t.Helper()
-	kafkatest.Require(t) // the ZooKeeper server is of Kafka's jars
+	kafkatest.Require(t) // the ZooKeeper server runs from Kafka's jars
 	for _, version := range []string{Helix06, Helix14} {
 		err := kafkatest.MissingJars("helix-libs-" + version)
 		if err == nil {
@@ -56,7 +56,8 @@ func Require(t testing.TB) {
 	}
 }
 
-// classes returns the folder with the Java program compiled against a release. Its name tells the sources' content.
+// classes returns the directory with the Java program compiled against a release. The directory name includes a hash of
+// the sources.
 func classes(version string) (string, error) {
 	sum := sha256.New()
 	if err := eachSource(func(_ string, text []byte) error {
@@ -69,7 +70,7 @@ func classes(version string) (string, error) {
 	return kafkatest.Cached(name, func(dir string) error { return compile(version, dir) })
 }
 
-// compile writes the sources to dir and the classes beside them, where the logging libraries find their settings, too.
+// compile writes the sources and logging configuration to dir and compiles the classes into the same directory.
 func compile(version, dir string) error {
 	libs, err := Libs(version)
 	if err != nil {
@@ -80,7 +81,7 @@ func compile(version, dir string) error {
 		return fmt.Errorf("find javac: %w", err)
 	}
 	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return fmt.Errorf("create folder of classes: %w", err)
+		return fmt.Errorf("create directory of classes: %w", err)
 	}
 	args := []string{"-nowarn", "-proc:none", "-cp", filepath.Join(libs, "*"), "-d", dir}
 	if err := eachSource(func(name string, text []byte) error {

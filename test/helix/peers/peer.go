@@ -18,10 +18,10 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// readyWithin is how long a process may take to call back, with other Java programs starting on the same two cores.
+// readyWithin is how long a process may take to connect while other JVMs start on the same two cores.
 const readyWithin = time.Minute
 
-// Peer is one Java process. Kill, Stop, Pause, Resume and Log are those of its Program; after its end it can't be started again.
+// Peer is one Java process. Kill, Stop, Pause, Resume and Log act on its Program. It cannot be restarted.
 type Peer struct {
 	*kafkatest.Program
 
@@ -29,13 +29,13 @@ type Peer struct {
 	done chan struct{} // closed when the connection has ended
 
 	mu          sync.Mutex
-	asked       int                    // guarded by mu; how many questions there were
-	waiting     map[string]chan answer // guarded by mu; by the question's id, each with room for its answer
-	transitions []Transition           // guarded by mu; in the order in which they were told
+	requests    int                      // guarded by mu; number of requests sent
+	waiting     map[string]chan response // guarded by mu; by request ID; each channel buffers one response
+	transitions []Transition             // guarded by mu; in the order received
 }
 
-// answer is what a question was answered: fields, or what the peer could not do.
-type answer struct {
+// response is the result of a request: either fields or an error.
+type response struct {
 	fields []string
 	err    error
 }
@@ -45,17 +45,18 @@ const (
 	Begun  = "begin"
 	Ended  = "end"
 	Failed = "failed"
-	Reset  = "reset" // the session is over: the replica is OFFLINE without a transition
+	Reset  = "reset" // the session ended, so the replica is OFFLINE without a transition
 )
 
-// Transition is what a participant's state model was called for.
+// Transition is one call of a participant's state model.
 type Transition struct {
 	Phase                                            string
 	Cluster, Instance, Resource, Partition, From, To string
-	At                                               time.Time // when it was told here
+	At                                               time.Time // when the test received the report
 }
 
-// Start starts a process of that release, which uses the ZooKeeper at addr with that session timeout, and ends it at the end of the test.
+// Start starts a process of the given release and kills it when the test ends. The process connects to the ZooKeeper at
+// addr with the given session timeout.
 func Start(t testing.TB, version, addr string, session time.Duration) *Peer {
 	t.Helper()
 	Require(t)
@@ -72,14 +73,14 @@ func Start(t testing.TB, version, addr string, session time.Duration) *Peer {
 	return p
 }
 
-// open starts a process whose working folder is dir.
+// open starts a process whose working directory is dir.
 func open(ctx context.Context, dir, version, addr string, session time.Duration) (*Peer, error) {
 	var lc net.ListenConfig
 	listener, err := lc.Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("listen for helix peer: %w", err)
 	}
-	defer listener.Close() // one connection is all that is wanted
+	defer listener.Close() // only one connection is needed
 	args, err := command(version, session)
 	if err != nil {
 		return nil, err
@@ -90,7 +91,7 @@ func open(ctx context.Context, dir, version, addr string, session time.Duration)
 	}
 	p := &Peer{
 		Program: kafkatest.NewProgram("helix-"+version, dir, append(args, "Peer", port, addr)...),
-		done:    make(chan struct{}), waiting: map[string]chan answer{},
+		done:    make(chan struct{}), waiting: map[string]chan response{},
 	}
 	if err := p.Start(); err != nil {
 		return nil, err
@@ -98,11 +99,11 @@ func open(ctx context.Context, dir, version, addr string, session time.Duration)
 	if p.conn, err = accept(ctx, listener); err != nil {
 		return nil, errors.Join(fmt.Errorf("wait for helix peer: %w\n%s", err, p.Tail()), p.Kill())
 	}
-	go p.read() // owned by Peer: ends with the connection, which Close closes and waits for
+	go p.read() // exits when the connection closes; Close waits for it
 	return p, nil
 }
 
-// command is the program and its options. A small heap and the quick compiler keep several of them on two cores bearable.
+// command returns the command line. A small heap and the C1 compiler let several JVMs share two cores.
 func command(version string, session time.Duration) ([]string, error) {
 	java, err := kafkatest.JDK("java")
 	if err != nil {
@@ -126,41 +127,41 @@ func command(version string, session time.Duration) ([]string, error) {
 func accept(ctx context.Context, listener net.Listener) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = listener.Close() })() // Accept knows no context
+	defer context.AfterFunc(ctx, func() { _ = listener.Close() })() // Accept does not take a context
 	return listener.Accept()
 }
 
-// Close kills the process and waits until everything that it told has been read.
+// Close kills the process and waits until the reader goroutine has exited.
 func (p *Peer) Close() error {
 	err := p.Kill()
-	_ = p.conn.Close() // the process is gone, its end is closed
+	_ = p.conn.Close() // the process has already exited
 	<-p.done
 	return err
 }
 
-// Ask asks a question, see java/Peer.java, and waits for its answer.
+// Call sends a request (see java/Peer.java) and waits for the response.
 func (p *Peer) Ask(ctx context.Context, verb string, args ...string) ([]string, error) {
-	reply := make(chan answer, 1)
+	reply := make(chan response, 1)
 	p.mu.Lock()
-	p.asked++
-	id := strconv.Itoa(p.asked)
+	p.requests++
+	id := strconv.Itoa(p.requests)
 	p.waiting[id] = reply
 	_, err := io.WriteString(p.conn, strings.Join(append([]string{id, verb}, args...), "\t")+"\n")
 	p.mu.Unlock()
 	if err != nil {
-		return nil, fmt.Errorf("ask helix peer: %w", err)
+		return nil, fmt.Errorf("send request to helix peer: %w", err)
 	}
 	select {
 	case a := <-reply:
 		return a.fields, a.err
 	case <-p.done:
-		return nil, fmt.Errorf("helix peer ended before it answered %s", verb)
+		return nil, fmt.Errorf("helix peer exited before responding to %s", verb)
 	case <-ctx.Done():
-		return nil, fmt.Errorf("helix peer does not answer %s: %w", verb, context.Cause(ctx))
+		return nil, fmt.Errorf("helix peer did not respond to %s: %w", verb, context.Cause(ctx))
 	}
 }
 
-// must asks a question that has to be answered well.
+// must sends a request and fails the test on error.
 func (p *Peer) must(t testing.TB, verb string, args ...string) []string {
 	t.Helper()
 	fields, err := p.Ask(t.Context(), verb, args...)
@@ -170,25 +171,25 @@ func (p *Peer) must(t testing.TB, verb string, args ...string) []string {
 	return fields
 }
 
-// read takes lines until the connection ends.
+// read processes lines until the connection closes.
 func (p *Peer) read() {
 	defer close(p.done)
 	lines := bufio.NewReader(p.conn)
 	for {
 		line, err := lines.ReadString('\n')
-		if err != nil { // the process has ended, or Close has closed
+		if err != nil { // the process exited or Close was called
 			return
 		}
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if fields[0] == "*" {
-			p.happened(fields[1], fields[2:])
+			p.handleTransition(fields[1], fields[2:])
 			continue
 		}
-		p.answered(fields[0], fields[1], fields[2:])
+		p.handleResponse(fields[0], fields[1], fields[2:])
 	}
 }
 
-func (p *Peer) happened(phase string, f []string) {
+func (p *Peer) handleTransition(phase string, f []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.transitions = append(p.transitions, Transition{
@@ -196,12 +197,12 @@ func (p *Peer) happened(phase string, f []string) {
 	})
 }
 
-func (p *Peer) answered(id, verdict string, fields []string) {
+func (p *Peer) handleResponse(id, status string, fields []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	a := answer{fields: fields}
-	if verdict != "ok" {
-		a = answer{err: errors.New(strings.Join(fields, " "))}
+	a := response{fields: fields}
+	if status != "ok" {
+		a = response{err: errors.New(strings.Join(fields, " "))}
 	}
 	p.waiting[id] <- a
 	delete(p.waiting, id)

@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- Helix for tests: the peers of package peers. Used by `make kafka` and by that package:
+  <!-- Java Helix for tests. Used by `make kafka` and by this package:
        mvn -q -B -f pom.xml -Dhelix=VERSION dependency:copy-dependencies -DoutputDirectory=DIR -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>causeway</groupId>

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Record is an ideal state or an external view as Java sees it. Both maps may be nil.
+// Record is an ideal state or an external view as read by Java. Both maps may be nil.
 type Record struct {
 	// Simple is the record's simple fields, like REPLICAS.
 	Simple map[string]string
-	// Replicas is the state of each replica, wanted or seen: by partition and instance.
+	// Replicas holds the desired or actual state of each replica, by partition and instance.
 	Replicas map[string]map[string]string
 }
 
-// fields is the record as java/Admin.java reads it, in a fixed order.
+// fields encodes the record for java/Admin.java, in a fixed order.
 func (r Record) fields() []string {
 	var fields []string
 	for _, key := range slices.Sorted(maps.Keys(r.Simple)) {
@@ -31,7 +31,7 @@ func (r Record) fields() []string {
 	return fields
 }
 
-// parseRecord is the inverse of fields. No fields mean that there is no such record: its maps are nil.
+// parseRecord is the inverse of fields. Empty input means that the record does not exist, and gives nil maps.
 func parseRecord(fields []string) Record {
 	if len(fields) == 0 {
 		return Record{}

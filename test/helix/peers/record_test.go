@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What needs Java's processes is tested in the folder above, which has them running.
+// Code that needs Java processes is tested in the parent directory.
 
 func TestRecordsGoThereAndBack(t *testing.T) {
 	t.Parallel()

@@ -16,7 +16,7 @@ type Controller struct {
 	gone bool
 }
 
-// Controller starts a controller, which leads the cluster unless another does, and stops it at the end of the test.
+// Controller starts a controller and stops it when the test ends. It becomes the leader if the cluster has none.
 func (p *Peer) Controller(t testing.TB, cluster, name string) *Controller {
 	t.Helper()
 	c := &Controller{t: t, peer: p, id: []string{cluster, name}}
@@ -25,7 +25,7 @@ func (p *Peer) Controller(t testing.TB, cluster, name string) *Controller {
 	return c
 }
 
-// Stop disconnects the controller from its cluster. Stopping it again, or after the end of its process, is no error.
+// Stop disconnects the controller. It is safe to call again or after the process has exited.
 func (c *Controller) Stop() {
 	c.t.Helper()
 	if c.gone || !c.peer.Running() {
@@ -35,7 +35,7 @@ func (c *Controller) Stop() {
 	stop(c.t, c.peer, "controller.stop", c.id)
 }
 
-// Leads says whether the controller thinks that it leads.
+// IsLeader reports whether the controller considers itself the leader.
 func (c *Controller) Leads() bool {
 	c.t.Helper()
 	return c.peer.must(c.t, "controller.leads", c.id...)[0] == "true"
@@ -49,7 +49,7 @@ type Participant struct {
 	gone bool
 }
 
-// Participant lets an instance join a cluster and stops it at the end of the test.
+// Participant adds a running instance to a cluster and stops it when the test ends.
 func (p *Peer) Participant(t testing.TB, cluster, instance string) *Participant {
 	t.Helper()
 	part := &Participant{t: t, peer: p, id: []string{cluster, instance}}
@@ -58,7 +58,7 @@ func (p *Peer) Participant(t testing.TB, cluster, instance string) *Participant 
 	return part
 }
 
-// Stop lets the instance leave. Stopping it again, or after the end of its process, is no error.
+// Stop disconnects the instance. It is safe to call again or after the process has exited.
 func (p *Participant) Stop() {
 	p.t.Helper()
 	if p.gone || !p.peer.Running() {
@@ -68,7 +68,7 @@ func (p *Participant) Stop() {
 	stop(p.t, p.peer, "participant.stop", p.id)
 }
 
-// Session is the instance's session id as Helix writes it.
+// Session returns the instance's session ID in Helix's format.
 func (p *Participant) Session() string {
 	p.t.Helper()
 	return p.peer.must(p.t, "participant.session", p.id...)[0]
@@ -86,7 +86,7 @@ func (p *Participant) Fail(partition, from, to string) {
 	p.behave(partition, from, to, "fail")
 }
 
-// Succeed ends what Hold or Fail began.
+// Succeed undoes Hold or Fail.
 func (p *Participant) Succeed(partition, from, to string) {
 	p.t.Helper()
 	p.behave(partition, from, to, "")
@@ -97,7 +97,7 @@ func (p *Participant) behave(partition, from, to, how string) {
 	p.peer.must(p.t, "participant.behave", p.id[0], p.id[1], partition, from, to, how)
 }
 
-// Transitions is what the instance was called for so far, oldest first.
+// Transitions returns the instance's state model calls so far, oldest first.
 func (p *Participant) Transitions() []Transition {
 	p.peer.mu.Lock()
 	defer p.peer.mu.Unlock()
@@ -106,7 +106,7 @@ func (p *Participant) Transitions() []Transition {
 	})
 }
 
-// stop also runs in a test's clean-up, where its context has ended.
+// stop also works during test cleanup, when the test's context is already canceled.
 func stop(t testing.TB, p *Peer, verb string, id []string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), readyWithin)
@@ -116,31 +116,31 @@ func stop(t testing.TB, p *Peer, verb string, id []string) {
 	}
 }
 
-// Admin is the Java administrator of one cluster. What it is refused fails the test, but for Try.
+// Admin is the Java admin client for one cluster. All methods except Try fail the test on error.
 type Admin struct {
 	t       testing.TB
 	peer    *Peer
 	cluster string
 }
 
-// Admin returns the administrator of a cluster, which need not exist yet.
+// Admin returns the admin client for a cluster, which need not exist yet.
 func (p *Peer) Admin(t testing.TB, cluster string) Admin {
 	t.Helper()
 	return Admin{t: t, peer: p, cluster: cluster}
 }
 
-// Do does what a verb of java/Admin.java says, on the cluster.
+// Do runs a command of java/Admin.java on the cluster.
 func (a Admin) Do(verb string, args ...string) []string {
 	a.t.Helper()
 	return a.peer.must(a.t, "admin."+verb, append([]string{a.cluster}, args...)...)
 }
 
-// Try is Do for what may be refused.
+// Try is like Do, but returns the error.
 func (a Admin) Try(verb string, args ...string) ([]string, error) {
 	return a.peer.Ask(a.t.Context(), "admin."+verb, append([]string{a.cluster}, args...)...)
 }
 
-// AddCluster makes the cluster, with the state model OnlineOffline and these fields of its configuration.
+// AddCluster creates the cluster with the OnlineOffline state model and the given configuration.
 func (a Admin) AddCluster(config map[string]string) {
 	a.t.Helper()
 	var flags []string
@@ -150,7 +150,7 @@ func (a Admin) AddCluster(config map[string]string) {
 	a.Do("addCluster", flags...)
 }
 
-// AddResource adds a resource with that ideal state. NUM_PARTITIONS and the modes need not be given.
+// AddResource adds a resource with the given ideal state. NUM_PARTITIONS and the mode fields are optional.
 func (a Admin) AddResource(resource string, ideal Record) {
 	a.t.Helper()
 	a.Do("addResource", append([]string{resource}, ideal.fields()...)...)
@@ -192,13 +192,13 @@ func (a Admin) ResetPartition(instance, resource, partition string) {
 	a.Do("resetPartition", instance, resource, partition)
 }
 
-// IdealState reads a resource's ideal state; it has no maps if there is none.
+// IdealState reads a resource's ideal state. The maps are nil if it does not exist.
 func (a Admin) IdealState(resource string) Record {
 	a.t.Helper()
 	return parseRecord(a.Do("idealState", resource))
 }
 
-// ExternalView reads a resource's external view; it has no maps if there is none.
+// ExternalView reads a resource's external view. The maps are nil if it does not exist.
 func (a Admin) ExternalView(resource string) Record {
 	a.t.Helper()
 	return parseRecord(a.Do("externalView", resource))

@@ -13,21 +13,21 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// sharedSession is the session timeout of the shared processes: none of them is killed, so it only has to outlast a busy machine.
+// sharedSession is the session timeout of the shared processes. They are never killed, so it only needs to be long
+// enough for a busy machine.
 const sharedSession = 20 * time.Second
 
-// shared is the processes that the tests of this binary use together. It is global because TestMain, which ends them, and the tests,
-// which use them, share nothing else.
+// shared holds the processes that all tests of this binary use. It is global so that TestMain can stop them.
 var shared registry //nolint:gochecknoglobals // see above
 
 type registry struct {
 	mu    sync.Mutex
 	peers map[string]*Peer // guarded by mu; by release
-	root  []string         // guarded by mu; their folders
+	root  []string         // guarded by mu; directories of the processes
 }
 
-// Shared returns a process of that release, on kafkatest.SharedZooKeeper, which all tests of the binary share: it starts at the first
-// call. A test must not end or pause it and must use a cluster of its own.
+// Shared returns a process of the given release that all tests of the binary share. It starts on the first call and
+// uses kafkatest.SharedZooKeeper. A test must not stop or pause it, and must use its own cluster.
 func Shared(t testing.TB, version string) *Peer {
 	t.Helper()
 	Require(t)
@@ -47,10 +47,10 @@ func (r *registry) get(version, addr string) (*Peer, error) {
 	}
 	dir, err := os.MkdirTemp("", "causeway-helix-")
 	if err != nil {
-		return nil, fmt.Errorf("create folder of helix peer: %w", err)
+		return nil, fmt.Errorf("create directory of helix peer: %w", err)
 	}
 	r.root = append(r.root, dir)
-	p, err := open(context.Background(), dir, version, addr, sharedSession) // it outlives the test that asks first
+	p, err := open(context.Background(), dir, version, addr, sharedSession) // outlives the test that starts it
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,8 @@ func (r *registry) close() error {
 	return err
 }
 
-// Ending is for TestMain of packages that use Shared: kafkatest.Main(peers.Ending(m)) ends the shared processes before their ZooKeeper.
+// WithCleanup wraps m so that the shared processes stop before their ZooKeeper does. Use it in TestMain:
+// kafkatest.Main(peers.WithCleanup(m)).
 func Ending(m testkit.Runner) testkit.Runner { return ending{m} }
 
 type ending struct{ m testkit.Runner }
@@ -84,7 +85,7 @@ type ending struct{ m testkit.Runner }
 func (e ending) Run() int {
 	code := e.m.Run()
 	if err := shared.close(); err != nil {
-		fmt.Fprintln(os.Stderr, "end shared helix peers:", err)
+		fmt.Fprintln(os.Stderr, "stop shared helix peers:", err)
 		code = max(code, 1)
 	}
 	return code

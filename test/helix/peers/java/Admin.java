@@ -15,7 +15,7 @@ import org.apache.helix.model.OnlineOfflineSMD;
 import org.apache.helix.model.builder.HelixConfigScopeBuilder;
 
 /**
- * Helix's administrator. The first argument is always the cluster, but for "clusters".
+ * The Helix admin client. The first argument of every command except "clusters" is the cluster name.
  *
  * <p>A record is a list of fields: {@code KEY=VALUE} for each of its simple fields, {@code PARTITION>INSTANCE=STATE} for each replica,
  * {@code PARTITION>} for a partition without any.
@@ -32,12 +32,12 @@ final class Admin {
     switch (verb) {
       case "clusters":
         return helix.getClusters();
-      case "addCluster": // then the cluster's flags
+      case "addCluster": // followed by the cluster configuration
         helix.addCluster(cluster, false);
         helix.addStateModelDef(cluster, OnlineOfflineSMD.name, OnlineOfflineSMD.build());
         setFlags(cluster, args.subList(1, args.size()));
         break;
-      case "setConfig": // then the cluster's flags
+      case "setConfig": // followed by the cluster configuration
         setFlags(cluster, args.subList(1, args.size()));
         break;
       case "dropCluster":
@@ -77,7 +77,7 @@ final class Admin {
     }
     String resource = args.get(0);
     switch (verb) {
-      case "addResource": // then its ideal state
+      case "addResource": // followed by the ideal state
         helix.addResource(cluster, resource, idealState(resource, args.subList(1, args.size())));
         break;
       case "setIdealState":

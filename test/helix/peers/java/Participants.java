@@ -9,7 +9,7 @@ import org.apache.helix.HelixManagerFactory;
 import org.apache.helix.InstanceType;
 import org.apache.helix.participant.statemachine.StateModelFactory;
 
-/** The participants of this process, by cluster and instance, and how their transitions are to behave. */
+/** The participants of this process, by cluster and instance, and the configured behavior of their transitions. */
 final class Participants {
   private final String zooKeeper;
   private final Peer peer;
@@ -59,7 +59,7 @@ final class Participants {
     manager.connect();
   }
 
-  /** Tells the tester, and waits or throws as it was told to. */
+  /** Reports the transition to the test, and then waits or throws as configured. */
   void transition(Replica replica, String from, String to) throws Exception {
     tell("begin", replica, from, to);
     String key = String.join("/", replica.cluster, replica.instance, replica.partition, from, to);
@@ -72,7 +72,7 @@ final class Participants {
     }
     tell(fails ? "failed" : "end", replica, from, to);
     if (fails) {
-      throw new IllegalStateException("told to fail");
+      throw new IllegalStateException("injected failure");
     }
   }
 

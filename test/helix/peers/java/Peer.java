@@ -13,11 +13,11 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 
 /**
- * Plays Helix roles for tests: any number of controllers, participants and administrators in one process, as its tester asks.
+ * Runs Helix roles for tests: any number of controllers, participants and admin clients in one process.
  *
- * <p>Arguments: the port on which the tester listens and ZooKeeper's address. Lines go both ways over that one connection, their fields
- * are separated by tabs. The tester asks {@code id verb argument…} and is answered {@code id ok field…} or {@code id error text}, in any
- * order. What happens by itself is told in lines whose id is {@code *}. The process ends with the connection.
+ * <p>Arguments: the test's listening port and the ZooKeeper address. Both sides send lines of tab-separated fields over one connection.
+ * A request is {@code id verb argument…}. Its response is {@code id ok field…} or {@code id error text}; responses may arrive in any
+ * order. Asynchronous events have the id {@code *}. The process exits when the connection closes.
  */
 public final class Peer {
   private final Writer out;
@@ -38,11 +38,11 @@ public final class Peer {
       Peer peer = new Peer(new OutputStreamWriter(tester.getOutputStream(), StandardCharsets.UTF_8), args[1]);
       peer.serve(new BufferedReader(new InputStreamReader(tester.getInputStream(), StandardCharsets.UTF_8)));
     }
-    System.exit(0); // Helix leaves threads behind that would keep the process
+    System.exit(0); // Helix leaves threads running that would keep the process alive
   }
 
   private void serve(BufferedReader in) throws IOException {
-    // A question may take long (a connect waits for an old session), so each has a thread of its own.
+    // Each request has its own thread, because a request can block (connect waits for an old session to expire).
     ExecutorService threads = Executors.newCachedThreadPool();
     for (String line = in.readLine(); line != null; line = in.readLine()) {
       List<String> fields = Arrays.asList(line.split("\t", -1));
@@ -53,7 +53,7 @@ public final class Peer {
   private void answer(String id, String verb, List<String> args) {
     try {
       tell(id, "ok", decide(verb, args));
-    } catch (Throwable e) { // also errors: the tester must hear of each, and nobody else would
+    } catch (Throwable e) { // includes Errors, so that the test sees every failure
       e.printStackTrace();
       tell(id, "error", Collections.singletonList(e.toString().replaceAll("\\s+", " ")));
     }
@@ -73,7 +73,7 @@ public final class Peer {
     }
   }
 
-  /** Sends one line. Once the tester is gone nobody listens, which is no fault of the caller's. */
+  /** Sends one line. A write failure is ignored, because it means that the test has disconnected. */
   synchronized void tell(String id, String kind, List<String> fields) {
     try {
       out.write(id + "\t" + kind);

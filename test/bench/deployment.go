@@ -23,48 +23,48 @@ import (
 const (
 	kindController = "controller"
 	kindWorker     = "worker"
-	// crewServes is how long a crew may take after its start until everybody has a share.
-	crewServes = 3 * time.Minute
+	// deploymentTimeout is how long a new deployment may take until every worker has partitions.
+	deploymentTimeout = 3 * time.Minute
 )
 
-// crew is a cluster of workers: its controllers and workers, each a process of its own, and the ZooKeeper that they meet in.
-type crew struct {
-	l         *lab
+// deployment is a Causeway cluster: controller and worker processes, and their ZooKeeper.
+type deployment struct {
+	l         *testEnv
 	zookeeper *kafkatest.ZooKeeper
-	name      string // of the Helix cluster, and the group
+	name      string // Helix cluster name and group name
 	session   time.Duration
 	handover  string // controller.rebalance.handover; empty: the default
-	replicas  int    // workers of each partition of topic 0; 0: the default
+	replicas  int    // workers per partition of topic 0; 0: the default
 	client    *http.Client
-	starts    int // counts, for folders
+	starts    int // counter for directory names
 
 	mu      sync.Mutex
 	members map[string]*member // guarded by mu; by id
 }
 
-// member is one process.
+// member is one controller or worker process.
 type member struct {
 	id, kind string
-	memory   string // of a worker
+	memory   string // memory limit, for workers
 	program  *kafkatest.Program
-	base     string // of its API; empty until it is known
+	base     string // base URL of the API; empty until known
 }
 
-// newCrew has no members yet. It discovers topics that are called by its name and a number.
-func (l *lab) newCrew(zookeeper *kafkatest.ZooKeeper, name string, session time.Duration) *crew {
+// newDeployment returns a deployment without members. It discovers the topics named after it, with a numeric suffix.
+func (l *testEnv) newDeployment(zookeeper *kafkatest.ZooKeeper, name string, session time.Duration) *deployment {
 	client := &http.Client{
 		Timeout:       10 * time.Second,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // to the leader that was
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // do not follow redirects to a former leader
 		Transport:     &http.Transport{},
 	}
-	return &crew{l: l, zookeeper: zookeeper, name: name, session: session, client: client, members: map[string]*member{}}
+	return &deployment{l: l, zookeeper: zookeeper, name: name, session: session, client: client, members: map[string]*member{}}
 }
 
-// topic is the name of a topic that is discovered.
-func (c *crew) topic(number string) string { return c.name + "-" + number }
+// topic returns a topic name that the deployment discovers.
+func (c *deployment) topic(number string) string { return c.name + "-" + number }
 
-// file is a member's configuration. What it does not name is as it is by default.
-func (c *crew) file(m *member) string {
+// file returns a member's configuration file. All other settings have their defaults.
+func (c *deployment) file(m *member) string {
 	overrides, rebalance := "", ""
 	if c.replicas > 0 {
 		overrides = fmt.Sprintf(", overrides: {%q: {replicas: %d}}", c.topic("0"), c.replicas)
@@ -85,13 +85,13 @@ server: {listen: "127.0.0.1:0"}
 		m.id, m.memory, c.zookeeper.Addr(), c.name, c.session, overrides, rebalance)
 }
 
-// start starts a process, again after its end, and waits for nothing.
-func (c *crew) start(kind, id, memory string) error {
+// start starts or restarts a process. It does not wait for the process to be ready.
+func (c *deployment) start(kind, id, memory string) error {
 	c.starts++
 	m := &member{id: id, kind: kind, memory: memory}
 	dir := filepath.Join(c.l.dir, c.name, strconv.Itoa(c.starts)+"-"+id)
 	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return fmt.Errorf("create folder of %s: %w", id, err)
+		return fmt.Errorf("create directory of %s: %w", id, err)
 	}
 	config := filepath.Join(dir, "causeway.yaml")
 	if err := os.WriteFile(config, []byte(c.file(m)), 0o600); err != nil {
@@ -107,23 +107,23 @@ func (c *crew) start(kind, id, memory string) error {
 	return nil
 }
 
-// usualMemory is the default of a worker.
-const usualMemory = "256MiB"
+// defaultMemory is a worker's default memory limit.
+const defaultMemory = "256MiB"
 
 // startAll starts controllers and workers at the same time.
-func (c *crew) startAll(controllers, workers []string) error {
+func (c *deployment) startAll(controllers, workers []string) error {
 	var errs []error
 	for _, id := range controllers {
-		errs = append(errs, c.start(kindController, id, usualMemory))
+		errs = append(errs, c.start(kindController, id, defaultMemory))
 	}
 	for _, id := range workers {
-		errs = append(errs, c.start(kindWorker, id, usualMemory))
+		errs = append(errs, c.start(kindWorker, id, defaultMemory))
 	}
 	return errors.Join(errs...)
 }
 
-// running lists the processes of a kind that live, by id.
-func (c *crew) running(kind string) []*member {
+// running returns the running processes of one kind, ordered by ID.
+func (c *deployment) running(kind string) []*member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var all []*member
@@ -135,28 +135,30 @@ func (c *crew) running(kind string) []*member {
 	return all
 }
 
-func (c *crew) member(id string) *member {
+func (c *deployment) member(id string) *member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.members[id]
 }
 
-// spent is what each process has used so far: seconds of CPU by id, as text. It depends less on what else the machine does than times do.
-func (c *crew) spent() string {
+// cpuSummary formats the CPU seconds that each process has used. CPU time depends less on other load on the machine
+// than elapsed time does.
+func (c *deployment) cpuSummary() string {
 	var all []string
 	for _, m := range append(c.running(kindController), c.running(kindWorker)...) {
-		if u, err := usageOf(m.program.Pid()); err == nil { // else it has just ended
+		if u, err := usageOf(m.program.Pid()); err == nil { // fails if the process has just exited
 			all = append(all, fmt.Sprintf("%s %.1f", m.id, u.cpu))
 		}
 	}
 	if u, err := usageOf(c.zookeeper.Pid()); err == nil {
-		all = append(all, fmt.Sprintf("zookeeper %.1f in all", u.cpu))
+		all = append(all, fmt.Sprintf("zookeeper %.1f in total", u.cpu))
 	}
 	return strings.Join(all, ", ")
 }
 
-// stopAll ends all processes with SIGTERM: controllers first, or they would move partitions from worker to worker, then all workers at once.
-func (c *crew) stopAll() error {
+// stopAll sends SIGTERM to all processes. Controllers stop first, so that they do not reassign partitions while the
+// workers stop.
+func (c *deployment) stopAll() error {
 	for _, kind := range []string{kindController, kindWorker} {
 		var wg sync.WaitGroup
 		members := c.running(kind)
@@ -172,8 +174,8 @@ func (c *crew) stopAll() error {
 	return nil
 }
 
-// close kills what lives.
-func (c *crew) close() error {
+// close kills all running processes.
+func (c *deployment) close() error {
 	var errs []error
 	for _, kind := range []string{kindController, kindWorker} {
 		for _, m := range c.running(kind) {
@@ -186,8 +188,8 @@ func (c *crew) close() error {
 
 var apiAddress = regexp.MustCompile(`api=(http://[^ ]+:[0-9]+)`)
 
-// api is the address of a member's API, which its log tells.
-func (c *crew) api(m *member) (string, error) {
+// api returns the address of a member's API, which it reads from the member's log.
+func (c *deployment) api(m *member) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if m.base != "" {
@@ -198,18 +200,19 @@ func (c *crew) api(m *member) (string, error) {
 		return m.base, nil
 	}
 	if !m.program.Running() {
-		return "", fmt.Errorf("%s ended by itself: %s", m.id, lastLine(m.program.Log()))
+		return "", fmt.Errorf("%s exited unexpectedly: %s", m.id, lastLine(m.program.Log()))
 	}
-	return "", fmt.Errorf("%s does not serve yet", m.id)
+	return "", fmt.Errorf("%s is not serving yet", m.id)
 }
 
-// request is a call of the API.
+// request is an API request.
 type request struct{ method, path, body string }
 
 func get(path string) request { return request{method: http.MethodGet, path: path} }
 
-// call asks a member and decodes the answer unless into is nil. The status is 0 if there is no answer.
-func (c *crew) call(ctx context.Context, m *member, r request, into any) (status int, err error) {
+// call sends a request to a member and decodes the response, unless into is nil. The status is 0 if there was no
+// response.
+func (c *deployment) call(ctx context.Context, m *member, r request, into any) (status int, err error) {
 	base, err := c.api(m)
 	if err != nil {
 		return 0, err
@@ -236,9 +239,9 @@ func (c *crew) call(ctx context.Context, m *member, r request, into any) (status
 	return resp.StatusCode, json.Unmarshal(text, into)
 }
 
-// ask asks the controllers, one after the other until one answers. Those that stand by pass it on to the leader.
-func (c *crew) ask(ctx context.Context, path string, into any) error {
-	errs := []error{errors.New("no controller answers")}
+// query tries each controller until one responds. Standby controllers forward the request to the leader.
+func (c *deployment) query(ctx context.Context, path string, into any) error {
+	errs := []error{errors.New("no controller responded")}
 	for _, m := range c.running(kindController) {
 		_, err := c.call(ctx, m, get(path), into)
 		if err == nil {
@@ -249,45 +252,45 @@ func (c *crew) ask(ctx context.Context, path string, into any) error {
 	return errors.Join(errs...)
 }
 
-// leader is the controller that leads, and one that stands by.
-func (c *crew) leader(ctx context.Context) (leads, standsBy *member, err error) {
+// leader returns the leader controller and a standby controller.
+func (c *deployment) leader(ctx context.Context) (leads, standby *member, err error) {
 	var status struct {
 		Leader string `json:"leader"`
 	}
-	if err := c.ask(ctx, "/api/v1/status", &status); err != nil {
+	if err := c.query(ctx, "/api/v1/status", &status); err != nil {
 		return nil, nil, err
 	}
 	for _, m := range c.running(kindController) {
 		if m.id == status.Leader {
 			leads = m
 		} else {
-			standsBy = m
+			standby = m
 		}
 	}
-	if leads == nil || standsBy == nil {
-		return nil, nil, fmt.Errorf("leader is %q: not one of two", status.Leader)
+	if leads == nil || standby == nil {
+		return nil, nil, fmt.Errorf("expected one leader and one standby controller, but the leader is %q", status.Leader)
 	}
-	return leads, standsBy, nil
+	return leads, standby, nil
 }
 
-// owners tells who has each partition of a topic ONLINE. Those that are on their way to another one are left out.
-func (c *crew) owners(ctx context.Context, topic string) (map[int]string, error) {
+// owners returns the worker on which each partition of a topic is ONLINE. It omits partitions that are being moved.
+func (c *deployment) owners(ctx context.Context, topic string) (map[int]string, error) {
 	type assignment map[string]map[string]string // partition → worker → state
-	var answer struct {
+	var response struct {
 		Ideal assignment `json:"idealState"`
 		View  assignment `json:"externalView"`
 	}
-	if err := c.ask(ctx, "/topics/"+topic, &answer); err != nil {
+	if err := c.query(ctx, "/topics/"+topic, &response); err != nil {
 		return nil, err
 	}
 	owners := map[int]string{}
-	for name, wanted := range answer.Ideal {
+	for name, wanted := range response.Ideal {
 		partition, err := strconv.Atoi(name)
 		if err != nil {
 			return nil, fmt.Errorf("partition of %s: %w", topic, err)
 		}
 		for worker, state := range wanted {
-			if state == "ONLINE" && maps.Equal(wanted, answer.View[name]) {
+			if state == "ONLINE" && maps.Equal(wanted, response.View[name]) {
 				owners[partition] = worker
 			}
 		}
@@ -295,17 +298,17 @@ func (c *crew) owners(ctx context.Context, topic string) (map[int]string, error)
 	return owners, nil
 }
 
-// online is how many partitions the leader knows to be ONLINE.
-func (c *crew) online(ctx context.Context) (int, error) {
-	var answer struct {
+// online returns the number of ONLINE partitions according to the leader.
+func (c *deployment) online(ctx context.Context) (int, error) {
+	var response struct {
 		Online int `json:"numOnlineTopicPartitions"`
 	}
-	err := c.ask(ctx, "/validation", &answer)
-	return answer.Online, err
+	err := c.query(ctx, "/validation", &response)
+	return response.Online, err
 }
 
-// mirroring is how many partitions the workers say they copy.
-func (c *crew) mirroring(ctx context.Context) (int, error) {
+// mirroring returns the number of partitions that the workers report as mirroring.
+func (c *deployment) mirroring(ctx context.Context) (int, error) {
 	sum := 0
 	for _, m := range c.running(kindWorker) {
 		var status struct {
@@ -321,8 +324,8 @@ func (c *crew) mirroring(ctx context.Context) (int, error) {
 	return sum, nil
 }
 
-// reach waits until a count is what it is to be.
-func reach(ctx context.Context, within time.Duration, wanted int, count func(context.Context) (int, error)) error {
+// awaitCount waits until count returns the wanted value.
+func awaitCount(ctx context.Context, within time.Duration, wanted int, count func(context.Context) (int, error)) error {
 	last := 0
 	err := until(ctx, within, func() (bool, error) {
 		var err error

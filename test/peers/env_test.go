@@ -19,24 +19,26 @@ import (
 )
 
 const (
-	patience = 3 * time.Minute // from the start of a mirror until it has copied what it will: on a busy machine MirrorMaker 2 needs more than one to begin
-	often    = 100 * time.Millisecond
+	// copyTimeout is how long a mirror may take to start and copy all records. On a busy machine, MirrorMaker 2 needs
+	// more than a minute to start.
+	copyTimeout = 3 * time.Minute
+	often       = 100 * time.Millisecond
 )
 
-// lab is the two clusters, one broker each. Behind the proxies they take certificates alone and look at rights; at their plain doors everybody may
-// do everything.
-type lab struct {
+// testEnv holds two single-broker clusters. Their proxied listeners require client certificates and enforce ACLs. Their
+// plaintext listeners allow all operations.
+type testEnv struct {
 	certs            string
 	source, target   *kafkatest.Cluster
 	trusted, unknown *testkit.Authority
 	began            time.Time // base of all timestamps
 }
 
-func newLab(t *testing.T) *lab {
+func newTestEnv(t *testing.T) *testEnv {
 	t.Helper()
-	l := &lab{certs: t.TempDir(), trusted: testkit.NewAuthority(t), unknown: testkit.NewAuthority(t), began: time.Now().Add(-time.Hour).Truncate(time.Second)}
+	l := &testEnv{certs: t.TempDir(), trusted: testkit.NewAuthority(t), unknown: testkit.NewAuthority(t), began: time.Now().Add(-time.Hour).Truncate(time.Second)}
 	for name, ca := range map[string]*testkit.Authority{"broker": l.trusted, "stranger": l.unknown, "reader": l.trusted} {
-		subject := strings.Replace(name, "stranger", "broker", 1) // which a broker does not let its certificate change
+		subject := strings.Replace(name, "stranger", "broker", 1) // a broker rejects a new certificate with another subject
 		ca.Issue(t, subject, l.path(name+".crt"), l.path(name+".key"))
 		var both []byte
 		for _, part := range []string{".key", ".crt"} {
@@ -57,35 +59,36 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-func (l *lab) path(name string) string { return filepath.Join(l.certs, name) }
+func (l *testEnv) path(name string) string { return filepath.Join(l.certs, name) }
 
-// site is one mirror's turn at one case.
-type site struct {
-	*lab
+// caseRun is one run of one case by one mirror.
+type caseRun struct {
+	*testEnv
 	*mirror
 
 	result
 }
 
-// topic is a name that no other turn uses.
-func (s *site) topic(name string) string { return s.alias + "-" + name }
+// topic returns a topic name that is unique to this run.
+func (s *caseRun) topic(name string) string { return s.alias + "-" + name }
 
-// create makes topics on the source.
-func (s *site) create(t *testing.T, partitions int, configs map[string]string, names ...string) {
+// create creates topics on the source.
+func (s *caseRun) create(t *testing.T, partitions int, configs map[string]string, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		s.source.CreateTopic(t, s.topic(name), partitions, configs)
 	}
 }
 
-// produce writes the records with numbers first to first+n-1: key k<i%100>, a header h, 100 bytes, spread by key, timestamps a millisecond apart.
-func (s *site) produce(t *testing.T, topic string, first, n int, opts ...kgo.Opt) {
+// produce writes records first to first+n-1. Each has the key k<i%100>, a header h and a 100-byte value. Records are
+// partitioned by key, and their timestamps are 1 ms apart.
+func (s *caseRun) produce(t *testing.T, topic string, first, n int, opts ...kgo.Opt) {
 	t.Helper()
 	cl := s.source.Client(t, append([]kgo.Opt{kgo.DefaultProduceTopic(s.topic(topic)), kgo.MaxProduceRequestsInflightPerBroker(1)}, opts...)...)
 	require.NoError(t, cl.ProduceSync(t.Context(), s.records(first, n)...).FirstErr())
 }
 
-func (s *site) records(first, n int) (records []*kgo.Record) {
+func (s *caseRun) records(first, n int) (records []*kgo.Record) {
 	for i := first; i < first+n; i++ {
 		records = append(records, &kgo.Record{
 			Key: fmt.Appendf(nil, "k%d", i%100), Value: fmt.Appendf(nil, "%08d%s", i, strings.Repeat("v", 92)),
@@ -95,8 +98,8 @@ func (s *site) records(first, n int) (records []*kgo.Record) {
 	return records
 }
 
-// copied is how many offsets the target's log of a topic has, over all partitions; 0 before it is there.
-func (s *site) copied(t *testing.T, topic string) (sum int64) {
+// copied returns the sum of the log end offsets of a target topic, or 0 if the topic does not exist yet.
+func (s *caseRun) copied(t *testing.T, topic string) (sum int64) {
 	t.Helper()
 	return logEnds(t, s.target, s.topic(topic))
 }
@@ -111,31 +114,32 @@ func logEnds(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
 	return sum
 }
 
-// settle waits until the copy of a topic has so many offsets, and a little longer, or until patience is over. It says whether that came about.
-func (s *site) settle(t *testing.T, topic string, least int64) bool {
+// awaitCopy waits up to copyTimeout for the target topic to reach the given number of offsets, and then waits briefly
+// for extra records. It reports whether the number was reached.
+func (s *caseRun) awaitCopy(t *testing.T, topic string, least int64) bool {
 	t.Helper()
-	err := kafkad.Poll(t.Context(), patience, func(context.Context) error {
+	err := kafkad.Poll(t.Context(), copyTimeout, func(context.Context) error {
 		if n := s.copied(t, topic); n < least {
 			return fmt.Errorf("%d of %d", n, least)
 		}
 		return nil
 	})
 	t.Logf("%s: %d of %d offsets", topic, s.copied(t, topic), least)
-	pass(t, 3*time.Second) // in which too much could come
+	sleep(t, 3*time.Second) // allow time for unexpected records to arrive
 	return err == nil
 }
 
-// quiet waits until nothing has come to the copy of a topic for 10 s.
-func (s *site) quiet(t *testing.T, topic string) {
+// awaitIdle waits until the target topic has not grown for 10 s.
+func (s *caseRun) awaitIdle(t *testing.T, topic string) {
 	t.Helper()
 	for s.grows(t, topic, 10*time.Second) {
 	}
 }
 
-// within waits until something is so, and says whether it came about in time.
-func within(t *testing.T, d time.Duration, ask func() bool) bool {
+// within waits up to d for a condition and reports whether it became true.
+func within(t *testing.T, d time.Duration, condition func() bool) bool {
 	t.Helper()
-	for end := time.Now().Add(d); !ask(); pass(t, often) {
+	for end := time.Now().Add(d); !condition(); sleep(t, often) {
 		if time.Now().After(end) {
 			return false
 		}
@@ -143,8 +147,8 @@ func within(t *testing.T, d time.Duration, ask func() bool) bool {
 	return true
 }
 
-// pass lets time pass in which something unwanted could happen.
-func pass(t *testing.T, d time.Duration) {
+// sleep waits for d, so that unwanted behavior has time to occur.
+func sleep(t *testing.T, d time.Duration) {
 	t.Helper()
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -154,8 +158,9 @@ func pass(t *testing.T, d time.Duration) {
 	}
 }
 
-// compare adds what a topic's copy differs from its source in to the result, by little memory: where all that could be too much is a further copy.
-func (s *site) compare(t *testing.T, topic string) {
+// compare adds the differences between the target and source topics to the result. It uses little memory, but is
+// suitable only if all extra records are duplicates.
+func (s *caseRun) compare(t *testing.T, topic string) {
 	t.Helper()
 	d := kafkatest.Compare(t, s.source.Bootstrap(), s.target.Bootstrap(), s.topic(topic), s.topic(topic))
 	t.Log(topic, d)
@@ -164,14 +169,14 @@ func (s *site) compare(t *testing.T, topic string) {
 	s.must(d.Equal(), "the copy differs from the source")
 }
 
-// equal adds what a topic's copy differs from its source in to the result.
-func (s *site) equal(t *testing.T, topic string) {
+// equal adds the differences between the target and source topics to the result.
+func (s *caseRun) equal(t *testing.T, topic string) {
 	t.Helper()
-	s.weigh(t, topic, texts(kafkatest.Records(t, s.source.Bootstrap(), s.topic(topic)), true), true)
+	s.compareWith(t, topic, texts(kafkatest.Records(t, s.source.Bootstrap(), s.topic(topic)), true), true)
 }
 
-// weigh adds what a topic's copy differs from what it should hold in to the result.
-func (s *site) weigh(t *testing.T, topic string, want [][]string, timestamps bool) {
+// compareWith adds the differences between the target topic and want to the result.
+func (s *caseRun) compareWith(t *testing.T, topic string, want [][]string, timestamps bool) {
 	t.Helper()
 	got := texts(kafkatest.Records(t, s.target.Bootstrap(), s.topic(topic)), timestamps)
 	c := countAll(want, got)
@@ -180,8 +185,8 @@ func (s *site) weigh(t *testing.T, topic string, want [][]string, timestamps boo
 	s.must(c == tally{}, "the copy differs from the source")
 }
 
-// must notes a flaw if something is not so.
-func (s *site) must(ok bool, flaw string, args ...any) {
+// must records a failed requirement in the result if ok is false.
+func (s *caseRun) must(ok bool, flaw string, args ...any) {
 	flaw = fmt.Sprintf(flaw, args...)
 	for _, f := range s.Flaws {
 		ok = ok || f == flaw
@@ -191,4 +196,6 @@ func (s *site) must(ok bool, flaw string, args ...any) {
 	}
 }
 
-func (s *site) note(text string, args ...any) { s.Notes = append(s.Notes, fmt.Sprintf(text, args...)) }
+func (s *caseRun) note(text string, args ...any) {
+	s.Notes = append(s.Notes, fmt.Sprintf(text, args...))
+}

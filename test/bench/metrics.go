@@ -7,41 +7,41 @@ import (
 	"strconv"
 )
 
-// figure is something that is measured, and what it is to be. Smaller is better.
-type figure struct {
+// metric is a measured quantity and its goal. Lower is better.
+type metric struct {
 	event, name string
 	decimals    int
-	goal        float64 // most that is wanted; none: there is no goal
-	observed    string  // what uReplicator does; empty if unknown
+	goal        float64 // upper limit, or none
+	observed    string  // uReplicator's result; empty if unknown
 }
 
-// none is the goal of what is only told.
+// none marks a metric that has no goal.
 const none = -1
 
-// Figures that several events have.
+// Metric names shared by several events.
 const (
 	figureLost       = "records lost"
-	figureTwice      = "records duplicated or out of order"
+	metricDuplicates = "records duplicated or out of order"
 	figureDuplicates = "duplicates"
 )
 
-// ledger collects figures, each as often as it was measured, in the order in which they first came.
-type ledger struct {
-	order  []figure
-	values map[figure][]float64
+// metricLog collects all values of each metric. Metrics are ordered by first use.
+type metricLog struct {
+	order  []metric
+	values map[metric][]float64
 }
 
-func newLedger() *ledger { return &ledger{values: map[figure][]float64{}} }
+func newMetricLog() *metricLog { return &metricLog{values: map[metric][]float64{}} }
 
-func (g *ledger) note(f figure, value float64) {
+func (g *metricLog) note(f metric, value float64) {
 	if _, there := g.values[f]; !there {
 		g.order = append(g.order, f)
 	}
 	g.values[f] = append(g.values[f], value)
 }
 
-// take notes all that another one has, behind what there is.
-func (g *ledger) take(other *ledger) {
+// merge appends all values of other.
+func (g *metricLog) merge(other *metricLog) {
 	for _, f := range other.order {
 		for _, value := range other.values[f] {
 			g.note(f, value)
@@ -49,14 +49,14 @@ func (g *ledger) take(other *ledger) {
 	}
 }
 
-// table shows each figure beside its goal.
-func (g *ledger) table() table {
+// table returns a table of each metric and its goal.
+func (g *metricLog) table() table {
 	t := table{head: []string{"event", "measurement", "median", "max", "goal", "goal met", "runs", "uReplicator, observed"}}
 	for _, f := range g.order {
 		values := g.values[f]
 		goal, kept := missing, missing
 		if f.goal != none {
-			goal, kept = f.wanted(), f.kept(values)
+			goal, kept = f.goalText(), f.goalMet(values)
 		}
 		observed := f.observed
 		if observed == "" {
@@ -67,8 +67,8 @@ func (g *ledger) table() table {
 	return t
 }
 
-// wanted is the goal in words.
-func (f figure) wanted() string {
+// goalText formats the goal.
+func (f metric) goalText() string {
 	switch f.goal {
 	case 0:
 		return "0"
@@ -78,8 +78,8 @@ func (f figure) wanted() string {
 	return "≤ " + decimal(f.goal, 1)
 }
 
-// kept says whether all runs were as good as the goal, or how many were.
-func (f figure) kept(values []float64) string {
+// goalMet returns a table cell that shows whether all runs met the goal, or how many did.
+func (f metric) goalMet(values []float64) string {
 	good := 0
 	for _, v := range values {
 		if v <= f.goal {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	soon  = 2 * time.Minute // machines that run tests are busy
+	soon  = 2 * time.Minute // generous, because test machines are busy
 	often = 20 * time.Millisecond
 
 	topicA = "topicA"
@@ -24,39 +24,39 @@ const (
 	a, b   = "a_1", "b_2" // instances: host and port
 )
 
-// releases are the Helix releases that every test is run beside.
+// releases are the Helix releases that every test runs against.
 var releases = []string{peers.Helix06, peers.Helix14}
 
-// lab is one cluster that Java has made, of one test beside one release.
-type lab struct {
+// testEnv is the Helix cluster for one test and one Helix release.
+type testEnv struct {
 	*testing.T
 
 	version string
 	cluster string
-	addr    string // of ZooKeeper
+	addr    string // ZooKeeper address
 	java    *peers.Peer
 	admin   peers.Admin
 	tree    *tree
 }
 
-// beside runs a test in a new cluster beside each release.
-func beside(t *testing.T, test func(l *lab)) {
+// withJavaCluster runs a test against each release, in a new cluster created by Java.
+func withJavaCluster(t *testing.T, test func(l *testEnv)) {
 	t.Helper()
 	t.Parallel()
 	for _, version := range releases {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t, version)
+			l := newTestEnv(t, version)
 			l.admin.AddCluster(map[string]string{"allowParticipantAutoJoin": "true"})
 			test(l)
 		})
 	}
 }
 
-// newLab is a lab whose cluster does not exist yet.
-func newLab(t *testing.T, version string) *lab {
+// newTestEnv returns an environment whose cluster does not exist yet.
+func newTestEnv(t *testing.T, version string) *testEnv {
 	t.Helper()
-	l := &lab{T: t, version: version, cluster: clusterOf(t), java: peers.Shared(t, version)}
+	l := &testEnv{T: t, version: version, cluster: clusterOf(t), java: peers.Shared(t, version)}
 	l.addr = kafkatest.SharedZooKeeper(t).Addr()
 	l.admin = l.java.Admin(t, l.cluster)
 	l.tree = openTree(t, l.addr, l.cluster)
@@ -68,22 +68,23 @@ func newLab(t *testing.T, version string) *lab {
 	return l
 }
 
-// clusterOf is a name that a test uses for its cluster, another one each time it is run.
+// clusterOf returns a cluster name that is unique to this run of the test.
 func clusterOf(t *testing.T) string {
 	t.Helper()
 	return strings.ReplaceAll(t.Name(), "/", "-") + "-" + strconv.FormatInt(time.Now().UnixNano(), 36)
 }
 
-// old says whether the peer is of the line that uReplicator runs.
-func (l *lab) old() bool { return l.version == peers.Helix06 }
+// old reports whether the peer runs the Helix release that uReplicator uses.
+func (l *testEnv) old() bool { return l.version == peers.Helix06 }
 
-// javaLeads starts a Java controller.
-func (l *lab) javaLeads() *peers.Controller {
+// startJavaController starts a Java controller.
+func (l *testEnv) startJavaController() *peers.Controller {
 	l.Helper()
 	return l.java.Controller(l.T, l.cluster, ctrl)
 }
 
-// ideal is an ideal state, written like "0:a_1=ONLINE 1:a_1=OFFLINE,b_2=ONLINE 2:", with simple fields like "REPLICAS=1" among them.
+// ideal parses an ideal state such as "0:a_1=ONLINE 1:a_1=OFFLINE,b_2=ONLINE 2:". The text may also contain simple
+// fields such as "REPLICAS=1".
 func ideal(text string) peers.Record {
 	r := peers.Record{Simple: map[string]string{"REPLICAS": "1"}, Replicas: map[string]map[string]string{}}
 	for field := range strings.FieldsSeq(text) {
@@ -103,8 +104,8 @@ func ideal(text string) peers.Record {
 	return r
 }
 
-// written is the inverse of ideal for replicas alone.
-func written(replicas map[string]map[string]string) string {
+// formatReplicas formats replica states in the syntax that ideal parses.
+func formatReplicas(replicas map[string]map[string]string) string {
 	var fields []string
 	for _, partition := range slices.Sorted(maps.Keys(replicas)) {
 		var states []string
@@ -116,16 +117,16 @@ func written(replicas map[string]map[string]string) string {
 	return strings.Join(fields, " ")
 }
 
-// many is n partitions in one state on one instance.
+// many returns the text for n partitions that have the same state on one instance.
 func many(n int, instance, state string) string {
 	replicas := map[string]map[string]string{}
 	for p := range n {
 		replicas[strconv.Itoa(p)] = map[string]string{instance: state}
 	}
-	return written(replicas)
+	return formatReplicas(replicas)
 }
 
-// size is how many partitions a test takes: the second number at full length.
+// size returns a test's partition count: long with CAUSEWAY_LONG=1, and short otherwise.
 func size(short, long int) int {
 	if testkit.Long() {
 		return long
@@ -133,7 +134,7 @@ func size(short, long int) int {
 	return short
 }
 
-// wait waits until got gives want, and fails with what it gave last.
+// wait polls got until it returns want. On timeout, it fails the test with the last value.
 func wait[T any](t *testing.T, want T, got func() T, about ...any) {
 	t.Helper()
 	tick := time.NewTicker(often)
@@ -149,21 +150,21 @@ func wait[T any](t *testing.T, want T, got func() T, about ...any) {
 	}
 }
 
-// view waits until topicA's external view, as Java reads it, is as written.
-func (l *lab) view(want string) {
+// view waits until the external view of topicA, as read by Java, equals want.
+func (l *testEnv) view(want string) {
 	l.Helper()
-	wait(l.T, want, func() string { return written(l.admin.ExternalView(topicA).Replicas) }, "external view")
+	wait(l.T, want, func() string { return formatReplicas(l.admin.ExternalView(topicA).Replicas) }, "external view")
 }
 
-// states waits until the current states of topicA on an instance's live session are as written, like "0=ONLINE 1=ERROR"; "" if there are
-// none.
-func (l *lab) states(instance, want string) {
+// states waits until the current states of topicA in an instance's live session equal want, such as "0=ONLINE 1=ERROR".
+// An empty string means no states.
+func (l *testEnv) states(instance, want string) {
 	l.Helper()
 	wait(l.T, want, func() string { return l.tree.line(instance, topicA) }, "current states of "+instance)
 }
 
 // onlyMessage waits until one message is left for an instance, and returns its name.
-func (l *lab) onlyMessage(instance string) string {
+func (l *testEnv) onlyMessage(instance string) string {
 	l.Helper()
 	var messages []string
 	wait(l.T, 1, func() int {
@@ -174,14 +175,14 @@ func (l *lab) onlyMessage(instance string) string {
 }
 
 // quiet waits until no message is left for an instance.
-func (l *lab) quiet(instance string) {
+func (l *testEnv) quiet(instance string) {
 	l.Helper()
 	wait(l.T, nil, func() []string { return l.tree.children("INSTANCES", instance, "MESSAGES") }, "messages of "+instance)
 }
 
-// settled waits until nothing is left to do for topicA: no message for any instance, current states of live instances as written, and so
-// the external view. They are read in the order in which they are changed.
-func (l *lab) settled(want string) {
+// settled waits until topicA has converged: no instance has messages, and the current states of live instances and the
+// external view equal want. It reads these in the order in which Helix updates them.
+func (l *testEnv) settled(want string) {
 	l.Helper()
 	wait(l.T, [3]string{"", want, want}, func() [3]string {
 		var messages []string
@@ -197,14 +198,15 @@ func (l *lab) settled(want string) {
 				replicas[partition][instance] = state
 			}
 		}
-		return [3]string{strings.Join(messages, " "), written(replicas), written(l.admin.ExternalView(topicA).Replicas)}
+		return [3]string{strings.Join(messages, " "), formatReplicas(replicas), formatReplicas(l.admin.ExternalView(topicA).Replicas)}
 	}, "messages, current states, external view")
 }
 
-// failAndReset lets the transition to ONLINE of one of topicA's partitions that is held on an instance fail, and then resets it.
+// failAndReset fails a held transition to ONLINE of a topicA partition, and then resets the partition.
 //
-// Release 1.4 soon drops what is in ERROR though the ideal state wants it, also from its own participants, so it is paused meanwhile.
-func (l *lab) failAndReset(instance, partition string, fail, succeed func(partition, from, to string), reset func()) {
+// Helix 1.4 soon drops a replica in ERROR even if the ideal state includes it, including on Java participants. The
+// controller is therefore paused until the reset.
+func (l *testEnv) failAndReset(instance, partition string, fail, succeed func(partition, from, to string), reset func()) {
 	l.Helper()
 	if !l.old() {
 		l.admin.Do("enableCluster", "false")

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// dropEmpty deletes from ends the partitions in which nothing is left from the next offset on: compacted away, with no control record behind.
-// A consumer does not tell that from a broker that is slow, so the leaders are asked.
+// dropEmpty removes from ends the partitions that have no records left at or after the next offset, because compaction
+// has removed them. A consumer cannot distinguish this from a slow broker, so dropEmpty queries the leaders directly.
 func dropEmpty(ctx context.Context, bootstrap []string, topic string, next, ends map[int32]int64) error {
-	// The last version of Fetch that has names of topics is enough, and spares us their ids.
+	// Use the last Fetch version with topic names, so that topic IDs are not needed.
 	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.MaxVersions(kversion.V2_8_0()))
 	if err != nil {
 		return fmt.Errorf("create client: %w", err)
@@ -28,14 +28,14 @@ func dropEmpty(ctx context.Context, bootstrap []string, topic string, next, ends
 	}
 	starts, err := adm.ListStartOffsets(ctx, topic)
 	if err := errors.Join(err, starts.Error()); err != nil {
-		return fmt.Errorf("list starts of %s: %w", topic, err)
+		return fmt.Errorf("list log start offsets of %s: %w", topic, err)
 	}
 	for p := range ends {
 		start, _ := starts.Lookup(topic, p)
 		from := max(next[p], start.Offset)
-		left, err := remains(ctx, cl.Broker(int(topics[topic].Partitions[p].Leader)), topic, p, from)
+		left, err := hasRecordsFrom(ctx, cl.Broker(int(topics[topic].Partitions[p].Leader)), topic, p, from)
 		if err != nil {
-			return fmt.Errorf("look at %s/%d from %d on: %w", topic, p, from, err)
+			return fmt.Errorf("fetch %s/%d from offset %d: %w", topic, p, from, err)
 		}
 		if !left {
 			delete(ends, p)
@@ -44,21 +44,21 @@ func dropEmpty(ctx context.Context, bootstrap []string, topic string, next, ends
 	return nil
 }
 
-// remains says whether the leader has a batch with records from an offset on, up to the last stable one.
-func remains(ctx context.Context, leader *kgo.Broker, topic string, p int32, from int64) (bool, error) {
+// hasRecordsFrom reports whether the leader has any record between the offset from and the last stable offset.
+func hasRecordsFrom(ctx context.Context, leader *kgo.Broker, topic string, p int32, from int64) (bool, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MinBytes, req.MaxWaitMillis, req.MaxBytes, req.IsolationLevel, req.SessionEpoch = 1, 100, 1<<20, 1, -1
 	t, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	t.Topic, part.Partition, part.FetchOffset, part.PartitionMaxBytes = topic, p, from, 1<<20
 	t.Partitions = append(t.Partitions, part)
 	req.Topics = append(req.Topics, t)
-	answer, err := leader.RetriableRequest(ctx, req)
+	response, err := leader.RetriableRequest(ctx, req)
 	if err != nil {
 		return false, err
 	}
-	resp, ok := answer.(*kmsg.FetchResponse)
+	resp, ok := response.(*kmsg.FetchResponse)
 	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return false, fmt.Errorf("the answer %T does not name the partition", answer)
+		return false, fmt.Errorf("response %T does not contain the partition", response)
 	}
 	a := &resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(a.ErrorCode); err != nil {

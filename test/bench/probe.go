@@ -16,18 +16,18 @@ import (
 )
 
 const (
-	// copySuffix makes the name of a copy.
+	// copySuffix is appended to a topic name to form the target topic name.
 	copySuffix = ".copy"
-	// numberDigits begin each value: the record's number.
+	// numberDigits is the width of the record number at the start of each value.
 	numberDigits = 12
-	// pulseDay is more seconds than any pulse beats.
-	pulseDay = 24 * 3600
+	// probeMaxSeconds is an upper bound on how long a probe runs.
+	probeMaxSeconds = 24 * 3600
 )
 
-// pulse is a steady stream of numbered records into a topic of the source, and a reader of the copy that notes when each partition advances.
-// It owns two goroutines, which end waits for.
-type pulse struct {
-	l          *lab
+// probe produces numbered records to a source topic at a steady rate, and consumes the target topic to record when each
+// partition advances. It runs two goroutines; end waits for them.
+type probe struct {
+	l          *testEnv
 	topic      string
 	partitions int
 	reader     *kgo.Client
@@ -36,16 +36,16 @@ type pulse struct {
 	feeding    sync.WaitGroup
 	reading    sync.WaitGroup
 
-	mu       sync.Mutex
-	beats    [][]time.Time // guarded by mu; by partition: when records came
-	last     []int         // guarded by mu; by partition: number of the last record
-	repeated int           // guarded by mu; records that are not behind the one before, as a second copy is
-	faults   []error       // guarded by mu
+	mu        sync.Mutex
+	arrivedAt [][]time.Time // guarded by mu; arrival times by partition
+	last      []int         // guarded by mu; by partition: number of the last record
+	repeated  int           // guarded by mu; duplicated or out-of-order records
+	errs      []error       // guarded by mu
 }
 
-// startPulse creates the topics and begins with rate records a second.
-func (l *lab) startPulse(ctx context.Context, topic string, partitions, rate int) (*pulse, error) {
-	p := &pulse{l: l, topic: topic, partitions: partitions, beats: make([][]time.Time, partitions), last: make([]int, partitions)}
+// startProbe creates the topics and starts producing rate records per second.
+func (l *testEnv) startProbe(ctx context.Context, topic string, partitions, rate int) (*probe, error) {
+	p := &probe{l: l, topic: topic, partitions: partitions, arrivedAt: make([][]time.Time, partitions), last: make([]int, partitions)}
 	for i := range p.last {
 		p.last[i] = -1
 	}
@@ -65,7 +65,7 @@ func (l *lab) startPulse(ctx context.Context, topic string, partitions, rate int
 	feed, p.stopFeed = context.WithCancel(ctx)
 	read, p.stopRead = context.WithCancel(ctx)
 	p.feeding.Go(func() {
-		_, err := kafkatest.Generate(feed, l.source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: pulseDay * rate, Rate: rate})
+		_, err := kafkatest.Generate(feed, l.source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: probeMaxSeconds * rate, Rate: rate})
 		if !errors.Is(err, context.Canceled) {
 			p.fail(fmt.Errorf("write to %s: %w", topic, err))
 		}
@@ -74,7 +74,7 @@ func (l *lab) startPulse(ctx context.Context, topic string, partitions, rate int
 	return p, nil
 }
 
-func (p *pulse) read(ctx context.Context) {
+func (p *probe) read(ctx context.Context) {
 	for ctx.Err() == nil {
 		fetches := p.reader.PollFetches(ctx)
 		now := time.Now()
@@ -88,15 +88,15 @@ func (p *pulse) read(ctx context.Context) {
 	}
 }
 
-func (p *pulse) noteLocked(part kgo.FetchTopicPartition, now time.Time) {
+func (p *probe) noteLocked(part kgo.FetchTopicPartition, now time.Time) {
 	if len(part.Records) == 0 {
 		return
 	}
-	p.beats[part.Partition] = append(p.beats[part.Partition], now)
+	p.arrivedAt[part.Partition] = append(p.arrivedAt[part.Partition], now)
 	for _, r := range part.Records {
 		number, err := strconv.Atoi(string(r.Value[:min(numberDigits, len(r.Value))]))
 		if err != nil {
-			p.faults = append(p.faults, fmt.Errorf("number of a record of %s: %w", p.topic, err))
+			p.errs = append(p.errs, fmt.Errorf("parse record number in %s: %w", p.topic, err))
 			continue
 		}
 		if number <= p.last[part.Partition] {
@@ -106,44 +106,44 @@ func (p *pulse) noteLocked(part kgo.FetchTopicPartition, now time.Time) {
 	}
 }
 
-func (p *pulse) fail(err error) {
+func (p *probe) fail(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.faults = append(p.faults, err)
+	p.errs = append(p.errs, err)
 }
 
-// repeats is how many records came that had come before.
-func (p *pulse) repeats() int {
+// repeats returns the number of duplicated or out-of-order records.
+func (p *probe) repeats() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.repeated
 }
 
-// beatsSince says whether each partition has advanced after a moment.
-func (p *pulse) beatsSince(at time.Time) (bool, error) {
+// advancedSince reports whether every partition has advanced after the given time.
+func (p *probe) advancedSince(at time.Time) (bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, beats := range p.beats {
-		if len(beats) == 0 || beats[len(beats)-1].Before(at) {
-			return false, errors.Join(p.faults...)
+	for _, arrivedAt := range p.arrivedAt {
+		if len(arrivedAt) == 0 || arrivedAt[len(arrivedAt)-1].Before(at) {
+			return false, errors.Join(p.errs...)
 		}
 	}
-	return true, errors.Join(p.faults...)
+	return true, errors.Join(p.errs...)
 }
 
-// gap is the longest time within a span in which a partition did not advance, and the end of that. What had begun before the span counts
-// from its beginning on.
-func (p *pulse) gap(partition int, from, to time.Time) (longest time.Duration, end time.Time) {
+// gap returns the longest period between from and to in which a partition did not advance, and when that period ended.
+// A gap that started earlier is counted from the time from.
+func (p *probe) gap(partition int, from, to time.Time) (longest time.Duration, end time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return longestGap(p.beats[partition], from, to)
+	return longestGap(p.arrivedAt[partition], from, to)
 }
 
-// longestGap is gap on beats in the order in which they came.
-func longestGap(beats []time.Time, from, to time.Time) (longest time.Duration, end time.Time) {
-	first, _ := slices.BinarySearchFunc(beats, from, time.Time.Compare)
+// longestGap implements gap for arrival times in ascending order.
+func longestGap(arrivedAt []time.Time, from, to time.Time) (longest time.Duration, end time.Time) {
+	first, _ := slices.BinarySearchFunc(arrivedAt, from, time.Time.Compare)
 	last := from
-	for _, at := range append(slices.Clone(beats[first:]), to) {
+	for _, at := range append(slices.Clone(arrivedAt[first:]), to) {
 		if at.After(to) {
 			at = to
 		}
@@ -155,8 +155,8 @@ func longestGap(beats []time.Time, from, to time.Time) (longest time.Duration, e
 	return longest, end
 }
 
-// end stops writing, waits until all is on the target, and compares the copy with the source.
-func (p *pulse) end(ctx context.Context) (kafkatest.Diff, error) {
+// end stops producing, waits until all records are on the target, and compares the target with the source.
+func (p *probe) end(ctx context.Context) (kafkatest.Diff, error) {
 	p.stopFeed()
 	p.feeding.Wait()
 	err := until(ctx, topicReady, func() (bool, error) {
@@ -172,11 +172,11 @@ func (p *pulse) end(ctx context.Context) (kafkatest.Diff, error) {
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return diff, errors.Join(append(p.faults, err)...)
+	return diff, errors.Join(append(p.errs, err)...)
 }
 
-// close ends what end has not ended, and removes the topics.
-func (p *pulse) close(ctx context.Context) error {
+// close stops the probe if it is still running and deletes the topics.
+func (p *probe) close(ctx context.Context) error {
 	p.stopFeed()
 	p.stopRead()
 	p.feeding.Wait()
@@ -185,8 +185,8 @@ func (p *pulse) close(ctx context.Context) error {
 	return errors.Join(p.l.source.clean(ctx, p.topic), p.l.target.clean(ctx, p.topic))
 }
 
-// count is how many records a topic without transactions holds.
-func (s *site) count(ctx context.Context, topic string) (int64, error) {
+// count returns the number of records in a topic that has no transactions.
+func (s *kafkaCluster) count(ctx context.Context, topic string) (int64, error) {
 	ends, err := s.adm.ListEndOffsets(ctx, topic)
 	if err != nil {
 		return 0, fmt.Errorf("list end offsets of %s: %w", topic, err)

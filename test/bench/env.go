@@ -22,71 +22,71 @@ import (
 const (
 	module    = "github.com/causeway-mirror/causeway"
 	valueSize = 1000 // bytes
-	// minFree is how much of the disk must be free before anything is written.
+	// minFree is the free disk space, in bytes, required before writing data.
 	minFree = 20 << 30
-	// topicGone is how long a broker may take to forget a deleted topic, topicReady one to have leaders.
+	// topicGone and topicReady are the timeouts for topic deletion and for leader election.
 	topicGone  = time.Minute
 	topicReady = time.Minute
 )
 
-// lab is the place where everything is measured: two clusters of one broker each, the programs, a folder.
-type lab struct {
+// testEnv is the benchmark environment: two single-broker clusters, the built programs and a working directory.
+type testEnv struct {
 	opts    options
 	stdout  io.Writer
 	machine machine
-	dir     string // programs, logs and states; removed at the end
-	source  *site
-	target  *site
-	mm2Jars string // folder of MirrorMaker's jars; empty if there is none
-	runs    int    // counts, for names
-	races   int    // counts, for names
+	dir     string // programs, logs and state; removed on close
+	source  *kafkaCluster
+	target  *kafkaCluster
+	mm2Jars string // directory of the MirrorMaker jars; empty if unavailable
+	runs    int    // counter for run names
+	cases   int    // counter for topic names
 }
 
-// site is one cluster and a client that asks about it.
-type site struct {
+// kafkaCluster is a cluster and its admin client.
+type kafkaCluster struct {
 	*kafkatest.Cluster
 
 	adm *kadm.Client
 }
 
-func newLab(ctx context.Context, o options, stdout io.Writer) (*lab, error) {
+func newTestEnv(ctx context.Context, o options, stdout io.Writer) (*testEnv, error) {
 	dir, err := os.MkdirTemp("", "causeway-bench-")
 	if err != nil {
-		return nil, fmt.Errorf("create folder: %w", err)
+		return nil, fmt.Errorf("create directory: %w", err)
 	}
-	l := &lab{opts: o, stdout: stdout, machine: thisMachine(ctx), dir: dir}
+	l := &testEnv{opts: o, stdout: stdout, machine: thisMachine(ctx), dir: dir}
 	if err := l.open(ctx); err != nil {
 		return nil, errors.Join(err, l.close())
 	}
 	return l, nil
 }
 
-func (l *lab) open(ctx context.Context) error {
+func (l *testEnv) open(ctx context.Context) error {
 	if err := l.diskFree(); err != nil {
 		return err
 	}
-	l.say("building the programs")
+	l.logf("building the programs")
 	if err := l.build(ctx, "cmd/causeway", "test/bench/floor"); err != nil {
 		return err
 	}
 	if l.opts.mm2 {
 		jars, err := kafkatest.MirrorMakerLibs(kafkatest.Kafka3)
-		if err != nil { // the tables say that it is missing
-			l.say("no MirrorMaker 2: %v", err)
+		if err != nil { // the result tables mark it as missing
+			l.logf("no MirrorMaker 2: %v", err)
 		}
 		l.mm2Jars = jars
 	}
-	l.say("starting a source and a target broker")
+	l.logf("starting a source and a target broker")
 	var err error
-	if l.source, err = openSite(ctx, 1); err != nil {
+	if l.source, err = openCluster(ctx, 1); err != nil {
 		return err
 	}
-	l.target, err = openSite(ctx, 1)
+	l.target, err = openCluster(ctx, 1)
 	return err
 }
 
-// openSite starts a cluster whose brokers forget deleted topics at once.
-func openSite(ctx context.Context, brokers int) (*site, error) {
+// openCluster starts a cluster whose brokers remove deleted topics immediately.
+func openCluster(ctx context.Context, brokers int) (*kafkaCluster, error) {
 	c, err := kafkatest.Open(ctx, kafkatest.Options{
 		Version: kafkatest.Kafka3, Brokers: brokers, Proxy: brokers == 1, Heap: "1g",
 		Config: map[string]string{
@@ -96,25 +96,25 @@ func openSite(ctx context.Context, brokers int) (*site, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start cluster: %w", err)
 	}
-	s, err := newSite(c)
+	s, err := newKafkaCluster(c)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return s, nil
 }
 
-func newSite(c *kafkatest.Cluster) (*site, error) {
+func newKafkaCluster(c *kafkatest.Cluster) (*kafkaCluster, error) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
 		return nil, fmt.Errorf("create client: %w", err)
 	}
-	s := &site{Cluster: c, adm: kadm.NewClient(cl)}
-	s.adm.SetTimeoutMillis(60_000) // a thousand partitions take their time
+	s := &kafkaCluster{Cluster: c, adm: kadm.NewClient(cl)}
+	s.adm.SetTimeoutMillis(60_000) // creating 1,000 partitions is slow
 	return s, nil
 }
 
-// close ends the cluster, too.
-func (s *site) close() error {
+// close closes the client and stops the cluster.
+func (s *kafkaCluster) close() error {
 	if s == nil {
 		return nil
 	}
@@ -122,12 +122,12 @@ func (s *site) close() error {
 	return s.Cluster.Close()
 }
 
-func (l *lab) close() error {
+func (l *testEnv) close() error {
 	return errors.Join(l.source.close(), l.target.close(), os.RemoveAll(l.dir))
 }
 
-// build builds programs of this module, each by the name of its folder.
-func (l *lab) build(ctx context.Context, paths ...string) error {
+// build builds programs of this module. Each binary is named after its directory.
+func (l *testEnv) build(ctx context.Context, paths ...string) error {
 	for _, path := range paths {
 		cmd := exec.CommandContext(ctx, "go", "build", "-o", l.program(filepath.Base(path)), module+"/"+path)
 		if out, err := cmd.CombinedOutput(); err != nil {
@@ -137,26 +137,27 @@ func (l *lab) build(ctx context.Context, paths ...string) error {
 	return nil
 }
 
-func (l *lab) program(name string) string { return filepath.Join(l.dir, name) }
+func (l *testEnv) program(name string) string { return filepath.Join(l.dir, name) }
 
-// diskFree refuses to go on where the disk would become full.
-func (l *lab) diskFree() error {
+// diskFree returns an error if less than minFree bytes of disk space are free.
+func (l *testEnv) diskFree() error {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(l.dir, &fs); err != nil {
-		return fmt.Errorf("ask for free disk space: %w", err)
+		return fmt.Errorf("check free disk space: %w", err)
 	}
 	if free := fs.Bavail * uint64(fs.Bsize); free < minFree {
-		return fmt.Errorf("only %d GB are free at %s, %d must be", free>>30, l.dir, uint64(minFree)>>30)
+		return fmt.Errorf("only %d GB are free in %s; %d GB are required", free>>30, l.dir, uint64(minFree)>>30)
 	}
 	return nil
 }
 
-func (l *lab) say(format string, args ...any) {
+func (l *testEnv) logf(format string, args ...any) {
 	_, _ = fmt.Fprintf(l.stdout, "%s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
-// records is how many a part writes: what was asked for, or its own number, or few in a quick run.
-func (l *lab) records(own, quick int64) int64 {
+// records returns the number of records a part writes: the -records flag, the part's default, or a small number with
+// -quick.
+func (l *testEnv) records(own, quick int64) int64 {
 	switch {
 	case l.opts.records > 0:
 		return l.opts.records
@@ -168,7 +169,7 @@ func (l *lab) records(own, quick int64) int64 {
 }
 
 // createTopic creates a topic and waits until each partition has a leader.
-func (s *site) createTopic(ctx context.Context, topic string, partitions, replicas int) error {
+func (s *kafkaCluster) createTopic(ctx context.Context, topic string, partitions, replicas int) error {
 	if _, err := s.adm.CreateTopic(ctx, int32(partitions), int16(replicas), nil, topic); err != nil {
 		return fmt.Errorf("create topic %s: %w", topic, err)
 	}
@@ -187,8 +188,8 @@ func (s *site) createTopic(ctx context.Context, topic string, partitions, replic
 	})
 }
 
-// clean deletes the topics that begin with one of the prefixes and waits until the cluster has forgotten them.
-func (s *site) clean(ctx context.Context, prefixes ...string) error {
+// clean deletes the topics that start with one of the prefixes and waits until deletion completes.
+func (s *kafkaCluster) clean(ctx context.Context, prefixes ...string) error {
 	doomed := func() ([]string, error) {
 		all, err := s.adm.ListTopics(ctx)
 		if err != nil {
@@ -211,24 +212,24 @@ func (s *site) clean(ctx context.Context, prefixes ...string) error {
 	})
 }
 
-// until asks until the answer is yes, and fails when the time is over.
-func until(ctx context.Context, within time.Duration, ask func() (bool, error)) error {
-	return untilEvery(ctx, 100*time.Millisecond, within, ask)
+// until polls a condition until it is true, and returns an error on timeout.
+func until(ctx context.Context, within time.Duration, condition func() (bool, error)) error {
+	return untilEvery(ctx, 100*time.Millisecond, within, condition)
 }
 
-func untilEvery(ctx context.Context, every, within time.Duration, ask func() (bool, error)) error {
+func untilEvery(ctx context.Context, every, within time.Duration, condition func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
-		ok, err := ask()
+		ok, err := condition()
 		if ok && err == nil {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return errors.Join(err, fmt.Errorf("waited %v in vain: %w", within, ctx.Err()))
+			return errors.Join(err, fmt.Errorf("condition not met within %v: %w", within, ctx.Err()))
 		case <-tick.C:
 		}
 	}

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// errMissing means that a candidate cannot run on this machine.
+var errMissing = errors.New("not installed here")
+
+// job is the copy task that every candidate in a benchmark case performs.
+type job struct {
+	from, to   []string // bootstrap addresses
+	topic      string   // on the source
+	partitions int
+	replicas   int // on the target
+	codec      string
+	records    int64
+}
+
+// jobRun is one run of a job by one candidate.
+type jobRun struct {
+	job
+
+	name string // prefix of the target topic name
+	dir  string // directory for the process's state and logs
+}
+
+// targetTopic returns the name of the target topic, which is unique to this run.
+func (r jobRun) targetTopic() string { return r.name + "." + r.topic }
+
+// candidate is a mirror to be measured. start starts its process, which copies the topic and keeps running.
+type candidate struct {
+	name  string
+	start func(jobRun) (*kafkatest.Program, error)
+}
+
+// launch starts a program in the given directory.
+func launch(name, dir string, args ...string) (*kafkatest.Program, error) {
+	p := kafkatest.NewProgram(name, dir, args...)
+	if err := p.Start(); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// floor returns the minimal copier in test/bench/floor, with additional flags.
+func (l *testEnv) floor(name string, flags ...string) candidate {
+	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
+		args := []string{
+			l.program("floor"), "-src", strings.Join(r.from, ","), "-dst", strings.Join(r.to, ","), "-topic", r.topic, "-to", r.targetTopic(),
+			"-codec", r.codec, "-linger",
+		}
+		return launch("floor", r.dir, append(args, flags...)...)
+	}}
+}
+
+// recordCopier returns a candidate that copies record by record with franz-go.
+func (l *testEnv) recordCopier() candidate { return l.floor("kgo", "-mode", "kgo") }
+
+// causeway returns a candidate that runs `causeway standalone`. file is the text of its configuration file, in which
+// TOPIC is replaced by the source topic. flags are additional command-line flags.
+func (l *testEnv) causeway(name, file string, flags ...string) candidate {
+	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
+		config := filepath.Join(r.dir, "causeway.yaml")
+		if err := os.WriteFile(config, []byte(strings.ReplaceAll(file, "TOPIC", r.topic)), 0o600); err != nil {
+			return nil, fmt.Errorf("write configuration: %w", err)
+		}
+		args := []string{
+			l.program("causeway"), "standalone", "--source", strings.Join(r.from, ","), "--target", strings.Join(r.to, ","),
+			"--source-name", r.name, "--topics", r.topic, "--rename", "{source}.{topic}",
+			"--state", filepath.Join(r.dir, "state"), "--listen", "127.0.0.1:0", "--log-level", "warn",
+		}
+		if file != "" {
+			args = append(args, "--config", config)
+		}
+		return launch("causeway", r.dir, append(args, flags...)...)
+	}}
+}
