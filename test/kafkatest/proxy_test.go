@@ -138,7 +138,7 @@ func TestProxyHoldsAnswersAlone(t *testing.T) {
 	_, err = io.ReadFull(s, got)
 	require.NoError(t, err, "requests must be forwarded")
 	require.Equal(t, "ask", string(got))
-	_, err = s.Write([]byte("answer"))
+	_, err = s.Write([]byte("result"))
 	require.NoError(t, err)
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(300*time.Millisecond)))
 	var timeout net.Error
@@ -149,7 +149,7 @@ func TestProxyHoldsAnswersAlone(t *testing.T) {
 	got = make([]byte, 6)
 	_, err = io.ReadFull(c, got)
 	require.NoError(t, err)
-	require.Equal(t, "answer", string(got))
+	require.Equal(t, "result", string(got))
 }
 
 func TestProxyRefusesUntilHealed(t *testing.T) {

@@ -68,7 +68,7 @@ func start(t *testing.T, name, portOption, probe string, args ...string) string 
 	require.Eventually(t, func() bool {
 		a, err := Call{Method: http.MethodGet, Path: probe}.Do(http.DefaultClient, base)
 		return err == nil && a.Status == http.StatusOK
-	}, time.Minute, 100*time.Millisecond, "%s answers", name)
+	}, time.Minute, 100*time.Millisecond, "%s did not respond", name)
 	return base
 }
 
