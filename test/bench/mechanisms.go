@@ -109,7 +109,7 @@ func (l *testEnv) spill(ctx context.Context) (*report, error) {
 
 // purgatory measures the memory and CPU cost of delayed operations.
 func (l *testEnv) purgatory(ctx context.Context) (*report, error) {
-	b := bench{"purgatory", "^BenchmarkCrowd$", 1}
+	b := bench{"purgatory", "^BenchmarkManyOperations$", 1}
 	if err := b.build(ctx, l); err != nil {
 		return nil, err
 	}
