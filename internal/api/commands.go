@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -116,6 +117,8 @@ func decode(r *http.Request, into any) error {
 	switch {
 	case errors.Is(err, io.EOF):
 		return nil
+	case wrongType && wrong.Type.Kind() == reflect.String:
+		return fmt.Errorf("%w: %s: %s: must be a string", control.ErrInvalid, wrong.Field, wrong.Value)
 	case wrongType && wrong.Field != "":
 		return fmt.Errorf("%w: %s: %s: must be a number", control.ErrInvalid, wrong.Field, wrong.Value)
 	case wrongType:

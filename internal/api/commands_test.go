@@ -187,6 +187,7 @@ func TestWhatOperatorsCannotMeanIsNamed(t *testing.T) {
 		{"PUT", part + "/limits", `{"records_per_second":5}x`, "unexpected data after the JSON value"},
 		{"PUT", part + "/limits", ``, "set records_per_second or bytes_per_second"},
 		{"PUT", part + "/limits", `{"records_per_second":-5}`, "records_per_second: -5: must not be negative; 0 = none"},
+		{"POST", "/api/v1/topics", `{"topic":5}`, "topic: number: must be a string"},
 		{"PUT", part + "/limits", `{"bytes_per_second":"many"}`, "bytes_per_second: string: must be a number"},
 		{"PUT", "/api/v1/topics/orders/limits", `{"bytes":5}`, `unknown field \"bytes\"`},
 		{"PUT", "/api/v1/topics/orders/limits", `[]`, `expected a JSON object, found array"`},

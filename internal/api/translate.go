@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -55,6 +56,8 @@ func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 	offset, err2 := parseNumber(q, "offset", -1)
 	switch singleOffset := topic != "" && offset >= 0; {
 	case err != nil || err2 != nil:
+	case partition > math.MaxInt32:
+		err = fmt.Errorf("partition: %d: must be at most %d", partition, math.MaxInt32)
 	case group == "" && !singleOffset:
 		err = errors.New("either group, or topic and offset, is required") //nolint:err113 // only used as a message
 	case group != "" && (topic != "" || offset >= 0 || q.Has("partition")):

@@ -29,7 +29,7 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	for query, want := range map[string]string{
 		"": "is required", "?topic=orders": "is required", "?offset=5": "is required",
 		"?group=a&topic=b": "cannot be combined", "?topic=orders&offset=-1": "non-negative",
-		"?group=a&limit=0": "limit",
+		"?group=a&limit=0": "limit", "?topic=orders&offset=5&partition=4294967296": "partition",
 	} {
 		code, body := call(t, s, "GET", "/api/v1/offsets/translate"+query, "")
 		require.Equal(t, http.StatusUnprocessableEntity, code, query)

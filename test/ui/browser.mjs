@@ -246,6 +246,16 @@ await check("spilled bytes are shown", WORKER, "", async (page) => {
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
+await check("the banner is not green while the route has a warning", WORKER, "", async (page) => {
+  await page.route("**/api/v1/status", async (r) => {
+    const status = await (await r.fetch()).json();
+    status.route.warnings = ["pattern ordrs matches no topic"];
+    await r.fulfill({ json: status });
+  });
+  await see(page, "The route has 1 warning.");
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
 await check("an unreachable server is reported", WORKER, "", async (page) => {
   await see(page, "Healthy");
   await page.route("**/api/v1/**", (r) => r.abort());

@@ -103,6 +103,9 @@ function healthSummary(s: Status): [string, string] {
   const problems = attentionStates.filter((t) => route.partitions[t]).map((t) => `${route.partitions[t]} ${t}`);
   if (problems.length > 0) return [route.partitions.halted ? "bad" : "warn", `Partitions need attention: ${problems.join(", ")} (of ${total}).`];
   if (route.state !== "mirroring") return ["pending", `The route is ${route.state}${reason}.`];
+  if (route.warnings.length > 0) return ["warn", `The route has ${plural(route.warnings.length, "warning")}.`];
+  const waiting = (route.partitions.starting ?? 0) + (route.partitions.stopped ?? 0);
+  if (waiting > 0) return ["pending", `${waiting} of ${plural(total, "partition")} not running yet.`];
   const paused = route.partitions.paused ?? 0;
   if (paused > 0) return ["warn", `${paused} of ${plural(total, "partition")} paused by an operator. No other problems.`];
   return ["good", `Healthy: ${plural(total, "partition")}.`];
