@@ -1,8 +1,8 @@
-// Command causeway is the operator's program: it mirrors in one process (standalone), shows a mirror at work on this machine (demo), asks a
-// running mirror (status, topics, partitions, workers, events, wait, backup), tells it what to do (the other verbs of topics, partitions and
-// workers, restore), looks beforehand for what would stop a mirror (check), compares two clusters record by record (verify) and shows a cluster on
-// one host (gateway).
+// Command causeway is the command-line tool for operators. It can:
+//   - run a mirror in one process (standalone), a local demo (demo) or a Kafka proxy (gateway);
+//   - inspect and manage a running mirror through its API (status, topics, partitions, workers, offsets, dead-letters,
+//     events, wait, backup, restore);
+//   - check two clusters before mirroring (check) and compare them record by record afterwards (verify).
 //
-// It owns flags, files, signals and the wiring of the other packages, and is imported by nobody. Exit codes: 0; 1 wrong configuration, failed
-// start, a copy that differs, a wait that timed out; 2 wrong usage, and verify when it could not compare; 70 a fault of its own.
+// The commands are implemented in internal/cli. docs/cli.md describes them and their exit codes.
 package main

@@ -1,7 +1,7 @@
-// Command controller leads the cluster of workers of one route: it decides what is mirrored by whom, and answers the REST of uReplicator's
-// controller beside its own. Several may run; one leads and the others stand by and pass calls on.
+// Command controller assigns the partitions of one route to workers. It serves Causeway's API and the REST API of
+// uReplicator's controller. Several controllers can run at once: one is the leader, and the standbys forward requests
+// to it.
 //
-// It takes the native file (--config FILE.yaml) or the options of uReplicator's controller, with one dash or two.
-//
-// Goroutines: run owns the controller and the server and waits for both.
+// It accepts either a configuration file (--config FILE.yaml) or the options of uReplicator's controller, with one dash
+// or two. It is implemented in internal/app/controller.
 package main

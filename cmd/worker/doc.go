@@ -1,6 +1,6 @@
-// Command worker copies the partitions that its cluster's controller gives it: Causeway's, or uReplicator's own.
+// Command worker mirrors the partitions that a controller assigns to it. It works with Causeway's controller and with
+// uReplicator's.
 //
-// It takes the native file (--config FILE.yaml) or the options and properties files of uReplicator's worker, with one dash or two.
-//
-// Goroutines: run owns the participant, the data path, the server and the keeper of events, and waits for all of them.
+// It accepts either a configuration file (--config FILE.yaml) or the options and properties files of uReplicator's
+// worker, with one dash or two. It is implemented in internal/app/worker.
 package main

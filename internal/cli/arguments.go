@@ -9,29 +9,31 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// asUsed wants the arguments that a command's Use names, and no others.
-func asUsed(cmd *cobra.Command, given []string) error {
+// argsFromUsage checks that exactly the positional arguments in the command's Use line were passed.
+func argsFromUsage(cmd *cobra.Command, args []string) error {
 	names := strings.Fields(cmd.Use)[1:]
 	var errs []error
-	for _, name := range names[min(len(given), len(names)):] {
-		errs = append(errs, fmt.Errorf("%s: must be given", name))
+	for _, name := range names[min(len(args), len(names)):] {
+		errs = append(errs, fmt.Errorf("%s: is required", name))
 	}
-	for i, name := range names[:min(len(given), len(names))] {
-		if given[i] == "" || name != "FILE" && (given[i] == "." || given[i] == "..") { // as part of a path it would ask for something else
-			errs = append(errs, fmt.Errorf("%s %q: is no name", name, given[i]))
+	for i, name := range names[:min(len(args), len(names))] {
+		// "." and ".." would change the meaning of the URL path that the argument becomes part of.
+		if args[i] == "" || name != "FILE" && (args[i] == "." || args[i] == "..") {
+			errs = append(errs, fmt.Errorf("%s %q: is not a valid name", name, args[i]))
 		}
 	}
-	for _, surplus := range given[min(len(given), len(names)):] {
-		errs = append(errs, fmt.Errorf("unexpected argument %q%s", surplus, howSwitched(cmd)))
+	for _, extra := range args[min(len(args), len(names)):] {
+		errs = append(errs, fmt.Errorf("unexpected argument %q%s", extra, boolFlagHint(cmd)))
 	}
 	return errors.Join(errs...)
 }
 
-// howSwitched says how a flag that is true or false is given, if one was: what stands behind it is no value of its.
-func howSwitched(cmd *cobra.Command) (hint string) {
+// boolFlagHint explains the --flag=false syntax if a boolean flag was set. In "--flag false", pflag treats "false" as a
+// positional argument.
+func boolFlagHint(cmd *cobra.Command) (hint string) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if flag.Value.Type() == "bool" {
-			hint = fmt.Sprintf("; the value of --%s is joined to it: --%s=false", flag.Name, flag.Name)
+			hint = fmt.Sprintf(`; a boolean flag takes its value after "=", such as --%s=false`, flag.Name)
 		}
 	})
 	return hint

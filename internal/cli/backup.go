@@ -15,15 +15,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// backupView is what of a backup is told. The rest is the controller's.
+// backupView holds the fields of a backup that the CLI needs for its summary. The controller defines the full format.
 type backupView struct {
 	Topics []struct {
 		Partitions int64 `json:"partitions"`
 	} `json:"topics"`
 }
 
-// contents counts what a backup holds.
-func contents(backup []byte) (string, error) {
+// summarizeBackup returns the number of topics and partitions in a backup, as text.
+func summarizeBackup(backup []byte) (string, error) {
 	var view backupView
 	if err := json.Unmarshal(backup, &view); err != nil {
 		return "", err
@@ -37,36 +37,36 @@ func contents(backup []byte) (string, error) {
 
 func newBackup(stdout io.Writer) *cobra.Command {
 	var file outputFile
-	return verb{
-		use: "backup", short: "Write down which topics are mirrored, by which workers, and their settings", args: asUsed, flags: file.flag,
+	return mutation{
+		use: "backup", short: "Save the mirrored topics, their worker assignments and their settings", args: argsFromUsage, flags: file.flag,
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
 			var backup json.RawMessage
 			if err := c.Get(ctx, "/api/v1/backup", nil, &backup); err != nil {
 				return "", c.ExplainRole(ctx, err)
 			}
-			held, err := contents(backup)
+			summary, err := summarizeBackup(backup)
 			if err != nil {
-				return "", fmt.Errorf("read backup: %w", err)
+				return "", fmt.Errorf("failed to parse the backup: %w", err)
 			}
-			return file.write(backup, held+" written")
+			return file.write(backup, summary+" written")
 		},
 	}.command(stdout)
 }
 
 func newRestore(stdout io.Writer) *cobra.Command {
-	return verb{
-		use: "restore FILE", short: "Bring back what a backup has and the cluster has not; nothing is taken away", args: asUsed,
+	return mutation{
+		use: "restore FILE", short: "Restore topics and assignments from a backup (never deletes)", args: argsFromUsage,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			backup, err := os.ReadFile(args[0])
 			if err != nil {
 				return "", config.Unreadable("FILE", args[0], err)
 			}
-			held, err := contents(backup)
+			summary, err := summarizeBackup(backup)
 			if err != nil {
-				return "", config.Fault("FILE", args[0], "is no backup: "+err.Error())
+				return "", config.Fault("FILE", args[0], "is not a valid backup: "+err.Error())
 			}
 			err = c.Send(ctx, http.MethodPost, "/api/v1/restore", json.RawMessage(backup), nil)
-			return fmt.Sprintf("%s: restored; it holds %s", args[0], held), err
+			return fmt.Sprintf("%s: restored %s", args[0], summary), err
 		},
 	}.command(stdout)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// checkCommand is the pre-flight of a mirror. It changes nothing anywhere.
+// checkCommand implements `causeway check`, the read-only preflight check of a mirror.
 type checkCommand struct {
 	flags   settingFlags
 	out     output
@@ -27,13 +27,13 @@ type checkCommand struct {
 func newCheck(stdout io.Writer) *cobra.Command {
 	c := &checkCommand{stdout: stdout}
 	cmd := &cobra.Command{
-		Use: "check", Short: "Look at both clusters for what would stop a mirror, changing nothing: exit 0 when nothing would", Args: asUsed,
+		Use: "check", Short: "Check both clusters for problems that would stop a mirror (read-only; exits with 1 on errors)", Args: argsFromUsage,
 		Example: `  causeway check --config causeway.yaml`,
 		RunE:    action(c.run),
 	}
-	c.flags.all(cmd) // what is told to standalone may be checked as it is
+	c.flags.registerAll(cmd) // check accepts the same flags as standalone
 	c.out.flag(cmd)
-	cmd.Flags().DurationVar(&c.timeout, "timeout", time.Minute, "how long the whole check may take")
+	cmd.Flags().DurationVar(&c.timeout, "timeout", time.Minute, "time limit for the whole check")
 	return cmd
 }
 
@@ -44,7 +44,7 @@ func (c *checkCommand) run(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	// Open transactions get 3 s to end, and less if that would use up a short timeout.
+	// Wait up to 3 s for open transactions to end, or less if the timeout is short.
 	report, err := check.Run(limited, check.Config{File: &s, TransactionWait: min(3*time.Second, c.timeout/20)})
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err

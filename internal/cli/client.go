@@ -31,13 +31,13 @@ func (f *apiFlags) register(cmd *cobra.Command) {
 	f.cmd = cmd
 	set := cmd.Flags()
 	set.StringVar(&f.url, "api", cmp.Or(os.Getenv("CAUSEWAY_API"), defaultAPI), "`URL` of the running mirror's API (or CAUSEWAY_API)")
-	set.StringVar(&f.config, "config", "", "the mirror's native YAML `FILE`: its section server says what is asked and what is needed there; flags win")
-	set.StringVar(&f.tokenFile, "token-file", os.Getenv("CAUSEWAY_TOKEN_FILE"), "`FILE` that holds the API's bearer token (or CAUSEWAY_TOKEN_FILE)")
-	set.StringVar(&f.caFile, "api-ca", "", "PEM `FILE` of the authorities that signed the API's certificate, instead of the system's")
-	cmd.Flag("api").DefValue, cmd.Flag("token-file").DefValue = defaultAPI, "" // the help does not depend on the environment
+	set.StringVar(&f.config, "config", "", "the mirror's configuration `FILE`, which supplies the API address, token file and CA; flags override it")
+	set.StringVar(&f.tokenFile, "token-file", os.Getenv("CAUSEWAY_TOKEN_FILE"), "`FILE` that contains the API's bearer token (or CAUSEWAY_TOKEN_FILE)")
+	set.StringVar(&f.caFile, "api-ca", "", "PEM `FILE` of the CA certificates that verify the API's certificate (default: the system's CAs)")
+	cmd.Flag("api").DefValue, cmd.Flag("token-file").DefValue = defaultAPI, "" // keep the help text independent of the environment
 	d := config.Default().Log
-	set.StringVar(&f.log.Level, "log-level", d.Level, "`LEVEL`: trace, debug, info, warn, error or off; debug shows the requests")
-	set.StringVar(&f.log.Format, "log-format", d.Format, "`FORM`: text or json")
+	set.StringVar(&f.log.Level, "log-level", d.Level, "log `LEVEL`: trace, debug, info, warn, error or off; debug logs each HTTP request")
+	set.StringVar(&f.log.Format, "log-format", d.Format, "log `FORMAT`: text or json")
 	logChoices(cmd)
 }
 
@@ -48,28 +48,28 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		c, err := flags.open()
 		if err != nil {
-			return ended(cmd.Context(), err)
+			return withExitCode(cmd.Context(), err)
 		}
 		defer c.Close()
-		return ended(cmd.Context(), run(cmd.Context(), c, args))
+		return withExitCode(cmd.Context(), run(cmd.Context(), c, args))
 	}
 }
 
-// open returns a client. The mirror's configuration file supplies the values of flags that were not given.
+// open returns an API client. Flags that are not set take their values from the mirror's configuration file.
 func (f *apiFlags) open() (*client.Client, error) {
-	given, s := f.cmd.Flags().Changed, standaloneDefaults()
+	isSet, s := f.cmd.Flags().Changed, standaloneDefaults()
 	address, err := f.address()
 	if f.config != "" {
 		if fileErr := s.Load(f.config); fileErr != nil {
 			return nil, fileErr
 		}
-		if !given("api") {
+		if !isSet("api") {
 			address, err = localAPI(&s)
 		}
-		if !given("token-file") {
+		if !isSet("token-file") {
 			f.tokenFile = cmp.Or(s.Server.Auth.TokenFile, f.tokenFile)
 		}
-		if !given("api-ca") {
+		if !isSet("api-ca") {
 			f.caFile = s.Server.TLS.CAFile
 		}
 	}
@@ -93,7 +93,7 @@ func (f *apiFlags) address() (string, error) {
 	}
 	u, err := url.Parse(base)
 	if err != nil || u.Host == "" || u.RawQuery != "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return "", fmt.Errorf("--api %q: must be an address such as %s", redact.URL(f.url), defaultAPI)
+		return "", fmt.Errorf("--api %q: must be a URL such as %s", redact.URL(f.url), defaultAPI)
 	}
 	return base, nil
 }

@@ -10,13 +10,13 @@ import (
 )
 
 func newConfig(stdout io.Writer) *cobra.Command {
-	return group("config", "Check or show the configuration of a mirror", newConfigValidate(stdout), newConfigShow(stdout))
+	return group("config", "Validate or print the configuration of a mirror", newConfigValidate(stdout), newConfigShow(stdout))
 }
 
 func newConfigValidate(stdout io.Writer) *cobra.Command {
 	var f settingFlags
 	cmd := &cobra.Command{
-		Use: "validate", Short: "Check file and flags without connecting anywhere: exit 0 when they are right", Args: asUsed,
+		Use: "validate", Short: "Validate the configuration file and flags without connecting to any cluster", Args: argsFromUsage,
 		RunE: action(func(context.Context) error {
 			if _, err := f.loadAny(); err != nil {
 				return err
@@ -25,7 +25,7 @@ func newConfigValidate(stdout io.Writer) *cobra.Command {
 			return err
 		}),
 	}
-	f.all(cmd)
+	f.registerAll(cmd)
 	return cmd
 }
 
@@ -35,7 +35,7 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 		out output
 	)
 	cmd := &cobra.Command{
-		Use: "show", Short: "Print the effective configuration, defaults included, secrets masked", Args: asUsed,
+		Use: "show", Short: "Print the effective configuration, including defaults, with secrets masked", Args: argsFromUsage,
 		RunE: action(func(context.Context) error {
 			s, err := f.loadAny()
 			if err != nil {
@@ -43,26 +43,26 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 			}
 			text, err := yaml.Marshal(s)
 			if err != nil {
-				return fmt.Errorf("write configuration: %w", err)
+				return fmt.Errorf("failed to encode the configuration: %w", err)
 			}
 			if out == "json" {
 				var doc any
 				if err = yaml.Unmarshal(text, &doc); err != nil {
-					return fmt.Errorf("write configuration: %w", err)
+					return fmt.Errorf("failed to encode the configuration: %w", err)
 				}
 				return out.print(stdout, doc, nil)
 			}
-			_, err = stdout.Write(text) // the native form is the table of a configuration
+			_, err = stdout.Write(text) // a configuration has no table format, so "table" prints YAML
 			return err
 		}),
 	}
-	f.all(cmd)
+	f.registerAll(cmd)
 	out.flag(cmd)
 	return cmd
 }
 
-// all gives a command every flag of standalone.
-func (f *settingFlags) all(cmd *cobra.Command) {
+// registerAll registers all flags of standalone on cmd.
+func (f *settingFlags) registerAll(cmd *cobra.Command) {
 	f.clusterFlags(cmd)
 	f.mirrorFlags(cmd)
 	f.logFlags(cmd)

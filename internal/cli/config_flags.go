@@ -14,16 +14,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// settingFlags are standalone's flags. They are kept as they were given and written over the file's values, so that flags win.
+// settingFlags holds the flags of standalone. Flags that are set override the values from the configuration file.
 type settingFlags struct {
-	set    *pflag.FlagSet
-	config string
-	unread []error // what of the settings could not be read, as faults of conf
+	set      *pflag.FlagSet
+	config   string
+	readErrs []error // a *conf.DecodeError for each section whose properties file could not be read
 	routeFlags
 	workerFlags
 }
 
-// routeFlags are what of the route may be given as a flag.
+// routeFlags holds the flags for the route section of the configuration.
 type routeFlags struct {
 	source, target             string
 	sourceConfig, targetConfig string
@@ -34,7 +34,7 @@ type routeFlags struct {
 	createTopics               bool
 }
 
-// workerFlags are what of the process may be given as a flag.
+// workerFlags holds the flags that configure the process.
 type workerFlags struct {
 	state, listen       string
 	streams, fetchers   int
@@ -43,36 +43,36 @@ type workerFlags struct {
 	logLevel, logFormat string
 }
 
-// clusterFlags are the flags that say how the two clusters are reached; verify has them too.
+// clusterFlags registers the flags that select the two clusters and the topics. The verify command uses them too.
 func (f *settingFlags) clusterFlags(cmd *cobra.Command) {
 	f.set = cmd.Flags()
-	f.set.StringVar(&f.config, "config", "", "native YAML `FILE`; flags win over it")
-	f.set.StringVar(&f.source, "source", "", "source brokers, `HOST:PORT,...`")
-	f.set.StringVar(&f.target, "target", "", "target brokers, `HOST:PORT,...`")
+	f.set.StringVar(&f.config, "config", "", "YAML configuration `FILE`; flags override it")
+	f.set.StringVar(&f.source, "source", "", "bootstrap servers of the source cluster, as `HOST:PORT,...`")
+	f.set.StringVar(&f.target, "target", "", "bootstrap servers of the target cluster, as `HOST:PORT,...`")
 	f.set.StringVar(&f.sourceConfig, "source-config", "", "Kafka client properties `FILE` for the source (TLS, SASL)")
 	f.set.StringVar(&f.targetConfig, "target-config", "", "Kafka client properties `FILE` for the target (TLS, SASL)")
-	f.set.StringVar(&f.sourceName, "source-name", "source", "`NAME` of the source in {source}, metrics and logs")
-	f.set.StringVar(&f.targetName, "target-name", "target", "`NAME` of the target in {target}, metrics and logs")
-	f.set.StringArrayVar(&f.topics, "topics", nil, "topics to mirror, `REGEX,...` (RE2, whole name)")
-	f.set.StringArrayVar(&f.exclude, "exclude", nil, "topics to leave out, `REGEX,...` (RE2, whole name)")
-	f.set.StringVar(&f.rename, "rename", "{topic}", "`NAME` on the target, made of {source}, {target} and {topic}")
+	f.set.StringVar(&f.sourceName, "source-name", "source", "`NAME` of the source cluster, used in metrics, logs and the {source} placeholder")
+	f.set.StringVar(&f.targetName, "target-name", "target", "`NAME` of the target cluster, used in metrics, logs and the {target} placeholder")
+	f.set.StringArrayVar(&f.topics, "topics", nil, "topics to mirror, as `REGEX,...` (RE2; must match the whole name)")
+	f.set.StringArrayVar(&f.exclude, "exclude", nil, "topics to exclude, as `REGEX,...` (RE2; must match the whole name)")
+	f.set.StringVar(&f.rename, "rename", "{topic}", "`TEMPLATE` for target topic names; can contain {source}, {target} and {topic}")
 }
 
-// mirrorFlags are the others.
+// mirrorFlags registers the flags that only a running mirror needs.
 func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	d := standaloneDefaults()
 	set := cmd.Flags()
-	set.StringVar(&f.start, "start", d.Route.Start, "`WHERE` topics of the first discovery begin: earliest, latest, a time (RFC 3339) or a duration back; "+
-		"target resumes every partition without a checkpoint after the last record of its target partition")
-	set.StringVar(&f.delivery, "delivery", d.Route.Delivery, "`PROMISE`: exactly-once, the only one there is")
-	set.StringVar(&f.isolation, "isolation", d.Route.Isolation, "`LEVEL`: read_committed or read_uncommitted")
-	set.StringVar(&f.state, "state", d.Offsets.Dir, "`DIR` that keeps the positions")
-	set.StringVar(&f.listen, "listen", d.Server.Listen, "`HOST:PORT` of API, metrics and UI")
-	set.IntVar(&f.streams, "streams", d.Worker.Streams, "mirror loops")
-	set.IntVar(&f.fetchers, "fetchers", d.Worker.Fetchers, "fetchers per source broker")
-	set.StringVar(&f.memory, "memory", d.Worker.Memory.String(), "`SIZE` of the whole process in memory")
-	set.StringVar(&f.spillMax, "spill-max", "", "`SIZE` of data that may go to disk in an outage of the target; 0: none")
-	set.DurationVar(&f.commitInterval, "commit-interval", d.Worker.CommitInterval.Duration(), "how often positions are stored")
+	set.StringVar(&f.start, "start", d.Route.Start, "start `POSITION` of the topics found at the first start: earliest, latest, a time (RFC 3339) or a duration ago (24h); "+
+		"\"target\" resumes every partition that has no checkpoint after the last record of its target partition")
+	set.StringVar(&f.delivery, "delivery", d.Route.Delivery, "delivery `GUARANTEE`; only exactly-once is supported")
+	set.StringVar(&f.isolation, "isolation", d.Route.Isolation, "isolation `LEVEL` for reading the source: read_committed or read_uncommitted")
+	set.StringVar(&f.state, "state", d.Offsets.Dir, "state directory `DIR`, where checkpoints are stored")
+	set.StringVar(&f.listen, "listen", d.Server.Listen, "`HOST:PORT` to serve the API, metrics and web UI on")
+	set.IntVar(&f.streams, "streams", d.Worker.Streams, "number of streams that mirror partitions in parallel")
+	set.IntVar(&f.fetchers, "fetchers", d.Worker.Fetchers, "number of fetchers per source broker")
+	set.StringVar(&f.memory, "memory", d.Worker.Memory.String(), "memory limit for the process, as a `SIZE` such as 512MiB")
+	set.StringVar(&f.spillMax, "spill-max", "", "maximum `SIZE` of the data buffered on disk while the target is unavailable; 0 disables spilling")
+	set.DurationVar(&f.commitInterval, "commit-interval", d.Worker.CommitInterval.Duration(), "how often checkpoints are committed")
 	set.BoolVar(&f.createTopics, "create-topics", d.Route.Topics.Create, "create missing topics on the target")
 	choices(cmd, "start", "earliest", "latest")
 	choices(cmd, "delivery", "exactly-once")
@@ -81,8 +81,8 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 
 func (f *settingFlags) logFlags(cmd *cobra.Command) {
 	d := standaloneDefaults()
-	cmd.Flags().StringVar(&f.logLevel, "log-level", d.Log.Level, "`LEVEL`: trace, debug, info, warn, error or off")
-	cmd.Flags().StringVar(&f.logFormat, "log-format", d.Log.Format, "`FORM`: text or json")
+	cmd.Flags().StringVar(&f.logLevel, "log-level", d.Log.Level, "log `LEVEL`: trace, debug, info, warn, error or off")
+	cmd.Flags().StringVar(&f.logFormat, "log-format", d.Log.Format, "log `FORMAT`: text or json")
 	logChoices(cmd)
 }
 
@@ -91,12 +91,12 @@ func logChoices(cmd *cobra.Command) {
 	choices(cmd, "log-format", "text", "json")
 }
 
-// load returns the effective settings of standalone, or everything that is wrong with the file and the flags.
+// load returns the effective configuration of standalone, and all errors in the file and the flags.
 func (f *settingFlags) load() (config.File, error) {
 	return f.loadFor(standaloneDefaults(), validateStandalone)
 }
 
-// loadAny is load for commands that take the file of any of the programs. A cluster's workers and controllers have defaults of their own.
+// loadAny is like load, but also accepts the configuration file of a worker or controller, which has other defaults.
 func (f *settingFlags) loadAny() (config.File, error) {
 	s, err := f.loadFor(standaloneDefaults(), validateAny)
 	if s.Clustered() {
@@ -105,58 +105,60 @@ func (f *settingFlags) loadAny() (config.File, error) {
 	return s, err
 }
 
-// loadFor returns the effective settings, s where nothing is said, or what judge and reading them find wrong.
-func (f *settingFlags) loadFor(s config.File, judge func(*config.File) error) (config.File, error) {
+// loadFor applies the file and then the flags to the defaults in s, and validates the result. It returns the
+// configuration even if there are errors.
+func (f *settingFlags) loadFor(s config.File, validateFile func(*config.File) error) (config.File, error) {
 	var fileErr error
-	f.unread = nil
+	f.readErrs = nil
 	if f.config != "" {
 		fileErr = s.Load(f.config)
 	}
 	flagErr := errors.Join(f.applyClusters(&s), f.applyMirror(&s))
-	if s.Route.Topics.Rename == "" { // names are kept; shown as such
+	if s.Route.Topics.Rename == "" { // an empty template keeps the topic names; show that explicitly
 		s.Route.Topics.Rename = handler.DefaultConfig().Rename
 	}
-	// What could not be read may have named what is missing now; what is there is judged in the same go.
-	judged := config.Without(judge(&s), errors.Join(append(f.unread, fileErr)...))
-	return s, errors.Join(fileErr, flagErr, judged)
+	// Report parse errors and validation errors together. Do not report a value as missing if it may be in a part of
+	// the file that could not be parsed.
+	validationErr := config.Without(validateFile(&s), errors.Join(append(f.readErrs, fileErr)...))
+	return s, errors.Join(fileErr, flagErr, validationErr)
 }
 
-func (f *settingFlags) given(name string) bool { return f.set.Changed(name) }
+func (f *settingFlags) isSet(name string) bool { return f.set.Changed(name) }
 
-// over writes value into place if the flag was given.
-func over[T any](f *settingFlags, name string, value T, place *T) {
-	if f.given(name) {
-		*place = value
+// override sets *field to value if the named flag is set.
+func override[T any](f *settingFlags, name string, value T, field *T) {
+	if f.isSet(name) {
+		*field = value
 	}
 }
 
 func (f *settingFlags) applyClusters(s *config.File) error {
 	sourceErr := f.applyCluster(&s.Route.Source, "source", f.source, f.sourceConfig)
 	targetErr := f.applyCluster(&s.Route.Target, "target", f.target, f.targetConfig)
-	over(f, "source-name", f.sourceName, &s.Route.Source.Name)
-	over(f, "target-name", f.targetName, &s.Route.Target.Name)
-	over(f, "topics", splitAll(f.topics), &s.Route.Topics.Include)
-	over(f, "exclude", splitAll(f.exclude), &s.Route.Topics.Exclude)
-	over(f, "rename", f.rename, &s.Route.Topics.Rename)
+	override(f, "source-name", f.sourceName, &s.Route.Source.Name)
+	override(f, "target-name", f.targetName, &s.Route.Target.Name)
+	override(f, "topics", splitAll(f.topics), &s.Route.Topics.Include)
+	override(f, "exclude", splitAll(f.exclude), &s.Route.Topics.Exclude)
+	override(f, "rename", f.rename, &s.Route.Topics.Rename)
 	return errors.Join(sourceErr, targetErr)
 }
 
-// applyCluster takes a cluster from a properties file, if one is named, and its brokers from the flag.
+// applyCluster configures a cluster from a properties file, if one is set. The bootstrap flag overrides the file.
 func (f *settingFlags) applyCluster(c *cluster.Config, flag, bootstrap, file string) error {
-	if f.given(flag) {
+	if f.isSet(flag) {
 		c.Bootstrap = splitList(bootstrap)
 	}
-	if f.given(flag + "-config") {
+	if f.isSet(flag + "-config") {
 		properties, err := cluster.LoadProperties(file)
 		if err != nil {
-			f.unread = append(f.unread, &conf.FaultError{Key: "route." + flag})
+			f.readErrs = append(f.readErrs, &conf.FaultError{Key: "route." + flag})
 			return config.Fault("--"+flag+"-config", file, err.Error())
 		}
 		read, err := cluster.FromProperties(c.Name, properties)
-		if len(read.Bootstrap) == 0 || f.given(flag) {
+		if len(read.Bootstrap) == 0 || f.isSet(flag) {
 			read.Bootstrap = c.Bootstrap
 		}
-		if err != nil { // of what is wrong only the brokers are taken, so that they are not called missing
+		if err != nil { // keep the bootstrap servers, so that they are not also reported as missing
 			c.Bootstrap = read.Bootstrap
 			return config.Prefixed(err, "--"+flag+"-config "+file+": ")
 		}
@@ -166,25 +168,25 @@ func (f *settingFlags) applyCluster(c *cluster.Config, flag, bootstrap, file str
 }
 
 func (f *settingFlags) applyMirror(s *config.File) error {
-	over(f, "start", f.start, &s.Route.Start)
-	over(f, "delivery", f.delivery, &s.Route.Delivery)
-	over(f, "isolation", f.isolation, &s.Route.Isolation)
-	over(f, "state", f.state, &s.Offsets.Dir)
-	over(f, "listen", f.listen, &s.Server.Listen)
-	over(f, "streams", f.streams, &s.Worker.Streams)
-	over(f, "fetchers", f.fetchers, &s.Worker.Fetchers)
-	over(f, "commit-interval", conf.Duration(f.commitInterval), &s.Worker.CommitInterval)
-	over(f, "create-topics", f.createTopics, &s.Route.Topics.Create)
-	over(f, "log-level", f.logLevel, &s.Log.Level)
-	over(f, "log-format", f.logFormat, &s.Log.Format)
+	override(f, "start", f.start, &s.Route.Start)
+	override(f, "delivery", f.delivery, &s.Route.Delivery)
+	override(f, "isolation", f.isolation, &s.Route.Isolation)
+	override(f, "state", f.state, &s.Offsets.Dir)
+	override(f, "listen", f.listen, &s.Server.Listen)
+	override(f, "streams", f.streams, &s.Worker.Streams)
+	override(f, "fetchers", f.fetchers, &s.Worker.Fetchers)
+	override(f, "commit-interval", conf.Duration(f.commitInterval), &s.Worker.CommitInterval)
+	override(f, "create-topics", f.createTopics, &s.Route.Topics.Create)
+	override(f, "log-level", f.logLevel, &s.Log.Level)
+	override(f, "log-format", f.logFormat, &s.Log.Format)
 	return errors.Join(f.size("memory", f.memory, &s.Worker.Memory), f.size("spill-max", f.spillMax, &s.Worker.Spill.MaxBytes))
 }
 
-func (f *settingFlags) size(name, text string, place *conf.Bytes) error {
-	if !f.given(name) {
+func (f *settingFlags) size(name, text string, field *conf.Bytes) error {
+	if !f.isSet(name) {
 		return nil
 	}
-	if err := place.UnmarshalText([]byte(text)); err != nil {
+	if err := field.UnmarshalText([]byte(text)); err != nil {
 		return config.Fault("--"+name, text, withoutValue(err))
 	}
 	return nil
@@ -198,7 +200,7 @@ func splitAll(lists []string) []string {
 	return all
 }
 
-// splitList cuts at commas; empty items stay, so that Validate can name them.
+// splitList splits text at commas. It keeps empty items, so that validation can report them.
 func splitList(text string) []string {
 	if text == "" {
 		return nil

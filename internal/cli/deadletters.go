@@ -16,19 +16,19 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// logScanTimeout bounds a request for which the mirror reads a log. Servers give up sooner.
+// logScanTimeout limits a request that makes the mirror scan a Kafka log. The server's own timeout is shorter.
 const logScanTimeout = 10 * time.Minute
 
 func newDeadLetters(stdout io.Writer) *cobra.Command {
-	return group("dead-letters", "Show records that the target refused, and put them back", newDeadLettersList(stdout), newDeadLettersRetry(stdout))
+	return group("dead-letters", "List and replay records that the target rejected", newDeadLettersList(stdout), newDeadLettersRetry(stdout))
 }
 
 func newDeadLettersList(stdout io.Writer) *cobra.Command {
 	var filter string
 	return query[[]api.DeadLetter]{
-		use: "list TOPIC", short: "List a topic's dead letters that were not put back",
+		use: "list TOPIC", short: "List the dead letters of a topic that have not been replayed",
 		flags: func(set *pflag.FlagSet) {
-			set.StringVar(&filter, "filter", "", "only letters whose reason or target topic contains this text")
+			set.StringVar(&filter, "filter", "", "show only dead letters whose reason or target topic contains this text")
 		},
 		get: func(ctx context.Context, c *client.Client, args []string) ([]api.DeadLetter, error) {
 			letters, err := client.All[api.DeadLetter](ctx, c, "/api/v1/dead-letters/"+url.PathEscape(args[0]), filterQuery(filter))
@@ -46,13 +46,13 @@ func newDeadLettersList(stdout io.Writer) *cobra.Command {
 }
 
 func newDeadLettersRetry(stdout io.Writer) *cobra.Command {
-	return verb{
-		use: "retry TOPIC", short: "Write a topic's dead letters to where they were refused", args: asUsed,
+	return mutation{
+		use: "retry TOPIC", short: "Replay the dead letters of a topic to their target partitions", args: argsFromUsage,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			var did api.DeadLetters
-			err := c.Waiting(logScanTimeout).Send(ctx, http.MethodPost, "/api/v1/dead-letters/"+url.PathEscape(args[0])+"/retry", nil, &did)
-			return fmt.Sprintf("%s: %s put back from %s, %d refused again, %d passed over that are none of its own",
-				args[0], human.Plural(did.PutBack, "record"), did.DeadLetterTopic, did.Refused, did.Foreign), err
+			var result api.DeadLetters
+			err := c.Waiting(logScanTimeout).Send(ctx, http.MethodPost, "/api/v1/dead-letters/"+url.PathEscape(args[0])+"/retry", nil, &result)
+			return fmt.Sprintf("%s: replayed %s from %s; %d rejected again, %d skipped because they are not dead letters of this topic",
+				args[0], human.Plural(result.PutBack, "record"), result.DeadLetterTopic, result.Refused, result.Foreign), err
 		},
 	}.command(stdout)
 }

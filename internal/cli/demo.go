@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
@@ -18,33 +19,33 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 	var (
 		cfg    demo.Config
 		listen string
-		flags  settingFlags // only those for logging
+		flags  settingFlags // only the log flags are registered
 	)
 	cmd := &cobra.Command{
-		Use: "demo", Short: "Run two small clusters, a generator and a mirror between them", Args: asUsed,
+		Use: "demo", Short: "Run a self-contained demo: two small clusters, a record generator and a mirror", Args: argsFromUsage,
 		Example: `  causeway demo
   causeway demo --for 10s --rate 20000
   causeway demo --kafka --for 10s`,
 		RunE: action(func(ctx context.Context) error {
 			s := demoSettings(listen, &flags)
 			if err := errors.Join(validateStandalone(&s), cfg.Prepare()); err != nil {
-				return err
+				return program.WithLogFormat(s.Log.Format, err)
 			}
-			screen, logs, finish := openConsole(stdout, stderr)
+			screen, logs, finish := openConsole(s.Log.Format, stdout, stderr)
 			defer finish()
-			return demo.Run(ctx, cfg, &s, demo.Console{
-				Log: s.Logger("causeway", logs), Printf: screen.say,
+			return program.WithLogFormat(s.Log.Format, demo.Run(ctx, cfg, &s, demo.Console{
+				Log: s.Logger("causeway", logs), Printf: screen.printf,
 				Progress: func(ctx context.Context, snapshot func() api.Snapshot) { showProgress(ctx, screen, snapshot) },
-			})
+			}))
 		}),
 	}
 	set := cmd.Flags()
 	flags.set = set
-	set.StringVar(&listen, "listen", "127.0.0.1:8080", "`HOST:PORT` of API, metrics and UI")
-	set.IntVar(&cfg.Rate, "rate", 2000, "records per second")
-	set.DurationVar(&cfg.Duration, "for", 0, "end after this time, compare both clusters and exit 0 when they are equal; 0s runs until interrupted")
-	set.StringVar(&cfg.Dir, "dir", "", "`DIR` for the demo's data: clusters and positions are kept there; without it in memory and a temporary folder")
-	set.BoolVar(&cfg.Kafka, "kafka", false, "use real Kafka brokers: of the installation that KAFKA_HOME names, or those that 'make kafka' fetched")
+	set.StringVar(&listen, "listen", "127.0.0.1:8080", "`HOST:PORT` to serve the API, metrics and web UI on")
+	set.IntVar(&cfg.Rate, "rate", 2000, "records to generate per second")
+	set.DurationVar(&cfg.Duration, "for", 0, "stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")
+	set.StringVar(&cfg.Dir, "dir", "", "directory `DIR` that stores cluster data and checkpoints between runs (default: memory and a temporary directory)")
+	set.BoolVar(&cfg.Kafka, "kafka", false, "use real Kafka brokers from KAFKA_HOME, or from the jars that 'make kafka' downloaded")
 	flags.logFlags(cmd)
 	return cmd
 }
@@ -58,7 +59,7 @@ func demoSettings(listen string, flags *settingFlags) config.File {
 	}
 	s.Route.Topics.DiscoverInterval, s.Worker.CommitInterval = conf.Duration(5*time.Second), conf.Duration(time.Second)
 	s.Server.Listen, s.Log.Level = listen, "warn"
-	over(flags, "log-level", flags.logLevel, &s.Log.Level)
-	over(flags, "log-format", flags.logFormat, &s.Log.Format)
+	override(flags, "log-level", flags.logLevel, &s.Log.Level)
+	override(flags, "log-format", flags.logFormat, &s.Log.Format)
 	return s
 }

@@ -22,22 +22,22 @@ func TestDemoOnRealBrokers(t *testing.T) {
 	dir := t.TempDir()
 	code, stdout, stderr := command(t.Context(), "demo", "--kafka", "--for", "2s", "--rate", "1000", "--listen", "127.0.0.1:0", "--dir", dir)
 	require.Equal(t, 0, code, stdout+stderr)
-	require.Contains(t, stdout, "starting two brokers of Kafka ")
+	require.Contains(t, stdout, "starting two Kafka ")
 	require.Contains(t, stdout, "verdict: equal: ")
 	require.DirExists(t, filepath.Join(dir, "kafka", "source", "data"))
 	for _, side := range []string{"SOURCE", "TARGET"} {
 		address := regexp.MustCompile(side + `=([0-9.:]+)`).FindStringSubmatch(stdout)
 		require.Len(t, address, 2, stdout)
-		require.True(t, refuses(address[1]), "the broker has ended with the demo")
+		require.True(t, connectionRefused(address[1]), "the broker must stop with the demo")
 	}
 }
 
-// TestKilledDemoLeavesNoBroker: nobody cleans up behind a kill -9 but the kernel.
+// After kill -9, only the kernel can stop the demo's brokers.
 func TestKilledDemoLeavesNoBroker(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux ends the children of a process that was killed")
+		t.Skip("only Linux stops the children of a killed process")
 	}
 	kafkatest.Require(t)
 	p := launch(t, "demo", "--kafka", "--listen", "127.0.0.1:0", "--dir", t.TempDir())
@@ -46,12 +46,12 @@ func TestKilledDemoLeavesNoBroker(t *testing.T) {
 	require.NoError(t, p.cmd.Process.Kill())
 	p.wait(t)
 	for _, m := range brokers.FindAllStringSubmatch(p.out.String(), -1) {
-		require.True(t, eventually(func() bool { return refuses(m[1]) }, 20*time.Second), m[1])
+		require.True(t, eventually(func() bool { return connectionRefused(m[1]) }, 20*time.Second), m[1])
 	}
 }
 
-// refuses says that nobody listens at an address.
-func refuses(address string) bool {
+// connectionRefused reports whether no process listens at an address.
+func connectionRefused(address string) bool {
 	conn, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {
 		return true
@@ -60,7 +60,7 @@ func refuses(address string) bool {
 	return false
 }
 
-// TestDemoSaysWhatRealBrokersLack is not parallel: it changes the environment.
+// This test is not parallel, because it changes the environment.
 func TestDemoSaysWhatRealBrokersLack(t *testing.T) {
 	empty := t.TempDir()
 	for _, name := range []string{"JAVA_HOME", "KAFKA_HOME"} {
@@ -82,5 +82,5 @@ func TestDemoSaysWhatRealBrokersLack(t *testing.T) {
 	t.Setenv("JAVA_HOME", "/nope")
 	code, _, stderr = command(t.Context(), "demo", "--kafka")
 	require.Equal(t, 1, code)
-	require.Contains(t, stderr, `JAVA_HOME "/nope": has no bin/java`, "another Java than the one that is named must not be taken silently")
+	require.Contains(t, stderr, `JAVA_HOME "/nope": has no bin/java`, "an invalid JAVA_HOME must not silently fall back to another Java")
 }

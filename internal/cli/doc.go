@@ -1,8 +1,9 @@
 // Package cli implements the commands of the causeway program: their flags, their output and their exit codes.
 //
-// The work is done elsewhere. The subpackages check, verify and demo implement those commands, internal/app runs
-// standalone and the gateway, and internal/api/client calls a running mirror.
+// The subpackages check, verify and demo implement the commands with those names. The packages in internal/app run
+// standalone mode and the gateway, and internal/api/client calls the API of a running mirror.
 //
-// A command that reads from the API is a query (query.go), and one that changes something is a verb (verb.go). Each is
-// declared in the file of its noun, such as topics.go, and listed in that file's command group.
+// A command that reads from the API is a query (query.go). A command that changes something is a mutation
+// (mutation.go). Each command is declared in the file of its resource, such as topics.go, and is listed in that file's
+// command group.
 package cli

@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
-// documents are checked against the program.
+// documents lists the files whose commands are checked against the program.
 var documents = []string{
 	"README.md", "docs/cli.md", "docs/events.md", "docs/api.md", "docs/cluster.md", "docs/gateway.md", "docs/migrate-from-ureplicator.md", "docs/migrate-from-mirrormaker2.md",
 	"docs/operations.md", "docs/runbook.md", "docs/troubleshooting.md", "docs/comparison.md", "docs/concepts.md", "docs/deploy.md", "docs/guarantees.md",
@@ -33,7 +33,7 @@ func document(t *testing.T, name string) string {
 	return string(text)
 }
 
-// words splits a command line as a shell does, as far as documents need it.
+// words splits a command line like a shell. It supports only single quotes.
 func words(line string) []string {
 	var out []string
 	for _, m := range regexp.MustCompile(`'([^']*)'|(\S+)`).FindAllStringSubmatch(line, -1) {
@@ -42,10 +42,10 @@ func words(line string) []string {
 	return out
 }
 
-// commandLines are the lines that call causeway: those to be typed, and those that are only mentioned.
+// commandLines returns all causeway commands in a document, from code blocks and from inline code.
 func commandLines(text string) []string { return append(typedLines(text), mentionedLines(text)...) }
 
-// typedLines are those of sh blocks, as the shell hands them on.
+// typedLines returns the causeway commands in sh blocks, with variables and redirections removed.
 func typedLines(text string) []string {
 	text = strings.NewReplacer("$SOURCE", "a:9092", "$TARGET", "b:9092", "$STATE", "state", " > /dev/null", "", " &\n", "\n").Replace(text)
 	var lines []string
@@ -60,7 +60,7 @@ func typedLines(text string) []string {
 	return lines
 }
 
-// mentionedLines are the short ones between backticks.
+// mentionedLines returns the causeway commands in inline code.
 func mentionedLines(text string) []string {
 	var lines []string
 	for _, inline := range regexp.MustCompile("`(causeway [a-z][^`]*)`").FindAllStringSubmatch(text, -1) {
@@ -69,8 +69,8 @@ func mentionedLines(text string) []string {
 	return lines
 }
 
-// parsed finds the command of a line and parses its flags and arguments.
-func parsed(t *testing.T, line string) error {
+// parseCommand finds the command of a line and parses its flags and arguments.
+func parseCommand(t *testing.T, line string) error {
 	t.Helper()
 	root := newRoot(io.Discard, io.Discard)
 	root.InitDefaultCompletionCmd()
@@ -81,25 +81,25 @@ func parsed(t *testing.T, line string) error {
 	return cmd.ValidateArgs(cmd.Flags().Args())
 }
 
-// TestDocumentedCommandsParse: what is to be typed is whole, and what is mentioned may leave out what a command needs.
+// A command in a code block must be complete. A command in inline code may omit required arguments and flags.
 func TestDocumentedCommandsParse(t *testing.T) {
 	t.Parallel()
-	missing := regexp.MustCompile(`(?m)^(--[^:\n]+|[A-Z]+): must be given\n?`)
+	missing := regexp.MustCompile(`(?m)^((--[^:\n]+|[A-Z]+):|either --.*,) is required\n?`)
 	for _, name := range documents {
 		text := document(t, name)
 		require.NotEmpty(t, commandLines(text), name)
 		for _, line := range typedLines(text) {
-			require.NoError(t, parsed(t, line), "%s: %s", name, line)
+			require.NoError(t, parseCommand(t, line), "%s: %s", name, line)
 		}
 		for _, line := range mentionedLines(text) {
-			if err := parsed(t, line); err != nil {
+			if err := parseCommand(t, line); err != nil {
 				require.Empty(t, missing.ReplaceAllString(err.Error(), ""), "%s: %s", name, line)
 			}
 		}
 	}
 }
 
-// TestDocumentedConfigurationsAreValid runs each documented standalone and verify line, without a file, through the settings.
+// Each documented standalone command that uses no configuration file must pass validation.
 func TestDocumentedConfigurationsAreValid(t *testing.T) {
 	t.Parallel()
 	checked := 0
@@ -117,7 +117,7 @@ func TestDocumentedConfigurationsAreValid(t *testing.T) {
 	require.GreaterOrEqual(t, checked, 3)
 }
 
-// TestEveryCommandIsDocumented keeps docs/cli.md complete.
+// docs/cli.md must mention every command.
 func TestEveryCommandIsDocumented(t *testing.T) {
 	t.Parallel()
 	text := document(t, "docs/cli.md")
@@ -133,7 +133,7 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 	walk(newRoot(io.Discard, io.Discard))
 }
 
-// TestCompleteFileIsComplete parses the file in docs/cli.md, which sets whatever can be set.
+// The example file in docs/cli.md must be valid and must contain every key that `config show` prints.
 func TestCompleteFileIsComplete(t *testing.T) {
 	t.Parallel()
 	block := regexp.MustCompile("(?s)```yaml complete.yaml\n(.*?)```").FindStringSubmatch(document(t, "docs/cli.md"))
@@ -157,7 +157,7 @@ func TestCompleteFileIsComplete(t *testing.T) {
 	compare("", shown, written)
 }
 
-// TestEveryEventIsDocumented reads the types from their source, so that a new one cannot be forgotten.
+// The event types are read from the source code, so a new type cannot be missed.
 func TestEveryEventIsDocumented(t *testing.T) {
 	t.Parallel()
 	source := document(t, "internal/events/events.go")
@@ -172,7 +172,7 @@ func TestEveryEventIsDocumented(t *testing.T) {
 	require.Contains(t, text, "| `"+string(events.DiskFull)+"` |")
 }
 
-// TestLinksLeadSomewhere follows the relative links of all documents, to files and to headings.
+// Every relative link in a Markdown file must point to an existing file and heading.
 func TestLinksLeadSomewhere(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join("..", "..")
@@ -212,7 +212,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	require.Greater(t, followed, 20)
 }
 
-// headings are those of a document as links name them.
+// headings returns the anchors of a document's headings.
 func headings(t *testing.T, path string) []string {
 	t.Helper()
 	text, err := os.ReadFile(path)

@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
-// followWait is how long one long poll of --follow lasts.
+// followWait is the duration of one long poll of --follow.
 const followWait = 30 * time.Second
 
 type eventsCommand struct {
@@ -31,13 +31,13 @@ type eventsCommand struct {
 func newEvents(stdout io.Writer) *cobra.Command {
 	e := &eventsCommand{stdout: stdout}
 	cmd := &cobra.Command{
-		Use: "events", Short: "List what happened: halts, skipped ranges, truncations, changes", Args: asUsed,
+		Use: "events", Short: "List events, such as halted partitions, skipped offsets and truncated logs", Args: argsFromUsage,
 	}
 	withClient(cmd, e.run)
 	e.out.flag(cmd)
-	cmd.Flags().BoolVar(&e.follow, "follow", false, "go on printing new ones until interrupted")
-	cmd.Flags().StringVar(&e.since, "since", "", "only newer ones: a duration back (1h), a time (RFC 3339) or an event's id")
-	cmd.Flags().StringVar(&e.kind, "type", "", "only this type, see docs/events.md")
+	cmd.Flags().BoolVar(&e.follow, "follow", false, "keep printing new events until interrupted")
+	cmd.Flags().StringVar(&e.since, "since", "", "show only events since a duration ago (1h), a time (RFC 3339) or an event ID")
+	cmd.Flags().StringVar(&e.kind, "type", "", "show only events of this type (see docs/events.md)")
 	return cmd
 }
 
@@ -68,7 +68,7 @@ func (e *eventsCommand) run(ctx context.Context, c *client.Client, _ []string) e
 	return e.tail(ctx, c.Waiting(followWait), id, found)
 }
 
-// tail prints events as they come, one line each, also in JSON.
+// tail prints events as they arrive. In the table and JSON formats, each event is one line.
 func (e *eventsCommand) tail(ctx context.Context, c *client.Client, id int64, found []events.Event) error {
 	for {
 		for i := range found {
@@ -84,12 +84,12 @@ func (e *eventsCommand) tail(ctx context.Context, c *client.Client, id int64, fo
 		var page api.List[events.Event]
 		if err := c.Get(ctx, "/api/v1/events", q, &page); err != nil {
 			if ctx.Err() != nil {
-				return nil //nolint:nilerr // interrupted is how following ends
+				return nil //nolint:nilerr // an interrupt is the normal way to end --follow
 			}
 			if !client.Retriable(err) {
 				return err
 			}
-			backoff.Sleep(ctx, time.Second) // a mirror that restarts goes on with greater ids
+			backoff.Sleep(ctx, time.Second) // the mirror may be restarting; event IDs keep increasing across restarts
 		}
 		found = page.Items
 	}
@@ -115,16 +115,16 @@ func (e *eventsCommand) line(ev *events.Event) error {
 
 func eventCells(e *events.Event) []string {
 	return []string{
-		strconv.FormatInt(e.ID, 10), e.Time.Format(time.RFC3339), string(e.Severity), string(e.Type), place(e), eventText(e),
+		strconv.FormatInt(e.ID, 10), e.Time.Format(time.RFC3339), string(e.Severity), string(e.Type), eventSubject(e), eventText(e),
 	}
 }
 
-// eventText is what an event says, with its offsets and its reason.
+// eventText returns the message of an event with its offsets and its reason.
 func eventText(e *events.Event) string {
 	text := e.Message
 	switch first, last := e.FirstOffset, e.LastOffset; {
 	case first == nil || last == nil:
-	case *first == *last: // a place, more often than one record
+	case *first == *last:
 		text += fmt.Sprintf(" (at offset %d)", *first)
 	default:
 		text += fmt.Sprintf(" (offsets %d to %d)", *first, *last)
@@ -135,7 +135,8 @@ func eventText(e *events.Event) string {
 	return text
 }
 
-// parseSince reads an id, a duration back or a time. Ids grow with time, but only roughly, so times are compared with times.
+// parseSince parses an event ID, a duration ago or a time. Event IDs only roughly follow the clock, so a time is not
+// converted to an ID.
 func parseSince(text string, now time.Time) (id int64, from time.Time, err error) {
 	if text == "" {
 		return 0, time.Time{}, nil
@@ -149,5 +150,5 @@ func parseSince(text string, now time.Time) (id int64, from time.Time, err error
 	if from, err = time.Parse(time.RFC3339, text); err == nil {
 		return 0, from, nil
 	}
-	return 0, time.Time{}, fmt.Errorf("--since %q: must be a duration back (1h), a time (RFC 3339) or an event's id", text)
+	return 0, time.Time{}, fmt.Errorf("--since %q: must be a duration (1h), a time (RFC 3339) or an event ID", text)
 }

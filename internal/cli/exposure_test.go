@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// runningMirror is a standalone process in the test's process.
+// runningMirror is a standalone mirror that runs inside the test process.
 type runningMirror struct {
 	address string // HOST:PORT on loopback
 	stop    func() (output string)
@@ -113,7 +113,7 @@ func TestGatewayDoesNotLendItsCertificateToAnonymousClients(t *testing.T) {
 		"ssl.keystore.location=" + store,
 		"ssl.keystore.key=" + oneLine(pem(key)) + "\nssl.keystore.certificate.chain=" + oneLine(pem(cert)),
 	} {
-		// The invalid --listen ends a gateway that would otherwise start.
+		// The invalid --listen stops a gateway that would otherwise start.
 		base := []string{
 			"gateway", "--upstream", "kafka:9093", "--advertise", "gate", "--listen", "256.0.0.1:1",
 			"--upstream-config", writeFile(t, "security.protocol=SSL\nssl.keystore.type=PEM\n"+keys),

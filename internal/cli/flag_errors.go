@@ -28,22 +28,23 @@ func flagError(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("--%s: unknown flag%s", name, conf.DidYouMean(name, known, "--"))
 	}
 	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
-		return fmt.Errorf("--%s: needs a value", e.GetFlag().Name)
+		return fmt.Errorf("--%s: requires a value", e.GetFlag().Name)
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		return config.Fault("--"+e.GetFlag().Name, e.GetValue(), reasonOf(e.GetFlag().Value.Type(), e.Unwrap()))
+		return config.Fault("--"+e.GetFlag().Name, e.GetValue(), parseErrorReason(e.GetFlag().Value.Type(), e.Unwrap()))
 	}
 	return errors.New("invalid flag syntax: write --NAME, --NAME=VALUE or -X")
 }
 
-// reasonOf replaces the messages of Go's parsers. The program's own value types already give a reason.
-func reasonOf(kind string, err error) string {
+// parseErrorReason replaces the error messages of Go's parsers with readable ones. The errors of Causeway's own value
+// types are already readable.
+func parseErrorReason(kind string, err error) string {
 	if errors.Is(err, strconv.ErrRange) {
 		return "is out of range"
 	}
 	switch kind {
 	case "int", "int32", "int64":
-		return "must be a whole number"
+		return "must be an integer"
 	case "float64":
 		return "must be a number"
 	case "bool":
@@ -57,8 +58,8 @@ func reasonOf(kind string, err error) string {
 
 // withoutValue returns the reason of an error without the value, for messages that already quote it.
 func withoutValue(err error) string {
-	if wrong, ok := errors.AsType[*conf.ValueError](err); ok {
-		return wrong.Reason
+	if invalid, ok := errors.AsType[*conf.ValueError](err); ok {
+		return invalid.Reason
 	}
 	return err.Error()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/causeway-mirror/causeway/internal/app/gateway"
+	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
@@ -30,32 +31,35 @@ type gatewayCommand struct {
 func newGateway(stdout, stderr io.Writer) *cobra.Command {
 	c := &gatewayCommand{cfg: gateway.DefaultConfig()}
 	cmd := &cobra.Command{
-		Use: "gateway", Short: "Show a Kafka cluster on one host: a port for each broker, or a name for each on one TLS port", Args: asUsed,
+		Use: "gateway", Short: "Proxy a Kafka cluster through one host, with a port or a TLS host name per broker", Args: argsFromUsage,
 		Example: `  causeway gateway --upstream kafka-1:9092,kafka-2:9092 --listen :9092 --advertise gate.example.com --port-range 9100-9119
   causeway gateway --upstream kafka-1:9092 --listen :9093 --advertise kafka.lan --broker-names 'b{id}.kafka.lan' --tls-cert g.pem --tls-key g.key`,
 	}
-	cmd.RunE = action(func(ctx context.Context) error { return c.run(ctx, stdout, stderr) })
+	cmd.RunE = action(func(ctx context.Context) error {
+		err := c.run(ctx, stdout, stderr) // may set logFormat from the file
+		return program.WithLogFormat(c.logFormat, err)
+	})
 	set := cmd.Flags()
 	c.set = set
-	set.StringVar(&c.config, "config", "", "YAML `FILE` with these settings, _ in place of -; what is given here goes before it")
-	set.StringVar(&c.upstream, "upstream", "", "brokers to ask first, `HOST:PORT,...`")
-	set.StringVar(&c.upstreamConfig, "upstream-config", "", "Kafka client properties `FILE` for the brokers (TLS; SASL is the clients')")
-	set.StringVar(&c.cfg.Listen, "listen", c.cfg.Listen, "`HOST:PORT` where clients find the cluster")
-	set.StringVar(&c.cfg.Proxy.Advertise, "advertise", "", "`HOST` that clients are told to connect to")
-	set.StringVar(&c.cfg.PortRange, "port-range", "", "`FIRST-LAST` port of the brokers; the 100 behind that of --listen if not given")
-	set.StringVar(&c.cfg.Proxy.Names, "broker-names", "", "`HOST` of a broker with {id} in it: all on the port of --listen, told apart by TLS (SNI)")
-	set.StringVar(&c.cfg.Proxy.TLS.CertFile, "tls-cert", "", "PEM `FILE` with the certificate for clients")
-	set.StringVar(&c.cfg.Proxy.TLS.KeyFile, "tls-key", "", "PEM `FILE` with its key")
-	set.StringVar(&c.cfg.Proxy.TLS.ClientCAFile, "tls-client-ca", "", "PEM `FILE` with the authorities of clients' certificates, which are demanded then")
+	set.StringVar(&c.config, "config", "", "YAML configuration `FILE`; keys are the flag names with _ instead of -, and flags override it")
+	set.StringVar(&c.upstream, "upstream", "", "bootstrap servers of the upstream cluster, as `HOST:PORT,...`")
+	set.StringVar(&c.upstreamConfig, "upstream-config", "", "Kafka client properties `FILE` for TLS to the upstream brokers (clients do their own SASL)")
+	set.StringVar(&c.cfg.Listen, "listen", c.cfg.Listen, "`HOST:PORT` of the bootstrap listener for clients")
+	set.StringVar(&c.cfg.Proxy.Advertise, "advertise", "", "`HOST` name that is advertised to clients")
+	set.StringVar(&c.cfg.PortRange, "port-range", "", "ports for the brokers, as `FIRST-LAST` (default: the 100 ports after the --listen port)")
+	set.StringVar(&c.cfg.Proxy.Names, "broker-names", "", "`HOST` name template with {id} for the broker ID; all brokers share the --listen port and are selected by TLS SNI")
+	set.StringVar(&c.cfg.Proxy.TLS.CertFile, "tls-cert", "", "PEM `FILE` with the certificate that the gateway presents to clients")
+	set.StringVar(&c.cfg.Proxy.TLS.KeyFile, "tls-key", "", "PEM `FILE` with the private key for --tls-cert")
+	set.StringVar(&c.cfg.Proxy.TLS.ClientCAFile, "tls-client-ca", "", "PEM `FILE` with the CA certificates that verify clients; makes client certificates mandatory")
 	set.BoolVar(&c.cfg.Proxy.AllowAnonymousClients, "allow-anonymous-clients", false,
 		"let clients without a certificate use the client certificate of --upstream-config")
-	set.IntVar(&c.cfg.Proxy.Connections.Total, "max-connections", c.cfg.Proxy.Connections.Total, "connections of all clients")
-	set.IntVar(&c.cfg.Proxy.Connections.PerAddress, "max-connections-per-address", c.cfg.Proxy.Connections.PerAddress, "connections of one address")
-	set.StringArrayVar(&c.cfg.AddressQuotas, "max-connections-of", nil, "in place of it for one address, `ADDRESS=N`; may be given again")
-	set.IntVar(&c.cfg.Proxy.MaxInFlight, "max-in-flight", c.cfg.Proxy.MaxInFlight, "unanswered requests of one connection")
-	set.DurationVar(&c.cfg.Proxy.IdleTimeout, "idle-timeout", c.cfg.Proxy.IdleTimeout, "for how long nothing may move on a connection")
-	set.DurationVar(&c.cfg.Proxy.DrainTimeout, "drain-timeout", c.cfg.Proxy.DrainTimeout, "for answers to what is in flight at the end")
-	set.StringVar(&c.cfg.Metrics, "metrics", "", "`HOST:PORT` of /metrics and /healthz; none if not given")
+	set.IntVar(&c.cfg.Proxy.Connections.Total, "max-connections", c.cfg.Proxy.Connections.Total, "maximum number of client connections")
+	set.IntVar(&c.cfg.Proxy.Connections.PerAddress, "max-connections-per-address", c.cfg.Proxy.Connections.PerAddress, "maximum number of connections per client IP address")
+	set.StringArrayVar(&c.cfg.AddressQuotas, "max-connections-of", nil, "connection limit for one IP address, as `ADDRESS=N`; can be repeated")
+	set.IntVar(&c.cfg.Proxy.MaxInFlight, "max-in-flight", c.cfg.Proxy.MaxInFlight, "maximum number of in-flight requests per connection")
+	set.DurationVar(&c.cfg.Proxy.IdleTimeout, "idle-timeout", c.cfg.Proxy.IdleTimeout, "close a connection after it has been idle for this long")
+	set.DurationVar(&c.cfg.Proxy.DrainTimeout, "drain-timeout", c.cfg.Proxy.DrainTimeout, "how long to wait for in-flight requests at shutdown")
+	set.StringVar(&c.cfg.Metrics, "metrics", "", "`HOST:PORT` to serve /metrics and /healthz on (default: disabled)")
 	c.logFlags(cmd)
 	return cmd
 }
@@ -72,12 +76,12 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 	if err := errors.Join(upstreamErr, c.cfg.Validate(), f.ValidateLog()); err != nil {
 		return err
 	}
-	screen, logs, finish := openConsole(stdout, stderr)
+	screen, logs, finish := openConsole(c.logFormat, stdout, stderr)
 	defer finish()
-	return gateway.Run(ctx, c.cfg, f.Logger("causeway", logs), screen.say)
+	return gateway.Run(ctx, c.cfg, f.Logger("causeway", logs), screen.printf)
 }
 
-// gatewayFile is what --config of the gateway may hold: its flags, with _ in place of -.
+// gatewayFile is the gateway's configuration file. Its keys are the flag names with _ instead of -.
 type gatewayFile struct {
 	Upstream         []string       `yaml:"upstream"`
 	UpstreamConfig   *string        `yaml:"upstream_config"`
@@ -100,7 +104,7 @@ type gatewayFile struct {
 	LogFormat        *string        `yaml:"log_format"`
 }
 
-// readGatewayFile sets the flags that were not given to what a file says.
+// readGatewayFile sets every flag that is not on the command line to its value from the file.
 func readGatewayFile(path string, flags *pflag.FlagSet) error {
 	var file gatewayFile
 	if err := config.LoadInto(path, &file); err != nil {
@@ -122,18 +126,18 @@ func readGatewayFile(path string, flags *pflag.FlagSet) error {
 	return nil
 }
 
-// flagValues are what a flag is to be set to, one after the other.
+// flagValues converts a field of gatewayFile to flag values. A repeatable flag can have several.
 func flagValues(field reflect.Value) (values []string) {
-	switch given := field.Interface().(type) {
+	switch value := field.Interface().(type) {
 	case []string:
-		return []string{strings.Join(given, ",")}
+		return []string{strings.Join(value, ",")}
 	case map[string]int:
-		for _, address := range slices.Sorted(maps.Keys(given)) {
-			values = append(values, address+"="+strconv.Itoa(given[address]))
+		for _, address := range slices.Sorted(maps.Keys(value)) {
+			values = append(values, address+"="+strconv.Itoa(value[address]))
 		}
 		return values
 	case *conf.Duration:
-		return []string{given.Duration().String()}
+		return []string{value.Duration().String()}
 	}
 	return []string{fmt.Sprint(field.Elem())}
 }

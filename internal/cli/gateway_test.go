@@ -22,14 +22,14 @@ func TestGatewayTellsAllFaultsAtOnce(t *testing.T) {
 	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "none.pem")
 	code, _, stderr := command(t.Context(), "gateway", "--upstream", "kafka", "--listen", ":9092", "--port-range", "9000-9200", "--max-connections", "0",
-		"--max-connections-of", "nobody=3", "--tls-cert", missing, "--tls-key", missing, "--idle-timeout", "-1s", "--log-level", "loud")
+		"--max-connections-of", "bad-address=3", "--tls-cert", missing, "--tls-key", missing, "--idle-timeout", "-1s", "--log-level", "loud")
 	require.Equal(t, 1, code)
 	for _, line := range []string{
 		`--upstream "kafka": must be HOST:PORT`,
 		`--advertise "": must be a host name that clients can reach`,
 		`--port-range "9000-9200": must not include the bootstrap port 9092`,
 		`--max-connections "0": must be greater than 0`,
-		`--max-connections-of "nobody=3": must be IP=N, where N is 0 or greater`,
+		`--max-connections-of "bad-address=3": must be IP=N, where N is 0 or greater`,
 		`--tls-cert "` + missing + `": `,
 		`--idle-timeout "-1s": must be greater than 0s`,
 		`log.level (--log-level) "loud": `,
@@ -60,13 +60,13 @@ func TestGatewayTakesItsSettingsFromAFile(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "gateway.yaml")
 	write := func(text string) { require.NoError(t, os.WriteFile(path, []byte(text), 0o600)) }
-	write("upstream: [kafka, other:9092]\nlisten: :9092\nport_range: 9000-9200\nmax_connections: 0\nmax_connections_of: {nobody: 3}\n" +
+	write("upstream: [kafka, other:9092]\nlisten: :9092\nport_range: 9000-9200\nmax_connections: 0\nmax_connections_of: {bad-address: 3}\n" +
 		"idle_timeout: 5m\nlog_level: loud\n")
 	code, _, stderr := command(t.Context(), "gateway", "--config", path, "--idle-timeout", "-1s")
 	require.Equal(t, 1, code)
 	for _, line := range []string{
 		`--upstream "kafka": must be HOST:PORT`, `--port-range "9000-9200": must not include the bootstrap port 9092`, `--max-connections "0": must be greater than 0`,
-		`--max-connections-of "nobody=3": must be IP=N`, `--idle-timeout "-1s": must be greater than 0s`, `"loud": `,
+		`--max-connections-of "bad-address=3": must be IP=N`, `--idle-timeout "-1s": must be greater than 0s`, `"loud": `,
 	} {
 		require.Contains(t, stderr, line)
 	}
@@ -79,7 +79,7 @@ func TestGatewayTakesItsSettingsFromAFile(t *testing.T) {
 	require.Contains(t, stderr, "--config")
 }
 
-// TestGatewayFileHasEachFlag: a setting that only one of the two knows would be a trap.
+// The configuration file and the flags must offer the same settings.
 func TestGatewayFileHasEachFlag(t *testing.T) {
 	t.Parallel()
 	cmd := newGateway(io.Discard, io.Discard)

@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// limits are what is taken of a topic or a partition in a second at most, as the API has them; 0 is no limit.
+// limits is the rate limit of a topic or partition, in the API's format. 0 means no limit.
 type limits struct {
 	Records int32 `json:"records_per_second"`
 	Bytes   int64 `json:"bytes_per_second"`
@@ -19,11 +19,11 @@ func limitFlags() []string { return []string{"records-per-second", "bytes-per-se
 
 func (l *limits) flag(cmd *cobra.Command) {
 	names := limitFlags()
-	cmd.Flags().Var(number{&l.Records, 0}, names[0], "`N` records a second; 0, or left out, is no limit")
-	cmd.Flags().Var((*conf.Bytes)(&l.Bytes), names[1], "`SIZE` a second, such as 10MiB; 0, or left out, is no limit")
+	cmd.Flags().Var(number{&l.Records, 0}, names[0], "limit of `N` records per second; 0 or unset means no limit")
+	cmd.Flags().Var((*conf.Bytes)(&l.Bytes), names[1], "limit of `SIZE` bytes per second, such as 10MiB; 0 or unset means no limit")
 }
 
-// String says what holds.
+// String describes the limits.
 func (l *limits) String() string {
 	var parts []string
 	if l.Records > 0 {
@@ -31,7 +31,7 @@ func (l *limits) String() string {
 	}
 	if l.Bytes > 0 {
 		text := conf.Bytes(l.Bytes).String()
-		if !strings.HasSuffix(text, "B") { // it divides by no unit
+		if !strings.HasSuffix(text, "B") { // the size is not a multiple of any unit
 			text += " bytes"
 		}
 		parts = append(parts, text+"/s")

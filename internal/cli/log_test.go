@@ -27,7 +27,7 @@ func TestAQuietLogStillHasEveryWrite(t *testing.T) {
 		s.Log.Level = level
 		log, reg := s.Logger("causeway", &text), prometheus.NewRegistry()
 		server, err := api.New(api.DefaultConfig(), api.Deps{
-			Log: log.Named("api"), Mirror: &shownMirror{}, Events: events.NewLog(route.Route{}, "w1", 1, log, reg), Registry: reg, Fallback: http.NotFoundHandler(),
+			Log: log.Named("api"), Mirror: &fakeMirror{}, Events: events.NewLog(route.Route{}, "w1", 1, log, reg), Registry: reg, Fallback: http.NotFoundHandler(),
 		})
 		require.NoError(t, err)
 		for range 50 {
@@ -44,10 +44,10 @@ func TestTheLogLeavesOutRepeatedWarningsButNoEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // so that no timer outlives it
 		var text bytes.Buffer
 		log := (&config.File{}).Logger("causeway", &text)
-		happened := events.NewLog(route.Route{}, "w1", 1, log.Named("events"), prometheus.NewRegistry())
-		defer happened.Close()
+		eventLog := events.NewLog(route.Route{}, "w1", 1, log.Named("events"), prometheus.NewRegistry())
+		defer eventLog.Close()
 		for range 50 {
-			happened.Emit(events.Event{Type: events.RangeSkipped, Severity: events.Error})
+			eventLog.Emit(events.Event{Type: events.RangeSkipped, Severity: events.Error})
 			log.Warn("again")
 		}
 		require.Equal(t, 50, strings.Count(text.String(), "range_skipped"))

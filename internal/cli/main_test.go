@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// asProgram in the environment makes the test binary the program itself, for tests that send signals.
+// If the environment variable asProgram is set, the test binary runs as causeway. Tests that send signals use this.
 const asProgram = "CAUSEWAY_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {

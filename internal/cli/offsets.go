@@ -22,19 +22,19 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// exportVersion is the version of an exported file that this code writes and reads.
+// exportVersion is the format version of the files that `offsets export` writes and `offsets import` reads.
 const exportVersion = 1
 
-// exported is a file of positions.
-type exported struct {
-	Version int        `json:"v"`
-	Route   string     `json:"route"`
-	Time    time.Time  `json:"time"`
-	Offsets []position `json:"offsets"`
+// exportFile is the content of a file of exported offsets.
+type exportFile struct {
+	Version int               `json:"v"`
+	Route   string            `json:"route"`
+	Time    time.Time         `json:"time"`
+	Offsets []committedOffset `json:"offsets"`
 }
 
-// position is the next source offset of a partition to be copied, as it is stored.
-type position struct {
+// committedOffset is the source offset in a partition's checkpoint, which is the next offset to copy.
+type committedOffset struct {
 	Topic     string       `json:"topic"`
 	Partition int32        `json:"partition"`
 	Offset    route.Offset `json:"offset"`
@@ -45,32 +45,32 @@ type position struct {
 	end route.Offset // the log end offset of the source, for the table
 }
 
-func (p position) of() route.Partition {
+func (p committedOffset) partitionsByReason() route.Partition {
 	return route.Partition{Topic: p.Topic, Partition: p.Partition}
 }
 
 func newOffsets(stdout io.Writer) *cobra.Command {
-	return group("offsets", "Show, save and set the stored positions of partitions, and find offsets on the target", newOffsetsShow(stdout), newOffsetsExport(stdout), newOffsetsImport(stdout), newOffsetsTranslate(stdout))
+	return group("offsets", "Show, export, import and translate committed offsets", newOffsetsShow(stdout), newOffsetsExport(stdout), newOffsetsImport(stdout), newOffsetsTranslate(stdout))
 }
 
 func newOffsetsShow(stdout io.Writer) *cobra.Command {
 	var topic string
-	return query[[]position]{
-		use: "show", short: "Show the stored positions, and how far they are from the end",
-		flags: func(set *pflag.FlagSet) { set.StringVar(&topic, "topic", "", "only those of this topic") },
-		get: func(ctx context.Context, c *client.Client, _ []string) ([]position, error) {
+	return query[[]committedOffset]{
+		use: "show", short: "Show the committed offset and the source's log end offset of each partition",
+		flags: func(set *pflag.FlagSet) { set.StringVar(&topic, "topic", "", "show only the partitions of this topic") },
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]committedOffset, error) {
 			parts, err := partitionsOf(ctx, c, topic, url.Values{})
-			shown := make([]position, len(parts))
+			shown := make([]committedOffset, len(parts))
 			for i := range parts {
 				p := &parts[i]
-				shown[i] = position{Topic: p.Topic, Partition: p.Partition, Offset: p.Committed, end: p.SourceEnd}
+				shown[i] = committedOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Committed, end: p.SourceEnd}
 			}
 			return shown, err
 		},
-		table: func(t *table, shown []position) {
-			t.row("PARTITION", "STORED", "END")
+		table: func(t *table, shown []committedOffset) {
+			t.row("PARTITION", "COMMITTED", "LOG-END")
 			for _, p := range shown {
-				t.row(p.of().String(), human.Count(p.Offset), human.Count(p.end))
+				t.row(p.partitionsByReason().String(), human.Count(p.Offset), human.Count(p.end))
 			}
 		},
 	}.command(stdout)
@@ -81,10 +81,10 @@ func newOffsetsExport(stdout io.Writer) *cobra.Command {
 		topic string
 		file  outputFile
 	)
-	return verb{
-		use: "export", short: "Write the stored positions into a file that import reads", args: asUsed,
+	return mutation{
+		use: "export", short: "Export the committed offsets as JSON, for use with offsets import", args: argsFromUsage,
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().StringVar(&topic, "topic", "", "only those of this topic")
+			cmd.Flags().StringVar(&topic, "topic", "", "export only the partitions of this topic")
 			file.flag(cmd)
 		},
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
@@ -94,19 +94,19 @@ func newOffsetsExport(stdout io.Writer) *cobra.Command {
 			}
 			text, err := json.MarshalIndent(saved, "", "  ")
 			if err != nil {
-				return "", fmt.Errorf("encode offsets: %w", err)
+				return "", fmt.Errorf("failed to encode the offsets: %w", err)
 			}
-			summary := human.Plural(len(saved.Offsets), "position") + " written"
+			summary := human.Plural(len(saved.Offsets), "offset") + " written"
 			if unknown > 0 {
-				summary += fmt.Sprintf("; of %s none is stored", human.Plural(unknown, "partition"))
+				summary += fmt.Sprintf("; skipped %s without a committed offset", human.Plural(unknown, "partition"))
 			}
 			return file.write(text, summary)
 		},
 	}.command(stdout)
 }
 
-// export asks for what is stored, and counts the partitions of which nothing is.
-func export(ctx context.Context, c *client.Client, topic string) (saved exported, unknown int, err error) {
+// export returns the committed offsets, and the number of partitions that have none.
+func export(ctx context.Context, c *client.Client, topic string) (saved exportFile, unknown int, err error) {
 	var status api.Status
 	if err = c.Get(ctx, "/api/v1/status", nil, &status); err != nil {
 		return saved, 0, err
@@ -115,10 +115,10 @@ func export(ctx context.Context, c *client.Client, topic string) (saved exported
 	if err != nil {
 		return saved, 0, err
 	}
-	saved = exported{Version: exportVersion, Route: status.Route.Name, Time: time.Now().UTC().Truncate(time.Second), Offsets: []position{}}
+	saved = exportFile{Version: exportVersion, Route: status.Route.Name, Time: time.Now().UTC().Truncate(time.Second), Offsets: []committedOffset{}}
 	for i := range parts {
 		if p := &parts[i]; p.Committed >= 0 {
-			saved.Offsets = append(saved.Offsets, exportedPosition(p))
+			saved.Offsets = append(saved.Offsets, exportEntry(p))
 		} else {
 			unknown++
 		}
@@ -127,10 +127,10 @@ func export(ctx context.Context, c *client.Client, topic string) (saved exported
 }
 
 func newOffsetsImport(stdout io.Writer) *cobra.Command {
-	return verb{
-		use: "import FILE", short: "Reset each partition of an exported file to its position in it", args: asUsed,
+	return mutation{
+		use: "import FILE", short: "Reset partitions to the offsets in an exported file", args: argsFromUsage,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			saved, err := readExported(args[0])
+			saved, err := readExportFile(args[0])
 			if err != nil {
 				return "", err
 			}
@@ -142,7 +142,7 @@ func newOffsetsImport(stdout io.Writer) *cobra.Command {
 				return "", fmt.Errorf("%s was not imported: %w", args[0], err)
 			}
 			if err := resetAll(ctx, c, saved.Offsets); err != nil {
-				return "", fmt.Errorf("not all of %s is imported: %w", human.Plural(len(saved.Offsets), "position"), err)
+				return "", fmt.Errorf("failed to import some of the %s: %w", human.Plural(len(saved.Offsets), "offset"), err)
 			}
 			done := fmt.Sprintf("%s: %s reset", args[0], human.Plural(len(saved.Offsets), "partition"))
 			return strings.Join(append([]string{done}, importWarnings(saved.Offsets, parts)...), "\n"), nil
@@ -150,41 +150,42 @@ func newOffsetsImport(stdout io.Writer) *cobra.Command {
 	}.command(stdout)
 }
 
-// resetAll asks for every reset that is not refused, and names each reason once, with the partitions that have it.
-func resetAll(ctx context.Context, c *client.Client, positions []position) error {
-	var reasons []string // in the order in which they came
-	of := map[string][]string{}
-	for _, p := range positions {
+// resetAll resets each partition, and continues if the API rejects a reset. The error lists each distinct reason once,
+// with the affected partitions.
+func resetAll(ctx context.Context, c *client.Client, entries []committedOffset) error {
+	var reasons []string // in order of first occurrence
+	partitionsByReason := map[string][]string{}
+	for _, p := range entries {
 		body := map[string]any{"to": p.Offset}
-		err := c.Send(ctx, http.MethodPost, partitionPath(p.of(), "reset"), body, nil)
+		err := c.Send(ctx, http.MethodPost, partitionPath(p.partitionsByReason(), "reset"), body, nil)
 		if err == nil {
 			continue
 		}
 		reason := err.Error()
-		if len(of[reason]) == 0 {
+		if len(partitionsByReason[reason]) == 0 {
 			reasons = append(reasons, reason)
 		}
-		of[reason] = append(of[reason], p.of().String())
-		if _, refused := errors.AsType[*client.Error](err); !refused {
-			break // the others would not get through either
+		partitionsByReason[reason] = append(partitionsByReason[reason], p.partitionsByReason().String())
+		if _, rejected := errors.AsType[*client.Error](err); !rejected {
+			break // the API is unreachable, so the remaining requests would fail too
 		}
 	}
 	var errs []error
 	for _, reason := range reasons {
-		errs = append(errs, fmt.Errorf("%s: %s", strings.Join(of[reason], ", "), reason))
+		errs = append(errs, fmt.Errorf("%s: %s", strings.Join(partitionsByReason[reason], ", "), reason))
 	}
 	return errors.Join(errs...)
 }
 
-// readExported reads a file, and finds everything in it that cannot be meant.
-func readExported(file string) (exported, error) {
-	var saved exported
+// readExportFile reads a file of exported offsets and reports all invalid entries.
+func readExportFile(file string) (exportFile, error) {
+	var saved exportFile
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return saved, config.Unreadable("FILE", file, err)
 	}
 	if err = json.Unmarshal(text, &saved); err != nil {
-		return saved, config.Fault("FILE", file, "holds no positions: "+err.Error())
+		return saved, config.Fault("FILE", file, "is not a valid offsets file: "+err.Error())
 	}
 	if saved.Version != exportVersion {
 		return saved, config.Fault("FILE", file, fmt.Sprintf("v: %d: must be %d", saved.Version, exportVersion))
@@ -192,26 +193,26 @@ func readExported(file string) (exported, error) {
 	var errs []error
 	for _, p := range saved.Offsets {
 		if p.Topic == "" || p.Partition < 0 || p.Offset < 0 {
-			errs = append(errs, config.Fault("FILE", file, fmt.Sprintf("%s: offset %d: must be 0 or more, of a partition that has a name", p.of(), p.Offset)))
+			errs = append(errs, config.Fault("FILE", file, fmt.Sprintf("%s: offset %d: the topic must be set, and the partition and offset must be 0 or more", p.partitionsByReason(), p.Offset)))
 		}
 	}
 	return saved, errors.Join(errs...)
 }
 
-// exportedPosition returns the entry of a partition in an exported file.
-func exportedPosition(p *api.Partition) position {
-	saved := position{Topic: p.Topic, Partition: p.Partition, Offset: p.Committed}
+// exportEntry returns the entry of a partition in an exported file.
+func exportEntry(p *api.Partition) committedOffset {
+	saved := committedOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Committed}
 	if p.Acked >= 0 { // a partition that has not started shows the current topic ID, which may not be that of its checkpoint
 		saved.TopicID = p.SourceTopicID
 	}
 	return saved
 }
 
-// checkTopicIDs rejects positions that were exported before their source topic was recreated. The records of the new
-// topic before such a position would be skipped.
-func checkTopicIDs(positions []position, parts []api.Partition) error {
+// checkTopicIDs rejects offsets that were exported before their source topic was recreated. Importing such an offset
+// would skip the new topic's records before it.
+func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
 	exportedIDs := map[string]string{}
-	for _, p := range positions {
+	for _, p := range entries {
 		if p.TopicID != "" {
 			exportedIDs[p.Topic] = p.TopicID
 		}
@@ -230,17 +231,17 @@ func checkTopicIDs(positions []position, parts []api.Partition) error {
 
 // importWarnings names the partitions that an import rewinds, and the topics whose ID could not be compared. parts is
 // the state before the import.
-func importWarnings(positions []position, parts []api.Partition) (warnings []string) {
+func importWarnings(entries []committedOffset, parts []api.Partition) (warnings []string) {
 	copied, handled := map[route.Partition]route.Offset{}, map[string]bool{}
 	for i := range parts {
 		p := &parts[i]
 		copied[route.Partition{Topic: p.Topic, Partition: p.Partition}] = max(p.Acked, p.Committed)
 		handled[p.Topic] = handled[p.Topic] || p.SourceTopicID != ""
 	}
-	for _, p := range positions {
-		if was := copied[p.of()]; was > p.Offset {
+	for _, p := range entries {
+		if was := copied[p.partitionsByReason()]; was > p.Offset {
 			warnings = append(warnings, fmt.Sprintf("warning: %s was rewound from offset %d to %d, which copies at least %s again",
-				p.of(), was, p.Offset, human.Plural(was-p.Offset, "offset")))
+				p.partitionsByReason(), was, p.Offset, human.Plural(was-p.Offset, "offset")))
 		}
 		if p.TopicID != "" && !handled[p.Topic] {
 			handled[p.Topic] = true

@@ -13,15 +13,15 @@ import (
 func TestImportRejectsARecreatedTopicAndReportsRewinds(t *testing.T) {
 	t.Parallel()
 	mirrorAt := func(id string, offset route.Offset) (string, func() int) {
-		alone, mirror := newFakeOperator(), &shownMirror{}
+		standalone, mirror := newFakeOperator(), &fakeMirror{}
 		mirror.state.Partitions = []api.Partition{{Topic: "orders", SourceTopicID: id, Acked: offset, Committed: offset}}
-		alone.mirror = mirror
-		return serve(t, apiOf(t, "standalone", &alone)), func() int { return len(alone.resets) }
+		standalone.mirror = mirror
+		return serve(t, apiOf(t, "standalone", &standalone)), func() int { return len(standalone.resets) }
 	}
 	file := filepath.Join(t.TempDir(), "offsets.json")
 	base, _ := mirrorAt("old", 120)
-	told(t, base, "offsets export -o "+file)
-	require.NotContains(t, told(t, base, "offsets import "+file), "warning")
+	runOK(t, base, "offsets export -o "+file)
+	require.NotContains(t, runOK(t, base, "offsets import "+file), "warning")
 
 	base, resets := mirrorAt("new", 500)
 	code, _, stderr := command(t.Context(), "offsets", "import", file, "--api", base)

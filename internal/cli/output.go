@@ -20,16 +20,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/replace"
 )
 
-// output is the form in which a read prints: table, json or yaml. It is a flag value, so that a wrong form is wrong usage.
+// output is the output format: table, json or yaml. It implements pflag.Value, so an invalid format is a usage error.
 type output string
 
-// String gives the form.
+// String implements pflag.Value.
 func (o *output) String() string { return string(*o) }
 
 // Type names the value in help texts.
 func (*output) Type() string { return "table|json|yaml" }
 
-// Set takes one of the forms.
+// Set implements pflag.Value.
 func (o *output) Set(text string) error {
 	switch text {
 	case "table", "json", "yaml":
@@ -40,21 +40,21 @@ func (o *output) Set(text string) error {
 	}
 }
 
-// outputFile is where a command that always writes JSON writes it. It is a flag value, so that who asks for a form, as of a read, finds no file of
-// that name later.
+// outputFile is the -o flag of commands that always write JSON. It rejects format names, because a user who passes
+// "-o yaml", as for other commands, does not expect a file named "yaml".
 type outputFile string
 
-// String gives the file.
+// String implements pflag.Value.
 func (f *outputFile) String() string { return string(*f) }
 
 // Type names the value in help texts.
 func (*outputFile) Type() string { return "FILE" }
 
-// Set takes a file.
+// Set implements pflag.Value.
 func (f *outputFile) Set(text string) error {
 	switch text {
 	case "table", "json", "yaml":
-		return fmt.Errorf("is the name of a file here, and JSON it always is; ./%s if it is meant", text)
+		return fmt.Errorf("this command always writes JSON, and the flag takes a file name; use ./%s for a file with that name", text)
 	default:
 		*f = outputFile(text)
 		return nil
@@ -62,7 +62,7 @@ func (f *outputFile) Set(text string) error {
 }
 
 func (f *outputFile) flag(cmd *cobra.Command) {
-	cmd.Flags().VarP(f, "output", "o", "`FILE` to write, instead of the standard output")
+	cmd.Flags().VarP(f, "output", "o", "write to this `FILE` instead of standard output")
 }
 
 // write replaces the file and returns the text to print: the summary, or the content if no file was named.
@@ -78,18 +78,18 @@ func (f *outputFile) write(content []byte, summary string) (string, error) {
 
 func (o *output) flag(cmd *cobra.Command) {
 	*o = "table"
-	cmd.Flags().VarP(o, "output", "o", "form of the answer")
+	cmd.Flags().VarP(o, "output", "o", "output format")
 	choices(cmd, "output", "table", "json", "yaml")
 }
 
-// choices lets a shell complete the words that a flag takes.
+// choices registers the values of a flag for shell completion.
 func choices(cmd *cobra.Command, flag string, words ...string) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)); err != nil {
 		panic("BUG: " + err.Error())
 	}
 }
 
-// print writes v as JSON or YAML, or lets rows fill a table.
+// print writes v as JSON or YAML. For the table format, it calls rows to fill the table.
 func (o *output) print(w io.Writer, v any, rows func(*table)) error {
 	if *o == "table" {
 		t := newTable(w)
@@ -98,23 +98,24 @@ func (o *output) print(w io.Writer, v any, rows func(*table)) error {
 	}
 	var plain bytes.Buffer
 	encoder := json.NewEncoder(&plain)
-	encoder.SetEscapeHTML(false) // people read it: -> stays ->
+	encoder.SetEscapeHTML(false) // keep "->" readable
 	encoder.SetIndent("", "  ")
 	err := encoder.Encode(v)
 	if err != nil {
-		return fmt.Errorf("write answer as json: %w", err)
+		return fmt.Errorf("failed to encode the output as JSON: %w", err)
 	}
 	text := plain.Bytes()
 	if *o == "yaml" {
 		if text, err = jsonToYAML(text); err != nil {
-			return fmt.Errorf("write answer as yaml: %w", err)
+			return fmt.Errorf("failed to encode the output as YAML: %w", err)
 		}
 	}
 	_, err = fmt.Fprintln(w, strings.TrimRight(string(text), "\n"))
 	return err
 }
 
-// jsonToYAML keeps the order of keys and the exact numbers: JSON is YAML in another style.
+// jsonToYAML converts JSON to block-style YAML. It parses the JSON as YAML, which preserves key order and exact
+// numbers.
 func jsonToYAML(text []byte) ([]byte, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
@@ -125,14 +126,14 @@ func jsonToYAML(text []byte) ([]byte, error) {
 }
 
 func blockStyle(n *yaml.Node) {
-	n.Style = 0 // the encoder quotes where plain text would be read as something else
+	n.Style = 0 // the encoder still quotes strings that would otherwise be ambiguous
 	for _, c := range n.Content {
 		blockStyle(c)
 	}
 }
 
-// short writes a number in few signs: 1.25M, 20.1k, 900.
-func short(n float64) string {
+// compactNumber formats a number such as 1.25M, 20.1k or 900.
+func compactNumber(n float64) string {
 	switch {
 	case n >= 1e6:
 		return fmt.Sprintf("%.2fM", n/1e6)
@@ -143,11 +144,11 @@ func short(n float64) string {
 	}
 }
 
-// rate writes records per second.
-func rate(perSecond float64) string { return short(perSecond) + "/s" }
+// rate formats records per second.
+func rate(perSecond float64) string { return compactNumber(perSecond) + "/s" }
 
-// onDisk writes an amount of bytes; a few must not look like none.
-func onDisk(n int64) string {
+// formatBytes formats a size. Small sizes are shown in bytes, so that they are not rounded to zero.
+func formatBytes(n int64) string {
 	switch {
 	case n >= 1e9:
 		return fmt.Sprintf("%.2f GB", float64(n)/1e9)
@@ -158,7 +159,7 @@ func onDisk(n int64) string {
 	}
 }
 
-// seconds writes a duration to the tenth below a minute and to the second above.
+// seconds formats a duration with a precision of 0.1 s below one minute, and 1 s otherwise.
 func seconds(s float64) string {
 	d := time.Duration(s * float64(time.Second))
 	if d < time.Minute {
@@ -167,15 +168,16 @@ func seconds(s float64) string {
 	return d.Round(time.Second).String()
 }
 
-// behind writes for how long something has been behind; of a lag that is not known (-1) nobody can say that it is 0.
-func behind(lag int64, s float64) string {
+// lagDuration formats how long a partition or topic has been lagging. If the lag is unknown (-1), it returns "-"
+// instead of a misleading zero.
+func lagDuration(lag int64, s float64) string {
 	if lag < 0 && s == 0 {
 		return "-"
 	}
 	return seconds(s)
 }
 
-// states writes counts by state, in order of names.
+// states formats partition counts by state, sorted by state name.
 func states(m map[string]int) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(m)) {
@@ -187,7 +189,7 @@ func states(m map[string]int) string {
 	return strings.Join(parts, ", ")
 }
 
-// causeOf is an error of the file system without the names of files.
+// causeOf strips the file names from a file system error.
 func causeOf(err error) error {
 	if e, ok := errors.AsType[*os.PathError](err); ok {
 		return e.Err

@@ -17,7 +17,7 @@ import (
 )
 
 func newPartitions(stdout io.Writer) *cobra.Command {
-	return group("partitions", "Show and change the partitions of the route",
+	return group("partitions", "List and manage mirrored partitions",
 		newPartitionsList(stdout), newPartitionsReset(stdout), newPartitionsRetry(stdout), newPartitionsMove(stdout),
 		newPartitionsPause(stdout), newPartitionsResume(stdout), newPartitionsLimit(stdout),
 	)
@@ -26,10 +26,10 @@ func newPartitions(stdout io.Writer) *cobra.Command {
 func newPartitionsList(stdout io.Writer) *cobra.Command {
 	var topic, filter string
 	return query[[]api.Partition]{
-		use: "list", short: "List partitions with state, offsets and lag",
+		use: "list", short: "List partitions with their state, offsets and lag",
 		flags: func(set *pflag.FlagSet) {
-			set.StringVar(&topic, "topic", "", "only partitions of this topic")
-			set.StringVar(&filter, "filter", "", "only partitions whose name or state contains this text")
+			set.StringVar(&topic, "topic", "", "show only the partitions of this topic")
+			set.StringVar(&filter, "filter", "", "show only partitions whose name or state contains this text")
 		},
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]api.Partition, error) {
 			return partitionsOf(ctx, c, topic, filterQuery(filter))
@@ -38,21 +38,23 @@ func newPartitionsList(stdout io.Writer) *cobra.Command {
 	}.command(stdout)
 }
 
-// partitionsOf are those of a topic, or all. A topic that is not mirrored is an error.
+// partitionsOf returns the partitions of a topic, or all partitions if topic is empty. It returns an error if the topic
+// is not mirrored.
 func partitionsOf(ctx context.Context, c *client.Client, topic string, q url.Values) ([]api.Partition, error) {
 	if topic != "" {
 		q.Set("topic", topic)
 	}
 	parts, err := client.All[api.Partition](ctx, c, "/api/v1/partitions", q)
-	if err == nil && topic != "" && len(parts) == 0 { // the topic is not mirrored, or the filter keeps nothing of it: the API knows
+	if err == nil && topic != "" && len(parts) == 0 { // distinguish an unknown topic from a filter that matches nothing
 		err = c.Get(ctx, topicPath(topic), nil, &api.Topic{})
 	}
 	return parts, err
 }
 
 func partitionRows(t *table, parts []api.Partition) {
-	t.spare = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "END", "RECORDS"}
-	t.row("PARTITION", "TARGET", "WORKER", t.painted("STATE"), "ACKED", "COMMITTED", "END", "LAG", "BEHIND", "RECORDS", "SPILLED", "PATH", "REASON")
+	t.optional = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "LOG-END", "RECORD-RATE"}
+	t.row("PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END", "LAG", "LAGGING-FOR",
+		"RECORD-RATE", "SPILLED", "PATH", "REASON")
 	for i := range parts {
 		p := &parts[i]
 		source := route.Partition{Topic: p.Topic, Partition: p.Partition}
@@ -61,27 +63,27 @@ func partitionRows(t *table, parts []api.Partition) {
 		if reason == "" {
 			reason = p.LastError
 		}
-		t.row(source.String(), target.String(), p.Worker, t.painted(p.State), human.Count(p.Acked), human.Count(p.Committed), human.Count(p.SourceEnd),
-			human.Count(p.LagRecords), behind(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), onDisk(p.SpilledBytes), p.Path, reason)
+		t.row(source.String(), target.String(), p.Worker, t.colorize(p.State), human.Count(p.Acked), human.Count(p.Committed), human.Count(p.SourceEnd),
+			human.Count(p.LagRecords), lagDuration(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), formatBytes(p.SpilledBytes), p.Path, reason)
 	}
 }
 
-// partitionVerb is a verb of one partition, which flags name.
-type partitionVerb struct {
+// partitionMutation is a mutation of the partition that --topic and --partition select.
+type partitionMutation struct {
 	use, short string
 	example    string
-	args       cobra.PositionalArgs     // beside those that name the partition
-	flags      func(cmd *cobra.Command) // nil: none of its own
+	args       cobra.PositionalArgs     // checks in addition to --topic and --partition
+	flags      func(cmd *cobra.Command) // registers additional flags; may be nil
 	do         func(ctx context.Context, c *client.Client, p route.Partition) (done string, err error)
 }
 
-func (v partitionVerb) command(stdout io.Writer) *cobra.Command {
+func (v partitionMutation) command(stdout io.Writer) *cobra.Command {
 	var p route.Partition
 	if v.args == nil {
-		v.args = asUsed
+		v.args = argsFromUsage
 	}
-	return verb{
-		use: v.use, short: v.short, example: v.example, args: with(v.args, "topic", "partition"),
+	return mutation{
+		use: v.use, short: v.short, example: v.example, args: requireFlags(v.args, "topic", "partition"),
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&p.Topic, "topic", "", "`NAME` of the topic")
 			cmd.Flags().Var(number{&p.Partition, 0}, "partition", "`NUMBER` of the partition")
@@ -96,14 +98,14 @@ func (v partitionVerb) command(stdout io.Writer) *cobra.Command {
 	}.command(stdout)
 }
 
-// partitionPath is where the API has what belongs to a partition.
-func partitionPath(p route.Partition, below string) string {
-	return topicPath(p.Topic, "partitions", strconv.FormatInt(int64(p.Partition), 10), below)
+// partitionPath returns the API path of an action on a partition.
+func partitionPath(p route.Partition, subpath string) string {
+	return topicPath(p.Topic, "partitions", strconv.FormatInt(int64(p.Partition), 10), subpath)
 }
 
-// plain is a verb that needs nothing but the partition's name.
-func plain(use, short, done string) partitionVerb {
-	return partitionVerb{
+// simpleMutation returns a command that posts an action without a request body.
+func simpleMutation(use, short, done string) partitionMutation {
+	return partitionMutation{
 		use: use, short: short,
 		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
 			return done, c.Send(ctx, http.MethodPost, partitionPath(p, use), nil, nil)
@@ -112,30 +114,30 @@ func plain(use, short, done string) partitionVerb {
 }
 
 func newPartitionsRetry(stdout io.Writer) *cobra.Command {
-	return plain("retry", "Try a halted partition at once", "will be tried at once").command(stdout)
+	return simpleMutation("retry", "Retry a halted partition now", "retry requested").command(stdout)
 }
 
 func newPartitionsPause(stdout io.Writer) *cobra.Command {
-	return plain("pause", "Stop copying a partition until it is resumed", "paused").command(stdout)
+	return simpleMutation("pause", "Pause mirroring of a partition", "paused").command(stdout)
 }
 
 func newPartitionsResume(stdout io.Writer) *cobra.Command {
-	return plain("resume", "Let a paused partition go on where it was", "resumed").command(stdout)
+	return simpleMutation("resume", "Resume mirroring of a paused partition", "resumed").command(stdout)
 }
 
 func newPartitionsMove(stdout io.Writer) *cobra.Command {
 	var to struct {
 		Worker string `json:"worker"`
 	}
-	return partitionVerb{
-		use: "move", short: "Bring a partition to a worker and keep it there", args: with(asUsed, "worker"),
+	return partitionMutation{
+		use: "move", short: "Move a partition to a worker and pin it there", args: requireFlags(argsFromUsage, "worker"),
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().StringVar(&to.Worker, "worker", "", "`ID` of the worker; an empty one lets the partition be placed as balance needs it")
+			cmd.Flags().StringVar(&to.Worker, "worker", "", "`ID` of the worker; an empty value unpins the partition")
 		},
 		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
-			done := "moves to " + to.Worker + ", and stays there until it is freed by an empty --worker"
+			done := "pinned to " + to.Worker + "; use --worker '' to unpin it"
 			if to.Worker == "" {
-				done = "freed; it goes where balance needs it"
+				done = "unpinned; the balancer may move it again"
 			}
 			return done, c.Send(ctx, http.MethodPost, partitionPath(p, "move"), to, nil)
 		},
@@ -144,8 +146,8 @@ func newPartitionsMove(stdout io.Writer) *cobra.Command {
 
 func newPartitionsLimit(stdout io.Writer) *cobra.Command {
 	var l limits
-	return partitionVerb{
-		use: "limit", short: "Copy a partition no faster than so much a second", args: withAny(asUsed, limitFlags()...), flags: l.flag,
+	return partitionMutation{
+		use: "limit", short: "Set the rate limit of a partition", args: requireAnyFlag(argsFromUsage, limitFlags()...), flags: l.flag,
 		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
 			return l.String(), c.Send(ctx, http.MethodPut, partitionPath(p, "limits"), l, nil)
 		},

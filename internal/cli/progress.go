@@ -11,33 +11,34 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// How often the progress is shown: redrawn often on a terminal, seldom where each is a line in a log.
+// Intervals of the progress line. On a terminal the line is redrawn in place. Elsewhere each update adds a line to a
+// log, so updates are less frequent.
 const (
 	progressTerminal = 500 * time.Millisecond
 	progressPlain    = 5 * time.Second
 )
 
-// progress turns snapshots into one line.
+// progress formats snapshots of the route as a one-line summary.
 type progress struct {
 	lastLag int64
 	lastAt  time.Time
-	// drain is by how many records a second the lag has shrunk of late, smoothed.
-	drain float64
+	// catchUpRate is the smoothed rate at which the lag shrinks, in records per second.
+	catchUpRate float64
 }
 
 // line describes a snapshot taken at now.
 func (p *progress) line(s api.Snapshot, now time.Time) string {
 	var (
-		lag            int64
-		records, bytes float64
-		halted, dark   int
-		n              = len(s.Partitions)
+		lag             int64
+		records, bytes  float64
+		halted, unknown int
+		n               = len(s.Partitions)
 	)
 	for i := range s.Partitions {
 		part := &s.Partitions[i]
 		lag += max(part.LagRecords, 0)
 		if part.LagRecords < 0 {
-			dark++
+			unknown++
 		}
 		records += part.RecordsPerSecond
 		bytes += part.BytesPerSecond
@@ -46,15 +47,15 @@ func (p *progress) line(s api.Snapshot, now time.Time) string {
 		}
 	}
 	p.observe(lag, now)
-	behind := human.Count(lag)
-	if dark == n && (n > 0 || s.State != api.StateMirroring) {
-		behind = "unknown"
+	lagLabel := human.Count(lag)
+	if unknown == n && (n > 0 || s.State != api.StateMirroring) {
+		lagLabel = "unknown"
 	}
-	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", s.State, human.Plural(n, "partition"), behind, short(records), human.Throughput(bytes))
+	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", s.State, human.Plural(n, "partition"), lagLabel, compactNumber(records), human.Throughput(bytes))
 	switch {
-	case s.State != api.StateMirroring || behind == "unknown": // the lag is what was known last
-	case dark > 0 && lag == 0:
-		text += fmt.Sprintf("  lag of %d unknown", dark)
+	case s.State != api.StateMirroring || lagLabel == "unknown": // the lag is stale or unknown, so do not estimate
+	case unknown > 0 && lag == 0:
+		text += "  lag unknown for " + human.Plural(unknown, "partition")
 	default:
 		text += "  " + p.catchUp(n, lag, records)
 	}
@@ -69,27 +70,28 @@ func (p *progress) line(s api.Snapshot, now time.Time) string {
 
 func (p *progress) observe(lag int64, now time.Time) {
 	if elapsed := now.Sub(p.lastAt).Seconds(); !p.lastAt.IsZero() && elapsed > 0 {
-		weight := 1 - math.Exp(-elapsed/5) // about the last five seconds
-		p.drain += weight * (float64(p.lastLag-lag)/elapsed - p.drain)
+		weight := 1 - math.Exp(-elapsed/5) // average over about five seconds
+		p.catchUpRate += weight * (float64(p.lastLag-lag)/elapsed - p.catchUpRate)
 	}
 	p.lastLag, p.lastAt = lag, now
 }
 
-// catchUp says when the lag is gone if it goes on shrinking as it does. What is copied within a second is on its way, and no lag.
+// catchUp estimates when the lag reaches zero at the current rate. A lag of at most one second of throughput counts as
+// caught up, because those records are in flight.
 func (p *progress) catchUp(partitions int, lag int64, perSecond float64) string {
 	switch {
 	case partitions == 0:
-		return "no topic to mirror yet"
+		return "no topics to mirror yet"
 	case float64(lag) <= perSecond, lag == 0:
 		return "caught up"
-	case p.drain < 1:
-		return "not gaining"
+	case p.catchUpRate < 1:
+		return "not catching up"
 	default:
-		return "caught up in " + seconds(float64(lag)/p.drain)
+		return "caught up in " + seconds(float64(lag)/p.catchUpRate)
 	}
 }
 
-// showProgress shows the line until ctx ends, and once more then.
+// showProgress updates the progress line until ctx ends.
 func showProgress(ctx context.Context, s *screen, snapshot func() api.Snapshot) {
 	every := progressPlain
 	if s.terminal {

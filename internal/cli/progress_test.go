@@ -21,21 +21,21 @@ func TestProgressLine(t *testing.T) {
 			{State: state, LagRecords: lag, RecordsPerSecond: 20_000, BytesPerSecond: 5.4e6}, {State: api.StateMirroring, LagRecords: other},
 		}}, now)
 	}
-	require.Equal(t, "mirroring  2 partitions  lag 100,000  20.0k records/s  5.40 MB/s  not gaining", at(100_000, api.StateMirroring))
+	require.Equal(t, "mirroring  2 partitions  lag 100,000  20.0k records/s  5.40 MB/s  not catching up", at(100_000, api.StateMirroring))
 	for lag := int64(99_000); lag > 60_000; lag -= 1000 {
 		at(lag, api.StateMirroring)
 	}
 	require.Regexp(t, `caught up in (59|1m)`, at(60_000, api.StateMirroring))
-	require.Contains(t, at(0, api.StateMirroring), "lag of 1 unknown")
+	require.Contains(t, at(0, api.StateMirroring), "lag unknown for 1 partition")
 	require.NotContains(t, at(0, api.StateHalted), "caught up")
 	other = 0
 	require.Contains(t, at(0, api.StateMirroring), "caught up")
 	require.Contains(t, at(10, api.StateHalted), "1 halted")
 	p = progress{}
 	at(77, api.StateMirroring)
-	require.Contains(t, at(77, api.StateMirroring), "  caught up", "records that are on their way are no lag")
+	require.Contains(t, at(77, api.StateMirroring), "  caught up", "records in flight do not count as lag")
 	at(20_001, api.StateMirroring)
-	require.Contains(t, at(20_001, api.StateMirroring), "  not gaining")
+	require.Contains(t, at(20_001, api.StateMirroring), "  not catching up")
 }
 
 func TestProgressClaimsNothing(t *testing.T) {
@@ -44,7 +44,7 @@ func TestProgressClaimsNothing(t *testing.T) {
 	now := time.Unix(1000, 0)
 	starting := p.line(api.Snapshot{State: api.StateStarting, Reason: "source: unreachable"}, now)
 	require.Equal(t, "starting  0 partitions  lag unknown  0 records/s  0.00 MB/s  (source: unreachable)", starting)
-	require.Contains(t, p.line(api.Snapshot{State: api.StateMirroring}, now), "no topic to mirror yet")
+	require.Contains(t, p.line(api.Snapshot{State: api.StateMirroring}, now), "no topics to mirror yet")
 	halted := []api.Partition{{State: api.StateHalted, LagRecords: -1}}
 	require.Equal(t, "mirroring  1 partition  lag unknown  0 records/s  0.00 MB/s  1 halted", p.line(api.Snapshot{State: api.StateMirroring, Partitions: halted}, now))
 }
@@ -54,7 +54,7 @@ func TestPlainScreenWritesLines(t *testing.T) {
 	var out bytes.Buffer
 	s := newScreen(&out)
 	s.show("one")
-	s.say("two %d", 2)
+	s.printf("two %d", 2)
 	s.finish()
 	require.Equal(t, "one\ntwo 2\n", out.String())
 }
@@ -65,7 +65,7 @@ func TestTerminalScreenKeepsLineBelow(t *testing.T) {
 	s := newScreen(&out)
 	s.terminal = true
 	s.show("busy")
-	s.say("said")
+	s.printf("said")
 	s.finish()
 	require.Equal(t, clearLine+"busy"+clearLine+"said\nbusy\n", out.String())
 }

@@ -22,16 +22,16 @@ var watchInterval = 2 * time.Second
 // query is a command that reads a value from the API and prints it as a table, JSON or YAML, once or with --watch.
 type query[T any] struct {
 	use, short string
-	flags      func(set *pflag.FlagSet) // nil if it has none of its own
+	flags      func(set *pflag.FlagSet) // registers additional flags; may be nil
 	get        func(ctx context.Context, c *client.Client, args []string) (T, error)
 	table      func(t *table, value T)
 }
 
 func (q query[T]) command(stdout io.Writer) *cobra.Command {
-	cmd := &cobra.Command{Use: q.use, Short: q.short, Args: asUsed}
+	cmd := &cobra.Command{Use: q.use, Short: q.short, Args: argsFromUsage}
 	var out output
 	out.flag(cmd)
-	watching := cmd.Flags().Bool("watch", false, "show it again every 2 s until interrupted")
+	watching := cmd.Flags().Bool("watch", false, "refresh the output every 2s until interrupted")
 	if q.flags != nil {
 		q.flags(cmd.Flags())
 	}
@@ -57,7 +57,7 @@ func watch(ctx context.Context, stdout io.Writer, out output, show func() error)
 	for again := true; again; again = backoff.Sleep(ctx, watchInterval) {
 		if isTerminal(stdout) {
 			fmt.Fprint(stdout, clearScreen)
-		} else if out == "table" { // JSON and YAML are for programs
+		} else if out == "table" { // a separator would break JSON and YAML parsers
 			fmt.Fprintf(stdout, "--- %s\n", time.Now().Format(time.RFC3339))
 		}
 		if err := show(); err != nil && ctx.Err() == nil {

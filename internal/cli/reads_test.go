@@ -20,21 +20,21 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// shownMirror is a fake mirror that also has excluded topics, as the API wants it.
-type shownMirror struct {
+// fakeMirror is an api.Mirror with a fixed state.
+type fakeMirror struct {
 	state    api.Snapshot
 	lag      int64
 	excluded []api.Excluded
 }
 
-func (s *shownMirror) Snapshot() api.Snapshot { return s.state }
+func (s *fakeMirror) Snapshot() api.Snapshot { return s.state }
 
-func (s *shownMirror) Excluded() []api.Excluded {
+func (s *fakeMirror) Excluded() []api.Excluded {
 	return append([]api.Excluded{{Topic: "__internal", Reason: "internal topic"}}, s.excluded...)
 }
 
-func (s *shownMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int64, bool, error) {
-	if err := ctx.Err(); err != nil { // a real one has to ask the source first
+func (s *fakeMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int64, bool, error) {
+	if err := ctx.Err(); err != nil { // a real mirror has to query the source first
 		return 0, false, err
 	}
 	if s.lag <= lag {
@@ -45,12 +45,12 @@ func (s *shownMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (in
 }
 
 // serveAPI runs a real API over a fake mirror.
-func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirror *shownMirror) {
+func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirror *fakeMirror) {
 	t.Helper()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
 	reg := prometheus.NewRegistry()
 	log = events.NewLog(r, "w1", 100, hclog.NewNullLogger(), reg)
-	mirror = &shownMirror{}
+	mirror = &fakeMirror{}
 	mirror.state.State = api.StateMirroring
 	for p := range partitions {
 		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{
@@ -80,7 +80,7 @@ func TestReads(t *testing.T) {
 		has, lacks []string
 	}{
 		{"status", []string{"status"}, []string{"a -> b (@a@b@1)", "3 mirroring", "12 records", "topic_discovered orders topic found", "range_skipped orders-1 range skipped (offsets 5 to 9): retention"}, nil},
-		{"spill of the route", []string{"status"}, []string{"6.0 MB wait on disk"}, nil},
+		{"spill of the route", []string{"status"}, []string{"6.0 MB on disk"}, nil},
 		{"spill of partitions", []string{"partitions", "list"}, []string{"SPILLED", "2.0 MB"}, nil},
 		{"status json", []string{"status", "-o", "json"}, []string{`"role": "standalone"`, `"recent_events": [`, `"mirroring": 3`}, nil},
 		{"status yaml", []string{"status", "-o", "yaml"}, []string{"role: standalone\n", "lag_records: 12\n"}, []string{"{"}},
@@ -94,9 +94,9 @@ func TestReads(t *testing.T) {
 		{"events by type", []string{"events", "--type", "topic_discovered", "-o", "json"}, []string{`"topic_discovered"`}, []string{"range_skipped"}},
 		{"events after an id", []string{"events", "--since", id10(old.ID)}, []string{"topic_discovered"}, []string{"range_skipped"}},
 		{"events of the last hour", []string{"events", "--since", "1h"}, []string{"range_skipped"}, nil},
-		{"events since a time to come", []string{"events", "--since", time.Now().Add(time.Hour).Format(time.RFC3339)}, []string{"ID"}, []string{"orders"}},
-		{"wait for no time", []string{"wait", "--timeout", "0s"}, []string{"caught up"}, nil},
-		{"wait", []string{"wait", "--topic", "orders"}, []string{"caught up with what the source had at "}, []string{"behind"}},
+		{"events since a future time", []string{"events", "--since", time.Now().Add(time.Hour).Format(time.RFC3339)}, []string{"ID"}, []string{"orders"}},
+		{"wait with a zero timeout", []string{"wait", "--timeout", "0s"}, []string{"caught up"}, nil},
+		{"wait", []string{"wait", "--topic", "orders"}, []string{"caught up with the source as of "}, []string{"behind"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -122,11 +122,11 @@ func TestReadsTakeTheAddressFromAFile(t *testing.T) {
 	require.Contains(t, stdout, "@a@b@1")
 	require.Contains(t, stderr, `"url":"http://127.0.0.1:`+port+`/api/v1/status"`)
 	code, _, stderr = command(t.Context(), "status", "--config", file, "--api", "127.0.0.1:1")
-	require.Equal(t, exitFailure, code, "a flag wins over the file")
+	require.Equal(t, exitFailure, code, "a flag overrides the file")
 	require.Contains(t, stderr, "causeway: cannot reach the mirror at --api http://127.0.0.1:1: connection refused; check that the controller or mirror is running, or use another --api URL\n")
-	code, _, stderr = command(t.Context(), "status", "--api", "http://nobody.invalid:8080")
+	code, _, stderr = command(t.Context(), "status", "--api", "http://missing.invalid:8080")
 	require.Equal(t, exitFailure, code)
-	require.Regexp(t, `cannot reach the mirror at --api http://nobody\.invalid:8080: lookup nobody\.invalid.*; check that the controller`, stderr)
+	require.Regexp(t, `cannot reach the mirror at --api http://missing\.invalid:8080: lookup missing\.invalid.*; check that the controller`, stderr)
 	code, _, stderr = command(t.Context(), "status", "--log-level", "loud")
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, `log.level (--log-level) "loud"`)
@@ -139,7 +139,7 @@ func TestReadsSayNo(t *testing.T) {
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, `topic "a b" is not mirrored (not_found, http 404)`)
 	code, stdout, stderr := command(t.Context(), "partitions", "list", "--topic", "nope", "--api", base)
-	require.Equal(t, exitFailure, code, "an empty table would say that there is such a topic")
+	require.Equal(t, exitFailure, code, "an empty table would suggest that the topic exists")
 	require.Empty(t, stdout)
 	require.Contains(t, stderr, `topic "nope" is not mirrored (not_found, http 404)`)
 }
@@ -150,7 +150,7 @@ func TestListsReadEveryPage(t *testing.T) {
 	code, stdout, stderr := command(t.Context(), "partitions", "list", "--api", base)
 	require.Equal(t, 0, code, stderr)
 	require.Equal(t, 2501, strings.Count(stdout, "\n"), "a header and every partition")
-	require.Equal(t, 1, strings.Count(stdout, "\norders-2499 "), "one and not twice, over pages")
+	require.Equal(t, 1, strings.Count(stdout, "\norders-2499 "), "no partition is repeated across pages")
 }
 
 func TestWaitTimesOut(t *testing.T) {
@@ -162,10 +162,10 @@ func TestWaitTimesOut(t *testing.T) {
 	require.Equal(t, "causeway: timed out after 50ms: still 7 records behind (timeout, http 408)\n", stderr)
 	code, stdout, _ := command(t.Context(), "wait", "--topic", "orders", "--lag", "7", "--timeout", "1m", "--api", base)
 	require.Equal(t, exitOK, code)
-	require.Regexp(t, `^7 records behind what the source had at \d\d:\d\d:\d\d\n$`, stdout)
+	require.Regexp(t, `^7 records behind the source as of \d\d:\d\d:\d\d\n$`, stdout)
 }
 
-// TestStatusSaysWhatItDoesNotKnowAndLacks: a topic that is named and not there showed nowhere, and no lag was told where none was known.
+// Regression test: status did not mention a configured topic that does not exist, and showed an unknown lag as zero.
 func TestStatusSaysWhatItDoesNotKnowAndLacks(t *testing.T) {
 	t.Parallel()
 	base, _, mirror := serveAPI(t, 1)
@@ -185,7 +185,7 @@ func TestStatusSaysWhatItDoesNotKnowAndLacks(t *testing.T) {
 	require.Contains(t, stderr, `topic "order" is not mirrored: does not exist on the source`)
 }
 
-// TestAnInterruptIsCalledOne: what was under way when it came is of no use to anybody.
+// After an interrupt, the error of the canceled request is not useful to the user.
 func TestAnInterruptIsCalledOne(t *testing.T) {
 	t.Parallel()
 	base, _, _ := serveAPI(t, 1)
@@ -207,13 +207,13 @@ func TestAnInterruptIsCalledOne(t *testing.T) {
 
 func TestAPlaceIsNoRange(t *testing.T) {
 	t.Parallel()
-	e := events.Of(route.Partition{Topic: "orders"}, events.PartitionHalted, events.Error, "the partition stands still").Range(7, 7).Because("why")
-	require.Equal(t, "the partition stands still (at offset 7): why", eventText(&e))
+	e := events.Of(route.Partition{Topic: "orders"}, events.PartitionHalted, events.Error, "partition halted").Range(7, 7).Because("why")
+	require.Equal(t, "partition halted (at offset 7): why", eventText(&e))
 	e = e.Range(7, 9)
-	require.Equal(t, "the partition stands still (offsets 7 to 9): why", eventText(&e))
+	require.Equal(t, "partition halted (offsets 7 to 9): why", eventText(&e))
 }
 
-// safeBuffer is written by the program and read by the test.
+// safeBuffer is a buffer that the program writes to while the test reads it.
 type safeBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -257,7 +257,7 @@ func TestWatchShowsAgain(t *testing.T) {
 	require.Eventually(t, func() bool { return strings.Count(out.String(), "@a@b@1") >= 2 }, 10*time.Second, 10*time.Millisecond)
 	cancel()
 	require.Equal(t, exitOK, <-done)
-	require.Regexp(t, `(?m)^--- \d{4}-\d\d-\d\dT`, out.String(), "blocks in a file are told apart by their time")
+	require.Regexp(t, `(?m)^--- \d{4}-\d\d-\d\dT`, out.String(), "each refresh starts with a timestamp")
 }
 
 func TestLongNamesDoNotWidenTables(t *testing.T) {
@@ -274,7 +274,8 @@ func TestLongNamesDoNotWidenTables(t *testing.T) {
 	require.Contains(t, stdout, mirror.state.Partitions[0].Topic)
 }
 
-// Twelve seconds after a worker's death the route's state was a plain "mirroring", above a line that had half of its partitions degraded.
+// Regression test: after a worker had died, the route's state was just "mirroring", although half of the partitions
+// were degraded.
 func TestStatusDoesNotLookWellWhilePartitionsStandStill(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "mirroring", routeState(api.StateMirroring, "", map[string]int{api.StateMirroring: 5, api.StateStarting: 1}))

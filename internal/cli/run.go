@@ -16,13 +16,14 @@ import (
 
 // Exit codes, as docs/cli.md lists them.
 const (
-	exitOK      = 0
-	exitFailure = 1
-	exitUsage   = 2
-	exitFault   = 70
+	exitOK       = 0
+	exitFailure  = 1
+	exitUsage    = 2
+	exitInternal = 70
 )
 
-// exitError carries an exit code. Without a message nothing is printed: the command has said what there is to say.
+// exitError carries an exit code. If err is nil, nothing is printed, because the command has already printed its
+// result.
 type exitError struct {
 	code int
 	err  error
@@ -37,53 +38,54 @@ func (e *exitError) Error() string {
 
 func (e *exitError) Unwrap() error { return e.err }
 
-// Run is the program without its process: arguments in, exit code out.
+// Run runs the causeway program with the given arguments and returns its exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int) {
 	defer func() {
 		if p := recover(); p != nil {
-			fmt.Fprintf(stderr, "causeway: internal fault: %v\n%s", p, debug.Stack())
-			code = exitFault
+			fmt.Fprintf(stderr, "causeway: internal error: %v\n%s", p, debug.Stack())
+			code = exitInternal
 		}
 	}()
 	root := newRoot(stdout, stderr)           //nolint:contextcheck // cobra carries ctx to the commands
-	root.SetArgs(append([]string{}, args...)) // nil would make cobra look at the process's own arguments
+	root.SetArgs(append([]string{}, args...)) // with nil, cobra would read os.Args
 	return report(root.ExecuteContext(ctx), stderr)
 }
 
-// report prints an error, one line a fault, and returns its exit code. What cobra itself says against is wrong usage; what our commands
-// return is an exitError.
+// report prints an error and returns its exit code. Commands always return an exitError, so any other error comes from
+// cobra's parsing and is a usage error.
 func report(err error, stderr io.Writer) int {
 	if err == nil {
 		return exitOK
 	}
 	exit, ours := errors.AsType[*exitError](err)
 	if !ours {
-		program.PrintError(stderr, "causeway", err.Error()+"\ntry --help")
+		program.PrintError(stderr, "causeway", errors.Join(err, errors.New("try --help")))
 		return exitUsage
 	}
 	if exit.err != nil {
-		program.PrintError(stderr, "causeway", err.Error())
+		program.PrintError(stderr, "causeway", err)
 	}
 	return exit.code
 }
 
-// action turns a command's function into cobra's, and its errors into exit code 1 unless they carry another one.
+// action adapts a function to cobra's RunE. An error results in exit code 1 unless it carries another code.
 func action(f func(ctx context.Context) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, _ []string) error { return ended(cmd.Context(), f(cmd.Context())) }
+	return func(cmd *cobra.Command, _ []string) error { return withExitCode(cmd.Context(), f(cmd.Context())) }
 }
 
-// ended gives the error of a command an exit code. An error that only an interrupt has caused becomes "interrupted".
-func ended(ctx context.Context, err error) error {
+// withExitCode attaches an exit code to a command's error. An error that was caused by an interrupt is replaced with
+// "interrupted".
+func withExitCode(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
 	exit := &exitError{exitFailure, err}
 	if errors.Is(err, program.ErrFault) {
-		exit.code = exitFault
+		exit.code = exitInternal
 	}
 	errors.As(err, &exit) // a command may choose another code
 	if ctx.Err() != nil && (errors.Is(exit, context.Canceled) || errors.Is(exit, context.Cause(ctx))) {
-		return &exitError{exit.code, errors.New("interrupted")}
+		return &exitError{exit.code, program.WithLogFormat(program.LogFormat(err), errors.New("interrupted"))}
 	}
 	return exit
 }
@@ -91,12 +93,12 @@ func ended(ctx context.Context, err error) error {
 func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "causeway",
-		Short:         "Copy Kafka topics from one cluster to another, batch by batch, each record once",
+		Short:         "Mirror Kafka topics from one cluster to another, exactly once",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          knownCommand,
 		RunE:          help,
-		Version:       program.Version(), // makes --version
+		Version:       program.Version(), // enables --version
 	}
 	root.SetVersionTemplate("causeway " + program.Version() + "  " + program.Revision() + "  " + runtime.Version() + "\n")
 	root.SetFlagErrorFunc(flagError)
@@ -110,16 +112,16 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	return root
 }
 
-// group is a command that only holds others.
+// group returns a command that only has subcommands.
 func group(use, short string, children ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Args: knownCommand, RunE: help}
 	cmd.AddCommand(children...)
 	return cmd
 }
 
-// knownCommand refuses what stands where the name of a command should.
-func knownCommand(cmd *cobra.Command, given []string) error {
-	if len(given) == 0 {
+// knownCommand rejects an unknown subcommand and suggests the closest name.
+func knownCommand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
 		return nil
 	}
 	var names []string
@@ -128,7 +130,7 @@ func knownCommand(cmd *cobra.Command, given []string) error {
 			names = append(names, child.Name())
 		}
 	}
-	return fmt.Errorf("unknown command %q%s", given[0], conf.DidYouMean(given[0], names, ""))
+	return fmt.Errorf("unknown command %q%s", args[0], conf.DidYouMean(args[0], names, ""))
 }
 
 func help(cmd *cobra.Command, _ []string) error { return cmd.Help() }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"sync"
 
+	"github.com/hashicorp/go-hclog"
 	"golang.org/x/term"
 
 	"github.com/causeway-mirror/causeway/internal/app/program"
@@ -14,45 +15,51 @@ import (
 
 const clearLine = "\r\x1b[K"
 
-// screen shares one terminal between log lines and a line that is redrawn in place. When the output is no terminal, the line is an ordinary
-// one each time.
+// screen shares a terminal between log lines and a status line that is redrawn in place. If the output is not a
+// terminal, each update of the status line is printed as a new line.
 type screen struct {
-	out      io.Writer // where it is shown
-	to       io.Writer // out, or what passes on to it
+	out      io.Writer // the underlying output, used to query the terminal
+	to       io.Writer // receives the writes: out, or a queue in front of it
 	terminal bool
+	// json is set with --log-format json. It then receives every line, and nothing is redrawn.
+	json hclog.Logger
 
-	mu sync.Mutex // guards line and keeps writes whole
-	// line is what stands at the bottom now; log lines are written above it.
+	mu sync.Mutex // guards line and serializes writes
+	// line is the current status line. Log lines are written above it.
 	line string
 }
 
 func newScreen(out io.Writer) *screen { return &screen{out: out, to: out, terminal: isTerminal(out)} }
 
-// openConsole is the screen and the log of a process that mirrors: neither waits for who reads them. finish writes what is on its way.
-func openConsole(stdout, stderr io.Writer) (s *screen, log io.Writer, finish func()) {
+// openConsole returns the screen and the log writer of a long-running command. Both are queued, so a blocked reader
+// cannot block the process. Call finish to flush the queues.
+func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.Writer, finish func()) {
 	shown, logged := lines.NewQueue(), lines.NewQueue()
 	finishShown, finishLogged := shown.Serve(), logged.Serve()
 	finish = func() {
-		var both sync.WaitGroup // two blocked readers delay the exit no longer than one
+		var both sync.WaitGroup // flush concurrently, so that the two timeouts do not add up
 		both.Go(func() { finishShown(program.LastWords) })
 		finishLogged(program.LastWords)
 		both.Wait()
 	}
 	s = newScreen(stdout)
 	s.to = shown.To(stdout)
-	if s.terminal && isTerminal(stderr) { // the same one, very likely
-		return s, &above{screen: s, w: shown.To(stderr)}, finish
+	if logFormat == "json" { // like the text lines, these do not depend on the log level
+		s.terminal, s.json = false, lines.NewLogger("causeway", "info", logFormat, s.to)
+	}
+	if s.terminal && isTerminal(stderr) { // almost certainly the same terminal
+		return s, &logWriter{screen: s, w: shown.To(stderr)}, finish
 	}
 	return s, logged.To(stderr), finish
 }
 
-// isTerminal says whether a person is likely to see w.
+// isTerminal reports whether w is a terminal.
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// terminalWidth is in characters; 0 if w is no terminal, or does not tell.
+// terminalWidth returns the width of w in characters, or 0 if w is not a terminal or its size is unknown.
 func terminalWidth(w io.Writer) int {
 	if f, ok := w.(*os.File); ok {
 		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
@@ -62,8 +69,12 @@ func terminalWidth(w io.Writer) int {
 	return 0
 }
 
-// show replaces the bottom line.
+// show replaces the status line.
 func (s *screen) show(line string) {
+	if s.json != nil {
+		s.json.Info("mirror progress", "summary", line)
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.terminal {
@@ -74,7 +85,7 @@ func (s *screen) show(line string) {
 	fmt.Fprint(s.to, clearLine+s.line)
 }
 
-// fit cuts a line to the terminal's width: one that wraps could not be redrawn in place.
+// fit truncates a line to the terminal's width, because a wrapped line cannot be redrawn in place.
 func (s *screen) fit(line string) string {
 	width := terminalWidth(s.out)
 	if runes := []rune(line); width > 1 && len(runes) >= width {
@@ -83,8 +94,12 @@ func (s *screen) fit(line string) string {
 	return line
 }
 
-// say writes a line that stays.
-func (s *screen) say(format string, args ...any) {
+// printf prints a permanent line above the status line.
+func (s *screen) printf(format string, args ...any) {
+	if s.json != nil {
+		s.json.Info(fmt.Sprintf(format, args...))
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.aboveLocked(s.to, fmt.Appendf(nil, format+"\n", args...))
@@ -94,13 +109,13 @@ func (s *screen) aboveLocked(w io.Writer, text []byte) {
 	if s.line != "" {
 		fmt.Fprint(s.to, clearLine)
 	}
-	_, _ = w.Write(text) // there is nobody left to tell
+	_, _ = w.Write(text) // a failed write to the console cannot be reported anywhere
 	if s.line != "" {
 		fmt.Fprint(s.to, s.line)
 	}
 }
 
-// finish leaves the bottom line where it is and goes on below it.
+// finish keeps the last status line on the screen and moves the cursor below it.
 func (s *screen) finish() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,14 +125,14 @@ func (s *screen) finish() {
 	}
 }
 
-// above writes to w above the bottom line.
-type above struct {
+// logWriter writes to w above the status line.
+type logWriter struct {
 	screen *screen
 	w      io.Writer
 }
 
-// Write writes whole log lines.
-func (a *above) Write(text []byte) (int, error) {
+// Write implements io.Writer. text must consist of whole lines.
+func (a *logWriter) Write(text []byte) (int, error) {
 	a.screen.mu.Lock()
 	defer a.screen.mu.Unlock()
 	a.screen.aboveLocked(a.w, text)

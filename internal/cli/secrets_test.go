@@ -39,7 +39,7 @@ func TestNoOutputContainsASecret(t *testing.T) {
 	fill := strings.NewReplacer("${CANARY_SECRET}", "${CANARY_SECRET}", "SECRET", canary, "ECHO", echo, "CERT", strings.ReplaceAll(string(ca), "\n", " "),
 		"PEMKEY", "-----BEGIN PRIVATE KEY----- AAAA/"+canary+" -----END PRIVATE KEY-----").Replace
 	route := []string{"--source", brokers.ListenAddrs()[0], "--target", "127.0.0.1:2", "--topics", "orders"}
-	// Each form returns the command lines that print it.
+	// Each helper returns the command lines that could print a secret in that form.
 	configured := func(flags ...string) [][]string {
 		return [][]string{
 			append([]string{"config", "show"}, flags...), append([]string{"config", "show", "-o", "json"}, flags...),

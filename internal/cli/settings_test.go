@@ -43,7 +43,7 @@ func load(t *testing.T, args ...string) (config.File, error) {
 	t.Helper()
 	var f settingFlags
 	cmd := &cobra.Command{}
-	f.all(cmd)
+	f.registerAll(cmd)
 	require.NoError(t, cmd.ParseFlags(args))
 	return f.load()
 }
@@ -70,7 +70,7 @@ func TestFileSetsEverything(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, int64(8<<20), inFlight)
 	require.Equal(t, "w9", s.WorkerID(""))
-	require.Len(t, s.Route.On, 8, "what the file does not name keeps its default")
+	require.Len(t, s.Route.On, 8, "policies that the file does not set keep their defaults")
 }
 
 func TestFlagsWinOverFile(t *testing.T) {
@@ -85,7 +85,7 @@ func TestFlagsWinOverFile(t *testing.T) {
 	require.Equal(t, []string{"x:1", "y:2"}, s.Route.Source.Bootstrap)
 	require.Equal(t, "me", s.Route.Source.SASL.Username, "brokers from the flag, the rest from the file")
 	require.Equal(t, 2*time.Second, s.Worker.CommitInterval.Duration())
-	require.Equal(t, "read_uncommitted", s.Route.Isolation, "a flag's default does not win over the file")
+	require.Equal(t, "read_uncommitted", s.Route.Isolation, "a flag's default does not override the file")
 }
 
 func TestDefaultsAreTheDocumentedOnes(t *testing.T) {
@@ -113,7 +113,8 @@ func TestConfigShowMasksSecrets(t *testing.T) {
 	}
 }
 
-// What was shown of a cluster's file was what one process would have made of it, and a file that names the store of a cluster was refused.
+// Regression test: a cluster's file was shown with the defaults of standalone, and offsets.store: zookeeper was
+// rejected.
 func TestAClustersFileIsShownAsItsProcessesHaveIt(t *testing.T) {
 	t.Parallel()
 	const route = "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}}\ncoordination: {zookeeper: zk1}\n"
@@ -128,8 +129,8 @@ func TestAClustersFileIsShownAsItsProcessesHaveIt(t *testing.T) {
 		require.Equal(t, "valid\n", stdout)
 		code, _, stderr = command(t.Context(), "verify", "--config", file, "--from", "checkpoint")
 		require.Equal(t, exitIncomparable, code)
-		require.Contains(t, stderr, `--from "checkpoint": is for the folder of one process; a cluster's positions are in ZooKeeper`)
-		require.Contains(t, stderr, `route.topics.include (--topics) "": must name at least one topic or pattern`)
+		require.Contains(t, stderr, `--from "checkpoint": works only in standalone mode`)
+		require.Contains(t, stderr, `route.topics.include (--topics) "": must list at least one topic or pattern`)
 	}
 	code, _, stderr := command(t.Context(), "config", "validate", "--config", writeFile(t, route+"offsets: {store: tape}\n"))
 	require.Equal(t, exitFailure, code)
@@ -154,14 +155,14 @@ func TestFaultyFilesLeaveFlagsToBeJudged(t *testing.T) {
 	for _, key := range []string{"rout:", "absent.properties", "--start", "--streams", "--log-level"} {
 		require.ErrorContains(t, err, key)
 	}
-	require.NotContains(t, err.Error(), "at least one topic", "the file may name some")
+	require.NotContains(t, err.Error(), "at least one topic", "the unparsed part of the file may list topics")
 
 	_, err = load(t, "--source", "a:1", "--source-config", properties, "--target", "b:1", "--topics", "t")
 	require.ErrorContains(t, err, "absent.properties")
 	require.NotContains(t, err.Error(), "bootstrap", "--source names a broker")
 }
 
-// TestUnknownKeysHideNoWrongValues: whoever mends a file wants to know all that is wrong with it.
+// Parse errors and validation errors are reported together.
 func TestUnknownKeysHideNoWrongValues(t *testing.T) {
 	t.Parallel()
 	_, err := load(t, "--config", writeFile(t, `
@@ -176,23 +177,23 @@ server: {listen: here}
 log: {level: loud}
 `))
 	for _, want := range []string{
-		"route.sorce: unknown key", "worker.stream: unknown key", "worker.commit_interval: want a duration", // of the form
+		"route.sorce: unknown key", "worker.stream: unknown key", "worker.commit_interval: expected a duration", // parse errors
 		`route.target (--target): bootstrap "b"`, "GSSAPI", "route.topics.include[0]", "route.topics.discover_interval", "partition_mismatch", "route.start", "route.on.diverged",
 		"worker.fetchers", "worker.memory", "server.listen", "log.level",
 	} {
 		require.ErrorContains(t, err, want)
 	}
-	require.NotContains(t, err.Error(), "route.source", "the misspelt key names it")
+	require.NotContains(t, err.Error(), "route.source", "the misspelled key may be the missing one")
 }
 
-// TestUnreadableValuesHideNothingElse: a value that cannot be read excuses its own key, and not all others that are missing.
+// A value that cannot be parsed suppresses the "missing" error for its own key only.
 func TestUnreadableValuesHideNothingElse(t *testing.T) {
 	t.Parallel()
 	_, err := load(t, "--config", writeFile(t, "route:\n  source: {name: sjc1, bootstrap: ['${CAUSEWAY_NO_SUCH_VARIABLE}']}\n"))
 	require.ErrorContains(t, err, "route.source.bootstrap[0]: environment variable CAUSEWAY_NO_SUCH_VARIABLE is not set")
 	require.ErrorContains(t, err, "route.target (--target): bootstrap: no broker is configured")
 	require.ErrorContains(t, err, "route.topics.include (--topics)")
-	require.NotContains(t, err.Error(), "route.source (--source)", "told already")
+	require.NotContains(t, err.Error(), "route.source (--source)", "already reported as a parse error")
 }
 
 func TestEmptyRenameKeepsNamesAndIsShownSo(t *testing.T) {
@@ -205,7 +206,7 @@ func TestEmptyRenameKeepsNamesAndIsShownSo(t *testing.T) {
 	require.Contains(t, stderr, "onto itself")
 }
 
-// TestFaultyPropertiesBringNoFalseSecondFault: the brokers stand in the file that is at fault.
+// The bootstrap servers are in the invalid properties file, so they must not also be reported as missing.
 func TestFaultyPropertiesBringNoFalseSecondFault(t *testing.T) {
 	t.Parallel()
 	properties := filepath.Join(t.TempDir(), "client.properties")

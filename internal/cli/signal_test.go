@@ -23,16 +23,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// launched is causeway in a process of its own.
-type launched struct {
+// childProcess is causeway running in a separate process.
+type childProcess struct {
 	cmd       *exec.Cmd
 	out, errs safeBuffer
 	done      chan error
 }
 
-func launch(t *testing.T, args ...string) *launched {
+func launch(t *testing.T, args ...string) *childProcess {
 	t.Helper()
-	p := &launched{cmd: exec.CommandContext(t.Context(), os.Args[0], args...), done: make(chan error, 1)}
+	p := &childProcess{cmd: exec.CommandContext(t.Context(), os.Args[0], args...), done: make(chan error, 1)}
 	p.cmd.Env = append(os.Environ(), asProgram+"=1")
 	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.errs
 	require.NoError(t, p.cmd.Start())
@@ -41,14 +41,14 @@ func launch(t *testing.T, args ...string) *launched {
 	return p
 }
 
-func (p *launched) api(t *testing.T) string {
+func (p *childProcess) api(t *testing.T) string {
 	t.Helper()
 	address := regexp.MustCompile(`http://[0-9.:]+`)
 	require.Eventually(t, func() bool { return address.MatchString(p.out.String()) }, 30*time.Second, 5*time.Millisecond, "stderr: %s", p.errs.String())
 	return address.FindString(p.out.String())
 }
 
-func (p *launched) wait(t *testing.T) int {
+func (p *childProcess) wait(t *testing.T) int {
 	t.Helper()
 	select {
 	case <-p.done:
@@ -73,26 +73,27 @@ func TestSignals(t *testing.T) {
 		require.Equal(t, 0, p.wait(t), p.errs.String())
 		require.Contains(t, p.errs.String(), "draining")
 	})
-	t.Run("a crash is no wrong usage", func(t *testing.T) { // the runtime's own exit code is 2, after which systemd does not start it again
+	t.Run("a crash is not a usage error", func(t *testing.T) { // Go's default exit code is 2, which systemd is configured not to restart
 		t.Parallel()
 		p := launch(t, append(args, "--state", filepath.Join(t.TempDir(), "state"))...)
 		p.api(t)
 		require.NoError(t, p.cmd.Process.Signal(syscall.SIGQUIT))
 		require.Equal(t, -1, p.wait(t), "ended by SIGABRT")
 	})
-	for name, soon := range map[string]bool{"a second signal ends at once": false, "so does one right behind the first": true} {
+	for name, soon := range map[string]bool{"a second signal exits immediately": false, "a second signal right after the first exits immediately": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			endsBySecondSignal(t, source, args, soon)
+			requireExitOnSecondSignal(t, source, args, soon)
 		})
 	}
 }
 
-// endsBySecondSignal has a drain that does not end, and a second signal: in the middle of it, or so soon that it must not fall into the time that the
-// first one takes to be noticed.
-func endsBySecondSignal(t *testing.T, source *kfake.Cluster, args []string, soon bool) {
+// requireExitOnSecondSignal blocks the shutdown drain and sends a second signal. If soon is true, the second signal
+// follows the first immediately, and must not be lost while the first is being handled.
+func requireExitOnSecondSignal(t *testing.T, source *kfake.Cluster, args []string, soon bool) {
 	t.Helper()
-	// One partition: the late answer of one that held up others would cut the connection, and nothing would be left to wait for.
+	// Use one partition. With more, the delayed response would close the connection, and the drain would have nothing
+	// left to wait for.
 	topic := "alone" + strconv.FormatBool(soon)
 	require.NoError(t, source.CreateTopic(topic, 1, nil))
 	fill(t, source, topic, kgo.Record{Value: []byte("one")})
@@ -107,7 +108,7 @@ func endsBySecondSignal(t *testing.T, source *kfake.Cluster, args []string, soon
 		return nil, nil, false
 	})
 	p := launch(t, append(slices.Replace(slices.Clone(args), 2, 3, topic), "--target", silent.ListenAddrs()[0], "--state", filepath.Join(t.TempDir(), "state"))...)
-	<-asked // something is in flight and is not answered: the drain waits for it
+	<-asked // a Produce request is in flight without a response, so the drain blocks
 	began := time.Now()
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
 	if !soon {
@@ -119,7 +120,7 @@ func endsBySecondSignal(t *testing.T, source *kfake.Cluster, args []string, soon
 	require.Less(t, time.Since(began), 5*time.Second)
 }
 
-// eventually polls; unlike require.Eventually it lets the test say what it sees when time is up.
+// eventually polls ok. Unlike require.Eventually, it lets the caller build the failure message after the timeout.
 func eventually(ok func() bool, within time.Duration) bool {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -131,7 +132,7 @@ func eventually(ok func() bool, within time.Duration) bool {
 	return false
 }
 
-// TestKilledUnderLoad is the promise: killed with kill -9 again and again while records flow, each record arrives once and in order.
+// The exactly-once guarantee: after repeated kill -9 under load, the target has every record once and in order.
 func TestKilledUnderLoad(t *testing.T) {
 	t.Parallel()
 	source, err := demo.NewCluster(t.Context(), kfake.NumBrokers(2))
@@ -166,7 +167,7 @@ func TestKilledUnderLoad(t *testing.T) {
 		before := copied()
 		if !eventually(func() bool { return copied() > before+4000 }, time.Minute) {
 			_, stdout, _ := command(t.Context(), "partitions", "list", "--api", p.api(t))
-			t.Fatalf("%d records came, %d before\n%s\n%s", copied(), before, stdout, p.errs.String())
+			t.Fatalf("%d records copied, %d before the restart\n%s\n%s", copied(), before, stdout, p.errs.String())
 		}
 		require.NoError(t, p.cmd.Process.Kill())
 		p.wait(t)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/app/standalone"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -18,13 +19,13 @@ import (
 func newStandalone(stdout, stderr io.Writer) *cobra.Command {
 	var f settingFlags
 	cmd := &cobra.Command{
-		Use: "standalone", Short: "Mirror in one process, with its positions in a folder", Args: asUsed,
+		Use: "standalone", Short: "Run a mirror in a single process, with checkpoints in a local directory", Args: argsFromUsage,
 		Example: `  causeway standalone --source kafka-a:9092 --target kafka-b:9092 --topics 'orders,payments\..*'
   causeway standalone --config causeway.yaml --listen 127.0.0.1:8081`,
 		RunE: action(func(ctx context.Context) error {
 			s, err := f.load()
 			if err != nil {
-				return err
+				return program.WithLogFormat(s.Log.Format, err)
 			}
 			var reload process.Loader
 			if f.config != "" {
@@ -33,27 +34,27 @@ func newStandalone(stdout, stderr io.Writer) *cobra.Command {
 					return &next, err
 				}
 			}
-			return runStandalone(ctx, &s, reload, stdout, stderr)
+			return program.WithLogFormat(s.Log.Format, runStandalone(ctx, &s, reload, stdout, stderr))
 		}),
 	}
-	f.all(cmd)
+	f.registerAll(cmd)
 	return cmd
 }
 
 // runStandalone mirrors until ctx ends.
 func runStandalone(ctx context.Context, f *config.File, reload process.Loader, stdout, stderr io.Writer) error {
 	engine.LimitMemory(f)
-	screen, logs, finish := openConsole(stdout, stderr)
+	screen, logs, finish := openConsole(f.Log.Format, stdout, stderr)
 	defer finish()
 	m, err := standalone.Open(ctx, standalone.Config{File: f, StateKey: "offsets.dir (--state)"}, f.Logger("causeway", logs))
 	if err != nil {
 		return err
 	}
 	m.ReloadOnSIGHUP(f, reload)
-	screen.say("will mirror %s -> %s, API and UI at %s", clusterName(f.Route.Source), clusterName(f.Route.Target), m.ListenURL())
+	screen.printf("starting mirror %s -> %s, API and UI at %s", clusterName(f.Route.Source), clusterName(f.Route.Target), m.ListenURL())
 	var progress sync.WaitGroup
 	defer progress.Wait()
-	showing, stop := context.WithCancel(ctx) // the last log lines follow the progress line
+	showing, stop := context.WithCancel(ctx) // stop the progress line before the last log lines are flushed
 	defer stop()
 	progress.Go(func() { showProgress(showing, screen, m.Route.Snapshot) })
 	return m.Run(ctx)

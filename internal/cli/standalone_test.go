@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-// running is a causeway command that runs beside the test.
+// running is a causeway command that runs in a goroutine of the test.
 type running struct {
 	out, errs safeBuffer
 	stop      context.CancelFunc
@@ -32,7 +32,7 @@ func start(t *testing.T, args ...string) *running {
 	return p
 }
 
-// api waits until the process says where its API is.
+// api waits until the command prints its API URL, and returns the URL.
 func (p *running) api(t *testing.T) string {
 	t.Helper()
 	address := regexp.MustCompile(`http://[0-9.:]+`)
@@ -40,7 +40,7 @@ func (p *running) api(t *testing.T) string {
 	return address.FindString(p.out.String())
 }
 
-// end interrupts the process as a signal does and returns its exit code.
+// end cancels the command, like a signal, and returns its exit code.
 func (p *running) end(t *testing.T) int {
 	t.Helper()
 	p.stop()
@@ -93,7 +93,7 @@ func TestStandaloneMirrorsStopsAndResumes(t *testing.T) {
 		status, body := get(t, api+"/readyz")
 		require.Equal(t, http.StatusOK, status, body)
 		require.Equal(t, 0, p.end(t), p.errs.String())
-		require.Contains(t, p.errs.String(), "absent", "a topic that is named and not there is warned of")
+		require.Contains(t, p.errs.String(), "absent", "a configured topic that does not exist causes a warning")
 
 		code, stdout, stderr = command(t.Context(), append([]string{"verify", "--topics", "orders", "--rename", "source.{topic}"}, clusters...)...)
 		require.Equal(t, 0, code, stdout+stderr)
@@ -102,7 +102,7 @@ func TestStandaloneMirrorsStopsAndResumes(t *testing.T) {
 	}
 }
 
-// TestStandaloneTellsOfTopicsWithoutAName: others are mirrored, and nothing says that all is well.
+// A topic whose renamed target is too long is reported as halted. The other topics are still mirrored.
 func TestStandaloneTellsOfTopicsWithoutAName(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("l", 245)
@@ -117,7 +117,7 @@ func TestStandaloneTellsOfTopicsWithoutAName(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Regexp(t, long+"-0.*rename: ", stderr)
 	status, body := get(t, api+"/readyz")
-	require.Equal(t, http.StatusOK, status, "single halted partitions are listed only")
+	require.Equal(t, http.StatusOK, status, "a few halted partitions do not make the mirror unready")
 	require.Contains(t, body, `"halted":["`+long+`-0","`+long+`-1"]`)
 	_, stdout, _ = command(t.Context(), "status", "--api", api)
 	require.Contains(t, stdout, "2 halted, 2 mirroring")
@@ -146,7 +146,7 @@ func TestStartLatestAppliesToFirstTopicsOnly(t *testing.T) {
 		}
 		return sum
 	}
-	require.Equal(t, int64(0), ends("orders"), "latest: what was there before the first discovery stays behind")
+	require.Equal(t, int64(0), ends("orders"), "latest skips the records that existed at the first discovery")
 	require.Equal(t, int64(3), ends("later"), "a topic found later is copied from its beginning")
 }
 
@@ -201,10 +201,11 @@ func TestDemoKeepsItsFolder(t *testing.T) {
 		require.NoError(t, err, stdout)
 		seen = append(seen, n)
 	}
-	require.Greater(t, seen[1], seen[0], "the second demo goes on where the first one stopped")
+	require.Greater(t, seen[1], seen[0], "the second demo resumes where the first one stopped")
 }
 
-// TestAResetInTheDemoStopsNoOtherPartition: embedded clusters keep one epoch for all partitions of a producer, and would refuse the others'.
+// Embedded clusters track one epoch per producer, so a reset would make them reject the batches of all other
+// partitions.
 func TestAResetInTheDemoStopsNoOtherPartition(t *testing.T) {
 	t.Parallel()
 	p := start(t, "demo", "--listen", "127.0.0.1:0")
@@ -213,17 +214,16 @@ func TestAResetInTheDemoStopsNoOtherPartition(t *testing.T) {
 	require.Equal(t, 0, code, stdout+stderr)
 	code, _, stderr = command(t.Context(), "partitions", "reset", "--topic", "orders", "--partition", "0", "--to", "earliest", "--api", api)
 	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "keep one epoch for all partitions of a producer, so that a reset of one would stop the others; "+
-		"try it with demo --kafka (conflict, http 409)")
+	require.Contains(t, stderr, "use demo --kafka (conflict, http 409)")
 	file := filepath.Join(t.TempDir(), "offsets.json")
-	stored := regexp.MustCompile(`json: ([2-9]|[0-9]{2,}) positions written`)
+	stored := regexp.MustCompile(`json: ([2-9]|[0-9]{2,}) offsets written`)
 	require.Eventually(t, func() bool {
 		_, stdout, _ = command(t.Context(), "offsets", "export", "--output", file, "--api", api)
 		return stored.MatchString(stdout)
 	}, time.Minute, 20*time.Millisecond)
 	code, _, stderr = command(t.Context(), "offsets", "import", file, "--api", api)
 	require.Equal(t, exitFailure, code)
-	require.Equal(t, 1, strings.Count(stderr, "demo --kafka"), "one reason is told once: "+stderr)
+	require.Equal(t, 1, strings.Count(stderr, "demo --kafka"), "each reason is printed once: "+stderr)
 	code, stdout, stderr = command(t.Context(), "wait", "--lag", "1000", "--timeout", "30s", "--api", api)
 	require.Equal(t, 0, code, stdout+stderr)
 	_, stdout, _ = command(t.Context(), "partitions", "list", "--api", api)

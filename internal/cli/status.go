@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -18,16 +19,21 @@ import (
 
 const recentEvents = "5"
 
-// statusView is what `status` shows: the API's answer and the newest events.
+// problemStates are the partition states that stop mirroring without an operator's request, most severe first.
+var problemStates = []string{api.StateHalted, api.StateDegraded, api.StateUnassigned, api.StateSuspended}
+
+// statusView is the output of `status`: the API's status response and the most recent events.
 type statusView struct {
 	api.Status
 
 	RecentEvents []events.Event `json:"recent_events"`
+
+	problems []api.Partition // one partition with a reason for each of the problemStates; shown in the table only
 }
 
 func newStatus(stdout io.Writer) *cobra.Command {
 	return query[statusView]{
-		use: "status", short: "Show the route, its partitions by state, lag, throughput and recent events",
+		use: "status", short: "Show the route's state, partition counts, lag, throughput and recent events",
 		get: getStatus, table: statusRows,
 	}.command(stdout)
 }
@@ -36,55 +42,93 @@ func getStatus(ctx context.Context, c *client.Client, _ []string) (view statusVi
 	if err = c.Get(ctx, "/api/v1/status", nil, &view.Status); err != nil {
 		return view, err
 	}
+	if view.problems, err = sampleProblems(ctx, c, view.Route.Partitions); err != nil {
+		return view, err
+	}
 	var newest api.List[events.Event]
 	err = c.Get(ctx, "/api/v1/events", url.Values{"sort": {"-id"}, "limit": {recentEvents}}, &newest)
 	view.RecentEvents = newest.Items
 	return view, err
 }
 
+// sampleProblems returns one partition with a reason for each problem state that occurs in counts. It reads one page
+// per state, so that status stays cheap for a large route.
+func sampleProblems(ctx context.Context, c *client.Client, counts map[string]int) ([]api.Partition, error) {
+	var samples []api.Partition
+	for _, state := range problemStates {
+		if counts[state] == 0 {
+			continue
+		}
+		var page api.List[api.Partition]
+		if err := c.Get(ctx, "/api/v1/partitions", filterQuery(state), &page); err != nil {
+			return nil, err
+		}
+		for i := range page.Items {
+			p := &page.Items[i]
+			p.Reason = cmp.Or(p.Reason, p.LastError)
+			if p.State == state && p.Reason != "" { // the filter also matches topic names
+				samples = append(samples, *p)
+				break
+			}
+		}
+	}
+	return samples, nil
+}
+
 func statusRows(t *table, view statusView) {
 	r := view.Route
 	t.row("route", routeText(r.Name))
-	t.row("state", t.painted(routeState(r.State, r.Reason, r.Partitions)))
-	t.row("partitions", t.painted(states(r.Partitions)))
+	t.row("state", t.colorize(withProblems(routeState(r.State, r.Reason, r.Partitions), view.problems)))
+	t.row("partitions", t.colorize(states(r.Partitions)))
 	for _, warning := range r.Warnings {
 		t.row("warning", warning)
 	}
 	t.row("lag", lagText(r.LagRecords))
 	if r.HeldBackRecords > 0 {
-		t.row("held back", human.Plural(r.HeldBackRecords, "record")+", by open transactions on the source")
+		t.row("held back", human.Plural(r.HeldBackRecords, "record")+" blocked by open transactions on the source")
 	}
 	if r.SpilledBytes > 0 {
-		t.row("spilled", onDisk(r.SpilledBytes)+" wait on disk for the target")
+		t.row("spilled", formatBytes(r.SpilledBytes)+" on disk, waiting for the target")
 	}
 	t.row("throughput", rate(r.RecordsPerSecond)+", "+human.Throughput(r.BytesPerSecond))
 	t.row("workers", human.Count(view.Workers))
-	t.row("up", seconds(view.UptimeSeconds))
+	t.row("uptime", seconds(view.UptimeSeconds))
 	t.row("version", view.Role+" "+view.Version)
 	for i := range view.RecentEvents {
 		e := &view.RecentEvents[i]
-		t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+place(e)+" "+eventText(e))
+		t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
 	}
 }
 
-// routeState is the line that is read first. A route mirrors while any of its partitions does, so it names those that stand still.
+// withProblems appends the reason of each partition to the state line, unless the line already contains it.
+func withProblems(line string, problems []api.Partition) string {
+	for i := range problems {
+		if p := &problems[i]; !strings.Contains(line, p.Reason) {
+			line += fmt.Sprintf("; %s-%d is %s: %s", p.Topic, p.Partition, p.State, p.Reason)
+		}
+	}
+	return line
+}
+
+// routeState formats the state of the route. A route is "mirroring" as long as any partition is, so the text also
+// counts the partitions that are not.
 func routeState(state, reason string, partitions map[string]int) string {
 	if reason != "" {
 		return state + ": " + reason
 	}
-	still := map[string]int{}
+	stopped := map[string]int{}
 	for _, name := range []string{api.StateHalted, api.StateDegraded, api.StateUnassigned, api.StateSuspended, api.StatePaused} {
 		if partitions[name] > 0 {
-			still[name] = partitions[name]
+			stopped[name] = partitions[name]
 		}
 	}
-	if state != api.StateMirroring || len(still) == 0 {
+	if state != api.StateMirroring || len(stopped) == 0 {
 		return state
 	}
-	return state + ", but " + states(still)
+	return state + ", but " + states(stopped)
 }
 
-// lagText is a lag in words; -1 is one that is not known.
+// lagText formats a lag in records. -1 means unknown.
 func lagText(records int64) string {
 	if records < 0 {
 		return "unknown"
@@ -92,7 +136,7 @@ func lagText(records int64) string {
 	return human.Plural(records, "record")
 }
 
-// routeText is a route in words, with the name that metrics and logs have for it.
+// routeText formats a route as "source -> target", followed by its name in metrics and logs.
 func routeText(name string) string {
 	parts := strings.Split(name, "@") // @source@target@id
 	if len(parts) != 4 {
@@ -101,8 +145,8 @@ func routeText(name string) string {
 	return fmt.Sprintf("%s -> %s (%s)", parts[1], parts[2], name)
 }
 
-// place names what an event is about.
-func place(e *events.Event) string {
+// eventSubject returns the route, topic or partition that an event refers to.
+func eventSubject(e *events.Event) string {
 	switch {
 	case e.Topic == "":
 		return e.Route

@@ -13,32 +13,33 @@ import (
 
 // Widths, in characters.
 const (
-	cellWidth  = 64 // the greatest of a column where there is no terminal to fit
-	narrowCell = 20 // no cell is cut to less, so that times and numbers stay whole
+	cellWidth  = 64 // maximum cell width if the output is not a terminal
+	narrowCell = 20 // minimum width of a shortened cell; times and numbers always fit
 	columnGap  = 2
 )
 
-// table aligns columns, and fits them to a terminal. What it leaves out, json and yaml have.
+// table aligns columns and fits them to the terminal. It may shorten cells and drop columns. JSON and YAML output is
+// always complete.
 type table struct {
-	w       io.Writer
-	width   int // of the terminal; 0: none
-	colours bool
-	spare   []string // heads of the columns that a narrow terminal goes without, in this order
-	blocks  []block
+	w        io.Writer
+	width    int // terminal width; 0 if the output is not a terminal
+	colors   bool
+	optional []string // headings of the columns that are dropped, in this order, if the terminal is too narrow
+	blocks   []block
 }
 
-// block is rows that share their columns.
+// block is a run of rows with the same number of columns.
 type block [][]string
 
 func newTable(w io.Writer) *table {
-	return &table{w: w, width: terminalWidth(w), colours: isTerminal(w) && os.Getenv("NO_COLOR") == ""}
+	return &table{w: w, width: terminalWidth(w), colors: isTerminal(w) && os.Getenv("NO_COLOR") == ""}
 }
 
 // row adds one line.
 func (t *table) row(cells ...string) {
 	shown := make([]string, len(cells))
 	for i, cell := range cells {
-		shown[i] = strings.ReplaceAll(cell, "\n", "; ") // several faults are one reason, and one row
+		shown[i] = strings.ReplaceAll(cell, "\n", "; ") // keep a multi-line error in one row
 	}
 	if last := len(t.blocks) - 1; last >= 0 && len(t.blocks[last][0]) == len(shown) {
 		t.blocks[last] = append(t.blocks[last], shown)
@@ -47,18 +48,19 @@ func (t *table) row(cells ...string) {
 	t.blocks = append(t.blocks, block{shown})
 }
 
-// flush writes all rows. The last column is never shortened: it widens nothing, and has the reasons.
+// flush writes all rows. The last column is never shortened, because it holds the reasons and does not affect
+// alignment.
 func (t *table) flush() error {
 	w := tabwriter.NewWriter(t.w, 0, 4, columnGap, ' ', 0)
 	for _, b := range t.blocks {
-		most := cellWidth
+		limit := cellWidth
 		if t.width > 0 {
-			most = b.fit(t.width, t.spare)
+			limit = b.fit(t.width, t.optional)
 		}
 		for _, cells := range b {
 			for i := range len(cells) - 1 {
 				if !strings.HasPrefix(cells[i], escape) {
-					cells[i] = shortenedTo(cells[i], most)
+					cells[i] = shortenMiddle(cells[i], limit)
 				}
 			}
 			fmt.Fprintln(w, strings.Join(cells, "\t"))
@@ -67,9 +69,9 @@ func (t *table) flush() error {
 	return w.Flush()
 }
 
-// fit takes out spare columns where shortening would not do, and says how wide a cell may be then.
-func (b block) fit(width int, spare []string) int {
-	for _, head := range spare {
+// fit drops optional columns if shortening the cells is not enough, and returns the maximum cell width that fits.
+func (b block) fit(width int, optional []string) int {
+	for _, head := range optional {
 		if at := slices.Index(b[0], head); at >= 0 && b.width(narrowCell) > width {
 			for i := range b {
 				b[i] = slices.Delete(b[i], at, at+1)
@@ -79,19 +81,20 @@ func (b block) fit(width int, spare []string) int {
 	return narrowCell + sort.Search(width, func(more int) bool { return b.width(narrowCell+more+1) > width })
 }
 
-// width is that of the block with cells of most characters at most. Of a long last column only the beginning has to fit.
-func (b block) width(most int) int {
+// width returns the width of the block if each cell has at most limit characters. Only the start of the last column has
+// to fit.
+func (b block) width(limit int) int {
 	total := -columnGap
 	for i := range b[0] {
 		if i == len(b[0])-1 {
-			most = narrowCell
+			limit = narrowCell
 		}
 		widest := 0
 		for _, cells := range b {
 			if n := utf8.RuneCountInString(cells[i]); strings.HasPrefix(cells[i], escape) {
-				widest = max(widest, n-paintWidth)
+				widest = max(widest, n-colorOverhead)
 			} else {
-				widest = max(widest, min(n, most))
+				widest = max(widest, min(n, limit))
 			}
 		}
 		total += widest + columnGap
@@ -99,12 +102,13 @@ func (b block) width(most int) int {
 	return total
 }
 
-// shortenedTo leaves out the middle: names differ at their ends, and partitions have their numbers there.
-func shortenedTo(text string, most int) string {
+// shortenMiddle replaces the middle of text with an ellipsis. Topic names often differ only at the end, and the
+// partition number is there too.
+func shortenMiddle(text string, limit int) string {
 	runes := []rune(text)
-	if len(runes) <= most {
+	if len(runes) <= limit {
 		return text
 	}
-	head, tail := most/2, most-most/2-1
+	head, tail := limit/2, limit-limit/2-1
 	return string(runes[:head]) + "…" + string(runes[len(runes)-tail:])
 }

@@ -15,12 +15,12 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	name := strings.Repeat("long.", 20)
 	for _, width := range []int{80, 120, 200, 400} {
 		var out bytes.Buffer
-		tab := &table{w: &out, width: width, colours: true}
+		tab := &table{w: &out, width: width, colors: true}
 		partitionRows(tab, []api.Partition{{Topic: name, Partition: 7, TargetTopic: name, State: api.StateMirroring, LagRecords: 1234567}})
 		require.NoError(t, tab.flush())
 		text := out.String()
 		for line := range strings.SplitSeq(text, "\n") {
-			require.LessOrEqual(t, len([]rune(line))-paintWidth, width, text)
+			require.LessOrEqual(t, len([]rune(line))-colorOverhead, width, text)
 		}
 		require.Regexp(t, `long\.-7 .* 1,234,567 `, text)
 		require.Equal(t, width == 400, strings.Contains(text, name), text)

@@ -19,7 +19,7 @@ import (
 )
 
 func newTopics(stdout io.Writer) *cobra.Command {
-	return group("topics", "Show and change the topics of the route",
+	return group("topics", "List and manage mirrored topics",
 		newTopicsList(stdout), newTopicsDescribe(stdout), newTopicsAdd(stdout), newTopicsRemove(stdout), newTopicsExpand(stdout),
 		newTopicsPause(stdout), newTopicsResume(stdout), newTopicsLimit(stdout),
 	)
@@ -31,9 +31,9 @@ func newTopicsList(stdout io.Writer) *cobra.Command {
 		excluded bool
 	)
 	return query[any]{
-		use: "list", short: "List mirrored topics with their totals",
+		use: "list", short: "List mirrored topics with their lag and throughput",
 		flags: func(set *pflag.FlagSet) {
-			set.StringVar(&filter, "filter", "", "only topics whose name or state contains this text")
+			set.StringVar(&filter, "filter", "", "show only topics whose name or state contains this text")
 			set.BoolVar(&excluded, "excluded", false, "list the topics that are not mirrored, with the reason")
 		},
 		get: func(ctx context.Context, c *client.Client, _ []string) (any, error) {
@@ -54,12 +54,12 @@ func topicRows(t *table, list any) {
 			t.row(e.Topic, e.Reason)
 		}
 	case []api.Topic:
-		t.spare = []string{"TARGET", "PARTITIONS", "ORIGIN"}
-		t.row("TOPIC", "TARGET", "PARTITIONS", t.painted("STATES"), "LAG", "BEHIND", "RECORDS", "BYTES", "ORIGIN")
+		t.optional = []string{"TARGET", "PARTITIONS", "ORIGIN"}
+		t.row("TOPIC", "TARGET", "PARTITIONS", t.colorize("STATES"), "LAG", "LAGGING-FOR", "RECORD-RATE", "BYTE-RATE", "ORIGIN")
 		for i := range topics {
 			p := &topics[i]
-			t.row(p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.painted(states(p.States)), human.Count(p.LagRecords),
-				behind(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond), cmp.Or(p.Origin, "-"))
+			t.row(p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.colorize(states(p.States)), human.Count(p.LagRecords),
+				lagDuration(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond), cmp.Or(p.Origin, "-"))
 		}
 	}
 }
@@ -74,8 +74,8 @@ func newTopicsDescribe(stdout io.Writer) *cobra.Command {
 		table: func(t *table, topic api.Topic) {
 			t.row("topic", topic.Topic+" -> "+topic.TargetTopic)
 			t.row("origin", cmp.Or(topic.Origin, "-"))
-			t.row("partitions", t.painted(states(topic.States)))
-			t.row("lag", fmt.Sprintf("%s, %s", lagText(topic.LagRecords), behind(topic.LagRecords, topic.LagSeconds)))
+			t.row("partitions", t.colorize(states(topic.States)))
+			t.row("lag", fmt.Sprintf("%s, %s", lagText(topic.LagRecords), lagDuration(topic.LagRecords, topic.LagSeconds)))
 			t.row("throughput", rate(topic.RecordsPerSecond)+", "+human.Throughput(topic.BytesPerSecond))
 			t.row("")
 			partitionRows(t, topic.Partitions)
@@ -90,16 +90,16 @@ func filterQuery(filter string) url.Values {
 	return url.Values{"filter": {filter}}
 }
 
-// topicPath is where the API has a topic, or what belongs to it.
-func topicPath(topic string, below ...string) string {
+// topicPath returns the API path of a topic, or of a resource under it.
+func topicPath(topic string, subpath ...string) string {
 	parts := []string{"/api/v1/topics", url.PathEscape(topic)}
-	for _, part := range below {
+	for _, part := range subpath {
 		parts = append(parts, url.PathEscape(part))
 	}
 	return strings.Join(parts, "/")
 }
 
-// topicPartitions is what the API takes and gives of a topic that is added or expanded.
+// topicPartitions is the request and response body for adding or expanding a topic.
 type topicPartitions struct {
 	Topic      string `json:"topic,omitempty"`
 	Partitions int32  `json:"partitions,omitempty"`
@@ -107,10 +107,10 @@ type topicPartitions struct {
 
 func newTopicsAdd(stdout io.Writer) *cobra.Command {
 	var partitions int32
-	return verb{
-		use: "add TOPIC", short: "Mirror a topic, also one that was removed", args: asUsed,
+	return mutation{
+		use: "add TOPIC", short: "Start mirroring a topic, including one that was removed", args: argsFromUsage,
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().Var(number{&partitions, 1}, "partitions", "`N` partitions; if left out, as many as the source has")
+			cmd.Flags().Var(number{&partitions, 1}, "partitions", "mirror `N` partitions (default: all partitions of the source topic)")
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var added topicPartitions
@@ -121,21 +121,21 @@ func newTopicsAdd(stdout io.Writer) *cobra.Command {
 }
 
 func newTopicsRemove(stdout io.Writer) *cobra.Command {
-	return verb{
-		use: "remove TOPIC", short: "Mirror a topic no more, until it is added again", args: asUsed,
+	return mutation{
+		use: "remove TOPIC", short: "Stop mirroring a topic until it is added again", args: argsFromUsage,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			err := c.Send(ctx, http.MethodDelete, topicPath(args[0]), nil, nil)
-			return args[0] + ": mirrored no more; its positions are kept, and what is on the target stays there", err
+			return args[0] + ": removed; its checkpoints and the target topic are kept", err
 		},
 	}.command(stdout)
 }
 
 func newTopicsExpand(stdout io.Writer) *cobra.Command {
 	var partitions int32
-	return verb{
-		use: "expand TOPIC", short: "Mirror more partitions of a topic", args: with(asUsed, "partitions"),
+	return mutation{
+		use: "expand TOPIC", short: "Increase the number of mirrored partitions of a topic", args: requireFlags(argsFromUsage, "partitions"),
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().Var(number{&partitions, 1}, "partitions", "`N` partitions altogether; topics do not shrink")
+			cmd.Flags().Var(number{&partitions, 1}, "partitions", "new total of `N` partitions; cannot be less than the current number")
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			err := c.Send(ctx, http.MethodPost, topicPath(args[0], "expand"), topicPartitions{Partitions: partitions}, nil)
@@ -145,8 +145,8 @@ func newTopicsExpand(stdout io.Writer) *cobra.Command {
 }
 
 func newTopicsPause(stdout io.Writer) *cobra.Command {
-	return verb{
-		use: "pause TOPIC", short: "Stop copying a topic until it is resumed", args: asUsed,
+	return mutation{
+		use: "pause TOPIC", short: "Pause mirroring of a topic", args: argsFromUsage,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			return args[0] + ": paused", c.Send(ctx, http.MethodPost, topicPath(args[0], "pause"), nil, nil)
 		},
@@ -154,8 +154,8 @@ func newTopicsPause(stdout io.Writer) *cobra.Command {
 }
 
 func newTopicsResume(stdout io.Writer) *cobra.Command {
-	return verb{
-		use: "resume TOPIC", short: "Let a paused topic go on where it was", args: asUsed,
+	return mutation{
+		use: "resume TOPIC", short: "Resume mirroring of a paused topic", args: argsFromUsage,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			return args[0] + ": resumed", c.Send(ctx, http.MethodPost, topicPath(args[0], "resume"), nil, nil)
 		},
@@ -164,8 +164,8 @@ func newTopicsResume(stdout io.Writer) *cobra.Command {
 
 func newTopicsLimit(stdout io.Writer) *cobra.Command {
 	var l limits
-	return verb{
-		use: "limit TOPIC", short: "Copy a topic no faster than so much a second", args: withAny(asUsed, limitFlags()...),
+	return mutation{
+		use: "limit TOPIC", short: "Set the rate limit of a topic", args: requireAnyFlag(argsFromUsage, limitFlags()...),
 		example: "  causeway topics limit orders --records-per-second 5000 --bytes-per-second 10MiB",
 		flags:   l.flag,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// translation is what `offsets translate` is asked for.
+// translation holds the flags of `offsets translate`.
 type translation struct {
 	out    output
 	topic  string
@@ -28,34 +28,34 @@ type translation struct {
 func newOffsetsTranslate(stdout io.Writer) *cobra.Command {
 	var t translation
 	cmd := &cobra.Command{
-		Use: "translate", Short: "Find source offsets, or a consumer group's, on the target", Args: groupOrOffset,
+		Use: "translate", Short: "Translate a source offset or a consumer group's offsets to target offsets", Args: groupOrOffset,
 	}
 	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) error { return t.run(ctx, c, stdout) })
 	t.out.flag(cmd)
-	cmd.Flags().StringVar(&t.topic, "topic", "", "source topic, with --partition and --offset")
-	cmd.Flags().Int32Var(&t.part, "partition", 0, "its partition")
-	cmd.Flags().Int64Var(&t.offset, "offset", 0, "the source `OFFSET` from which on a reader would read")
-	cmd.Flags().StringVar(&t.group, "group", "", "consumer group of the source, whose committed offsets are translated")
+	cmd.Flags().StringVar(&t.topic, "topic", "", "source topic; use with --partition and --offset")
+	cmd.Flags().Int32Var(&t.part, "partition", 0, "source partition")
+	cmd.Flags().Int64Var(&t.offset, "offset", 0, "source `OFFSET` that the consumer would read next")
+	cmd.Flags().StringVar(&t.group, "group", "", "consumer group on the source whose committed offsets are translated")
 	return cmd
 }
 
-// groupOrOffset wants a group, or a topic and an offset.
-func groupOrOffset(cmd *cobra.Command, given []string) error {
-	errs := []error{asUsed(cmd, given)}
+// groupOrOffset requires either --group, or --topic and --offset.
+func groupOrOffset(cmd *cobra.Command, args []string) error {
+	errs := []error{argsFromUsage(cmd, args)}
 	changed := cmd.Flags().Changed
 	switch {
 	case changed("group"):
 		for _, name := range []string{"topic", "partition", "offset"} {
 			if changed(name) {
-				errs = append(errs, fmt.Errorf("--%s: does not go with --group", name))
+				errs = append(errs, fmt.Errorf("--%s: cannot be used with --group", name))
 			}
 		}
 	case !changed("topic") && !changed("offset"):
-		errs = append(errs, errors.New("--group, or --topic and --offset: must be given"))
+		errs = append(errs, errors.New("either --group, or --topic and --offset, is required"))
 	case !changed("topic"):
-		errs = append(errs, errors.New("--topic: must be given"))
+		errs = append(errs, errors.New("--topic: is required"))
 	case !changed("offset"):
-		errs = append(errs, errors.New("--offset: must be given"))
+		errs = append(errs, errors.New("--offset: is required"))
 	}
 	return errors.Join(errs...)
 }
@@ -74,11 +74,11 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 		return err
 	}
 	if err := t.out.print(stdout, all, func(table *table) {
-		table.row("SOURCE", "OFFSET", "TARGET", "OFFSET", "IS")
+		table.row("SOURCE", "OFFSET", "TARGET", "OFFSET", "RESULT")
 		for i := range all {
 			one := &all[i]
 			table.row(fmt.Sprintf("%s-%d", one.Topic, one.Partition), human.Count(one.Offset), fmt.Sprintf("%s-%d", one.TargetTopic, one.TargetPartition),
-				human.Count(one.TargetOffset), how(one))
+				human.Count(one.TargetOffset), accuracy(one))
 		}
 	}); err != nil {
 		return err
@@ -92,25 +92,25 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 			return errors.New("the result is partial, because a worker translates only its own partitions; set --api to a controller")
 		}
 	}
-	if len(all) == 0 { // Kafka does not tell a group without offsets from one that there is not
-		return config.Fault("--group", t.group, "has committed no offset in a partition that is mirrored here")
+	if len(all) == 0 { // Kafka returns the same response for an unknown group and a group without offsets
+		return config.Fault("--group", t.group, "has no committed offsets in any mirrored partition")
 	}
 	for i := range all {
 		if all[i].TargetOffset < 0 {
-			return &exitError{exitFailure, nil} // the table says it
+			return &exitError{exitFailure, nil} // the table already shows the reason
 		}
 	}
 	return nil
 }
 
-// how says how good a translation is.
-func how(t *api.Translation) string {
+// accuracy describes how exact a translation is, or why it failed.
+func accuracy(t *api.Translation) string {
 	switch {
 	case t.Reason != "":
 		return t.Reason
 	case t.Exact:
 		return "exact"
 	default:
-		return "there or later"
+		return "lower bound"
 	}
 }

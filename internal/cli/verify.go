@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
-// exitIncomparable says that the comparison itself failed.
+// exitIncomparable is the exit code of verify when the clusters could not be compared.
 const exitIncomparable = 2
 
 type verifyCommand struct {
@@ -33,15 +33,15 @@ type verifyCommand struct {
 func newVerify(stdout, stderr io.Writer) *cobra.Command {
 	v := &verifyCommand{stdout: stdout, stderr: stderr}
 	cmd := &cobra.Command{
-		Use: "verify", Short: "Read both clusters and compare them record by record: exit 0 equal, 1 different, 2 could not compare", Args: asUsed,
+		Use: "verify", Short: "Compare both clusters record by record (exit code 0: equal, 1: different, 2: could not compare)", Args: argsFromUsage,
 		Example: `  causeway verify --source kafka-a:9092 --target kafka-b:9092 --topics 'orders,payments\..*'`,
 		RunE:    action(v.run),
 	}
 	v.flags.clusterFlags(cmd)
 	v.out.flag(cmd)
-	cmd.Flags().StringVar(&v.flags.state, "state", standaloneDefaults().Offsets.Dir, "`DIR` of standalone's positions, for --from checkpoint")
-	cmd.Flags().StringVar(&v.from, "from", "earliest", "`WHERE` to begin: checkpoint or earliest")
-	cmd.Flags().Float64Var(&v.sample, "sample", 1, "share of each topic's partitions to compare, at least one")
+	cmd.Flags().StringVar(&v.flags.state, "state", standaloneDefaults().Offsets.Dir, "state directory `DIR` of the standalone mirror, for --from checkpoint")
+	cmd.Flags().StringVar(&v.from, "from", "earliest", "start `POSITION` of the comparison: earliest or checkpoint")
+	cmd.Flags().Float64Var(&v.sample, "sample", 1, "fraction of each topic's partitions to compare; at least one partition is compared")
 	cmd.Flags().DurationVar(&v.timeout, "timeout", 30*time.Second, "how long to wait for a record that is missing on the target")
 	choices(cmd, "from", "earliest", "checkpoint")
 	return cmd
@@ -53,7 +53,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 		return &exitError{exitIncomparable, err}
 	}
 	if s.Clustered() && len(v.flags.topics) == 0 {
-		fmt.Fprintln(v.stderr, "only what route.topics.include matches is compared: name topics that were added by hand with --topics")
+		fmt.Fprintln(v.stderr, "only topics that match route.topics.include are compared; use --topics to compare topics that were added manually")
 	}
 	found, err := v.compare(ctx, &s)
 	for _, warning := range found.Warnings {
@@ -74,7 +74,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	return nil
 }
 
-// settings are standalone's, with the faults that matter for reading.
+// settings loads the configuration and validates the flags of verify.
 func (v *verifyCommand) settings() (config.File, error) {
 	s, err := v.flags.loadAny()
 	errs := []error{err, config.OneOf("--from", v.from, "earliest", "checkpoint"), config.Positive("--timeout", conf.Duration(v.timeout))}
@@ -82,9 +82,9 @@ func (v *verifyCommand) settings() (config.File, error) {
 		errs = append(errs, config.Fault("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}
 	if s.Clustered() && v.from == "checkpoint" {
-		errs = append(errs, config.Fault("--from", v.from, "is for the folder of one process; a cluster's positions are in ZooKeeper: take earliest"))
+		errs = append(errs, config.Fault("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper; use --from earliest"))
 	}
-	if s.Clustered() { // its file may name no topics, but a comparison needs them
+	if s.Clustered() { // a cluster's file does not have to list topics, but verify needs them
 		errs = append(errs, requireTopics(&s))
 	}
 	return s, errors.Join(errs...)

@@ -19,7 +19,7 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t, "orders")
 	fill(t, source, "orders", sampleRecords()...)
-	// The target began with the source's third record, behind one of its own.
+	// The target has one foreign record, followed by the copy from the source's third record.
 	fill(t, target, "orders", kgo.Record{Key: []byte("foreign")})
 	fill(t, target, "orders", sampleRecords()[2:]...)
 	dir := filepath.Join(t.TempDir(), "state")
@@ -30,13 +30,13 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	code, _, stderr := verify()
 	require.Equal(t, exitIncomparable, code)
 	require.Contains(t, stderr, "no checkpoints in --state "+dir)
-	require.NoDirExists(t, dir, "looking must not leave a folder")
+	require.NoDirExists(t, dir, "verify must not create the directory")
 	store, err := bolt.Open(dir)
 	require.NoError(t, err)
 	require.NoError(t, store.Close())
 	code, _, stderr = verify()
 	require.Equal(t, exitIncomparable, code)
-	require.Contains(t, stderr, "no checkpoint of orders-0")
+	require.Contains(t, stderr, "orders-0 has no checkpoint")
 	store, err = bolt.Open(dir)
 	require.NoError(t, err)
 	for p, at := range map[int32]route.Offset{0: 2, 1: 0} {
@@ -45,7 +45,7 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 		}))
 	}
 	code, _, stderr = verify()
-	require.Equal(t, exitIncomparable, code, "a folder in use cannot be read")
+	require.Equal(t, exitIncomparable, code, "a locked state directory cannot be read")
 	require.Contains(t, stderr, "another process is using this directory")
 	require.NoError(t, store.Close())
 	code, stdout, stderr := verify()
@@ -53,7 +53,8 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	require.Contains(t, stdout, "equal: 3 records in 2 partitions of 1 topic\n")
 }
 
-// TestVerifyOfNothingIsNotEqual: after a clean stop nothing lies behind the stored positions, and `equal: 0 records` passed for a check of the copy.
+// Regression test: after a clean shutdown, there are no records after the checkpoints, and `equal: 0 records` looked
+// like a successful check.
 func TestVerifyOfNothingIsNotEqual(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t, "orders")
@@ -71,20 +72,20 @@ func TestVerifyOfNothingIsNotEqual(t *testing.T) {
 	code, stdout, stderr := command(t.Context(), "verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0],
 		"--topics", "orders", "--from", "checkpoint", "--state", dir)
 	require.Equal(t, exitIncomparable, code, stdout+stderr)
-	require.Contains(t, stderr, "could not compare: nothing came behind the stored positions of 2 partitions, and what lies before them is not looked at")
+	require.Contains(t, stderr, "could not compare: there are no records after the checkpoints of 2 partitions")
 	require.Empty(t, stdout)
 }
 
-// With a cluster's file it said "equal" of ten partitions of thirteen: the others' topic had been added by hand, and nothing told that it was left out.
+// Regression test: with a cluster's file, verify silently skipped a manually added topic and reported "equal".
 func TestVerifySaysThatItDoesNotKnowTopicsAddedByHand(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "causeway.yaml")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders]}}\n"+
 		"coordination: {zookeeper: zk1}\n", embedded(t, "orders").ListenAddrs()[0], embedded(t, "orders").ListenAddrs()[0]), 0o600))
 	_, _, stderr := command(t.Context(), "verify", "--config", file)
-	require.Contains(t, stderr, "added by hand")
+	require.Contains(t, stderr, "added manually")
 	_, _, stderr = command(t.Context(), "verify", "--config", file, "--topics", "orders")
-	require.NotContains(t, stderr, "added by hand")
+	require.NotContains(t, stderr, "added manually")
 }
 
 func TestVerifySamplesPartitions(t *testing.T) {

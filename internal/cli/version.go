@@ -19,7 +19,7 @@ type versionView struct {
 func newVersion(stdout io.Writer) *cobra.Command {
 	var out output
 	cmd := &cobra.Command{
-		Use: "version", Short: "Print the version", Args: asUsed,
+		Use: "version", Short: "Print the version", Args: argsFromUsage,
 		RunE: action(func(context.Context) error {
 			v := versionView{Version: program.Version(), Revision: program.Revision(), GoVersion: runtime.Version()}
 			return out.print(stdout, v, func(t *table) { t.row("causeway "+v.Version, v.Revision, v.GoVersion) })

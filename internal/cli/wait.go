@@ -18,14 +18,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// waitPoll is the longest single request of `wait`; retryPause lies between attempts at a mirror or topic that is not there yet.
+// waitPoll is the maximum duration of one request of `wait`. retryPause is the delay between attempts while the mirror
+// or the topic is not available yet.
 const (
 	waitPoll   = 5 * time.Minute
 	retryPause = 250 * time.Millisecond
 )
 
-// oneLook is what the mirror is given by who does not want to wait: it has to ask the source for its ends before it can say yes.
-const oneLook = 2 * time.Second
+// singleCheckTimeout is the time that the mirror gets with --timeout 0s. The mirror must query the source's log end
+// offsets before it can respond.
+const singleCheckTimeout = 2 * time.Second
 
 type waitCommand struct {
 	out     output
@@ -38,13 +40,13 @@ type waitCommand struct {
 func newWait(stdout io.Writer) *cobra.Command {
 	w := &waitCommand{stdout: stdout}
 	cmd := &cobra.Command{
-		Use: "wait", Short: "Wait until what is in the source now is on the target: exit 0 when it is, 1 when time ran out", Args: asUsed,
+		Use: "wait", Short: "Wait until the target has all records that the source has now (exits with 1 on timeout)", Args: argsFromUsage,
 	}
 	withClient(cmd, w.run)
 	w.out.flag(cmd)
-	cmd.Flags().StringVar(&w.topic, "topic", "", "the topic; all topics if left out")
-	cmd.Flags().Int64Var(&w.lag, "lag", 0, "how many records may be missing")
-	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait; 0s asks once")
+	cmd.Flags().StringVar(&w.topic, "topic", "", "topic to wait for (default: all topics)")
+	cmd.Flags().Int64Var(&w.lag, "lag", 0, "maximum lag, in records, that counts as caught up")
+	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait; 0s checks once")
 	return cmd
 }
 
@@ -63,15 +65,15 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 	for {
 		left := max(time.Until(deadline), 0)
 		if w.timeout == 0 {
-			left = oneLook
+			left = singleCheckTimeout
 		}
 		q := url.Values{"topic": {w.topic}, "lag": {strconv.FormatInt(w.lag, 10)}, "timeout": {min(left, waitPoll).String()}}
 		var done api.Waited
-		asked := time.Now() // the source's ends are read at the call
+		requested := time.Now() // the mirror reads the source's log end offsets when the request arrives
 		err := c.Waiting(min(left, waitPoll)).Get(ctx, "/api/v1/wait", q, &done)
 		if err == nil {
 			return w.out.print(w.stdout, done, func(t *table) {
-				t.row(caughtUp(done.LagRecords, asked))
+				t.row(caughtUp(done.LagRecords, requested))
 				for _, warning := range done.Warnings {
 					t.row("warning: " + warning)
 				}
@@ -87,11 +89,12 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 	}
 }
 
-// caughtUp words a success. What came after the call may lack, as a list of partitions beside it would show.
-func caughtUp(behind int64, asked time.Time) string {
-	then := "what the source had at " + asked.Format(time.TimeOnly)
-	if behind > 0 {
-		return human.Plural(behind, "record") + " behind " + then
+// caughtUp returns the success message. It includes the time of the request, because records produced later may not be
+// on the target yet.
+func caughtUp(lag int64, requested time.Time) string {
+	then := "the source as of " + requested.Format(time.TimeOnly)
+	if lag > 0 {
+		return human.Plural(lag, "record") + " behind " + then
 	}
 	return "caught up with " + then
 }

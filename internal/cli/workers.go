@@ -16,64 +16,65 @@ import (
 )
 
 func newWorkers(stdout io.Writer) *cobra.Command {
-	return group("workers", "Show the workers of the cluster, and take one out or back in",
+	return group("workers", "List, drain and enable the workers of a cluster",
 		newWorkersList(stdout), newWorkersDrain(stdout), newWorkersEnable(stdout))
 }
 
 func newWorkersList(stdout io.Writer) *cobra.Command {
 	var filter string
 	return query[[]api.Worker]{
-		use: "list", short: "List workers with state, partitions and throughput",
+		use: "list", short: "List workers with their state, partition count and throughput",
 		flags: func(set *pflag.FlagSet) {
-			set.StringVar(&filter, "filter", "", "only workers whose name or state contains this text")
+			set.StringVar(&filter, "filter", "", "show only workers whose name or state contains this text")
 		},
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]api.Worker, error) {
 			workers, err := client.All[api.Worker](ctx, c, "/api/v1/workers", filterQuery(filter))
 			return workers, c.ExplainRole(ctx, err)
 		},
 		table: func(t *table, workers []api.Worker) {
-			t.row("WORKER", t.painted("STATE"), "PARTITIONS", "RECORDS", "BYTES")
+			t.row("WORKER", t.colorize("STATE"), "PARTITIONS", "RECORD-RATE", "BYTE-RATE")
 			for i := range workers {
 				w := &workers[i]
-				t.row(w.ID, t.painted(w.State), human.Count(w.Partitions), rate(w.RecordsPerSecond), human.Throughput(w.BytesPerSecond))
+				t.row(w.ID, t.colorize(w.State), human.Count(w.Partitions), rate(w.RecordsPerSecond), human.Throughput(w.BytesPerSecond))
 			}
 		},
 	}.command(stdout)
 }
 
 func newWorkersDrain(stdout io.Writer) *cobra.Command {
-	return verb{
-		use: "drain ID", short: "Give all partitions of a worker to the others, and no new ones to it", args: asUsed,
+	return mutation{
+		use: "drain ID", short: "Move all partitions off a worker and assign no new ones to it", args: argsFromUsage,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			if err := c.Send(ctx, http.MethodPost, workerPath(args[0], "drain"), nil, nil); err != nil {
 				return "", err
 			}
-			return args[0] + ": draining; " + whereTo(ctx, c, args[0]), nil
+			return args[0] + ": draining; " + drainOutcome(ctx, c, args[0]), nil
 		},
 	}.command(stdout)
 }
 
-// whereTo says what becomes of the partitions of a worker that drains. While there is no other one they stay, and are mirrored.
-func whereTo(ctx context.Context, c *client.Client, drained string) string {
+// drainOutcome describes what happens to the partitions of a draining worker. If no other worker is available, the
+// draining worker keeps mirroring them.
+func drainOutcome(ctx context.Context, c *client.Client, drained string) string {
 	workers, err := client.All[api.Worker](ctx, c, "/api/v1/workers", nil)
 	other := func(w api.Worker) bool {
 		return w.ID != drained && (w.State == api.WorkerActive || w.State == api.WorkerStandby)
 	}
 	if err == nil && !slices.ContainsFunc(workers, other) {
-		return "it keeps its partitions until there is another worker that can take them"
+		return "it keeps its partitions until another worker is available"
 	}
-	return "its partitions go to other workers"
+	return "its partitions are moving to other workers"
 }
 
 func newWorkersEnable(stdout io.Writer) *cobra.Command {
-	return verb{
-		use: "enable ID", short: "Let a drained worker have its share again", args: asUsed,
+	return mutation{
+		use: "enable ID", short: "Allow a drained worker to receive partitions again", args: argsFromUsage,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			return args[0] + ": enabled; it gets its share again", c.Send(ctx, http.MethodPost, workerPath(args[0], "enable"), nil, nil)
+			return args[0] + ": enabled; it can receive partitions again", c.Send(ctx, http.MethodPost, workerPath(args[0], "enable"), nil, nil)
 		},
 	}.command(stdout)
 }
 
-func workerPath(id, below string) string {
-	return "/api/v1/workers/" + url.PathEscape(id) + "/" + below
+func workerPath(id, subpath string) string {
+	return "/api/v1/workers/" + url.PathEscape(id) + "/" + subpath
 }

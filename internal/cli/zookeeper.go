@@ -21,7 +21,7 @@ func newZooKeeper(stdout io.Writer) *cobra.Command {
 func newZooKeeperSecure(stdout io.Writer) *cobra.Command {
 	var path, oldPasswordFile string
 	cmd := &cobra.Command{
-		Use: "secure", Short: "Apply the configured ACL to the existing ZooKeeper nodes of a cluster", Args: asUsed,
+		Use: "secure", Short: "Apply the configured ACL to the existing ZooKeeper nodes of a cluster", Args: argsFromUsage,
 		Example: `  causeway zookeeper secure --config causeway.yaml`,
 		RunE: action(func(ctx context.Context) error {
 			return secureZooKeeper(ctx, stdout, path, oldPasswordFile)
@@ -32,10 +32,11 @@ func newZooKeeperSecure(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-// secureZooKeeper closes the coordination tree and the offsets tree. It fails if either of them stays open.
+// secureZooKeeper applies the configured ACL to the coordination tree and the offsets tree. It fails if either tree
+// cannot be secured.
 func secureZooKeeper(ctx context.Context, stdout io.Writer, path, oldPasswordFile string) error {
 	if path == "" {
-		return &exitError{exitUsage, errors.New("--config: must be given")}
+		return &exitError{exitUsage, errors.New("--config: is required")}
 	}
 	f := config.Default()
 	if err := f.Load(path); err != nil {

@@ -1,7 +1,11 @@
-// Package config owns the native configuration file: its sections, their defaults, and what is wrong with them. The programs share one file;
-// each reads all of it and judges the sections that it uses, so that a worker's file serves its controller too.
+// Package config defines the YAML configuration file: its sections, their defaults and their validation.
 //
-// It promises that nothing in a file is passed over silently, and that all faults come at once, each with key, value and reason. It has no
-// goroutines. It is the programs' own, so alone of internal it knows the configurations of cluster and handler; it must import nothing else
-// above layer 0, and only the programs may import it.
+// All Causeway programs use the same file format. Each program parses the whole file and validates only the sections
+// that it uses, so a worker and its controller can share one file.
+//
+// Unknown keys are errors. Validation reports all errors at once, each with the key, the value and the reason. The
+// package starts no goroutines.
+//
+// Only the programs may import this package. It embeds the configuration types of the cluster and handler packages, and
+// must not depend on the data path.
 package config

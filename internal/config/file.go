@@ -21,7 +21,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-// File is everything that the programs can be told. The comments of its fields, and of theirs, are the text of docs/configuration.md.
+// File is the configuration of all Causeway programs. docs/configuration.md is generated from the comments on its
+// fields and on the fields of its sections.
 type File struct {
 	Route        Route        `yaml:"route"`
 	Worker       Worker       `yaml:"worker"`
@@ -32,130 +33,140 @@ type File struct {
 	Log          Log          `yaml:"log"`
 }
 
-// Route is what is copied from where to where.
+// Route defines the source cluster, the target cluster and the topics to mirror.
 type Route struct {
-	ID         string            `yaml:"id"`     // tells routes between the same clusters apart
-	Source     cluster.Config    `yaml:"source"` // the cluster that is read
-	Target     cluster.Config    `yaml:"target"` // the cluster that is written to
-	Topics     Topics            `yaml:"topics"`
-	Sync       Sync              `yaml:"sync"`
-	Start      string            `yaml:"start"`     // where the first discovery's topics begin: earliest, latest, a time (RFC 3339) or a duration back. With target, every partition without a checkpoint resumes after the last record of its target partition
-	Isolation  string            `yaml:"isolation"` // read_committed, or read_uncommitted, which copies open and aborted transactions too
-	Delivery   string            `yaml:"delivery"`  // exactly-once; there is nothing else
-	On         map[string]string `yaml:"on"`        // what follows on each kind of trouble
+	ID     string         `yaml:"id"`     // distinguishes several routes between the same two clusters
+	Source cluster.Config `yaml:"source"` // the cluster to read from
+	Target cluster.Config `yaml:"target"` // the cluster to write to
+	Topics Topics         `yaml:"topics"`
+	Sync   Sync           `yaml:"sync"`
+	// The start position of the topics that are found at the first start: earliest, latest, a time (RFC 3339) or a
+	// duration ago, such as 24h. With `target`, every partition without a checkpoint resumes after the last record of
+	// its target partition.
+	Start      string            `yaml:"start"`
+	Isolation  string            `yaml:"isolation"` // read_committed, or read_uncommitted to also copy open and aborted transactions
+	Delivery   string            `yaml:"delivery"`  // the delivery guarantee; only exactly-once is supported
+	On         map[string]string `yaml:"on"`        // the policy for each kind of failure
 	DeadLetter DeadLetter        `yaml:"dead_letter"`
-	Loops      string            `yaml:"loops"` // of topics that would go in a circle: refuse, or drop what the other route brought
-	Limits     Limits            `yaml:"limits"`
+	// How to handle a replication loop: `refuse` does not mirror the topic, and `drop` skips the records that the
+	// opposite route wrote.
+	Loops  string `yaml:"loops"`
+	Limits Limits `yaml:"limits"`
 
-	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout"` // how long an open transaction on the source may hold back records before the partition is at risk
+	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
+	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout"`
 }
 
-// Sync is what the route copies in addition to records.
+// Sync defines what the route copies in addition to records.
 type Sync struct {
 	Configs topicconfig.Policy `yaml:"configs"` // exceptions to the [topic configs](topic-configs.md) that are copied and compared
 }
 
-// DeadLetter is where records go that the target refuses, if route.on says so.
+// DeadLetter defines where rejected records are written if a policy in route.on is dead-letter.
 type DeadLetter struct {
-	Topic string `yaml:"topic"` // its name on the target; {topic} stands for the source topic
+	Topic string `yaml:"topic"` // the name of the dead-letter topic on the target; {topic} is the source topic
 }
 
-// Limits are what each worker takes from the source at most; 0 = no limit.
+// Limits sets the maximum rate at which each worker reads from the source. 0 means no limit.
 type Limits struct {
-	RecordsPerSecond float64    `yaml:"records_per_second"` // records of all its partitions together
-	BytesPerSecond   conf.Bytes `yaml:"bytes_per_second"`   // bytes of all its partitions together
+	RecordsPerSecond float64    `yaml:"records_per_second"` // records per second, for all partitions of a worker together
+	BytesPerSecond   conf.Bytes `yaml:"bytes_per_second"`   // bytes per second, for all partitions of a worker together
 }
 
-// Topics is which topics, under which names.
+// Topics selects the topics to mirror and defines their names on the target.
 type Topics struct {
-	Include          []string      `yaml:"include"`           // patterns (RE2, whole name) of the topics to copy; a topic that starts with __ must be named literally
-	Exclude          []string      `yaml:"exclude"`           // patterns of those among them that are not copied
-	Create           bool          `yaml:"create"`            // whether topics that the target lacks are created
-	DiscoverInterval conf.Duration `yaml:"discover_interval"` // how often new topics and partitions are looked for
+	// Patterns (RE2) of the topics to mirror. A pattern must match the whole name. A topic that starts with __ must be
+	// listed by its literal name.
+	Include          []string      `yaml:"include"`
+	Exclude          []string      `yaml:"exclude"`           // patterns of topics that are not mirrored, even if they are included
+	Create           bool          `yaml:"create"`            // whether to create missing topics on the target
+	DiscoverInterval conf.Duration `yaml:"discover_interval"` // how often to check the source for new topics and partitions
 
-	ReplicationFactor int `yaml:"replication_factor"` // replicas of each created topic; 0 = the target's default.replication.factor
+	ReplicationFactor int `yaml:"replication_factor"` // replication factor of created topics; 0 uses the target's default.replication.factor
 
 	handler.Config `yaml:",inline"`
 }
 
-// Worker is how one process copies.
+// Worker configures the process that copies records.
 type Worker struct {
-	ID              string        `yaml:"id"`       // name of the process; empty: the host's
-	Streams         int           `yaml:"streams"`  // how many mirror loops share the partitions
-	Fetchers        int           `yaml:"fetchers"` // fetchers per source broker
-	Memory          conf.Bytes    `yaml:"memory"`   // of the whole process; at least 64MiB
+	ID              string        `yaml:"id"`       // the worker's ID; defaults to the host name
+	Streams         int           `yaml:"streams"`  // number of streams that mirror partitions in parallel
+	Fetchers        int           `yaml:"fetchers"` // number of fetchers per source broker
+	Memory          conf.Bytes    `yaml:"memory"`   // memory limit for the process; at least 64MiB
 	Spill           Spill         `yaml:"spill"`
-	InFlight        string        `yaml:"in_flight"`        // unanswered bytes per target broker: a size, or auto, which measures
-	MaxRequestSize  conf.Bytes    `yaml:"max_request_size"` // largest Produce request; larger batches are split; 0: only the broker's limit applies
-	AckWindow       int           `yaml:"ack_window"`       // batches of which only the last is sent with acks=all; 1 = each
-	CommitInterval  conf.Duration `yaml:"commit_interval"`  // how often positions are stored
-	ShutdownTimeout conf.Duration `yaml:"shutdown_timeout"` // how long draining may take at the end
+	InFlight        string        `yaml:"in_flight"`        // maximum in-flight bytes per target broker, or auto to tune it automatically
+	MaxRequestSize  conf.Bytes    `yaml:"max_request_size"` // maximum size of a Produce request; larger batches are split; 0 uses only the broker's limit
+	AckWindow       int           `yaml:"ack_window"`       // send only every Nth batch with acks=all; 1 sends every batch with acks=all
+	CommitInterval  conf.Duration `yaml:"commit_interval"`  // how often checkpoints are committed
+	ShutdownTimeout conf.Duration `yaml:"shutdown_timeout"` // how long to wait for in-flight batches at shutdown
 }
 
-// Spill is what may go to disk while a target takes nothing, and when it does.
+// Spill configures the buffering of batches on disk while the target is unavailable.
 type Spill struct {
-	Dir      string     `yaml:"dir"`       // the folder; empty: spill below offsets.dir, where that keeps the positions
-	MaxBytes conf.Bytes `yaml:"max_bytes"` // of all files, at least 64MiB; 0 = nothing goes to disk
+	Dir      string     `yaml:"dir"`       // the spill directory; with offsets.store file, it defaults to the subdirectory spill of offsets.dir
+	MaxBytes conf.Bytes `yaml:"max_bytes"` // maximum total size of the spill files, at least 64MiB; 0 disables spilling
 
-	MemoryFirst                   bool          `yaml:"memory_first"`                    // a stalled partition fills memory_capacity again before it writes to disk; a restart refetches those batches
-	MemoryCapacity                int           `yaml:"memory_capacity"`                 // batches of a partition in memory; 0 = everything goes over the disk
-	ByteCapacity                  conf.Bytes    `yaml:"byte_capacity"`                   // bytes of a partition in memory; 0 = as worker.memory allows
-	ByteCapacityBufferPercentage  int           `yaml:"byte_capacity_buffer_percentage"` // percent of byte_capacity that is kept free
-	AvgItemSize                   conf.Bytes    `yaml:"avg_item_size"`                   // memory holds no more batches than fit into byte_capacity at this size
-	OverflowCapacity              int64         `yaml:"overflow_capacity"`               // batches of a partition on disk; 0 = nothing goes to disk
-	OverflowTimeout               conf.Duration `yaml:"overflow_timeout"`                // how long a target takes nothing before its partitions spill
-	OverflowDeactivationThreshold int           `yaml:"overflow_deactivation_threshold"` // percent of a partition's memory that is free before it spills no more
+	MemoryFirst                   bool          `yaml:"memory_first"`                    // a stalled partition refills memory_capacity before it writes to disk; a restart refetches those batches
+	MemoryCapacity                int           `yaml:"memory_capacity"`                 // maximum batches in memory per partition; 0 sends every batch through the disk
+	ByteCapacity                  conf.Bytes    `yaml:"byte_capacity"`                   // maximum bytes in memory per partition; 0 is limited only by worker.memory
+	ByteCapacityBufferPercentage  int           `yaml:"byte_capacity_buffer_percentage"` // percentage of byte_capacity that is kept free
+	AvgItemSize                   conf.Bytes    `yaml:"avg_item_size"`                   // assumed batch size; at most byte_capacity / avg_item_size batches stay in memory
+	OverflowCapacity              int64         `yaml:"overflow_capacity"`               // maximum batches on disk per partition; 0 disables spilling
+	OverflowTimeout               conf.Duration `yaml:"overflow_timeout"`                // how long the target must accept no data before its partitions spill
+	OverflowDeactivationThreshold int           `yaml:"overflow_deactivation_threshold"` // a partition stops spilling when this percentage of its memory is free
 }
 
-// Coordination is where workers and controllers meet.
+// Coordination configures the ZooKeeper ensemble through which workers and controllers coordinate.
 type Coordination struct {
-	ZooKeeper      string        `yaml:"zookeeper"`       // HOST:PORT,…/chroot; required in a cluster
-	Cluster        string        `yaml:"cluster"`         // the Helix cluster; one a route
-	SessionTimeout conf.Duration `yaml:"session_timeout"` // after how long without a sign a worker or a leader is lost
+	ZooKeeper      string        `yaml:"zookeeper"`       // the connection string, HOST:PORT,... with an optional /chroot; required in cluster mode
+	Cluster        string        `yaml:"cluster"`         // the name of the Helix cluster; each route needs its own
+	SessionTimeout conf.Duration `yaml:"session_timeout"` // the ZooKeeper session timeout, after which a worker or leader is considered lost
 
 	ZooKeeperSecurity `yaml:",inline"`
 }
 
-// Offsets is where positions are kept.
+// Offsets defines where checkpoints are stored.
 type Offsets struct {
-	Store     string `yaml:"store"`     // zookeeper or file; causeway standalone has file
-	ZooKeeper string `yaml:"zookeeper"` // of the offsets, if not that of the coordination
-	Group     string `yaml:"group"`     // the name under which they are kept; empty: causeway-SOURCE-TARGET, by the clusters' names
-	Dir       string `yaml:"dir"`       // the folder, where the store is file
+	Store     string `yaml:"store"`     // zookeeper or file; causeway standalone always uses file
+	ZooKeeper string `yaml:"zookeeper"` // the connection string for checkpoints; defaults to coordination.zookeeper
+	Group     string `yaml:"group"`     // the consumer group name for the checkpoints; defaults to causeway-SOURCE-TARGET, with the cluster names
+	Dir       string `yaml:"dir"`       // the state directory, if the store is file
 
 	ZooKeeperSecurity `yaml:",inline"`
 }
 
-// Controller is how assignments are made.
+// Controller configures how partitions are assigned to workers.
 type Controller struct {
-	ID               string        `yaml:"id"` // name of the process; empty: the host's
+	ID               string        `yaml:"id"` // the controller's ID; defaults to the host name
 	Rebalance        Rebalance     `yaml:"rebalance"`
-	ValidateInterval conf.Duration `yaml:"validate_interval"` // how often ideal states are compared with what workers report
-	LagInterval      conf.Duration `yaml:"lag_interval"`      // how often lag is measured
-	StandbyWorkers   int           `yaml:"standby_workers"`   // workers that hold nothing until another is lost
+	ValidateInterval conf.Duration `yaml:"validate_interval"` // how often to compare the Helix ideal states with the states that workers report
+	LagInterval      conf.Duration `yaml:"lag_interval"`      // how often to measure the lag
+	StandbyWorkers   int           `yaml:"standby_workers"`   // number of spare workers, which get partitions only when another worker is lost
 	Stuck            Stuck         `yaml:"stuck"`
 	Backup           Backup        `yaml:"backup"`
 }
 
-// Rebalance is when partitions move.
+// Rebalance defines when partitions move between workers.
 type Rebalance struct {
-	Delay       conf.Duration `yaml:"delay"`        // how long a lost worker's partitions wait for it, and a new worker for its share
-	SettleTime  conf.Duration `yaml:"settle_time"`  // how long balancing waits for the next worker of a rolling restart
-	MinInterval conf.Duration `yaml:"min_interval"` // between two moves for the sake of load
-	Threshold   float64       `yaml:"threshold"`    // how many times its share a worker may carry; at least 1
-	Handover    string        `yaml:"handover"`     // sequential, or overlap: the new owner begins before the old one has ended; workers need it too
+	Delay       conf.Duration `yaml:"delay"`        // how long to wait before reassigning partitions after a worker is lost or joins
+	SettleTime  conf.Duration `yaml:"settle_time"`  // how long balancing waits for the next worker during a rolling restart
+	MinInterval conf.Duration `yaml:"min_interval"` // minimum time between two moves that balance the load
+	Threshold   float64       `yaml:"threshold"`    // maximum ratio of a worker's load to its fair share; at least 1
+	// With `sequential`, the old owner of a partition stops before the new owner starts. With `overlap`, the new owner
+	// starts first. Set it on the workers too.
+	Handover string `yaml:"handover"`
 }
 
-// Stuck is what happens to partitions that do not advance.
+// Stuck defines how partitions that make no progress are handled.
 type Stuck struct {
-	After    conf.Duration `yaml:"after"`     // for how long one makes no progress before it tries another worker
-	MaxMoves int           `yaml:"max_moves"` // how often it does; 0 = never
+	After    conf.Duration `yaml:"after"`     // how long a partition may make no progress before it moves to another worker
+	MaxMoves int           `yaml:"max_moves"` // maximum number of such moves; 0 disables them
 }
 
-// Backup is where assignments are copied to.
+// Backup defines where the controller saves copies of the assignments.
 type Backup struct {
-	Dir string `yaml:"dir"` // the folder that they are written to when they change; empty: none
-	Git string `yaml:"git"` // the repository that they are pushed to, of which dir is a clone
+	Dir string `yaml:"dir"` // the directory that receives a backup after each change; empty disables backups
+	Git string `yaml:"git"` // the Git repository that backups are pushed to; dir is its local clone
 }
 
 // MarshalYAML masks the credentials in the repository's URL.
@@ -165,13 +176,13 @@ func (b Backup) MarshalYAML() (any, error) {
 	return masked(b), nil
 }
 
-// Log is how much is logged, and in which form.
+// Log sets the log level and format.
 type Log struct {
 	Level  string `yaml:"level"`  // trace, debug, info, warn, error or off
 	Format string `yaml:"format"` // text or json
 }
 
-// Default is what holds where a file says nothing.
+// Default returns the default configuration.
 func Default() File {
 	return File{
 		Route: Route{
@@ -207,13 +218,15 @@ func defaultSpill() Spill {
 	}
 }
 
-// HandoverOverlap is the value of controller.rebalance.handover that lets a new owner begin before the old one has ended.
+// HandoverOverlap is the value of controller.rebalance.handover with which a partition's new owner starts before the
+// old owner has stopped.
 const HandoverOverlap = "overlap"
 
-// Replicas is how many workers mirror each partition of a topic at once.
+// Replicas returns the number of workers that are assigned each partition of a topic. More than 1 means hot standbys.
 func (f *File) Replicas(topic string) int { return max(1, f.Route.Topics.Overrides[topic].Replicas) }
 
-// Spill is where a worker spills to and when. Its folder is empty if none is named and none follows from where the positions are.
+// Spill returns the configuration of the spill queues. Its Dir is empty if worker.spill.dir is not set and checkpoints
+// are not stored in a directory.
 func (f *File) Spill() queue.Config {
 	w := &f.Worker.Spill
 	c := queue.DefaultConfig()
@@ -237,12 +250,13 @@ const (
 
 func seconds(n int) conf.Duration { return conf.Duration(time.Duration(n) * time.Second) }
 
-// Load reads a YAML file over f; keys that it does not name stay as they are. Every line of the error names file and line.
+// Load reads a YAML file into f. Keys that the file does not set keep their values. Each line of a parse error includes
+// the file name and line number.
 func (f *File) Load(path string) error {
 	return LoadInto(path, f)
 }
 
-// LoadInto reads a YAML file over a struct that holds a File.
+// LoadInto is like File.Load for any pointer to a struct.
 func LoadInto(path string, into any) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -257,12 +271,13 @@ func LoadInto(path string, into any) error {
 // Clustered reports whether the route is mirrored by workers that coordinate through ZooKeeper.
 func (f *File) Clustered() bool { return f.Coordination.ZooKeeper != "" }
 
-// RouteName is the route as metrics and logs write it.
+// RouteName returns the route's identity, as used in metrics and logs.
 func (f *File) RouteName() route.Route {
 	return route.Route{Source: f.Route.Source.Name, Target: f.Route.Target.Name, ID: f.Route.ID}
 }
 
-// Renamed is what a topic is called on the target, with {topic} for its own name; empty where that is not one pattern for all.
+// UniformRenamePattern returns the template for target topic names, with {topic} as the only placeholder. It returns ""
+// if a mapping is configured, because no single template then applies to all topics.
 func (f *File) Renamed() string {
 	t := &f.Route.Topics
 	if len(t.Mapping) > 0 || t.MappingFile != "" {
@@ -282,11 +297,11 @@ func (f *File) Handler() (*handler.Handler, error) {
 	return h, TopicFaults(err)
 }
 
-// WorkerID is the name under which a worker appears: the host's if none is given, and otherwise if that is not known.
-func (f *File) WorkerID(otherwise string) string { return HostName(f.Worker.ID, otherwise) }
+// WorkerID returns worker.id, or else the host name, or else fallback.
+func (f *File) WorkerID(fallback string) string { return HostName(f.Worker.ID, fallback) }
 
-// ControllerID is the same for a controller.
-func (f *File) ControllerID(otherwise string) string { return HostName(f.Controller.ID, otherwise) }
+// ControllerID returns controller.id, or else the host name, or else fallback.
+func (f *File) ControllerID(fallback string) string { return HostName(f.Controller.ID, fallback) }
 
 // HostName returns name if it is not empty, else the name of this host, else fallback.
 func HostName(name, fallback string) string {
@@ -294,17 +309,17 @@ func HostName(name, fallback string) string {
 	return cmp.Or(name, host, fallback)
 }
 
-// Group is the consumer group under which positions are kept.
+// Group returns the consumer group name under which checkpoints are stored.
 func (f *File) Group() string {
 	return cmp.Or(f.Offsets.Group, "causeway-"+f.Route.Source.Name+"-"+f.Route.Target.Name)
 }
 
-// OffsetsZooKeeper is the ZooKeeper that keeps positions.
+// OffsetsZooKeeper returns the connection string of the ZooKeeper ensemble that stores checkpoints.
 func (f *File) OffsetsZooKeeper() string {
 	return cmp.Or(f.Offsets.ZooKeeper, f.Coordination.ZooKeeper)
 }
 
-// InFlight is the bound of unanswered bytes per target broker; 0 lets the producer find it.
+// InFlight returns the limit of in-flight bytes per target broker. 0 means that the producer tunes the limit.
 func (f *File) InFlight() (int64, error) {
 	if f.Worker.InFlight == "auto" || f.Worker.InFlight == "" {
 		return 0, nil
@@ -316,7 +331,7 @@ func (f *File) InFlight() (int64, error) {
 	return int64(b), nil
 }
 
-// Logger writes to w as the file says.
+// Logger returns a logger that writes to w with the configured level and format.
 func (f *File) Logger(name string, w io.Writer) hclog.Logger {
 	return lines.NewLogger(name, f.Log.Level, f.Log.Format, w)
 }

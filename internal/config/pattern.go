@@ -21,29 +21,29 @@ type pattern struct {
 	re   *regexp.Regexp
 }
 
-// plainName is what every legal topic name looks like. A pattern of this form is meant as a name, even with dots in it.
+// plainName matches the characters that Kafka allows in a topic name.
 var plainName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 
 func compilePattern(text string) (pattern, error) {
 	if text == "" {
 		return pattern{}, errors.New("is empty")
 	}
-	// First the author's own text: a stray parenthesis must not find its partner in our frame.
+	// Compile the pattern alone first. Inside the anchoring group, an invalid pattern such as "a)|(b" would compile.
 	if _, err := regexp.Compile(text); err != nil {
 		hint := ""
 		if text == "*" {
-			hint = ` (all topics are ".*")`
+			hint = ` (use ".*" to match all topics)`
 		}
-		return pattern{}, fmt.Errorf("not a regular expression (RE2): %w%s", err, hint)
+		return pattern{}, fmt.Errorf("invalid regular expression (RE2): %w%s", err, hint)
 	}
 	re, err := regexp.Compile(`^(?:` + text + `)$`)
 	if err != nil {
-		return pattern{}, fmt.Errorf("not a regular expression (RE2): %w", err)
+		return pattern{}, fmt.Errorf("invalid regular expression (RE2): %w", err)
 	}
 	return pattern{text: text, re: re}, nil
 }
 
-// Refusal says why a topic is not mirrored; "" means that it is.
+// SkipReason returns the reason why a topic is not mirrored, or "" if it is mirrored.
 func (f Filter) Refusal(topic string, internal bool) string {
 	if internal || selection.Internal(topic) {
 		return "internal topic"
@@ -62,7 +62,7 @@ func (f Filter) Refusal(topic string, internal bool) string {
 	return "matches no include pattern"
 }
 
-// Exclusion names the exclude pattern that matches a topic. It returns "" if none matches.
+// Exclusion returns a reason that quotes the first exclude pattern that matches a topic, or "" if none matches.
 func (f Filter) Exclusion(topic string) string {
 	for _, p := range f.exclude {
 		if p.re.MatchString(topic) {
@@ -72,7 +72,8 @@ func (f Filter) Exclusion(topic string) string {
 	return ""
 }
 
-// SplitPatterns cuts a list at its commas, but not at those inside (), [] or {} or after a backslash, which belong to an expression.
+// SplitPatterns splits a comma-separated list of regular expressions. A comma inside (), [] or {}, or after a
+// backslash, is part of an expression.
 func SplitPatterns(list string) []string {
 	var (
 		parts []string

@@ -20,39 +20,44 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-var update = flag.Bool("update", false, "write docs/configuration.md anew")
+var update = flag.Bool("update", false, "regenerate docs/configuration.md")
 
 const referenceHead = "# Configuration\n\n" +
-	"<!-- Written from the structs and their comments by `go test ./internal/config -run Reference -update`: change those. -->\n\n" +
-	"Every key of the file that `causeway standalone`, workers and controllers take with `--config` ([an example](cli.md#config); the gateway has\n" +
-	"[its own](gateway.md#configuration-file)). An unknown key is an error; `${NAME}` is taken from the environment. A size is bytes, or such as `256MiB`; a duration is such\n" +
-	"as `30s`; a secret is text that is shown masked. Where no default stands, it is empty.\n" +
-	"SIGHUP [reloads](operations.md#reloading-the-configuration) some keys.\n"
+	"<!-- Generated from the comments of the configuration structs by `go test ./internal/config -run Reference -update`. Do not edit. -->\n\n" +
+	"This page lists every key of the YAML file that `causeway standalone`, workers and controllers read with `--config`.\n" +
+	"See the [complete example](cli.md#config). The gateway has [its own file](gateway.md#configuration-file).\n\n" +
+	"- An unknown key is an error.\n" +
+	"- `${NAME}` in a value is replaced with the environment variable `NAME`.\n" +
+	"- A size is a number of bytes, or a number with a unit, such as `256MiB`. A duration has a unit, such as `30s`.\n" +
+	"- A secret is a string that is masked in all output.\n" +
+	"- If no default is shown, the default is empty.\n" +
+	"- SIGHUP [reloads](operations.md#reloading-the-configuration) some keys.\n"
 
 func TestReferenceIsWhatTheStructsSay(t *testing.T) {
 	t.Parallel()
 	const path = "../../docs/configuration.md"
 	r := reference{t: t, declared: map[string]*ast.TypeSpec{}}
 	r.walk("", reflect.ValueOf(Default()))
-	require.Empty(t, r.bare, "the fields of these keys need a comment")
+	require.Empty(t, r.undocumented, "the fields of these keys need a comment")
 	text := referenceHead + r.out.String()
 	if *update {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	have, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.Equal(t, text, string(have), "`go test ./internal/config -run Reference -update` writes it anew")
+	require.Equal(t, text, string(have), "run `go test ./internal/config -run Reference -update` to regenerate the file")
 }
 
-// reference takes keys, types and defaults from a value, and meanings from the sources, since reflection knows no comments.
+// reference generates the document. It takes keys, types and defaults from reflection, and descriptions from the
+// comments in the source files.
 type reference struct {
-	t        *testing.T
-	declared map[string]*ast.TypeSpec // by package.Name
-	out      strings.Builder
-	bare     []string // keys of which nothing is said
+	t            *testing.T
+	declared     map[string]*ast.TypeSpec // by package.Name
+	out          strings.Builder
+	undocumented []string // keys without a description
 }
 
-// walk writes the keys of a struct and all below them.
+// walk writes the keys of a struct, recursively.
 func (r *reference) walk(prefix string, v reflect.Value) {
 	for i := range v.NumField() {
 		field, value := v.Type().Field(i), v.Field(i)
@@ -66,21 +71,21 @@ func (r *reference) walk(prefix string, v reflect.Value) {
 		if value.Kind() == reflect.Pointer {
 			value = reflect.Zero(field.Type.Elem())
 		}
-		key, meaning := prefix+keyOf(field), r.meaning(v.Type(), field, value.Type())
-		if meaning == "" {
-			r.bare = append(r.bare, key)
+		key, description := prefix+keyOf(field), r.description(v.Type(), field, value.Type())
+		if description == "" {
+			r.undocumented = append(r.undocumented, key)
 		}
 		if prefix == "" {
-			fmt.Fprintf(&r.out, "\n## %s\n\n%s.\n\n| key | type | default | meaning |\n|---|---|---|---|\n", key, meaning)
+			fmt.Fprintf(&r.out, "\n## %s\n\n%s.\n\n| key | type | default | description |\n|---|---|---|---|\n", key, description)
 		} else {
-			r.row(key, value, meaning)
+			r.row(key, value, description)
 		}
-		r.below(key, value)
+		r.writeNested(key, value)
 	}
 }
 
-// below writes the keys within a key, if it has any.
-func (r *reference) below(key string, v reflect.Value) {
+// writeNested writes the keys that are nested in a key, if there are any.
+func (r *reference) writeNested(key string, v reflect.Value) {
 	switch {
 	case v.Kind() == reflect.Struct:
 		r.walk(key+".", v)
@@ -88,22 +93,22 @@ func (r *reference) below(key string, v reflect.Value) {
 		r.walk(key+".NAME.", reflect.Zero(v.Type().Elem()))
 	case key == "route.on": // a map, but its keys are fixed
 		known := route.Policies()
-		for _, trouble := range sortedKeys(known) {
-			r.row(key+"."+trouble, v.MapIndex(reflect.ValueOf(trouble)), "a [policy](guarantees.md#policies): "+strings.Join(known[trouble], ", "))
+		for _, failure := range sortedKeys(known) {
+			r.row(key+"."+failure, v.MapIndex(reflect.ValueOf(failure)), "the [policy](guarantees.md#policies) for this failure; one of "+strings.Join(known[failure], ", "))
 		}
 	}
 }
 
-func (r *reference) row(key string, v reflect.Value, meaning string) {
+func (r *reference) row(key string, v reflect.Value, description string) {
 	preset := fmt.Sprintf("`%v`", v)
 	if k := v.Kind(); k == reflect.Struct || k == reflect.Map || (k == reflect.Slice || k == reflect.String) && v.Len() == 0 {
 		preset = ""
 	}
-	fmt.Fprintf(&r.out, "| `%s` | %s | %s | %s |\n", key, typeWord(v.Type()), preset, strings.ReplaceAll(meaning, "|", `\|`))
+	fmt.Fprintf(&r.out, "| `%s` | %s | %s | %s |\n", key, typeWord(v.Type()), preset, strings.ReplaceAll(description, "|", `\|`))
 }
 
-// meaning is the comment above a field or beside it; a section without one has that of its type.
-func (r *reference) meaning(owner reflect.Type, field reflect.StructField, of reflect.Type) string {
+// description returns the comment of a field. For a section without one, it returns the comment of the section's type.
+func (r *reference) description(owner reflect.Type, field reflect.StructField, of reflect.Type) string {
 	declared, ok := r.declaration(owner).Type.(*ast.StructType)
 	require.True(r.t, ok, owner)
 	var text string
@@ -133,7 +138,7 @@ func (r *reference) declaration(of reflect.Type) *ast.TypeSpec {
 		for _, d := range file.Decls {
 			if general, ok := d.(*ast.GenDecl); ok && len(general.Specs) == 1 {
 				if spec, ok := general.Specs[0].(*ast.TypeSpec); ok {
-					spec.Doc = general.Doc // the parser gives it to the keyword
+					spec.Doc = general.Doc // the parser attaches the comment to the enclosing declaration
 					r.declared[file.Name.Name+"."+spec.Name.Name] = spec
 				}
 			}
@@ -143,7 +148,7 @@ func (r *reference) declaration(of reflect.Type) *ast.TypeSpec {
 	return r.declared[of.String()]
 }
 
-// withKeys calls the fields in a comment as the file does, whose readers do not know Go's names.
+// withKeys replaces Go field names in a comment with their YAML keys.
 func withKeys(text string, owner reflect.Type) string {
 	return regexp.MustCompile(`\b[A-Z]\w*`).ReplaceAllStringFunc(text, func(word string) string {
 		if field, ok := owner.FieldByName(word); ok {
@@ -169,11 +174,11 @@ func typeWord(of reflect.Type) string {
 	case k == reflect.Slice:
 		return "list of " + typeWord(of.Elem())
 	case k == reflect.Map:
-		return typeWord(of.Elem()) + " by name"
+		return "map of " + typeWord(of.Elem())
 	case k == reflect.Struct:
 		return "section"
 	case k == reflect.String:
-		return "text"
+		return "string"
 	case k == reflect.Int || k == reflect.Int64:
 		return "integer"
 	case k == reflect.Float64:

@@ -8,7 +8,6 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 )
 
-// TestHowManyMirrorAPartition holds which topics have standbys.
 func TestHowManyMirrorAPartition(t *testing.T) {
 	t.Parallel()
 	f := Default()

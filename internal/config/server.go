@@ -18,80 +18,80 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-// Server is how HTTP is served.
+// Server configures the HTTP server for the API, metrics and web UI.
 type Server struct {
-	Listen                   string         `yaml:"listen"` // HOST:PORT of API, metrics and page; causeway standalone has 127.0.0.1:8080 by default
+	Listen                   string         `yaml:"listen"` // the HOST:PORT to listen on; causeway standalone defaults to 127.0.0.1:8080
 	TLS                      ServerTLS      `yaml:"tls"`
 	Auth                     ServerAuth     `yaml:"auth"`
-	ReadOnly                 bool           `yaml:"read_only"`                   // nothing is changed through this API, whoever asks
-	AllowedHosts             []string       `yaml:"allowed_hosts"`               // additional names that the Host header may have: NAME, *.DOMAIN or *
-	MaxConnections           int            `yaml:"max_connections"`             // connections that are open at once
-	MaxConnectionsPerAddress int            `yaml:"max_connections_per_address"` // those of one address
-	MaxConnectionsOf         map[string]int `yaml:"max_connections_of"`          // by IP address, in place of max_connections_per_address
-	IdleTimeout              conf.Duration  `yaml:"idle_timeout"`                // when a silent connection is closed
+	ReadOnly                 bool           `yaml:"read_only"`                   // reject all write requests, even with a valid token
+	AllowedHosts             []string       `yaml:"allowed_hosts"`               // additional values that are accepted in the Host header: NAME, *.DOMAIN or *
+	MaxConnections           int            `yaml:"max_connections"`             // maximum number of open connections
+	MaxConnectionsPerAddress int            `yaml:"max_connections_per_address"` // maximum number of open connections per client IP address
+	MaxConnectionsOf         map[string]int `yaml:"max_connections_of"`          // overrides max_connections_per_address for individual IP addresses
+	IdleTimeout              conf.Duration  `yaml:"idle_timeout"`                // how long a connection may be idle before it is closed
 }
 
-// ServerTLS is how connections are encrypted; without a certificate they are not. All files are PEM.
+// ServerTLS enables HTTPS if a certificate is set. All files are in PEM format.
 type ServerTLS struct {
-	CertFile string `yaml:"cert_file"` // our certificate, with its chain
-	KeyFile  string `yaml:"key_file"`  // its private key
-	CAFile   string `yaml:"ca_file"`   // of the authorities that sign the certificates of the cluster's other processes
+	CertFile string `yaml:"cert_file"` // the server certificate and its chain
+	KeyFile  string `yaml:"key_file"`  // the private key of the server certificate
+	CAFile   string `yaml:"ca_file"`   // the CA certificates that verify the other workers and controllers
 }
 
-// On says that connections are encrypted.
+// Enabled reports whether TLS is configured.
 func (t ServerTLS) On() bool { return t.CertFile != "" || t.KeyFile != "" }
 
-// ServerAuth is what a caller must know.
+// ServerAuth configures bearer token authentication for the API.
 type ServerAuth struct {
-	TokenFile    string `yaml:"token_file"`    // holds the bearer token without which nothing is changed
-	ProtectReads bool   `yaml:"protect_reads"` // reads and /metrics need the token too; health probes do not
+	TokenFile    string `yaml:"token_file"`    // a file with the bearer token that write requests must present
+	ProtectReads bool   `yaml:"protect_reads"` // also require the token for reads and /metrics, but not for health probes
 }
 
 func defaultServer() Server {
 	return Server{Listen: ":8080", MaxConnections: 1000, MaxConnectionsPerAddress: 100, IdleTimeout: seconds(5 * 60)}
 }
 
-// ValidateServer judges the section server and the files that it names.
+// ValidateServer validates the server section and the files that it refers to.
 func (f *File) ValidateServer() error {
 	s := &f.Server
 	_, tokenErr := ReadToken("server.auth.token_file", s.Auth.TokenFile)
-	faults := []error{
+	errs := []error{
 		validateListen(s.Listen), s.TLS.validate(), tokenErr, validateOverrides(s.MaxConnectionsOf),
 		AtLeastOne("server.max_connections", s.MaxConnections),
 		AtLeastOne("server.max_connections_per_address", s.MaxConnectionsPerAddress), Positive("server.idle_timeout", s.IdleTimeout),
 		ValidateHosts("server.allowed_hosts", s.AllowedHosts),
 	}
 	if s.Auth.ProtectReads && s.Auth.TokenFile == "" {
-		faults = append(faults, Fault("server.auth.protect_reads", "true", "requires server.auth.token_file"))
+		errs = append(errs, Fault("server.auth.protect_reads", "true", "requires server.auth.token_file"))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 var hostPattern = regexp.MustCompile(`^(\*|(\*\.)?[\w.-]+)$`)
 
 // ValidateHosts checks a list of allowed hosts. key is the name of the setting.
 func ValidateHosts(key string, hosts []string) error {
-	var faults []error
+	var errs []error
 	for _, host := range hosts {
 		if !hostPattern.MatchString(host) {
-			faults = append(faults, Fault(key, host, "must be a host name without scheme and port, *.DOMAIN, or *"))
+			errs = append(errs, Fault(key, host, "must be a host name without scheme and port, *.DOMAIN, or *"))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// validateOverrides wants addresses, each with a number; 0 keeps one out.
+// validateOverrides validates server.max_connections_of. A limit of 0 blocks an address.
 func validateOverrides(of map[string]int) error {
-	var faults []error
+	var errs []error
 	for _, address := range slices.Sorted(maps.Keys(of)) {
 		key := "server.max_connections_of." + address
 		if _, err := netip.ParseAddr(address); err != nil {
-			faults = append(faults, Fault(key, strconv.Itoa(of[address]), "must be of an IP address"))
+			errs = append(errs, Fault(key, strconv.Itoa(of[address]), "the key must be an IP address"))
 		} else if of[address] < 0 {
-			faults = append(faults, Fault(key, strconv.Itoa(of[address]), "must be 0 or more"))
+			errs = append(errs, Fault(key, strconv.Itoa(of[address]), "must be 0 or more"))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 func validateListen(text string) error {
@@ -106,39 +106,39 @@ func validateListen(text string) error {
 }
 
 func (t ServerTLS) validate() error {
-	var faults []error
+	var errs []error
 	if t.On() {
-		faults = append(faults, t.validatePair())
+		errs = append(errs, t.validatePair())
 	}
 	if _, err := network.ReadCertPool(t.CAFile); err != nil {
-		faults = append(faults, Unreadable("server.tls.ca_file", t.CAFile, err))
+		errs = append(errs, Unreadable("server.tls.ca_file", t.CAFile, err))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// validatePair tells of each of the two files what is wrong with it, and of both only when each is right.
+// validatePair checks that both files can be read, and then that the key matches the certificate.
 func (t ServerTLS) validatePair() error {
 	var (
-		faults []error
-		texts  [2][]byte
+		errs  []error
+		texts [2][]byte
 	)
 	for i, file := range []struct{ key, path, other string }{
 		{"server.tls.cert_file", t.CertFile, "key_file"}, {"server.tls.key_file", t.KeyFile, "cert_file"},
 	} {
 		if file.path == "" {
-			faults = append(faults, Fault(file.key, "", "is missing beside "+file.other))
+			errs = append(errs, Fault(file.key, "", "is required with "+file.other))
 			continue
 		}
 		var err error
 		if texts[i], err = os.ReadFile(file.path); err != nil {
-			faults = append(faults, Unreadable(file.key, file.path, err))
+			errs = append(errs, Unreadable(file.key, file.path, err))
 		}
 	}
-	if len(faults) > 0 {
-		return errors.Join(faults...)
+	if len(errs) > 0 {
+		return errors.Join(errs...)
 	}
 	if _, err := tls.X509KeyPair(texts[0], texts[1]); err != nil {
-		return Fault("server.tls.cert_file", t.CertFile, "is no pair in PEM with key_file "+t.KeyFile+": "+strings.TrimPrefix(err.Error(), "tls: "))
+		return Fault("server.tls.cert_file", t.CertFile, "is not a valid PEM key pair with key_file "+t.KeyFile+": "+strings.TrimPrefix(err.Error(), "tls: "))
 	}
 	return nil
 }
@@ -158,19 +158,19 @@ func ReadToken(key, path string) (string, error) {
 	case token == "":
 		return "", Fault(key, path, "is empty")
 	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):
-		return "", Fault(key, path, "must hold one token without spaces, of printable ASCII: it is sent in a header")
+		return "", Fault(key, path, "must contain a single token of printable ASCII characters without spaces")
 	}
 	return token, nil
 }
 
-// Unreadable returns the error for a file that the setting key names and that cannot be read.
+// Unreadable returns the error for an unreadable file. key is the setting that contains the path.
 func Unreadable(key, path string, err error) error {
 	if cause, ok := errors.AsType[*os.PathError](err); ok {
-		err = cause.Err // the path is told already
+		err = cause.Err // the message already includes the path
 	}
 	reason := "cannot be read: " + err.Error()
 	if whole, absErr := filepath.Abs(path); absErr == nil && whole != path && path != redact.Mask {
-		reason += " (looked for at " + whole + ")"
+		reason += " (resolved to " + whole + ")"
 	}
 	return Fault(key, path, reason)
 }

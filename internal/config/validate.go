@@ -18,28 +18,30 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// MinMemory is what a worker needs before it can hold a single large batch on its way.
+// MinMemory is the lowest allowed value of worker.memory, in bytes. A worker needs this much to process one large
+// batch.
 const MinMemory = 64 << 20
 
-// Bounds of the connector, which refuses what lies beyond them.
+// These limits match the validation in the connector package.
 const (
-	mostAckWindow       = 10_000
-	leastCommitInterval = conf.Duration(10 * time.Millisecond)
+	maxAckWindow      = 10_000
+	minCommitInterval = conf.Duration(10 * time.Millisecond)
 )
 
-// defaultPolicies says what happens when the source or the target is not as the checkpoint left it.
+// defaultPolicies returns the default value of each key in route.on.
 func defaultPolicies() map[string]string {
 	words := map[string]string{}
-	for trouble, known := range route.Policies() {
-		words[trouble] = known[0]
+	for failure, known := range route.Policies() {
+		words[failure] = known[0]
 	}
 	return words
 }
 
-// ValidateRoute judges clusters, topics and policies. Where a flag sets the same, its name is told beside the key.
+// ValidateRoute validates the clusters, topics and policies. If a flag sets the same value as a key, errors show the
+// flag next to the key.
 func (f *File) ValidateRoute() error {
 	r := &f.Route
-	faults := []error{
+	errs := []error{
 		Prefixed(r.Source.Validate(), "route.source (--source): "),
 		Prefixed(r.Target.Validate(), "route.target (--target): "),
 		TopicFaults(r.Topics.Validate()),
@@ -52,18 +54,18 @@ func (f *File) ValidateRoute() error {
 		{"route.source.name (--source-name)", r.Source.Name}, {"route.target.name (--target-name)", r.Target.Name}, {"route.id", r.ID},
 	} {
 		if name.value == "" || strings.ContainsAny(name.value, "@/ ") {
-			faults = append(faults, Fault(name.key, name.value, "must not be empty or hold @, / or spaces"))
+			errs = append(errs, Fault(name.key, name.value, "must not be empty or contain @, / or spaces"))
 		}
 	}
 	if SameCluster(r.Source.Bootstrap, r.Target.Bootstrap) && cmp.Or(r.Topics.Rename, "{topic}") == "{topic}" && len(r.Topics.Mapping) == 0 && r.Topics.MappingFile == "" {
-		faults = append(faults, Fault("route.target (--target)", strings.Join(r.Target.Bootstrap, ","), "is the source too, and topics keep their names: each would be copied onto itself"))
+		errs = append(errs, Fault("route.target (--target)", strings.Join(r.Target.Bootstrap, ","), "is the same cluster as the source, so each topic would be mirrored onto itself; use another target or set route.topics.rename"))
 	}
 	_, filterErr := f.Filter()
-	faults = append(faults, Positive("route.topics.discover_interval", r.Topics.DiscoverInterval), validatePolicies(r.On), validateDeadLetter(r.DeadLetter.Topic), filterErr)
-	return errors.Join(faults...)
+	errs = append(errs, Positive("route.topics.discover_interval", r.Topics.DiscoverInterval), validatePolicies(r.On), validateDeadLetter(r.DeadLetter.Topic), filterErr)
+	return errors.Join(errs...)
 }
 
-// validateReplicationFactor also accepts -1, which is how Kafka and MirrorMaker 2 ask for the broker's default.
+// validateReplicationFactor also accepts -1, which means the broker's default in Kafka and MirrorMaker 2.
 func validateReplicationFactor(n int) error {
 	if n >= -1 && n <= math.MaxInt16 {
 		return nil
@@ -71,22 +73,22 @@ func validateReplicationFactor(n int) error {
 	return Fault("route.topics.replication_factor", strconv.Itoa(n), "must be between 1 and 32767, or 0 for the target's default")
 }
 
-// ValidateMapping judges what the route's names are made of: the mapping file, and the clusters' names in the rename pattern.
+// ValidateMapping validates the mapping file, and the rename template with the cluster names filled in.
 func (f *File) ValidateMapping() error {
 	return TopicFaults(f.Route.Topics.ValidateNames(f.Route.Source.Name, f.Route.Target.Name))
 }
 
-// TopicFaults gives faults of a handler's configuration the names that they have in the file, and the flag's.
+// TopicErrors rewrites the errors of a handler configuration to use the full configuration keys and flag names.
 func TopicFaults(err error) error {
-	return each(err, func(err error) error {
-		if fault, ok := errors.AsType[*handler.ConfigError](err); ok && fault.Key == "rename" {
-			return Fault("route.topics.rename (--rename)", fault.Value, fault.Reason)
+	return mapErrors(err, func(err error) error {
+		if keyErr, ok := errors.AsType[*handler.ConfigError](err); ok && keyErr.Key == "rename" {
+			return Fault("route.topics.rename (--rename)", keyErr.Value, keyErr.Reason)
 		}
 		return fmt.Errorf("route.topics.%w", err)
 	})
 }
 
-// ValidateModes judges the words of the route that have a default.
+// ValidateModes validates the route's isolation, delivery, loops, start and record rate settings.
 func (f *File) ValidateModes() error {
 	return errors.Join(
 		OneOf("route.isolation (--isolation)", f.Route.Isolation, "read_committed", "read_uncommitted"),
@@ -97,77 +99,78 @@ func (f *File) ValidateModes() error {
 	)
 }
 
-// deliveryExactlyOnce is the only promise of this version (docs/adr/014).
+// deliveryExactlyOnce is the only supported delivery guarantee (docs/adr/014).
 const deliveryExactlyOnce = "exactly-once"
 
-// validateDelivery refuses the weaker promise: what would make a difference is not there yet.
+// validateDelivery rejects at-least-once with a specific message, because that mode is not implemented.
 func validateDelivery(text string) error {
 	switch text {
 	case deliveryExactlyOnce:
 		return nil
 	case "at-least-once":
-		return Fault("route.delivery (--delivery)", text, "this version can only "+deliveryExactlyOnce+"; a partition whose target can't do that halts")
+		return Fault("route.delivery (--delivery)", text, "only "+deliveryExactlyOnce+" is supported; a partition halts if its target cannot provide that")
 	}
 	return Fault("route.delivery (--delivery)", text, "must be "+deliveryExactlyOnce)
 }
 
-// LoopsDrop lets two routes mirror a topic there and back again under one name: each leaves out what the other one brought.
+// LoopsDrop is the value of route.loops that lets two routes mirror a topic in both directions under the same name.
+// Each route skips the records that the other route wrote.
 const LoopsDrop = "drop"
 
-// validateLoops judges what becomes of loops, and what else must hold where they are let run.
+// validateLoops validates route.loops and its interaction with route.on.foreign_writer.
 func (f *File) validateLoops() error {
 	const key = "route.loops"
 	if f.Route.Loops != LoopsDrop {
 		return OneOf(key, f.Route.Loops, "refuse", LoopsDrop)
 	}
 	if f.Route.On["foreign_writer"] == "halt" {
-		return Fault(key, LoopsDrop, "can't be with route.on.foreign_writer: halt: others write to both clusters")
+		return Fault(key, LoopsDrop, "cannot be combined with route.on.foreign_writer: halt, because other producers write to both clusters in a two-way mirror")
 	}
 	return nil
 }
 
 func validateRate(key string, perSecond float64) error {
-	if perSecond >= 0 && !math.IsInf(perSecond, 0) { // NaN is neither
+	if perSecond >= 0 && !math.IsInf(perSecond, 0) { // false for NaN
 		return nil
 	}
-	return Fault(key, strconv.FormatFloat(perSecond, 'g', -1, 64), "must be 0, which is none, or more")
+	return Fault(key, strconv.FormatFloat(perSecond, 'g', -1, 64), "must be 0 (no limit) or more")
 }
 
-// validateDeadLetter judges the name as it is with a topic that any name may have.
+// validateDeadLetter validates the name template by substituting a placeholder topic name.
 func validateDeadLetter(topic string) error {
 	name := strings.ReplaceAll(topic, "{topic}", "t")
 	if !plainName.MatchString(name) || name == "." || name == ".." || topic == "{topic}" {
-		return Fault("route.dead_letter.topic", topic, "must be a topic's name, in which {topic} stands for the source topic, and another than that")
+		return Fault("route.dead_letter.topic", topic, "must be a valid topic name that differs from the source topic; {topic} is replaced with the source topic")
 	}
 	return nil
 }
 
 func validatePolicies(on map[string]string) error {
 	known := route.Policies()
-	var faults []error
+	var errs []error
 	for _, key := range sortedKeys(on) {
 		can, ok := known[key]
 		switch {
 		case !ok:
-			faults = append(faults, Fault("route.on."+key, on[key], "unknown; known are "+strings.Join(sortedKeys(known), ", ")))
+			errs = append(errs, Fault("route.on."+key, on[key], "unknown key; valid keys are "+strings.Join(sortedKeys(known), ", ")))
 		case !slices.Contains(can, on[key]):
-			faults = append(faults, Fault("route.on."+key, on[key], "this version can only "+strings.Join(can, ", ")))
+			errs = append(errs, Fault("route.on."+key, on[key], "must be one of "+strings.Join(can, ", ")))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // Filter compiles the topic patterns.
 func (f *File) Filter() (Filter, error) {
 	var (
 		filter Filter
-		faults []error
+		errs   []error
 	)
 	compile := func(key, flag string, texts []string) (out []pattern) {
 		for i, text := range texts {
 			p, err := compilePattern(text)
 			if err != nil {
-				faults = append(faults, Fault(fmt.Sprintf("route.topics.%s[%d] (%s)", key, i, flag), text, err.Error()))
+				errs = append(errs, Fault(fmt.Sprintf("route.topics.%s[%d] (%s)", key, i, flag), text, err.Error()))
 				continue
 			}
 			out = append(out, p)
@@ -177,70 +180,71 @@ func (f *File) Filter() (Filter, error) {
 	filter.include = compile("include", "--topics", f.Route.Topics.Include)
 	filter.exclude = compile("exclude", "--exclude", f.Route.Topics.Exclude)
 	filter.lists = f.topicLists()
-	return filter, errors.Join(faults...)
+	return filter, errors.Join(errs...)
 }
 
-// ValidateWorker judges the section worker.
+// ValidateWorker validates the worker section.
 func (f *File) ValidateWorker() error {
 	w := &f.Worker
 	_, inFlightErr := f.InFlight()
-	faults := []error{
+	errs := []error{
 		AtLeastOne("worker.streams (--streams)", w.Streams),
 		AtLeastOne("worker.fetchers (--fetchers)", w.Fetchers),
 		Positive("worker.shutdown_timeout", w.ShutdownTimeout),
 	}
-	if w.AckWindow < 1 || w.AckWindow > mostAckWindow {
-		faults = append(faults, Fault("worker.ack_window", strconv.Itoa(w.AckWindow), "must be 1 to "+strconv.Itoa(mostAckWindow)+" batches"))
+	if w.AckWindow < 1 || w.AckWindow > maxAckWindow {
+		errs = append(errs, Fault("worker.ack_window", strconv.Itoa(w.AckWindow), "must be between 1 and "+strconv.Itoa(maxAckWindow)+" batches"))
 	}
 	if size := w.MaxRequestSize; size != 0 && (size < 16<<10 || size > 64<<20) {
-		faults = append(faults, Fault("worker.max_request_size", size.String(), "must be 0 or between 16KiB and 64MiB"))
+		errs = append(errs, Fault("worker.max_request_size", size.String(), "must be 0 or between 16KiB and 64MiB"))
 	}
-	if w.CommitInterval < leastCommitInterval {
-		faults = append(faults, Fault("worker.commit_interval (--commit-interval)", w.CommitInterval.String(), "must be at least "+leastCommitInterval.String()))
+	if w.CommitInterval < minCommitInterval {
+		errs = append(errs, Fault("worker.commit_interval (--commit-interval)", w.CommitInterval.String(), "must be at least "+minCommitInterval.String()))
 	}
 	if w.Memory < MinMemory {
-		faults = append(faults, Fault("worker.memory (--memory)", w.Memory.String(), "must be at least "+conf.Bytes(MinMemory).String()))
+		errs = append(errs, Fault("worker.memory (--memory)", w.Memory.String(), "must be at least "+conf.Bytes(MinMemory).String()))
 	}
-	faults = append(faults, f.validateSpill())
-	return errors.Join(append(faults, inFlightErr)...)
+	errs = append(errs, f.validateSpill())
+	return errors.Join(append(errs, inFlightErr)...)
 }
 
-// leastSpill is the least space on disk that is worth its trouble: room for some of the largest batches.
-const leastSpill = conf.Bytes(64 << 20)
+// minSpill is the lowest allowed value of worker.spill.max_bytes. It holds a few of the largest batches.
+const minSpill = conf.Bytes(64 << 20)
 
-// validateSpill judges what may go to disk; without space for it only that its numbers can be.
+// validateSpill validates worker.spill. The queue limits are checked even if spilling is disabled.
 func (f *File) validateSpill() error {
 	w, c := &f.Worker.Spill, f.Spill()
-	var faults []error
+	var errs []error
 	if err := c.Limits.Validate(); err != nil {
-		faults = append(faults, Prefixed(err, "worker.spill."))
+		errs = append(errs, Prefixed(err, "worker.spill."))
 	}
-	if w.MaxBytes != 0 && w.MaxBytes < leastSpill {
-		faults = append(faults, Fault("worker.spill.max_bytes (--spill-max)", w.MaxBytes.String(), "must be 0 or at least "+leastSpill.String()))
+	if w.MaxBytes != 0 && w.MaxBytes < minSpill {
+		errs = append(errs, Fault("worker.spill.max_bytes (--spill-max)", w.MaxBytes.String(), "must be 0 or at least "+minSpill.String()))
 	}
 	if w.MaxBytes != 0 && c.Dir == "" {
-		faults = append(faults, Fault("worker.spill.dir", w.Dir, "must name a folder where offsets.store is not "+StoreFile))
+		errs = append(errs, Fault("worker.spill.dir", w.Dir, "is required unless offsets.store is "+StoreFile))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// leastSession is the shortest session timeout that leaves a busy machine time to answer.
-const leastSession = conf.Duration(time.Second)
+// minSessionTimeout is the shortest session timeout that a busy host can meet.
+const minSessionTimeout = conf.Duration(time.Second)
 
-// ValidateCoordination judges the section coordination.
+// ValidateCoordination validates the coordination section.
 func (f *File) ValidateCoordination() error {
 	c := &f.Coordination
-	faults := []error{validateZooKeeper("coordination.zookeeper", c.ZooKeeper), c.validate("coordination")}
+	errs := []error{validateZooKeeper("coordination.zookeeper", c.ZooKeeper), c.validate("coordination")}
 	if c.Cluster == "" || strings.Contains(c.Cluster, "/") {
-		faults = append(faults, Fault("coordination.cluster", c.Cluster, "must name a Helix cluster, without /"))
+		errs = append(errs, Fault("coordination.cluster", c.Cluster, "must be a Helix cluster name without /"))
 	}
-	if c.SessionTimeout < leastSession {
-		faults = append(faults, Fault("coordination.session_timeout", c.SessionTimeout.String(), "must be at least "+leastSession.String()))
+	if c.SessionTimeout < minSessionTimeout {
+		errs = append(errs, Fault("coordination.session_timeout", c.SessionTimeout.String(), "must be at least "+minSessionTimeout.String()))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// validateZooKeeper accepts HOST:PORT,… with or without a /chroot behind; a port that is left out is ZooKeeper's own.
+// validateZooKeeper accepts HOST:PORT,... with an optional /chroot suffix. A host without a port uses ZooKeeper's
+// default port.
 func validateZooKeeper(key, text string) error {
 	hosts, _, _ := strings.Cut(text, "/")
 	for host := range strings.SplitSeq(hosts, ",") {
@@ -253,31 +257,31 @@ func validateZooKeeper(key, text string) error {
 			_, err = strconv.ParseUint(port, 10, 16)
 		}
 		if err != nil || name == "" {
-			return Fault(key, text, "must be HOST:PORT,... with or without a /chroot behind")
+			return Fault(key, text, "must be HOST:PORT,... with an optional /chroot suffix")
 		}
 	}
 	return nil
 }
 
-// ValidateOffsets judges the section offsets; stores are those that the program can use.
+// ValidateOffsets validates the offsets section. stores lists the values of offsets.store that the program supports.
 func (f *File) ValidateOffsets(stores ...string) error {
-	faults := []error{OneOf("offsets.store", f.Offsets.Store, stores...), f.Offsets.validate("offsets")}
+	errs := []error{OneOf("offsets.store", f.Offsets.Store, stores...), f.Offsets.validate("offsets")}
 	if f.Offsets.Store == StoreFile && f.Offsets.Dir == "" {
-		faults = append(faults, Fault("offsets.dir (--state)", "", "must name a folder"))
+		errs = append(errs, Fault("offsets.dir (--state)", "", "must be set to a directory"))
 	}
 	if f.Offsets.Store == StoreZooKeeper && f.Offsets.ZooKeeper != "" {
-		faults = append(faults, validateZooKeeper("offsets.zookeeper", f.Offsets.ZooKeeper))
+		errs = append(errs, validateZooKeeper("offsets.zookeeper", f.Offsets.ZooKeeper))
 	}
 	if group := f.Group(); strings.Contains(group, "/") {
-		faults = append(faults, Fault("offsets.group", group, "must not hold /"))
+		errs = append(errs, Fault("offsets.group", group, "must not contain /"))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// ValidateController judges the section controller.
+// ValidateController validates the controller section.
 func (f *File) ValidateController() error {
 	c := &f.Controller
-	faults := []error{
+	errs := []error{
 		notNegative("controller.rebalance.delay", c.Rebalance.Delay),
 		notNegative("controller.rebalance.settle_time", c.Rebalance.SettleTime),
 		notNegative("controller.rebalance.min_interval", c.Rebalance.MinInterval),
@@ -287,23 +291,23 @@ func (f *File) ValidateController() error {
 		notNegative("controller.stuck.after", c.Stuck.After),
 	}
 	if c.Rebalance.Threshold < 1 {
-		faults = append(faults, Fault("controller.rebalance.threshold", strconv.FormatFloat(c.Rebalance.Threshold, 'g', -1, 64), "must be at least 1"))
+		errs = append(errs, Fault("controller.rebalance.threshold", strconv.FormatFloat(c.Rebalance.Threshold, 'g', -1, 64), "must be at least 1"))
 	}
 	if c.Backup.Git != "" && c.Backup.Dir == "" {
-		faults = append(faults, Fault("controller.backup.dir", "", "must name the folder of the clone where controller.backup.git is given"))
+		errs = append(errs, Fault("controller.backup.dir", "", "is required with controller.backup.git, as the directory of the local clone"))
 	}
 	for _, n := range []struct {
 		key   string
 		value int
 	}{{"controller.standby_workers", c.StandbyWorkers}, {"controller.stuck.max_moves", c.Stuck.MaxMoves}} {
 		if n.value < 0 {
-			faults = append(faults, Fault(n.key, strconv.Itoa(n.value), "must be 0 or more"))
+			errs = append(errs, Fault(n.key, strconv.Itoa(n.value), "must be 0 or more"))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// ValidateLog judges the section log.
+// ValidateLog validates the log section.
 func (f *File) ValidateLog() error {
 	levelErr := error(nil)
 	if hclog.LevelFromString(f.Log.Level) == hclog.NoLevel {
@@ -312,7 +316,7 @@ func (f *File) ValidateLog() error {
 	return errors.Join(levelErr, OneOf("log.format (--log-format)", f.Log.Format, "text", "json"))
 }
 
-// validateStart accepts earliest, latest, a time or a duration back.
+// validateStart accepts earliest, latest, target, a time or a positive duration.
 func validateStart(text string) error {
 	if text == "earliest" || text == "latest" || text == "target" {
 		return nil
@@ -323,10 +327,10 @@ func validateStart(text string) error {
 	if d, err := time.ParseDuration(text); err == nil && d > 0 {
 		return nil
 	}
-	return Fault("route.start (--start)", text, "must be earliest, latest, target, a time (RFC 3339) or a duration back such as 24h")
+	return Fault("route.start (--start)", text, "must be earliest, latest, target, a time (RFC 3339) or a duration such as 24h")
 }
 
-// SameCluster says that two lists of brokers have an address in common.
+// SameCluster reports whether two lists of bootstrap servers have an address in common.
 func SameCluster(a, b []string) bool {
 	return slices.ContainsFunc(a, func(address string) bool { return slices.Contains(b, address) })
 }

@@ -19,8 +19,8 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// judge returns the faults of every section of a file that is f's defaults with one change.
-func judge(change func(*File)) string {
+// validateAll validates every section of the default configuration after one change, and returns the error text.
+func validateAll(change func(*File)) string {
 	f := Default()
 	f.Coordination.ZooKeeper = "zk1:2181,zk2:2181/chroot"
 	change(&f)
@@ -34,7 +34,7 @@ func judge(change func(*File)) string {
 
 func TestEveryFaultNamesItsKey(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, judge(func(*File) {}))
+	require.Empty(t, validateAll(func(*File) {}))
 	for key, change := range map[string]func(*File){
 		"route.isolation":                 func(f *File) { f.Route.Isolation = "none" },
 		"route.limits.records_per_second": func(f *File) { f.Route.Limits.RecordsPerSecond = -1 },
@@ -62,7 +62,7 @@ func TestEveryFaultNamesItsKey(t *testing.T) {
 		"server.listen":                   func(f *File) { f.Server.Listen = "8080" },
 		"log.level":                       func(f *File) { f.Log.Level = "loud" },
 	} {
-		require.Contains(t, judge(change), key)
+		require.Contains(t, validateAll(change), key)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestPoliciesAreThoseThatAreThere(t *testing.T) {
 			require.NoError(t, validatePolicies(map[string]string{key: word}))
 		}
 	}
-	require.ErrorContains(t, validatePolicies(map[string]string{"refused": "raise"}), `route.on.refused "raise": this version can only halt, skip, dead-letter`)
+	require.ErrorContains(t, validatePolicies(map[string]string{"refused": "raise"}), `route.on.refused "raise": must be one of halt, skip, dead-letter`)
 	for topic, good := range map[string]bool{
 		"{topic}.dead-letter": true, "dead_letters": true, "x-{topic}": true, "": false, "{topic}": false, "{target}.x": false, "a b": false, "..": false,
 	} {
@@ -81,7 +81,7 @@ func TestPoliciesAreThoseThatAreThere(t *testing.T) {
 	}
 }
 
-// TestProgramsWithoutFlagsNameNone: a worker told of `server.listen (--listen)`, which it does not have.
+// Regression test: a worker reported `server.listen (--listen)`, although it has no such flag.
 func TestProgramsWithoutFlagsNameNone(t *testing.T) {
 	t.Parallel()
 	f := Default()
@@ -90,8 +90,8 @@ func TestProgramsWithoutFlagsNameNone(t *testing.T) {
 	require.ErrorContains(t, err, `server.listen "8080": must be HOST:PORT or :PORT`)
 	require.ErrorContains(t, err, "route.source: bootstrap: ")
 	require.NotContains(t, err.Error(), "(--")
-	var fault *FaultError
-	require.ErrorAs(t, err, &fault)
+	var keyErr *FaultError
+	require.ErrorAs(t, err, &keyErr)
 	require.NoError(t, Unflagged(nil))
 }
 

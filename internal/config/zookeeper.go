@@ -114,7 +114,7 @@ type ZooKeeperSecurityFile struct {
 	Target ZooKeeperSecurity `yaml:"target"`
 }
 
-// LoadZooKeeperSecurity reads and validates the file. An empty path gives empty settings.
+// LoadZooKeeperSecurity reads and validates the file. It returns empty settings for an empty path.
 func LoadZooKeeperSecurity(path string) (ZooKeeperSecurityFile, error) {
 	var f ZooKeeperSecurityFile
 	if path == "" {

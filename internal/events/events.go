@@ -263,7 +263,7 @@ func (l *Log) emit(e Event, store bool) Event {
 }
 
 func (l *Log) write(e Event) {
-	args := []any{"type", string(e.Type), "message", e.Message, "route", e.Route}
+	args := []any{"type", string(e.Type), "route", e.Route}
 	if e.Topic != "" {
 		args = append(args, "topic", e.Topic)
 	}
@@ -276,13 +276,14 @@ func (l *Log) write(e Event) {
 	if e.Reason != "" {
 		args = append(args, "reason", e.Reason)
 	}
+	message := "event: " + e.Message // the logger never suppresses a line with this prefix
 	switch e.Severity {
 	case Error:
-		l.log.Error("event", args...)
+		l.log.Error(message, args...)
 	case Warning:
-		l.log.Warn("event", args...)
+		l.log.Warn(message, args...)
 	case Info:
-		l.log.Info("event", args...)
+		l.log.Info(message, args...)
 	}
 }
 

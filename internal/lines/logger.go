@@ -37,16 +37,16 @@ type limited struct {
 	seen *repeats
 }
 
-// eventMessage is the log message of all events. Events are never suppressed, because an event may be the only evidence
+// eventPrefix starts the log message of every event. Events are never suppressed, because an event may be the only evidence
 // of lost records.
-const eventMessage = "event"
+const eventPrefix = "event: "
 
 // Log writes a line unless its message has been repeated too often.
 func (l limited) Log(level hclog.Level, msg string, args ...any) {
 	if level < l.GetLevel() {
 		return
 	}
-	if level < hclog.Warn || msg == eventMessage || l.seen.allow(kind{level, l.Name(), msg}) {
+	if level < hclog.Warn || strings.HasPrefix(msg, eventPrefix) || l.seen.allow(kind{level, l.Name(), msg}) {
 		l.Logger.Log(level, msg, args...)
 	}
 }

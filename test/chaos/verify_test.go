@@ -195,7 +195,7 @@ func deletedEnd(given []entry, present []bool, i int) bool {
 	return true
 }
 
-var logged = regexp.MustCompile(`event: type=(\S+) .* topic=(\S+) partition=(\d+)(?: first_offset=(\d+) last_offset=(\d+))?`)
+var logged = regexp.MustCompile(`event: .*?: type=(\S+) .* topic=(\S+) partition=(\d+)(?: first_offset=(\d+) last_offset=(\d+))?`)
 
 // logged reads events from the workers' logs. Events that are not errors do not survive a process restart anywhere
 // else.
@@ -220,7 +220,7 @@ func (s *environment) logged(t *testing.T) (d eventReport) {
 				d.spilled++
 			}
 		}
-		d.full += strings.Count(string(text), "event: type=disk_full ") // this event has no partition
+		d.full += strings.Count(string(text), ": type=disk_full ") // this event has no partition
 	}
 	return d
 }

@@ -41,12 +41,12 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 		{"nothing", nil, program.OK, []string{"-helixClusterName", "-c3Port"}},
 		{"help", []string{"-help"}, program.OK, []string{"usage: causeway-controller --config causeway.yaml\n"}},
 		{"version", []string{"--version"}, program.OK, []string{"causeway-controller dev "}},
-		{"a file without config", []string{"causeway.yaml"}, program.Usage, []string{`unexpected argument "causeway.yaml"; a file is named by --config: try -help`}},
+		{"a file without config", []string{"causeway.yaml"}, program.Usage, []string{`unexpected argument "causeway.yaml"; use --config to pass a configuration file: try -help`}},
 		{"a configuration file and more", []string{"--config", "causeway.yaml", "extra"}, program.Usage, []string{"-config causeway.yaml cannot be combined with other options or arguments"}},
 		{"a configuration file and options", minimalArgs("--config", "causeway.yaml"), program.Usage, []string{"-config causeway.yaml cannot be combined"}},
 		{"help with two dashes", minimalArgs("--help"), program.OK, []string{"usage: causeway-controller"}},
-		{"unknown option", minimalArgs("-nosuch", "1"), program.Usage, []string{"-nosuch: there is no such option"}},
-		{"option without value", minimalArgs("-env"), program.Usage, []string{"-env: needs a value"}},
+		{"unknown option", minimalArgs("-nosuch", "1"), program.Usage, []string{"-nosuch: unknown option"}},
+		{"option without value", minimalArgs("-env"), program.Usage, []string{"-env: requires a value"}},
 		{"federated", minimalArgs("-enableFederated", "true"), program.Failure, []string{"-enableFederated", "not supported yet"}},
 		{
 			"all errors at once",
@@ -62,7 +62,7 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 			[]string{"--config", file("both.yaml", "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}, strt: latest}\n"+
 				"coordination: {session_timeout: 1ms}\ncontroller: {lag_interval: often, rebalance: {threshold: 0.5}}\n")},
 			program.Failure,
-			[]string{"route.strt: unknown key", "controller.lag_interval: want a duration", "controller.rebalance.threshold", "coordination.session_timeout"},
+			[]string{"route.strt: unknown key", "controller.lag_interval: expected a duration", "controller.rebalance.threshold", "coordination.session_timeout"},
 		},
 		{"configuration file without coordination", []string{"--config", file("none.yaml", "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}}\n")}, program.Failure, []string{"coordination.zookeeper"}},
 	} {

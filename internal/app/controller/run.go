@@ -27,10 +27,10 @@ import (
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return program.Program{Name: "causeway-controller", Options: options}.Run(args, stdout, stderr, func() error {
 		s, err := read(args)
-		if err != nil {
-			return err
+		if err == nil {
+			err = serve(ctx, s, stderr)
 		}
-		return serve(ctx, s, stderr)
+		return program.WithLogFormat(s.log.Format, err)
 	})
 }
 

@@ -76,7 +76,7 @@ func fromFile(path string) (settings, error) {
 	fileErr := f.Load(path)
 	validationErr := errors.Join(f.ValidateRoute(), f.ValidateCoordination(), f.ValidateOffsets(config.StoreZooKeeper), f.ValidateController(), f.ValidateServer(), f.ValidateLog())
 	if err := config.Judged(path, fileErr, validationErr); err != nil {
-		return settings{}, err
+		return settings{log: f.Log}, err
 	}
 	h, handlerErr := f.Handler()
 	s := routeSettings(&f, h)

@@ -63,7 +63,7 @@ func (p Program) Report(err error, stderr io.Writer) int {
 	if err == nil {
 		return OK
 	}
-	PrintError(stderr, p.Name, err.Error())
+	PrintError(stderr, p.Name, err)
 	switch {
 	case errors.Is(err, ErrUsage):
 		return Usage
@@ -73,13 +73,18 @@ func (p Program) Report(err error, stderr io.Writer) int {
 	return Failure
 }
 
-// PrintError prints each line of text after the program's name, with secrets masked. It waits at most LogFlushTimeout
-// for the reader, so that a failed process always exits.
-func PrintError(stderr io.Writer, name, text string) {
+// PrintError prints each line of err after the program's name, with secrets masked. If the error's log format is json,
+// it prints each line as a JSON log entry. It waits at most LogFlushTimeout for the reader, so that a failed process
+// always exits.
+func PrintError(stderr io.Writer, name string, err error) {
 	queue := lines.NewQueue()
 	defer queue.Serve()(LastWords)
-	for line := range strings.SplitSeq(redact.Text(text), "\n") {
-		fmt.Fprintln(queue.To(stderr), name+": "+line)
+	for line := range strings.SplitSeq(redact.Text(err.Error()), "\n") {
+		if LogFormat(err) == "json" { // a new logger for each line, so that no line is rate-limited
+			lines.NewLogger(name, "error", "json", queue.To(stderr)).Error("exiting because of an error", "error", line)
+		} else {
+			fmt.Fprintln(queue.To(stderr), name+": "+line)
+		}
 	}
 }
 

@@ -128,7 +128,7 @@ func TestWrongOptionsAreRefused(t *testing.T) {
 		want   []string
 	}{
 		"federation":      {more: []string{"-federated_enabled", "TRUE"}, code: 1, want: []string{"-federated_enabled", "not supported yet"}},
-		"unknown option":  {more: []string{"-wroker_port", "1"}, code: 2, want: []string{"-wroker_port", "no such option"}},
+		"unknown option":  {more: []string{"-wroker_port", "1"}, code: 2, want: []string{"-wroker_port", "unknown option"}},
 		"no value":        {more: []string{"-region"}, code: 2, want: []string{"-region"}},
 		"config and more": {more: []string{"--config", "f.yaml"}, code: 2, want: []string{"-config"}},
 		"absent file":     {more: []string{"-consumer_config", "absent.properties"}, code: 1, want: []string{"-consumer_config", "absent.properties"}},
@@ -181,7 +181,7 @@ func TestVersion(t *testing.T) {
 func TestAFileWithoutConfigIsNamed(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"causeway.yaml":                  `causeway-worker: unexpected argument "causeway.yaml"; a file is named by --config: try -help`,
+		"causeway.yaml":                  `causeway-worker: unexpected argument "causeway.yaml"; use --config to pass a configuration file: try -help`,
 		"--config causeway.yaml extra":   "causeway-worker: -config cannot be combined with other options or arguments: try -help",
 		"extra --config causeway.yaml":   "causeway-worker: -config cannot be combined with other options or arguments: try -help",
 		"causeway.yaml and more of them": `unexpected argument "causeway.yaml"`,
@@ -192,7 +192,7 @@ func TestAFileWithoutConfigIsNamed(t *testing.T) {
 	}
 	s, err := newFiles(t).read("stray")
 	require.NoError(t, err, "uReplicator ignores stray arguments")
-	require.Contains(t, s.warnings, `"stray" is no option and is passed over`)
+	require.Contains(t, s.warnings, `"stray" is not an option and is ignored`)
 }
 
 const configText = `route:
@@ -226,7 +226,7 @@ func TestWhatCannotBeReadHidesNoWrongValues(t *testing.T) {
 	t.Parallel()
 	path := newFiles(t).write("causeway.yaml", strings.Replace(configText, "worker: {id: w9}", "worker: {stream: 2, fetchers: 0, commit_interval: soon}", 1))
 	_, err := read([]string{"--config", path})
-	for _, want := range []string{"worker.stream: unknown key", "worker.commit_interval: want a duration", `worker.fetchers "0"`} {
+	for _, want := range []string{"worker.stream: unknown key", "worker.commit_interval: expected a duration", `worker.fetchers "0"`} {
 		require.ErrorContains(t, err, want)
 	}
 	_, err = read([]string{"--config", newFiles(t).write("causeway.yaml", "rout: {}\nlog: {level: loud}\n")})

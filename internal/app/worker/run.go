@@ -33,8 +33,9 @@ var errNoLimiter = errors.New("no rate limiter: consumer.num.of.messages.rate is
 
 // Run is causeway-worker: a worker over the ZooKeeper backend. It returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	return program.Program{Name: "causeway-worker", Options: options}.Run(args, stdout, stderr, func() error {
+	return program.Program{Name: "causeway-worker", Options: options}.Run(args, stdout, stderr, func() (err error) {
 		s, err := read(args)
+		defer func() { err = program.WithLogFormat(s.Log.Format, err) }()
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
+// Keys of the findings about ACLs. Scripts match them in the JSON output, so they must not change.
+const (
+	sourceACLKey = "source rights"
+	targetACLKey = "target rights"
+)
+
 // denial describes a missing ACL in the same words as a running mirror.
 func (p *checker) denial(role string, acl cluster.ACL) string {
 	cfg := p.file.Route.Source
@@ -17,7 +23,7 @@ func (p *checker) denial(role string, acl cluster.ACL) string {
 	return cfg.WithRole(role).Identity().Denial(acl)
 }
 
-// onTopic is an operation on the topics that a finding lists.
+// onTopic returns the ACL for an operation on the topics of a finding.
 func onTopic(operation string) cluster.ACL {
 	return cluster.ACL{Operation: operation, Resource: "the topic"}
 }
@@ -25,11 +31,11 @@ func onTopic(operation string) cluster.ACL {
 // checkRequestSize warns if the source topic accepts records that do not fit into a request to the target.
 func (p *checker) checkRequestSize(target *clusterInfo, t *topicPair) {
 	limit, err := strconv.ParseInt(target.configs[wire.MaxRequestSizeKey], 10, 64)
-	if largest, known := t.source.setting("max.message.bytes"); err == nil && known && limit < largest {
+	if largest, known := t.source.intConfig("max.message.bytes"); err == nil && known && limit < largest {
 		p.add(result{
 			Warning, "target " + wire.MaxRequestSizeKey, decimal(limit),
 			fmt.Sprintf("the source accepts records of up to %d bytes; a record above this limit halts its partition", largest),
-			"raise it on the target brokers and restart them",
+			"increase it on the target brokers and restart them",
 		}, t.Source)
 	}
 }

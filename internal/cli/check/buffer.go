@@ -11,10 +11,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// Bytes a second over one connection.
+// Throughput of one connection, in bytes per second.
 const (
-	slowLink = 10e6  // less is warned of; Kafka's default gives this at 10 ms
-	fastLink = 100e6 // what the advice is good for
+	slowLink = 10e6  // warn below this; Kafka's default buffer reaches it at a round-trip time of 10 ms
+	fastLink = 100e6 // the recommended buffer size is calculated for this throughput
 )
 
 // checkBuffer compares the brokers' socket buffer with the round-trip time. A connection carries at most one buffer per round trip.
@@ -30,14 +30,14 @@ func (s *clusterInfo) checkBuffer(ctx context.Context, r *Report, host string) {
 	at := result{Severity: OK, Key: s.role + " " + name, Value: decimal(size)}
 	switch {
 	case size <= 0:
-		at.Reason = "the brokers' system fits it to the distance"
+		at.Reason = "the operating system of the brokers tunes the buffer size"
 	case isLoopback(ctx, host): // a slow response then only means that the host is busy
 		at.Reason = "the brokers are on this host"
 	default:
 		if trip, tripErr := s.roundTrip(ctx); tripErr != nil {
 			at = s.failure(at, tripErr)
 		} else {
-			at = judgeBuffer(at, size, trip)
+			at = evaluateBuffer(at, size, trip)
 		}
 	}
 	r.add(at)
@@ -48,27 +48,27 @@ func isLoopback(ctx context.Context, host string) bool {
 	return err == nil && len(found) > 0 && found[0].IP.IsLoopback()
 }
 
-// roundTrip is the shortest of a few, since load and new connections only add to it.
+// roundTrip returns the shortest of several round-trip times, because load and connection setup can only increase them.
 func (s *clusterInfo) roundTrip(ctx context.Context) (time.Duration, error) {
 	const tries = 7
 	shortest := requestTimeout
 	for range tries {
-		began := time.Now()
+		start := time.Now()
 		if _, err := describe(ctx, s.client, []string{}); err != nil {
 			return 0, err
 		}
-		shortest = min(shortest, time.Since(began))
+		shortest = min(shortest, time.Since(start))
 	}
 	return shortest, nil
 }
 
-func judgeBuffer(at result, size int64, trip time.Duration) result {
+func evaluateBuffer(at result, size int64, trip time.Duration) result {
 	const mebibyte = 1 << 20
 	carried := float64(size) / trip.Seconds()
-	at.Reason = fmt.Sprintf("at a round trip of %s a connection carries about %s", trip.Round(10*time.Microsecond), human.Throughput(carried))
+	at.Reason = fmt.Sprintf("with a round-trip time of %s, one connection is limited to about %s", trip.Round(10*time.Microsecond), human.Throughput(carried))
 	if carried < slowLink {
 		at.Severity = Warning
-		at.Remedy = fmt.Sprintf("set it to -1 on the brokers, or to %.0f if their system allows that much", math.Ceil(fastLink*trip.Seconds()/mebibyte)*mebibyte)
+		at.Fix = fmt.Sprintf("set it to -1 on the brokers, or to %.0f if their operating system allows that size", math.Ceil(fastLink*trip.Seconds()/mebibyte)*mebibyte)
 	}
 	return at
 }

@@ -56,8 +56,8 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	}
 	defer target.close()
 	p.checkAPI(ctx)
-	source.reach(ctx, &p.Report)
-	target.reach(ctx, &p.Report)
+	source.connect(ctx, &p.Report)
+	target.connect(ctx, &p.Report)
 	if p.file.Clustered() {
 		p.checkZooKeeperTrees(ctx)
 	} else {
@@ -70,7 +70,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	return &p.Report, nil
 }
 
-// minFreeBytes is where the alert CausewayDiskFull begins, in bytes.
+// minFreeBytes is the free disk space below which the CausewayDiskFull alert fires.
 const minFreeBytes = 100e6
 
 func (p *checker) checkStateDir(dir string) {
@@ -78,16 +78,16 @@ func (p *checker) checkStateDir(dir string) {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		at.Reason = "is not there yet; the mirror begins at route.start (" + p.file.Route.Start + ")"
+		at.Reason = "does not exist yet; the mirror will start at route.start (" + p.file.Route.Start + ")"
 	case err != nil:
-		at.Severity, at.Reason, at.Remedy = Error, err.Error(), "let the mirror's user read and write it"
+		at.Severity, at.Reason, at.Fix = Error, err.Error(), "give the mirror's user read and write permission on it"
 	case !info.IsDir():
-		at.Severity, at.Reason, at.Remedy = Error, "is not a folder", "name a folder of which the mirror keeps its positions"
+		at.Severity, at.Reason, at.Fix = Error, "is not a directory", "set it to a directory for the checkpoints"
 	default:
-		at.Reason = "is there; a mirror goes on from the positions in it"
+		at.Reason = "exists; the mirror will resume from the checkpoints in it"
 		if free, freeErr := engine.FreeBytes(dir); freeErr == nil && free < minFreeBytes {
 			at.Severity, at.Reason = Warning, fmt.Sprintf("only %.0f MB are free on its disk", free/1e6)
-			at.Remedy = "make room: a mirror that can't store positions stops"
+			at.Fix = "free up disk space; the mirror stops if it cannot write checkpoints"
 		}
 	}
 	p.add(at)

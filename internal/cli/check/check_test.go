@@ -24,19 +24,19 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// lab is two clusters that note every request that would change something.
-type lab struct {
+// fixture is a pair of clusters that record every request that would modify them.
+type fixture struct {
 	source, target *kfake.Cluster
 
-	reads []string // requests that only ask here, as the group is there already
+	reads []string // additional requests that count as read-only in this test
 
 	mu      sync.Mutex
 	changes []string // guarded by mu
 }
 
-func newLab(t *testing.T, source, target []kfake.Opt) *lab {
+func newFixture(t *testing.T, source, target []kfake.Opt) *fixture {
 	t.Helper()
-	l := &lab{}
+	l := &fixture{}
 	for _, at := range []struct {
 		place **kfake.Cluster
 		opts  []kfake.Opt
@@ -47,15 +47,15 @@ func newLab(t *testing.T, source, target []kfake.Opt) *lab {
 		*at.place = c
 		c.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
-			l.note(req)
+			l.record(req)
 			return nil, nil, false
 		})
 	}
 	return l
 }
 
-// note keeps the name of a request unless it only asks.
-func (l *lab) note(req kmsg.Request) {
+// record stores the name of a request unless the request is read-only.
+func (l *fixture) record(req kmsg.Request) {
 	switch r := req.(type) {
 	case *kmsg.CreateTopicsRequest:
 		if r.ValidateOnly {
@@ -77,7 +77,7 @@ func (l *lab) note(req kmsg.Request) {
 }
 
 // file returns a configuration for the two clusters, with more keys for the topics, the clusters and the file.
-func (l *lab) file(t *testing.T, topics, security, more string) *config.File {
+func (l *fixture) file(t *testing.T, topics, security, more string) *config.File {
 	t.Helper()
 	addresses := func(c *kfake.Cluster) string { return `"` + strings.Join(c.ListenAddrs(), `", "`) + `"` }
 	return parse(t, fmt.Sprintf("route:\n  source: {name: a, bootstrap: [%s]%s}\n  target: {name: b, bootstrap: [%s]%s}\n  topics: {%s}\n%s",
@@ -93,7 +93,7 @@ func parse(t *testing.T, text string) *config.File {
 }
 
 // check runs the checks and requires that they change nothing.
-func (l *lab) check(t *testing.T, file *config.File) *Report {
+func (l *fixture) check(t *testing.T, file *config.File) *Report {
 	t.Helper()
 	report, err := Run(t.Context(), Config{File: file})
 	require.NoError(t, err)
@@ -103,7 +103,7 @@ func (l *lab) check(t *testing.T, file *config.File) *Report {
 	return report
 }
 
-// requireFinding requires a finding with these fields. A problem must also have a reason and a remedy.
+// requireFinding requires a finding with these fields. A warning or error must also have a reason and a fix.
 func requireFinding(t *testing.T, r *Report, severity Severity, key, value string, topics ...string) *Finding {
 	t.Helper()
 	i := slices.IndexFunc(r.Findings, func(f *Finding) bool {
@@ -111,7 +111,7 @@ func requireFinding(t *testing.T, r *Report, severity Severity, key, value strin
 	})
 	require.GreaterOrEqual(t, i, 0, "no %s for %s %q of %v in %v", severity, key, value, topics, r.Findings)
 	require.NotEmpty(t, r.Findings[i].Reason)
-	require.Equal(t, severity == OK, r.Findings[i].Remedy == "")
+	require.Equal(t, severity == OK, r.Findings[i].Fix == "")
 	return r.Findings[i]
 }
 
@@ -122,7 +122,7 @@ func requireCounts(t *testing.T, r *Report, errs, warnings int) {
 
 func TestCheckOfSoundClustersFindsNothing(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, nil, nil)
+	l := newFixture(t, nil, nil)
 	require.NoError(t, l.source.CreateTopic("orders", 4, nil))
 	require.NoError(t, l.source.CreateTopic("bills", 2, nil))
 	require.NoError(t, l.target.CreateTopic("bills", 2, nil))
@@ -139,11 +139,10 @@ func TestCheckOfSoundClustersFindsNothing(t *testing.T) {
 	require.NoDirExists(t, state)
 }
 
-// TestCheckNamesWhatWouldStopTheMirror has each line name key, value, reason and remedy.
 func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, nil, nil)
-	for _, topic := range []string{"grown", "large", "timed", "squeezed", "compacted", "doubted"} {
+	l := newFixture(t, nil, nil)
+	for _, topic := range []string{"grown", "large", "timed", "squeezed", "compacted", "few-replicas"} {
 		require.NoError(t, l.source.CreateTopic(topic, 4, map[string]string{"max.message.bytes": "5000000"}))
 	}
 	same := map[string]string{"max.message.bytes": "5000000"}
@@ -155,7 +154,7 @@ func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
 	require.NoError(t, l.target.CreateTopic("timed", 4, with("message.timestamp.type", "LogAppendTime")))
 	require.NoError(t, l.target.CreateTopic("squeezed", 4, with("compression.type", "gzip")))
 	require.NoError(t, l.target.CreateTopic("compacted", 4, with("cleanup.policy", "compact")))
-	require.NoError(t, l.target.CreateTopic("doubted", 4, with("min.insync.replicas", "9")))
+	require.NoError(t, l.target.CreateTopic("few-replicas", 4, with("min.insync.replicas", "9")))
 	require.NoError(t, l.source.CreateTopic("new", 1, same))
 	r := l.check(t, l.file(t, `include: [".*", nosuch], create: false`, "", ""))
 	require.NotZero(t, r.Count(Error), r.Findings)
@@ -166,7 +165,7 @@ func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
 	requireFinding(t, r, Error, "target cleanup.policy", "compact", "compacted")
 	requireFinding(t, r, Error, "route.topics.create (--create-topics)", "false", "new")
 	requireFinding(t, r, Warning, "route.topics.include (--topics)", "nosuch")
-	requireFinding(t, r, Error, "target min.insync.replicas", "9", "doubted")
+	requireFinding(t, r, Error, "target min.insync.replicas", "9", "few-replicas")
 	requireCounts(t, r, 4, 4)
 
 	r = l.check(t, l.file(t, `include: [grown, new, large]`, "", ""))
@@ -174,11 +173,11 @@ func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
 	requireFinding(t, r, OK, "target partitions", "3", "grown")
 }
 
-// TestCheckNamesTopicsThatWouldGoInACircle: a mirror of the other direction has left its marker where this one would read.
+// A mirror in the opposite direction has left its loop marker on this route's source.
 func TestCheckNamesTopicsThatWouldGoInACircle(t *testing.T) {
 	t.Parallel()
 	here, there := kfake.ClusterID("here"), kfake.ClusterID("there")
-	l := newLab(t, []kfake.Opt{here, kfake.SeedTopics(1, "orders", "bills")}, []kfake.Opt{there, kfake.SeedTopics(1, "orders", "bills")})
+	l := newFixture(t, []kfake.Opt{here, kfake.SeedTopics(1, "orders", "bills")}, []kfake.Opt{there, kfake.SeedTopics(1, "orders", "bills")})
 	now := time.Now().UnixMilli()
 	marker, _ := loops.Format([]loops.Hop{{Route: "@b@a@1", Cluster: "there", Topic: "orders", Since: now, Renewed: now}}, loops.MaxBytes)
 	admin := cluster.NewAdmin(cluster.Config{Name: "a", Bootstrap: l.source.ListenAddrs()}, hclog.NewNullLogger())
@@ -194,7 +193,7 @@ func TestCheckNamesTopicsThatWouldGoInACircle(t *testing.T) {
 	requireCounts(t, r, 1, 0)
 }
 
-// TestCheckNamesRightsThatLack: what docs/security.md asks for, one right at a time.
+// Each topic lacks one of the ACLs that docs/security.md requires.
 func TestCheckNamesRightsThatLack(t *testing.T) {
 	t.Parallel()
 	on := func(topic string, ops ...kmsg.ACLOperation) (all []kfake.ACL) {
@@ -213,36 +212,36 @@ func TestCheckNamesRightsThatLack(t *testing.T) {
 		}
 		return []kfake.Opt{
 			kfake.EnableSASL(), kfake.EnableACLs(), kfake.Superuser("PLAIN", "admin", "admin"), kfake.User("SCRAM-SHA-256", "mirror", "s3cret", all...),
-			kfake.SeedTopics(2, "sound", "unread", "unwritten", "blind", "hidden"),
+			kfake.SeedTopics(2, "healthy", "unread", "unwritten", "no-configs", "hidden"),
 		}
 	}
-	l := newLab(t,
-		append(opts(on("sound", read, describe, configs), on("unread", describe, configs), on("unwritten", read, describe, configs),
-			on("blind", read, describe), on("fresh", read, describe, configs)), kfake.SeedTopics(2, "fresh")),
-		opts(on("sound", read, write, describe, configs), on("unread", read, write, describe, configs), on("unwritten", describe, configs),
-			on("blind", read, write, describe, configs)))
+	l := newFixture(t,
+		append(opts(on("healthy", read, describe, configs), on("unread", describe, configs), on("unwritten", read, describe, configs),
+			on("no-configs", read, describe), on("fresh", read, describe, configs)), kfake.SeedTopics(2, "fresh")),
+		opts(on("healthy", read, write, describe, configs), on("unread", read, write, describe, configs), on("unwritten", describe, configs),
+			on("no-configs", read, write, describe, configs)))
 	sasl := ", sasl: {mechanism: SCRAM-SHA-256, username: mirror, password: s3cret}"
-	r := l.check(t, l.file(t, `include: [sound, unread, unwritten, blind, fresh, hidden]`, sasl, ""))
+	r := l.check(t, l.file(t, `include: [healthy, unread, unwritten, no-configs, fresh, hidden]`, sasl, ""))
 	require.NotZero(t, r.Count(Error), r.Findings)
-	require.Contains(t, requireFinding(t, r, Error, "source rights", "no Read", "unread").Reason, "User:mirror")
-	requireFinding(t, r, Error, "source rights", "no Describe", "hidden")
-	requireFinding(t, r, Error, "target rights", "no Write", "unwritten")
-	requireFinding(t, r, Error, "target rights", "no Read", "unwritten")
-	requireFinding(t, r, Warning, "source rights", "no DescribeConfigs", "blind")
-	requireFinding(t, r, Error, "target rights", "no Describe", "fresh")
-	require.NotContains(t, fmt.Sprint(r.Findings), "sound")
+	require.Contains(t, requireFinding(t, r, Error, sourceACLKey, "no Read", "unread").Reason, "User:mirror")
+	requireFinding(t, r, Error, sourceACLKey, "no Describe", "hidden")
+	requireFinding(t, r, Error, targetACLKey, "no Write", "unwritten")
+	requireFinding(t, r, Error, targetACLKey, "no Read", "unwritten")
+	requireFinding(t, r, Warning, sourceACLKey, "no DescribeConfigs", "no-configs")
+	requireFinding(t, r, Error, targetACLKey, "no Describe", "fresh")
+	require.NotContains(t, fmt.Sprint(r.Findings), "healthy")
 	require.NotContains(t, fmt.Sprint(r.Findings), "s3cret")
 
-	r = l.check(t, l.file(t, `include: [sound]`, strings.Replace(sasl, "s3cret", "0ther", 1), ""))
+	r = l.check(t, l.file(t, `include: [healthy]`, strings.Replace(sasl, "s3cret", "0ther", 1), ""))
 	require.NotZero(t, r.Count(Error), r.Findings)
-	require.Contains(t, requireFinding(t, r, Error, "route.target.bootstrap", l.target.ListenAddrs()[0]).Remedy, "sasl")
+	require.Contains(t, requireFinding(t, r, Error, "route.target.bootstrap", l.target.ListenAddrs()[0]).Fix, "sasl")
 	require.NotContains(t, fmt.Sprint(r.Findings), "0ther")
 }
 
 func TestCheckTellsWhoCantBeReached(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
-	zookeeper := answering(t, "Mode: follower\n")
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	zookeeper := fakeZooKeeper(t, "Mode: follower\n")
 	file := parse(t, fmt.Sprintf(`
 route:
   source: {name: a, bootstrap: ["127.0.0.1:1", %q]}
@@ -261,11 +260,11 @@ server: {read_only: true}
 	requireCounts(t, r, 2, 3)
 }
 
-// TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand: such a file names none.
+// The configuration file of a cluster does not have to list any topics.
 func TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
-	zookeeper := answering(t, "Mode: follower\n")
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	zookeeper := fakeZooKeeper(t, "Mode: follower\n")
 	file := l.file(t, "", "", fmt.Sprintf("coordination: {zookeeper: %q}\nserver: {read_only: true}\n", zookeeper.Addr()))
 	r := l.check(t, file)
 	require.Zero(t, r.Count(Error), r.Findings)
@@ -282,8 +281,8 @@ func TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand(t *testing.T) {
 
 func TestCheckWarnsOfAZooKeeperPasswordWithoutTLS(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
-	coordination, offsets := answering(t, "Mode: follower\n"), answering(t, "Mode: follower\n")
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	coordination, offsets := fakeZooKeeper(t, "Mode: follower\n"), fakeZooKeeper(t, "Mode: follower\n")
 	r := l.check(t, l.file(t, "", "", fmt.Sprintf(
 		"coordination: {zookeeper: %q, auth: {username: u, password: s3cret}}\noffsets: {zookeeper: %q}\n", coordination.Addr(), offsets.Addr())))
 	requireFinding(t, r, Warning, "coordination.tls", "")
@@ -295,15 +294,15 @@ func TestFindingsOfManyTopicsShareALine(t *testing.T) {
 	t.Parallel()
 	var r Report
 	for i := range 7 {
-		r.add(result{Warning, "target rights", "none", "why", "cure"}, fmt.Sprintf("t%d", i))
+		r.add(result{Warning, "target ACLs", "none", "why", "fix"}, fmt.Sprintf("t%d", i))
 	}
 	require.Len(t, r.Findings, 1)
-	require.Equal(t, `warning  target rights "none" of topics t0, t1, t2 and 4 others: why; cure`, r.Findings[0].String())
+	require.Equal(t, `warning  target ACLs "none" for topics t0, t1, t2 and 4 others: why; fix`, r.Findings[0].String())
 	require.Len(t, r.Findings[0].Topics, 7)
 }
 
-// answering is a port that says text to a command of four letters.
-func answering(t *testing.T, text string) net.Listener {
+// fakeZooKeeper returns a listener that responds to any four-letter command with text.
+func fakeZooKeeper(t *testing.T, text string) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -324,7 +323,7 @@ func answering(t *testing.T, text string) net.Listener {
 
 func TestCheckTakesNotEveryOpenPortForAZooKeeper(t *testing.T) {
 	t.Parallel()
-	for said, want := range map[string]Severity{
+	for responses, want := range map[string]Severity{
 		"Zookeeper version: 3.8.4\nMode: leader\n":                    OK,
 		"srvr is not executed because it is not in the whitelist.\n":  OK,
 		"This ZooKeeper instance is not currently serving requests\n": Error,
@@ -332,14 +331,14 @@ func TestCheckTakesNotEveryOpenPortForAZooKeeper(t *testing.T) {
 		"HTTP/1.1 400 Bad Request\r\n":                                Error,
 	} {
 		var p checker
-		p.checkZooKeeper(t.Context(), "coordination.zookeeper", answering(t, said).Addr().String(), zkconn.Security{})
-		require.Equal(t, want, p.Findings[0].Severity, said)
+		p.checkZooKeeper(t.Context(), "coordination.zookeeper", fakeZooKeeper(t, responses).Addr().String(), zkconn.Security{})
+		require.Equal(t, want, p.Findings[0].Severity, responses)
 	}
 }
 
 func TestCheckJudgesATopicAsItWouldBeCreated(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.BrokerConfigs(map[string]string{
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.BrokerConfigs(map[string]string{
 		"message.max.bytes": "1000", "min.insync.replicas": "2", "default.replication.factor": "1", "log.message.timestamp.type": "LogAppendTime",
 	})})
 	r := l.check(t, l.file(t, "include: [orders]", "", ""))
@@ -353,7 +352,7 @@ func TestCheckJudgesATopicAsItWouldBeCreated(t *testing.T) {
 
 func TestCheckFindsRecordsFromTheFuture(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "now", "soon", "late")}, nil)
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "now", "soon", "late")}, nil)
 	for _, topic := range []string{"now", "soon", "late"} {
 		require.NoError(t, l.target.CreateTopic(topic, 1, map[string]string{"message.timestamp.after.max.ms": "3600000"}))
 	}
@@ -373,10 +372,10 @@ func TestCheckFindsRecordsFromTheFuture(t *testing.T) {
 
 func TestCheckWantsRoomForSpill(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, nil, nil)
+	l := newFixture(t, nil, nil)
 	dir := filepath.Join(t.TempDir(), "not", "yet")
 	if _, err := availableBytes(t.TempDir()); err != nil {
-		t.Skip("this system does not tell the room on a disk")
+		t.Skip("this system does not report free disk space")
 	}
 	for most, want := range map[string]Severity{"64MiB": OK, "900000000GiB": Warning} {
 		r := l.check(t, l.file(t, "include: [orders]", "", "worker: {spill: {dir: "+dir+", max_bytes: "+most+"}}\n"))
@@ -387,7 +386,7 @@ func TestCheckWantsRoomForSpill(t *testing.T) {
 
 func TestCheckHoldsTheSocketBufferAgainstTheDistance(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, nil, []kfake.Opt{kfake.BrokerConfigs(map[string]string{"socket.receive.buffer.bytes": "1"})})
+	l := newFixture(t, nil, []kfake.Opt{kfake.BrokerConfigs(map[string]string{"socket.receive.buffer.bytes": "1"})})
 	r := l.check(t, l.file(t, "include: [orders]", "", ""))
 	requireFinding(t, r, OK, "target socket.receive.buffer.bytes", "1")
 
@@ -399,15 +398,15 @@ func TestCheckHoldsTheSocketBufferAgainstTheDistance(t *testing.T) {
 	side.checkBuffer(t.Context(), r, "192.0.2.1")
 	require.Equal(t, 1, r.Count(Warning))
 
-	require.Equal(t, OK, judgeBuffer(result{Severity: OK}, 102400, time.Millisecond).Severity)
-	far := judgeBuffer(result{Severity: OK}, 102400, 100*time.Millisecond)
-	require.Equal(t, "at a round trip of 100ms a connection carries about 1.02 MB/s", far.Reason)
-	require.Contains(t, far.Remedy, "10485760")
+	require.Equal(t, OK, evaluateBuffer(result{Severity: OK}, 102400, time.Millisecond).Severity)
+	far := evaluateBuffer(result{Severity: OK}, 102400, 100*time.Millisecond)
+	require.Equal(t, "with a round-trip time of 100ms, one connection is limited to about 1.02 MB/s", far.Reason)
+	require.Contains(t, far.Fix, "10485760")
 }
 
 func TestCheckSeesOneClusterUnderTwoAddresses(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, nil, nil)
+	l := newFixture(t, nil, nil)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	at := l.source.ListenAddrs()
 	file := l.file(t, `include: [orders]`, "", "")
@@ -417,8 +416,8 @@ func TestCheckSeesOneClusterUnderTwoAddresses(t *testing.T) {
 
 func TestCheckWarnsOfAFilledTargetWithoutPositions(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.SeedTopics(1, "orders")})
-	l.reads = []string{"Produce"} // the test's own
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.SeedTopics(1, "orders")})
+	l.reads = []string{"Produce"} // sent by the test itself
 	cl, err := kgo.NewClient(kgo.SeedBrokers(l.target.ListenAddrs()...), kgo.DisableIdempotentWrite(), kgo.DisableClientMetrics())
 	require.NoError(t, err)
 	defer cl.Close()
@@ -432,7 +431,7 @@ func TestCheckWarnsOfAFilledTargetWithoutPositions(t *testing.T) {
 
 func TestCheckFailsForAWritableAPIWithoutAToken(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
 	for more, want := range map[string]int{
 		`server: {listen: ":8080"}`:               1,
 		`server: {listen: "[::]:8080"}`:           1,

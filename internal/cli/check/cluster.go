@@ -26,10 +26,10 @@ import (
 )
 
 const (
-	maxConcurrentDials = 8                   // addresses or brokers
-	requestTimeout     = 10 * time.Second    // one of them
-	certificateWarning = 14 * 24 * time.Hour // a certificate: time to issue another one
-	zstdVersion        = 7                   // of Produce, the first that may carry zstd (KIP-110)
+	maxConcurrentDials = 8                   // applies to bootstrap addresses and to brokers
+	requestTimeout     = 10 * time.Second    // per address or broker
+	certificateWarning = 14 * 24 * time.Hour // warn this long before a certificate expires
+	zstdVersion        = 7                   // the first Produce version that supports zstd (KIP-110)
 )
 
 // clusterInfo is one cluster of the route, queried with the clients that a mirror uses.
@@ -39,13 +39,13 @@ type clusterInfo struct {
 	client     *wire.Client
 	admin      *cluster.Admin
 	reachable  bool
-	id         string // the cluster's; "" if it has none
+	id         string // the cluster ID; empty if the cluster has none
 	brokers    int
-	oldest     map[kmsg.Key]int16 // by request: the newest version that all reached brokers speak
-	operations int32              // on the cluster itself, as bits; unknownOperations
+	versions   map[kmsg.Key]int16 // per API key, the highest version that all reachable brokers support
+	operations int32              // bit set of the authorized cluster operations, or unknownOperations
 
-	configs    map[string]string // of one broker
-	configsErr error             // why there are none
+	configs    map[string]string // the configs of one broker
+	configsErr error             // set if the configs could not be read
 }
 
 func newClusterInfo(role string, cfg cluster.Config) (*clusterInfo, error) {
@@ -54,18 +54,18 @@ func newClusterInfo(role string, cfg cluster.Config) (*clusterInfo, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", role, err)
 	}
-	return &clusterInfo{role: role, cfg: cfg, client: client, admin: cluster.NewAdmin(cfg, hclog.NewNullLogger()), oldest: map[kmsg.Key]int16{}, operations: unknownOperations}, nil
+	return &clusterInfo{role: role, cfg: cfg, client: client, admin: cluster.NewAdmin(cfg, hclog.NewNullLogger()), versions: map[kmsg.Key]int16{}, operations: unknownOperations}, nil
 }
 
 func (s *clusterInfo) close() {
 	s.client.Close()
-	_ = s.admin.Close() // it has only read
+	_ = s.admin.Close() // read-only use, so a close error is harmless
 }
 
 func (s *clusterInfo) key(name string) string { return "route." + s.role + "." + name }
 
-// reach connects to each bootstrap address, and then to the advertised address of each broker.
-func (s *clusterInfo) reach(ctx context.Context, r *Report) {
+// connect connects to each bootstrap address, and then to the advertised address of each broker.
+func (s *clusterInfo) connect(ctx context.Context, r *Report) {
 	s.checkOwnCertificate(r)
 	found := make([]result, len(s.cfg.Bootstrap))
 	var group errgroup.Group
@@ -76,18 +76,18 @@ func (s *clusterInfo) reach(ctx context.Context, r *Report) {
 			return nil
 		})
 	}
-	_ = group.Wait() // none of them fails
+	_ = group.Wait() // the goroutines never return an error
 	for _, p := range found {
 		s.reachable = s.reachable || p.Severity != Error
 	}
 	for _, p := range found {
 		if s.reachable && p.Severity == Error {
-			p.Severity = Warning // the others lead to the cluster as well, until they are down
+			p.Severity = Warning // the cluster is still reachable through the other addresses
 		}
 		r.add(p)
 	}
 	if s.reachable {
-		s.reachBrokers(ctx, r)
+		s.connectBrokers(ctx, r)
 	}
 }
 
@@ -100,11 +100,11 @@ func (s *clusterInfo) tryAddress(ctx context.Context, address string) result {
 	if err != nil {
 		return s.failure(at, err)
 	}
-	ends := certificateEnd(conn)
+	ends := certificateExpiry(conn)
 	_ = conn.Close() // nothing was sent
-	alone := s.cfg
-	alone.Bootstrap = []string{address}
-	client, err := wire.NewClient(alone, hclog.NewNullLogger())
+	single := s.cfg
+	single.Bootstrap = []string{address}
+	client, err := wire.NewClient(single, hclog.NewNullLogger())
 	if err != nil {
 		return s.failure(at, err)
 	}
@@ -113,16 +113,16 @@ func (s *clusterInfo) tryAddress(ctx context.Context, address string) result {
 	if err != nil {
 		return s.failure(at, err)
 	}
-	at.Reason = "answers for a cluster of " + human.Plural(len(metadata.Brokers), "broker")
+	at.Reason = "connected to a cluster of " + human.Plural(len(metadata.Brokers), "broker")
 	if !ends.IsZero() && time.Until(ends) < certificateWarning {
-		at.Severity, at.Remedy = Warning, "renew the broker's certificate"
-		at.Reason = "the broker's certificate ends " + ends.UTC().Format(time.RFC3339)
+		at.Severity, at.Fix = Warning, "renew the broker's certificate"
+		at.Reason = "the broker's certificate expires at " + ends.UTC().Format(time.RFC3339)
 	}
 	return at
 }
 
-// certificateEnd is when the first certificate of the broker's chain ends; zero without TLS.
-func certificateEnd(conn net.Conn) (first time.Time) {
+// certificateExpiry returns the earliest expiry time in the broker's certificate chain, or zero without TLS.
+func certificateExpiry(conn net.Conn) (first time.Time) {
 	encrypted, ok := conn.(*tls.Conn)
 	if !ok {
 		return first
@@ -140,31 +140,31 @@ func (s *clusterInfo) checkOwnCertificate(r *Report) {
 	switch {
 	case err != nil || end.IsZero(): // Validate has reported invalid files
 	case time.Until(end) <= 0:
-		r.add(result{Error, s.key("tls"), end.UTC().Format(time.RFC3339), "our own certificate has ended", "issue another one"})
+		r.add(result{Error, s.key("tls"), end.UTC().Format(time.RFC3339), "the client certificate has expired", "renew it"})
 	case time.Until(end) < certificateWarning:
-		r.add(result{Warning, s.key("tls"), end.UTC().Format(time.RFC3339), "our own certificate ends then", "issue another one before"})
+		r.add(result{Warning, s.key("tls"), end.UTC().Format(time.RFC3339), "the client certificate expires soon", "renew it before it expires"})
 	}
 }
 
 // failure turns an error of a connection or a request into an error finding.
 func (s *clusterInfo) failure(at result, err error) result {
-	at.Severity, at.Reason, at.Remedy = Error, cause(err), "look into the broker's log"
+	at.Severity, at.Reason, at.Fix = Error, cause(err), "check the broker's log"
 	switch cluster.Classify(err) {
 	case cluster.Unreachable:
-		at.Remedy = "start the broker, or mend the address or the way to it"
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // it is there, and does not like what it gets
-			at.Remedy = "if it wants TLS or SASL, mend tls and sasl of route." + s.role
+		at.Fix = "check that the broker is running, and check the address and the network"
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // the broker accepted the connection and then closed it
+			at.Fix = "if the listener requires TLS or SASL, check the tls and sasl settings of route." + s.role
 		}
 	case cluster.Authentication:
-		at.Remedy = "mend tls and sasl of route." + s.role + ", or the broker's list of users"
+		at.Fix = "check the tls and sasl settings of route." + s.role + ", and that the user exists on the broker"
 	case cluster.Authorization:
-		at.Remedy = "grant it to the mirror's user, see docs/security.md"
+		at.Fix = "grant the missing ACL to the mirror's principal (see docs/security.md)"
 	case cluster.Invalid, cluster.NotFound, cluster.Exists, cluster.Other:
 	}
 	return at
 }
 
-// cause is the innermost part of an error that says what happened; the address stands before it already.
+// cause returns the innermost error message. It omits the address, which the finding already shows.
 func cause(err error) string {
 	if disconnect, ok := errors.AsType[*cluster.DisconnectError](err); ok {
 		return disconnect.Error()
@@ -178,8 +178,9 @@ func cause(err error) string {
 	return err.Error()
 }
 
-// reachBrokers connects to all of them: partitions are copied from and to the one that leads them, whatever address led to the cluster.
-func (s *clusterInfo) reachBrokers(ctx context.Context, r *Report) {
+// connectBrokers connects to every broker. The mirror fetches from and produces to partition leaders, so a reachable
+// bootstrap address is not enough.
+func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
 	metadata, err := describe(ctx, s.client, []string{})
 	if err != nil {
 		r.add(s.failure(result{Error, s.key("bootstrap"), strings.Join(s.cfg.Bootstrap, ","), "", ""}, err))
@@ -208,9 +209,9 @@ func (s *clusterInfo) reachBrokers(ctx context.Context, r *Report) {
 			defer mu.Unlock()
 			if dialErr != nil {
 				at := result{Key: s.role + " broker " + decimal(b.NodeID), Value: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
-				at = s.failure(at, fmt.Errorf("can't be reached under the address that it advertises: %w", dialErr))
-				at.Reason = "can't be reached under the address that it advertises: " + at.Reason
-				at.Remedy += "; or mend its advertised.listeners"
+				at = s.failure(at, fmt.Errorf("unreachable at its advertised address: %w", dialErr))
+				at.Reason = "unreachable at its advertised address: " + at.Reason
+				at.Fix += "; or correct its advertised.listeners"
 				found[b.NodeID] = at
 				return nil
 			}
@@ -219,56 +220,56 @@ func (s *clusterInfo) reachBrokers(ctx context.Context, r *Report) {
 			return nil
 		})
 	}
-	_ = group.Wait() // none of them fails
+	_ = group.Wait() // the goroutines never return an error
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		r.add(found[id])
 	}
 	if len(found) == 0 {
-		r.add(result{OK, s.role + " brokers", strconv.Itoa(s.brokers), "all reached under the addresses that they advertise", ""})
+		r.add(result{OK, s.role + " brokers", strconv.Itoa(s.brokers), "all are reachable at their advertised addresses", ""})
 	}
 	s.checkVersions(r)
 	s.configs, s.configsErr = s.admin.BrokerConfig(ctx)
 	s.checkBuffer(ctx, r, metadata.Brokers[0].Host)
 }
 
-// versionedRequests are the requests whose versions matter here.
+// versionedRequests are the requests whose supported versions are checked.
 var versionedRequests = []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.InitProducerID, kmsg.DescribeProducers, kmsg.Metadata}
 
 func (s *clusterInfo) recordVersions(conn *wire.Conn) {
 	for _, key := range versionedRequests {
 		newest := conn.MaxVersion(key.Int16())
-		if before, ok := s.oldest[key]; !ok || newest < before {
-			s.oldest[key] = newest
+		if before, ok := s.versions[key]; !ok || newest < before {
+			s.versions[key] = newest
 		}
 	}
 }
 
 // checkVersions requires record batches of version 2 (Kafka 0.11), and idempotent producers on the target.
 func (s *clusterInfo) checkVersions(r *Report) {
-	if len(s.oldest) == 0 {
+	if len(s.versions) == 0 {
 		return
 	}
-	const remedy = "upgrade the brokers"
-	if newest := s.oldest[kmsg.Fetch]; s.role == "source" && newest < 4 {
-		r.add(result{Error, "source Fetch version", decimal(newest), "a broker is older than Kafka 0.11, whose batches are the first that are copied", remedy})
+	const fix = "upgrade the brokers"
+	if newest := s.versions[kmsg.Fetch]; s.role == "source" && newest < 4 {
+		r.add(result{Error, "source Fetch version", decimal(newest), "a broker is older than Kafka 0.11, the oldest supported version", fix})
 	}
 	s.checkTopicIDs(r)
 	if s.role != "target" {
 		return
 	}
-	if newest := s.oldest[kmsg.Produce]; newest < 3 || s.oldest[kmsg.InitProducerID] < 0 {
-		r.add(result{Error, "target Produce version", decimal(newest), "a broker is older than Kafka 0.11 and has no idempotent producers", remedy})
+	if newest := s.versions[kmsg.Produce]; newest < 3 || s.versions[kmsg.InitProducerID] < 0 {
+		r.add(result{Error, "target Produce version", decimal(newest), "a broker is older than Kafka 0.11 and has no idempotent producers", fix})
 	}
-	older := s.oldest[kmsg.DescribeProducers] < 0 // than 2.8
+	older := s.versions[kmsg.DescribeProducers] < 0 // the broker is older than Kafka 2.8
 	if older && s.operations != unknownOperations && !allows(s.operations, kmsg.ACLOperationIdempotentWrite) {
-		r.add(result{Error, "target rights", "no IdempotentWrite", s.cfg.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")), "grant IdempotentWrite on the cluster"})
+		r.add(result{Error, targetACLKey, "no IdempotentWrite", s.cfg.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")), "grant IdempotentWrite on the cluster"})
 	}
 }
 
 // checkTopicIDs warns about brokers on which a recreated topic can go unnoticed.
 func (s *clusterInfo) checkTopicIDs(r *Report) {
 	const firstWithTopicIDs = 10 // Metadata version (KIP-516)
-	if s.oldest[kmsg.Metadata] >= firstWithTopicIDs {
+	if s.versions[kmsg.Metadata] >= firstWithTopicIDs {
 		return
 	}
 	reason := "a broker is older than Kafka 2.8: a recreated topic is detected by comparing two record batches, " +
@@ -296,10 +297,10 @@ func describe(ctx context.Context, client *wire.Client, topics []string) (*kmsg.
 	}
 	resp, ok := metadata.(*kmsg.MetadataResponse)
 	if !ok {
-		panic("BUG: Metadata is answered by something else")
+		panic("BUG: the response to a Metadata request has another type")
 	}
 	if err = kerr.ErrorForCode(resp.ErrorCode); err == nil && len(resp.Brokers) == 0 {
-		err = errors.New("lists no brokers: it has not joined its cluster yet")
+		err = errors.New("the broker returned no brokers in its metadata; it has not joined its cluster yet")
 	}
 	return resp, err
 }
@@ -307,11 +308,11 @@ func describe(ctx context.Context, client *wire.Client, topics []string) (*kmsg.
 // unknownOperations means that the broker did not report the authorized operations, as before Kafka 2.3.
 const unknownOperations = -1 << 31
 
-// allows says whether an operation is among those that a broker lists as allowed.
+// allows reports whether op is in a bit set of authorized operations.
 func allows(operations int32, op kmsg.ACLOperation) bool { return operations&(1<<int(op)) != 0 }
 
-// listOffsets lists the offsets at a timestamp for all partitions of some topics. It leaves out partitions with an
-// error, because other checks report missing leaders and ACLs. An error means that the request timed out.
+// listOffsets lists the offsets at a timestamp for all partitions of the topics. It omits partitions with an error,
+// because other checks report missing leaders and ACLs. An error means that the request timed out.
 func (s *clusterInfo) listOffsets(ctx context.Context, topics []*topicInfo, at int64, stable bool) (map[route.Partition]wire.ListedOffset, error) {
 	leaders := map[route.Partition]int32{}
 	for _, t := range topics {

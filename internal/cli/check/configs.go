@@ -32,15 +32,15 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 	return sources, max(partitions, 1)
 }
 
-// validateCreation asks the target whether it would create the topic as a worker requests it. If so, it sets the
-// configs that the topic would have. Otherwise it adds a finding with the key and value of at.
+// validateCreation sends the CreateTopics request of a worker with ValidateOnly. If the target would create the topic,
+// it stores the resulting configs in t and returns true. Otherwise it adds a finding with the key and value of at.
 func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *topicPair, at result) bool {
 	policy := p.file.Route.Sync.Configs
 	sources, partitions := t.configSources()
 	if policy.NeedsSource() && slices.ContainsFunc(sources, func(s topicconfig.Source) bool { return s.Configs == nil }) {
 		if t.source.err == nil && t.source.configs == nil {
 			p.add(result{
-				Error, "source rights", "no DescribeConfigs", "the target topic cannot be created without the source topic's configs",
+				Error, sourceACLKey, "no DescribeConfigs", "the target topic cannot be created without the source topic's configs",
 				"grant DescribeConfigs on the source topic, or create the target topic manually",
 			}, t.Source)
 		}
@@ -65,7 +65,7 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 			found.Severity = Error
 			found.Reason = fmt.Sprintf("the topic would not be created, because it could lose data without the configs that the target rejects: %v", r.Err)
 		} else if policy.Overrides[r.Key] != "" {
-			found.Severity, found.Key, found.Remedy = Error, "route.sync.configs.overrides."+r.Key, "correct or remove the override"
+			found.Severity, found.Key, found.Fix = Error, "route.sync.configs.overrides."+r.Key, "correct or remove the override"
 		}
 		p.add(found, t.Target)
 	}

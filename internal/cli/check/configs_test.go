@@ -12,7 +12,7 @@ import (
 )
 
 // problems runs the check and returns the severity of each warning and error by "topic key".
-func (l *lab) problems(t *testing.T, file *config.File) map[string]Severity {
+func (l *fixture) problems(t *testing.T, file *config.File) map[string]Severity {
 	t.Helper()
 	problems := map[string]Severity{}
 	for _, f := range l.check(t, file).Findings {
@@ -27,7 +27,7 @@ func (l *lab) problems(t *testing.T, file *config.File) map[string]Severity {
 
 func TestCheckReportsTargetTopicsThatDeleteEarlierOrRejectRecords(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, nil, nil)
+	l := newFixture(t, nil, nil)
 	for topic, configs := range map[string][2]map[string]string{
 		"table":   {{"cleanup.policy": "compact"}, nil},
 		"forever": {{"retention.ms": "-1"}, nil},
@@ -49,7 +49,7 @@ func TestCheckReportsTargetTopicsThatDeleteEarlierOrRejectRecords(t *testing.T) 
 
 func TestCheckValidatesTheReplicationFactor(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
 	require.Empty(t, l.problems(t, l.file(t, `include: [orders], replication_factor: 2`, "", "")))
 	require.Equal(t, map[string]Severity{"orders route.topics.create (--create-topics)": Error},
 		l.problems(t, l.file(t, `include: [orders], replication_factor: 3`, "", "")), "the target has two brokers")
@@ -58,7 +58,7 @@ func TestCheckValidatesTheReplicationFactor(t *testing.T) {
 // A broker before Kafka 0.11 creates every topic that a Metadata request names.
 func TestCheckNamesNoTopicToABrokerThatWouldCreateIt(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.MaxVersions(kversion.V0_10_2())})
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.MaxVersions(kversion.V0_10_2())})
 	l.target.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		l.target.KeepControl()
 		if len(req.(*kmsg.MetadataRequest).Topics) > 0 {

@@ -7,13 +7,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// Severity is what a finding means for the mirror.
+// Severity classifies the effect of a finding on the mirror.
 type Severity string
 
 // The severities.
 const (
 	OK      Severity = "ok"
-	Warning Severity = "warning" // the mirror runs, but not for all data or not for long
+	Warning Severity = "warning" // the mirror would run, but may skip topics, change records or fail later
 	Error   Severity = "error"   // the mirror would halt a partition or lose data
 )
 
@@ -23,7 +23,7 @@ type result struct {
 	Key      string   `json:"key"`
 	Value    string   `json:"value"`
 	Reason   string   `json:"reason"`
-	Remedy   string   `json:"remedy"` // empty if nothing is wrong
+	Fix      string   `json:"remedy"` // how to fix the problem; empty if there is none
 }
 
 // Finding is the result of one check and the topics that it applies to. Topics is empty for a whole cluster.
@@ -39,15 +39,15 @@ func (f *Finding) String() string {
 	text := fmt.Sprintf("%-7s  %s %q", f.Severity, f.Key, f.Value)
 	switch n := len(f.Topics); {
 	case n == 1:
-		text += " of topic " + f.Topics[0]
+		text += " for topic " + f.Topics[0]
 	case n > shown+1:
-		text += fmt.Sprintf(" of topics %s and %d others", strings.Join(f.Topics[:shown], ", "), n-shown)
+		text += fmt.Sprintf(" for topics %s and %d others", strings.Join(f.Topics[:shown], ", "), n-shown)
 	case n > 1:
-		text += " of topics " + human.And(f.Topics)
+		text += " for topics " + human.And(f.Topics)
 	}
 	text += ": " + strings.ReplaceAll(f.Reason, "\n", "; ")
-	if f.Remedy != "" {
-		text += "; " + f.Remedy
+	if f.Fix != "" {
+		text += "; " + f.Fix
 	}
 	return text
 }

@@ -21,18 +21,18 @@ func (p *checker) checkSpill() {
 	missing := errors.Is(err, os.ErrNotExist)
 	switch {
 	case missing && p.file.Clustered():
-		at.Reason = "is not on this host; its room can be told only where a worker has it"
+		at.Reason = "does not exist on this host; run the check on a worker's host to check the free space"
 	case err != nil && !missing:
-		at.Severity, at.Reason, at.Remedy = Error, err.Error(), "name a folder that the mirror's user may read and write"
+		at.Severity, at.Reason, at.Fix = Error, err.Error(), "set it to a directory that the mirror's user can read and write"
 	case err == nil && !info.IsDir():
-		at.Severity, at.Reason, at.Remedy = Error, "is not a folder", "name one"
+		at.Severity, at.Reason, at.Fix = Error, "is not a directory", "set it to a directory"
 	default:
 		available, availableErr := availableBytes(cfg.Dir)
-		at.Reason = fmt.Sprintf("its disk has room for %.0f MB, and worker.spill.max_bytes is %.0f MB", available/1e6, float64(cfg.MaxBytes)/1e6)
+		at.Reason = fmt.Sprintf("%.0f MB are available on its disk, and worker.spill.max_bytes is %.0f MB", available/1e6, float64(cfg.MaxBytes)/1e6)
 		if availableErr != nil {
-			at.Reason = "the room on its disk can't be told: " + availableErr.Error()
-		} else if available < float64(cfg.MaxBytes)+minFreeBytes { // positions may share the disk
-			at.Severity, at.Remedy = Warning, "make room or lower it, so that 100 MB stay free"
+			at.Reason = "failed to read the free disk space: " + availableErr.Error()
+		} else if available < float64(cfg.MaxBytes)+minFreeBytes { // checkpoints may be on the same disk
+			at.Severity, at.Fix = Warning, "free up disk space or lower worker.spill.max_bytes, so that 100 MB remain free"
 		}
 	}
 	p.add(at)

@@ -28,25 +28,25 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// topicInfo are what a cluster says of one topic.
+// topicInfo holds the metadata and configs of one topic on one cluster.
 type topicInfo struct {
-	err        error // why it says nothing
+	err        error // the topic's error in the Metadata response
 	partitions int32
 	leaderless int
 	leaders    map[route.Partition]int32
-	replicas   int // of its first partition
-	isr        int // the fewest of a partition
+	replicas   int // replica count of partition 0
+	isr        int // size of the smallest ISR among the partitions
 	operations int32
-	configs    map[string]string // nil if they may not be read
+	configs    map[string]string // nil if the principal may not describe the configs
 }
 
-// setting is a number among the topic's settings.
-func (t *topicInfo) setting(name string) (n int64, ok bool) {
+// intConfig returns the value of an integer topic config.
+func (t *topicInfo) intConfig(name string) (n int64, ok bool) {
 	n, err := strconv.ParseInt(t.configs[name], 10, 64)
 	return n, err == nil
 }
 
-// topicPair is a topic and its copy.
+// topicPair is a source topic and its target topic.
 type topicPair struct {
 	handler.Topic
 
@@ -54,11 +54,11 @@ type topicPair struct {
 	merged         []*topicPair // all pairs with the same target topic, including this one
 }
 
-// checkTopics compares the topics that would be mirrored with what they would become.
+// checkTopics checks each selected source topic against its existing or future target topic.
 func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) {
 	const key = "route.topics.include (--topics)"
-	if len(p.file.Route.Topics.Include) == 0 { // of a cluster only
-		p.add(result{Warning, key, "", "topics are added by hand, so none was looked at", "name with --topics those that you will add"})
+	if len(p.file.Route.Topics.Include) == 0 { // allowed only in cluster mode
+		p.add(result{Warning, key, "", "no topics are configured, so none were checked", "use --topics to check the topics that you plan to add"})
 		return
 	}
 	topics, err := source.admin.Topics(ctx)
@@ -68,7 +68,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 	}
 	pairs := p.selected(ctx, source, topics)
 	if len(pairs) == 0 {
-		p.add(result{Warning, key, strings.Join(p.file.Route.Topics.Include, ","), "no topic that is there is mirrored", "create one, or name others"})
+		p.add(result{Warning, key, strings.Join(p.file.Route.Topics.Include, ","), "no existing topic would be mirrored", "create the topics or correct the patterns"})
 		return
 	}
 	if p.describePairs(ctx, source, target, pairs) {
@@ -84,7 +84,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 		p.checkClocks(ctx, source, target, pairs)
 		p.checkLoops(ctx, source, target, pairs)
 		p.checkIDExpiration(ctx, target)
-		p.add(result{OK, "route.topics", strconv.Itoa(len(pairs)), "topics looked at", ""})
+		p.add(result{OK, "route.topics", strconv.Itoa(len(pairs)), "topics checked", ""})
 	}
 }
 
@@ -99,7 +99,7 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 		if t.Source == t.Target {
 			p.add(result{
 				Error, "route.topics.rename (--rename)", p.file.Route.Topics.Rename,
-				"source and target are one cluster, and it would be copied onto itself", "name another cluster, or give the copy another name",
+				"the source and target are the same cluster, so the topic would be mirrored onto itself", "use another target cluster, or rename the target topic",
 			}, t.Source)
 		}
 	}
@@ -125,13 +125,14 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	}
 	for _, topic := range slices.Sorted(maps.Keys(filled)) {
 		p.add(result{
-			Warning, stateKey, s.Offsets.Dir, "there are no checkpoints, and the target has been written to: partitions that were mirrored before will halt",
+			Warning, stateKey, s.Offsets.Dir, "there are no checkpoints, but the target topic has records; partitions that were mirrored before will halt",
 			"use the state directory of the mirror that wrote it, or resume after its records with --start target",
 		}, topic)
 	}
 }
 
-// checkLoops finds topics that other routes would copy back. Unreadable loop markers do not stop a mirror, so they are a warning.
+// checkLoops finds topics that other routes would copy back, which creates a replication loop. Unreadable loop markers
+// do not stop a mirror, so they are only a warning.
 func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	if source.id == "" || target.id == "" { // the mirror also skips loop detection without cluster IDs
 		return
@@ -142,13 +143,13 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	}
 	cfg := loops.Config{Route: p.file.RouteName().String(), Takes: new(engine.Selection(p.file)), Drop: p.file.Route.Loops == config.LoopsDrop}
 	watch := loops.NewWatch(cfg, source.admin, target.admin, hclog.NewNullLogger(), nil)
-	refused, err := watch.Preview(ctx, loops.Ends{Source: source.id, Target: target.id, Producer: -1}, topics)
+	looping, err := watch.Preview(ctx, loops.Ends{Source: source.id, Target: target.id, Producer: -1}, topics)
 	if err != nil {
-		p.add(result{Warning, "route.loops", p.file.Route.Loops, cause(err), "grant what the brokers refuse, see docs/security.md: till then loops aren't noticed"})
+		p.add(result{Warning, "route.loops", p.file.Route.Loops, cause(err), "grant the missing ACLs (see docs/security.md); without them, replication loops are not detected"})
 		return
 	}
-	for _, topic := range slices.Sorted(maps.Keys(refused)) {
-		p.add(result{Error, "route.loops", p.file.Route.Loops, refused[topic].Error(), "exclude the topic, here or there, or give it another name"}, topic)
+	for _, topic := range slices.Sorted(maps.Keys(looping)) {
+		p.add(result{Error, "route.loops", p.file.Route.Loops, looping[topic].Error(), "exclude the topic from one of the routes, or rename the target topic"}, topic)
 	}
 }
 
@@ -163,24 +164,24 @@ func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[
 		t, err := p.handler.Topic(name)
 		if err != nil {
 			reasons[name] = err.Error()
-			p.add(result{Error, "route.topics.rename (--rename)", p.file.Route.Topics.Rename, err.Error(), "exclude it, or give it another name"}, name)
+			p.add(result{Error, "route.topics.rename (--rename)", p.file.Route.Topics.Rename, err.Error(), "exclude the topic, or map it to another target name"}, name)
 			continue
 		}
 		pairs = append(pairs, &topicPair{Topic: t})
 	}
 	if config.SameCluster(p.file.Route.Source.Bootstrap, p.file.Route.Target.Bootstrap) {
 		for _, t := range pairs {
-			reasons[t.Target] = "source and target are one cluster, and it is the copy of topic " + t.Source
+			reasons[t.Target] = "the source and target are the same cluster, and this topic is the copy of topic " + t.Source
 		}
 		pairs = slices.DeleteFunc(pairs, func(t *topicPair) bool { return reasons[t.Source] != "" })
 	}
-	refusal := func(topic string) string { return reasons[topic] }
-	p.checkSelection(ctx, source, p.filter.Lists().Check(selection.Source{Topics: names, Refusal: refusal}))
+	skipReason := func(topic string) string { return reasons[topic] }
+	p.checkSelection(ctx, source, p.filter.Lists().Check(selection.Source{Topics: names, Refusal: skipReason}))
 	return pairs
 }
 
-// facts describes topics by name, without their configs.
-func (s *clusterInfo) facts(ctx context.Context, topics []string) (map[string]*topicInfo, error) {
+// describeTopics returns the metadata of the topics by name, without their configs.
+func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[string]*topicInfo, error) {
 	all := make(map[string]*topicInfo, len(topics))
 	if len(topics) == 0 {
 		return all, nil
@@ -225,16 +226,16 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 				names[i] = t.Target
 			}
 		}
-		facts, err := side.facts(ctx, names)
+		infos, err := side.describeTopics(ctx, names)
 		if err == nil {
-			err = side.readConfigs(ctx, facts)
+			err = side.readConfigs(ctx, infos)
 		}
 		if err != nil {
 			p.add(side.failure(result{Key: side.key("topics"), Value: strings.Join(side.cfg.Bootstrap, ",")}, err))
 			return false
 		}
 		for i, t := range pairs {
-			f := facts[names[i]]
+			f := infos[names[i]]
 			if f == nil {
 				f = &topicInfo{err: kerr.UnknownTopicOrPartition, operations: unknownOperations}
 			}
@@ -249,9 +250,9 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 }
 
 // readConfigs reads the configs of the topics that exist. They stay nil where the principal may not describe them.
-func (s *clusterInfo) readConfigs(ctx context.Context, facts map[string]*topicInfo) error {
-	configs, failed := s.admin.DescribeTopicConfigs(ctx, nil, slices.Collect(maps.Keys(facts))...)
-	for name, f := range facts {
+func (s *clusterInfo) readConfigs(ctx context.Context, infos map[string]*topicInfo) error {
+	configs, failed := s.admin.DescribeTopicConfigs(ctx, nil, slices.Collect(maps.Keys(infos))...)
+	for name, f := range infos {
 		if err := failed[name]; f.err == nil && err != nil && cluster.Classify(err) != cluster.Authorization {
 			return err
 		}
@@ -264,20 +265,20 @@ func (s *clusterInfo) readConfigs(ctx context.Context, facts map[string]*topicIn
 func (p *checker) checkSource(t *topicPair) {
 	f := &t.source
 	if f.err != nil {
-		p.add(result{Error, "source topic", cause(f.err), "it can't be described", "mend what the broker says"}, t.Source)
+		p.add(result{Error, "source topic", cause(f.err), "failed to describe the topic", "fix the error that the broker reports"}, t.Source)
 		return
 	}
 	p.checkLeaders("source", t.Source, f)
 	if f.operations == unknownOperations {
-		p.add(result{Warning, "source rights", "unknown", "the brokers do not tell them (before Kafka 2.3)", "compare with docs/security.md by hand"})
+		p.add(result{Warning, sourceACLKey, "unknown", "brokers before Kafka 2.3 do not report authorized operations", "compare the ACLs with docs/security.md manually"})
 	} else if !allows(f.operations, kmsg.ACLOperationRead) {
-		p.add(result{Error, "source rights", "no Read", p.denial("source", onTopic("Read")), "grant Read on the topic"}, t.Source)
+		p.add(result{Error, sourceACLKey, "no Read", p.denial("source", onTopic("Read")), "grant Read on the topic"}, t.Source)
 	}
 }
 
 func (p *checker) checkLeaders(part, topic string, f *topicInfo) {
 	if f.leaderless > 0 {
-		p.add(result{Error, part + " leaders", fmt.Sprintf("%d missing", f.leaderless), "partitions without a leader stand still", "start the brokers that hold them"}, topic)
+		p.add(result{Error, part + " leaders", fmt.Sprintf("%d missing", f.leaderless), "partitions without a leader cannot be mirrored", "start the brokers that host their replicas"}, topic)
 	}
 }
 
@@ -289,17 +290,17 @@ func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, t *topic
 		p.checkCreation(ctx, target, t)
 		return
 	case class == cluster.Authorization:
-		p.add(result{Error, "target rights", "no Describe", p.denial("target", onTopic("Describe")), "grant Write, Read and Describe on the topic"}, t.Target)
+		p.add(result{Error, targetACLKey, "no Describe", p.denial("target", onTopic("Describe")), "grant Write, Read and Describe on the topic"}, t.Target)
 		return
 	case f.err != nil:
-		p.add(result{Error, "target topic", cause(f.err), "it can't be described", "mend what the broker says"}, t.Target)
+		p.add(result{Error, "target topic", cause(f.err), "failed to describe the topic", "fix the error that the broker reports"}, t.Target)
 		return
 	}
 	p.checkLeaders("target", t.Target, f)
 	p.checkTargetACLs(f, t.Target)
 	p.checkGrowth(ctx, target, t)
 	if f.configs == nil {
-		p.add(result{Warning, "target rights", "no DescribeConfigs", "limits can't be compared, nor batches split before the broker refuses them", "grant DescribeConfigs on the topic"}, t.Target)
+		p.add(result{Warning, targetACLKey, "no DescribeConfigs", "size limits cannot be compared, and oversized batches are split only after the broker rejects them", "grant DescribeConfigs on the topic"}, t.Target)
 		return
 	}
 	p.checkReplicas(t)
@@ -309,33 +310,33 @@ func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, t *topic
 // checkTargetACLs compares the authorized operations with the table in docs/security.md.
 func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 	if f.operations == unknownOperations {
-		p.add(result{Warning, "target rights", "unknown", "the brokers do not tell them (before Kafka 2.3)", "compare with docs/security.md by hand"})
+		p.add(result{Warning, targetACLKey, "unknown", "brokers before Kafka 2.3 do not report authorized operations", "compare the ACLs with docs/security.md manually"})
 		return
 	}
 	for _, needed := range []struct {
 		op           kmsg.ACLOperation
 		name, reason string
 	}{
-		{kmsg.ACLOperationWrite, "Write", "nothing can be copied"},
-		{kmsg.ACLOperationRead, "Read", "after a restart or a lost connection it can't be found out what arrived, and the partition halts"},
+		{kmsg.ACLOperationWrite, "Write", "no records can be mirrored"},
+		{kmsg.ACLOperationRead, "Read", "after a restart or a lost connection, the mirror cannot determine which records were written, and the partition halts"},
 	} {
 		if !allows(f.operations, needed.op) {
-			p.add(result{Error, "target rights", "no " + needed.name, p.denial("target", onTopic(needed.name)) + ": " + needed.reason, "grant " + needed.name + " on the topic"}, topic)
+			p.add(result{Error, targetACLKey, "no " + needed.name, p.denial("target", onTopic(needed.name)) + ": " + needed.reason, "grant " + needed.name + " on the topic"}, topic)
 		}
 	}
 }
 
-// checkCreation asks the target whether it would create a topic, without creating it.
+// checkCreation checks that the target would create a missing topic. It does not create the topic.
 func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *topicPair) {
 	const key = "route.topics.create (--create-topics)"
 	if !p.file.Route.Topics.Create {
-		p.add(result{Error, key, "false", "the target does not have it", "create it, or let the mirror do it"}, t.Target)
+		p.add(result{Error, key, "false", "the topic does not exist on the target", "create the topic, or enable topic creation"}, t.Target)
 		return
 	}
 	if !p.validateCreation(ctx, target, t, result{Key: key, Value: "true"}) {
 		return
 	}
-	p.add(result{OK, key, "true", "the target does not have it yet and would create it", ""}, t.Target)
+	p.add(result{OK, key, "true", "the topic does not exist on the target yet and will be created", ""}, t.Target)
 	p.checkDefaults(target, t)
 }
 
@@ -343,36 +344,37 @@ func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *top
 func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
 	p.checkLimits(target, t)
 	if target.configsErr != nil {
-		p.add(result{Warning, "target defaults", "unknown", "what it would be created with can't be read", "grant DescribeConfigs on the cluster, or check again once it is there"}, t.Target)
+		p.add(result{Warning, "target defaults", "unknown", "cannot read the broker defaults for the new topic", "grant DescribeConfigs on the cluster, or run the check again after the topic is created"}, t.Target)
 		return
 	}
-	// No more than warnings: controllers that run apart from the brokers go by a default.replication.factor of their own.
-	key, remedy := "target default.replication.factor", "raise it, set route.topics.replication_factor, or create the topic by hand"
+	// These are only warnings, because a dedicated KRaft controller uses its own default.replication.factor, which can
+	// differ from the broker's.
+	key, fix := "target default.replication.factor", "increase it, set route.topics.replication_factor, or create the topic manually"
 	replicas, err := strconv.ParseInt(target.configs["default.replication.factor"], 10, 64)
 	if n := p.file.Route.Topics.ReplicationFactor; n > 0 {
-		key, remedy, replicas, err = "route.topics.replication_factor", "raise it", int64(n), nil
+		key, fix, replicas, err = "route.topics.replication_factor", "increase it", int64(n), nil
 	}
-	switch least, _ := t.target.setting("min.insync.replicas"); {
+	switch least, _ := t.target.intConfig("min.insync.replicas"); {
 	case err != nil:
 	case replicas < least:
-		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("min.insync.replicas is %d, so nothing could be produced with acks=all", least), remedy}, t.Target)
+		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("min.insync.replicas is %d, so every produce request with acks=all would fail", least), fix}, t.Target)
 	case replicas == 1 && t.source.replicas > 1 && target.brokers > 1:
-		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("the source has %d replicas, and the copy would be lost with one broker", t.source.replicas), remedy}, t.Target)
+		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("the source topic has %d replicas, but one broker failure would lose the target topic", t.source.replicas), fix}, t.Target)
 	}
 }
 
-// creationRejected says why the target would not make or grow a topic.
-func (s *clusterInfo) creationRejected(at result, err error, right string) result {
+// creationRejected returns the finding for a rejected CreateTopics or CreatePartitions request.
+func (s *clusterInfo) creationRejected(at result, err error, acl string) result {
 	at = s.failure(at, err)
-	at.Reason = "the target would refuse it: " + at.Reason
+	at.Reason = "the target would reject the request: " + at.Reason
 	switch cluster.Classify(err) {
 	case cluster.Authorization:
 		if denied, ok := errors.AsType[*cluster.AuthorizationError](err); ok {
 			at.Reason = denied.Denial(onTopic(denied.ACL.Operation))
 		}
-		at.Remedy = "grant " + right + ", or do it by hand"
+		at.Fix = "grant " + acl + ", or make the change manually"
 	case cluster.Invalid:
-		at.Remedy = "do it by hand as the broker wants it"
+		at.Fix = "make the change manually, with values that the broker accepts"
 	case cluster.Unreachable, cluster.Authentication, cluster.NotFound, cluster.Exists, cluster.Other:
 	}
 	return at
@@ -388,8 +390,8 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 	at := result{Key: "target partitions", Value: strconv.Itoa(int(have))}
 	if !p.file.Route.Topics.Create {
 		if alignErr != nil {
-			at.Severity, at.Reason = Error, fmt.Sprintf("the source has %d, and route.topics.create is false", want)
-			at.Remedy = "add partitions, let the mirror do it, or set route.topics.roleition_mismatch to " + handler.Modulo
+			at.Severity, at.Reason = Error, fmt.Sprintf("the source topic has %d partitions, and route.topics.create is false", want)
+			at.Fix = "add partitions, enable route.topics.create, or set route.topics.partition_mismatch to " + handler.Modulo
 			p.add(at, t.Target)
 		}
 		return
@@ -397,57 +399,57 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 	if err := target.admin.TryPartitions(ctx, t.Target, want); err != nil {
 		at = target.creationRejected(at, err, "Alter on the topic")
 		if alignErr == nil {
-			at.Severity = Warning // they share partitions then
+			at.Severity = Warning // several source partitions then share a target partition
 		}
 	} else {
-		at.Severity, at.Reason = OK, fmt.Sprintf("the source has %d; the mirror would add the others", want)
+		at.Severity, at.Reason = OK, fmt.Sprintf("the source topic has %d partitions; the mirror will add the missing ones", want)
 	}
 	p.add(at, t.Target)
 }
 
-// checkReplicas: we produce with acks=all.
+// checkReplicas checks that the target topic can accept writes with acks=all, which the mirror uses.
 func (p *checker) checkReplicas(t *topicPair) {
 	const key = "target min.insync.replicas"
-	want, ok := t.target.setting("min.insync.replicas")
+	want, ok := t.target.intConfig("min.insync.replicas")
 	value := decimal(want)
 	switch {
 	case !ok || t.target.partitions == 0:
 	case want > int64(t.target.replicas):
-		p.add(result{Error, key, value, fmt.Sprintf("there are only %d replicas, so nothing can be produced with acks=all", t.target.replicas), "lower it, or add replicas"}, t.Target)
+		p.add(result{Error, key, value, fmt.Sprintf("the topic has only %d replicas, so every produce request with acks=all would fail", t.target.replicas), "lower it, or add replicas"}, t.Target)
 	case want > int64(t.target.isr):
-		p.add(result{Error, key, value, fmt.Sprintf("a partition has only %d in-sync replicas now, so nothing can be produced to it", t.target.isr), "start the brokers that hold the others"}, t.Target)
+		p.add(result{Error, key, value, fmt.Sprintf("a partition has only %d in-sync replicas, so produce requests to it would fail", t.target.isr), "start the brokers that host the other replicas"}, t.Target)
 	}
 }
 
 // checkLimits finds configs with which the target rejects or changes records that the source accepts.
 func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
 	if t.source.configs == nil {
-		p.add(result{Warning, "source rights", "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, t.Source)
+		p.add(result{Warning, sourceACLKey, "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, t.Source)
 		return
 	}
 	from, to := &t.source, &t.target
 	if s, d := from.configs["compression.type"], to.configs["compression.type"]; d != "" && d != "producer" && d != s {
-		p.add(result{Warning, "target compression.type", d, "its brokers compress each batch anew, at their expense", "set it to producer"}, t.Target)
+		p.add(result{Warning, "target compression.type", d, "the target brokers recompress every batch, which costs CPU", "set it to producer"}, t.Target)
 	}
-	if from.configs["compression.type"] == "zstd" && target.oldest[kmsg.Produce] < zstdVersion {
-		p.add(result{Warning, "source compression.type", "zstd", "the target's brokers do not know it (before Kafka 2.1), so each batch is rewritten", "upgrade them"}, t.Source)
+	if from.configs["compression.type"] == "zstd" && target.versions[kmsg.Produce] < zstdVersion {
+		p.add(result{Warning, "source compression.type", "zstd", "target brokers before Kafka 2.1 do not support zstd, so every batch is rewritten", "upgrade the target brokers"}, t.Source)
 	}
 	if to.configs["message.timestamp.type"] == "LogAppendTime" && from.configs["message.timestamp.type"] != "LogAppendTime" {
-		p.add(result{Warning, "target message.timestamp.type", "LogAppendTime", "records get the time of their copy in place of their own", "set it to CreateTime"}, t.Target)
+		p.add(result{Warning, "target message.timestamp.type", "LogAppendTime", "the target replaces the original timestamps with the append time", "set it to CreateTime"}, t.Target)
 	}
 	p.checkConflicts(t)
 }
 
 func decimal[N ~int16 | ~int32 | ~int64](n N) string { return strconv.FormatInt(int64(n), 10) }
 
-// checkIDExpiration: a day is assumed where it can't be read.
+// checkIDExpiration warns if the target's producer.id.expiration.ms cannot be read. The mirror then assumes one day.
 func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	const key = "target producer.id.expiration.ms"
 	err := cmp.Or(ctx.Err(), target.configsErr) // this check runs last, so it reports an expired timeout
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
 	case cluster.Classify(err) == cluster.Authorization:
-		p.add(result{Warning, key, "unknown", "the mirror's user may not read it; a day is assumed", "grant DescribeConfigs on the cluster if it is set lower"})
+		p.add(result{Warning, key, "unknown", "the mirror's principal may not read it, so the default of one day is assumed", "grant DescribeConfigs on the cluster if it is set lower"})
 	default:
 		p.add(target.failure(result{Key: key, Value: "unknown"}, err))
 	}
@@ -461,18 +463,18 @@ func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, probl
 			missing = append(missing, problem.Text)
 		}
 	}
-	facts, err := source.facts(ctx, missing)
+	infos, err := source.describeTopics(ctx, missing)
 	if err != nil {
 		p.add(source.failure(result{Key: config.IncludeKey, Value: missing[0]}, err))
 	}
 	for _, problem := range problems {
 		at := result{Warning, problem.Key, problem.Text, problem.Reason, cmp.Or(problem.Hint, "correct or remove the entry")}
-		switch f := facts[problem.Text]; {
+		switch f := infos[problem.Text]; {
 		case f != nil && cluster.Classify(f.err) == cluster.Authorization:
-			p.add(result{Error, "source rights", "no Describe", p.denial("source", onTopic("Describe")), "grant Read and Describe on the topic"}, problem.Text)
+			p.add(result{Error, sourceACLKey, "no Describe", p.denial("source", onTopic("Describe")), "grant Read and Describe on the topic"}, problem.Text)
 			continue
 		case problem.Reason == selection.ReasonMissing:
-			at.Remedy = cmp.Or(problem.Hint, "create the topic or correct the name")
+			at.Fix = cmp.Or(problem.Hint, "create the topic or correct the name")
 		case problem.Blocking:
 			at.Severity = Error
 		}
@@ -480,7 +482,7 @@ func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, probl
 	}
 }
 
-// checkTransactions warns of source partitions that have records held back.
+// checkTransactions warns about source partitions in which an open transaction holds back records.
 func (p *checker) checkTransactions(ctx context.Context, source *clusterInfo, pairs []*topicPair) {
 	const key = "source transactions"
 	if p.file.Route.Isolation != connector.ReadCommitted {

@@ -11,7 +11,7 @@ import (
 
 func TestCheckWarnsAboutBrokersWithoutTopicIDs(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, []kfake.Opt{kfake.MaxVersions(kversion.V2_7_0())}, nil)
+	l := newFixture(t, []kfake.Opt{kfake.MaxVersions(kversion.V2_7_0())}, nil)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	r := l.check(t, l.file(t, `include: [orders]`, "", "offsets: {dir: "+t.TempDir()+"}\n"))
 	require.Zero(t, r.Count(Error), r.Findings)

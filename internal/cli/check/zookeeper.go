@@ -16,24 +16,24 @@ import (
 // checkZooKeeper reports whether at least one address responds. A client needs only one.
 func (p *checker) checkZooKeeper(ctx context.Context, key, text string, security zkconn.Security) bool {
 	hosts, _ := zkconn.SplitAddress(text)
-	said := make([]string, len(hosts))
-	var asking sync.WaitGroup // all at once, or those that are silent use up the time of the check
+	responses := make([]string, len(hosts))
+	var probes sync.WaitGroup // probe concurrently, so that the timeouts of unresponsive servers do not add up
 	for i, host := range hosts {
-		asking.Go(func() {
+		probes.Go(func() {
 			err := probeZooKeeper(ctx, host, security)
 			if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
 				err = dial.Err // without the address
 			}
 			if err != nil {
-				said[i] = host + ": " + err.Error()
+				responses[i] = host + ": " + err.Error()
 			}
 		})
 	}
-	asking.Wait()
-	failures := slices.DeleteFunc(said, func(failure string) bool { return failure == "" })
-	at := result{OK, key, text, "answers as a ZooKeeper", ""}
+	probes.Wait()
+	failures := slices.DeleteFunc(responses, func(failure string) bool { return failure == "" })
+	at := result{OK, key, text, "ZooKeeper responds", ""}
 	if len(failures) > 0 {
-		at = result{Warning, key, text, strings.Join(failures, "; "), "start it, or mend the address or the way to it"}
+		at = result{Warning, key, text, strings.Join(failures, "; "), "check that ZooKeeper is running, and check the address and the network"}
 	}
 	if len(failures) == len(hosts) {
 		at.Severity = Error
@@ -42,7 +42,8 @@ func (p *checker) checkZooKeeper(ctx context.Context, key, text string, security
 	return at.Severity != Error
 }
 
-// probeZooKeeper says srvr, the one command that is allowed by default. A session would be written to the ensemble's log.
+// probeZooKeeper sends srvr, the only four-letter command that ZooKeeper allows by default. It does not open a session,
+// because that would write to the ensemble's transaction log.
 func probeZooKeeper(ctx context.Context, address string, security zkconn.Security) error {
 	const maxResponse = 4096
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -54,15 +55,15 @@ func probeZooKeeper(ctx context.Context, address string, security zkconn.Securit
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if _, err = io.WriteString(conn, "srvr"); err != nil {
-		return fmt.Errorf("ask for its state: %w; %s", err, security.TransportAdvice())
+		return fmt.Errorf("failed to send the srvr command: %w; %s", err, security.TransportAdvice())
 	}
-	said, _ := io.ReadAll(io.LimitReader(conn, maxResponse)) // what came counts, however it ended
-	switch text := string(said); {
+	responses, _ := io.ReadAll(io.LimitReader(conn, maxResponse)) // a partial response is enough
+	switch text := string(responses); {
 	case strings.Contains(text, "not currently serving"), strings.Contains(text, "Mode: read-only"):
-		return errors.New("is a ZooKeeper without a quorum")
+		return errors.New("the ZooKeeper server has no quorum")
 	case strings.Contains(text, "Mode: "), strings.Contains(text, "srvr is not executed"):
 		return nil
 	default:
-		return errors.New("takes connections, but does not answer as a ZooKeeper; " + security.TransportAdvice())
+		return errors.New("the server accepts connections, but does not respond like ZooKeeper; " + security.TransportAdvice())
 	}
 }

@@ -8,16 +8,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// inspectTimeout bounds the walk over one ZooKeeper tree, so that a huge tree leaves time for the other checks.
+// inspectTimeout limits the traversal of one ZooKeeper tree, so that a huge tree leaves time for the other checks.
 const inspectTimeout = 15 * time.Second
 
-// What an anonymous ZooKeeper client can do to each tree while its nodes are open.
+// These texts describe what an unauthenticated ZooKeeper client can do if the nodes of a tree have an open ACL.
 const (
 	coordinationExposure = "any ZooKeeper client can add topics, reassign partitions and run admin commands, without the API token"
 	offsetsExposure      = "any ZooKeeper client can rewrite committed offsets, which skips or duplicates records"
 )
 
-// checkZooKeeperTrees checks that the ensembles are reachable, that the credentials work, and that the nodes are closed.
+// checkZooKeeperTrees checks that the ensembles are reachable, that the credentials work, and that no node has an open
+// ACL.
 func (p *checker) checkZooKeeperTrees(ctx context.Context) {
 	trees, err := p.file.ZooKeeperTrees()
 	if err != nil {
@@ -52,16 +53,16 @@ func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, 
 	switch {
 	case zkconn.AccessDenied(err):
 		at.Severity, at.Reason = Error, err.Error()
-		at.Remedy = "see the ZooKeeper section of docs/security.md"
+		at.Fix = "see the ZooKeeper section of docs/security.md"
 	case security.Digest == nil:
 		at.Reason = fmt.Sprintf("is not set, so the nodes in %s are open: %s", tree.Path, exposure)
-		at.Remedy = "set it and run `causeway zookeeper secure`, or restrict network access to ZooKeeper"
+		at.Fix = "set it and run `causeway zookeeper secure`, or restrict network access to ZooKeeper"
 	case len(report.Open) > 0:
 		at.Reason = fmt.Sprintf("%d of %d existing nodes are open, such as %s: %s", len(report.Open), report.Nodes, report.Open[0], exposure)
-		at.Remedy = "run `causeway zookeeper secure`"
+		at.Fix = "run `causeway zookeeper secure`"
 	case err != nil:
 		at.Reason = fmt.Sprintf("failed to check the ACLs in %s: %v", tree.Path, err)
-		at.Remedy = "run the check again"
+		at.Fix = "run the check again"
 	default:
 		at.Severity, at.Reason = OK, fmt.Sprintf("can write to %s, and no node in it is open", tree.Path)
 	}

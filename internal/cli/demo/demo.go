@@ -26,15 +26,15 @@ const (
 	catchUpTimeout = time.Minute
 	// startReportInterval is how often a slow start of real brokers is reported.
 	startReportInterval = 10 * time.Second
-	// endlessRetention is the retention of an endless demo, whose clusters may be in memory.
+	// endlessRetention is the topic retention of a demo without a duration. It limits the memory of embedded clusters.
 	endlessRetention = 5 * time.Minute
 )
 
-// Config are the flags of the demo.
+// Config holds the flags of the demo.
 type Config struct {
 	Rate     int           // records per second
-	Duration time.Duration // 0: until ctx ends, without a comparison
-	Dir      string        // keeps the clusters and the checkpoints; empty: memory and a temporary directory
+	Duration time.Duration // 0 runs until ctx ends and skips the comparison
+	Dir      string        // stores cluster data and checkpoints; if empty, memory and a temporary directory are used
 	Kafka    bool          // use real brokers
 }
 
@@ -80,11 +80,11 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	if dir == "" {
 		dir, err = os.MkdirTemp("", "causeway-demo-")
 		defer func() { _ = os.RemoveAll(dir) }()
-	} else if c.Kafka { // checkpoints for embedded clusters do not fit real ones; brokers have their own working directory
+	} else if c.Kafka { // use a subdirectory, because checkpoints from embedded clusters are invalid for real ones
 		dir, err = filepath.Abs(filepath.Join(dir, "kafka"))
 	}
 	if err != nil {
-		return fmt.Errorf("create the demo's directory: %w", err)
+		return fmt.Errorf("failed to create the demo's directory: %w", err)
 	}
 	started, err := c.startClusters(ctx, dir, out)
 	if started != nil {
@@ -97,7 +97,7 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = started.addresses()
 	cfg := standalone.Config{File: f, StateKey: "--dir"}
 	if !c.Kafka {
-		cfg.ResetError = errOneEpoch
+		cfg.ResetError = errSharedEpoch
 	}
 	mirror, err := standalone.Open(ctx, cfg, out.Log)
 	if err != nil {
@@ -107,7 +107,7 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	out.Printf("API and UI      %s", mirror.ListenURL())
 	out.Printf("topics          %s", strings.Join(f.Route.Topics.Include, ", "))
 
-	mirroring, stop := context.WithCancel(context.WithoutCancel(ctx)) // the mirror runs until the copy is complete
+	mirroring, stop := context.WithCancel(context.WithoutCancel(ctx)) // the mirror outlives ctx, so that it can finish the copy
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	var mirrorErr error
@@ -136,10 +136,10 @@ func (c Config) startClusters(ctx context.Context, dir string, out Console) (clu
 	if err != nil {
 		return nil, err
 	}
-	out.Printf("starting two brokers of Kafka %s (%s)", release, install.Libs)
+	out.Printf("starting two Kafka %s brokers (%s)", release, install.Libs)
 	defer inBackground(ctx, func(ctx context.Context) {
-		for began := time.Now(); backoff.Sleep(ctx, startReportInterval); {
-			out.Printf("they are still starting, for %s now", time.Since(began).Round(time.Second))
+		for startTime := time.Now(); backoff.Sleep(ctx, startReportInterval); {
+			out.Printf("still waiting for the brokers to start (%s)", time.Since(startTime).Round(time.Second))
 		}
 	})()
 	return startReal(ctx, install, dir, c.Duration == 0, c.Dir != "")
@@ -176,9 +176,9 @@ func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, 
 	defer cancel()
 	switch lag, ok, err := route.WaitCaughtUp(waiting, "", 0); {
 	case err != nil:
-		return 0, fmt.Errorf("wait for the copy: %w", err)
+		return 0, fmt.Errorf("failed to wait for the mirror to catch up: %w", err)
 	case !ok:
-		return 0, fmt.Errorf("the copy was still %d records behind after %s", lag, catchUpTimeout)
+		return 0, fmt.Errorf("the mirror was still %d records behind after %s", lag, catchUpTimeout)
 	}
 	return generator.Sent(), nil
 }
@@ -190,7 +190,7 @@ func (c Config) compare(ctx context.Context, f *config.File, sent int64, out Con
 		return fmt.Errorf("could not compare: %w", err)
 	}
 	if found.Equal && c.Dir == "" && found.Records != sent { // clusters in Dir also have the records of earlier demos
-		found.Equal, found.Difference = false, fmt.Sprintf("%d records were produced and %d compared", sent, found.Records)
+		found.Equal, found.Difference = false, fmt.Sprintf("%d records were produced, but %d were compared", sent, found.Records)
 	}
 	out.Printf("verdict: %s", found)
 	if !found.Equal {

@@ -20,12 +20,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// embeddedTimeout bounds one look into an embedded cluster's log.
+// embeddedTimeout limits the log scan for one DescribeProducers request.
 const embeddedTimeout = 10 * time.Second
 
-// NewCluster starts an in-process cluster whose brokers answer DescribeProducers (KIP-664) as Kafka's do. kfake's own answer leaves out
-// producers without transactions, and then a mirror that starts again would think its target had lost everything. ctx bounds those answers,
-// not the cluster, which lives until Close.
+// NewCluster starts an in-process cluster that handles DescribeProducers (KIP-664) like a Kafka broker. kfake's own
+// handler omits non-transactional producers, so a restarted mirror would conclude that the target had lost all its
+// data. ctx limits the handling of those requests only. The cluster runs until Close is called.
 func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) {
 	c, err := kfake.NewCluster(opts...)
 	if err != nil {
@@ -34,37 +34,37 @@ func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) 
 	logs := &scannedLogs{cluster: c, logs: map[route.Partition]*scannedLog{}}
 	c.ControlKey(int16(kmsg.DescribeProducers), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
-		asked, ok := req.(*kmsg.DescribeProducersRequest)
+		request, ok := req.(*kmsg.DescribeProducersRequest)
 		if !ok {
 			return nil, nil, false
 		}
 		var resp *kmsg.DescribeProducersResponse
-		c.SleepControl(func() { resp = logs.describe(ctx, asked) }) // the cluster goes on meanwhile: its log is read over the network
+		c.SleepControl(func() { resp = logs.describe(ctx, request) }) // lets the cluster serve the fetches of the log scan
 		return resp, nil, true
 	})
 	return c, nil
 }
 
-// scannedLogs remembers how far each partition's log was read, so that each question reads only what is new.
+// scannedLogs remembers how far each partition has been scanned, so that each request reads only new batches.
 type scannedLogs struct {
 	cluster *kfake.Cluster
 
-	mu   sync.Mutex // held for a whole answer
+	mu   sync.Mutex // held while a request is handled
 	logs map[route.Partition]*scannedLog
 }
 
-// scannedLog holds the last batch of each producer below an offset.
+// scannedLog holds the state of each producer as of offset next.
 type scannedLog struct {
 	topicID [16]byte
 	next    int64
 	last    map[int64]activeProducer
 }
 
-// describe finds the producers of partitions in their logs.
+// describe builds the response by scanning the logs of the requested partitions.
 func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	ctx, cancel := context.WithTimeout(ctx, embeddedTimeout)
 	defer cancel()
-	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse) //nolint:errcheck,forcetypeassert // the kind belongs to the request
+	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse) //nolint:errcheck,forcetypeassert // the request determines the response type
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...))
@@ -96,7 +96,7 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
-// producersLocked reads what is new in a partition's log.
+// producersLocked scans the new batches of a partition and returns its producers.
 func (s *scannedLogs) producersLocked(ctx context.Context, client *kgo.Client, topic string, info *kfake.PartitionInfo) ([]activeProducer, error) {
 	key := route.Partition{Topic: topic, Partition: info.Partition}
 	log := s.logs[key]
@@ -117,7 +117,7 @@ func (s *scannedLogs) producersLocked(ctx context.Context, client *kgo.Client, t
 			return nil, fmt.Errorf("read %s: %w", key, err)
 		}
 		if log.next == before {
-			return nil, fmt.Errorf("read %s: nothing at offset %d", key, before)
+			return nil, fmt.Errorf("read %s: no batch at offset %d", key, before)
 		}
 	}
 	var all []activeProducer
@@ -148,12 +148,12 @@ func (l *scannedLog) scan(records []byte) error {
 	}
 }
 
-// fetchRaw returns batches as they lie in the log.
+// fetchRaw returns undecoded record batches, starting at log.next.
 func fetchRaw(ctx context.Context, client *kgo.Client, at route.Partition, leader int32, log *scannedLog) ([]byte, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes, req.SessionEpoch, req.ReplicaID = 16<<20, -1, -1
 	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = at.Topic, log.topicID // the id from version 13 on
+	t.Topic, t.TopicID = at.Topic, log.topicID // Fetch version 13 and later use the topic ID
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = at.Partition, log.next, 16<<20, -1
 	t.Partitions = append(t.Partitions, p)
@@ -164,8 +164,8 @@ func fetchRaw(ctx context.Context, client *kgo.Client, at route.Partition, leade
 	}
 	resp, ok := raw.(*kmsg.FetchResponse)
 	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("read %s: an answer to something else", at)
+		return nil, fmt.Errorf("read %s: unexpected Fetch response", at)
 	}
-	answer := resp.Topics[0].Partitions[0]
-	return answer.RecordBatches, kerr.ErrorForCode(answer.ErrorCode)
+	partition := resp.Topics[0].Partitions[0]
+	return partition.RecordBatches, kerr.ErrorForCode(partition.ErrorCode)
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// errOneEpoch is why positions can't be set in embedded clusters: a reset raises the epoch of one partition, and from then on such a cluster
-// refuses the sequences of all others. Kafka's brokers keep an epoch for each partition.
-var errOneEpoch = errors.New("the embedded clusters keep one epoch for all partitions of a producer, so that a reset of one would stop the others; " +
-	"try it with demo --kafka")
+// errSharedEpoch is the reason why the demo rejects offset resets on embedded clusters. A reset bumps the producer
+// epoch of one partition. kfake tracks one epoch per producer, so it would then reject the batches for all other
+// partitions. Kafka brokers track the epoch per partition.
+var errSharedEpoch = errors.New("offsets cannot be reset in this demo: the embedded clusters track one epoch per producer, so a reset would halt all other partitions; " +
+	"use demo --kafka")
 
 // embeddedClusters are two clusters in this process.
 type embeddedClusters struct{ source, target *kfake.Cluster }
@@ -33,7 +34,7 @@ func (c embeddedClusters) close() error {
 	return nil
 }
 
-// startEmbedded starts both clusters. Without a folder they live in memory; with one they are kept, as the mirror's positions are.
+// startEmbedded starts both clusters. They store their data in dir, or in memory if dir is empty.
 func startEmbedded(ctx context.Context, dir string, endless bool) (embeddedClusters, error) {
 	var c embeddedClusters
 	var err error
@@ -44,7 +45,7 @@ func startEmbedded(ctx context.Context, dir string, endless bool) (embeddedClust
 		}
 		cluster, startErr := NewCluster(ctx, opts...)
 		if startErr != nil {
-			return nil, fmt.Errorf("start %s cluster: %w", name, startErr)
+			return nil, fmt.Errorf("failed to start the %s cluster: %w", name, startErr)
 		}
 		return cluster, nil
 	}
@@ -64,15 +65,15 @@ func (c embeddedClusters) createTopics(endless bool) error {
 	}
 	clusters := []*kfake.Cluster{c.source}
 	if endless {
-		clusters = append(clusters, c.target) // so that the target forgets too; else the mirror creates its topics
+		clusters = append(clusters, c.target) // set the short retention on the target too; otherwise the mirror creates the topics
 	}
 	for _, t := range Topics() {
 		for _, cluster := range clusters {
 			if cluster.TopicInfo(t.Name) != nil {
-				continue // kept from an earlier demo in the same folder
+				continue // created by an earlier demo in the same directory
 			}
 			if err := cluster.CreateTopic(t.Name, t.Partitions, configs); err != nil {
-				return fmt.Errorf("create topic %s: %w", t.Name, err)
+				return fmt.Errorf("failed to create topic %s: %w", t.Name, err)
 			}
 		}
 	}

@@ -18,7 +18,7 @@ type Topic struct {
 	codec      kgo.CompressionCodec
 }
 
-// Topics use every codec, so that the demo shows batches of each kind passing untouched.
+// Topics returns the demo's topics. They cover every compression codec, to show that each is forwarded raw.
 func Topics() []Topic {
 	return []Topic{
 		{"clicks", 4, kgo.Lz4Compression()},
@@ -29,7 +29,7 @@ func Topics() []Topic {
 	}
 }
 
-// Generator produces made-up records to the demo's source.
+// Generator produces synthetic records to the demo's source cluster.
 type Generator struct {
 	rate    int // records per second over all topics
 	clients []*kgo.Client
@@ -47,7 +47,7 @@ func NewGenerator(bootstrap []string, perSecond int) (*Generator, error) {
 			kgo.ProducerBatchCompression(t.codec), kgo.ProducerLinger(20*time.Millisecond))
 		if err != nil {
 			g.Close()
-			return nil, fmt.Errorf("open generator of topic %s: %w", t.Name, err)
+			return nil, fmt.Errorf("failed to create the producer for topic %s: %w", t.Name, err)
 		}
 		g.clients = append(g.clients, client)
 	}
@@ -64,16 +64,16 @@ func (g *Generator) Close() {
 	}
 }
 
-// Run produces until ctx ends and returns when all is acknowledged.
+// Run produces records until ctx ends, and then waits until all of them are acknowledged.
 func (g *Generator) Run(ctx context.Context) error {
 	const tick = 20 * time.Millisecond
-	began, made := time.Now(), 0
+	startTime, made := time.Now(), 0
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	last := context.WithoutCancel(ctx) // what was begun is finished
+	last := context.WithoutCancel(ctx) // do not abort records that are already buffered
 	for ctx.Err() == nil {
-		// By the clock and not by ticks, which a busy machine drops.
-		for due := int(time.Since(began).Seconds() * float64(g.rate)); made < due; made++ {
+		// Compute the number of due records from the clock, because a busy machine drops ticks.
+		for due := int(time.Since(startTime).Seconds() * float64(g.rate)); made < due; made++ {
 			g.produce(last, made)
 		}
 		select {
@@ -85,11 +85,11 @@ func (g *Generator) Run(ctx context.Context) error {
 	defer cancel()
 	for i, c := range g.clients {
 		if err := c.Flush(limited); err != nil {
-			return fmt.Errorf("flush topic %s: %w", g.topics[i].Name, err)
+			return fmt.Errorf("failed to flush topic %s: %w", g.topics[i].Name, err)
 		}
 	}
 	if p := g.failure.Load(); p != nil {
-		return fmt.Errorf("produce to the demo's source: %w", *p)
+		return fmt.Errorf("failed to produce to the demo's source cluster: %w", *p)
 	}
 	return nil
 }
@@ -105,7 +105,8 @@ func (g *Generator) produce(ctx context.Context, n int) {
 	})
 }
 
-// record makes one of every sort that a mirror could get wrong: null and empty keys and values, repeated headers, null header values.
+// record returns a random record. Some records have the edge cases that a mirror could get wrong: null keys, null or
+// empty values, repeated headers and null header values.
 func (g *Generator) record(n int) *kgo.Record {
 	id := g.random.IntN(5000)
 	rec := &kgo.Record{

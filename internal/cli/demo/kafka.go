@@ -22,54 +22,54 @@ import (
 )
 
 const (
-	// brokerHeap is enough for a broker that keeps a demo's records.
+	// brokerHeap is the JVM heap size of a demo broker.
 	brokerHeap = "256m"
-	// brokerPatience bounds one question to a broker that starts.
-	brokerPatience = 10 * time.Second
+	// brokerRequestTimeout limits one request to a starting broker.
+	brokerRequestTimeout = 10 * time.Second
 )
 
-// realClusters are two clusters of Kafka itself, each of one broker that is its own controller (KRaft).
+// realClusters are two single-node Kafka clusters in KRaft mode.
 type realClusters struct {
 	source, target *realBroker
-	keep           bool // the folder is used again: brokers end in good order
+	keep           bool // the directory will be reused, so the brokers must shut down cleanly
 }
 
-// realBroker is a broker in a process of its own.
+// realBroker is a Kafka broker in a child process.
 type realBroker struct {
 	*kafkad.Process
 
 	address string
 }
 
-// kafkaInstall finds Java and the jars of Kafka: of the installation that KAFKA_HOME names, else those that were fetched. All that is missing is
-// named, with what to do about it.
+// kafkaInstall finds Java and the Kafka jars. It uses KAFKA_HOME if that is set, and otherwise the jars that `make
+// kafka` downloaded. The error lists everything that is missing and how to fix it.
 func kafkaInstall() (in kafkad.Install, release string, err error) {
-	var faults []error
+	var errs []error
 	home := os.Getenv("JAVA_HOME")
 	if in.Java, err = kafkad.JDK(home, "java"); err == nil && home != "" && filepath.Dir(in.Java) != filepath.Join(home, "bin") {
-		faults = append(faults, config.Fault("--kafka: JAVA_HOME", home, "has no bin/java: name the folder of a Java runtime, or unset it to use "+in.Java))
+		errs = append(errs, config.Fault("--kafka: JAVA_HOME", home, "has no bin/java; set it to the directory of a Java runtime, or unset it to use "+in.Java))
 	}
 	if err != nil {
-		faults = append(faults, errors.New("--kafka: java is neither in JAVA_HOME nor on the PATH: install a Java runtime (17 or later for Kafka 4)"))
+		errs = append(errs, errors.New("--kafka: java was not found in JAVA_HOME or PATH; install a Java runtime (17 or later for Kafka 4)"))
 	}
 	if home = os.Getenv("KAFKA_HOME"); home != "" {
 		if in.Libs, release, err = kafkad.Installed(home); err != nil {
-			faults = append(faults, config.Fault("--kafka: KAFKA_HOME", home, err.Error()+": name the folder of a Kafka installation, or unset it and run `make kafka`"))
+			errs = append(errs, config.Fault("--kafka: KAFKA_HOME", home, err.Error()+"; set it to the directory of a Kafka installation, or unset it and run `make kafka`"))
 		}
-		return in, release, errors.Join(faults...)
+		return in, release, errors.Join(errs...)
 	}
 	cache, err := kafkad.Cache(os.Getenv("CAUSEWAY_KAFKA_HOME"))
 	if err == nil {
 		in.Libs, release, err = kafkad.Fetched(cache)
 	}
 	if err != nil {
-		faults = append(faults, fmt.Errorf("--kafka: %w: run `make kafka`, which fetches them, or set KAFKA_HOME to the folder of a Kafka installation", err))
+		errs = append(errs, fmt.Errorf("--kafka: %w; run `make kafka` to download Kafka, or set KAFKA_HOME to the directory of a Kafka installation", err))
 	}
-	return in, release, errors.Join(faults...)
+	return in, release, errors.Join(errs...)
 }
 
-// startReal starts both clusters below dir and returns when they serve and have their topics. keep says that the folder will be used again. The
-// caller closes what it gets also when there is an error.
+// startReal starts both clusters in subdirectories of dir, and returns when they are ready and have their topics. keep
+// means that dir will be reused. The caller must close the result even after an error.
 func startReal(ctx context.Context, in kafkad.Install, dir string, endless, keep bool) (*realClusters, error) {
 	c := &realClusters{keep: keep}
 	configs := map[string]string{}
@@ -77,20 +77,20 @@ func startReal(ctx context.Context, in kafkad.Install, dir string, endless, keep
 		configs = retention()
 	}
 	both, starting := errgroup.WithContext(ctx)
-	start := func(name string, id int, place **realBroker, topics []Topic) {
+	start := func(name string, id int, result **realBroker, topics []Topic) {
 		both.Go(func() (err error) {
-			if *place, err = startBroker(starting, in, filepath.Join(dir, name), id); err == nil {
-				err = (*place).createTopics(starting, topics, configs)
+			if *result, err = startBroker(starting, in, filepath.Join(dir, name), id); err == nil {
+				err = (*result).createTopics(starting, topics, configs)
 			}
 			if err != nil {
-				return fmt.Errorf("start %s cluster: %w", name, err)
+				return fmt.Errorf("failed to start the %s cluster: %w", name, err)
 			}
 			return nil
 		})
 	}
 	start("source", 1, &c.source, Topics())
 	var targetTopics []Topic
-	if endless { // so that the target forgets too; else the mirror creates its topics
+	if endless { // set the short retention on the target too; otherwise the mirror creates the topics
 		targetTopics = Topics()
 	}
 	start("target", 2, &c.target, targetTopics)
@@ -101,7 +101,7 @@ func startReal(ctx context.Context, in kafkad.Install, dir string, endless, keep
 	return c, err
 }
 
-// retention makes a broker forget records as an embedded cluster does, a segment at a time.
+// retention returns the topic configs for endlessRetention. Brokers delete whole segments, so segments must roll often.
 func retention() map[string]string {
 	return map[string]string{
 		"retention.ms": strconv.FormatInt(endlessRetention.Milliseconds(), 10),
@@ -109,8 +109,8 @@ func retention() map[string]string {
 	}
 }
 
-// startBroker starts a broker in a folder, which an earlier demo may have used. A port that was taken meanwhile is replaced. The broker is
-// returned also with an error, if there is a process to end.
+// startBroker starts a broker in dir, which an earlier demo may have used. If another process takes one of the ports
+// first, it retries with new ports. After an error, it returns the broker if its process must still be stopped.
 func startBroker(ctx context.Context, in kafkad.Install, dir string, id int) (*realBroker, error) {
 	for try := 1; ; try++ {
 		b, err := prepareBroker(ctx, in, dir, id)
@@ -120,7 +120,7 @@ func startBroker(ctx context.Context, in kafkad.Install, dir string, id int) (*r
 		if err = b.Launch(); err != nil {
 			return nil, err
 		}
-		if err = b.Until(ctx, b.answers); err == nil || ctx.Err() != nil || try == kafkad.StartTries || !b.Unlucky() {
+		if err = b.Until(ctx, b.checkReady); err == nil || ctx.Err() != nil || try == kafkad.StartTries || !b.Unlucky() {
 			return b, err
 		}
 		if err = b.Kill(); err != nil {
@@ -129,11 +129,11 @@ func startBroker(ctx context.Context, in kafkad.Install, dir string, id int) (*r
 	}
 }
 
-// prepareBroker writes the broker's configuration and formats its folder the first time.
+// prepareBroker writes the broker's configuration, and formats its log directory on first use.
 func prepareBroker(ctx context.Context, in kafkad.Install, dir string, id int) (*realBroker, error) {
 	data, properties := filepath.Join(dir, "data"), filepath.Join(dir, "server.properties")
 	if err := os.MkdirAll(data, 0o700); err != nil {
-		return nil, fmt.Errorf("create broker folder: %w", err)
+		return nil, fmt.Errorf("failed to create the broker's directory: %w", err)
 	}
 	ports, err := kafkad.FreePorts(2)
 	if err != nil {
@@ -149,7 +149,7 @@ func prepareBroker(ctx context.Context, in kafkad.Install, dir string, id int) (
 		"log.retention.check.interval.ms": strconv.FormatInt((endlessRetention / 10).Milliseconds(), 10),
 	})
 	if err = os.WriteFile(properties, kafkad.Render(conf), 0o600); err != nil {
-		return nil, fmt.Errorf("write broker configuration: %w", err)
+		return nil, fmt.Errorf("failed to write the broker configuration: %w", err)
 	}
 	if _, err = os.Stat(filepath.Join(data, "meta.properties")); err != nil {
 		clusterID := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "causeway-demo--%d", id))
@@ -161,39 +161,39 @@ func prepareBroker(ctx context.Context, in kafkad.Install, dir string, id int) (
 	return &realBroker{Process: &kafkad.Process{Name: filepath.Base(dir) + " broker", Dir: dir, Args: args}, address: address}, err
 }
 
-// answers asks the broker which brokers there are: it has started when it names itself. One that its controller has not let in yet (it is fenced)
-// tells of none, and refuses topics and producer ids.
-func (b *realBroker) answers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, brokerPatience)
+// checkReady succeeds when the broker lists itself in a Metadata response. A broker that its controller still fences
+// lists no brokers, and rejects CreateTopics and InitProducerId requests.
+func (b *realBroker) checkReady(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, brokerRequestTimeout)
 	defer cancel()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.address))
 	if err != nil {
-		return fmt.Errorf("ask broker: %w", err)
+		return fmt.Errorf("failed to request metadata: %w", err)
 	}
 	defer client.Close()
-	answer, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
+	partition, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
 	switch {
 	case err != nil:
-		return fmt.Errorf("ask broker: %w", err)
-	case len(answer.Brokers) == 0:
+		return fmt.Errorf("failed to request metadata: %w", err)
+	case len(partition.Brokers) == 0:
 		return errors.New("the broker is fenced")
 	}
 	return nil
 }
 
-// createTopics creates topics that are not there from an earlier demo, and returns when they are listed. A broker that has only just started may
-// not be known to its controller yet, and learns of a new topic a little later than that.
+// createTopics creates the topics that do not exist yet, and waits until the broker lists them. It retries, because the
+// controller may not have registered a new broker yet, and the broker learns of a new topic after the controller.
 func (b *realBroker) createTopics(ctx context.Context, topics []Topic, configs map[string]string) error {
 	return b.Until(ctx, func(ctx context.Context) error {
 		return b.administer(ctx, func(ctx context.Context, admin *cluster.Admin) error {
-			var faults []error
+			var errs []error
 			for _, t := range topics {
 				err := admin.CreateTopic(ctx, cluster.TopicSpec{Name: t.Name, Partitions: t.Partitions, ReplicationFactor: 1, Configs: configs})
 				if err != nil && cluster.Classify(err) != cluster.Exists {
-					faults = append(faults, fmt.Errorf("create topic %s: %w", t.Name, err))
+					errs = append(errs, fmt.Errorf("failed to create topic %s: %w", t.Name, err))
 				}
 			}
-			if err := errors.Join(faults...); err != nil {
+			if err := errors.Join(errs...); err != nil {
 				return err
 			}
 			there, err := admin.Topics(ctx)
@@ -208,7 +208,7 @@ func (b *realBroker) createTopics(ctx context.Context, topics []Topic, configs m
 }
 
 func (b *realBroker) administer(ctx context.Context, do func(context.Context, *cluster.Admin) error) error {
-	ctx, cancel := context.WithTimeout(ctx, brokerPatience)
+	ctx, cancel := context.WithTimeout(ctx, brokerRequestTimeout)
 	defer cancel()
 	admin := cluster.NewAdmin(cluster.Config{Name: b.Name, Bootstrap: []string{b.address}}, hclog.NewNullLogger())
 	return errors.Join(do(ctx, admin), admin.Close())
@@ -221,7 +221,7 @@ func (c *realClusters) addresses() (source, target []string) {
 // applyRetention does nothing: brokers apply retention themselves.
 func (*realClusters) applyRetention(context.Context) {}
 
-// close ends both brokers. Those whose data nobody will read again are not asked to write it to its end.
+// close stops both brokers. It skips the clean shutdown if their data will not be reused.
 func (c *realClusters) close() error {
 	var both errgroup.Group
 	for _, b := range []*realBroker{c.source, c.target} {

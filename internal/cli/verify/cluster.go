@@ -16,10 +16,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// side is one of the two clusters that are compared. It reads with kgo, so that our own decoder does not judge itself.
+// side is one of the two clusters that are compared. It decodes with kgo, so that a bug in the mirror's decoder cannot
+// hide a difference.
 type side struct {
 	name      string // source or target
-	committed bool   // leave out what transactions have not committed
+	committed bool   // read with isolation level read_committed
 	idle      time.Duration
 	codecs    kgo.Decompressor
 	admin     *kadm.Client
@@ -59,14 +60,14 @@ func openSide(name string, cfg cluster.Config, committed bool, idle time.Duratio
 
 func (s *side) close() {
 	s.client.Close()
-	_ = s.configs.Close() // it has only read
+	_ = s.configs.Close() // read-only use, so a close error is harmless
 }
 
 // listTopics reads the partition counts of all topics except internal ones.
 func (s *side) listTopics(ctx context.Context) error {
 	topics, err := s.admin.ListTopics(ctx)
 	if err != nil {
-		return fmt.Errorf("list topics of the %s: %w", s.name, err)
+		return fmt.Errorf("failed to list topics on the %s: %w", s.name, err)
 	}
 	s.partitions = map[string]int32{}
 	for name, t := range topics {
@@ -89,21 +90,22 @@ func (s *side) listEnds(ctx context.Context, stable bool, topics []string) (map[
 	return ends, cmp.Or(err, listed.Error())
 }
 
-// logOffsets is where a partition begins and ends.
+// logOffsets holds the log start offset and the end offset of a partition.
 type logOffsets struct{ start, end int64 }
 
-// listOffsets reads start and end offsets of topics. The end is the last stable offset where only committed data counts.
+// listOffsets returns the start and end offsets of the topics' partitions. With read_committed, the end offset is the
+// last stable offset.
 func (s *side) listOffsets(ctx context.Context, topics []string) (map[route.Partition]logOffsets, error) {
 	if len(topics) == 0 {
 		return map[route.Partition]logOffsets{}, nil
 	}
 	starts, err := s.admin.ListStartOffsets(ctx, topics...)
 	if err = cmp.Or(err, starts.Error()); err != nil {
-		return nil, fmt.Errorf("list start offsets of the %s: %w", s.name, err)
+		return nil, fmt.Errorf("failed to list log start offsets on the %s: %w", s.name, err)
 	}
 	ends, err := s.listEnds(ctx, s.committed, topics)
 	if err != nil {
-		return nil, fmt.Errorf("list end offsets of the %s: %w", s.name, err)
+		return nil, fmt.Errorf("failed to list end offsets on the %s: %w", s.name, err)
 	}
 	out := map[route.Partition]logOffsets{}
 	for p, end := range ends {

@@ -17,22 +17,24 @@ import (
 // pair is one source partition and the target partition that must hold its copy.
 type pair struct {
 	source, target route.Partition
-	// sourceFrom and targetFrom are where reading begins, sourceEnd where it ends. targetEnd was read before sourceEnd, so that nothing below it
-	// can stem from beyond sourceEnd.
+	// Reading starts at sourceFrom and targetFrom, and stops at sourceEnd. targetEnd is listed before sourceEnd. With a
+	// running mirror, this order guarantees that every target record before targetEnd is a copy of a source record
+	// before sourceEnd.
 	sourceFrom, sourceEnd int64
 	targetFrom, targetEnd int64
-	// olderAllowed says that the target may hold records before the first one of the source, because the source has deleted them already.
+	// olderAllowed means that the source has deleted a prefix of its log, so the target may have older records than the
+	// source.
 	olderAllowed bool
 	// targetDeleted means that the target has deleted a prefix of its log.
 	targetDeleted bool
-	retention     cleanup // what the copy must keep
+	retention     cleanup // which records the target must retain
 	filter        func(*batch.Record) (batch.Verdict, error)
 }
 
 // handle returns the record that the target must have for a source record.
 func (p *pair) handle(rec *kgo.Record) (want *kgo.Record, keep bool, err error) {
 	if want, keep, err = applyFilter(rec, p.filter); err != nil {
-		return nil, false, fmt.Errorf("handle %s offset %d: %w", p.source, rec.Offset, err)
+		return nil, false, fmt.Errorf("failed to apply the filter and transform to %s at offset %d: %w", p.source, rec.Offset, err)
 	}
 	return want, keep, nil
 }
@@ -41,13 +43,13 @@ func (p *pair) describe(format string, args ...any) string {
 	return fmt.Sprintf("%s -> %s: ", p.source, p.target) + fmt.Sprintf(format, args...)
 }
 
-// outcome is what comparing one pair gave.
+// outcome is the result of comparing one pair.
 type outcome struct {
 	records, bytes int64
 	older          int64  // records on the target that the source no longer has
 	expired        int64  // records that the target has deleted, and that the source may delete by its own retention
 	tables         int    // 1 if the pair was compared as tables
-	difference     string // the first one; "" when equal
+	difference     string // the first difference; empty if the partitions are equal
 }
 
 // alignment is a way to find the first record that both sides have, when either side has deleted a prefix of its log.
@@ -56,7 +58,7 @@ type alignment int
 const (
 	skipTarget alignment = iota // the source starts later: skip target records until one equals the source's first record
 	skipSource                  // the target starts later: skip source records until one equals the target's first record
-	sameOffset                  // the offsets are the same on both sides; this works where identical records mislead the other two
+	sameOffset                  // assume equal offsets on both sides; this works where identical records mislead the other two
 )
 
 // alignments returns the alignments to try, the most likely one first.
@@ -109,7 +111,7 @@ type lockstep struct {
 	out      outcome
 
 	skipped  *kgo.Record // the first source record that was skipped because the target starts later
-	retained *kgo.Record // the first of those that is within the source's retention.ms
+	retained *kgo.Record // the first skipped record that is within the source's retention.ms
 	complete bool        // the records after the deleted prefixes are equal
 }
 
@@ -145,7 +147,8 @@ func (l *lockstep) expected(ctx context.Context) (*kgo.Record, error) {
 	}
 }
 
-// match compares the target's next record with the wanted one. Before the first match, it skips records that the other side has deleted.
+// match compares the target's next record with the expected record. Before the first match, it skips records that the
+// other side has deleted.
 func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
 	for {
 		got, err := l.to.peek(ctx, noEnd)
@@ -176,7 +179,7 @@ func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
 	}
 }
 
-// misaligned reports whether the target's record is taken to be older or newer than the source's record.
+// misaligned reports whether the alignment treats the target's record as older or newer than the source's record.
 func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer bool) {
 	if l.out.records > 0 {
 		return false, false
@@ -208,7 +211,7 @@ func (l *lockstep) finish(ctx context.Context) error {
 		l.differ("source offset %d is missing on the target, which starts at offset %d", l.skipped.Offset, l.targetFrom)
 		return nil
 	}
-	if err := l.surplus(ctx); err != nil || l.out.difference != "" {
+	if err := l.checkExtraRecords(ctx); err != nil || l.out.difference != "" {
 		return err
 	}
 	if l.retained != nil && !l.retention.satisfiedBy(l.to.bytes) {
@@ -219,10 +222,10 @@ func (l *lockstep) finish(ctx context.Context) error {
 	return nil
 }
 
-// surplus looks for records on the target that no source record explains.
-func (l *lockstep) surplus(ctx context.Context) error {
+// checkExtraRecords reports a record on the target that has no source record.
+func (l *lockstep) checkExtraRecords(ctx context.Context) error {
 	if l.out.records == 0 && l.olderAllowed {
-		return nil // all that the target has is older than what the source still has
+		return nil // all records on the target predate the source's log start offset
 	}
 	extra, err := l.to.record(ctx, l.targetEnd)
 	switch {

@@ -51,7 +51,7 @@ func TestVerifyFindsEveryDifference(t *testing.T) {
 	}
 }
 
-// Records in a partition of the target that its source does not have went unseen.
+// Regression test: records in a target partition without a source partition were not detected.
 func TestVerifyLooksIntoPartitionsThatTheSourceDoesNotHave(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t)
@@ -108,7 +108,7 @@ func TestVerifyComparesTheOthers(t *testing.T) {
 	check("orders,nothing", true, 1)
 }
 
-// A comparison that retention overtook ended with a bare OFFSET_OUT_OF_RANGE.
+// Regression test: if retention deleted records during a comparison, the error was only OFFSET_OUT_OF_RANGE.
 func TestVerifyThatRetentionOvertakesSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	c := embedded(t, "orders")
@@ -118,6 +118,6 @@ func TestVerifyThatRetentionOvertakesSaysWhatToDo(t *testing.T) {
 	defer s.close()
 	require.NoError(t, c.DeleteRecords("orders", 0, 2))
 	_, err = s.read(route.Partition{Topic: "orders"}, 0).record(t.Context(), 4)
-	require.ErrorContains(t, err, "orders-0 of the source no longer has offset 0")
+	require.ErrorContains(t, err, "orders-0 on the source no longer has offset 0")
 	require.ErrorContains(t, err, "verify again")
 }

@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	// noEnd stands for a partition that may still grow.
+	// noEnd is the end offset for reading a partition that may still grow.
 	noEnd = math.MaxInt64
-	// readTimeout is how long records that are known to be there may take to come. Waiting for ones that may never come has its own limit, side.idle.
+	// readTimeout limits the wait for records that are known to exist. side.idle limits the wait for records that the
+	// mirror may not have written yet.
 	readTimeout = time.Minute
 
 	fetchByName  = 12 // the last version of the Fetch request that identifies topics by name (KIP-516)
@@ -36,8 +37,8 @@ const (
 )
 
 var (
-	// errIdle says that nothing came for as long as the reader may wait.
-	errIdle      = errors.New("no more records came")
+	// errIdle means that no record arrived before the timeout.
+	errIdle      = errors.New("timed out waiting for records")
 	errFetchFull = errors.New("fetch response is too large to decompress at once")
 )
 
@@ -50,7 +51,7 @@ type partitionReader struct {
 	at        route.Partition
 	compacted bool
 
-	leader *kgo.Broker // nil: look it up
+	leader *kgo.Broker // nil until the leader has been looked up
 	next   int64       // the offset of the next fetch
 	end    int64       // the end offset in the last response
 	buffer []*kgo.Record
@@ -63,8 +64,9 @@ func (s *side) read(p route.Partition, from int64) *partitionReader {
 	return &partitionReader{side: s, at: p, next: from}
 }
 
-// peek returns the next data record below end without consuming it. It returns io.EOF once end is reached, or errIdle when no record came although
-// the log is that long. For noEnd, errIdle means that no record came for the side's idle time and that the log is not longer.
+// peek returns the next data record before offset end without consuming it. It returns io.EOF when end is reached, and
+// errIdle if the records before end do not arrive in time. With noEnd, errIdle means that the log has not grown for the
+// side's idle time.
 func (r *partitionReader) peek(ctx context.Context, end int64) (*kgo.Record, error) {
 	for len(r.buffer) == 0 && r.next < end {
 		timeout := readTimeout
@@ -84,7 +86,7 @@ func (r *partitionReader) peek(ctx context.Context, end int64) (*kgo.Record, err
 // skip consumes the record that peek has returned.
 func (r *partitionReader) skip() { r.buffer = r.buffer[1:] }
 
-// record is peek, and consumes the record.
+// record is like peek, but consumes the record.
 func (r *partitionReader) record(ctx context.Context, end int64) (*kgo.Record, error) {
 	rec, err := r.peek(ctx, end)
 	if err == nil {
@@ -93,7 +95,7 @@ func (r *partitionReader) record(ctx context.Context, end int64) (*kgo.Record, e
 	return rec, err
 }
 
-// each consumes the records below end, which the log is known to reach.
+// each calls visit for every remaining record before offset end. The log must already extend to end.
 func (r *partitionReader) each(ctx context.Context, end int64, visit func(*kgo.Record) error) error {
 	for {
 		rec, err := r.record(ctx, end)
@@ -112,14 +114,14 @@ func (r *partitionReader) each(ctx context.Context, end int64, visit func(*kgo.R
 }
 
 func (r *partitionReader) stalled(end int64) error {
-	return fmt.Errorf("read %s of the %s: nothing came from offset %d on, and it ends at %d", r.at, r.side.name, r.next, end)
+	return fmt.Errorf("timed out reading %s on the %s: received no records from offset %d, although the log ends at %d", r.at, r.side.name, r.next, end)
 }
 
 // poll fetches until the position advances. It retries retriable errors, so that a slow cluster is not mistaken for a missing record.
 func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, timeout+readTimeout)
 	defer cancel()
-	began, from := time.Now(), r.next
+	start, from := time.Now(), r.next
 	for empty := 0; ; {
 		p, err := r.fetch(limited)
 		if err != nil {
@@ -135,14 +137,14 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 		if err = r.decode(p); err != nil {
 			return r.explain(err)
 		}
-		waited := time.Since(began)
+		waited := time.Since(start)
 		switch {
 		case r.next > from:
 			return nil
 		case r.end <= r.next && waited >= timeout, waited >= max(timeout, readTimeout):
 			return errIdle
 		case r.end > r.next && r.compacted && len(p.RecordBatches) == 0:
-			// Old brokers keep no batch at all for a cleaned range, also at the end of the log.
+			// Old brokers keep no batch for a fully compacted range, even at the end of the log.
 			if empty++; empty == emptyFetches {
 				r.next = r.end
 				return nil
@@ -151,7 +153,7 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 	}
 }
 
-// retriableFetch is true for a retriable Kafka error and for a connection error.
+// retriableFetch reports whether err is a retriable Kafka error or a connection error.
 func retriableFetch(err error) bool {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		return code.Retriable
@@ -161,12 +163,12 @@ func retriableFetch(err error) bool {
 
 func (r *partitionReader) explain(err error) error {
 	if errors.Is(err, kerr.OffsetOutOfRange) {
-		return fmt.Errorf("%s of the %s no longer has offset %d (OFFSET_OUT_OF_RANGE): retention deleted it before it was read, or the log was cut. "+
-			"That says nothing of the copy: verify again, with --from earliest; if it recurs, take fewer --topics at once, or lengthen the retention meanwhile",
+		return fmt.Errorf("%s on the %s no longer has offset %d (OFFSET_OUT_OF_RANGE): retention deleted it during the comparison, or the log was truncated. "+
+			"This does not mean that the copy is wrong. Run verify again with --from earliest; if the error recurs, compare fewer --topics at once or temporarily increase the retention",
 			r.at, r.side.name, r.next)
 	}
 	// The cause is not wrapped: the io.EOF of a closed connection must not look like the end of the partition.
-	return fmt.Errorf("read %s of the %s at offset %d: %s", r.at, r.side.name, r.next, err.Error())
+	return fmt.Errorf("failed to read %s on the %s at offset %d: %s", r.at, r.side.name, r.next, err.Error())
 }
 
 // fetch sends one Fetch request to the leader.
@@ -219,8 +221,8 @@ func (r *partitionReader) decode(p *kmsg.FetchResponseTopicPartition) error {
 	return nil
 }
 
-// inspect reads the headers of the batches that end before offset end. It notes gaps, and it gives records in the formats 0 and 1 the timestamps
-// that a Java consumer reports.
+// inspect reads the headers of the batches that end before offset end. It detects offset gaps left by the log cleaner,
+// and sets the timestamps of format 0 and 1 records to the values that a Java consumer reports.
 func (r *partitionReader) inspect(data []byte, end int64) {
 	records, from := r.buffer, r.next
 	for {
@@ -301,8 +303,8 @@ func (d *fetchDecompressor) Decompress(src []byte, codec kgo.CompressionCodecTyp
 	return out, err
 }
 
-// repairLz4Header corrects the header checksum of an lz4 frame. Message format 0 computes that byte incorrectly (KAFKA-3160). The CRC of the message
-// has already covered the frame.
+// repairLz4Header corrects the header checksum of an lz4 frame. Message format 0 computes that byte incorrectly
+// (KAFKA-3160). Ignoring the checksum is safe, because the message's CRC also covers the frame.
 func repairLz4Header(frame []byte) []byte {
 	const flagsAt, contentSizeFlag = 4, 0x08
 	at := flagsAt + 2

@@ -60,7 +60,7 @@ func run(t *testing.T, source, target *kfake.Cluster, topics, route string) (Res
 	return Run(t.Context(), Config{File: &f, Timeout: 50 * time.Millisecond, Sample: 1})
 }
 
-// mustRun is run for a comparison that does not fail.
+// mustRun is like run, but fails the test on an error.
 func mustRun(t *testing.T, source, target *kfake.Cluster, topics, route string) Result {
 	t.Helper()
 	found, err := run(t, source, target, topics, route)

@@ -12,11 +12,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// appendTime is the value of kgo's timestamp type for LogAppendTime: the broker's clock, not the producer's.
+// appendTime is kgo's timestamp type for LogAppendTime, where the broker sets the timestamp.
 const appendTime = 1
 
-// difference says in what two records differ; "" means in nothing that a mirror must keep. The target's own clock (LogAppendTime) replaces
-// every timestamp, so then timestamps are no difference.
+// difference describes the first difference between source record a and target record b, or returns "" if they are
+// equal. Timestamps are ignored if the target uses LogAppendTime, because the target broker then replaces them.
 func difference(a, b *kgo.Record) string {
 	switch {
 	case !same(a.Key, b.Key):
@@ -28,7 +28,7 @@ func difference(a, b *kgo.Record) string {
 	case len(a.Headers) != len(b.Headers):
 		return fmt.Sprintf("number of headers differs: source %d, target %d", len(a.Headers), len(b.Headers))
 	}
-	for i, h := range a.Headers { // order counts, and equal keys may stand more than once
+	for i, h := range a.Headers { // header order matters, and a key can occur more than once
 		if g := b.Headers[i]; h.Key != g.Key || !same(h.Value, g.Value) {
 			return fmt.Sprintf("header %d differs: source %q=%s, target %q=%s", i, h.Key, show(h.Value), g.Key, show(g.Value))
 		}
@@ -36,17 +36,17 @@ func difference(a, b *kgo.Record) string {
 	return ""
 }
 
-// same compares bytes and null-ness: an empty value is not a tombstone.
+// same compares two fields and distinguishes null from empty, because an empty value is not a tombstone.
 func same(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
 
-// show quotes the beginning of a field.
+// show quotes a field for a message, truncated to 64 bytes.
 func show(b []byte) string {
-	const most = 64
+	const maxBytes = 64
 	switch {
 	case b == nil:
 		return "null"
-	case len(b) > most:
-		return strconv.Quote(string(b[:most])) + fmt.Sprintf("… (%d bytes)", len(b))
+	case len(b) > maxBytes:
+		return strconv.Quote(string(b[:maxBytes])) + fmt.Sprintf("… (%d bytes)", len(b))
 	default:
 		return strconv.Quote(string(b))
 	}
@@ -54,7 +54,8 @@ func show(b []byte) string {
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z07:00") }
 
-// applyFilter is what the mirror's handler makes of a source record: the record to expect on the target, or none.
+// applyFilter runs the route's filter and transform on a source record. It returns the record that the target must
+// have, or keep == false if the record is dropped.
 func applyFilter(r *kgo.Record, filter func(*batch.Record) (batch.Verdict, error)) (expected *kgo.Record, keep bool, err error) {
 	if filter == nil {
 		return r, true, nil

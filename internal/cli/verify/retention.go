@@ -14,7 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-// cleanup describes which records a topic keeps. The zero value is a topic whose configs cannot be read: no missing record is excused.
+// cleanup describes which records a topic retains. The zero value is for a topic whose configs cannot be read; every
+// missing record then counts as a difference.
 type cleanup struct {
 	known     bool
 	compacted bool
@@ -27,10 +28,11 @@ func (r cleanup) expires(timestamp int64) bool {
 	return !r.expired.IsZero() && timestamp >= 0 && timestamp < r.expired.UnixMilli()
 }
 
-// satisfiedBy reports whether a partition of this size holds as much as retention.bytes keeps.
+// satisfiedBy reports whether a partition of this size holds at least retention.bytes.
 func (r cleanup) satisfiedBy(bytes int64) bool { return r.bytes > 0 && bytes >= r.bytes }
 
-// expectedCleanup returns what a copy must keep: what the source keeps, unless the route overrides the target's configs on purpose.
+// expectedCleanup returns the retention that the target must provide. It is the source's retention, unless the route
+// overrides the target's configs.
 func expectedCleanup(source, overrides map[string]string, now time.Time) cleanup {
 	value := func(key string) string { return cmp.Or(overrides[key], source[key]) }
 	policy := value(topicconfig.CleanupPolicy)

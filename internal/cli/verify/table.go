@@ -17,7 +17,7 @@ type keyHash [2]uint64
 
 // keyState is the latest record of a key on one side. The zero value means that the side has no record with this key.
 type keyState struct {
-	digest            uint64 // of value and headers
+	digest            uint64 // hash of the value and headers
 	timestamp, offset int64
 	present           bool
 	live              bool // present, and not a tombstone
@@ -113,8 +113,9 @@ func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 	return err
 }
 
-// keepDifferences removes the rows that are equal, and those that retention explains (cleanup.policy=compact,delete). Retention deletes a prefix of
-// the log, so it explains only records before the first record that both sides have.
+// keepDifferences removes the rows that are equal, and the rows whose difference is caused by retention
+// (cleanup.policy=compact,delete). Retention deletes a prefix of the log, so it can only explain records before the
+// first record that both sides have.
 func (t *tableComparison) keepDifferences() {
 	firstSource, firstTarget := int64(noEnd), int64(noEnd)
 	for key, r := range t.rows {
@@ -140,7 +141,8 @@ func (t *tableComparison) keepDifferences() {
 	}
 }
 
-// awaitMirror reads what a running mirror still writes to the target. It ends when no row differs, or when none has become equal for the timeout.
+// awaitMirror reads the records that a running mirror is still writing to the target. It returns when no row differs,
+// or when no row has become equal within the timeout.
 func (t *tableComparison) awaitMirror(ctx context.Context) error {
 	for progress := time.Now(); len(t.rows) > 0 && time.Since(progress) < t.to.side.idle; {
 		rec, err := t.to.record(ctx, noEnd)
@@ -241,7 +243,8 @@ func (t *tableComparison) row(rec *kgo.Record) *row {
 	return r
 }
 
-// key identifies a record without a key by its content. Such a record was written before the topic became compacted.
+// key returns the hash of a record's key. A record without a key, which was written before the topic became compacted,
+// is identified by its content.
 func (t *tableComparison) key(rec *kgo.Record) keyHash {
 	if rec.Key == nil {
 		return keyHash{t.state(rec).digest}

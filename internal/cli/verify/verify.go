@@ -30,7 +30,7 @@ type Config struct {
 	// File is the validated configuration of the mirror.
 	File    *config.File
 	Timeout time.Duration // how long to wait for a record that is missing on the target
-	Sample  float64       // the share of each topic's partitions to compare, more than 0 and at most 1
+	Sample  float64       // the fraction of each topic's partitions to compare, in (0, 1]
 	// Checkpoints loads the offsets at which the comparison starts. If it is nil, whole logs are compared.
 	Checkpoints func(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
 }
@@ -44,19 +44,19 @@ type verification struct {
 	committed bool // the route mirrors only committed records
 }
 
-// Result is what a comparison found.
+// Result is the result of a comparison.
 type Result struct {
 	Equal      bool   `json:"equal"`
 	Topics     int    `json:"topics"`
 	Partitions int    `json:"partitions"`
-	Skipped    int    `json:"skipped_partitions"` // left out by --sample
+	Skipped    int    `json:"skipped_partitions"` // partitions skipped because of --sample
 	Records    int64  `json:"records"`
 	Bytes      int64  `json:"bytes"`
-	Older      int64  `json:"older_on_target"`   // records that the source has deleted since
+	Older      int64  `json:"older_on_target"`   // records that only the target has, because the source has deleted them
 	Expired    int64  `json:"expired_on_target"` // records that the target has deleted and that are past the source's retention
 	Tables     int    `json:"table_partitions"`  // compacted partitions, which are compared as tables
 	Difference string `json:"first_difference"`
-	// NotCompared says of topics why they could not be compared; then Equal is false, whatever the others are.
+	// NotCompared lists the topics that could not be compared, each with a reason. Equal is false if there are any.
 	NotCompared []string `json:"not_compared"`
 	// AtRisk describes the target topics that delete data earlier than their source. Equal is false if there are any.
 	AtRisk []string `json:"at_risk,omitempty"`
@@ -87,11 +87,11 @@ func (v Result) String() string {
 	return text
 }
 
-// compared counts what was found equal.
+// compared summarizes the records that were equal.
 func (v Result) compared() string {
 	text := fmt.Sprintf("%s in %s of %s", human.Plural(v.Records, "record"), human.Plural(v.Partitions, "partition"), human.Plural(v.Topics, "topic"))
 	if v.Older > 0 {
-		text += fmt.Sprintf(", and %s older ones that the source no longer has", human.Count(v.Older))
+		text += fmt.Sprintf(", plus %s older records that the source has already deleted", human.Count(v.Older))
 	}
 	if v.Expired > 0 {
 		text += fmt.Sprintf("; the target has deleted %s past the source's retention", human.Plural(v.Expired, "record"))
@@ -100,7 +100,7 @@ func (v Result) compared() string {
 		text += fmt.Sprintf("; %s compared by the latest value of each key", human.Plural(v.Tables, "compacted partition"))
 	}
 	if v.Skipped > 0 {
-		text += fmt.Sprintf("; %d more were left out by --sample", v.Skipped)
+		text += fmt.Sprintf("; %d more partitions were skipped by --sample", v.Skipped)
 	}
 	return text
 }
@@ -150,8 +150,8 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 		}
 	}
 	if v.Checkpoints != nil && found.Records == 0 && found.Difference == "" && len(found.AtRisk) == 0 {
-		return found, fmt.Errorf("nothing came behind the stored positions of %s, and what lies before them is not looked at; "+
-			"--from earliest compares all that the source has", human.Plural(found.Partitions, "partition"))
+		return found, fmt.Errorf("there are no records after the checkpoints of %s, and --from checkpoint ignores earlier records; "+
+			"use --from earliest to compare all records", human.Plural(found.Partitions, "partition"))
 	}
 	found.Equal = found.Difference == "" && len(found.NotCompared) == 0 && len(found.AtRisk) == 0
 	return found, nil
@@ -175,7 +175,7 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 				if found.Difference == "" {
 					found.Difference = out.difference
 				}
-				return errDifferent // ends the others
+				return errDifferent // cancels the other comparisons
 			}
 			return err
 		})
@@ -189,7 +189,7 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 
 var errDifferent = errors.New("different")
 
-// plan pairs the partitions and reads where they begin and end: the target's ends first, see pair.
+// plan pairs source and target partitions and lists their offsets. It lists the target's offsets first; see pair.
 func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, Result, error) {
 	if err := source.listTopics(ctx); err != nil {
 		return nil, Result{}, err
@@ -233,8 +233,9 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	return pairs, found, v.fromCheckpoints(ctx, pairs)
 }
 
-// selected maps the topics to compare. Those that cannot be compared and those that the target lacks are named in the verdict, so that the
-// others are compared all the same; if there are no others, it is an error.
+// selected returns the topics to compare. Topics that cannot be compared or are missing on the target are recorded in
+// the result, and the other topics are still compared. It returns an error if no topic is left to compare or report as
+// missing.
 func (v *verification) selected(ctx context.Context, source, target *side) (map[string]handler.Topic, Result, error) {
 	topics, sharing := map[string]handler.Topic{}, map[string][]string{}
 	found := Result{NotCompared: []string{}}
@@ -258,7 +259,7 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 		case !exists:
 			found.absent = append(found.absent, shared)
 		case len(sources) > 1:
-			found.NotCompared = append(found.NotCompared, fmt.Sprintf("topics %s share %s and cannot be compared", human.And(sources), shared))
+			found.NotCompared = append(found.NotCompared, fmt.Sprintf("topics %s share the target topic %s and cannot be compared", human.And(sources), shared))
 		default:
 			continue
 		}
@@ -273,7 +274,7 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 	case len(found.NotCompared) > 0:
 		return nil, found, errors.New(strings.Join(found.NotCompared, "; "))
 	default:
-		return nil, found, errors.New("no topic of the source matches --topics")
+		return nil, found, errors.New("no source topic matches --topics")
 	}
 }
 
@@ -286,7 +287,7 @@ func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[r
 	for p := range n {
 		q, shared := align.Target(p)
 		if shared && n > m {
-			return nil, fmt.Errorf("several partitions of topic %s share one on the target, where their order is mixed", t.Source)
+			return nil, fmt.Errorf("cannot compare topic %s: several of its partitions are interleaved in one target partition", t.Source)
 		}
 		s, d := route.Partition{Topic: t.Source, Partition: p}, route.Partition{Topic: t.Target, Partition: q}
 		all = append(all, pair{
@@ -302,7 +303,8 @@ func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[r
 	return all, nil
 }
 
-// extraTargetPartitions are partitions that hold something on a target which has more of them than its source: each is compared with nothing.
+// extraTargetPartitions returns the non-empty target partitions that have no source partition. Each is paired with an
+// empty source, so its records are reported as a difference.
 func (v *verification) extraTargetPartitions(t handler.Topic, n, m int32, targets map[route.Partition]logOffsets) (all []pair) {
 	for q := n; q < m && v.Checkpoints == nil; q++ {
 		s, d := route.Partition{Topic: t.Source, Partition: q}, route.Partition{Topic: t.Target, Partition: q}
@@ -313,7 +315,7 @@ func (v *verification) extraTargetPartitions(t handler.Topic, n, m int32, target
 	return all
 }
 
-// fromCheckpoints moves the beginnings to the stored positions, where it is known which offsets belong together.
+// fromCheckpoints starts each pair at its checkpoint, which holds a source offset and the matching target offset.
 func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error {
 	if v.Checkpoints == nil {
 		return nil
@@ -324,12 +326,12 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error 
 	}
 	stored, err := v.Checkpoints(ctx, parts)
 	if err != nil {
-		return fmt.Errorf("load checkpoints: %w", err)
+		return fmt.Errorf("failed to load checkpoints: %w", err)
 	}
 	for i := range pairs {
 		c, ok := stored[pairs[i].source]
 		if !ok || c.SourceOffset < 0 || c.TargetOffset < 0 {
-			return fmt.Errorf("no checkpoint of %s says where its copy stands on the target", pairs[i].source)
+			return fmt.Errorf("%s has no checkpoint with a target offset", pairs[i].source)
 		}
 		pairs[i].sourceFrom, pairs[i].targetFrom, pairs[i].olderAllowed = int64(c.SourceOffset), int64(c.TargetOffset), false
 		pairs[i].targetDeleted = false
@@ -337,8 +339,8 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error 
 	return nil
 }
 
-// checkSelection adds the entries of topic lists that are ignored or match nothing to the verdict. A named topic that
-// cannot be compared prevents the result "equal". Other problems are warnings.
+// checkSelection adds the topic list entries that are ignored or match nothing to the result. A literally named topic
+// that cannot be compared prevents the result "equal". Other problems are warnings.
 func (v *verification) checkSelection(ctx context.Context, source *side, found *Result) {
 	problems := v.topics.Lists().Check(selection.Source{
 		Topics: slices.Sorted(maps.Keys(source.partitions)), Refusal: func(topic string) string { return v.topics.Refusal(topic, false) },

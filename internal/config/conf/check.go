@@ -13,34 +13,36 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// checker walks a document beside the type that it is for. What it finds at fault it also takes out, so that the rest can be read.
+// checker validates a YAML document against a Go type. It removes invalid nodes from the document, so that the rest can
+// still be decoded.
 type checker struct {
 	env      func(string) (string, bool)
-	expanded map[*yaml.Node]string        // nodes that held ${…}, with the text before
-	unset    map[*yaml.Node][]*FaultError // nodes that name what env does not know, and what was told of them
-	inside   map[*yaml.Node]bool          // aliases being followed
-	faults   []*FaultError
+	expanded map[*yaml.Node]string        // the original text of each node that contained ${…}
+	unset    map[*yaml.Node][]*FaultError // the errors of each node that refers to an unset variable
+	inside   map[*yaml.Node]bool          // the aliases that are being followed, to detect cycles
+	errs     []*FaultError
 }
 
-func (c *checker) fault(n *yaml.Node, key, format string, args ...any) {
-	c.faults = append(c.faults, &FaultError{Line: n.Line, Key: key, Reason: fmt.Sprintf(format, args...)})
+func (c *checker) addError(n *yaml.Node, key, format string, args ...any) {
+	c.errs = append(c.errs, &FaultError{Line: n.Line, Key: key, Reason: fmt.Sprintf(format, args...)})
 }
 
-// told is the newest fault.
-func (c *checker) told() *FaultError { return c.faults[len(c.faults)-1] }
+// lastError returns the most recently added error.
+func (c *checker) lastError() *FaultError { return c.errs[len(c.errs)-1] }
 
-// check compares a node with a type. The answer is whether the node can be read as it is now: without what was taken out of it.
+// check validates a node against a type. It returns whether the node can be decoded after its invalid children are
+// removed.
 func (c *checker) check(n *yaml.Node, t reflect.Type, key string) bool {
 	switch {
 	case n.Kind == yaml.AliasNode:
 		return c.follow(n, t, key)
 	case c.unset[n] != nil:
-		for _, fault := range c.unset[n] {
-			fault.Key = key // now it is known
+		for _, decodeErr := range c.unset[n] {
+			decodeErr.Key = key // the key was not known when the variable was expanded
 		}
 		return false
 	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" && c.expanded[n] == "":
-		return true // a key without value
+		return true // a key without a value
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[yaml.Unmarshaler]()):
 		return c.leaf(n, t, key)
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):
@@ -60,25 +62,26 @@ func (c *checker) check(n *yaml.Node, t reflect.Type, key string) bool {
 	}
 }
 
-// follow checks what an alias stands for, in the place where it stands. It is right or wrong as a whole: it stands elsewhere too.
+// follow validates the target of an alias. Other keys can refer to the same node, so nothing is removed from it, and
+// any error makes the whole alias invalid.
 func (c *checker) follow(n *yaml.Node, t reflect.Type, key string) bool {
 	if c.inside[n.Alias] {
-		c.fault(n, key, "the alias %s contains itself", n.Value)
+		c.addError(n, key, "the alias %s contains itself", n.Value)
 		return false
 	}
-	before := len(c.faults)
+	before := len(c.errs)
 	c.inside[n.Alias] = true
 	readable := c.check(n.Alias, t, key)
 	delete(c.inside, n.Alias)
-	return readable && len(c.faults) == before
+	return readable && len(c.errs) == before
 }
 
-// keep leaves of a node's content only the groups of `size` nodes whose turn says true. A node of which nothing is left can't be read: it says
-// something else than one that was empty.
-func (c *checker) keep(n *yaml.Node, size int, turn func(i int) bool) bool {
+// keep filters the children of n in groups of size nodes, and keeps the groups for which valid returns true. It returns
+// false if all children were removed, because decoding the result as an empty value would change its meaning.
+func (c *checker) keep(n *yaml.Node, size int, valid func(i int) bool) bool {
 	var kept []*yaml.Node
 	for i := 0; i < len(n.Content); i += size {
-		if turn(i) {
+		if valid(i) {
 			kept = append(kept, n.Content[i:i+size]...)
 		}
 	}
@@ -89,23 +92,23 @@ func (c *checker) keep(n *yaml.Node, size int, turn func(i int) bool) bool {
 	return !empty
 }
 
-// pairs checks the values of a mapping, which the caller judges one by one, and reports keys that stand twice.
+// pairs validates each entry of a mapping with the value function, and reports duplicate keys.
 func (c *checker) pairs(n *yaml.Node, key string, value func(name, value *yaml.Node) bool) bool {
 	if n.Kind != yaml.MappingNode {
-		c.fault(n, key, "want keys and values, got %s", c.show(n, key))
+		c.addError(n, key, "expected a mapping, got %s", c.show(n, key))
 		return false
 	}
-	first, twice := map[string]*yaml.Node{}, map[string]bool{}
+	first, duplicate := map[string]*yaml.Node{}, map[string]bool{}
 	for i := 0; i < len(n.Content); i += 2 {
 		name := n.Content[i]
 		if other := first[name.Value]; other != nil {
-			c.fault(name, join(key, name.Value), "stands twice, first in line %d", other.Line)
-			twice[name.Value] = true
+			c.addError(name, join(key, name.Value), "duplicate key, first defined on line %d", other.Line)
+			duplicate[name.Value] = true
 			continue
 		}
 		first[name.Value] = name
 	}
-	return c.keep(n, 2, func(i int) bool { return value(n.Content[i], n.Content[i+1]) && !twice[n.Content[i].Value] })
+	return c.keep(n, 2, func(i int) bool { return value(n.Content[i], n.Content[i+1]) && !duplicate[n.Content[i].Value] })
 }
 
 func (c *checker) fields(n *yaml.Node, t reflect.Type, key string) bool {
@@ -116,15 +119,15 @@ func (c *checker) fields(n *yaml.Node, t reflect.Type, key string) bool {
 		}
 		f, ok := known[name.Value]
 		if !ok {
-			c.fault(name, join(key, printableName(key, name, value)), "unknown key%s", hint(name.Value, known))
-			c.told().Unknown = true
+			c.addError(name, join(key, printableName(key, name, value)), "unknown key%s", hint(name.Value, known))
+			c.lastError().Unknown = true
 			return false
 		}
 		return c.check(value, f, join(key, name.Value))
 	})
 }
 
-// merge checks what << brings in: one mapping, or a list of them.
+// merge validates the value of a merge key (<<), which is a mapping or a list of mappings.
 func (c *checker) merge(n *yaml.Node, t reflect.Type, key string) bool {
 	if n.Kind == yaml.SequenceNode {
 		return c.keep(n, 1, func(i int) bool { return c.check(n.Content[i], t, key) })
@@ -144,40 +147,41 @@ func (c *checker) entries(n *yaml.Node, t reflect.Type, key string) bool {
 
 func (c *checker) items(n *yaml.Node, t reflect.Type, key string) bool {
 	if n.Kind != yaml.SequenceNode {
-		c.fault(n, key, "want a list, got %s", c.show(n, key))
+		c.addError(n, key, "expected a list, got %s", c.show(n, key))
 		return false
 	}
 	return c.keep(n, 1, func(i int) bool { return c.check(n.Content[i], t.Elem(), key+"["+strconv.Itoa(i)+"]") })
 }
 
-// text checks a value whose type reads text, as Bytes and Duration do.
+// text validates a value whose type implements encoding.TextUnmarshaler, such as Bytes and Duration.
 func (c *checker) text(n *yaml.Node, t reflect.Type, key string) bool {
 	if n.Kind != yaml.ScalarNode {
-		c.fault(n, key, "want one value, got %s", c.show(n, key))
+		c.addError(n, key, "expected a single value, got %s", c.show(n, key))
 		return false
 	}
 	c.asString(n)
 	u, _ := reflect.New(t).Interface().(encoding.TextUnmarshaler)
 	if err := u.UnmarshalText([]byte(n.Value)); err != nil {
-		c.refuse(n, key, err.Error())
+		c.reject(n, key, err.Error())
 		return false
 	}
 	return true
 }
 
-// leaf tries a value on a fresh variable, so that a fault gets its key and the rest is still checked.
+// leaf decodes a value into a temporary variable, so that an error can be reported with its key and validation
+// continues.
 func (c *checker) leaf(n *yaml.Node, t reflect.Type, key string) bool {
 	if t.Kind() == reflect.String {
 		if n.Kind != yaml.ScalarNode {
-			c.fault(n, key, "want one value, got %s", c.show(n, key))
+			c.addError(n, key, "expected a single value, got %s", c.show(n, key))
 			return false
 		}
 		c.asString(n)
 	} else if _, ok := c.expanded[n]; ok && t.Kind() != reflect.Interface {
-		n.Tag, n.Style = "", 0 // quotes are needed around ${…} inside { }, also where it stands for a number
+		n.Tag, n.Style = "", 0 // inside { }, ${…} must be quoted even if its value is a number
 	}
-	if describe(t) == wholeNumber && n.ShortTag() == "!!float" { // yaml would cut it
-		c.fault(n, key, "want %s, got %s", wholeNumber, c.show(n, key))
+	if describe(t) == integer && n.ShortTag() == "!!float" { // the YAML library would truncate it
+		c.addError(n, key, "expected %s, got %s", integer, c.show(n, key))
 		return false
 	}
 	err := n.Decode(reflect.New(t).Interface())
@@ -185,47 +189,48 @@ func (c *checker) leaf(n *yaml.Node, t reflect.Type, key string) bool {
 	switch {
 	case err == nil:
 	case errors.As(err, &typed) && n.Kind == yaml.ScalarNode:
-		c.fault(n, key, "want %s, got %s", describe(t), c.show(n, key))
+		c.addError(n, key, "expected %s, got %s", describe(t), c.show(n, key))
 	default:
-		c.refuse(n, key, err.Error())
+		c.reject(n, key, err.Error())
 	}
 	return err == nil
 }
 
-// refuse reports an error of the type's own, unless the value came from the environment: then the error may repeat it.
-func (c *checker) refuse(n *yaml.Node, key, reason string) {
+// reject reports an error from the type's own parser. If the value came from the environment, the message is replaced,
+// because it could quote a secret.
+func (c *checker) reject(n *yaml.Node, key, reason string) {
 	if before, ok := c.expanded[n]; ok {
-		reason = "what " + before + " stands for is refused"
+		reason = "the value of " + before + " is invalid"
 	}
-	c.fault(n, key, "%s", reason)
+	c.addError(n, key, "%s", reason)
 }
 
-// asString keeps a value from the environment from being read as a number, a truth value or nothing.
+// asString prevents a value from the environment from being parsed as a number, a boolean or null.
 func (c *checker) asString(n *yaml.Node) {
 	if _, ok := c.expanded[n]; ok {
 		n.Tag = "!!str"
 	}
 }
 
-// show gives a node for an error, without what came from the environment, and without the text of a file that has no keys at all.
+// show describes a node for an error message. It never quotes a value that could be a secret.
 func (c *checker) show(n *yaml.Node, key string) string {
 	switch before, ok := c.expanded[n]; {
 	case ok:
-		return "what " + before + " stands for"
+		return "the value of " + before
 	case n.Kind == yaml.MappingNode:
-		return "keys and values"
+		return "a mapping"
 	case n.Kind == yaml.SequenceNode:
 		return "a list"
 	case sensitive(key):
-		return "text that is not shown because it can be a secret"
+		return "text that is not shown because it could be a secret"
 	case key == "":
-		return "text" // another file than was meant, which may hold a secret
+		return "text" // probably the wrong file, which may contain a secret
 	default:
 		return strconv.Quote(n.Value)
 	}
 }
 
-const wholeNumber = "a whole number"
+const integer = "an integer"
 
 func describe(t reflect.Type) string {
 	switch t.Kind() {
@@ -235,9 +240,9 @@ func describe(t reflect.Type) string {
 		if t.String() == "time.Duration" {
 			return "a duration"
 		}
-		return wholeNumber
+		return integer
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return wholeNumber // the bounds are Validate's to tell
+		return integer // the caller validates the range
 	case reflect.Float32, reflect.Float64:
 		return "a number"
 	default:
@@ -245,7 +250,7 @@ func describe(t reflect.Type) string {
 	}
 }
 
-// fieldsOf gives the keys of a struct as yaml has them, those of inlined structs included.
+// fieldsOf returns the YAML keys of a struct with their types, including the keys of inlined structs.
 func fieldsOf(t reflect.Type) map[string]reflect.Type {
 	known := map[string]reflect.Type{}
 	for _, f := range reflect.VisibleFields(t) {

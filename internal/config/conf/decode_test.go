@@ -94,32 +94,32 @@ func TestFaults(t *testing.T) {
 		{"swapped letters", "stremas: 4", `line 1: stremas: unknown key, did you mean "streams"?`},
 		{"nested", "source:\n  boostrap: []", `line 2: source.boostrap: unknown key, did you mean "bootstrap"?`},
 		{"in a map", "overrides:\n  orders: {records: 3}", `line 2: overrides.orders.records: unknown key, did you mean "records_per_second"?`},
-		{"nothing near", "source: {zzzzzzzzzzzzzzzz: 1}", `line 1: source.zzzzzzzzzzzzzzzz: unknown key, known are bootstrap, name, password, tls; nearest is "bootstrap"`},
+		{"nothing near", "source: {zzzzzzzzzzzzzzzz: 1}", `line 1: source.zzzzzzzzzzzzzzzz: unknown key, valid keys are bootstrap, name, password, tls; the closest is "bootstrap"`},
 		{"behind a pointer", "source: {tls: {ca: x}}", `line 1: source.tls.ca: unknown key, did you mean "ca_file"?`},
-		{"unexported", "hidden: 3", `line 1: hidden: unknown key, known are`},
-		{"twice", "streams: 1\nstreams: 2", `line 2: streams: stands twice, first in line 1`},
-		{"twice in a map", "mapping: {a: b, a: c}", `line 1: mapping.a: stands twice`},
-		{"no number", "streams: many", `line 1: streams: want a whole number, got "many"`},
-		{"fraction", "streams: 1.5", `line 1: streams: want a whole number, got "1.5"`},
-		{"no truth", "create: perhaps", `line 1: create: want true or false, got "perhaps"`},
+		{"unexported", "hidden: 3", `line 1: hidden: unknown key, valid keys are`},
+		{"twice", "streams: 1\nstreams: 2", `line 2: streams: duplicate key, first defined on line 1`},
+		{"twice in a map", "mapping: {a: b, a: c}", `line 1: mapping.a: duplicate key`},
+		{"no number", "streams: many", `line 1: streams: expected an integer, got "many"`},
+		{"fraction", "streams: 1.5", `line 1: streams: expected an integer, got "1.5"`},
+		{"no truth", "create: perhaps", `line 1: create: expected true or false, got "perhaps"`},
 		{"list for one", "streams: [1]", `line 1: streams`},
-		{"list for text", "source: {name: [x]}", `line 1: source.name: want one value, got a list`},
-		{"map for text", "source: {name: {x: y}}", `line 1: source.name: want one value, got keys and values`},
-		{"one for list", "source: {bootstrap: a:1}", `line 1: source.bootstrap: want a list, got "a:1"`},
-		{"one for map", "mapping: x", `line 1: mapping: want keys and values, got "x"`},
-		{"list for struct", "source: [a]", `line 1: source: want keys and values, got a list`},
-		{"another file", "a-secret", `line 1: want keys and values, got text`},
-		{"whole document", "[a]", `line 1: want keys and values, got a list`},
-		{"size", "memory: lots", `line 1: memory: want a size such as 64KiB or 256MiB, got "lots"`},
-		{"map for size", "memory: {}", `line 1: memory: want one value, got keys and values`},
-		{"duration", "commit_interval: 5", `line 1: commit_interval: want a duration such as 200ms, 5s or 1h30m, got "5"`},
-		{"standard duration", "timeout: soon", `line 1: timeout: want a duration, got "soon"`},
+		{"list for text", "source: {name: [x]}", `line 1: source.name: expected a single value, got a list`},
+		{"map for text", "source: {name: {x: y}}", `line 1: source.name: expected a single value, got a mapping`},
+		{"one for list", "source: {bootstrap: a:1}", `line 1: source.bootstrap: expected a list, got "a:1"`},
+		{"one for map", "mapping: x", `line 1: mapping: expected a mapping, got "x"`},
+		{"list for struct", "source: [a]", `line 1: source: expected a mapping, got a list`},
+		{"another file", "a-secret", `line 1: expected a mapping, got text`},
+		{"whole document", "[a]", `line 1: expected a mapping, got a list`},
+		{"size", "memory: lots", `line 1: memory: expected a size such as 64KiB or 256MiB, got "lots"`},
+		{"map for size", "memory: {}", `line 1: memory: expected a single value, got a mapping`},
+		{"duration", "commit_interval: 5", `line 1: commit_interval: expected a duration such as 200ms, 5s or 1h30m, got "5"`},
+		{"standard duration", "timeout: soon", `line 1: timeout: expected a duration, got "soon"`},
 		{"unset variable", "source:\n  name: ${NOPE}", `line 2: source.name: environment variable NOPE is not set`},
-		{"open variable", "source:\n  name: a ${NOPE", `line 2: source.name: ${ without name and }; write $${`},
-		{"variable without name", "source:\n  name: a ${}", `${ without name and }`},
-		{"secret in the wrong place", `streams: ${SECRET}`, `line 1: streams: want a whole number, got what ${SECRET} stands for`},
-		{"secret as a size", `memory: ${SECRET}`, `line 1: memory: what ${SECRET} stands for is refused`},
-		{"a tab", "source:\n\tname: a", "found character that cannot start any token (a tab? YAML is indented by spaces)"},
+		{"open variable", "source:\n  name: a ${NOPE", `line 2: source.name: incomplete ${NAME} placeholder; write $${`},
+		{"variable without name", "source:\n  name: a ${}", `incomplete ${NAME} placeholder`},
+		{"secret in the wrong place", `streams: ${SECRET}`, `line 1: streams: expected an integer, got the value of ${SECRET}`},
+		{"secret as a size", `memory: ${SECRET}`, `line 1: memory: the value of ${SECRET} is invalid`},
+		{"a tab", "source:\n\tname: a", "found character that cannot start any token (YAML must be indented with spaces, not tabs)"},
 		{"not yaml", "a: [", "parse configuration: yaml: line"},
 		{"variable in flow", "source: {name: ${HOST}}", "needs quotes"},
 		{"second document", "streams: 1\n---\nstreams: 2", "a second document"},
@@ -132,7 +132,7 @@ func TestFaults(t *testing.T) {
 			err := Decode([]byte(test.text), &got, environment)
 			require.ErrorContains(t, err, test.want)
 			require.NotContains(t, err.Error(), "hunter2")
-			require.Equal(t, settings{Streams: 4}, got, "what is at fault is not read")
+			require.Equal(t, settings{Streams: 4}, got, "an invalid value is not decoded")
 		})
 	}
 }
@@ -145,12 +145,12 @@ func TestAllFaultsAtOnce(t *testing.T) {
 	for i, line := range []string{"line 1: memroy", "line 3: source.nam", "line 4: source.bootstrap", "line 5: streams", "line 6: commit_interval", "line 7: share: environment"} {
 		require.True(t, strings.HasPrefix(lines[i], line), "%q", lines[i])
 	}
-	var fault *FaultError
-	require.ErrorAs(t, err, &fault)
-	require.Equal(t, "memroy", fault.Key)
+	var decodeErr *FaultError
+	require.ErrorAs(t, err, &decodeErr)
+	require.Equal(t, "memroy", decodeErr.Key)
 }
 
-// TestWhatIsRightIsReadBesideFaults: a wrong key must not hide from the caller that another value is out of bounds.
+// An unknown key must not prevent the caller from validating the other values.
 func TestWhatIsRightIsReadBesideFaults(t *testing.T) {
 	t.Parallel()
 	got := settings{Streams: 4, Interval: Duration(time.Second), Mapping: map[string]string{"kept": "k"}}
@@ -179,13 +179,13 @@ free: *half
 	require.Zero(t, got.Streams)
 	require.True(t, got.Create)
 	require.Equal(t, Duration(time.Second), got.Interval, "the default")
-	require.Zero(t, got.Memory, "nobody knows which of two is meant")
+	require.Zero(t, got.Memory, "neither value of a duplicate key is used")
 	require.InDelta(t, 0.5, got.Share, 0)
 	require.InDelta(t, 0.5, got.Free, 0)
 	require.Equal(t, map[string]string{"kept": "k", "a": "b"}, got.Mapping)
 	require.Equal(t, map[string]limits{"good": {5, 0}, "some": {6, 0}, "same": {8, 0}, "more": {8, 1024}, "again": {8, 0}}, got.Overrides)
 	for _, want := range []string{
-		"memroy", "source.nam", "source.bootstrap[1]", "NOPE", "tls.ca", "commit_interval", "memory: stands twice", "mapping.c", "mapping.d: stands twice",
+		"memroy", "source.nam", "source.bootstrap[1]", "NOPE", "tls.ca", "commit_interval", "memory: duplicate key", "mapping.c", "mapping.d: duplicate key",
 		"overrides.some.bytes_per_second", "overrides.none.records", "overrides.same.records",
 	} {
 		require.ErrorContains(t, err, want)
@@ -209,7 +209,7 @@ free: ${STREAMS}
 	require.Equal(t, 7, got.Streams)
 	require.InDelta(t, 7.0, got.Share, 0)
 	require.Equal(t, Bytes(64<<10), got.Memory)
-	require.Equal(t, map[string]string{"${HOST}": "x\nstreams: 99 # }"}, got.Mapping, "no structure comes from a value, keys are left alone")
+	require.Equal(t, map[string]string{"${HOST}": "x\nstreams: 99 # }"}, got.Mapping, "a variable cannot add structure, and keys are not expanded")
 	require.Equal(t, 7, got.Free)
 }
 

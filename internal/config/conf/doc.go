@@ -1,6 +1,11 @@
-// Package conf reads configuration files: strict YAML, with environment variables, sizes, durations and secrets kept in files.
+// Package conf parses configuration files. It provides strict YAML decoding, environment variables, sizes, durations
+// and secrets that are stored in files.
 //
-// It promises that nothing in a file is ignored (an unknown key is an error that names the nearest known one and the line), that all faults
-// come at once, that a value from the environment is never taken for structure nor repeated in an error, and that the target is untouched
-// when there is any fault. It reads no environment itself, has no goroutines, and knows no setting: each package declares its own.
+// Guarantees:
+//   - Nothing in a file is ignored. An unknown key is an error that includes the line number and the closest known key.
+//   - All errors are reported at once.
+//   - A value from the environment cannot change the structure of the document, and is never quoted in an error.
+//
+// The package does not read the environment itself and starts no goroutines. It defines no settings; each package
+// declares its own.
 package conf

@@ -8,7 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// expand replaces ${NAME} in all values, after parsing: a value from the environment can't add keys or lines. Keys are left alone.
+// expand replaces ${NAME} in all values, but not in keys. It runs after parsing, so a value from the environment cannot
+// add keys or lines.
 func (c *checker) expand(n *yaml.Node) {
 	switch n.Kind {
 	case yaml.MappingNode:
@@ -21,7 +22,7 @@ func (c *checker) expand(n *yaml.Node) {
 		}
 	case yaml.ScalarNode:
 		c.expandScalar(n)
-	case yaml.DocumentNode, yaml.AliasNode: // what an alias stands for is expanded where it was written
+	case yaml.DocumentNode, yaml.AliasNode: // the target of an alias is expanded where it is defined
 	}
 }
 
@@ -42,16 +43,16 @@ func (c *checker) expandScalar(n *yaml.Node) {
 		if !ok {
 			reason := fmt.Sprintf("environment variable %s is not set", printableVariable(name, before))
 			if !closed || name == "" {
-				reason = "${ without name and }; write $${ for the characters themselves"
+				reason = "incomplete ${NAME} placeholder; write $${ for a literal ${"
 			}
-			c.fault(n, "", "%s", reason)
-			c.unset[n] = append(c.unset[n], c.told())
+			c.addError(n, "", "%s", reason)
+			c.unset[n] = append(c.unset[n], c.lastError())
 		}
 		return value
 	})
 	c.expanded[n] = before
 	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle|yaml.LiteralStyle|yaml.FoldedStyle) == 0 {
-		n.Tag = "" // a plain value is resolved anew: ${STREAMS} may stand for a number
+		n.Tag = "" // infer the type of an unquoted value again, because ${STREAMS} may be a number
 	}
 }
 

@@ -7,20 +7,21 @@ import (
 	"strings"
 )
 
-// hint names the known key that is meant, or all of them when none is near.
+// hint suggests the closest known key, or lists all known keys if none is close.
 func hint(name string, known map[string]reflect.Type) string {
 	names := slices.Sorted(maps.Keys(known))
 	if len(names) == 0 {
-		return ", none is known here"
+		return ", this section has no keys"
 	}
 	best, near := nearest(name, names)
 	if !near {
-		return ", known are " + strings.Join(names, ", ") + "; nearest is \"" + best + "\""
+		return ", valid keys are " + strings.Join(names, ", ") + "; the closest is \"" + best + "\""
 	}
 	return ", did you mean \"" + best + "\"?"
 }
 
-// DidYouMean asks behind an unknown name whether the nearest known one is meant, which is shown with a prefix such as --; empty if none is near.
+// DidYouMean returns a suggestion to append to an "unknown name" error, or "" if no known name is close. The suggested
+// name is shown with prefix, such as "--".
 func DidYouMean(name string, known []string, prefix string) string {
 	best, near := nearest(name, known)
 	if !near {
@@ -29,7 +30,7 @@ func DidYouMean(name string, known []string, prefix string) string {
 	return ", did you mean \"" + prefix + best + "\"?"
 }
 
-// nearest finds the known name that most resembles another one, and whether it is near enough to be meant.
+// nearest returns the known name with the smallest edit distance, and whether it is close enough to be a likely typo.
 func nearest(name string, known []string) (best string, near bool) {
 	if len(known) == 0 {
 		return "", false
@@ -38,7 +39,8 @@ func nearest(name string, known []string) (best string, near bool) {
 	return best, Distance(name, best) <= max(len(name), len(best))/2 || strings.HasPrefix(best, name)
 }
 
-// Distance is how many letters must be inserted, deleted, replaced or swapped with their neighbour; case and the kind of dash don't count.
+// Distance returns the edit distance between two names: the number of insertions, deletions, substitutions and swaps of
+// adjacent characters. It ignores case and treats - and _ as equal.
 func Distance(a, b string) int {
 	plain := strings.NewReplacer("-", "_")
 	a, b = plain.Replace(strings.ToLower(a)), plain.Replace(strings.ToLower(b))

@@ -8,11 +8,12 @@ import (
 	"strings"
 )
 
-// maxSecret bounds what is read of a file that was named by mistake.
+// maxSecret limits the bytes that are read, in case the path points to the wrong file.
 const maxSecret = 64 << 10
 
-// Secret reads a secret from the file that a *_file setting names, without the line end that editors add. Read it anew for each use, such
-// as each new connection: then a rotated secret takes effect by itself. Errors name the file, never its content.
+// Secret reads a secret from the file of a *_file setting and removes one trailing newline. Call it for each use, such
+// as each new connection, so that a rotated secret takes effect without a restart. Errors include the path, but never
+// the content.
 func Secret(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -25,18 +26,19 @@ func Secret(path string) (string, error) {
 	secret := strings.TrimSuffix(strings.TrimSuffix(string(text), "\n"), "\r")
 	switch {
 	case len(text) > maxSecret:
-		return "", fmt.Errorf("read secret %s: more than %d bytes", path, maxSecret)
+		return "", fmt.Errorf("read secret %s: the file is larger than %d bytes", path, maxSecret)
 	case secret == "":
 		return "", fmt.Errorf("read secret %s: the file is empty", path)
 	}
 	return secret, nil
 }
 
-// SecretOr gives the value that stands in the configuration or, if there is none, what is in the file. Both are a fault; neither gives "".
+// SecretOr returns value if it is set, or else the secret in the file at path. It returns "" if neither is set, and an
+// error if both are set.
 func SecretOr(value, path string) (string, error) {
 	switch {
 	case value != "" && path != "":
-		return "", fmt.Errorf("read secret %s: the configuration holds a value as well", path)
+		return "", fmt.Errorf("read secret %s: the secret is also set inline; set only one of the two", path)
 	case path != "":
 		return Secret(path)
 	}

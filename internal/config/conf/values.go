@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// ValueError is a text that is not the value that it should be.
+// ValueError reports text that cannot be parsed as a size or duration.
 type ValueError struct {
-	Reason string // what it should be
+	Reason string // describes the expected value
 	Text   string
 }
 
-// Error gives both.
+// Error returns the reason and the quoted text.
 func (e *ValueError) Error() string { return fmt.Sprintf("%s, got %q", e.Reason, e.Text) }
 
 // Bytes is a size, written as 64KiB, 256MiB, 10GB or a plain number of bytes. It is never negative.
@@ -26,7 +26,7 @@ type unit struct {
 	size int64
 }
 
-// units are tried in order; the binary ones first, so that String finds the largest that divides.
+// units returns the units in matching order. Binary units come first, largest first, as String requires.
 func units() []unit {
 	return []unit{
 		{"TiB", 1 << 40},
@@ -42,7 +42,7 @@ func units() []unit {
 	}
 }
 
-// UnmarshalText reads a whole number with or without a unit.
+// UnmarshalText parses an integer with an optional unit.
 func (b *Bytes) UnmarshalText(text []byte) error {
 	number, size := strings.TrimSpace(string(text)), int64(1)
 	for _, u := range units() {
@@ -56,7 +56,7 @@ func (b *Bytes) UnmarshalText(text []byte) error {
 	case errors.Is(err, strconv.ErrRange) && n > 0, err == nil && n > math.MaxInt64/size:
 		return &ValueError{"is too large", string(text)}
 	case err != nil && !errors.Is(err, strconv.ErrRange):
-		return &ValueError{"want a size such as 64KiB or 256MiB", string(text)}
+		return &ValueError{"expected a size such as 64KiB or 256MiB", string(text)}
 	case n < 0:
 		return &ValueError{"must not be negative", string(text)}
 	}
@@ -64,7 +64,7 @@ func (b *Bytes) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// String writes the size in the largest binary unit that divides it.
+// String formats the size with the largest binary unit that divides it evenly.
 func (b Bytes) String() string {
 	for _, u := range units()[:4] {
 		if b != 0 && int64(b)%u.size == 0 {
@@ -74,24 +74,24 @@ func (b Bytes) String() string {
 	return strconv.FormatInt(int64(b), 10)
 }
 
-// MarshalText is what UnmarshalText reads.
+// MarshalText implements encoding.TextMarshaler.
 func (b Bytes) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
-// Set makes Bytes a command-line flag.
+// Set implements pflag.Value.
 func (b *Bytes) Set(text string) error { return b.UnmarshalText([]byte(text)) }
 
-// Type names the flag's kind in a usage text.
+// Type implements pflag.Value.
 func (*Bytes) Type() string { return "size" }
 
 // Duration is a time span, written as 5s, 200ms, 1h30m. It is never negative.
 type Duration time.Duration
 
-// UnmarshalText reads what time.ParseDuration does.
+// UnmarshalText parses the format of time.ParseDuration.
 func (d *Duration) UnmarshalText(text []byte) error {
 	span, err := time.ParseDuration(strings.TrimSpace(string(text)))
 	switch {
 	case err != nil:
-		return &ValueError{"want a duration such as 200ms, 5s or 1h30m", string(text)}
+		return &ValueError{"expected a duration such as 200ms, 5s or 1h30m", string(text)}
 	case span < 0:
 		return &ValueError{"must not be negative", string(text)}
 	}
@@ -99,10 +99,10 @@ func (d *Duration) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Duration gives the span as the standard library has it.
+// Duration returns d as a time.Duration.
 func (d Duration) Duration() time.Duration { return time.Duration(d) }
 
-// String writes the span without parts that are zero: 5m, not 5m0s.
+// String formats the duration without trailing zero units: 5m instead of 5m0s.
 func (d Duration) String() string {
 	text := time.Duration(d).String()
 	if strings.HasSuffix(text, "m0s") {
@@ -114,11 +114,11 @@ func (d Duration) String() string {
 	return text
 }
 
-// MarshalText is what UnmarshalText reads.
+// MarshalText implements encoding.TextMarshaler.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
-// Set makes Duration a command-line flag.
+// Set implements pflag.Value.
 func (d *Duration) Set(text string) error { return d.UnmarshalText([]byte(text)) }
 
-// Type names the flag's kind in a usage text.
+// Type implements pflag.Value.
 func (*Duration) Type() string { return "duration" }

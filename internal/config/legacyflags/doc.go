@@ -1,6 +1,11 @@
-// Package legacyflags reads the command lines and properties files that uReplicator's start scripts give its programs.
+// Package legacyflags parses the command lines and properties files that uReplicator's start scripts pass to its
+// programs.
 //
-// It promises that one dash and two mean the same, that words which are no option are passed over as they always were, with a warning, that an
-// option wins over the file and the file over the default, and that a value which the old programs replaced by its default without a word is
-// replaced here too, with a warning. It knows no option: each program lists its own. It has no goroutines and does no IO.
+// It follows uReplicator's rules, but adds warnings where uReplicator is silent:
+//   - An option can start with one dash or two.
+//   - A command-line option overrides the properties file, and the file overrides the default.
+//   - An argument that is not an option is ignored, with a warning.
+//   - An invalid value is replaced with the default, with a warning.
+//
+// Each program declares its own options. The package starts no goroutines and does no I/O.
 package legacyflags

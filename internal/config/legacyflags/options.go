@@ -14,12 +14,12 @@ import (
 // Option is one option of a program.
 type Option struct {
 	Name    string
-	Key     string // in a properties file; empty if only the command line has it
-	Default string // what holds when nobody says anything; empty = nothing
+	Key     string // the key in a properties file; empty for a command-line-only option
+	Default string // the default value; empty if there is none
 	Usage   string
 }
 
-// Values are what a program was told.
+// Values holds the options from the command line and the properties file.
 type Values struct {
 	options  map[string]Option
 	line     map[string]string
@@ -27,30 +27,31 @@ type Values struct {
 	warnings []string
 }
 
-// UnknownError is an option that the program does not have.
+// UnknownError reports an unknown option.
 type UnknownError struct {
 	Name string
-	hint string // of the option that may be meant
+	hint string // suggests the closest known option
 }
 
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("-%s: there is no such option%s", e.Name, e.hint)
+	return fmt.Sprintf("-%s: unknown option%s", e.Name, e.hint)
 }
 
-// MissingValueError is an option at the end of the line, or before another one.
+// MissingValueError reports an option that is not followed by a value.
 type MissingValueError struct{ Name string }
 
-func (e *MissingValueError) Error() string { return fmt.Sprintf("-%s: needs a value", e.Name) }
+func (e *MissingValueError) Error() string { return fmt.Sprintf("-%s: requires a value", e.Name) }
 
-// UnexpectedError is a word on a line without any option.
+// UnexpectedError reports a command line that has positional arguments but no options.
 type UnexpectedError struct{ Word string }
 
 func (e *UnexpectedError) Error() string {
-	return fmt.Sprintf("unexpected argument %q; a file is named by --config", e.Word)
+	return fmt.Sprintf("unexpected argument %q; use --config to pass a configuration file", e.Word)
 }
 
-// Parse reads a command line. Options in flags stand alone, all others are followed by their value, which may also be joined by "=". Words that
-// are neither are passed over with a warning. Errors: *UnknownError, *MissingValueError, *UnexpectedError.
+// Parse parses a command line. The names in flags take no value. Every other option takes a value, either as the next
+// argument or after "=". Other arguments are ignored with a warning. The error is an *UnknownError, a
+// *MissingValueError or an *UnexpectedError.
 func Parse(args []string, options []Option, flags ...string) (*Values, error) {
 	v := &Values{options: make(map[string]Option, len(options)), line: map[string]string{}, file: map[string]string{}}
 	for _, o := range options {
@@ -84,12 +85,12 @@ func Parse(args []string, options []Option, flags ...string) (*Values, error) {
 		return nil, &UnexpectedError{Word: stray[0]}
 	}
 	for _, word := range stray {
-		v.Warn("%q is no option and is passed over", word)
+		v.Warn("%q is not an option and is ignored", word)
 	}
 	return v, nil
 }
 
-// isOption says that a word is an option. A negative number is a value.
+// isOption reports whether an argument is an option name. A negative number is a value.
 func isOption(word string) bool {
 	if len(word) < 2 || word[0] != '-' {
 		return false
@@ -98,7 +99,7 @@ func isOption(word string) bool {
 	return err != nil
 }
 
-// SetFile gives the properties of the file that the command line named.
+// SetFile sets the properties from the file that the command line refers to.
 func (v *Values) SetFile(properties map[string]string) { v.file = properties }
 
 // Warn adds a warning.
@@ -106,16 +107,16 @@ func (v *Values) Warn(format string, args ...any) {
 	v.warnings = append(v.warnings, redact.Text(fmt.Sprintf(format, args...)))
 }
 
-// Warnings are what somebody should be told once.
+// Warnings returns the warnings that the program should log at startup.
 func (v *Values) Warnings() []string { return v.warnings }
 
-// Given says whether the command line or the file has an option.
+// IsSet reports whether the command line or the file sets an option.
 func (v *Values) Given(name string) bool {
 	_, ok := v.find(name)
 	return ok
 }
 
-// find gives what was said of an option. One that nobody listed is a mistake of the program.
+// find returns the value of an option from the command line, or else from the file.
 func (v *Values) find(name string) (string, bool) {
 	if value, ok := v.line[name]; ok {
 		return value, true
@@ -130,7 +131,7 @@ func (v *Values) find(name string) (string, bool) {
 	return "", false
 }
 
-// String gives an option's value or its default.
+// String returns an option's value or its default.
 func (v *Values) String(name string) string {
 	if value, ok := v.find(name); ok {
 		return value
@@ -146,7 +147,7 @@ func (v *Values) List(name string) []string {
 	return strings.Fields(strings.ReplaceAll(v.String(name), ",", " "))
 }
 
-// Bool accepts true and false, in any case. Anything else is the default.
+// Bool parses true or false, ignoring case. For any other value, it adds a warning and returns the default.
 func (v *Values) Bool(name string) bool {
 	value := v.String(name)
 	switch {
@@ -159,10 +160,10 @@ func (v *Values) Bool(name string) bool {
 	return strings.EqualFold(v.options[name].Default, "true")
 }
 
-// Int accepts whole numbers. Anything else is the default.
-func (v *Values) Int(name string) int { return parse(v, name, "a whole number", strconv.Atoi) }
+// Int parses an integer. For an invalid value, it adds a warning and returns the default.
+func (v *Values) Int(name string) int { return parse(v, name, "an integer", strconv.Atoi) }
 
-// Float accepts numbers. Anything else is the default.
+// Float parses a number. For an invalid value, it adds a warning and returns the default.
 func (v *Values) Float(name string) float64 {
 	return parse(v, name, "a number", func(text string) (float64, error) { return strconv.ParseFloat(text, 64) })
 }
@@ -181,27 +182,27 @@ func parse[T any](v *Values, name, want string, convert func(string) (T, error))
 }
 
 func (v *Values) replaced(name, value, want string) {
-	text := fmt.Sprintf("-%s %q: is not %s and counts as its default, %q", name, value, want, v.options[name].Default)
+	text := fmt.Sprintf("-%s %q: is not %s; using the default %q", name, value, want, v.options[name].Default)
 	if !slices.Contains(v.warnings, text) {
 		v.warnings = append(v.warnings, text)
 	}
 }
 
-// AsksUsage says that nothing is asked for but to be told how.
+// WantsUsage reports whether the command line is empty or has a help option.
 func AsksUsage(args []string) bool {
 	return len(args) == 0 || slices.ContainsFunc(args, func(arg string) bool { return arg == "-help" || arg == "--help" || arg == "-h" })
 }
 
-// AsksVersion says that nothing is asked for but the version.
+// WantsVersion reports whether the command line consists only of the version option.
 func AsksVersion(args []string) bool {
 	return len(args) == 1 && (args[0] == "-version" || args[0] == "--version")
 }
 
-// Usage says what is enough to begin with, and lists the options, one a line.
+// Usage returns the help text of a program, with one line per option.
 func Usage(program string, options []Option) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "usage: %s --config causeway.yaml\n", program)
-	b.WriteString("That file is all that is needed (docs/cluster.md has one). --version prints the version. Or, as uReplicator has it:\n")
+	b.WriteString("The configuration file is all that is needed (see docs/cluster.md). --version prints the version.\nuReplicator's options are also accepted:\n")
 	fmt.Fprintf(&b, "       %s [-option value]...\n", program)
 	for _, o := range options {
 		fmt.Fprintf(&b, "  -%-40s %s", o.Name, o.Usage)

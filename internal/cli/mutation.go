@@ -15,16 +15,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 )
 
-// verb is a command that changes something by the API and prints one line that says what was done.
-type verb struct {
+// mutation is a command that changes something through the API and prints the result as one line.
+type mutation struct {
 	use, short string
 	example    string
 	args       cobra.PositionalArgs
-	flags      func(cmd *cobra.Command) // nil: none of its own
+	flags      func(cmd *cobra.Command) // registers additional flags; may be nil
 	do         func(ctx context.Context, c *client.Client, args []string) (done string, err error)
 }
 
-func (v verb) command(stdout io.Writer) *cobra.Command {
+func (v mutation) command(stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{Use: v.use, Short: v.short, Example: v.example, Args: v.args}
 	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := v.do(ctx, c, args)
@@ -39,39 +39,39 @@ func (v verb) command(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-// with also wants flags to be given; what is missing is told with what else is wrong.
-func with(args cobra.PositionalArgs, flags ...string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, given []string) error {
-		errs := []error{args(cmd, given)}
+// requireFlags extends an argument check with required flags. All errors are reported together.
+func requireFlags(args cobra.PositionalArgs, flags ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, positional []string) error {
+		errs := []error{args(cmd, positional)}
 		for _, name := range flags {
 			if !cmd.Flags().Changed(name) {
-				errs = append(errs, fmt.Errorf("--%s: must be given", name))
+				errs = append(errs, fmt.Errorf("--%s: is required", name))
 			}
 		}
 		return errors.Join(errs...)
 	}
 }
 
-// withAny wants at least one of some flags to be given.
-func withAny(args cobra.PositionalArgs, flags ...string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, given []string) error {
-		err := args(cmd, given)
+// requireAnyFlag extends an argument check to require at least one of the flags.
+func requireAnyFlag(args cobra.PositionalArgs, flags ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, positional []string) error {
+		err := args(cmd, positional)
 		if slices.ContainsFunc(flags, cmd.Flags().Changed) {
 			return err
 		}
-		return errors.Join(err, fmt.Errorf("--%s: must be given", strings.Join(flags, " or --")))
+		return errors.Join(err, fmt.Errorf("--%s: is required", strings.Join(flags, " or --")))
 	}
 }
 
-// number is the value of a flag that is a whole number from least on.
+// number is an integer flag with a minimum value.
 type number struct {
-	value *int32
-	least int32
+	value   *int32
+	minimum int32
 }
 
 var _ pflag.Value = number{}
 
-// String gives the number.
+// String implements pflag.Value.
 func (n number) String() string {
 	if n.value == nil {
 		return ""
@@ -82,14 +82,14 @@ func (n number) String() string {
 // Type names the value in help texts.
 func (number) Type() string { return "number" }
 
-// Set takes a number.
+// Set implements pflag.Value.
 func (n number) Set(text string) error {
 	v, err := strconv.ParseInt(text, 10, 32)
 	if errors.Is(err, strconv.ErrRange) {
-		return err // worded as that of other numbers
+		return err // flagError reports this as it does for other numeric flags
 	}
-	if err != nil || v < int64(n.least) {
-		return fmt.Errorf("must be a whole number of at least %d", n.least)
+	if err != nil || v < int64(n.minimum) {
+		return fmt.Errorf("must be an integer of at least %d", n.minimum)
 	}
 	*n.value = int32(v)
 	return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestStandaloneCopiesEverySort mirrors what mirrors get wrong: transactions that commit and that abort, logs with holes, the broker's own
-// timestamps, large records, and then compares.
+// This test mirrors and verifies the cases that mirrors often get wrong: committed and aborted transactions, compacted
+// logs, LogAppendTime and large records.
 func TestStandaloneCopiesEverySort(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "plain"), embedded(t)
@@ -43,7 +43,7 @@ func TestStandaloneCopiesEverySort(t *testing.T) {
 		code, stdout, stderr = command(t.Context(), "verify", "--topics", topic, "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0])
 		require.Equal(t, 0, code, stdout+stderr)
 		require.NotContains(t, stdout, "equal: 0 records", topic)
-		require.NotContains(t, stdout, "equal: 200 records", "compaction has left holes, or this test shows nothing")
+		require.NotContains(t, stdout, "equal: 200 records", "the test requires compaction to remove records")
 	}
 	require.Equal(t, 0, p.end(t), p.errs.String())
 }

@@ -18,22 +18,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// fakeOperator does what is asked of topics and partitions in memory.
+// fakeOperator implements the topic and partition commands in memory.
 type fakeOperator struct {
 	mu       sync.Mutex
-	topics   map[string]int32 // partitions of those that are mirrored
+	topics   map[string]int32 // partition count of each mirrored topic
 	settings map[string]control.Topic
 	resets   map[route.Partition]control.Place
 	retried  map[route.Partition]bool
-	log      *events.Log // tells of resets, as the connector does; nil where another process tells
-	mirror   api.Mirror  // nil: one without partitions
+	log      *events.Log // receives reset events, as from the connector; nil if a separate worker would emit them
+	mirror   api.Mirror  // nil means a mirror without partitions
 }
 
 func newFakeOperator() fakeOperator {
@@ -43,8 +43,8 @@ func newFakeOperator() fakeOperator {
 	}
 }
 
-// known says whether there is such a partition.
-func (f *fakeOperator) known(p route.Partition) error {
+// checkExists returns an error if the partition is not mirrored.
+func (f *fakeOperator) checkExists(p route.Partition) error {
 	if p.Partition >= f.topics[p.Topic] {
 		return fmt.Errorf("%w: partition %q is not known", control.ErrNotFound, p)
 	}
@@ -64,7 +64,7 @@ func (f *fakeOperator) configure(topic string, change func(*control.Topic)) erro
 }
 
 func (f *fakeOperator) configurePart(p route.Partition, change func(*control.Settings)) error {
-	if err := f.known(p); err != nil {
+	if err := f.checkExists(p); err != nil {
 		return err
 	}
 	return f.configure(p.Topic, func(t *control.Topic) {
@@ -110,12 +110,12 @@ func (*fakeOperator) DeadLetters(_ context.Context, topic string) ([]api.DeadLet
 func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.Place) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.known(p); err != nil {
+	if err := f.checkExists(p); err != nil {
 		return err
 	}
 	f.resets[p] = to
 	if f.log != nil {
-		f.log.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "an operator has set the position").Range(120, 120).
+		f.log.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "offset reset by an operator").Range(120, 120).
 			Because("reset to " + to.String() + "; it was 5000"))
 	}
 	return nil
@@ -125,36 +125,36 @@ func (f *fakeOperator) Retry(_ context.Context, p route.Partition) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.retried[p] = true
-	return f.known(p)
+	return f.checkExists(p)
 }
 
-// lacking is what a fakeFleet has not.
-type lacking struct{ api.Admin }
+// unimplementedAdmin provides the api.Admin methods that a fake does not implement. Calling them panics.
+type unimplementedAdmin struct{ api.Admin }
 
-// fakeFleet is a cluster of workers in memory. What its tests do not need it does not have.
-type fakeFleet struct {
-	lacking
+// fakeCluster is an in-memory cluster of workers. It implements only the methods that the tests need.
+type fakeCluster struct {
+	unimplementedAdmin
 	fakeOperator
 
-	source  map[string]int32 // partitions of the topics that there are
+	source  map[string]int32 // partition count of each source topic
 	pins    map[route.Partition]string
-	drained map[string]bool // by worker, of all that there are
+	drained map[string]bool // has an entry for every worker
 }
 
-func newFakeFleet() *fakeFleet {
-	return &fakeFleet{
+func newFakeCluster() *fakeCluster {
+	return &fakeCluster{
 		fakeOperator: newFakeOperator(), source: map[string]int32{"orders": 4, "audit": 3},
 		pins: map[route.Partition]string{}, drained: map[string]bool{"mirror-1": false, "mirror-2": false},
 	}
 }
 
-func (f *fakeFleet) Topics() []string {
+func (f *fakeCluster) Topics() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Sorted(maps.Keys(f.topics))
 }
 
-func (f *fakeFleet) Topic(name string) (coordination.Topic, coordination.Assignment, error) {
+func (f *fakeCluster) Topic(name string) (coordination.Topic, coordination.Assignment, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n, ok := f.topics[name]
@@ -164,7 +164,7 @@ func (f *fakeFleet) Topic(name string) (coordination.Topic, coordination.Assignm
 	return coordination.Topic{Partitions: n}, nil, nil
 }
 
-func (f *fakeFleet) Add(_ context.Context, topic string, partitions int32) error {
+func (f *fakeCluster) Add(_ context.Context, topic string, partitions int32) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.topics[topic]; ok {
@@ -174,7 +174,7 @@ func (f *fakeFleet) Add(_ context.Context, topic string, partitions int32) error
 	return nil
 }
 
-func (f *fakeFleet) AddFromSource(ctx context.Context, topic string) (int32, error) {
+func (f *fakeCluster) AddFromSource(ctx context.Context, topic string) (int32, error) {
 	n, err := f.InSource(ctx, topic)
 	if err != nil {
 		return 0, err
@@ -182,7 +182,7 @@ func (f *fakeFleet) AddFromSource(ctx context.Context, topic string) (int32, err
 	return n, f.Add(ctx, topic, n)
 }
 
-func (f *fakeFleet) InSource(_ context.Context, topic string) (int32, error) {
+func (f *fakeCluster) InSource(_ context.Context, topic string) (int32, error) {
 	n, ok := f.source[topic]
 	if !ok {
 		return 0, fmt.Errorf("%w: topic %q does not exist in the source cluster", control.ErrAbsent, topic)
@@ -190,14 +190,14 @@ func (f *fakeFleet) InSource(_ context.Context, topic string) (int32, error) {
 	return n, nil
 }
 
-func (f *fakeFleet) Expand(_ context.Context, topic string, partitions int32) error {
+func (f *fakeCluster) Expand(_ context.Context, topic string, partitions int32) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.topics[topic] = partitions
 	return nil
 }
 
-func (f *fakeFleet) Delete(_ context.Context, topic string) error {
+func (f *fakeCluster) Delete(_ context.Context, topic string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.topics[topic]; !ok {
@@ -207,7 +207,7 @@ func (f *fakeFleet) Delete(_ context.Context, topic string) error {
 	return nil
 }
 
-func (f *fakeFleet) Loads() []controller.Load {
+func (f *fakeCluster) Loads() []controller.Load {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var out []controller.Load
@@ -221,7 +221,7 @@ func (f *fakeFleet) Loads() []controller.Load {
 	return out
 }
 
-func (f *fakeFleet) Drain(_ context.Context, worker string, on bool) error {
+func (f *fakeCluster) Drain(_ context.Context, worker string, on bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.drained[worker]; !ok {
@@ -231,10 +231,10 @@ func (f *fakeFleet) Drain(_ context.Context, worker string, on bool) error {
 	return nil
 }
 
-func (f *fakeFleet) Move(_ context.Context, p route.Partition, worker string) error {
+func (f *fakeCluster) Move(_ context.Context, p route.Partition, worker string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.known(p); err != nil {
+	if err := f.checkExists(p); err != nil {
 		return err
 	}
 	if _, ok := f.drained[worker]; !ok && worker != "" {
@@ -244,7 +244,7 @@ func (f *fakeFleet) Move(_ context.Context, p route.Partition, worker string) er
 	return nil
 }
 
-func (f *fakeFleet) Save() controller.Saved {
+func (f *fakeCluster) Save() controller.Saved {
 	saved := controller.Saved{Version: 1}
 	for _, name := range f.Topics() {
 		saved.Topics = append(saved.Topics, controller.SavedTopic{Topic: name, Partitions: f.topics[name]})
@@ -252,7 +252,7 @@ func (f *fakeFleet) Save() controller.Saved {
 	return saved
 }
 
-func (f *fakeFleet) Restore(_ context.Context, saved controller.Saved) error {
+func (f *fakeCluster) Restore(_ context.Context, saved controller.Saved) error {
 	if saved.Version != 1 {
 		return fmt.Errorf("%w: v: %d: must be 1", control.ErrInvalid, saved.Version)
 	}
@@ -264,9 +264,9 @@ func (f *fakeFleet) Restore(_ context.Context, saved controller.Saved) error {
 	return nil
 }
 
-// operatorOnly leads, and runs only the commands of a fakeOperator.
+// operatorOnly is a leader that supports only the commands of a fakeOperator.
 type operatorOnly struct {
-	lacking
+	unimplementedAdmin
 	*fakeOperator
 }
 
@@ -274,23 +274,23 @@ func (o operatorOnly) Admin() (api.Admin, bool)               { return o, true }
 func (operatorOnly) Leader(context.Context) (id, addr string) { return "w1", "" }
 func (operatorOnly) Loads() []controller.Load                 { return nil }
 
-// lead is who leads, as one controller sees it.
-type lead struct {
-	fleet  *fakeFleet // nil: another one does
-	leader string     // its address
+// leadership is one controller's view of the leader election.
+type leadership struct {
+	fleet  *fakeCluster // nil if another controller is the leader
+	leader string       // the leader's address
 }
 
-func (l lead) Admin() (api.Admin, bool)                 { return l.fleet, l.fleet != nil }
-func (l lead) Leader(context.Context) (id, addr string) { return "c1", l.leader }
+func (l leadership) Admin() (api.Admin, bool)                 { return l.fleet, l.fleet != nil }
+func (l leadership) Leader(context.Context) (id, addr string) { return "c1", l.leader }
 
-// apiOf builds a real API in a role. Behind it is a leadership, an operator, or nothing.
-func apiOf(t *testing.T, role string, behind any, change ...func(*api.Config)) *api.Server {
+// apiOf returns a real API server for a role. backend is a leadership, a *fakeOperator or nil.
+func apiOf(t *testing.T, role string, backend any, change ...func(*api.Config)) *api.Server {
 	t.Helper()
-	return apiAt(t, "", role, behind, change...)
+	return apiAt(t, "", role, backend, change...)
 }
 
 // apiAt is apiOf for a cluster member that publishes an address.
-func apiAt(t *testing.T, address, role string, behind any, change ...func(*api.Config)) *api.Server {
+func apiAt(t *testing.T, address, role string, backend any, change ...func(*api.Config)) *api.Server {
 	t.Helper()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
 	reg := prometheus.NewRegistry()
@@ -300,11 +300,11 @@ func apiAt(t *testing.T, address, role string, behind any, change ...func(*api.C
 		f(&cfg)
 	}
 	deps := api.Deps{
-		Log: hclog.NewNullLogger(), Mirror: &shownMirror{}, Events: log, Registry: reg, Address: address,
+		Log: hclog.NewNullLogger(), Mirror: &fakeMirror{}, Events: log, Registry: reg, Address: address,
 		Identity: api.Identity{Role: role, Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	}
-	switch b := behind.(type) {
-	case lead:
+	switch b := backend.(type) {
+	case leadership:
 		deps.Leadership, deps.DeadLetters = b, b.fleet
 	case *fakeOperator:
 		b.log, deps.Leadership, deps.DeadLetters = log, operatorOnly{fakeOperator: b}, b
@@ -317,7 +317,7 @@ func apiAt(t *testing.T, address, role string, behind any, change ...func(*api.C
 	return server
 }
 
-// serve gives the address of a handler.
+// serve starts an HTTP server for a handler and returns its URL.
 func serve(t *testing.T, h http.Handler) string {
 	t.Helper()
 	web := httptest.NewServer(h)
@@ -325,18 +325,18 @@ func serve(t *testing.T, h http.Handler) string {
 	return web.URL
 }
 
-// told runs a command that must succeed and gives its line.
-func told(t *testing.T, base, line string) string {
+// runOK runs a command that must succeed and returns its single line of output.
+func runOK(t *testing.T, base, line string) string {
 	t.Helper()
 	code, stdout, stderr := command(t.Context(), append(words(line), "--api", base)...)
 	require.Equal(t, exitOK, code, "%s: %s", line, stderr)
 	require.Empty(t, stderr, line)
-	require.Equal(t, 1, strings.Count(stdout, "\n"), "one line of what was done: %s", stdout)
+	require.Equal(t, 1, strings.Count(stdout, "\n"), "expected one line of output: %s", stdout)
 	return strings.TrimSpace(stdout)
 }
 
-// authorityOf gives a file with the authority of a TLS server.
-func authorityOf(t *testing.T, s *httptest.Server) string {
+// caFileOf writes the certificate of a TLS server to a file and returns the path.
+func caFileOf(t *testing.T, s *httptest.Server) string {
 	t.Helper()
 	return writeFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
 }

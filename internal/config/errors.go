@@ -14,39 +14,42 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// FaultError is one wrong value.
+// ValueError reports an invalid configuration value.
 type FaultError struct {
-	Key, Value string // Value is empty if there is none
+	Key, Value string // Value is empty if the value is missing
 	Reason     string
 }
 
-// Error is one line.
+// Error returns the key, the value and the reason as one line.
 func (f *FaultError) Error() string { return fmt.Sprintf("%s %q: %s", f.Key, f.Value, f.Reason) }
 
-// Fault is one wrong value: key, value, reason.
+// InvalidValue returns a *ValueError.
 func Fault(key, value, reason string) error { return &FaultError{key, value, reason} }
 
-// Judged joins what is wrong with a file's form and with the values in it, for programs without flags: so all is told at once. What is missing
-// counts only if it can't have stood in what was not read.
-func Judged(path string, fileErr, judged error) error {
-	return errors.Join(fileErr, Prefixed(Unflagged(Without(judged, fileErr)), path+": "))
+// JoinFileErrors joins the parse errors and the validation errors of the file at path, for programs that have no flags.
+// It removes flag names from the messages and applies DropFollowUpErrors.
+func Judged(path string, fileErr, validationErr error) error {
+	return errors.Join(fileErr, Prefixed(Unflagged(Without(validationErr, fileErr)), path+": "))
 }
 
-// Without leaves out of joined errors those that fileErr, of a file that could not be read whole, may be to blame for: what is missing may have
-// stood in what was not read. A value that could not be read excuses its own key alone, anything else whatever is missing.
+// DropFollowUpErrors removes the "missing value" errors from the joined error err that may only be a consequence of the
+// parse errors in fileErr.
+//
+// A value that could not be parsed suppresses the errors for its own key. Any other parse error, such as a misspelled
+// key, suppresses all "missing value" errors, because any of the values could be in the part that was not parsed.
 func Without(err, fileErr error) error {
 	var unread []string
 	anything := false
-	_ = each(fileErr, func(e error) error {
-		fault, ok := errors.AsType[*conf.FaultError](e)
-		if !ok || fault.Unknown || fault.Key == "" {
+	_ = mapErrors(fileErr, func(e error) error {
+		keyErr, ok := errors.AsType[*conf.FaultError](e)
+		if !ok || keyErr.Unknown || keyErr.Key == "" {
 			anything = true
 		} else {
-			unread = append(unread, listItem.ReplaceAllString(fault.Key, ""))
+			unread = append(unread, listItem.ReplaceAllString(keyErr.Key, ""))
 		}
 		return nil
 	})
-	return each(err, func(e error) error {
+	return mapErrors(err, func(e error) error {
 		key, missing := missingKey(e)
 		if missing && (anything || slices.ContainsFunc(unread, func(part string) bool { return key == part || strings.HasPrefix(key, part+".") })) {
 			return nil
@@ -60,7 +63,7 @@ var (
 	flagName = regexp.MustCompile(` \(--[a-z-]+\)`)
 )
 
-// missingKey returns the key of a fault about a value that is not there.
+// missingKey reports whether err is about a missing value, and returns the key of that value.
 func missingKey(err error) (key string, missing bool) {
 	if ours, ok := errors.AsType[*FaultError](err); ok {
 		return flagName.ReplaceAllString(ours.Key, ""), ours.Value == ""
@@ -73,7 +76,7 @@ func missingKey(err error) (key string, missing bool) {
 	return strings.ReplaceAll(flagName.ReplaceAllString(place, ""), ": ", ".") + theirs.Key, true
 }
 
-// OneOf is a fault if value is none of the allowed ones.
+// OneOf returns an error if value is not one of the allowed values.
 func OneOf(key, value string, allowed ...string) error {
 	if slices.Contains(allowed, value) {
 		return nil
@@ -81,7 +84,7 @@ func OneOf(key, value string, allowed ...string) error {
 	return Fault(key, value, "must be "+strings.Join(allowed, " or "))
 }
 
-// AtLeastOne is a fault if n is less.
+// AtLeastOne returns an error if n is less than 1.
 func AtLeastOne(key string, n int) error {
 	if n >= 1 {
 		return nil
@@ -89,7 +92,7 @@ func AtLeastOne(key string, n int) error {
 	return Fault(key, strconv.Itoa(n), "must be at least 1")
 }
 
-// Positive is a fault if d is not.
+// Positive returns an error if d is zero or negative.
 func Positive(key string, d conf.Duration) error {
 	if d > 0 {
 		return nil
@@ -104,9 +107,10 @@ func notNegative(key string, d conf.Duration) error {
 	return Fault(key, d.String(), "must be 0s or more")
 }
 
-// Unflagged leaves out of the errors that were joined into err the flags that are named beside keys, for programs that have none.
+// StripFlagNames removes flag names such as " (--listen)" from each error that is joined in err. It is for programs
+// that do not have those flags.
 func Unflagged(err error) error {
-	return each(err, func(e error) error { return &unflaggedError{e} })
+	return mapErrors(err, func(e error) error { return &unflaggedError{e} })
 }
 
 type unflaggedError struct{ err error }
@@ -114,20 +118,20 @@ type unflaggedError struct{ err error }
 func (e *unflaggedError) Error() string { return flagName.ReplaceAllString(e.err.Error(), "") }
 func (e *unflaggedError) Unwrap() error { return e.err }
 
-// Prefixed puts a text before each of the errors that were joined into err.
+// PrefixEach adds a prefix to each error that is joined in err.
 func Prefixed(err error, prefix string) error {
-	return each(err, func(err error) error { return fmt.Errorf("%s%w", prefix, err) })
+	return mapErrors(err, func(err error) error { return fmt.Errorf("%s%w", prefix, err) })
 }
 
-// each changes each of the errors that were joined into err, or drops it.
-func each(err error, change func(error) error) error {
+// mapErrors applies change to each error that is joined in err. An error for which change returns nil is dropped.
+func mapErrors(err error, change func(error) error) error {
 	if err == nil {
 		return nil
 	}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		var all []error
 		for _, e := range joined.Unwrap() {
-			all = append(all, each(e, change))
+			all = append(all, mapErrors(e, change))
 		}
 		return errors.Join(all...)
 	}

@@ -11,16 +11,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// stuck is an output whose reader stands still, as a pager does or a terminal after Ctrl-S, until the test ends.
-type stuck struct{ free chan struct{} }
+// blockedWriter blocks every write until the test ends, like a pager or a terminal after Ctrl-S.
+type blockedWriter struct{ free chan struct{} }
 
-// Write waits.
-func (s stuck) Write(text []byte) (int, error) {
+// Write blocks until the writer is released.
+func (s blockedWriter) Write(text []byte) (int, error) {
 	<-s.free
 	return len(text), nil
 }
 
-// TestOutputThatNobodyReadsHoldsUpNothing: neither the copy nor the end.
+// Blocked output must delay neither mirroring nor shutdown.
 func TestOutputThatNobodyReadsHoldsUpNothing(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t)
@@ -30,7 +30,7 @@ func TestOutputThatNobodyReadsHoldsUpNothing(t *testing.T) {
 	listen := kafkad.Loopback(ports[0])
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	out := stuck{make(chan struct{})}
+	out := blockedWriter{make(chan struct{})}
 	t.Cleanup(func() { close(out.free) })
 	done := make(chan int, 1)
 	go func() { // ends with ctx; the test waits for done
@@ -55,10 +55,10 @@ func TestOutputThatNobodyReadsHoldsUpNothing(t *testing.T) {
 	}
 }
 
-// TestFailureThatNobodyReadsEndsTheProcess: whoever watches over it starts it again then.
+// A failed process must exit even if its output is blocked, so that its supervisor can restart it.
 func TestFailureThatNobodyReadsEndsTheProcess(t *testing.T) {
 	t.Parallel()
-	out := stuck{make(chan struct{})}
+	out := blockedWriter{make(chan struct{})}
 	t.Cleanup(func() { close(out.free) })
 	done := make(chan int, 1)
 	go func() { done <- Run(t.Context(), []string{"standalone", "--no-such-flag"}, out, out) }() // the test waits for done

@@ -18,30 +18,30 @@ import (
 
 func TestVerbsChangeTopics(t *testing.T) {
 	t.Parallel()
-	fleet := newFakeFleet()
-	base := serve(t, apiOf(t, "controller", lead{fleet: fleet}))
-	require.Equal(t, "audit: added with 3 partitions", told(t, base, "topics add audit"))
-	require.Equal(t, "views: added with 7 partitions", told(t, base, "topics add views --partitions 7"))
+	fleet := newFakeCluster()
+	base := serve(t, apiOf(t, "controller", leadership{fleet: fleet}))
+	require.Equal(t, "audit: added with 3 partitions", runOK(t, base, "topics add audit"))
+	require.Equal(t, "views: added with 7 partitions", runOK(t, base, "topics add views --partitions 7"))
 	require.Equal(t, map[string]int32{"orders": 4, "audit": 3, "views": 7}, fleet.topics)
-	require.Equal(t, "views: 9 partitions", told(t, base, "topics expand views --partitions 9"))
+	require.Equal(t, "views: 9 partitions", runOK(t, base, "topics expand views --partitions 9"))
 	require.Equal(t, int32(9), fleet.topics["views"])
-	require.Equal(t, "views: mirrored no more; its positions are kept, and what is on the target stays there", told(t, base, "topics remove views"))
+	require.Equal(t, "views: removed; its checkpoints and the target topic are kept", runOK(t, base, "topics remove views"))
 	require.Equal(t, []string{"audit", "orders"}, fleet.Topics())
 }
 
-// TestVerbsOfTopicsAndPartitions: a mirror in one process knows them as well as a cluster does.
+// These commands work the same in standalone mode and in cluster mode.
 func TestVerbsOfTopicsAndPartitions(t *testing.T) {
 	t.Parallel()
-	alone, fleet := newFakeOperator(), newFakeFleet()
+	standalone, fleet := newFakeOperator(), newFakeCluster()
 	for base, o := range map[string]*fakeOperator{
-		serve(t, apiOf(t, "standalone", &alone)):             &alone,
-		serve(t, apiOf(t, "controller", lead{fleet: fleet})): &fleet.fakeOperator,
+		serve(t, apiOf(t, "standalone", &standalone)):              &standalone,
+		serve(t, apiOf(t, "controller", leadership{fleet: fleet})): &fleet.fakeOperator,
 	} {
 		const of = " --topic orders --partition 3"
 		p := route.Partition{Topic: "orders", Partition: 3}
 		for _, row := range []struct {
-			line, says string
-			want       control.Topic
+			line, message string
+			want          control.Topic
 		}{
 			{"topics pause orders", "orders: paused", control.Topic{Settings: control.Settings{Paused: true}}},
 			{"topics resume orders", "orders: resumed", control.Topic{}},
@@ -51,17 +51,17 @@ func TestVerbsOfTopicsAndPartitions(t *testing.T) {
 				limited(control.Limits{RecordsPerSecond: 20, BytesPerSecond: 10 << 20}),
 			},
 			{"topics limit orders --bytes-per-second 0", "orders: no limit", control.Topic{}},
-			{"partitions pause" + of, "orders-3: paused", own(control.Settings{Paused: true})},
-			{"partitions resume" + of, "orders-3: resumed", own(control.Settings{})},
-			{"partitions limit --bytes-per-second 1500" + of, "orders-3: at most 1500 bytes/s", own(control.Settings{Limits: control.Limits{BytesPerSecond: 1500}})},
-			{"partitions limit --records-per-second 0" + of, "orders-3: no limit", own(control.Settings{})},
-			{"partitions retry" + of, "orders-3: will be tried at once", control.Topic{}},
+			{"partitions pause" + of, "orders-3: paused", partitionSettings(control.Settings{Paused: true})},
+			{"partitions resume" + of, "orders-3: resumed", partitionSettings(control.Settings{})},
+			{"partitions limit --bytes-per-second 1500" + of, "orders-3: at most 1500 bytes/s", partitionSettings(control.Settings{Limits: control.Limits{BytesPerSecond: 1500}})},
+			{"partitions limit --records-per-second 0" + of, "orders-3: no limit", partitionSettings(control.Settings{})},
+			{"partitions retry" + of, "orders-3: retry requested", control.Topic{}},
 			{
-				"dead-letters retry orders", "orders: 3 records put back from orders.dead-letter, 1 refused again, 0 passed over that are none of its own",
+				"dead-letters retry orders", "orders: replayed 3 records from orders.dead-letter; 1 rejected again, 0 skipped because they are not dead letters of this topic",
 				control.Topic{},
 			},
 		} {
-			require.Equal(t, row.says, told(t, base, row.line))
+			require.Equal(t, row.message, runOK(t, base, row.line))
 			require.True(t, row.want.Equal(o.settings["orders"]), "%s: %v", row.line, o.settings)
 		}
 		require.Equal(t, map[route.Partition]bool{p: true}, o.retried)
@@ -75,8 +75,8 @@ func limited(l control.Limits) control.Topic {
 	return control.Topic{Settings: control.Settings{Limits: l}}
 }
 
-// own are the settings of partition 3 alone.
-func own(s control.Settings) control.Topic {
+// partitionSettings returns topic settings in which only partition 3 has settings.
+func partitionSettings(s control.Settings) control.Topic {
 	var t control.Topic
 	t.Set(3, s)
 	return t
@@ -84,16 +84,16 @@ func own(s control.Settings) control.Topic {
 
 func TestAResetTellsWhatHappened(t *testing.T) {
 	t.Parallel()
-	alone, fleet := newFakeOperator(), newFakeFleet()
+	standalone, fleet := newFakeOperator(), newFakeCluster()
 	p := route.Partition{Topic: "orders", Partition: 3}
-	base := serve(t, apiOf(t, "standalone", &alone))
+	base := serve(t, apiOf(t, "standalone", &standalone))
 	for _, to := range []string{"earliest", "latest", "120", "2026-01-02T15:04:05Z"} {
-		require.Equal(t, "orders-3: position set to 120 (reset to "+to+"; it was 5000)", told(t, base, "partitions reset --topic orders --partition 3 --to "+to))
-		require.Equal(t, to, alone.resets[p].String())
+		require.Equal(t, "orders-3: offset set to 120 (reset to "+to+"; it was 5000)", runOK(t, base, "partitions reset --topic orders --partition 3 --to "+to))
+		require.Equal(t, to, standalone.resets[p].String())
 	}
-	require.Equal(t, "orders-3: reset to 120 noted; it is carried out as soon as the partition's clusters answer, "+
-		"and told in an event; in a cluster look for that at its worker, not at a controller",
-		told(t, serve(t, apiOf(t, "controller", lead{fleet: fleet})), "partitions reset --topic orders --partition 3 --to 120"))
+	require.Equal(t, "orders-3: reset to 120 requested; the worker applies it when both clusters are reachable "+
+		"and emits a checkpoint_overridden event (in a cluster, see the events of the worker, not of the controller)",
+		runOK(t, serve(t, apiOf(t, "controller", leadership{fleet: fleet})), "partitions reset --topic orders --partition 3 --to 120"))
 	require.Equal(t, "120", fleet.resets[p].String())
 	code, stdout, stderr := command(t.Context(), "partitions", "reset", "--topic", "orders", "--partition", "9", "--to", "latest", "--api", base)
 	require.Equal(t, exitFailure, code)
@@ -103,29 +103,29 @@ func TestAResetTellsWhatHappened(t *testing.T) {
 
 func TestAPartitionIsMoved(t *testing.T) {
 	t.Parallel()
-	fleet := newFakeFleet()
-	base := serve(t, apiOf(t, "controller", lead{fleet: fleet}))
+	fleet := newFakeCluster()
+	base := serve(t, apiOf(t, "controller", leadership{fleet: fleet}))
 	p := route.Partition{Topic: "orders", Partition: 3}
-	require.Equal(t, "orders-3: moves to mirror-2, and stays there until it is freed by an empty --worker",
-		told(t, base, "partitions move --topic orders --partition 3 --worker mirror-2"))
+	require.Equal(t, "orders-3: pinned to mirror-2; use --worker '' to unpin it",
+		runOK(t, base, "partitions move --topic orders --partition 3 --worker mirror-2"))
 	require.Equal(t, "mirror-2", fleet.pins[p])
-	require.Equal(t, "orders-3: freed; it goes where balance needs it", told(t, base, "partitions move --topic orders --partition 3 --worker="))
+	require.Equal(t, "orders-3: unpinned; the balancer may move it again", runOK(t, base, "partitions move --topic orders --partition 3 --worker="))
 	require.Empty(t, fleet.pins[p])
 }
 
 func TestVerbsChangeWorkers(t *testing.T) {
 	t.Parallel()
-	fleet := newFakeFleet()
-	base := serve(t, apiOf(t, "controller", lead{fleet: fleet}))
-	require.Equal(t, "mirror-1: draining; its partitions go to other workers", told(t, base, "workers drain mirror-1"))
+	fleet := newFakeCluster()
+	base := serve(t, apiOf(t, "controller", leadership{fleet: fleet}))
+	require.Equal(t, "mirror-1: draining; its partitions are moving to other workers", runOK(t, base, "workers drain mirror-1"))
 	code, stdout, stderr := command(t.Context(), "workers", "list", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
-	require.Regexp(t, `(?m)^WORKER +STATE +PARTITIONS +RECORDS +BYTES$`, stdout)
+	require.Regexp(t, `(?m)^WORKER +STATE +PARTITIONS +RECORD-RATE +BYTE-RATE$`, stdout)
 	require.Regexp(t, `(?m)^mirror-1 +draining +1 +1500/s +2\.00 MB/s$`, stdout)
 	require.Regexp(t, `(?m)^mirror-2 +active `, stdout)
-	require.Equal(t, "mirror-2: draining; it keeps its partitions until there is another worker that can take them", told(t, base, "workers drain mirror-2"))
-	require.Equal(t, "mirror-2: enabled; it gets its share again", told(t, base, "workers enable mirror-2"))
-	require.Equal(t, "mirror-1: enabled; it gets its share again", told(t, base, "workers enable mirror-1"))
+	require.Equal(t, "mirror-2: draining; it keeps its partitions until another worker is available", runOK(t, base, "workers drain mirror-2"))
+	require.Equal(t, "mirror-2: enabled; it can receive partitions again", runOK(t, base, "workers enable mirror-2"))
+	require.Equal(t, "mirror-1: enabled; it can receive partitions again", runOK(t, base, "workers enable mirror-1"))
 	code, stdout, _ = command(t.Context(), "workers", "list", "-o", "json", "--filter", "draining", "--api", base)
 	require.Equal(t, exitOK, code)
 	require.Equal(t, "[]\n", stdout)
@@ -133,10 +133,10 @@ func TestVerbsChangeWorkers(t *testing.T) {
 
 func TestABackupIsRestored(t *testing.T) {
 	t.Parallel()
-	fleet := newFakeFleet()
-	base := serve(t, apiOf(t, "controller", lead{fleet: fleet}))
+	fleet := newFakeCluster()
+	base := serve(t, apiOf(t, "controller", leadership{fleet: fleet}))
 	file := filepath.Join(t.TempDir(), "backup.json")
-	require.Equal(t, file+": 1 topic with 4 partitions written", told(t, base, "backup -o "+file))
+	require.Equal(t, file+": 1 topic with 4 partitions written", runOK(t, base, "backup -o "+file))
 	code, stdout, stderr := command(t.Context(), "backup", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
 	saved, err := os.ReadFile(file)
@@ -144,21 +144,21 @@ func TestABackupIsRestored(t *testing.T) {
 	require.Equal(t, string(saved), stdout)
 	left, err := os.ReadDir(filepath.Dir(file))
 	require.NoError(t, err)
-	require.Len(t, left, 1, "nothing but the backup is left behind")
+	require.Len(t, left, 1, "no temporary file remains")
 	fleet.topics = map[string]int32{}
-	require.Equal(t, file+": restored; it holds 1 topic with 4 partitions", told(t, base, "restore "+file))
+	require.Equal(t, file+": restored 1 topic with 4 partitions", runOK(t, base, "restore "+file))
 	require.Equal(t, map[string]int32{"orders": 4}, fleet.topics)
 	code, _, stderr = command(t.Context(), "backup", "-o", filepath.Join(file, "below"), "--api", base)
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, `--output "`+filepath.Join(file, "below")+`": cannot be written: not a directory`)
 }
 
-// TestVerbsAreRefused: what the server says comes out as it says it, with exit code 1, and changes nothing.
+// A rejected command prints the server's message, exits with 1 and changes nothing.
 func TestVerbsAreRefused(t *testing.T) {
 	t.Parallel()
-	fleet := newFakeFleet()
-	base := serve(t, apiOf(t, "controller", lead{fleet: fleet}))
-	for line, says := range map[string]string{
+	fleet := newFakeCluster()
+	base := serve(t, apiOf(t, "controller", leadership{fleet: fleet}))
+	for line, message := range map[string]string{
 		"topics add orders":                             `topic "orders" is mirrored already (conflict, http 409)`,
 		"topics add nope":                               `topic "nope" does not exist in the source cluster (not_found, http 404)`,
 		"topics remove nope":                            `topic "nope" is not known (not_found, http 404)`,
@@ -169,20 +169,20 @@ func TestVerbsAreRefused(t *testing.T) {
 		"partitions pause --topic orders --partition 9": `partition "orders-9" is not known (not_found, http 404)`,
 		"topics limit nope --records-per-second 1":      `topic "nope" is not known (not_found, http 404)`,
 		"partitions limit --topic nope --partition 0 --records-per-second 1": `partition "nope-0" is not known (not_found, http 404)`,
-		"dead-letters retry nope":                                      `there is no such dead-letter topic: nope.dead-letter (not_found, http 404)`,
-		"partitions retry --topic nope --partition 0":                  `partition "nope-0" is not known (not_found, http 404)`,
-		"partitions resume --topic nope --partition 0":                 `partition "nope-0" is not known (not_found, http 404)`,
-		"partitions move --topic orders --partition 0 --worker nobody": `worker "nobody" is not known (not_found, http 404)`,
-		"workers drain nobody":                                         `worker "nobody" is not known (not_found, http 404)`,
-		"workers enable nobody":                                        `worker "nobody" is not known (not_found, http 404)`,
-		"restore " + writeFile(t, `{"v":7}`):                           `v: 7: must be 1 (invalid, http 422)`,
-		"restore " + writeFile(t, `topics`):                            `is no backup: `,
-		"restore /nowhere/x":                                           `FILE "/nowhere/x": cannot be read: no such file or directory`,
+		"dead-letters retry nope":                                     `there is no such dead-letter topic: nope.dead-letter (not_found, http 404)`,
+		"partitions retry --topic nope --partition 0":                 `partition "nope-0" is not known (not_found, http 404)`,
+		"partitions resume --topic nope --partition 0":                `partition "nope-0" is not known (not_found, http 404)`,
+		"partitions move --topic orders --partition 0 --worker ghost": `worker "ghost" is not known (not_found, http 404)`,
+		"workers drain ghost":                                         `worker "ghost" is not known (not_found, http 404)`,
+		"workers enable ghost":                                        `worker "ghost" is not known (not_found, http 404)`,
+		"restore " + writeFile(t, `{"v":7}`):                          `v: 7: must be 1 (invalid, http 422)`,
+		"restore " + writeFile(t, `topics`):                           `is not a valid backup: `,
+		"restore /nowhere/x":                                          `FILE "/nowhere/x": cannot be read: no such file or directory`,
 	} {
 		code, stdout, stderr := command(t.Context(), append(words(line), "--api", base)...)
 		require.Equal(t, exitFailure, code, "%s: %s", line, stderr)
 		require.Empty(t, stdout, line)
-		require.Contains(t, stderr, says, line)
+		require.Contains(t, stderr, message, line)
 	}
 	require.Equal(t, map[string]int32{"orders": 4}, fleet.topics)
 	require.Empty(t, fleet.settings)
@@ -190,28 +190,28 @@ func TestVerbsAreRefused(t *testing.T) {
 
 func TestVerbsNeedToBeWholeAndRight(t *testing.T) {
 	t.Parallel()
-	for line, says := range map[string][]string{
-		"topics add":                                         {"TOPIC: must be given"},
-		"topics add a --partitions 0":                        {`--partitions "0": must be a whole number of at least 1`},
-		"topics expand a":                                    {"--partitions: must be given"},
-		"topics limit a":                                     {"--records-per-second or --bytes-per-second: must be given"},
-		"topics limit a --bytes-per-second lots":             {"--bytes-per-second \"lots\": want a size such as 64KiB or 256MiB\n"},
-		"topics limit --records-per-second -1":               {`--records-per-second "-1": must be a whole number of at least 0`},
+	for line, message := range map[string][]string{
+		"topics add":                                         {"TOPIC: is required"},
+		"topics add a --partitions 0":                        {`--partitions "0": must be an integer of at least 1`},
+		"topics expand a":                                    {"--partitions: is required"},
+		"topics limit a":                                     {"--records-per-second or --bytes-per-second: is required"},
+		"topics limit a --bytes-per-second lots":             {"--bytes-per-second \"lots\": expected a size such as 64KiB or 256MiB\n"},
+		"topics limit --records-per-second -1":               {`--records-per-second "-1": must be an integer of at least 0`},
 		"topics limit a --bytes-per-second -5":               {"--bytes-per-second \"-5\": must not be negative\n"},
-		"partitions pause":                                   {"--topic: must be given", "--partition: must be given"},
-		"partitions reset --topic a --partition x":           {`--partition "x": must be a whole number of at least 0`},
+		"partitions pause":                                   {"--topic: is required", "--partition: is required"},
+		"partitions reset --topic a --partition x":           {`--partition "x": must be an integer of at least 0`},
 		"partitions reset --topic a --partition 1 --to noon": {`--to "noon": must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z`},
-		"partitions reset --topic a --partition 1":           {"--to: must be given"},
+		"partitions reset --topic a --partition 1":           {"--to: is required"},
 		"partitions reset --topic a --partition 1 --to -3":   {`--to "-3": an offset must not be negative`},
-		"partitions move --topic a --partition 1":            {"--worker: must be given"},
-		"partitions limit --topic a --partition 1":           {"--records-per-second or --bytes-per-second: must be given"},
-		"workers drain":                                      {"ID: must be given"},
-		"restore":                                            {"FILE: must be given"},
+		"partitions move --topic a --partition 1":            {"--worker: is required"},
+		"partitions limit --topic a --partition 1":           {"--records-per-second or --bytes-per-second: is required"},
+		"workers drain":                                      {"ID: is required"},
+		"restore":                                            {"FILE: is required"},
 	} {
 		code, stdout, stderr := command(t.Context(), append(words(line), "--api", "127.0.0.1:1")...)
 		require.Equal(t, exitUsage, code, "%s: %s", line, stderr)
 		require.Empty(t, stdout, line)
-		for _, text := range says {
+		for _, text := range message {
 			require.Contains(t, stderr, text, line)
 		}
 	}
@@ -232,37 +232,37 @@ func TestAWorkerSaysThatTheControllerIsToBeAsked(t *testing.T) {
 	}
 }
 
-// TestAStandbyLeadsToTheLeader: the call arrives there with method, body and token.
+// The standby forwards the method, body and token to the leader.
 func TestAStandbyLeadsToTheLeader(t *testing.T) {
 	t.Parallel()
-	fleet := newFakeFleet()
+	fleet := newFakeCluster()
 	file := writeFile(t, "  s3cret\n")
 	guarded := func(cfg *api.Config) { cfg.TokenFile = file }
 	web := httptest.NewUnstartedServer(nil)
 	leader := "http://" + web.Listener.Addr().String()
-	web.Config.Handler = apiAt(t, leader, "controller", lead{fleet: fleet}, guarded)
+	web.Config.Handler = apiAt(t, leader, "controller", leadership{fleet: fleet}, guarded)
 	web.Start()
 	t.Cleanup(web.Close)
-	standby := serve(t, apiOf(t, "controller", lead{leader: leader}, guarded))
+	standby := serve(t, apiOf(t, "controller", leadership{leader: leader}, guarded))
 	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", standby)
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "unauthorized, http 401")
 	require.Contains(t, stderr, "pass the token file with --token-file or CAUSEWAY_TOKEN_FILE")
-	require.Equal(t, "audit: added with 3 partitions", told(t, standby, "topics add audit --token-file "+file))
+	require.Equal(t, "audit: added with 3 partitions", runOK(t, standby, "topics add audit --token-file "+file))
 	require.Equal(t, int32(3), fleet.topics["audit"])
-	require.Equal(t, "orders: mirrored no more; its positions are kept, and what is on the target stays there", told(t, standby, "topics remove orders --token-file "+file))
+	require.Equal(t, "orders: removed; its checkpoints and the target topic are kept", runOK(t, standby, "topics remove orders --token-file "+file))
 }
 
 func TestALeaderThatCannotBeReachedIsNamed(t *testing.T) {
 	t.Parallel()
 	gone := httptest.NewServer(http.NotFoundHandler())
 	gone.Close()
-	standby := serve(t, apiOf(t, "controller", lead{leader: gone.URL}))
+	standby := serve(t, apiOf(t, "controller", leadership{leader: gone.URL}))
 	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", standby)
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "(no_leader, http 503)")
 	require.Contains(t, stderr, "refused")
-	code, _, stderr = command(t.Context(), "topics", "add", "audit", "--api", serve(t, apiOf(t, "controller", lead{})))
+	code, _, stderr = command(t.Context(), "topics", "add", "audit", "--api", serve(t, apiOf(t, "controller", leadership{})))
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "(no_leader, http 503)")
 }
@@ -284,7 +284,7 @@ func TestTheTokenIsNotSentUnencryptedWhereItWasNot(t *testing.T) {
 	plain := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s came with %v", r.URL, r.Header) }))
 	secure := httptest.NewTLSServer(http.RedirectHandler(plain+"/api/v1/topics", http.StatusTemporaryRedirect))
 	t.Cleanup(secure.Close)
-	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", secure.URL, "--api-ca", authorityOf(t, secure), "--token-file", writeFile(t, "s3cret"))
+	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", secure.URL, "--api-ca", caFileOf(t, secure), "--token-file", writeFile(t, "s3cret"))
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "http 307")
 	require.NotContains(t, stderr, "s3cret")
@@ -292,36 +292,36 @@ func TestTheTokenIsNotSentUnencryptedWhereItWasNot(t *testing.T) {
 
 func TestTheCertificateIsChecked(t *testing.T) {
 	t.Parallel()
-	secure := httptest.NewTLSServer(apiOf(t, "controller", lead{fleet: newFakeFleet()}))
+	secure := httptest.NewTLSServer(apiOf(t, "controller", leadership{fleet: newFakeCluster()}))
 	t.Cleanup(secure.Close)
-	require.Equal(t, "audit: added with 3 partitions", told(t, secure.URL, "topics add audit --api-ca "+authorityOf(t, secure)))
-	code, stdout, stderr := command(t.Context(), "workers", "list", "--api", secure.URL, "--api-ca", authorityOf(t, secure))
+	require.Equal(t, "audit: added with 3 partitions", runOK(t, secure.URL, "topics add audit --api-ca "+caFileOf(t, secure)))
+	code, stdout, stderr := command(t.Context(), "workers", "list", "--api", secure.URL, "--api-ca", caFileOf(t, secure))
 	require.Equal(t, exitOK, code, stderr)
 	require.Contains(t, stdout, "mirror-1")
 	code, _, stderr = command(t.Context(), "topics", "add", "views", "--partitions", "1", "--api", secure.URL)
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "certificate signed by unknown authority")
-	for file, says := range map[string]string{
+	for file, message := range map[string]string{
 		writeFile(t, "none"): "cannot be read",
 		"/nowhere/ca.pem":    "cannot be read: no such file or directory",
 	} {
 		code, _, stderr = command(t.Context(), "status", "--api", secure.URL, "--api-ca", file)
 		require.Equal(t, exitFailure, code)
-		require.Contains(t, stderr, `--api-ca "`+file+`": `+says)
+		require.Contains(t, stderr, `--api-ca "`+file+`": `+message)
 	}
 }
 
 func TestATokenThatIsNoneIsNotSent(t *testing.T) {
 	t.Parallel()
-	for content, says := range map[string]string{
+	for content, message := range map[string]string{
 		" \n":           "is empty",
-		"two words":     "must hold one token without spaces",
-		"line\nby line": "must hold one token without spaces",
+		"two words":     "must contain a single token",
+		"line\nby line": "must contain a single token",
 	} {
 		file := writeFile(t, content)
 		code, _, stderr := command(t.Context(), "topics", "pause", "orders", "--api", "127.0.0.1:1", "--token-file", file)
 		require.Equal(t, exitFailure, code)
-		require.Contains(t, stderr, `--token-file "`+file+`": `+says)
+		require.Contains(t, stderr, `--token-file "`+file+`": `+message)
 		require.NotContains(t, stderr, "words")
 	}
 	code, _, stderr := command(t.Context(), "topics", "pause", "orders", "--api", "127.0.0.1:1", "--token-file", "/nowhere/token")
@@ -332,7 +332,7 @@ func TestATokenThatIsNoneIsNotSent(t *testing.T) {
 func TestTheTokenIsNeverLogged(t *testing.T) {
 	t.Parallel()
 	file := writeFile(t, "s3cret")
-	base := serve(t, apiOf(t, "controller", lead{fleet: newFakeFleet()}, func(cfg *api.Config) { cfg.TokenFile = file }))
+	base := serve(t, apiOf(t, "controller", leadership{fleet: newFakeCluster()}, func(cfg *api.Config) { cfg.TokenFile = file }))
 	code, stdout, stderr := command(t.Context(), "topics", "add", "audit", "--api", base, "--token-file", file, "--log-level", "trace")
 	require.Equal(t, exitOK, code, stderr)
 	require.Contains(t, stderr, "method=POST")
@@ -342,13 +342,13 @@ func TestTheTokenIsNeverLogged(t *testing.T) {
 func TestTheTokensFileMayStandInTheEnvironment(t *testing.T) {
 	file := writeFile(t, "s3cret")
 	t.Setenv("CAUSEWAY_TOKEN_FILE", file)
-	base := serve(t, apiOf(t, "controller", lead{fleet: newFakeFleet()}, func(cfg *api.Config) { cfg.TokenFile = file }))
-	require.Equal(t, "audit: added with 3 partitions", told(t, base, "topics add audit"))
+	base := serve(t, apiOf(t, "controller", leadership{fleet: newFakeCluster()}, func(cfg *api.Config) { cfg.TokenFile = file }))
+	require.Equal(t, "audit: added with 3 partitions", runOK(t, base, "topics add audit"))
 	_, help, _ := command(t.Context(), "topics", "add", "--help")
 	require.NotContains(t, help, file)
 }
 
-// TestWhatIsNoAPIIsShown: a proxy, or another program.
+// The response comes from a proxy or another program, not from Causeway's API.
 func TestWhatIsNoAPIIsShown(t *testing.T) {
 	t.Parallel()
 	base := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -363,58 +363,58 @@ func TestWhatIsNoAPIIsShown(t *testing.T) {
 func TestTheMirrorsFileSaysWhatIsNeeded(t *testing.T) {
 	t.Parallel()
 	token := writeFile(t, "s3cret")
-	secure := httptest.NewTLSServer(apiOf(t, "controller", lead{fleet: newFakeFleet()}, func(cfg *api.Config) { cfg.TokenFile = token }))
+	secure := httptest.NewTLSServer(apiOf(t, "controller", leadership{fleet: newFakeCluster()}, func(cfg *api.Config) { cfg.TokenFile = token }))
 	t.Cleanup(secure.Close)
 	cert, key := testkit.NewAuthority(t).Files(t, "mirror")
 	_, port, _ := strings.Cut(strings.TrimPrefix(secure.URL, "https://"), ":")
-	file := writeFile(t, "server: {listen: ':"+port+"', tls: {cert_file: "+cert+", key_file: "+key+", ca_file: "+authorityOf(t, secure)+"}, auth: {token_file: "+token+"}}")
+	file := writeFile(t, "server: {listen: ':"+port+"', tls: {cert_file: "+cert+", key_file: "+key+", ca_file: "+caFileOf(t, secure)+"}, auth: {token_file: "+token+"}}")
 	code, stdout, stderr := command(t.Context(), "topics", "add", "audit", "--config", file)
 	require.Equal(t, exitOK, code, stderr)
 	require.Equal(t, "audit: added with 3 partitions\n", stdout)
 	code, _, stderr = command(t.Context(), "topics", "add", "audit", "--config", file, "--token-file", writeFile(t, "other"))
-	require.Equal(t, exitFailure, code, "a flag wins over the file")
+	require.Equal(t, exitFailure, code, "a flag overrides the file")
 	require.Contains(t, stderr, "invalid token (unauthorized, http 401)")
 }
 
 func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	t.Parallel()
-	alone := newFakeOperator()
-	mirror := &shownMirror{}
+	standalone := newFakeOperator()
+	mirror := &fakeMirror{}
 	for p, committed := range []route.Offset{120, 0, -1} {
 		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{Topic: "orders", Partition: int32(p), Committed: committed, Extent: api.Extent{SourceEnd: 5000}})
 	}
-	alone.mirror = mirror
-	base := serve(t, apiOf(t, "standalone", &alone))
+	standalone.mirror = mirror
+	base := serve(t, apiOf(t, "standalone", &standalone))
 	code, stdout, stderr := command(t.Context(), "offsets", "show", "--topic", "orders", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
-	require.Regexp(t, `(?m)^PARTITION +STORED +END\norders-0 +120 +5,000\norders-1 +0 +5,000\norders-2 +- +5,000$`, stdout)
+	require.Regexp(t, `(?m)^PARTITION +COMMITTED +LOG-END\norders-0 +120 +5,000\norders-1 +0 +5,000\norders-2 +- +5,000$`, stdout)
 	code, stdout, stderr = command(t.Context(), "offsets", "show", "-o", "yaml", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
 	require.Contains(t, stdout, "- topic: orders\n  partition: 0\n  offset: 120\n")
 
 	file := filepath.Join(t.TempDir(), "offsets.json")
-	require.Equal(t, file+": 2 positions written; of 1 partition none is stored", told(t, base, "offsets export -o "+file))
+	require.Equal(t, file+": 2 offsets written; skipped 1 partition without a committed offset", runOK(t, base, "offsets export -o "+file))
 	code, _, stderr = command(t.Context(), "offsets", "export", "--output", "/nowhere/off.json", "--api", base)
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, `--output "/nowhere/off.json": cannot be written: no such file or directory`)
 	code, stdout, stderr = command(t.Context(), "offsets", "export", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
 	require.Contains(t, stdout, `"route": "@a@b@1"`)
-	require.Equal(t, file+": 2 partitions reset", told(t, base, "offsets import "+file))
-	require.Len(t, alone.resets, 2)
-	first := alone.resets[route.Partition{Topic: "orders"}]
+	require.Equal(t, file+": 2 partitions reset", runOK(t, base, "offsets import "+file))
+	require.Len(t, standalone.resets, 2)
+	first := standalone.resets[route.Partition{Topic: "orders"}]
 	require.Equal(t, "120", first.String())
 
-	for content, says := range map[string]string{
+	for content, message := range map[string]string{
 		`{"v":1,"offsets":[{"topic":"orders","partition":9,"offset":1},{"topic":"nope","partition":0,"offset":1}]}`: `orders-9: partition "orders-9" is not known (not_found, http 404)`,
-		`{"v":1,"offsets":[{"topic":"orders","partition":0,"offset":-1}]}`:                                          "orders-0: offset -1: must be 0 or more",
+		`{"v":1,"offsets":[{"topic":"orders","partition":0,"offset":-1}]}`:                                          "orders-0: offset -1: ",
 		`{"v":2}`: "v: 2: must be 1",
-		`nothing`: "holds no positions: ",
+		`nothing`: "is not a valid offsets file: ",
 	} {
 		code, stdout, stderr = command(t.Context(), "offsets", "import", writeFile(t, content), "--api", base)
 		require.Equal(t, exitFailure, code, content)
 		require.Empty(t, stdout)
-		require.Contains(t, stderr, says)
+		require.Contains(t, stderr, message)
 	}
 	for _, line := range []string{"offsets show --topic nope", "offsets export --topic nope"} {
 		code, _, stderr = command(t.Context(), append(words(line), "--api", base)...)

@@ -22,14 +22,15 @@ func TestOneDashAndTwoMeanTheSame(t *testing.T) {
 	}
 }
 
-// TestWordsThatAreNoOptionAreTold: start scripts may have them, and go on as they did; a line of nothing else can't be meant.
+// Existing start scripts may contain stray arguments and must keep working. A command line with only stray arguments is
+// an error.
 func TestWordsThatAreNoOptionAreTold(t *testing.T) {
 	v, err := Parse([]string{"backUpToGit", "-port", "9000", "more"}, options, "help")
 	require.NoError(t, err)
 	require.Equal(t, 9000, v.Int("port"))
-	require.Equal(t, []string{`"backUpToGit" is no option and is passed over`, `"more" is no option and is passed over`}, v.Warnings())
+	require.Equal(t, []string{`"backUpToGit" is not an option and is ignored`, `"more" is not an option and is ignored`}, v.Warnings())
 	_, err = Parse([]string{"causeway.yaml"}, options, "help")
-	require.EqualError(t, err, `unexpected argument "causeway.yaml"; a file is named by --config`)
+	require.EqualError(t, err, `unexpected argument "causeway.yaml"; use --config to pass a configuration file`)
 }
 
 func TestWrongLinesAreRefused(t *testing.T) {
@@ -37,9 +38,9 @@ func TestWrongLinesAreRefused(t *testing.T) {
 	var unknown *UnknownError
 	require.ErrorAs(t, err, &unknown)
 	require.Equal(t, "prot", unknown.Name)
-	require.EqualError(t, err, `-prot: there is no such option, did you mean "-port"?`)
+	require.EqualError(t, err, `-prot: unknown option, did you mean "-port"?`)
 	_, err = Parse([]string{"-zookeeper", "a:1"}, options)
-	require.EqualError(t, err, "-zookeeper: there is no such option")
+	require.EqualError(t, err, "-zookeeper: unknown option")
 	for _, args := range [][]string{{"-port"}, {"-port", "-delay", "1"}} {
 		_, err = Parse(args, options)
 		var missing *MissingValueError
@@ -73,12 +74,12 @@ func TestWhatWasReplacedSilentlyIsToldOnce(t *testing.T) {
 	require.True(t, v.Bool("enabled"))
 	require.InDelta(t, 0.5, v.Float("ratio"), 0)
 	require.Len(t, v.Warnings(), 3)
-	require.Equal(t, `-delay "soon": is not a whole number and counts as its default, "120"`, v.Warnings()[0])
+	require.Equal(t, `-delay "soon": is not an integer; using the default "120"`, v.Warnings()[0])
 }
 
 func TestUsageNamesEveryOption(t *testing.T) {
 	text := Usage("causeway-controller", options)
-	require.Contains(t, text, "usage: causeway-controller --config causeway.yaml\n", "what a newcomer needs comes first")
+	require.Contains(t, text, "usage: causeway-controller --config causeway.yaml\n", "the usage starts with the simplest form")
 	for _, o := range options {
 		require.Contains(t, text, "-"+o.Name)
 	}

@@ -12,34 +12,34 @@ import (
 
 func TestAStateHasTheColourOfItsWorstWord(t *testing.T) {
 	t.Parallel()
-	paint := table{colours: true}
-	for cell, colour := range map[string]string{
-		"mirroring": green, "3 mirroring, 1 halted": red, "degraded: it is halted": red, "1 halted, 2 degraded": red, "2 degraded, 1 mirroring": yellow, "paused": uncolour,
-		"STATE": uncolour, strings.Repeat("mirroring ", 10): green,
+	paint := table{colors: true}
+	for cell, color := range map[string]string{
+		"mirroring": green, "3 mirroring, 1 halted": red, "degraded: it is halted": red, "1 halted, 2 degraded": red, "2 degraded, 1 mirroring": yellow, "paused": defaultColor,
+		"STATE": defaultColor, strings.Repeat("mirroring ", 10): green,
 	} {
-		painted := paint.painted(cell)
-		require.True(t, strings.HasPrefix(painted, "\x1b["+colour+"m"), cell)
-		require.True(t, strings.HasSuffix(painted, "\x1b[0m"), cell)
-		require.Equal(t, cell, (&table{}).painted(cell), "no terminal, no colour")
+		colorize := paint.colorize(cell)
+		require.True(t, strings.HasPrefix(colorize, "\x1b["+color+"m"), cell)
+		require.True(t, strings.HasSuffix(colorize, "\x1b[0m"), cell)
+		require.Equal(t, cell, (&table{}).colorize(cell), "no terminal, no colour")
 	}
 }
 
-// Colours must not move columns: without their signs the table is the plain one.
+// With the escape sequences removed, the colored table must equal the plain table.
 func TestColoursDoNotMoveColumns(t *testing.T) {
 	t.Parallel()
 	parts := []api.Partition{
 		{Topic: "orders", State: api.StateMirroring, LagRecords: -1, Reason: "none"}, {Topic: strings.Repeat("long-", 20), State: api.StateHalted, Reason: "MESSAGE_TOO_LARGE"},
 	}
-	show := func(colours bool) string {
+	show := func(colors bool) string {
 		var out bytes.Buffer
 		tab := newTable(&out)
-		tab.colours = colours
+		tab.colors = colors
 		partitionRows(tab, parts)
 		require.NoError(t, tab.flush())
 		return out.String()
 	}
 	coloured := show(true)
-	require.Regexp(t, `0 +- +- +0/s`, coloured, "a lag that is not known, and for how long")
+	require.Regexp(t, `0 +- +- +0/s`, coloured, "an unknown lag and its duration are shown as dashes")
 	require.Contains(t, coloured, "\x1b[31mhalted\x1b[0m")
 	signs := strings.NewReplacer("\x1b[31m", "", "\x1b[32m", "", "\x1b[39m", "", "\x1b[0m", "")
 	require.Equal(t, show(false), signs.Replace(coloured))

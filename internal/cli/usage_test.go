@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Usage errors are detected before any request is sent.
+func TestWhatIsNoWayToAskIsNamed(t *testing.T) {
+	t.Parallel()
+	const unreachable = "http://127.0.0.1:1"
+	for _, row := range []struct {
+		args    []string
+		message string
+	}{
+		{[]string{"offsets", "translate"}, "either --group, or --topic and --offset, is required"},
+		{[]string{"offsets", "translate", "--topic", "orders"}, "--offset: is required"},
+		{[]string{"offsets", "translate", "--offset", "5"}, "--topic: is required"},
+		{[]string{"offsets", "translate", "--group", "g", "--topic", "orders"}, "--topic: cannot be used with --group"},
+		{[]string{"offsets", "translate", "--group", "g", "--partition", "1"}, "--partition: cannot be used with --group"},
+		{[]string{"offsets", "export", "-o", "json"}, `--output "json": this command always writes JSON, and the flag takes a file name; use ./json`},
+		{[]string{"backup", "--output", "yaml"}, `--output "yaml": this command always writes JSON`},
+		{[]string{"topics", "pause", ""}, `TOPIC "": is not a valid name`},
+		{[]string{"topics", "pause", ".."}, `TOPIC "..": is not a valid name`},
+		{[]string{"workers", "drain", "."}, `ID ".": is not a valid name`},
+		{[]string{"partitions", "retry", "--topic", "orders", "--partition", "99999999999"}, `--partition "99999999999": is out of range`},
+	} {
+		code, stdout, stderr := command(t.Context(), append(row.args, "--api", unreachable)...)
+		require.Equal(t, exitUsage, code, "%q: %s", row.args, stderr)
+		require.Contains(t, stderr, row.message, "%q", row.args)
+		require.Empty(t, stdout)
+	}
+}
+
+// A mistyped group name looks like a group without offsets, and a script must not continue in that case.
+func TestAGroupWithoutOffsetsIsAFailure(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"items":[],"next":""}`)
+	}))
+	t.Cleanup(server.Close)
+	code, stdout, stderr := command(t.Context(), "offsets", "translate", "--group", "biling", "-o", "json", "--api", server.URL)
+	require.Equal(t, exitFailure, code)
+	require.Equal(t, "[]\n", stdout)
+	require.Equal(t, "causeway: --group \"biling\": has no committed offsets in any mirrored partition\n", stderr)
+}
+
+func TestSeveralFaultsAreOneRow(t *testing.T) {
+	t.Parallel()
+	var screen bytes.Buffer
+	table := newTable(&screen)
+	table.row("state", "degraded: broker 1: refused\nbroker 2: refused")
+	require.NoError(t, table.flush())
+	require.Equal(t, "state  degraded: broker 1: refused; broker 2: refused\n", screen.String())
+}
