@@ -44,8 +44,8 @@ func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l control.
 	})
 }
 
-// configure changes the settings of a topic. It holds the write lock, so that a concurrent deletion of the topic cannot
-// leave settings in the backend.
+// configure changes the settings of a topic. It holds the write lock, so that the topic is not removed or added
+// concurrently.
 func (t *Term) configure(ctx context.Context, topic string, change func(*control.Topic)) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckTopic(topic); err != nil {

@@ -167,3 +167,16 @@ func TestResetReturnsTheRejectionOfTheWorkerOrStaysPending(t *testing.T) {
 		require.Equal(t, resetWait, time.Since(start), "no worker runs a paused partition, so there is nothing to wait for")
 	})
 }
+
+func TestRemovedTopicStaysPausedUntilItIsAddedByHand(t *testing.T) {
+	r, ctx := newRig(t, DefaultConfig(), "w1"), t.Context()
+	term := newTerm(r.Controller, r.cluster)
+	require.NoError(t, term.Add(ctx, "orders", 1))
+	require.NoError(t, term.PauseTopic(ctx, "orders", true))
+	var exists *control.ExistsError
+	require.ErrorAs(t, term.Add(ctx, "orders", 1), &exists)
+	require.NoError(t, term.Delete(ctx, "orders"))
+	require.True(t, term.State().Paused("orders"), "the partitions would resume before they stop")
+	require.NoError(t, term.Add(ctx, "orders", 1))
+	require.Empty(t, term.State().Settings)
+}

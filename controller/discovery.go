@@ -296,6 +296,9 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 			if !mirrored || reason == "" {
 				return nil
 			}
+			if err := t.savePartitionPauses(ctx, topic); err != nil {
+				return err
+			}
 			if err := t.cluster.Drop(ctx, name); err != nil {
 				return err
 			}
@@ -303,7 +306,7 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 				Type: events.TopicDeselected, Severity: events.Warning, Topic: name, Reason: reason,
 				Message: "topic " + name + " is no longer mirrored; its checkpoints are kept",
 			})
-			return t.keepSettings(ctx, topic, s.Settings[name].Clone())
+			return nil
 		})
 		if err != nil && ctx.Err() == nil {
 			errs = append(errs, fmt.Errorf("stop mirroring topic %s: %w", name, err))
@@ -312,17 +315,22 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 	return errors.Join(errs...)
 }
 
-// keepSettings stores the settings of a dropped topic again, together with the pauses that were part of its assignment.
-func (t *Term) keepSettings(ctx context.Context, topic coordination.Topic, settings control.Topic) error {
+// savePartitionPauses copies the pauses that are part of a topic's assignment to its settings, which a Drop keeps.
+func (t *Term) savePartitionPauses(ctx context.Context, topic coordination.Topic) error {
+	var paused []int32
 	for p := range topic.Partitions {
 		if topic.Off(p) {
-			settings.Pause(p, true)
+			paused = append(paused, p)
 		}
 	}
-	if settings.IsZero() {
+	if len(paused) == 0 {
 		return nil
 	}
-	return t.cluster.Configure(ctx, topic.Name, func(now *control.Topic) { *now = settings })
+	return t.cluster.Configure(ctx, topic.Name, func(settings *control.Topic) {
+		for _, p := range paused {
+			settings.Pause(p, true)
+		}
+	})
 }
 
 // adopt adds discovered topics. An operator may have added or removed some since they were listed, so it tries all at

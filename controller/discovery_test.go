@@ -250,3 +250,26 @@ func TestSilentClusterIsNamedWithinSeconds(t *testing.T) {
 		require.Contains(t, problem, "silent target")
 	})
 }
+
+// crashAfterDrop is a term that ends as soon as it has dropped a topic.
+type crashAfterDrop struct{ coordination.Cluster }
+
+func (c crashAfterDrop) Drop(ctx context.Context, topic string) error {
+	if err := c.Cluster.Drop(ctx, topic); err != nil {
+		return err
+	}
+	return errFake
+}
+
+func TestInterruptedDeselectionKeepsPauses(t *testing.T) {
+	r, ctx := discoveryRig(t, selecting([]string{"orders"}), "orders"), t.Context()
+	term := newTerm(r.Controller, crashAfterDrop{r.cluster})
+	require.NoError(t, term.discover(ctx))
+	require.NoError(t, term.PauseTopic(ctx, "orders", true))
+	require.NoError(t, term.PausePartition(ctx, part("orders", 1), true))
+	r.SetDiscovery(selecting([]string{"clicks"}))
+	require.ErrorIs(t, term.discover(ctx), errFake)
+	require.Empty(t, term.Topics())
+	require.True(t, term.State().Paused("orders"))
+	require.True(t, term.State().Settings["orders"].Partitions[1].Paused)
+}

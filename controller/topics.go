@@ -46,7 +46,8 @@ func (t *Term) Topic(name string) (coordination.Topic, coordination.Assignment, 
 
 // Add starts mirroring a topic and assigns its partitions to the least loaded workers. If no worker is available, the
 // partitions stay unassigned until a worker joins. Add does not check that the topic exists on the source. It removes
-// any exclusion of the topic. Errors: *control.ExistsError and *control.InvalidError.
+// any exclusion of the topic, and the pauses and limits from before its removal. Errors: *control.ExistsError and
+// *control.InvalidError.
 func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	if err := checkTopic(name, partitions); err != nil {
 		return err
@@ -67,7 +68,14 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 			"topic", name, "error", err)
 	}
 	topic := coordination.Topic{Name: name, Partitions: partitions, Origin: coordination.OriginManual}
-	return t.change(ctx, func(s *coordination.State) error { return t.create(ctx, s, topic) })
+	return t.change(ctx, func(s *coordination.State) error {
+		if isNotFound(s.CheckTopic(name)) && !s.Settings[name].IsZero() {
+			if err := t.cluster.Configure(ctx, name, func(old *control.Topic) { *old = control.Topic{} }); err != nil {
+				return err
+			}
+		}
+		return t.create(ctx, s, topic)
+	})
 }
 
 // AddFromSource is like Add, but uses the partition count of the source and returns it. Additional errors:
@@ -197,7 +205,7 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 		if off {
 			state = coordination.Offline
 		}
-		if !off && s.Settings[p.Topic].Partitions[p.Partition].Paused { // see PausePartition and keepSettings
+		if !off && s.Settings[p.Topic].Partitions[p.Partition].Paused { // see PausePartition and savePartitionPauses
 			if err := t.cluster.Configure(ctx, p.Topic, func(now *control.Topic) { now.Pause(p.Partition, false) }); err != nil {
 				return err
 			}

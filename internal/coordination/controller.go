@@ -48,8 +48,8 @@ type Cluster interface {
 	// Write replaces each topic that still has its Version. Otherwise it returns control.ErrConflict, some topics may
 	// have been written, and State shows the other writer's change.
 	Write(ctx context.Context, topics []Topic) error
-	// Drop removes a topic with its settings, commands, pins and its entry in Route.Topics. The workers stop and forget
-	// its partitions.
+	// Drop removes a topic with its commands, pins and its entry in Route.Topics. The workers stop and forget its
+	// partitions. The settings stay: without them, a paused partition would resume until its worker has stopped it.
 	Drop(ctx context.Context, topic string) error
 	// Drain sets Worker.Draining. It returns *control.NotFoundError if the worker has never joined.
 	Drain(ctx context.Context, worker string, on bool) error

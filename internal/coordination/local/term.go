@@ -66,7 +66,6 @@ func (t *term) Write(_ context.Context, topics []coordination.Topic) error {
 func (t *term) Drop(_ context.Context, topic string) error {
 	return t.update(func(d *data) error {
 		delete(d.Topics, topic)
-		delete(d.Settings, topic)
 		delete(d.route.Topics, topic)
 		deleteTopic(d.Pins, topic)
 		deleteTopic(d.commands, topic)

@@ -65,7 +65,7 @@ func (c *cluster) update(ctx context.Context, change func(*helix.Record) error, 
 	return c.term.Admin().UpdateProperty(ctx, change, at...)
 }
 
-// forget removes the settings, commands, pins and route entry of a dropped topic.
+// forget removes the commands, pins and route entry of a dropped topic.
 func (c *cluster) forget(ctx context.Context, topic string) error {
 	err := c.update(ctx, func(r *helix.Record) error {
 		delete(r.Map[fieldTopics], topic)
@@ -74,13 +74,13 @@ func (c *cluster) forget(ctx context.Context, topic string) error {
 	if err != nil {
 		return translate(err)
 	}
-	for _, node := range []string{topicsNode, commandsNode, rejectionsNode, pinsNode} {
+	for _, node := range []string{commandsNode, rejectionsNode, pinsNode} {
 		if err := c.term.Admin().RemoveProperty(ctx, propertyNode, node, topic); err != nil {
 			return translate(err)
 		}
 	}
 	c.publish(func() {
-		c.pins, c.settings = maps.Clone(c.pins), withEntry(c.settings, topic, control.Topic{}, false)
+		c.pins = maps.Clone(c.pins)
 		maps.DeleteFunc(c.pins, func(p route.Partition, _ string) bool { return p.Topic == topic })
 	})
 	return nil
