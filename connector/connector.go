@@ -221,7 +221,7 @@ func (c *Connector) reportStoreFailure(err error) error {
 		kind, message = events.RouteDegraded, "stopped because the checkpoint store denies access"
 	}
 	c.deps.Events.Emit(events.Event{Type: kind, Severity: events.Error, Message: message, Reason: storeFailure.Error()})
-	return storeFailure // err repeats it forevery component that uses the store
+	return storeFailure // err repeats it for every component that uses the store
 }
 
 // startMonitors starts the background checks, which run until ctx ends. Each has its own goroutine, so that a check

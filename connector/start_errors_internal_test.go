@@ -44,7 +44,7 @@ func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	require.Equal(t, events.PartitionRecovered, emitted[1].Type)
 }
 
-// While a cluster was unreachable, the status showed target partition 0 forevery partition of a topic.
+// While a cluster was unreachable, the status showed target partition 0 for every partition of a topic.
 func TestPartitionOfWhichNothingIsKnownKeepsItsNumber(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)

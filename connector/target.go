@@ -32,7 +32,7 @@ func (c *Connector) checkTargets(ctx context.Context) {
 		if err != nil {
 			return // checkHealth reports an unreachable target
 		}
-		c.checkTargetLoss(ctx, target, byTarget) // last, because it waits forevery partition leader
+		c.checkTargetLoss(ctx, target, byTarget) // last, because it waits for every partition leader
 	}
 }
 

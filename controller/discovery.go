@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -251,7 +250,7 @@ func (d *Discovery) skipReason(s *coordination.State, name string, target map[st
 	}
 	switch {
 	case s.Torn[name]:
-		return "its ideal state in ZooKeeper is unreadable"
+		return "its ideal state is unreadable"
 	case s.Excluded[name]:
 		return "an operator removed it from the mirror"
 	case d.NeedTarget && !onTarget:
@@ -393,17 +392,4 @@ func (t *Term) Discrepancy() Discrepancy {
 		d.Partitions += int(diff)
 	}
 	return d
-}
-
-// inState returns the partitions of a view that are in the given state, each with the worker that reports the state.
-func inState(view coordination.Assignment, topic, state string) map[route.Partition]string {
-	out := map[route.Partition]string{}
-	for p, workers := range view {
-		for id, is := range workers {
-			if is == state {
-				out[route.Partition{Topic: topic, Partition: p}] = id
-			}
-		}
-	}
-	return out
 }

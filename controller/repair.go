@@ -120,3 +120,16 @@ func (r *repairs) due(failed map[route.Partition]string, now time.Time) ([]route
 	}
 	return out, wait
 }
+
+// inState returns the partitions of a view that are in the given state, each with the worker that reports the state.
+func inState(view coordination.Assignment, topic, state string) map[route.Partition]string {
+	out := map[route.Partition]string{}
+	for p, workers := range view {
+		for id, is := range workers {
+			if is == state {
+				out[route.Partition{Topic: topic, Partition: p}] = id
+			}
+		}
+	}
+	return out
+}

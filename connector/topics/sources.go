@@ -72,7 +72,7 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 	return sources
 }
 
-// describeConfigs returns the configs that a topicconfig.Policy needs, or an error, forevery topic.
+// describeConfigs returns the configs that a topicconfig.Policy needs, or an error, for every topic.
 func describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) (map[string]map[string]string, map[string]error) {
 	configs, errs := map[string]map[string]string{}, map[string]error{}
 	for chunk := range slices.Chunk(names, MaxPerRequest) {

@@ -1,6 +1,7 @@
 package helix
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -170,7 +171,7 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 			children.Go(func() {
 				err := c.deps.Lead(ctx, t)
 				if ctx.Err() == nil {
-					cancel(fmt.Errorf("lead: %w", err))
+					cancel(fmt.Errorf("lead: %w", cmp.Or(err, errors.New("returned before the term ended"))))
 				}
 			})
 		}
