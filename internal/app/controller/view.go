@@ -213,7 +213,7 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (prese
 // a worker that owns a partition of the topic ("" means any) has stopped responding, or finds that the
 // target has lost records.
 func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) error {
-	// The error is not returned, because workers may run without an API. Their Helix states are used instead.
+	// Only the failures of the owners matter; they are checked below. For a worker without an API, its Helix states are used.
 	if _ = v.workers.poll(ctx); ctx.Err() != nil {
 		return fmt.Errorf("query the workers: %w", ctx.Err())
 	}

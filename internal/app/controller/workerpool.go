@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,8 +54,21 @@ func newLocalWorkerPool(id string, worker LocalWorker, log hclog.Logger) *worker
 // reports is the result of one poll. It is immutable.
 type reports struct {
 	at time.Time
-	// byWorker has the workers that have ever responded. Nothing is known about the others; they may have no API.
+	// byWorker has the workers that have ever responded.
 	byWorker map[string]*report
+	// unreached has the other workers that have published an address. They are not silent and keep getting partitions,
+	// because the likely cause is a wrong token, CA or advertised host. A worker without an API is in neither map.
+	unreached map[string]pollFailure
+}
+
+// pollFailure is why a worker has never responded.
+type pollFailure struct {
+	since time.Time // of the first poll
+	err   error     // of the latest poll
+}
+
+func (f pollFailure) String() string {
+	return fmt.Sprintf("the leader has never reached the worker's API; check the token, the CA and the worker's address: %v", f.err)
 }
 
 // report is the state of one worker.
@@ -118,6 +132,13 @@ func (r *reports) health() (reason, unreachable string) {
 			first, reason, unreachable = id, problem, w.Unreachable
 		}
 	}
+	for _, id := range slices.Sorted(maps.Keys(r.unreached)) {
+		if f := r.unreached[id]; controller.SilentFor(f.since) > 0 { // a worker that has just joined may not be serving yet
+			if affected++; first == "" {
+				first, reason = id, f.String()
+			}
+		}
+	}
 	switch affected {
 	case 0:
 		return "", ""
@@ -148,10 +169,12 @@ func (p *workerPool) poll(ctx context.Context) error {
 		return err
 	}
 	var (
-		mu       sync.Mutex
-		failures []error
-		previous = p.last.Load().byWorker
-		next     = map[string]*report{}
+		mu        sync.Mutex
+		failures  []error
+		last      = p.last.Load()
+		previous  = last.byWorker
+		next      = map[string]*report{}
+		unreached = map[string]pollFailure{}
 	)
 	_ = eachWorker(clients, func(id string, c workerClient) error {
 		snapshot, excluded, err := c.Report(ctx)
@@ -164,6 +187,8 @@ func (p *workerPool) poll(ctx context.Context) error {
 		failures = append(failures, fmt.Errorf("worker %s: %w", id, err))
 		if old := previous[id]; old != nil {
 			next[id] = &report{at: old.at, silent: true, spilled: old.spilled}
+		} else {
+			unreached[id] = pollFailure{since: cmp.Or(last.unreached[id].since, time.Now()), err: err}
 		}
 		return nil
 	})
@@ -178,7 +203,7 @@ func (p *workerPool) poll(ctx context.Context) error {
 			p.log.Info("worker is responding again", "worker", id)
 		}
 	}
-	p.last.Store(&reports{at: time.Now(), byWorker: next})
+	p.last.Store(&reports{at: time.Now(), byWorker: next, unreached: unreached})
 	if len(failures) == len(clients) {
 		return errors.Join(failures...)
 	}
@@ -260,15 +285,24 @@ func (p *workerPool) Rates(ctx context.Context) (map[route.Partition]controller.
 	return rates, nil
 }
 
-// confirmTargets runs ConfirmTarget on the given workers, except those that have never responded.
+// confirmTargets runs ConfirmTarget on those of the given workers that have an API. It fails if one of them has never
+// responded to a poll, because the states of its partitions are then unknown.
 func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool, topic string) error {
 	clients, err := p.clients(ctx)
 	if err != nil {
 		return err
 	}
-	known := p.last.Load().byWorker
-	maps.DeleteFunc(clients, func(id string, _ workerClient) bool { return !workers[id] || known[id] == nil })
-	return eachWorker(clients, func(_ string, c workerClient) error { return c.ConfirmTarget(ctx, topic) })
+	known := p.last.Load()
+	maps.DeleteFunc(clients, func(id string, _ workerClient) bool { return !workers[id] })
+	return eachWorker(clients, func(id string, c workerClient) error {
+		if f, ok := known.unreached[id]; ok {
+			return errors.New(f.String())
+		}
+		if known.byWorker[id] == nil {
+			return errors.New("it has just joined and has not been polled yet")
+		}
+		return c.ConfirmTarget(ctx, topic)
+	})
 }
 
 // withAcked returns the store with the acknowledged offsets of a local worker in place of the committed ones, so that

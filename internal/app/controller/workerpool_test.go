@@ -333,3 +333,32 @@ func TestMeasuredLagDoesNotShowAHaltedPartitionAsCaughtUp(t *testing.T) {
 		require.Equal(t, row.want, one.LagRecords, "%+v", row)
 	}
 }
+
+// Regression test: with a wrong token, CA or advertised host, the route was healthy and a wait skipped the worker.
+func TestWorkerThatWasNeverReachedFailsAWaitAndDegradesTheRoute(t *testing.T) {
+	t.Parallel()
+	var status atomic.Int32
+	worker := serving(t, func(*http.Request) (int, any) { return int(status.Load()), nil })
+	pool, ctx := poolOf(t, addresses{"w1": worker.URL}), t.Context()
+	for _, code := range []int32{http.StatusNotFound, http.StatusUnauthorized} { // 404: another service has the address
+		status.Store(code)
+		require.Error(t, pool.poll(ctx))
+		require.ErrorContains(t, pool.confirmTargets(ctx, map[string]bool{"w1": true}, ""), "w1")
+	}
+	require.NoError(t, pool.confirmTargets(ctx, map[string]bool{"without-api": true}, ""))
+	reason, _ := pool.current().health()
+	require.Empty(t, reason, "the worker has just joined")
+	pool.last.Load().unreached["w1"] = pollFailure{since: time.Now().Add(-time.Minute)}
+	require.Error(t, pool.poll(ctx))
+	reason, _ = pool.current().health()
+	require.Contains(t, reason, "HTTP 401")
+	require.Empty(t, pool.Silent())
+	some, _ := pool.Degraded()
+	require.False(t, some, "balancing continues")
+
+	status.Store(http.StatusOK)
+	require.NoError(t, pool.poll(ctx))
+	require.NoError(t, pool.confirmTargets(ctx, map[string]bool{"w1": true}, ""))
+	reason, _ = pool.current().health()
+	require.Empty(t, reason)
+}
