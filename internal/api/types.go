@@ -17,7 +17,7 @@ type Mirror interface {
 	Excluded() []Excluded
 	// WaitCaughtUp blocks until the acknowledged offsets of a topic ("" means all topics) are within lag records of the
 	// source's log end offsets at the time of the call. If ctx ends first, ok is false and remaining is the current
-	// lag. An error means that the lag could not be determined.
+	// lag. An error means that the lag could not be determined, unless it is an *ObstacleError.
 	WaitCaughtUp(ctx context.Context, topic string, lag int64) (remaining int64, ok bool, err error)
 }
 

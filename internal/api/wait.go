@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,12 @@ const (
 	minRecheck = 50 * time.Millisecond
 	maxRecheck = 2 * time.Second
 )
+
+// ObstacleError is an error of Mirror.WaitCaughtUp. The offsets are reached, but the remaining checks were skipped
+// because of an Obstacle. The API repeats the wait, even if the obstacle has cleared in the meantime.
+type ObstacleError struct{ Reason string }
+
+func (e *ObstacleError) Error() string { return e.Reason }
 
 // waitResult is the outcome of awaitCaughtUp.
 type waitResult struct {
@@ -33,16 +40,19 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (wa
 	var last waitResult
 	for pause := minRecheck; ; pause = min(2*pause, maxRecheck) {
 		remaining, ok, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, lag)
-		if err != nil && ctx.Err() != nil && last.obstacle != "" {
+		switch obstacle, blocked := errors.AsType[*ObstacleError](err); {
+		case blocked:
+			last = waitResult{lag: remaining, obstacle: obstacle.Reason}
+		case err != nil && ctx.Err() != nil && last.obstacle != "":
 			return last, nil // the timeout interrupted a repeated check
-		}
-		if err != nil || !ok {
+		case err != nil || !ok:
 			return waitResult{lag: remaining}, err
-		}
-		snapshot := s.deps.Mirror.Snapshot()
-		last = waitResult{lag: remaining, obstacle: Obstacle(snapshot, topic), warnings: selectionWarnings(snapshot)}
-		if last.ok = last.obstacle == ""; last.ok {
-			return last, nil
+		default:
+			snapshot := s.deps.Mirror.Snapshot()
+			last = waitResult{lag: remaining, obstacle: Obstacle(snapshot, topic), warnings: selectionWarnings(snapshot)}
+			if last.ok = last.obstacle == ""; last.ok {
+				return last, nil
+			}
 		}
 		select {
 		case <-ctx.Done():

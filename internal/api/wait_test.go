@@ -84,3 +84,13 @@ func TestPartitionsAtRiskCountLikeHaltedOnes(t *testing.T) {
 		require.Contains(t, status.Route.Warnings, "orders-0: short retention", name)
 	}
 }
+
+func TestWaitReportsAnObstacleOfTheMirrorThatItsSnapshotLacks(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.mirror.snapshot.Partitions = []Partition{{Topic: "orders", State: StateMirroring}}
+	h.mirror.err = &ObstacleError{Reason: "orders-0 is starting"}
+	code, _, body := h.do(t, "GET", "/api/v1/wait?timeout=1ms")
+	require.Equal(t, http.StatusRequestTimeout, code)
+	require.Contains(t, body, "orders-0 is starting")
+}

@@ -233,8 +233,8 @@ func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) er
 	if err := t.MeasureLag(ctx); err != nil {
 		return err
 	}
-	if api.Obstacle(v.Snapshot(), topic) != "" { //nolint:contextcheck // api.Mirror.Snapshot takes no context
-		return nil // the API reports the obstacle and checks again
+	if reason := api.Obstacle(v.Snapshot(), topic); reason != "" { //nolint:contextcheck // api.Mirror.Snapshot takes no context
+		return &api.ObstacleError{Reason: reason}
 	}
 	return v.workers.confirmTargets(ctx, owners, topic)
 }

@@ -175,6 +175,7 @@ func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, 
 	waiting, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	switch lag, ok, err := route.WaitCaughtUp(waiting, "", 0); {
+	case errors.As(err, new(*api.ObstacleError)): // the offsets are reached, and the comparison checks the records
 	case err != nil:
 		return 0, fmt.Errorf("failed to wait for the mirror to catch up: %w", err)
 	case !ok:
