@@ -20,7 +20,7 @@ type bench struct {
 
 // build compiles the test binary of the benchmark's package.
 func (b bench) build(ctx context.Context, l *testEnv) error {
-	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", l.program(b.pkg+".test"), module+"/"+b.pkg)
+	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", l.program(filepath.Base(b.pkg)+".test"), module+"/"+b.pkg)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the tests of %s: %w\n%s", b.pkg, err, out)
 	}
@@ -31,7 +31,7 @@ var metricPattern = regexp.MustCompile(`([0-9.e+]+) (\S+)`)
 
 // run runs the benchmark and returns its reported metrics, by unit.
 func (b bench) run(ctx context.Context, l *testEnv) (map[string]float64, error) {
-	cmd := exec.CommandContext(ctx, l.program(b.pkg+".test"), "-test.run", "^$", "-test.bench", b.name, "-test.benchtime", strconv.Itoa(b.times)+"x")
+	cmd := exec.CommandContext(ctx, l.program(filepath.Base(b.pkg)+".test"), "-test.run", "^$", "-test.bench", b.name, "-test.benchtime", strconv.Itoa(b.times)+"x")
 	cmd.Env = append(os.Environ(), "TMPDIR="+l.dir) // use the same disk as the other benchmarks
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -67,7 +67,7 @@ func (l *testEnv) spill(ctx context.Context) (*report, error) {
 	if l.opts.quick {
 		size = 64
 	}
-	warm, cold := bench{"spill", "^BenchmarkSpill$/^warm$", size}, bench{"spill", "^BenchmarkSpill$/^cold$", size}
+	warm, cold := bench{"internal/spill/queue", "^BenchmarkSpill$/^warm$", size}, bench{"internal/spill/queue", "^BenchmarkSpill$/^cold$", size}
 	if err := warm.build(ctx, l); err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (l *testEnv) spill(ctx context.Context) (*report, error) {
 
 // purgatory measures the memory and CPU cost of delayed operations.
 func (l *testEnv) purgatory(ctx context.Context) (*report, error) {
-	b := bench{"purgatory", "^BenchmarkManyOperations$", 1}
+	b := bench{"internal/purgatory", "^BenchmarkManyOperations$", 1}
 	if err := b.build(ctx, l); err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 	require.Empty(t, status.LeaderAddress)
 	for path, want := range map[string]string{
 		"/api/v1/status":                     `"id":"standby"`,
-		"/api/v1/events?type=worker_joined":  "w_2",
+		"/api/v1/events?type=leader_changed": `"type":"leader_changed"`, // only the leader has this event
 		"/api/v1/history?metric=lag_records": `"items"`,
 		"/api/v1/wait":                       `"lag_records":0`,
 		"/topics":                            c.topic,
