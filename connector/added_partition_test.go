@@ -15,7 +15,7 @@ import (
 
 // `start: latest` skips only the records that a topic had when it was discovered. A partition that is added later is
 // copied from its start.
-func TestPartitionAddedLaterIsCopiedWhole(t *testing.T) {
+func TestPartitionAddedLaterIsCopiedFromItsStart(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "growing"

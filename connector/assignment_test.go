@@ -67,7 +67,7 @@ func (s *flakyStore) Begin(ctx context.Context, old *offsets.Checkpoint, next of
 	return s.Store.Begin(ctx, old, next)
 }
 
-func (s *flakyStore) BeginAll(ctx context.Context, all []offsets.Beginning) error {
+func (s *flakyStore) BeginAll(ctx context.Context, all []offsets.BeginRequest) error {
 	if err := s.checkAvailable(); err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func stateOf(c *connector.Connector, p route.Partition) connector.PartitionStatu
 
 // If another owner has written the target in a newer epoch, the partition must reload its checkpoint and resume. It
 // used to halt after the data loss grace period.
-func TestLaneGoesOnFromTheNewerEpochThatIsStored(t *testing.T) {
+func TestLaneResumesFromNewerStoredEpoch(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "superseded"
@@ -127,7 +127,7 @@ func TestLaneGoesOnFromTheNewerEpochThatIsStored(t *testing.T) {
 	require.True(t, d.Equal(), d.String())
 }
 
-func TestOfflinePartitionIsCommittedAndForgotten(t *testing.T) {
+func TestOfflinePartitionIsCommittedAndRemoved(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "leaving"
@@ -178,7 +178,7 @@ func TestOnlineAndOfflineDoNotWaitForKafka(t *testing.T) {
 	require.Len(t, c.Status().Partitions, 1)
 }
 
-func TestStoreOutOfReachIsWaitedFor(t *testing.T) {
+func TestUnavailableStoreIsRetried(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "storeless"
@@ -218,7 +218,7 @@ func TestStoreOutOfReachIsWaitedFor(t *testing.T) {
 	}
 }
 
-func TestPartitionThatBeginsWhileSuspendedWaitsForResume(t *testing.T) {
+func TestPartitionStartedWhileSuspendedWaitsForResume(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "suspended"

@@ -40,7 +40,7 @@ type checkpointReloads struct {
 func (c *Connector) reloadCheckpoints(ctx context.Context, r *checkpointReloads, now time.Time) {
 	c.mu.Lock()
 	for _, p := range c.activeLocked() {
-		if at, suspect := p.lane.Doubted(); suspect {
+		if at, suspect := p.lane.TakeReloadRequest(); suspect {
 			r.due[p.source] = laneCheckpoint{p, at}
 		}
 	}
@@ -50,7 +50,7 @@ func (c *Connector) reloadCheckpoints(ctx context.Context, r *checkpointReloads,
 	n := min(len(r.remaining), reloadsPerTick)
 	for _, source := range r.remaining[:n] {
 		if p := c.parts[source]; p != nil && p.state == running {
-			at, _ := p.lane.Doubted()
+			at, _ := p.lane.TakeReloadRequest()
 			r.due[source] = laneCheckpoint{p, at}
 		}
 	}

@@ -67,7 +67,7 @@ func TestLateReloadDoesNotRestartTheNextLane(t *testing.T) {
 	c := idle(t, io.Discard)
 	topic, old := assignOne(t, c, nil)
 	require.NoError(t, c.startTopic(t.Context(), topic))
-	at, _ := old.lane.Doubted()
+	at, _ := old.lane.TakeReloadRequest()
 	due := map[route.Partition]laneCheckpoint{old.source: {old, at}}
 	c.mu.Lock()
 	c.drainLocked(t.Context(), old)

@@ -29,7 +29,7 @@ func (s *betweenStore) Load(ctx context.Context, ps []route.Partition) (map[rout
 
 // A slow claim must not restore Clean after another worker has marked the checkpoint as in use. If that worker then
 // crashed, the next owner would wrongly assume that nothing was in flight.
-func TestSlowClaimDoesNotMakeCleanWhatIsInUse(t *testing.T) {
+func TestSlowClaimDoesNotRestoreCleanFlag(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
 	_, part := assignOne(t, c, func(at *offsets.Checkpoint) { at.Clean, at.Writer = true, "a" })

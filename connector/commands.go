@@ -20,8 +20,8 @@ import (
 type Reset = recovery.Reset
 
 var (
-	// ErrElsewhere means that a partition is not assigned to this worker.
-	ErrElsewhere = errors.New("the partition is not assigned to this worker")
+	// ErrNotAssigned means that a partition is not assigned to this worker.
+	ErrNotAssigned = errors.New("the partition is not assigned to this worker")
 	// ErrBusy means that an earlier reset of the partition has not finished.
 	ErrBusy = errors.New("an earlier reset of the partition is still in progress")
 )
@@ -40,7 +40,7 @@ func (c *Connector) Reset(ctx context.Context, source route.Partition, r Reset) 
 	switch {
 	case p == nil || p.unassigned:
 		c.mu.Unlock()
-		return fmt.Errorf("reset %s: %w", source, ErrElsewhere)
+		return fmt.Errorf("reset %s: %w", source, ErrNotAssigned)
 	case !p.resume.Reset.CompareAndSwap(nil, request):
 		c.mu.Unlock()
 		return fmt.Errorf("reset %s: %w", source, ErrBusy)
@@ -52,7 +52,7 @@ func (c *Connector) Reset(ctx context.Context, source route.Partition, r Reset) 
 	case err := <-request.Result:
 		return err
 	case <-p.removed:
-		return fmt.Errorf("reset %s: %w", source, ErrElsewhere)
+		return fmt.Errorf("reset %s: %w", source, ErrNotAssigned)
 	case <-ctx.Done():
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -93,7 +93,7 @@ func (c *Connector) Configure(topic string, t control.Topic) {
 			continue
 		}
 		if p.lane != nil {
-			p.lane.Pause(t.Stopped(source.Partition))
+			p.lane.Pause(t.IsPaused(source.Partition))
 		}
 		c.updateSpillHoldLocked(p)
 	}
@@ -142,7 +142,7 @@ func (c *Connector) limitTopic(topic string) {
 
 // pausedLocked reports whether an operator has paused a partition.
 func (c *Connector) pausedLocked(p route.Partition) bool {
-	return c.settings[p.Topic].Stopped(p.Partition)
+	return c.settings[p.Topic].IsPaused(p.Partition)
 }
 
 // SetLimits sets the rate limits for all partitions together.
@@ -153,7 +153,7 @@ func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.Offset) (translate.Translation, error) {
 	out, err := c.translate(ctx, p, at)
 	// No partition is discovered while the source is unreachable, so ErrNotAssigned could hide the real cause.
-	if errors.Is(err, ErrElsewhere) {
+	if errors.Is(err, ErrNotAssigned) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		if _, err := c.source.Metadata(ctx, p.Topic); err != nil {
@@ -170,7 +170,7 @@ func (c *Connector) translate(ctx context.Context, source route.Partition, at ro
 	p := c.parts[source]
 	if p == nil {
 		c.mu.Unlock()
-		return out, fmt.Errorf("translate an offset of %s: %w", source, ErrElsewhere)
+		return out, fmt.Errorf("translate an offset of %s: %w", source, ErrNotAssigned)
 	}
 	inactive, reason := p.state == halted || p.state == stopped, p.reason
 	if out.Target = p.target; p.lane != nil {
@@ -181,7 +181,7 @@ func (c *Connector) translate(ctx context.Context, source route.Partition, at ro
 	c.mu.Unlock()
 	switch {
 	case inactive:
-		out.Why = "the partition is not being mirrored: " + reason
+		out.Reason = "the partition is not being mirrored: " + reason
 		return out, nil
 	case out.Target.Topic == "":
 		return out, fmt.Errorf("translate an offset of %s: the partition has not started: %s", source, reason)
@@ -202,7 +202,7 @@ func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]transla
 	for _, p := range slices.SortedFunc(maps.Keys(committed), route.Partition.Compare) {
 		if one, err := c.translate(ctx, p, committed[p]); err == nil {
 			all = append(all, one)
-		} else if !errors.Is(err, ErrElsewhere) {
+		} else if !errors.Is(err, ErrNotAssigned) {
 			return nil, err
 		}
 	}

@@ -69,7 +69,7 @@ func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.
 			require.Equal(t, test.ok, ok, err)
 			require.Equal(t, test.ok, err == nil, err)
 
-			latest, err := control.ParsePlace("latest")
+			latest, err := control.ParseOffsetSpec("latest")
 			require.NoError(t, err)
 			require.NoError(t, l.connector.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: latest}))
 			caughtUp(t, l.connector, "orders") // the operator has accepted the loss

@@ -61,7 +61,7 @@ type Connector struct {
 	admins         []*cluster.Admin // all admin clients, so that Run can close them
 	pool           *slab.Pool
 	fetchers       *fetcher.Fetchers
-	spill          *spill.Spool // nil if spill is off; Run sets it with mu held
+	spill          *spill.Manager // nil if spill is off; Run sets it with mu held
 	mirror         *mirror.Mirror
 	producer       *producer.Producer
 
@@ -148,7 +148,7 @@ func (c *Connector) buildComponents() {
 	c.sourceAdmin = newAdmin(deps.Source, "source-admin")
 	// Loop detection has its own clients. An Admin runs one call at a time, and a call that waits for a group coordinator
 	// must not block the calls that start partitions.
-	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Takes: &cfg.Selection, Alone: !cfg.Share, Drop: cfg.DropLoops},
+	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Selection: &cfg.Selection, Standalone: !cfg.Share, Drop: cfg.DropLoops},
 		newAdmin(deps.Source, "loops"), newAdmin(deps.Target, "loops"), deps.Log.Named("loops"), deps.Events)
 	c.claims = newClaims(deps.Store, deps.Worker)
 	c.topics = topics.NewManager(cfg.topics(), topics.Deps{
@@ -259,6 +259,6 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 	}
 	monitors.Go(func() { c.conflicts.Run(ctx, c.cfg.LoopInterval, timers.HealthInterval) })
 	monitors.Go(func() { c.loopCheck.Run(ctx) })
-	monitors.Go(func() { c.loops.Sift(ctx) })
+	monitors.Go(func() { c.loops.RunLookups(ctx) })
 	return &monitors
 }

@@ -84,7 +84,7 @@ func startLogged(t *testing.T, at bootstraps, store offsets.Store, out io.Writer
 	reg := prometheus.NewRegistry()
 	r := route.Route{Source: "src", Target: "dst", ID: "1"}
 	eventLog = events.NewLog(r, "w1", 100, log, reg)
-	eventLog.Keep(store, offsets.MaxEvents)
+	eventLog.SetStore(store, offsets.MaxEvents)
 	c, err = connector.New(cfg, connector.Deps{
 		Log: log, Registerer: reg, Route: r, Worker: "w1", Store: store, Events: eventLog, Handler: h,
 		Source: cluster.Config{Name: "src", Bootstrap: at.src}, Target: cluster.Config{Name: "dst", Bootstrap: at.dst},

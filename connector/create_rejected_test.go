@@ -14,7 +14,7 @@ import (
 
 // The target rejects the creation of one topic, here because of a name collision. Its partitions must halt. They used
 // to keep retrying and degrade the whole route.
-func TestTopicThatTheTargetRefusesToMakeHaltsItselfAlone(t *testing.T) {
+func TestRejectedTopicCreationHaltsOnlyThatTopic(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, "clash.of_names", 1, nil)

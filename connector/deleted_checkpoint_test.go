@@ -37,7 +37,7 @@ func connectZooKeeper(t *testing.T, server string) *zookeeper.Conn {
 // If an operator deletes the checkpoint of a running partition, it can no longer commit and must halt immediately. It
 // resumes when the operator writes an offset or resets it. That must also work if the whole checkpoint was deleted,
 // although the target still has sequence numbers for the route's producer ID.
-func TestPartitionWhosePositionIsDeletedHaltsAtOnce(t *testing.T) {
+func TestPartitionHaltsWhenItsCheckpointIsDeleted(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	server := kafkatest.SharedZooKeeper(t).Addr()
@@ -102,7 +102,7 @@ func TestPartitionWhosePositionIsDeletedHaltsAtOnce(t *testing.T) {
 
 // A topic is removed from the route together with its stored state, and is later added again with other records. It
 // must not reuse its old producer ID and epoch: the target would reject its batches, or drop one as a duplicate.
-func TestForgottenTopicThatComesBackIsCopied(t *testing.T) {
+func TestRemovedTopicIsCopiedWhenAddedAgain(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	server := kafkatest.SharedZooKeeper(t).Addr()

@@ -16,7 +16,7 @@ import (
 // A broker expires a producer ID by the timestamp of its last batch, not by the time of the append. If the copied
 // records are old, the route's ID expires at the next check, even right after an acknowledgement. That must not be
 // mistaken for data loss on the target.
-func TestRecordsOlderThanProducerIDsAreGoneOnFromAfterARestart(t *testing.T) {
+func TestResumesAfterOldTimestampsExpireTheProducerID(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Heap: "256m", Config: map[string]string{

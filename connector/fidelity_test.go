@@ -77,7 +77,7 @@ func produce(t *testing.T, cl *kgo.Client, rs ...*kgo.Record) {
 	require.NoError(t, cl.ProduceSync(t.Context(), rs...).FirstErr())
 }
 
-func TestC1AbortedAndOpenTransactionsStayAway(t *testing.T) {
+func TestC1AbortedAndOpenTransactionsAreNotCopied(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, "txn", 1, nil)
@@ -103,7 +103,7 @@ func TestC1AbortedAndOpenTransactionsStayAway(t *testing.T) {
 	require.Zero(t, c.Status().Partitions[0].LagRecords, "the transaction marker at the end of the log must not count as lag")
 }
 
-func TestC3NullsHeadersAndOddRecordsStayAsTheyAre(t *testing.T) {
+func TestC3NullsHeadersAndUnusualRecordsArePreserved(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, "odd", 1, nil)
@@ -137,7 +137,7 @@ func compacted() map[string]string {
 	}
 }
 
-func TestThinnedBatchesOfCompactedTopicArriveDense(t *testing.T) {
+func TestCompactedBatchesAreCopiedWithoutOffsetGaps(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, "thin", 1, compacted())
@@ -153,7 +153,7 @@ func TestThinnedBatchesOfCompactedTopicArriveDense(t *testing.T) {
 	c.Add(parts("thin", 1)...)
 	caughtUp(t, c, "thin")
 	p := c.Status().Partitions[0]
-	require.Less(t, p.TargetEnd, p.Extent.End, "no record was compacted, so the test proves nothing")
+	require.Less(t, p.TargetEnd, p.LogOffsets.End, "no record was compacted, so the test proves nothing")
 	equal(t, k, "thin")
 }
 
@@ -222,7 +222,7 @@ func TestC4TimestampTypes(t *testing.T) {
 	}
 }
 
-func TestC5FormatsThatTheOtherSideDoesNotUnderstand(t *testing.T) { //nolint:tparallel // the subtests share one broker
+func TestC5UnsupportedFormatsAreConverted(t *testing.T) { //nolint:tparallel // the subtests share one broker
 	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Proxy: true, Config: map[string]string{

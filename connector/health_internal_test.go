@@ -23,7 +23,7 @@ func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 				q, _ := lane.NextQuery()
 				return q.Kind != offsets.NoQuery
 			}, 10*time.Second, time.Millisecond)
-			lane.HandleQueryResult(offsets.QueryResult{}, &route.Fault{Class: route.Moved, Code: "NOT_LEADER", Err: errors.New("never")}) //nolint:err113 // any reason
+			lane.HandleQueryResult(offsets.QueryResult{}, &route.PartitionError{Class: route.Moved, Code: "NOT_LEADER", Err: errors.New("never")}) //nolint:err113 // any reason
 		}
 	}
 	now := time.Now()
@@ -38,7 +38,7 @@ func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 		return q.Kind != offsets.NoQuery
 	}, 10*time.Second, time.Millisecond)
 	lane.HandleQueryResult(offsets.QueryResult{Known: true, Last: 4, First: -1, Timestamp: -1, End: 5}, nil)
-	lane.Extent(route.Extent{LastStable: 5, End: 5}) // a lane is not mirroring until the source has responded
+	lane.Extent(route.LogOffsets{LastStable: 5, End: 5}) // a lane is not mirroring until the source has responded
 	require.Contains(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "partition t2-0 is not making progress")
 }
 

@@ -24,7 +24,7 @@ type interruptedStore struct {
 	calls atomic.Int64
 }
 
-func (s *interruptedStore) BeginAll(ctx context.Context, all []offsets.Beginning) error {
+func (s *interruptedStore) BeginAll(ctx context.Context, all []offsets.BeginRequest) error {
 	if s.calls.Add(1) > 1 {
 		return errors.New("cut")
 	}
@@ -33,7 +33,7 @@ func (s *interruptedStore) BeginAll(ctx context.Context, all []offsets.Beginning
 
 // With `start: latest`, the existing records of a topic in the first discovery are skipped, even if the process stopped
 // after storing the first checkpoint of only one of its partitions.
-func TestStartCutBetweenFirstCheckpointsStillStartsAtLatest(t *testing.T) {
+func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "later"))
 	require.NoError(t, err)

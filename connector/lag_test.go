@@ -44,7 +44,7 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 				produce(t, cl, kgo.StringRecord("y"))
 				require.Eventually(t, func() bool {
 					p := c.Status().Partitions[0]
-					return int64(p.Extent.End) == end && int64(p.Acked)+p.LagRecords == end
+					return int64(p.LogOffsets.End) == end && int64(p.Acked)+p.LagRecords == end
 				}, 15*time.Second, 20*time.Millisecond, "the source ends at %d", end)
 			}
 			require.Positive(t, c.Status().Partitions[0].LagSeconds)

@@ -19,12 +19,12 @@ func (c *Connector) plan(pair *topics.Pair, target topics.Snapshot, p *partition
 		IDExpiration: pair.IDExpiration, NoZstd: pair.NoZstd, On: c.cfg.On, Ownership: c.cfg.ownership(p.source.Topic),
 		KeepAppendTime: target.KeepsTimestamps(), MaxBatchBytes: target.BatchLimit(),
 	}
-	if filter := c.loops.Sieve(p.source.Topic); filter != nil { // a nil pointer would be a non-nil interface
-		plan.Sieve = filter
+	if filter := c.loops.Filter(p.source.Topic); filter != nil { // a nil pointer would be a non-nil interface
+		plan.LoopFilter = filter
 	}
 	r := p.resume.Restart
-	if r.Cause == mirror.LeftOut && at.SourceOffset == r.At+1 || r.Cause == mirror.Gone && at.SourceOffset == r.To {
-		plan.Left = r // the lane's status mentions the records that were just skipped
+	if r.Cause == mirror.RecordSkipped && at.SourceOffset == r.At+1 || r.Cause == mirror.RecordsDeleted && at.SourceOffset == r.To {
+		plan.Skipped = r // the lane's status mentions the records that were just skipped
 	}
 	if c.cfg.On.TargetLost != mirror.Halt {
 		plan.RecheckAfter = c.cfg.TargetRecheckAfter
@@ -60,7 +60,7 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 		return
 	}
 	recovered := p.haltReported
-	p.state, p.lane, p.slot, p.planned, p.resume.Restart = running, lane, slot, target, mirror.Anew{}
+	p.state, p.lane, p.slot, p.planned, p.resume.Restart = running, lane, slot, target, mirror.EpochBump{}
 	if c.suspended {
 		lane.Suspend()
 	}
@@ -72,7 +72,7 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	if partSpill == nil {
 		c.fetch(at, identity, lane)
 	} else {
-		partSpill.Join(lane)
+		partSpill.Attach(lane)
 		c.fetch(at, identity, partSpill)
 	}
 	if p.resume.Reset.Load() != nil { // the reset arrived while the partition was being started

@@ -25,7 +25,7 @@ func twoOrders(t *testing.T) (*kfake.Cluster, *kgo.Client) {
 }
 
 // A new partition has no leader. The other partitions of its topic have checkpoints and must start without it.
-func TestPartitionThatCannotBeginHoldsUpNoOther(t *testing.T) {
+func TestPartitionThatCannotStartDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	kc, cl := twoOrders(t)
 	old, fresh := route.Partition{Topic: "orders"}, route.Partition{Topic: "orders", Partition: 1}
@@ -62,7 +62,7 @@ func TestPartitionThatCannotBeginHoldsUpNoOther(t *testing.T) {
 
 // A controller assigned more partitions than the source topic has. The existing partitions halted too, each with
 // another partition's error.
-func TestPartitionThatTheSourceDoesNotHaveHaltsNoOther(t *testing.T) {
+func TestNonexistentPartitionDoesNotHaltOthers(t *testing.T) {
 	t.Parallel()
 	kc, cl := twoOrders(t)
 	produce(t, cl, &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("a")}, &kgo.Record{Topic: "orders", Partition: 1, Value: []byte("b")})

@@ -20,7 +20,7 @@ import (
 
 // Three routes form a loop that none of them sees at its start, because upstream hops propagate only with reviews. The
 // newest route drains and halts the topic. The other routes, and its other topic, continue.
-func TestRingThatIsClosedWhileItRunsIsCut(t *testing.T) {
+func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 	t.Parallel()
 	clusters := map[string]*kfake.Cluster{}
 	for _, id := range []string{"a", "b", "c"} {
@@ -53,12 +53,12 @@ func TestRingThatIsClosedWhileItRunsIsCut(t *testing.T) {
 	last, eventLog := startRoute("c", "a", 50*time.Millisecond, "alone")
 	last.Add(parts("ring", 1)...)
 
-	require.Eventually(t, func() bool { return len(last.Circling()) == 1 }, 20*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return len(last.LoopingTopics()) == 1 }, 20*time.Second, 10*time.Millisecond)
 	require.Eventually(t, func() bool { return last.Status().Partitions[1].State == "halted" }, 20*time.Second, 10*time.Millisecond)
 	require.Contains(t, last.Status().Partitions[1].Reason, "replication loop")
 	var rejected []events.Event
 	for _, e := range eventLog.Since(0) {
-		if e.Type == events.LoopRefused {
+		if e.Type == events.LoopRejected {
 			rejected = append(rejected, e)
 		}
 	}
@@ -70,8 +70,8 @@ func TestRingThatIsClosedWhileItRunsIsCut(t *testing.T) {
 	write("c", "alone")
 	require.Eventually(t, func() bool { return end("c", "ring") == 1 && end("a", "alone") == 1 }, 20*time.Second, 10*time.Millisecond)
 	require.Equal(t, before+1, end("a", "ring"))
-	require.Empty(t, first.Circling())
-	require.Empty(t, second.Circling())
+	require.Empty(t, first.LoopingTopics())
+	require.Empty(t, second.LoopingTopics())
 }
 
 // startDropping starts a route with `loops: drop` that keeps topic names.
@@ -87,7 +87,7 @@ func startDropping(t *testing.T, from, to *kfake.Cluster) *connector.Connector {
 
 // Two routes copy one topic in opposite directions. Each record is copied once, and dropped batches do not count as
 // lag.
-func TestTwoWayRoutesOfOneNameDropWhatComesBack(t *testing.T) {
+func TestTwoWayRoutesDropMirroredBatches(t *testing.T) {
 	t.Parallel()
 	a, b := twoWayCluster(t, "a"), twoWayCluster(t, "b")
 	for _, k := range []*kfake.Cluster{a, b} {
@@ -113,8 +113,8 @@ func TestTwoWayRoutesOfOneNameDropWhatComesBack(t *testing.T) {
 	writeTo(t, b, 2)
 	sum += 4
 	holds()
-	require.Empty(t, forward.Circling())
-	require.Empty(t, back.Circling())
+	require.Empty(t, forward.LoopingTopics())
+	require.Empty(t, back.LoopingTopics())
 	require.Eventually(t, func() bool { // the last mirrored batch may not have been fetched yet
 		return int64(forward.Status().Partitions[0].Acked) == sum
 	}, 20*time.Second, 10*time.Millisecond, "dropped batches must advance the acknowledged offset")
@@ -141,7 +141,7 @@ func writeTo(t *testing.T, k *kfake.Cluster, records int) {
 
 // Batches whose producer ID is not in a marker would be copied back. Nothing is sent until the marker is written, and
 // the status shows why.
-func TestNothingIsSentUnderAnIDThatNoMarkerNames(t *testing.T) {
+func TestNothingIsSentBeforeProducerIDIsInMarker(t *testing.T) {
 	t.Parallel()
 	a, b := twoWayCluster(t, "a"), twoWayCluster(t, "b")
 	writeTo(t, a, 3)

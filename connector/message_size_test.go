@@ -13,7 +13,7 @@ import (
 
 // After max.message.bytes was lowered, the target rejected the batches of a running partition until the process was
 // restarted. A target whose segment.bytes was below max.message.bytes rejected them forever.
-func TestBatchesAreSplitToWhatTheTargetTakesNow(t *testing.T) {
+func TestBatchesAreSplitToTheCurrentTargetLimit(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	for topic, row := range map[string]struct{ first, then map[string]string }{

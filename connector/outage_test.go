@@ -16,7 +16,7 @@ import (
 )
 
 // A target outage used to appear in the route's state only after ten seconds, although its partitions were degraded.
-func TestOutageOfEitherClusterShowsSoon(t *testing.T) {
+func TestOutageOfEitherClusterIsReportedQuickly(t *testing.T) {
 	t.Parallel()
 	for _, side := range []string{"source", "target"} {
 		t.Run(side, func(t *testing.T) {
@@ -65,7 +65,7 @@ func (d *gatedListener) Accept() (net.Conn, error) {
 
 // After a certificate change, the target still responded to metadata requests on an old connection. The route was
 // reported as mirroring for 90 s although no records arrived.
-func TestTargetThatTakesNoNewConnectionsShowsSoon(t *testing.T) {
+func TestTargetRejectingConnectionsIsReportedQuickly(t *testing.T) {
 	t.Parallel()
 	o, d := newOutage(t), &gatedListener{}
 	var err error
@@ -92,7 +92,7 @@ func TestTargetThatTakesNoNewConnectionsShowsSoon(t *testing.T) {
 }
 
 // The cluster responded but one partition leader did not. The route was reported as mirroring for 90 s.
-func TestLeaderThatTakesNothingShowsSoon(t *testing.T) {
+func TestFailingLeaderIsReportedQuickly(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(1)

@@ -52,7 +52,7 @@ type partition struct {
 	lane     *mirror.Lane
 	planned  topics.Snapshot // the target topic as it was when the lane was planned
 	slot     *producer.Slot
-	spill    *spill.Line          // between the fetcher and the lane; nil if spill is off
+	spill    *spill.Partition     // between the fetcher and the lane; nil if spill is off
 	identity *fetcher.LogIdentity // nil if the source topic has an ID
 }
 
@@ -88,7 +88,7 @@ func (c *Connector) waitingStateLocked(p *partition) mirror.State {
 // activeLocked lists the running partitions whose lanes are not idle. Frequent checks use it, so that their cost does
 // not grow with the number of idle partitions.
 func (c *Connector) activeLocked() (parts []*partition) {
-	for _, lane := range c.mirror.Restless() {
+	for _, lane := range c.mirror.ActiveLanes() {
 		if p := c.parts[lane.Source()]; p != nil && p.lane == lane && p.state == running {
 			parts = append(parts, p)
 		}

@@ -64,7 +64,7 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 // After partitions were added to the target topic, a source partition was mapped to another target partition and
 // halted. The target offset and sequence in its checkpoint were compared with the new partition, which looked like data
 // loss.
-func TestPartitionGoesOnInAnotherPartitionOfAGrownTarget(t *testing.T) {
+func TestPartitionMovesAfterTargetPartitionsAreAdded(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "orders-copy"))
 	require.NoError(t, err)

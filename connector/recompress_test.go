@@ -49,7 +49,7 @@ func recompresses(topic, codec string) string {
 
 // If a target topic sets compression.type, its brokers spend the CPU time that raw batches would save. That deserves a
 // warning.
-func TestTargetThatRecompressesIsWarnedOfOnce(t *testing.T) {
+func TestRecompressingTargetLogsOneWarning(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders", "plain"))
 	require.NoError(t, err)

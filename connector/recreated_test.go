@@ -27,7 +27,7 @@ func eventTypes(log *events.Log, p route.Partition) (types []events.Type) {
 
 // A recreated topic with as many records as the old one was reported as caught up, because the acknowledged offset of
 // the old topic equalled the log end offset of the new one.
-func TestRecreatedTopicIsBehindUntilItIsCopied(t *testing.T) {
+func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "again"
@@ -47,7 +47,7 @@ func TestRecreatedTopicIsBehindUntilItIsCopied(t *testing.T) {
 	c.Add(parts(topic, 3)...)
 	caughtUp(t, c, topic)
 
-	k.Remake(t, topic, 3)
+	k.RecreateTopic(t, topic, 3)
 	write("new")
 	started := time.Now()
 	for _, p := range parts(topic, 3) {
@@ -72,7 +72,7 @@ func TestRecreatedTopicIsBehindUntilItIsCopied(t *testing.T) {
 }
 
 // The partition halted, but no event reported that the copied records were lost.
-func TestTargetRecreatedWhileTheMirrorWasDownIsTold(t *testing.T) {
+func TestTargetRecreatedWhileStoppedIsReported(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	p, state := route.Partition{Topic: "meanwhile"}, t.TempDir()
@@ -83,7 +83,7 @@ func TestTargetRecreatedWhileTheMirrorWasDownIsTold(t *testing.T) {
 	caughtUp(t, c, p.Topic)
 	stop()
 
-	k.Remake(t, p.Topic+"-copy", 1)
+	k.RecreateTopic(t, p.Topic+"-copy", 1)
 	store, err := bolt.Open(state)
 	require.NoError(t, err)
 	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)

@@ -20,9 +20,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-func offsetSpec(t *testing.T, text string) control.Place {
+func offsetSpec(t *testing.T, text string) control.OffsetSpec {
 	t.Helper()
-	p, err := control.ParsePlace(text)
+	p, err := control.ParseOffsetSpec(text)
 	require.NoError(t, err)
 	return p
 }
@@ -54,7 +54,7 @@ func numbers(first, end int) (vs []string) {
 	return vs
 }
 
-func TestResetSetsThePositionInANewEpoch(t *testing.T) {
+func TestResetMovesTheCheckpointInANewEpoch(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "reset"
@@ -118,7 +118,7 @@ func TestResetSetsThePositionInANewEpoch(t *testing.T) {
 	caughtUp(t, c, topic)
 	now, _ := store.at(t, part)
 	require.Equal(t, at.ProducerEpoch, now.ProducerEpoch)
-	require.ErrorIs(t, c.Reset(ctx, route.Partition{Topic: "nowhere"}, connector.Reset{}), connector.ErrElsewhere)
+	require.ErrorIs(t, c.Reset(ctx, route.Partition{Topic: "nowhere"}, connector.Reset{}), connector.ErrNotAssigned)
 }
 
 func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
@@ -146,7 +146,7 @@ func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
 
 // If a worker is killed after a reset but before it removes the command, the next owner finds a command that was
 // already executed.
-func TestResetThatWasCutOffIsNotDoneTwice(t *testing.T) {
+func TestInterruptedResetIsNotAppliedTwice(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "reset-once"
@@ -160,13 +160,13 @@ func TestResetThatWasCutOffIsNotDoneTwice(t *testing.T) {
 
 	interrupted := errors.New("interrupted")
 	var saved control.Epoch
-	r := connector.Reset{To: offsetSpec(t, "earliest"), Note: func(_ context.Context, from control.Epoch) error { saved = from; return interrupted }}
+	r := connector.Reset{To: offsetSpec(t, "earliest"), SaveFrom: func(_ context.Context, from control.Epoch) error { saved = from; return interrupted }}
 	require.ErrorIs(t, c.Reset(t.Context(), part, r), interrupted)
 	at, _ := store.at(t, part)
 	require.Equal(t, control.Epoch{ProducerID: at.ProducerID, Epoch: 0}, saved)
 	require.Zero(t, at.ProducerEpoch, "the reset must not be applied before From is saved")
 
-	r.From, r.Note = &saved, nil
+	r.From, r.SaveFrom = &saved, nil
 	require.NoError(t, c.Reset(t.Context(), part, r), "From is saved and the reset is not applied yet")
 	caughtUp(t, c, topic)
 	require.NoError(t, c.Reset(t.Context(), part, r), "From is saved and the reset is already applied")
@@ -178,7 +178,7 @@ func TestResetThatWasCutOffIsNotDoneTwice(t *testing.T) {
 
 // A reset ends the halt of a partition whose target topic was recreated. A reset waits for an unreachable cluster, and
 // can be canceled.
-func TestResetRevivesAPartitionWhoseTargetWasMadeAnew(t *testing.T) {
+func TestResetResumesPartitionWithRecreatedTarget(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "reset-recreated"
@@ -216,7 +216,7 @@ func TestResetRevivesAPartitionWhoseTargetWasMadeAnew(t *testing.T) {
 	require.ErrorIs(t, unreachable.Reset(again, part, connector.Reset{}), context.DeadlineExceeded, "the first reset was canceled, so the second is not rejected as busy")
 }
 
-func TestRetryRevivesAHaltedPartitionAtOnce(t *testing.T) {
+func TestRetryResumesHaltedPartitionImmediately(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "retry"
@@ -238,7 +238,7 @@ func TestRetryRevivesAHaltedPartitionAtOnce(t *testing.T) {
 	require.False(t, c.Retry(route.Partition{Topic: "nowhere"}))
 }
 
-func TestSettingsHoldForPartitionsThatComeLater(t *testing.T) {
+func TestSettingsApplyToPartitionsAssignedLater(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "settings"

@@ -35,7 +35,7 @@ func TestRiskOfATopicDoesNotHideASuspectedTargetLoss(t *testing.T) {
 func TestRisksAppearInStatusAndMetrics(t *testing.T) {
 	t.Parallel()
 	c, _ := withLanes(t, 2)
-	hanging := map[route.Partition]route.Extent{{Topic: "t1"}: {End: 1}, {Topic: "on-another-worker"}: {End: 1}}
+	hanging := map[route.Partition]route.LogOffsets{{Topic: "t1"}: {End: 1}, {Topic: "on-another-worker"}: {End: 1}}
 	c.transactions.update(hanging, time.Now().Add(-time.Hour))
 	c.transactions.update(hanging, time.Now())
 	parts := c.Status().Partitions

@@ -105,7 +105,7 @@ func (h *hook) Write(line []byte) (int, error) {
 
 // A partition that goes offline while it starts must be removed from the fetcher. Otherwise its next lane would never
 // receive records.
-func TestPartitionThatLeavesWhileItBeginsIsNotFetched(t *testing.T) {
+func TestPartitionOfflineDuringStartIsNotFetched(t *testing.T) {
 	t.Parallel()
 	h := &hook{text: "the partition is running again"}
 	c := idle(t, h)

@@ -17,7 +17,7 @@ func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
 	t.Parallel()
 	c, broker := idleWithBroker(t)
 	topic, part := assignOne(t, c, nil)
-	to, err := control.ParsePlace("target")
+	to, err := control.ParseOffsetSpec("target")
 	require.NoError(t, err)
 	part.resume.Reset.Store(&recovery.ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
 	searching := make(chan struct{})

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-func TestConfiguredLimitOfATopicHoldsBeneathAnOperators(t *testing.T) {
+func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const each = 2000

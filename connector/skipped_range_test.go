@@ -66,7 +66,7 @@ func (s *orderedStore) recorded() []string {
 
 // The event must be stored before the offset. Otherwise a crash between the two would skip records without reporting
 // it.
-func TestSkippedRangeIsStoredBeforeTheOffsetBehindIt(t *testing.T) {
+func TestSkippedRangeEventIsStoredBeforeTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, "short", 1, nil)

@@ -19,14 +19,14 @@ func (c *Connector) checkTruncation(ctx context.Context) {
 	lanes := laneSet{}
 	c.mu.Lock()
 	for _, p := range c.activeLocked() {
-		if p.lane.Short() {
+		if p.lane.SourceExhausted() {
 			lanes[p.source] = p.lane
 		}
 	}
 	c.mu.Unlock()
 	ends, _ := c.listSourceEnds(ctx, lanes, c.cfg.readCommitted())
 	for p, end := range ends {
-		lanes[p].Ends(end)
+		lanes[p].HandleSourceEnd(end)
 	}
 }
 
@@ -35,7 +35,7 @@ func (c *Connector) refreshLag(ctx context.Context) {
 	lanes := c.lanesNotFetching()
 	ends, meta := c.listSourceEnds(ctx, lanes, c.cfg.readCommitted())
 	for p, end := range ends {
-		lanes[p].Listed(meta.Topics[p.Topic].ID, end)
+		lanes[p].SetListedEnd(meta.Topics[p.Topic].ID, end)
 	}
 }
 
@@ -52,7 +52,7 @@ func (c *Connector) lanesNotFetching() laneSet {
 	}
 	lanes := laneSet{}
 	for _, p := range candidates {
-		if p.lane.Blind() {
+		if p.lane.NeedsEndOffset() {
 			lanes[p.source] = p.lane
 		}
 	}
@@ -88,7 +88,7 @@ func (c *Connector) listSourceEnds(ctx context.Context, lanes laneSet, stable bo
 
 // sourceLogOffsets returns the offsets of the source partitions that run. Fetch responses contain both end offsets, also
 // for idle partitions. For a lane that does not fetch, they are listed.
-func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]route.Extent {
+func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]route.LogOffsets {
 	lanes := laneSet{}
 	c.mu.Lock()
 	for _, p := range c.parts {
@@ -97,7 +97,7 @@ func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]ro
 		}
 	}
 	c.mu.Unlock()
-	extents := make(map[route.Partition]route.Extent, len(lanes))
+	extents := make(map[route.Partition]route.LogOffsets, len(lanes))
 	for p, lane := range lanes {
 		extents[p] = lane.Status().Extent
 	}
@@ -108,7 +108,7 @@ func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]ro
 	for p := range notFetching {
 		end, hasEnd := ends[p]
 		if last, hasStable := stable[p]; hasEnd && hasStable {
-			extents[p] = route.Extent{Start: extents[p].Start, LastStable: last, End: end}
+			extents[p] = route.LogOffsets{Start: extents[p].Start, LastStable: last, End: end}
 		} else if t, ok := known[p]; ok {
 			extents[p] = t.extent // a failed request does not end a stall
 		}

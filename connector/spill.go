@@ -56,7 +56,7 @@ func (c *Connector) openPartitionSpill(p *partition, clusterID string, at offset
 		return nil
 	}
 	c.closeSpill(p)
-	partSpill, err := c.spill.Line(p.source, origin, c.mirror.Pace(p.source), func() { c.fetchers.Wake(p.source) })
+	partSpill, err := c.spill.NewPartition(p.source, origin, c.mirror.RateLimiter(p.source), func() { c.fetchers.Wake(p.source) })
 	if err != nil {
 		return fmt.Errorf("spill: %w", err)
 	}
@@ -72,7 +72,7 @@ func (c *Connector) openPartitionSpill(p *partition, clusterID string, at offset
 	return nil
 }
 
-func (c *Connector) spillOf(p *partition) *spill.Line {
+func (c *Connector) spillOf(p *partition) *spill.Partition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return p.spill
@@ -149,7 +149,7 @@ func (c *Connector) spillWithoutLane(p *partition, clusterID string, at offsets.
 	if partSpill == nil {
 		return nil // Offline has removed it in the meantime
 	}
-	if err := partSpill.Begin(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch}); err != nil {
+	if err := partSpill.StartSpilling(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch}); err != nil {
 		c.closeSpill(p)
 		return fmt.Errorf("start spilling at offset %d: %w", at.SourceOffset, err)
 	}

@@ -159,7 +159,7 @@ func (o *outage) requireExactCopy() {
 }
 
 // Without a spill, records that the source deletes during a target outage would be lost.
-func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
+func TestSpillSurvivesSourceRetention(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
@@ -183,7 +183,7 @@ func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
 }
 
 // A worker that was restarted during a target outage used to stop fetching until the target was available.
-func TestOutageOfTheTargetOutlastsTheSourceAndTheWorker(t *testing.T) {
+func TestSpillSurvivesSourceRetentionAndRestart(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, nil)
 	o.expire()
@@ -197,7 +197,7 @@ func TestOutageOfTheTargetOutlastsTheSourceAndTheWorker(t *testing.T) {
 }
 
 // A new process can start from a copy of the files taken at any time, as it must after a kill.
-func TestOutageOfTheTargetOutlastsTheSourceAndAKilledWorker(t *testing.T) {
+func TestSpillSurvivesSourceRetentionAndKill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
@@ -219,7 +219,7 @@ func TestOutageOfTheTargetOutlastsTheSourceAndAKilledWorker(t *testing.T) {
 }
 
 // A worker that started during a target outage ignored rate limits and pauses.
-func TestOutageOfTheTargetHeedsLimitsAndPausesBeforeThereIsALane(t *testing.T) {
+func TestSpillWithoutLaneObeysLimitsAndPauses(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
@@ -262,7 +262,7 @@ func diskOnly(cfg *connector.Config) {
 
 // When all records pass through the spill, source errors did not reach the lane. It stalled forever but was reported as
 // mirroring.
-func TestRecreatedTopicIsCopiedWhereEverythingGoesOverTheDisk(t *testing.T) {
+func TestRecreatedTopicIsCopiedWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
@@ -297,7 +297,7 @@ func resend(cfg *connector.Config) { cfg.On.TargetLost = mirror.Resend }
 
 // A resend moved the checkpoint to the source's log start offset even if that was past the checkpoint. The spilled
 // records were then deleted without an event.
-func TestTargetTopicThatIsMadeAnewGetsWhatIsOnDisk(t *testing.T) {
+func TestRecreatedTargetReceivesSpilledRecords(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
@@ -314,7 +314,7 @@ func TestTargetTopicThatIsMadeAnewGetsWhatIsOnDisk(t *testing.T) {
 	stop()
 }
 
-func TestTargetTopicThatIsMadeAnewHidesNoGapOfTheSource(t *testing.T) {
+func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
@@ -375,7 +375,7 @@ func leftOnDisk(t *testing.T, change func(*connector.Config), opts ...kfake.Opt)
 
 // A lane acknowledges nothing during its takeover. The spill withheld a source change until the next acknowledgement,
 // so the partition stalled forever without an event.
-func TestChangedSourceIsHeardOfWhileTheTargetIsAheadOfTheDisk(t *testing.T) {
+func TestSourceChangeIsDetectedWhileTargetIsAheadOfSpill(t *testing.T) {
 	t.Parallel()
 	for name, capacity := range map[string]int{"memory and disk": 100, "disk only": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -410,7 +410,7 @@ func (o *outage) awaitState(c *connector.Connector, state mirror.State) {
 
 // A fetch session reports unchanged log offsets only once (KIP-227). If that happened before the lane existed, the
 // partition stayed in the starting state until a record arrived.
-func TestIdlePartitionThatWasReadOnToDiskAloneGetsPastStarting(t *testing.T) {
+func TestIdlePartitionStartsAfterSpillingWithoutLane(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
@@ -445,7 +445,7 @@ func (o *outage) deny() *kfake.FaultHandle {
 }
 
 // The spill retried on its own and consumed the source's response. The lane then stayed halted until a record arrived.
-func TestHaltOfAnIdlePartitionEndsWhereEverythingGoesOverTheDisk(t *testing.T) {
+func TestIdlePartitionRecoversWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
@@ -460,7 +460,7 @@ func TestHaltOfAnIdlePartitionEndsWhereEverythingGoesOverTheDisk(t *testing.T) {
 
 // When the pause ended, the spill fetched before the lane retried. An idle partition stayed halted until a record
 // arrived.
-func TestHaltEndsAfterAPauseWhereEverythingGoesOverTheDisk(t *testing.T) {
+func TestHaltEndsAfterPauseWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
@@ -486,7 +486,7 @@ func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 	c, stop := o.start(nil)
 	defer stop()
 	require.Eventually(t, func() bool { return c.Status().Partitions[0].Position == 750 }, time.Minute, 20*time.Millisecond)
-	to, err := control.ParsePlace("60")
+	to, err := control.ParseOffsetSpec("60")
 	require.NoError(t, err)
 	results := make(chan error, 2)
 	for range 2 { // the rejection of one reset shows that the other is pending

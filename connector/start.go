@@ -201,7 +201,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	if err != nil {
 		return err
 	}
-	oneCluster := wire.OneCluster(source, target)
+	oneCluster := wire.SameCluster(source, target)
 	for name, t := range a.topics {
 		if oneCluster && t.Mapping.Target == name {
 			a.exclude(name, halt.Errorf("topic %s would be copied onto itself, because the source and the target are the same cluster; check the bootstrap servers or rename the topic", name))
@@ -209,7 +209,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 			a.exclude(name, err) // the topic may exist, so it must not be treated as missing
 		}
 	}
-	ends := loops.Ends{Source: source.ClusterID, Target: target.ClusterID, Producer: stored.ProducerID}
+	ends := loops.Identity{Source: source.ClusterID, Target: target.ClusterID, Producer: stored.ProducerID}
 	if a.checkLoops(ctx, loopcheck.Admit, ends); len(a.topics) == 0 {
 		return nil
 	}
@@ -236,7 +236,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 }
 
 // admit excludes the topics that Deps.Admit rejects.
-func (a *startAttempt) admit(ctx context.Context, ends loops.Ends) error {
+func (a *startAttempt) admit(ctx context.Context, ends loops.Identity) error {
 	if a.c.deps.Admit == nil {
 		return nil
 	}
@@ -261,7 +261,7 @@ func (a *startAttempt) targets() map[string]string {
 
 // checkLoops requests a step of the loop check. It excludes the topics that would be copied in a loop, and the
 // partitions that must wait for the step.
-func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends loops.Ends) {
+func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends loops.Identity) {
 	waiting := map[string][]route.Partition{}
 	for _, name := range a.c.loopCheck.Request(step, ends, a.targets()) {
 		if t := a.topics[name]; !t.loopExempt {
@@ -269,7 +269,7 @@ func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends
 		}
 	}
 	exempt := a.c.loopCheck.Exempt(ctx, waiting)
-	for name, err := range a.c.loops.Refused() {
+	for name, err := range a.c.loops.Rejected() {
 		if a.topics[name] != nil {
 			a.exclude(name, halt.Wrap(err))
 			delete(waiting, name)

@@ -35,7 +35,7 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 		c.updateSpillHoldLocked(p)
 	}
 	c.mu.Unlock()
-	_, loop := errors.AsType[*loops.RefusedError](err)
+	_, loop := errors.AsType[*loops.LoopError](err)
 	switch {
 	case len(newlyHalted) == 0:
 		if changed && !shutdown {
@@ -43,7 +43,7 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 		}
 	case loop: // one event for the whole topic
 		c.deps.Events.Emit(events.Event{
-			Type: events.LoopRefused, Severity: events.Error, Topic: parts[0].source.Topic,
+			Type: events.LoopRejected, Severity: events.Error, Topic: parts[0].source.Topic,
 			Message: "the topic is not copied because of a replication loop", Reason: err.Error(),
 		})
 	default:

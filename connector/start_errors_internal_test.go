@@ -45,7 +45,7 @@ func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 }
 
 // While a cluster was unreachable, the status showed target partition 0 for every partition of a topic.
-func TestPartitionOfWhichNothingIsKnownKeepsItsNumber(t *testing.T) {
+func TestUnknownTargetShowsSourcePartitionNumber(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
 	c.Add(route.Partition{Topic: "t", Partition: 3})

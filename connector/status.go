@@ -26,7 +26,7 @@ type Status struct {
 type PartitionStatus struct {
 	Source, Target                               route.Partition
 	State, Reason                                string
-	Extent                                       route.Extent
+	LogOffsets                                   route.LogOffsets
 	Position, Acked, Committed, TargetEnd        route.Offset
 	LagRecords, LagBytes                         int64
 	LagSeconds, RecordsPerSecond, BytesPerSecond float64
@@ -83,21 +83,21 @@ func (c *Connector) Status() Status {
 
 // addSpill adds a partition's spill to its status. line may be nil. Files that are not open yet count too, because the
 // controller does not move a partition that has spilled bytes.
-func addSpill(s *PartitionStatus, disk *spill.Spool, line *spill.Line) {
+func addSpill(s *PartitionStatus, disk *spill.Manager, line *spill.Partition) {
 	s.SpilledBytes = disk.ClosedBytes(s.Source)
 	if line == nil {
 		return
 	}
 	spilled := line.Spilled()
 	s.SpilledBytes, s.Position = max(s.SpilledBytes, spilled.Bytes), max(s.Position, spilled.Next)
-	if problem := line.Trouble(); problem != "" {
+	if problem := line.LastError(); problem != "" {
 		s.LastError = "spill: " + problem
 	}
 }
 
 // addSourceError adds a fetch error to the status of a partition that otherwise appears to be mirroring.
 func (c *Connector) addSourceError(s *PartitionStatus) {
-	failure := c.fetchers.Trouble(s.Source)
+	failure := c.fetchers.RetryStatus(s.Source)
 	if failure == nil || s.State != string(mirror.Mirroring) {
 		return
 	}
@@ -125,7 +125,7 @@ func (c *Connector) countWaiting() map[mirror.State]int {
 func waitingStatus(p *partition, shown mirror.State) PartitionStatus {
 	s := PartitionStatus{
 		Source: p.source, Target: p.target, SourceTopicID: p.sourceID, State: string(shown), Reason: p.reason, Path: "raw",
-		Extent: route.Extent{Start: -1, LastStable: -1, End: -1}, Position: -1, Acked: -1, Committed: -1, TargetEnd: -1,
+		LogOffsets: route.LogOffsets{Start: -1, LastStable: -1, End: -1}, Position: -1, Acked: -1, Committed: -1, TargetEnd: -1,
 		LagRecords: -1, LagBytes: -1,
 	}
 	if shown != mirror.Stopped {
@@ -136,7 +136,7 @@ func waitingStatus(p *partition, shown mirror.State) PartitionStatus {
 
 func laneStatus(l mirror.Status) PartitionStatus {
 	s := PartitionStatus{
-		Source: l.Source, Target: l.Target, State: string(l.State), Reason: l.Reason, Extent: l.Extent,
+		Source: l.Source, Target: l.Target, State: string(l.State), Reason: l.Reason, LogOffsets: l.Extent,
 		Position: l.Position, Acked: l.Acked, Committed: l.Committed, TargetEnd: l.TargetEnd,
 		LagRecords: l.LagRecords, LagBytes: l.LagBytes, LagSeconds: l.LagSeconds, BytesPerSecond: l.BytesPerSecond,
 		Path: "rewrite", LastError: l.LastError, RecordsTotal: l.Records, BytesTotal: l.Bytes, SourceTopicID: l.SourceTopicID,
@@ -157,9 +157,9 @@ func laneStatus(l mirror.Status) PartitionStatus {
 func (c *Connector) Load() mirror.Load { return c.mirror.Load() }
 
 // LoopingTopics returns the topics that are not copied because of a replication loop, each with the reason.
-func (c *Connector) Circling() map[string]string {
+func (c *Connector) LoopingTopics() map[string]string {
 	reasons := map[string]string{}
-	for topic, err := range c.loops.Refused() {
+	for topic, err := range c.loops.Rejected() {
 		reasons[topic] = err.Error()
 	}
 	return reasons

@@ -37,7 +37,7 @@ func (c *Connector) restartStale(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.activeLocked() {
-		if restart := p.lane.Stale(); restart.Cause != 0 {
+		if restart := p.lane.PendingEpochBump(); restart.Cause != 0 {
 			p.resume.Restart = restart
 			c.drainLocked(ctx, p)
 		}
@@ -46,7 +46,7 @@ func (c *Connector) restartStale(ctx context.Context) {
 
 // stopLooping drains the partitions of topics that would be copied in a loop. The loop check then halts their restart.
 func (c *Connector) stopLooping(ctx context.Context) {
-	rejected := c.loops.Refused()
+	rejected := c.loops.Rejected()
 	if len(rejected) == 0 {
 		return
 	}

@@ -63,7 +63,7 @@ func TestShutdownIsBoundedForAllLanesTogether(t *testing.T) {
 
 // A lane that is drained at shutdown must not be drained again by Offline, because the data path and the store are
 // closed.
-func TestOfflineAtTheEndDrainsNothingTwice(t *testing.T) {
+func TestOfflineDuringShutdownDoesNotDrainTwice(t *testing.T) {
 	t.Parallel()
 	c, store := withLanes(t, 1)
 	p := route.Partition{Topic: "t0"}
@@ -88,7 +88,7 @@ func TestOfflineAtTheEndDrainsNothingTwice(t *testing.T) {
 }
 
 // If the disk was full at the final commit, the process used to exit successfully.
-func TestStoreThatFailsAtTheLastCommitIsTold(t *testing.T) {
+func TestStoreFailureAtFinalCommitIsReturned(t *testing.T) {
 	t.Parallel()
 	c, store := withLanes(t, 2)
 	full := func(context.Context) error {

@@ -99,7 +99,7 @@ func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 	}
 	if now.Partitions > was.Partitions && p.source.Partition%now.Partitions != p.target.Partition {
 		// Records that an earlier or concurrent owner has sent after the checkpoint would be copied to both partitions.
-		return c.cfg.ownership(p.source.Topic) == takeover.Exclusive && p.lane.Even()
+		return c.cfg.ownership(p.source.Topic) == takeover.Exclusive && p.lane.InSyncWithTarget()
 	}
 	return now.Configs != nil && (now.KeepsTimestamps() != was.KeepsTimestamps() || now.BatchLimit() != was.BatchLimit())
 }
@@ -147,7 +147,7 @@ func (c *Connector) checkSizeLimits(ctx context.Context) {
 	byTarget := map[string][]*partition{}
 	c.mu.Lock()
 	for _, p := range c.activeLocked() {
-		if _, _, rejected := p.lane.Refused(); rejected {
+		if _, _, rejected := p.lane.RejectedForSize(); rejected {
 			byTarget[p.target.Topic] = append(byTarget[p.target.Topic], p)
 		}
 	}
@@ -162,7 +162,7 @@ func (c *Connector) checkSizeLimits(ctx context.Context) {
 		largest, source := 0, route.Partition{}
 		c.mu.Lock()
 		for _, p := range byTarget[target] {
-			switch limit, size, rejected := p.lane.Refused(); {
+			switch limit, size, rejected := p.lane.RejectedForSize(); {
 			case !rejected || p.state != running:
 			case now.BatchLimit() > 0 && now.BatchLimit() != limit:
 				c.drainLocked(ctx, p)

@@ -108,7 +108,7 @@ func TestTargetGrownWhileRunningIsNoticed(t *testing.T) {
 	require.Equal(t, []events.Type{events.TargetChanged}, eventTypes(log, second))
 }
 
-func TestTargetGrownWithItsSourceIsNoWarning(t *testing.T) {
+func TestTargetGrownWithItsSourceEmitsNoWarning(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "abreast"
@@ -163,7 +163,7 @@ func (o *outage) startMonitoring() *events.Log {
 	return log
 }
 
-func TestChangedTargetHaltsNoPartitionOfASourceThatHasOutgrownIt(t *testing.T) {
+func TestTargetChangeDoesNotHaltSourceWithMorePartitions(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	log := o.startMonitoring()
@@ -174,7 +174,7 @@ func TestChangedTargetHaltsNoPartitionOfASourceThatHasOutgrownIt(t *testing.T) {
 	o.requireExactCopy()
 }
 
-func TestChangedTargetLosesNoSpillOfASourceThatWasMadeAnew(t *testing.T) {
+func TestTargetChangeKeepsSpillOfRecreatedSource(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	log := o.startMonitoring()

@@ -16,7 +16,7 @@ import (
 // (KIP-664) holds back any number of records. This file makes those records visible.
 
 // heldBack returns the number of offsets between the last stable offset and the log end offset.
-func heldBack(x route.Extent) int64 {
+func heldBack(x route.LogOffsets) int64 {
 	if x.LastStable < 0 {
 		return 0
 	}
@@ -25,7 +25,7 @@ func heldBack(x route.Extent) int64 {
 
 // openTransaction is a source partition whose last stable offset is below its log end offset.
 type openTransaction struct {
-	extent route.Extent
+	extent route.LogOffsets
 	since  time.Time // when this last stable offset was first seen
 	risk   string    // set if the last stable offset has not moved for the stall timeout
 }
@@ -49,7 +49,7 @@ func (m *transactionMonitor) all() map[route.Partition]openTransaction {
 //
 // A producer that runs one short transaction after another always holds back some records, but the last stable offset
 // keeps moving. Only a last stable offset that stays the same counts as stalled.
-func (m *transactionMonitor) update(extents map[route.Partition]route.Extent, now time.Time) {
+func (m *transactionMonitor) update(extents map[route.Partition]route.LogOffsets, now time.Time) {
 	before, after := m.all(), map[route.Partition]openTransaction{}
 	for p, x := range extents {
 		if heldBack(x) == 0 {
@@ -80,10 +80,10 @@ func (m *transactionMonitor) update(extents map[route.Partition]route.Extent, no
 // apply adds the records that open transactions hold back to the status of a partition.
 func (m *transactionMonitor) apply(s *PartitionStatus) {
 	// The log end offset of a lane that does not fetch is out of date.
-	if t, ok := m.all()[s.Source]; ok && t.extent.LastStable == s.Extent.LastStable {
-		s.Extent.End = max(s.Extent.End, t.extent.End)
+	if t, ok := m.all()[s.Source]; ok && t.extent.LastStable == s.LogOffsets.LastStable {
+		s.LogOffsets.End = max(s.LogOffsets.End, t.extent.End)
 	}
-	s.HeldBack = heldBack(s.Extent)
+	s.HeldBack = heldBack(s.LogOffsets)
 }
 
 // countHeldBack returns the records that are held back, by topic and partition.

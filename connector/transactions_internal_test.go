@@ -20,7 +20,7 @@ func TestOnlyALastStableOffsetThatDoesNotMoveIsStalled(t *testing.T) {
 		if second >= 50 {
 			idleEnd++ // the time without a transaction does not count
 		}
-		transactions.update(map[route.Partition]route.Extent{
+		transactions.update(map[route.Partition]route.LogOffsets{
 			busy: {LastStable: second, End: second + 5}, hanging: {LastStable: 100, End: 101 + second}, quiet: {LastStable: 7, End: idleEnd},
 		}, start.Add(time.Duration(second)*time.Second))
 		open := transactions.all()

@@ -21,7 +21,7 @@ func TestTranslateRejectsAHaltedPartitionWithItsReason(t *testing.T) {
 	c.Add(p)
 	caughtUp(t, c, p.Topic)
 	_, err := c.Translate(t.Context(), route.Partition{Topic: "not-mirrored"}, 0)
-	require.ErrorIs(t, err, connector.ErrElsewhere)
+	require.ErrorIs(t, err, connector.ErrNotAssigned)
 	stop()
 
 	k.DeleteTopic(t, p.Topic+"-copy")
@@ -32,17 +32,17 @@ func TestTranslateRejectsAHaltedPartitionWithItsReason(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, got.Exact)
 	require.Equal(t, route.NoOffset, got.TargetOffset)
-	require.Contains(t, got.Why, stateOf(c, p).Reason)
+	require.Contains(t, got.Reason, stateOf(c, p).Reason)
 }
 
-func TestTranslateWithUnreachableSourceIsNotReportedAsElsewhere(t *testing.T) {
+func TestTranslateWithUnreachableSourceIsNotReportedAsUnassigned(t *testing.T) {
 	t.Parallel()
 	closed, p := []string{"127.0.0.1:1"}, route.Partition{Topic: "orders"}
 	c, _ := start(t, closed, closed, t.TempDir(), nil)
 	for range 2 { // before and after the partition is assigned
 		_, err := c.Translate(t.Context(), p, 0)
 		require.Error(t, err)
-		require.NotErrorIs(t, err, connector.ErrElsewhere)
+		require.NotErrorIs(t, err, connector.ErrNotAssigned)
 		c.Add(p)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // A lane keeps the topic configs that it started with. DescribeConfigs must therefore be retried if a broker does not
 // know a new topic yet or is briefly unavailable. An authorization error is not retried.
-func TestSettingsThatCannotBeReadYet(t *testing.T) {
+func TestDescribeConfigsErrorsAtStart(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		resource kmsg.ConfigResourceType

@@ -15,7 +15,7 @@ import (
 
 // A worker that owns one partition of a topic must wait only for that partition, because another worker copies the
 // rest.
-func TestWaitOnAWorkerCountsItsShare(t *testing.T) {
+func TestWaitOnAWorkerCountsOnlyItsPartitions(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "others"))
 	require.NoError(t, err)

@@ -62,7 +62,7 @@ func (t *Term) Save() Saved {
 			if owner := topic.Owner(p); owner != "" {
 				saved.Owners[p] = owner
 			}
-			if topic.Off(p) {
+			if topic.Blacklisted(p) {
 				saved.Off = append(saved.Off, p)
 			}
 			if worker := s.Pins[route.Partition{Topic: name, Partition: p}]; worker != "" {
@@ -160,7 +160,7 @@ func (s SavedTopic) check() error {
 // already blacklisted, so that a paused partition never runs, even briefly.
 func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 	return t.change(ctx, func(s *coordination.State) error {
-		if s.Torn[saved.Topic] {
+		if s.Unreadable[saved.Topic] {
 			return s.CheckTopic(saved.Topic)
 		}
 		if saved.Settings != nil && s.Settings[saved.Topic].IsZero() {
@@ -226,7 +226,7 @@ const gitTimeout = time.Minute
 // run writes a backup if the state has changed since the last run. It skips a cluster without topics, so that an
 // emptied cluster does not overwrite a good backup.
 func (b *backups) run(ctx context.Context) error {
-	if unreadable := b.term.State().Torn; len(unreadable) > 0 {
+	if unreadable := b.term.State().Unreadable; len(unreadable) > 0 {
 		return fmt.Errorf("backup skipped and previous backup kept: cannot read the ideal states of %s", strings.Join(slices.Sorted(maps.Keys(unreadable)), ", "))
 	}
 	saved := b.term.Save()

@@ -28,7 +28,7 @@ func termWithTopic(t *testing.T, backup Backup) *Term {
 	return term
 }
 
-func TestABackupIsWrittenWhenSomethingHasChanged(t *testing.T) {
+func TestBackupIsWrittenOnlyAfterAChange(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "backups")
 	term := termWithTopic(t, Backup{Dir: dir, Name: "env-mirrors"})
 	b := newBackups(term)
@@ -62,7 +62,7 @@ func TestABackupIsWrittenWhenSomethingHasChanged(t *testing.T) {
 }
 
 // Regression test: a re-elected controller could not push backups after another controller had pushed.
-func TestBackupsGoOnAfterTheLeaderChangedTwice(t *testing.T) {
+func TestBackupsContinueAfterTwoLeaderChanges(t *testing.T) {
 	remote := filepath.Join(t.TempDir(), "remote.git")
 	git := func(args ...string) string {
 		out, err := exec.Command("git", append([]string{"--git-dir", remote}, args...)...).CombinedOutput()
@@ -87,7 +87,7 @@ func TestBackupsGoOnAfterTheLeaderChangedTwice(t *testing.T) {
 
 // Regression test: paused, limited and blacklisted partitions ran briefly between the creation of the topic and the
 // write of their settings.
-func TestRestoreBringsNothingOnlineThatIsTakenOff(t *testing.T) {
+func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	w := &watched{fakeCluster: r.cluster}
 	term := newTerm(r.Controller, w)
@@ -128,7 +128,7 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 }
 
 // Regression test: a restore lost the pins, so balancing moved manually placed partitions.
-func TestRestoreKeepsPartitionsWhereTheyWereMovedByHand(t *testing.T) {
+func TestRestoreKeepsPins(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1", "w2").Controller, newFakeCluster(t, "w1", "w2"))
 	require.NoError(t, old.Add(t.Context(), "orders", 3))
 	require.NoError(t, old.Move(t.Context(), part("orders", 0), "w2"))
@@ -171,7 +171,7 @@ func (w *watched) Configure(ctx context.Context, topic string, change func(*cont
 	return w.fakeCluster.Configure(ctx, topic, change)
 }
 
-func TestRestoreRefusesWhatIsNoTopicAndNoPartition(t *testing.T) {
+func TestRestoreRejectsInvalidTopicsAndPartitions(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	term := newTerm(r.Controller, r.cluster)
 	for name, saved := range map[string]Saved{
@@ -209,7 +209,7 @@ func TestABackupIsPushedIntoARepository(t *testing.T) {
 
 // Regression test: with a relative backup directory, the repository was cloned to the wrong path and no backup was
 // written. The clone also failed if the parent directory did not exist.
-func TestABackupIsClonedIntoARelativeFolder(t *testing.T) {
+func TestBackupRepositoryIsClonedIntoARelativeDirectory(t *testing.T) {
 	remote := filepath.Join(t.TempDir(), "remote.git")
 	out, err := exec.Command("git", "init", "--bare", remote).CombinedOutput()
 	require.NoError(t, err, string(out))

@@ -30,7 +30,7 @@ type Kafka interface {
 }
 
 // Checkpoints gives read access to the stored checkpoints, and access to the route record. offsets.Store implements it.
-type Positions interface {
+type Checkpoints interface {
 	offsets.RouteStore
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
 }
@@ -49,9 +49,9 @@ type Workload interface {
 }
 
 // Liveness polls the workers and reports which of them respond.
-type Pulse interface {
+type Liveness interface {
 	// Poll queries all workers now and returns within a few seconds. An error means that no worker could be queried.
-	Take(ctx context.Context) error
+	Poll(ctx context.Context) error
 	// Silent returns the workers that have responded before but did not respond to the latest poll, each with the time
 	// of its last response. It does no I/O.
 	Silent() map[string]time.Time

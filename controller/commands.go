@@ -61,12 +61,12 @@ const resetWait = 5 * time.Second
 // Reset sends a command to set the position of a partition to the worker that runs it. If the partition is running,
 // Reset waits up to resetWait for the result. A later rejection is reported only by the worker's event. Errors:
 // *control.NotFoundError, and control.ErrInvalid for an offset that the source does not have.
-func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) error {
+func (t *Term) Reset(ctx context.Context, p route.Partition, to control.OffsetSpec) error {
 	if err := t.cluster.State().CheckPartition(p); err != nil {
 		return err
 	}
 	if t.cfg.ResetError != nil {
-		return fmt.Errorf("%w: %w", control.ErrImpossible, t.cfg.ResetError)
+		return fmt.Errorf("%w: %w", control.ErrUnsupported, t.cfg.ResetError)
 	}
 	if at, ok := to.Offset(); ok && t.deps.Source != nil {
 		ends, err := t.deps.Source.Ends(ctx, []route.Partition{p})
@@ -82,7 +82,7 @@ func (t *Term) Reset(ctx context.Context, p route.Partition, to control.Place) e
 		return err
 	}
 	s := t.cluster.State()
-	if topic := s.Topics[p.Topic]; topic.Off(p.Partition) || !s.Workers[topic.Owner(p.Partition)].Live {
+	if topic := s.Topics[p.Topic]; topic.Blacklisted(p.Partition) || !s.Workers[topic.Owner(p.Partition)].Live {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, resetWait)

@@ -13,33 +13,33 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func offsetSpec(t *testing.T, text string) control.Place {
+func offsetSpec(t *testing.T, text string) control.OffsetSpec {
 	t.Helper()
-	p, err := control.ParsePlace(text)
+	p, err := control.ParseOffsetSpec(text)
 	require.NoError(t, err)
 	return p
 }
 
-func TestPauseOfATopicLeavesPartitionsThatArePausedAlone(t *testing.T) {
+func TestPausingATopicDoesNotAffectPartitionPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
 		ctx := t.Context()
 		require.NoError(t, term.Add(ctx, "orders", 3))
-		require.NoError(t, term.TakeOff(ctx, part("orders", 1), true))
+		require.NoError(t, term.Blacklist(ctx, part("orders", 1), true))
 		require.NoError(t, term.PauseTopic(ctx, "orders", true))
 		require.NoError(t, term.PauseTopic(ctx, "orders", true))
 		require.True(t, r.cluster.State().Paused("orders"))
-		require.Equal(t, []route.Partition{part("orders", 1)}, term.Off(), "pausing a topic must not blacklist its partitions")
+		require.Equal(t, []route.Partition{part("orders", 1)}, term.Blacklisted(), "pausing a topic must not blacklist its partitions")
 		require.NoError(t, term.PauseTopic(ctx, "orders", false))
 		require.False(t, r.cluster.State().Paused("orders"))
-		require.Equal(t, []route.Partition{part("orders", 1)}, term.Off())
+		require.Equal(t, []route.Partition{part("orders", 1)}, term.Blacklisted())
 		var gone *control.NotFoundError
 		require.ErrorAs(t, term.PauseTopic(ctx, "nowhere", true), &gone)
 	})
 }
 
-func TestLimitsAreSetAndLifted(t *testing.T) {
+func TestLimitsAreSetAndRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
@@ -75,7 +75,7 @@ func TestLimitsAreSetAndLifted(t *testing.T) {
 	})
 }
 
-func TestCommandsAreLeftForTheWorkers(t *testing.T) {
+func TestCommandsAreStoredForTheWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
@@ -115,7 +115,7 @@ func TestCommandsAreLeftForTheWorkers(t *testing.T) {
 
 // Regression test: if the partition left the ERROR state during the call, Retry failed and stored no command for the
 // worker.
-func TestARetryIsLeftAlsoWhenThePartitionLeavesERROR(t *testing.T) {
+func TestRetryIsStoredEvenIfThePartitionLeavesErrorState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := newTerm(r.Controller, r.cluster)
@@ -162,7 +162,7 @@ func TestResetReturnsTheRejectionOfTheWorkerOrStaysPending(t *testing.T) {
 		start := time.Now()
 		require.NoError(t, term.Reset(ctx, p, offsetSpec(t, "5")))
 		require.Equal(t, resetWait, time.Since(start))
-		require.NoError(t, term.TakeOff(ctx, p, true))
+		require.NoError(t, term.Blacklist(ctx, p, true))
 		require.NoError(t, term.Reset(ctx, p, offsetSpec(t, "5")))
 		require.Equal(t, resetWait, time.Since(start), "no worker runs a paused partition, so there is nothing to wait for")
 	})

@@ -35,7 +35,7 @@ type Discovery struct {
 	First    time.Duration // delay before the first run of a term
 	// SkipReason returns why a source topic is not selected, or "" if it is selected. If SkipReason is nil, no topics
 	// are discovered.
-	Refuse func(topic string) (reason string)
+	SkipReason func(topic string) (reason string)
 	// Exclusion returns why a topic must not be mirrored even if it was added by hand, or "". If Exclusion is nil, the
 	// selection never stops a topic, as in uReplicator.
 	Exclusion func(topic string) (reason string)

@@ -26,9 +26,9 @@ type Deps struct {
 	ID             string // instance name
 	Coordinator    coordination.Coordinator
 	Source, Target Kafka
-	Positions      Positions
+	Checkpoints    Checkpoints
 	Workload       Workload
-	Pulse          Pulse
+	Liveness       Liveness
 	Events         *events.Log
 }
 
@@ -145,7 +145,7 @@ func (t *Term) run(ctx context.Context) {
 		}
 	}
 	start("validation", t.cfg.ValidateInterval, t.cfg.ValidateInterval, true, t.validate)
-	start("lag", t.cfg.Lag.First, t.cfg.Lag.Interval, t.deps.Source != nil && t.deps.Positions != nil, t.measure)
+	start("lag", t.cfg.Lag.First, t.cfg.Lag.Interval, t.deps.Source != nil && t.deps.Checkpoints != nil, t.measure)
 	start("workload", 0, t.cfg.WeighInterval, t.deps.Workload != nil, t.weigh)
 	start("balance", t.cfg.Rebalance.Period, t.cfg.Rebalance.Period, true, t.balanceLoad)
 	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "", newBackups(t).run)

@@ -31,7 +31,7 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
-func TestNobodyLeadsBeforeTheElectionAndAfterTheTerm(t *testing.T) {
+func TestNotLeaderBeforeTheElectionAndAfterTheTerm(t *testing.T) {
 	r := newRig(t, DefaultConfig())
 	_, err := r.Term()
 	require.ErrorIs(t, err, control.ErrNotLeader)
@@ -53,7 +53,7 @@ func TestATopicWhoseNameIsIllegalCanBeRemoved(t *testing.T) {
 		term := r.lead(t)
 		r.cluster.edit(func(s *coordination.State) {
 			s.Topics["or ders"] = coordination.Topic{Name: "or ders", Partitions: 1}
-			s.Torn = map[string]bool{"torn ü": true}
+			s.Unreadable = map[string]bool{"torn ü": true}
 		})
 		require.NoError(t, term.Delete(t.Context(), "or ders"))
 		require.NoError(t, term.Delete(t.Context(), "torn ü"))
@@ -63,7 +63,7 @@ func TestATopicWhoseNameIsIllegalCanBeRemoved(t *testing.T) {
 	})
 }
 
-func TestTopicsAreAddedGrownAndDeleted(t *testing.T) {
+func TestTopicsAreAddedExpandedAndDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
 		term := r.lead(t)
@@ -142,33 +142,33 @@ func TestAnotherWritersChangeIsNotUndone(t *testing.T) {
 	})
 }
 
-func TestWhatIsTakenOffStaysOffThroughMovesAndExpansion(t *testing.T) {
+func TestBlacklistSurvivesMovesAndExpansion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
 		ctx := t.Context()
 		require.NoError(t, term.Add(ctx, "orders", 2))
-		require.NoError(t, term.TakeOff(ctx, part("orders", 0), true))
+		require.NoError(t, term.Blacklist(ctx, part("orders", 0), true))
 		var already *control.AlreadyError
-		require.ErrorAs(t, term.TakeOff(ctx, part("orders", 0), true), &already)
+		require.ErrorAs(t, term.Blacklist(ctx, part("orders", 0), true), &already)
 		require.Equal(t, coordination.Offline, already.State)
-		require.ErrorAs(t, term.TakeOff(ctx, part("orders", 1), false), &already)
-		require.True(t, isNotFound(term.TakeOff(ctx, part("orders", 9), true)))
-		require.True(t, isNotFound(term.TakeOff(ctx, part("orders", -1), true)))
-		require.True(t, isNotFound(term.TakeOff(ctx, part("nosuch", 0), true)))
+		require.ErrorAs(t, term.Blacklist(ctx, part("orders", 1), false), &already)
+		require.True(t, isNotFound(term.Blacklist(ctx, part("orders", 9), true)))
+		require.True(t, isNotFound(term.Blacklist(ctx, part("orders", -1), true)))
+		require.True(t, isNotFound(term.Blacklist(ctx, part("nosuch", 0), true)))
 
 		require.NoError(t, term.Expand(ctx, "orders", 3))
 		r.cluster.live("w2", true)
 		r.cluster.live("w1", false)
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w2": 3}, r.cluster.owners())
-		require.Equal(t, []route.Partition{part("orders", 0)}, term.Off())
-		require.NoError(t, term.TakeOff(ctx, part("orders", 0), false))
-		require.Empty(t, term.Off())
+		require.Equal(t, []route.Partition{part("orders", 0)}, term.Blacklisted())
+		require.NoError(t, term.Blacklist(ctx, part("orders", 0), false))
+		require.Empty(t, term.Blacklisted())
 	})
 }
 
-func TestAJoinMovesWhatBalanceNeedsAndWritesWhatDiffers(t *testing.T) {
+func TestJoinMovesMinimalPartitionsAndWritesOnlyChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
@@ -211,7 +211,7 @@ func TestAWorkerThatComesBackInTimeKeepsItsPartitions(t *testing.T) {
 	})
 }
 
-func TestARebalanceThatIsAskedForWaitsForNobody(t *testing.T) {
+func TestManualRebalanceIgnoresDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		cfg.Rebalance.Delay = time.Hour
@@ -227,7 +227,7 @@ func TestARebalanceThatIsAskedForWaitsForNobody(t *testing.T) {
 	})
 }
 
-func TestDrainingBeginsAtOnceWhateverTheDelay(t *testing.T) {
+func TestDrainIgnoresTheRebalanceDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		cfg.Rebalance.Delay = time.Hour
@@ -258,7 +258,7 @@ func TestNothingMovesWhileBalancingIsOff(t *testing.T) {
 
 // Regression test: after one late response from a worker, its partitions were given the average weight, so they moved
 // away and then back.
-func TestAWorkerThatDoesNotAnswerMovesNothing(t *testing.T) {
+func TestUnresponsiveWorkerCausesNoMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
 		load := &fakeWorkload{rates: map[route.Partition]Rate{}}
@@ -293,11 +293,11 @@ func TestAWorkerThatDoesNotAnswerMovesNothing(t *testing.T) {
 
 // Regression test: a killed worker appeared live and lightly loaded until its session timed out, so it received
 // partitions from healthy workers.
-func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
+func TestKilledWorkerGetsNoPartitionsBeforeItsSessionExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2", "w3")
 		load, liveness := &fakeWorkload{rates: map[route.Partition]Rate{}}, &fakeLiveness{}
-		r.Controller.deps.Workload, r.Controller.deps.Pulse = load, liveness
+		r.Controller.deps.Workload, r.Controller.deps.Liveness = load, liveness
 		r.cluster.edit(func(s *coordination.State) {
 			s.Topics["orders"] = coordination.Topic{Name: "orders", Partitions: 12, Assigned: coordination.Assignment{}}
 			for n := range int32(12) {
@@ -344,7 +344,7 @@ func TestAWorkerThatWasKilledIsGivenNothingWhileItsSessionLasts(t *testing.T) {
 }
 
 // Regression test: a reassignment that was requested during another reassignment was lost.
-func TestALookThatIsAskedForDuringAnotherIsMade(t *testing.T) {
+func TestReassignmentRequestedDuringAnotherIsNotLost(t *testing.T) {
 	c, now := &schedule{}, time.Now()
 	c.observe(&coordination.State{Workers: map[string]coordination.Worker{"w1": {ID: "w1", Live: true}}}, now)
 	now = now.Add(debounce)
@@ -359,7 +359,7 @@ func TestALookThatIsAskedForDuringAnotherIsMade(t *testing.T) {
 }
 
 // Regression test: resets of many partitions delayed the failover of a dead worker's partitions.
-func TestATakeOverDoesNotWaitForRepair(t *testing.T) {
+func TestFailoverDoesNotWaitForRepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
 		term := r.lead(t)
@@ -383,7 +383,7 @@ func TestATakeOverDoesNotWaitForRepair(t *testing.T) {
 	})
 }
 
-func TestAStandbyWorkerStepsIn(t *testing.T) {
+func TestStandbyWorkerReplacesADeadWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		cfg.Rebalance.Standbys = 1
@@ -425,7 +425,7 @@ func TestAMovedPartitionStaysWhereItWasMoved(t *testing.T) {
 // discovering returns a config that selects topics by prefix.
 func discovering(prefix string) Config {
 	cfg := DefaultConfig()
-	cfg.Discovery.Refuse = func(topic string) string {
+	cfg.Discovery.SkipReason = func(topic string) string {
 		switch {
 		case strings.HasSuffix(topic, "tmp"):
 			return "temporary"
@@ -521,7 +521,7 @@ func TestATopicThatIsDeletedWhileItIsDiscoveredDoesNotComeBack(t *testing.T) {
 		cfg := discovering("")
 		var once sync.Once
 		var r *rig
-		cfg.Discovery.Refuse = func(topic string) string {
+		cfg.Discovery.SkipReason = func(topic string) string {
 			if topic == "orders" {
 				once.Do(func() {
 					term, err := r.Term()
@@ -541,7 +541,7 @@ func TestATopicThatIsDeletedWhileItIsDiscoveredDoesNotComeBack(t *testing.T) {
 	})
 }
 
-func TestDiscoveryOnlyTakesWhatTheTargetHasIfSoConfigured(t *testing.T) {
+func TestDiscoveryCanRequireTheTopicOnTheTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := discovering("")
 		cfg.Discovery.NeedTarget = true
@@ -568,7 +568,7 @@ func TestAJobThatFailsRunsAgain(t *testing.T) {
 	})
 }
 
-func TestLagIsTheDistanceOfPositions(t *testing.T) {
+func TestLagIsEndOffsetMinusCommittedOffset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		p := part("orders", 0)
@@ -605,7 +605,7 @@ func TestLagIsTheDistanceOfPositions(t *testing.T) {
 }
 
 // Regression test: the lag metric kept its last value for as long as measurements failed.
-func TestLagThatIsNoLongerKnownIsNotToldAsItWas(t *testing.T) {
+func TestStaleLagExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		lost, down := part("orders", 0), part("orders", 1)
@@ -640,16 +640,16 @@ func TestLagThatIsNoLongerKnownIsNotToldAsItWas(t *testing.T) {
 }
 
 // Regression test: without a checkpoint store, a wait wrongly reported that the source was not configured.
-func TestWithoutTheirStorePositionsAreWhatIsMissing(t *testing.T) {
+func TestWaitReportsAMissingCheckpointStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
-		r.Controller.deps.Positions = nil
+		r.Controller.deps.Checkpoints = nil
 		_, _, err := r.lead(t).CaughtUp(t.Context(), "", 0)
-		require.ErrorIs(t, err, control.ErrNoPositions)
+		require.ErrorIs(t, err, control.ErrNoCheckpoints)
 	})
 }
 
-func TestPositionsOfIdlePartitionsAreReadSeldom(t *testing.T) {
+func TestCheckpointsOfIdlePartitionsAreReadRarely(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		idle, behind := part("orders", 0), part("orders", 1)
@@ -687,9 +687,9 @@ func TestAStuckPartitionTriesOtherWorkersAFewTimes(t *testing.T) {
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		pass(9 * time.Minute)
-		require.Empty(t, term.Still())
+		require.Empty(t, term.Stalled())
 		pass(2 * time.Minute)
-		require.Equal(t, []route.Partition{p}, term.Still())
+		require.Equal(t, []route.Partition{p}, term.Stalled())
 		moves := func() float64 { return testutil.ToFloat64(r.metrics.moves.WithLabelValues("stuck")) }
 		require.Zero(t, moves())
 		pass(15 * time.Minute)
@@ -698,13 +698,13 @@ func TestAStuckPartitionTriesOtherWorkersAFewTimes(t *testing.T) {
 		require.InDelta(t, 3, moves(), 0)
 		r.checkpoints.set(p, 50)
 		pass(time.Minute)
-		require.Empty(t, term.Still())
+		require.Empty(t, term.Stalled())
 		pass(30 * time.Minute)
 		require.InDelta(t, 4, moves(), 0, "progress resets the move count")
 	})
 }
 
-func TestPartitionsInErrorAreResetLessAndLessOften(t *testing.T) {
+func TestPartitionsInErrorAreResetWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
@@ -729,7 +729,7 @@ func TestValidationCountsAndComparesWithoutChangingAnything(t *testing.T) {
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 2))
 		require.NoError(t, term.Add(t.Context(), "ghost", 1))
-		require.NoError(t, term.TakeOff(t.Context(), part("orders", 0), true))
+		require.NoError(t, term.Blacklist(t.Context(), part("orders", 0), true))
 		r.source.set(func() { r.source.counts["orders"] = 5 })
 		writes := r.cluster.written()
 		require.Equal(t, Validation{
@@ -749,7 +749,7 @@ func TestABackupRestoresTheAssignmentInAnEmptyCluster(t *testing.T) {
 		ctx := t.Context()
 		require.NoError(t, term.Add(ctx, "orders", 5))
 		require.NoError(t, term.Add(ctx, "payments", 2))
-		require.NoError(t, term.TakeOff(ctx, part("orders", 3), true))
+		require.NoError(t, term.Blacklist(ctx, part("orders", 3), true))
 		require.NoError(t, term.Drain(ctx, "w3", true))
 		require.True(t, isNotFound(term.Delete(ctx, "unwanted")))
 		pass(time.Second)
@@ -771,7 +771,7 @@ func TestABackupRestoresTheAssignmentInAnEmptyCluster(t *testing.T) {
 	})
 }
 
-func TestConfigNamesAllFaults(t *testing.T) {
+func TestConfigReportsAllErrors(t *testing.T) {
 	require.NoError(t, DefaultConfig().Validate())
 	cfg := DefaultConfig()
 	cfg.ValidateInterval, cfg.Rebalance.Threshold, cfg.Rebalance.Delay, cfg.Backup.Git, cfg.Lag.MinRecords = 0, 0.5, -1, "x", -1

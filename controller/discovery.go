@@ -66,7 +66,7 @@ func (c *Controller) SetDiscovery(d Discovery) {
 // discovers reports whether topics are selected by patterns.
 func (t *Term) discovers() bool {
 	d := t.discovery.config.Load()
-	return d.Refuse != nil && d.Interval > 0
+	return d.SkipReason != nil && d.Interval > 0
 }
 
 // Excluded returns the topics that are not mirrored, each with the reason, as of the last discovery.
@@ -147,7 +147,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 	stopErr := t.stopDeselected(ctx, d)
 	source, err := t.listTopics(ctx, t.deps.Source)
 	var target map[string]int32
-	if err == nil && d.NeedTarget && d.Refuse != nil {
+	if err == nil && d.NeedTarget && d.SkipReason != nil {
 		target, err = t.listTopics(ctx, t.deps.Target)
 	}
 	if err != nil {
@@ -208,7 +208,7 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 		excluded: map[string]string{}, missing: map[string]bool{}, differs: map[string]int32{}, sources: map[string][]string{},
 	}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
-		if _, mirrored := s.Topics[name]; d.TargetName != nil && (mirrored || d.Refuse != nil && d.Refuse(name) == "") {
+		if _, mirrored := s.Topics[name]; d.TargetName != nil && (mirrored || d.SkipReason != nil && d.SkipReason(name) == "") {
 			target := d.TargetName(name)
 			report.sources[target] = append(report.sources[target], name)
 		}
@@ -249,7 +249,7 @@ func (d *Discovery) skipReason(s *coordination.State, name string, target map[st
 		_, onTarget = target[cmp.Or(d.TargetName(name), name)]
 	}
 	switch {
-	case s.Torn[name]:
+	case s.Unreadable[name]:
 		return "its ideal state is unreadable"
 	case s.Excluded[name]:
 		return "an operator removed it from the mirror"
@@ -263,10 +263,10 @@ func (d *Discovery) skipReason(s *coordination.State, name string, target map[st
 
 // unselected returns why the patterns do not select a topic, or "".
 func (d *Discovery) unselected(name string) string {
-	if d.Refuse == nil {
+	if d.SkipReason == nil {
 		return "topic discovery is disabled; topics must be added manually"
 	}
-	return d.Refuse(name)
+	return d.SkipReason(name)
 }
 
 // stopReason returns why a topic with this origin must not be mirrored, or "". An exclude pattern stops every topic. The
@@ -277,10 +277,10 @@ func (d *Discovery) stopReason(name, origin string) string {
 		return ""
 	case origin != coordination.OriginDiscovered:
 		return d.Exclusion(name)
-	case d.Refuse == nil:
+	case d.SkipReason == nil:
 		return "matches no include pattern"
 	}
-	return d.Refuse(name)
+	return d.SkipReason(name)
 }
 
 // stopDeselected removes the topics that the configuration no longer selects. It depends on names only, so an
@@ -318,7 +318,7 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 func (t *Term) savePartitionPauses(ctx context.Context, topic coordination.Topic) error {
 	var paused []int32
 	for p := range topic.Partitions {
-		if topic.Off(p) {
+		if topic.Blacklisted(p) {
 			paused = append(paused, p)
 		}
 	}

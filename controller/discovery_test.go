@@ -31,7 +31,7 @@ func selecting(include []string, exclude ...string) Discovery {
 		return ""
 	}
 	if len(include) > 0 {
-		d.Refuse = func(topic string) string {
+		d.SkipReason = func(topic string) string {
 			if !slices.Contains(include, topic) {
 				return "not included"
 			}
@@ -109,13 +109,13 @@ func TestTopicOfUnknownOriginOutsideIncludeIsReported(t *testing.T) {
 	})
 }
 
-func TestTypoThatDeselectsEverythingIsLoudAndKeepsPauses(t *testing.T) {
+func TestTypoThatDeselectsEverythingIsReportedAndKeepsPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
 		term := r.lead(t)
 		pass(time.Second)
 		require.NoError(t, term.PauseTopic(t.Context(), "orders", true))
-		require.NoError(t, term.TakeOff(t.Context(), part("orders", 1), true))
+		require.NoError(t, term.Blacklist(t.Context(), part("orders", 1), true))
 
 		r.SetDiscovery(selecting([]string{"odrers"}))
 		synctest.Wait()
@@ -129,9 +129,9 @@ func TestTypoThatDeselectsEverythingIsLoudAndKeepsPauses(t *testing.T) {
 		require.Equal(t, []string{"orders"}, term.Topics())
 		require.True(t, term.State().Paused("orders"))
 		require.NoError(t, term.PauseTopic(t.Context(), "orders", false))
-		require.True(t, term.State().Settings["orders"].Stopped(1))
-		_ = term.TakeOff(t.Context(), part("orders", 1), false) // the assignment is online already
-		require.False(t, term.State().Settings["orders"].Stopped(1))
+		require.True(t, term.State().Settings["orders"].IsPaused(1))
+		_ = term.Blacklist(t.Context(), part("orders", 1), false) // the assignment is online already
+		require.False(t, term.State().Settings["orders"].IsPaused(1))
 	})
 }
 

@@ -101,7 +101,7 @@ func (c *fakeCluster) State() *coordination.State {
 		return c.state
 	}
 	s := *base
-	s.Torn, s.Maintenance, s.Workers, s.Views = c.overlay.Torn, c.overlay.Maintenance, map[string]coordination.Worker{}, map[string]coordination.Assignment{}
+	s.Unreadable, s.Maintenance, s.Workers, s.Views = c.overlay.Unreadable, c.overlay.Maintenance, map[string]coordination.Worker{}, map[string]coordination.Assignment{}
 	for id, w := range base.Workers {
 		w.Live = c.overlay.Workers[id].Live
 		s.Workers[id] = w
@@ -268,7 +268,7 @@ func (p *fakeLiveness) spill(worker string, of ...route.Partition) {
 	p.spilled = map[string][]route.Partition{worker: of}
 }
 
-func (p *fakeLiveness) Take(context.Context) error {
+func (p *fakeLiveness) Poll(context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.noticed = maps.Clone(p.quiet)
@@ -456,7 +456,7 @@ func newRig(t *testing.T, cfg Config, workers ...string) *rig {
 	var err error
 	r.Controller, err = New(cfg, Deps{
 		Log: hclog.NewNullLogger(), Registerer: r.registry, Route: who, ID: "c1", Coordinator: r.cluster,
-		Source: r.source, Target: r.target, Positions: r.checkpoints, Events: r.events,
+		Source: r.source, Target: r.target, Checkpoints: r.checkpoints, Events: r.events,
 	})
 	require.NoError(t, err)
 	return r

@@ -19,10 +19,10 @@ const addedTopicTimeout = 5 * time.Second
 // saveFirstDiscovery stores which topics route.start applies to, once per route. Workers copy all other partitions from
 // their first record. source has the partition counts of the source, and found the topics that are about to be added.
 func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, source map[string]int32, found []coordination.Topic) error {
-	if !t.discovers() || t.deps.Positions == nil || t.discovery.firstSaved.Load() {
+	if !t.discovers() || t.deps.Checkpoints == nil || t.discovery.firstSaved.Load() {
 		return nil
 	}
-	r, err := t.deps.Positions.Route(ctx)
+	r, err := t.deps.Checkpoints.Route(ctx)
 	if err != nil {
 		return fmt.Errorf("read the first discovery from the offset store: %w", err)
 	}
@@ -36,7 +36,7 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 		if err != nil {
 			return err
 		}
-		if err := offsets.SaveFirstDiscovery(ctx, t.deps.Positions, r, first); err != nil {
+		if err := offsets.SaveFirstDiscovery(ctx, t.deps.Checkpoints, r, first); err != nil {
 			return fmt.Errorf("store the first discovery in the offset store before adding topics: %w", err)
 		}
 	}
@@ -78,7 +78,7 @@ func (t *Term) startedTopics(ctx context.Context, counts map[string]int32) (map[
 			parts = append(parts, route.Partition{Topic: name, Partition: p})
 		}
 	}
-	stored, err := t.deps.Positions.Load(ctx, parts)
+	stored, err := t.deps.Checkpoints.Load(ctx, parts)
 	corrupt := errors.Is(err, offsets.ErrCorrupt)
 	if err != nil && !corrupt {
 		return nil, fmt.Errorf("load checkpoints: %w", err)
@@ -97,12 +97,12 @@ func (t *Term) startedTopics(ctx context.Context, counts map[string]int32) (map[
 func (t *Term) saveAddedTopic(ctx context.Context, name string) error {
 	_, mirrored := t.cluster.State().Topics[name]
 	selected := t.discovers() && t.discovery.config.Load().unselected(name) == ""
-	if mirrored || selected || t.deps.Positions == nil || t.deps.Source == nil {
+	if mirrored || selected || t.deps.Checkpoints == nil || t.deps.Source == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, addedTopicTimeout)
 	defer cancel()
-	r, err := t.deps.Positions.Route(ctx)
+	r, err := t.deps.Checkpoints.Route(ctx)
 	if err != nil || !r.Discovered {
 		return err
 	}
@@ -114,5 +114,5 @@ func (t *Term) saveAddedTopic(ctx context.Context, name string) error {
 	if err != nil || started[name] {
 		return err
 	}
-	return offsets.AddFirstTopic(ctx, t.deps.Positions, r, name, counts[name])
+	return offsets.AddFirstTopic(ctx, t.deps.Checkpoints, r, name, counts[name])
 }

@@ -12,7 +12,7 @@ func (r *rig) obeysStart(t *testing.T, topic string, p int32) bool {
 	t.Helper()
 	stored, err := r.checkpoints.Route(t.Context())
 	require.NoError(t, err)
-	return stored.Found(part(topic, p))
+	return stored.InFirstDiscovery(part(topic, p))
 }
 
 func TestTopicsDiscoveredLaterAreCopiedFromTheirFirstRecord(t *testing.T) {

@@ -24,7 +24,7 @@ type Sample struct {
 	Time time.Duration
 	// Stalled is how long the committed offset has not advanced although the source has more records. It is 0 if the
 	// partition is advancing or has no lag.
-	Still time.Duration
+	Stalled time.Duration
 }
 
 // endSample is an end offset and the time at which it was first seen.
@@ -87,7 +87,7 @@ func (t *Term) measureLags(ctx context.Context) error {
 		return fmt.Errorf("list the end offsets of the source: %w", err)
 	}
 	toRead, committed := t.lag.checkpointsToRead(parts, ends, time.Now())
-	stored, err := t.deps.Positions.Load(ctx, toRead)
+	stored, err := t.deps.Checkpoints.Load(ctx, toRead)
 	if err != nil && len(stored) == 0 {
 		return fmt.Errorf("read checkpoints: %w", err)
 	}
@@ -202,7 +202,7 @@ func (l *lagTable) addSampleLocked(p route.Partition, end, committed route.Offse
 		tr.stalledSince = was.At
 	}
 	if !tr.stalledSince.IsZero() {
-		s.Still = now.Sub(tr.stalledSince)
+		s.Stalled = now.Sub(tr.stalledSince)
 	}
 	tr.last = s
 	return s
@@ -321,12 +321,12 @@ const noProgressAfter = 10 * time.Minute
 
 // Stalled returns, in sorted order, the partitions that have not advanced for ten minutes although the source has more
 // records.
-func (t *Term) Still() []route.Partition {
+func (t *Term) Stalled() []route.Partition {
 	t.lag.mu.Lock()
 	defer t.lag.mu.Unlock()
 	var out []route.Partition
 	for p, tr := range t.lag.histories {
-		if tr.last.Still > noProgressAfter {
+		if tr.last.Stalled > noProgressAfter {
 			out = append(out, p)
 		}
 	}
@@ -340,7 +340,7 @@ func (l *lagTable) stuck(p route.Partition, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	tr := l.histories[p]
-	return tr != nil && l.stuckCfg.After > 0 && tr.last.Still > l.stuckCfg.After && tr.moves < l.stuckCfg.MaxMoves && now.Sub(tr.moved) > l.stuckCfg.After &&
+	return tr != nil && l.stuckCfg.After > 0 && tr.last.Stalled > l.stuckCfg.After && tr.moves < l.stuckCfg.MaxMoves && now.Sub(tr.moved) > l.stuckCfg.After &&
 		now.Sub(l.outage) > l.stuckCfg.After
 }
 
@@ -377,8 +377,8 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 	if t.deps.Source == nil {
 		return 0, false, control.ErrNoSource
 	}
-	if t.deps.Positions == nil {
-		return 0, false, control.ErrNoPositions
+	if t.deps.Checkpoints == nil {
+		return 0, false, control.ErrNoCheckpoints
 	}
 	if err = t.refreshTopics(ctx); err != nil {
 		return 0, false, err
@@ -389,7 +389,7 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 	}
 	parts := slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
 	// The checkpoints are read first. One that is past a log end offset listed later proves that the log has shrunk.
-	stored, err := t.deps.Positions.Load(ctx, parts)
+	stored, err := t.deps.Checkpoints.Load(ctx, parts)
 	if err != nil {
 		return 0, false, fmt.Errorf("read checkpoints: %w", err)
 	}
@@ -427,7 +427,7 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 			return present, false, nil
 		case <-ticker.C:
 		}
-		if stored, err = t.deps.Positions.Load(ctx, parts); err != nil {
+		if stored, err = t.deps.Checkpoints.Load(ctx, parts); err != nil {
 			return present, false, fmt.Errorf("read checkpoints: %w", err)
 		}
 	}

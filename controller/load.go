@@ -100,10 +100,10 @@ func (t *Term) weigh(ctx context.Context) error {
 // checkOutage pauses balancing if a worker cannot reach the source or the target, because the rates then say nothing
 // about the load. Stuck partitions also stay, unless another worker can reach both clusters and might help.
 func (t *Term) checkOutage(now time.Time) {
-	if t.deps.Pulse == nil {
+	if t.deps.Liveness == nil {
 		return
 	}
-	some, all := t.deps.Pulse.Degraded()
+	some, all := t.deps.Liveness.Degraded()
 	if some {
 		t.loads.distort(now.Add(catchUpTime))
 		t.schedule.pause(now.Add(outagePause))

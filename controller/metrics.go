@@ -70,7 +70,7 @@ type counters struct {
 }
 
 // Counters counts the work of a controller since it started, across all of its terms.
-type Tally struct {
+type Counters struct {
 	Rebalances  int64 // rebalances that moved at least one partition
 	LagRuns     int64 // successful lag measurements
 	Discoveries int64
@@ -80,9 +80,9 @@ type Tally struct {
 }
 
 // Counters returns the current counts.
-func (c *Controller) Tally() Tally {
+func (c *Controller) Counters() Counters {
 	n := c.counters
-	return Tally{
+	return Counters{
 		Rebalances: n.rebalances.Load(), LagRuns: n.lagRuns.Load(), Discoveries: n.discoveries.Load(), Adopted: n.adopted.Load(),
 		Expanded: n.expanded.Load(), Failed: n.failed.Load(),
 	}

@@ -78,20 +78,20 @@ func (t *Term) Rebalance(ctx context.Context) (int, error) {
 // pollWorkers checks which workers respond. It runs before optional moves, because a worker that was just killed
 // appears live until its session times out and must not receive partitions.
 func (t *Term) pollWorkers(ctx context.Context) {
-	if t.deps.Pulse == nil {
+	if t.deps.Liveness == nil {
 		return
 	}
-	if err := t.deps.Pulse.Take(ctx); err != nil && ctx.Err() == nil {
+	if err := t.deps.Liveness.Poll(ctx); err != nil && ctx.Err() == nil {
 		t.deps.Log.Warn("failed to poll the workers before a rebalance", "error", err)
 	}
 }
 
 // silent returns the workers that have stopped responding, each with the time of its last response.
 func (t *Term) silent() map[string]time.Time {
-	if t.deps.Pulse == nil {
+	if t.deps.Liveness == nil {
 		return nil
 	}
-	return t.deps.Pulse.Silent()
+	return t.deps.Liveness.Silent()
 }
 
 // rebalance computes a new assignment and writes the topics that changed. It does nothing while balancing is disabled.
@@ -218,7 +218,7 @@ func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
 		}
 		p := m.Partition.Partition
 		state := coordination.Online
-		if topic.Off(p) {
+		if topic.Blacklisted(p) {
 			state = coordination.Offline
 		}
 		if m.To != "" {
@@ -276,11 +276,11 @@ func (t *Term) held(s *coordination.State, parts []assign.Partition) []assign.Pa
 // partitions even while it drains, because the source may have deleted the records and only that worker can produce
 // them. The partitions of a worker that is down do not wait for it.
 func (t *Term) spilled(s *coordination.State) map[string]map[route.Partition]bool {
-	if t.deps.Pulse == nil {
+	if t.deps.Liveness == nil {
 		return nil
 	}
 	all := map[string]map[route.Partition]bool{}
-	for worker, of := range t.deps.Pulse.Spilled() {
+	for worker, of := range t.deps.Liveness.Spilled() {
 		if !s.Workers[worker].Live {
 			continue
 		}
@@ -301,7 +301,7 @@ func (t *Term) weightedPartitions(s *coordination.State) []assign.Partition {
 		topic := s.Topics[p.Topic]
 		part := assign.Partition{
 			Partition: p, Weight: assign.UnknownWeight, Owner: topic.Owner(p.Partition), Pin: s.Pins[p],
-			Blacklisted: topic.Off(p.Partition), Stuck: !s.Paused(p.Topic) && t.lag.stuck(p, now),
+			Blacklisted: topic.Blacklisted(p.Partition), Stuck: !s.Paused(p.Topic) && t.lag.stuck(p, now),
 		}
 		if known, ok := t.loads.get(p); ok {
 			part.Weight = max(known.mean, idleWeight)

@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func TestARebalanceTellsWhoMovesWhereAndWhy(t *testing.T) {
+func TestRebalanceSummaryNamesWorkersAndReasons(t *testing.T) {
 	t.Parallel()
 	move := func(n int32, from, to string, why assign.Reason) assign.Move {
 		return assign.Move{Partition: route.Partition{Topic: "orders", Partition: n}, From: from, To: to, Reason: why}

@@ -42,7 +42,7 @@ func newSimulation(t *testing.T, cfg Config, steady func(int32) float64) *simula
 	t.Helper()
 	r := newRig(t, cfg, "w0", "w1", "w2")
 	s := &simulation{fakeCluster: r.cluster, rig: r, steady: steady, started: map[int32]time.Time{}}
-	r.deps.Coordinator, r.deps.Workload, r.deps.Pulse = s, s, s
+	r.deps.Coordinator, r.deps.Workload, r.deps.Liveness = s, s, s
 	s.startController(t)
 	require.NoError(t, r.await(t).Add(t.Context(), "orders", simulatedPartitions))
 	pass(3 * time.Minute)

@@ -36,14 +36,14 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 				"expand the topic")
 		case mirrored || excluded[name] == "" || s.Excluded[name]:
 		case discovery.SameCluster && copies[name] != nil: // leaving out a copy is intended
-		case len(discovery.Lists.Include) > 0 && discovery.Refuse(name) == "":
+		case len(discovery.Lists.Include) > 0 && discovery.SkipReason(name) == "":
 			// uReplicator's auto-whitelist has no include list. It selects only the topics that both clusters have.
 			report(name, "is selected but not mirrored: "+excluded[name], "")
 		}
 	}
 	lists := discovery.Lists
 	lists.Added = selection.Entries(mirroredKey, s.TopicNames()...)
-	problems := lists.Check(selection.Source{Topics: names, Refusal: func(topic string) string { return excluded[topic] }})
+	problems := lists.Check(selection.Source{Topics: names, SkipReason: func(topic string) string { return excluded[topic] }})
 	selection.ExplainHidden(ctx, problems, t.deps.Source.HiddenTopics)
 	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s)))
 }
@@ -51,10 +51,10 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 // unknownOrigins reports the topics that stay mirrored only because there is no record of how they were added. Without
 // this warning, removing such a topic from include would silently have no effect.
 func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
-	if d.Exclusion == nil || d.Refuse == nil {
+	if d.Exclusion == nil || d.SkipReason == nil {
 		return nil
 	}
-	names := slices.DeleteFunc(s.TopicNames(), func(name string) bool { return s.Topics[name].Origin != "" || d.Refuse(name) == "" })
+	names := slices.DeleteFunc(s.TopicNames(), func(name string) bool { return s.Topics[name].Origin != "" || d.SkipReason(name) == "" })
 	if len(names) == 0 {
 		return nil
 	}

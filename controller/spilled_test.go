@@ -11,11 +11,11 @@ import (
 )
 
 // Regression test: a partition moved while its old owner still had spilled records that the source had already deleted.
-func TestPartitionsWithRecordsOnDiskStayUntilTheseAreSent(t *testing.T) {
+func TestPartitionsWithSpilledRecordsDoNotMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
 		liveness := &fakeLiveness{}
-		r.Controller.deps.Pulse = liveness
+		r.Controller.deps.Liveness = liveness
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 8))
 		mine := []route.Partition{}
@@ -48,7 +48,7 @@ func TestOwnerWithRecordsOnDiskIsNotReplacedByItsStandby(t *testing.T) {
 		r := newRig(t, cfg, "w1", "w2", "w3")
 		only := []route.Partition{part("orders", 0)}
 		liveness := &fakeLiveness{spilled: map[string][]route.Partition{"w1": only, "w2": only, "w3": only}}
-		r.Controller.deps.Pulse = liveness
+		r.Controller.deps.Liveness = liveness
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 1))
 		owner := r.cluster.State().Topics["orders"].Owner(0)

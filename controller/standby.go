@@ -147,7 +147,7 @@ func promoteInTopic(s *coordination.State, topic coordination.Topic, waits func(
 			}
 			unchanged = unchanged && (id == owner || s.Workers[id].Usable())
 		}
-		unchanged = unchanged && (len(workers) > 1 || topic.Off(p))
+		unchanged = unchanged && (len(workers) > 1 || topic.Blacklisted(p))
 	}
 	return fixed, unchanged
 }

@@ -37,7 +37,7 @@ func hot(owner, standby string) coordination.Topic {
 	return t
 }
 
-func TestHotStandbyIsGiven(t *testing.T) {
+func TestHotStandbyIsAssigned(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name           string
@@ -71,7 +71,7 @@ func TestHotStandbyIsGiven(t *testing.T) {
 	require.Len(t, withStandbys(s, hot("a", "b"), false, partitionCounts(s)).Assigned[0], 1, "standbys must be removed when they are disabled")
 }
 
-func TestHotStandbyTakesThePlaceOfAnOwnerThatIsGone(t *testing.T) {
+func TestHotStandbyReplacesADeadOwner(t *testing.T) {
 	t.Parallel()
 	s := &coordination.State{Topics: map[string]coordination.Topic{"hot": hot("a", "c")}, Workers: workersOf("-a", "b", "c")}
 	next, changed := promoteStandbys(s, twoOf, noDelay)
@@ -94,7 +94,7 @@ func TestHotStandbyTakesThePlaceOfAnOwnerThatIsGone(t *testing.T) {
 
 // Covers a topic that had standbys under an earlier configuration, and a topic to which another tool has assigned two
 // workers.
-func TestHotStandbyEndsWithItsSetting(t *testing.T) {
+func TestHotStandbyIsRemovedWhenDisabled(t *testing.T) {
 	t.Parallel()
 	others := hot("a", "b")
 	others.Name, others.First = "others", nil

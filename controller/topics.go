@@ -118,7 +118,7 @@ func (t *Term) create(ctx context.Context, s *coordination.State, topics ...coor
 		if _, ok := s.Topics[topic.Name]; ok {
 			return &control.ExistsError{Topic: topic.Name}
 		}
-		if s.Torn[topic.Name] {
+		if s.Unreadable[topic.Name] {
 			return s.CheckTopic(topic.Name)
 		}
 	}
@@ -178,7 +178,7 @@ func (t *Term) Delete(ctx context.Context, name string) error {
 		}
 	}
 	return t.change(ctx, func(s *coordination.State) error {
-		if _, ok := s.Topics[name]; !ok && !s.Torn[name] {
+		if _, ok := s.Topics[name]; !ok && !s.Unreadable[name] {
 			return &control.NotFoundError{What: "topic", Name: name}
 		}
 		return t.cluster.Drop(ctx, name)
@@ -195,7 +195,7 @@ func (t *Term) Exclude(ctx context.Context, name string, on bool) error {
 
 // Blacklist stops mirroring one partition if off is true, and resumes it otherwise. Errors: *control.NotFoundError,
 // *control.AlreadyError, and *control.InvalidError if no worker is available to own the partition.
-func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
+func (t *Term) Blacklist(ctx context.Context, p route.Partition, off bool) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {
 			return err
@@ -211,7 +211,7 @@ func (t *Term) TakeOff(ctx context.Context, p route.Partition, off bool) error {
 			}
 		}
 		owner := topic.Owner(p.Partition)
-		if owner != "" && topic.Off(p.Partition) == off {
+		if owner != "" && topic.Blacklisted(p.Partition) == off {
 			return &control.AlreadyError{State: state}
 		}
 		topic = t.place(s, []coordination.Topic{topic})[0]
@@ -233,16 +233,16 @@ func (t *Term) PausePartition(ctx context.Context, p route.Partition, on bool) e
 		}
 		return t.configure(ctx, p.Topic, func(s *control.Topic) { s.Pause(p.Partition, true) })
 	}
-	if err := t.TakeOff(ctx, p, on); !errors.Is(err, control.ErrAlready) {
+	if err := t.Blacklist(ctx, p, on); !errors.Is(err, control.ErrAlready) {
 		return err
 	}
 	return nil
 }
 
 // Blacklisted returns the blacklisted partitions in sorted order.
-func (t *Term) Off() []route.Partition {
+func (t *Term) Blacklisted() []route.Partition {
 	s := t.cluster.State()
-	return slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return !s.Topics[p.Topic].Off(p.Partition) })
+	return slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return !s.Topics[p.Topic].Blacklisted(p.Partition) })
 }
 
 // Move assigns a partition to a worker and pins it there, so that balancing does not move it. While that worker is
@@ -276,7 +276,7 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 			return nil
 		}
 		state := coordination.Online
-		if topic.Off(p.Partition) {
+		if topic.Blacklisted(p.Partition) {
 			state = coordination.Offline
 		}
 		topic = topic.Clone()
@@ -287,7 +287,7 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 
 // hasSpilled reports whether the worker had spilled records of the partition at the latest poll.
 func (t *Term) hasSpilled(worker string, p route.Partition) bool {
-	return t.deps.Pulse != nil && slices.Contains(t.deps.Pulse.Spilled()[worker], p)
+	return t.deps.Liveness != nil && slices.Contains(t.deps.Liveness.Spilled()[worker], p)
 }
 
 // isNotFound reports whether err is a *control.NotFoundError.

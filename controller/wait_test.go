@@ -13,7 +13,7 @@ import (
 
 // Regression test: every waiting caller read all checkpoints twice a second. With ten thousand partitions, of which
 // only one was lagging, that was most of the load on ZooKeeper.
-func TestAWaitDoesNotReadAgainWhatHasReachedItsEnd(t *testing.T) {
+func TestWaitDoesNotRereadCaughtUpPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := newTerm(r.Controller, r.cluster)

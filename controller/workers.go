@@ -100,4 +100,4 @@ func (t *Term) Loads() []Load {
 }
 
 // StartTime returns the time at which the term started.
-func (t *Term) Began() time.Time { return t.start }
+func (t *Term) StartTime() time.Time { return t.start }

@@ -33,7 +33,7 @@ func (l *endless) Want() (route.Position, uint32, int32) {
 	return route.Position{Offset: l.position, LeaderEpoch: -1}, l.generation, 4 << 20
 }
 
-func (l *endless) Append(generation uint32, _ *slab.Slab, batches []batch.Batch, at route.Position, _ route.Extent) {
+func (l *endless) Append(generation uint32, _ *slab.Slab, batches []batch.Batch, at route.Position, _ route.LogOffsets) {
 	if generation != l.generation || l.left <= 0 {
 		return
 	}
@@ -52,8 +52,10 @@ func (l *endless) Append(generation uint32, _ *slab.Slab, batches []batch.Batch,
 	}
 }
 
-func (*endless) Extent(route.Extent)       {}
-func (*endless) Fail(uint32, *route.Fault) { panic("BUG: unexpected fetch error in the benchmark") }
+func (*endless) Extent(route.LogOffsets) {}
+func (*endless) Fail(uint32, *route.PartitionError) {
+	panic("BUG: unexpected fetch error in the benchmark")
+}
 
 // BenchmarkFetch reads 16 KiB batches from an in-process cluster, with and without 1,000 idle partitions. One operation
 // is one batch.

@@ -20,7 +20,7 @@ const (
 )
 
 // classify maps a partition's error code to an action and an error class.
-func classify(code int16) (r errorAction, class route.FaultClass) {
+func classify(code int16) (r errorAction, class route.ErrorClass) {
 	switch code {
 	case kerr.NotLeaderForPartition.Code, kerr.LeaderNotAvailable.Code, kerr.ReplicaNotAvailable.Code:
 		return actionReroute, route.Moved // leader election or reassignment
@@ -41,9 +41,9 @@ func classify(code int16) (r errorAction, class route.FaultClass) {
 	case kerr.CorruptMessage.Code, kerr.InvalidRecord.Code:
 		return actionRefetch, route.Corrupt // the broker detected corrupt data in its log
 	case kerr.TopicAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code:
-		return actionReport, route.Refused // an operator must grant the Read ACL
+		return actionReport, route.Rejected // an operator must grant the Read ACL
 	case kerr.UnsupportedCompressionType.Code:
-		return actionReport, route.Refused // zstd needs Fetch version 10; the broker must be upgraded
+		return actionReport, route.Rejected // zstd needs Fetch version 10; the broker must be upgraded
 	default:
 		return actionReroute, route.Busy // UNKNOWN_SERVER_ERROR, throttling or a new code; a retry is safe
 	}
@@ -69,7 +69,7 @@ func (e *DivergedError) Error() string {
 }
 
 // DivergingEpoch returns Epoch and End. It lets other packages match this error through an interface.
-func (e *DivergedError) Parting() (epoch int32, end route.Offset) { return e.Epoch, e.End }
+func (e *DivergedError) DivergingEpoch() (epoch int32, end route.Offset) { return e.Epoch, e.End }
 
 // codeName returns the name of a Kafka error code, for use as a metric label.
 func codeName(code int16) string {

@@ -62,7 +62,7 @@ func laneAt(at route.Position) *fakeLane {
 
 // The checkpoint is at offset 8 in epoch 0. While the mirror was stopped, an unclean leader election truncated the
 // source to 6 records, and the log then grew to 12.
-func TestLogThatWasReplacedWhileNobodyFetchedIsTold(t *testing.T) {
+func TestDivergenceWhileStoppedIsReported(t *testing.T) {
 	t.Parallel()
 	for name, opts := range map[string][]kfake.Opt{
 		"checked in Fetch":                  nil,
@@ -102,7 +102,7 @@ func (r *rig) writeTwoEpochs(kc *kfake.Cluster) {
 	r.produce("a", 0, 6, 6)
 }
 
-func TestLogThatGoesOnInAnotherEpochIsRead(t *testing.T) {
+func TestFetchContinuesAcrossLeaderEpochs(t *testing.T) {
 	t.Parallel()
 	for name, at := range map[string]route.Position{
 		"from the end of an epoch":    {Offset: 6, LeaderEpoch: 0},
@@ -131,7 +131,7 @@ func TestLogThatGoesOnInAnotherEpochIsRead(t *testing.T) {
 }
 
 // A replica that was built from a compacted log does not know an epoch whose records had all been removed.
-func TestEpochThatALeaderHasNotSeenIsNoOtherLog(t *testing.T) {
+func TestUnknownEpochIsNotDivergence(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
@@ -143,7 +143,7 @@ func TestEpochThatALeaderHasNotSeenIsNoOtherLog(t *testing.T) {
 }
 
 // A lagging follower's log ends before the position, so it returns a diverging epoch although no records were lost.
-func TestReplicaIsNotBelievedThatTheLogIsAnother(t *testing.T) {
+func TestDivergenceReportedByFollowerIsIgnored(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 0))

@@ -59,9 +59,9 @@ func (l *loop) startValidation(ctx context.Context) {
 func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochCheck) {
 	ctx, cancel := context.WithTimeout(ctx, f.cfg.RequestTimeout)
 	defer cancel()
-	queries := make([]wire.EpochAsk, 0, len(checks))
+	queries := make([]wire.EpochQuery, 0, len(checks))
 	for _, d := range checks {
-		queries = append(queries, wire.EpochAsk{Partition: d.m.p, CurrentLeaderEpoch: d.validation.epoch, LeaderEpoch: d.at.LeaderEpoch})
+		queries = append(queries, wire.EpochQuery{Partition: d.m.p, CurrentLeaderEpoch: d.validation.epoch, LeaderEpoch: d.at.LeaderEpoch})
 	}
 	ends, err := f.deps.Client.OffsetsForLeaderEpoch(ctx, leader, queries)
 	for _, d := range checks {
@@ -77,7 +77,7 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 			d.m.recordFailure(errName(checkErr))
 		case end.End >= 0 && end.End < d.at.Offset:
 			e := &DivergedError{end.LeaderEpoch, end.End}
-			fault := &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: e, Extent: noExtent}
+			fault := &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: e, LogOffsets: noExtent}
 			if d.m.fail(nil, d.validation.generation, fault) != outdated {
 				continue
 			}

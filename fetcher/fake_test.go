@@ -34,8 +34,8 @@ type fakeLane struct {
 	wants        int
 	appends      int
 	bytes        int64
-	errs         []*route.Fault
-	extent       route.Extent
+	errs         []*route.PartitionError
+	extent       route.LogOffsets
 	violations   []string
 	closed       bool         // any further call is a violation
 	inAppend     func()       // called at the start of Append, without the lock
@@ -63,7 +63,7 @@ func (l *fakeLane) called(what string) {
 	}
 }
 
-func (l *fakeLane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, at route.Position, x route.Extent) {
+func (l *fakeLane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, at route.Position, x route.LogOffsets) {
 	if l.inAppend != nil {
 		l.inAppend()
 	}
@@ -122,14 +122,14 @@ func (l *fakeLane) decode(b batch.Batch) {
 	}
 }
 
-func (l *fakeLane) Extent(x route.Extent) {
+func (l *fakeLane) Extent(x route.LogOffsets) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.called("Extent")
 	l.extent = x
 }
 
-func (l *fakeLane) Fail(generation uint32, f *route.Fault) {
+func (l *fakeLane) Fail(generation uint32, f *route.PartitionError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.called("Fail")
@@ -150,7 +150,7 @@ func (l *fakeLane) count() (n int) {
 	return n
 }
 
-func (l *fakeLane) lastError() (f *route.Fault) {
+func (l *fakeLane) lastError() (f *route.PartitionError) {
 	l.with(func() {
 		if n := len(l.errs); n > 0 {
 			f = l.errs[n-1]

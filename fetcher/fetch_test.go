@@ -55,7 +55,7 @@ func TestEveryRecordInOrder(t *testing.T) {
 	}
 }
 
-func TestFollowsItsLeader(t *testing.T) {
+func TestFollowsLeaderChanges(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(3), kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
@@ -67,7 +67,7 @@ func TestFollowsItsLeader(t *testing.T) {
 	}
 }
 
-func TestErrorsThatPass(t *testing.T) {
+func TestTransientErrorsAreRetried(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		err      *kerr.Error
@@ -112,13 +112,13 @@ func TestErrorsThatPass(t *testing.T) {
 			a.requireValues(t, values(0, 25))
 			b.requireValues(t, values(0, 25))
 			require.Nil(t, a.lastError())
-			require.Nil(t, r.f.Trouble(route.Partition{Topic: "a"}))
+			require.Nil(t, r.f.RetryStatus(route.Partition{Topic: "a"}))
 			require.Positive(t, testutil.ToFloat64(r.f.metrics.errors.WithLabelValues(row.err.Message)))
 		})
 	}
 }
 
-func TestOutOfRangeTellsTheLogsEnds(t *testing.T) {
+func TestOutOfRangeReportsLogOffsets(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(2, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
@@ -130,15 +130,15 @@ func TestOutOfRangeTellsTheLogsEnds(t *testing.T) {
 		require.Equal(t, route.SourceChanged, l.lastError().Class)
 		require.Equal(t, "OFFSET_OUT_OF_RANGE", l.lastError().Code)
 	}
-	require.Equal(t, route.Extent{Start: 4, LastStable: 10, End: 10}, expired.lastError().Extent)
-	require.Equal(t, route.Extent{}, beyond.lastError().Extent)
+	require.Equal(t, route.LogOffsets{Start: 4, LastStable: 10, End: 10}, expired.lastError().LogOffsets)
+	require.Equal(t, route.LogOffsets{}, beyond.lastError().LogOffsets)
 	expired.with(func() { expired.position, expired.generation = 4, 2 })
 	r.wake("a", 0)
 	expired.requireValues(t, values(4, 6))
 	require.Empty(t, beyond.values)
 }
 
-func TestRefusedUntilWoken(t *testing.T) {
+func TestAuthorizationErrorParksUntilWake(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	h := kc.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "a", Err: kerr.TopicAuthorizationFailed, Count: -1})
@@ -146,7 +146,7 @@ func TestRefusedUntilWoken(t *testing.T) {
 	r.produce("a", 0, 0, 3)
 	l := r.add("a", 0, newLane(0))
 	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
-	require.Equal(t, route.Refused, l.lastError().Class)
+	require.Equal(t, route.Rejected, l.lastError().Class)
 	require.ErrorIs(t, l.lastError(), kerr.TopicAuthorizationFailed)
 	r.wake("a", 0)
 	eventually(t, func() bool { n := 0; l.with(func() { n = len(l.errs) }); return n == 2 }, "the retry is rejected too")
@@ -182,7 +182,7 @@ func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 	l.requireValues(t, values(0, 3))
 }
 
-func TestGoneOnlyWhenItLasts(t *testing.T) {
+func TestDeletedTopicIsReportedAfterGracePeriod(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	cfg := fast()
@@ -212,7 +212,7 @@ func TestGoneOnlyWhenItLasts(t *testing.T) {
 
 // Regression test: a loop keeps its partitions while its broker is down, and that was treated as evidence that the
 // topic still exists.
-func TestTopicDeletedWhileItsLeaderIsDownIsToldGone(t *testing.T) {
+func TestTopicDeletedWhileLeaderIsDownIsReported(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 0))
@@ -232,7 +232,7 @@ func TestTopicDeletedWhileItsLeaderIsDownIsToldGone(t *testing.T) {
 	require.Equal(t, "UNKNOWN_TOPIC_OR_PARTITION", l.lastError().Code)
 }
 
-func TestRecreatedTopicIsNotReadOn(t *testing.T) {
+func TestFetchStopsAtRecreatedTopic(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
@@ -263,7 +263,7 @@ func TestRecreatedTopicIsSeenInMetadata(t *testing.T) {
 	require.Equal(t, "INCONSISTENT_TOPIC_ID", l.lastError().Code)
 }
 
-func TestUnreachableClusterIsToldAndWaitedFor(t *testing.T) {
+func TestUnreachableClusterIsReported(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	require.NoError(t, err)
@@ -281,7 +281,7 @@ func TestUnreachableClusterIsToldAndWaitedFor(t *testing.T) {
 
 // Regression test: a broker that stopped after all its partitions had moved was reported as unreachable for up to a
 // minute, which degraded the route.
-func TestBrokerThatNobodyNeedsIsNotMissed(t *testing.T) {
+func TestBrokerWithoutPartitionsIsNotReported(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 0))
@@ -300,7 +300,7 @@ func TestBrokerThatNobodyNeedsIsNotMissed(t *testing.T) {
 
 var errGone = errors.New("gone")
 
-func TestMetricsAreCleanAndGoAway(t *testing.T) {
+func TestMetricsPassLintAndAreUnregistered(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewPedanticRegistry()
 	m := newMetrics(reg, "@a@b@1")

@@ -116,7 +116,7 @@ func (f *Fetchers) wake(m *member) {
 
 // RetryStatus returns the retriable error that currently prevents a partition from being fetched, or nil. Such errors
 // are not reported to the lane.
-func (f *Fetchers) Trouble(p route.Partition) *RetryStatus {
+func (f *Fetchers) RetryStatus(p route.Partition) *RetryStatus {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	if m := f.members[p]; m != nil {

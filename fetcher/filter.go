@@ -14,7 +14,7 @@ import (
 // last batch that it read. On an error, the batches before the invalid one are still valid.
 func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (end route.Position, err error) {
 	l.batches, l.marks = l.batches[:0], route.LogMarks{}
-	l.aborted.Begin(rp.AbortedTransactions, l.f.cfg.ReadCommitted)
+	l.aborted.Reset(rp.AbortedTransactions, l.f.cfg.ReadCommitted)
 	end = route.Position{Offset: from, LeaderEpoch: -1}
 	for rest := rp.RecordBatches; ; {
 		b, left, err := batch.Next(rest)

@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func TestSift(t *testing.T) {
+func TestFilter(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
 	r := newRig(t, kc, fast(), 64<<20)

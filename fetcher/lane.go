@@ -21,10 +21,10 @@ type Lane interface {
 	//
 	// The lane must retain s once for each batch that it keeps. The batches slice is valid only during the call. A
 	// batch may start before the position, have gaps from compaction, or use a legacy message format.
-	Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.Extent)
+	Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets)
 	// Extent reports changed log offsets when there are no new batches.
-	Extent(x route.Extent)
+	Extent(x route.LogOffsets)
 	// Fail reports an error that only the lane's owner can handle. The partition is not fetched again until Wake, which
 	// Fail may call.
-	Fail(generation uint32, f *route.Fault)
+	Fail(generation uint32, f *route.PartitionError)
 }

@@ -28,7 +28,7 @@ func watchFetches(kc *kfake.Cluster, see func(*kmsg.FetchRequest)) {
 	})
 }
 
-func TestRewoundLaneGetsItAgain(t *testing.T) {
+func TestRewoundLaneRefetches(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
@@ -43,7 +43,7 @@ func TestRewoundLaneGetsItAgain(t *testing.T) {
 	}
 }
 
-func TestRewindTakesACallBackFromTheColdLoop(t *testing.T) {
+func TestRewindDoesNotWaitForColdLongPoll(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	cfg := fast()
@@ -91,7 +91,7 @@ func TestColdPartitionWithDataBecomesHot(t *testing.T) {
 	}
 }
 
-func TestDamageIsFetchedAgainInANewSession(t *testing.T) {
+func TestCorruptMessageIsRefetchedInNewSession(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	cfg := fast()
@@ -118,7 +118,7 @@ func TestDamageIsFetchedAgainInANewSession(t *testing.T) {
 	require.Nil(t, l.lastError())
 }
 
-func TestWithheldIsNotFetchedUntilWake(t *testing.T) {
+func TestFullLaneIsNotFetchedUntilWake(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
@@ -143,7 +143,7 @@ func TestWithheldIsNotFetchedUntilWake(t *testing.T) {
 
 // Regression test: a lane that is often full must not wait for the long poll of idle partitions. That once reduced
 // throughput by 97%.
-func TestIdlePartitionsDoNotHoldUpAHotOne(t *testing.T) {
+func TestIdlePartitionsDoNotDelayHotPartition(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(50, "idle"), kfake.SeedTopics(1, "a"))
 	cfg := fast()
@@ -210,7 +210,7 @@ func TestColdSessionListsOnlyWhatChanged(t *testing.T) {
 	r.lanes[7].requireValues(t, values(0, 5))
 }
 
-func TestRemoveEndsCallsEvenDuringOne(t *testing.T) {
+func TestNoLaneCallsAfterRemove(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(8, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
@@ -261,7 +261,7 @@ func TestRemoveWaitsForARunningCall(t *testing.T) {
 	<-removed
 }
 
-func TestBudgetIsKept(t *testing.T) {
+func TestMemoryBudgetIsRespected(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(3), kfake.SeedTopics(6, "a"))
 	const budget = 400 << 10
@@ -311,7 +311,7 @@ func TestBudgetIsKept(t *testing.T) {
 	require.LessOrEqual(t, <-most, int64(budget))
 }
 
-func TestAbortedTransactionsAreLeftOut(t *testing.T) {
+func TestAbortedTransactionsAreSkipped(t *testing.T) {
 	t.Parallel()
 	for _, committed := range []bool{true, false} {
 		t.Run(strconv.FormatBool(committed), func(t *testing.T) {
@@ -362,7 +362,7 @@ func writeTransactions(t *testing.T, addrs []string, topic string, committed boo
 	return want
 }
 
-func TestCorruptBatchIsFetchedOnceMoreThenTold(t *testing.T) {
+func TestCorruptBatchIsRefetchedOnceThenReported(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name     string
@@ -428,7 +428,7 @@ func fetchResponse(req *kmsg.FetchRequest, raw []byte) *kmsg.FetchResponse {
 	return resp
 }
 
-func TestCompactionGapIsNoFault(t *testing.T) {
+func TestCompactionGapIsNotAnError(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
 	r := newRig(t, kc, fast(), 64<<20)
@@ -486,7 +486,7 @@ func TestPreferredReplicaIsUsedAndLeftOnError(t *testing.T) {
 	require.Nil(t, l.lastError())
 }
 
-func TestDivergedLogIsTold(t *testing.T) {
+func TestDivergedLogIsReported(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	id := kc.TopicInfo("a").TopicID

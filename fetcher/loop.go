@@ -304,7 +304,7 @@ func (l *loop) cool(s *slot, now time.Time) {
 func (s *slot) lagging() bool { return !s.paused && s.want.at.Offset < s.limit }
 
 // limit returns the offset up to which records can be fetched: the last stable offset or the high watermark.
-func (l *loop) limit(x route.Extent) route.Offset {
+func (l *loop) limit(x route.LogOffsets) route.Offset {
 	if l.f.cfg.ReadCommitted {
 		return x.LastStable
 	}

@@ -16,7 +16,7 @@ import (
 // Regression test: a session reports a high watermark only when it changes (KIP-227). Partitions that left a loop and
 // returned before its next request were treated as idle and were fetched one at a time. The test drives the loop
 // directly because this sequence of events is rare.
-func TestPartitionThatComesBackToItsSessionIsNotTakenForIdle(t *testing.T) {
+func TestLaggingPartitionStaysHotAfterRejoiningSession(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a")), fast(), 1<<20)
 	cl := r.client(kgo.MaxVersions(kversion.V2_8_0()))
@@ -57,7 +57,7 @@ func TestPartitionThatComesBackToItsSessionIsNotTakenForIdle(t *testing.T) {
 // Regression test: a session reports a high watermark only when it changes (KIP-227). If the session had reported it
 // before an error, or while the partition was not in the loop, an idle partition stayed halted or starting until its
 // next record.
-func TestLaneThatAwaitsAnAnswerIsNotLeftToASessionThatHasGivenIt(t *testing.T) {
+func TestLaneWithoutLogOffsetsOpensNewSession(t *testing.T) {
 	t.Parallel()
 	idle := kmsg.NewFetchResponseTopicPartition()
 	idle.HighWatermark, idle.LastStableOffset = 7, 7
@@ -65,7 +65,7 @@ func TestLaneThatAwaitsAnAnswerIsNotLeftToASessionThatHasGivenIt(t *testing.T) {
 	for name, prepare := range map[string]func(l *loop, m *member){
 		"after an error": func(l *loop, m *member) {
 			l.handleResponse(t.Context(), response, nil)
-			m.fail(l, 1, &route.Fault{Class: route.Refused})
+			m.fail(l, 1, &route.PartitionError{Class: route.Rejected})
 			m.unpark()
 		},
 		"first response was missed": func(l *loop, m *member) {

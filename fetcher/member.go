@@ -178,7 +178,7 @@ type delivery struct {
 	slab       *slab.Slab
 	batches    []batch.Batch
 	next       route.Position
-	extent     route.Extent
+	extent     route.LogOffsets
 	marks      route.LogMarks
 }
 
@@ -201,7 +201,7 @@ func (m *member) append(l *loop, p delivery) bool {
 }
 
 // extent passes changed log offsets to the lane if l still owns the member.
-func (m *member) extent(l *loop, x route.Extent) {
+func (m *member) extent(l *loop, x route.LogOffsets) {
 	m.call.Lock()
 	defer m.call.Unlock()
 	if !m.removed && m.owner.Load() == l {
@@ -228,7 +228,7 @@ const (
 
 // fail parks the member and reports the error to the lane, if l owns the member. l is nil if the member was parked
 // while the error was being checked. The member is parked first because the lane may call Wake immediately.
-func (m *member) fail(l *loop, generation uint32, f *route.Fault) outcome {
+func (m *member) fail(l *loop, generation uint32, f *route.PartitionError) outcome {
 	m.call.Lock()
 	defer m.call.Unlock()
 	if m.removed || m.owner.Load() != l || l == nil && !m.parked {
@@ -243,7 +243,7 @@ func (m *member) fail(l *loop, generation uint32, f *route.Fault) outcome {
 }
 
 // failUnowned is the router's variant of fail, for errors that do not depend on the position.
-func (m *member) failUnowned(f *route.Fault) bool {
+func (m *member) failUnowned(f *route.PartitionError) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
 	if m.removed || m.parked || m.owner.Load() != nil {
@@ -254,7 +254,7 @@ func (m *member) failUnowned(f *route.Fault) bool {
 	return true
 }
 
-func (m *member) failLocked(generation uint32, f *route.Fault) {
+func (m *member) failLocked(generation uint32, f *route.PartitionError) {
 	m.owner.Store(nil)
 	m.next = nil
 	m.parked = true

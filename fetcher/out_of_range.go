@@ -40,7 +40,7 @@ func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 		x, known := ends.of(r.m.p)
 		if err == nil && known && (r.at.Offset < x.Start || r.at.Offset > x.End) {
 			cause := kerr.OffsetOutOfRange
-			fault := r.resolve(x, &route.Fault{Class: route.SourceChanged, Code: cause.Message, Err: cause, Extent: x})
+			fault := r.resolve(x, &route.PartitionError{Class: route.SourceChanged, Code: cause.Message, Err: cause, LogOffsets: x})
 			if fault != nil && r.m.fail(nil, r.generation, fault) != outdated {
 				continue
 			}
@@ -62,7 +62,7 @@ type logEnds struct {
 }
 
 // of returns a partition's offsets. ok is false if any of them is unknown.
-func (e *logEnds) of(p route.Partition) (x route.Extent, ok bool) {
+func (e *logEnds) of(p route.Partition) (x route.LogOffsets, ok bool) {
 	for _, end := range []struct {
 		listed map[route.Partition]wire.ListedOffset
 		to     *route.Offset

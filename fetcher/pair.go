@@ -89,7 +89,7 @@ type slot struct {
 	sent       entry
 	limit      route.Offset // end of the fetchable records; outlives the member because the session does not repeat it
 
-	extent    route.Extent
+	extent    route.LogOffsets
 	lastData  time.Time
 	corruptAt route.Offset // offset of a batch that was corrupt once, or NoOffset
 }
@@ -105,4 +105,4 @@ type entry struct {
 // noExtent means that no log offset is known.
 //
 //nolint:gochecknoglobals // Go has no struct constants
-var noExtent = route.Extent{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+var noExtent = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}

@@ -16,8 +16,8 @@ import (
 
 var errRecreated = errors.New("the source topic was probably recreated: it no longer contains the fetched batches (the broker has no topic IDs)")
 
-func recreatedError() *route.Fault {
-	return &route.Fault{Class: route.SourceChanged, Code: route.CodeTopicRecreated, Err: errRecreated, Extent: noExtent}
+func recreatedError() *route.PartitionError {
+	return &route.PartitionError{Class: route.SourceChanged, Code: route.CodeTopicRecreated, Err: errRecreated, LogOffsets: noExtent}
 }
 
 // planProbe replaces the position in w if the next fetch of the slot must be a probe.
@@ -40,7 +40,7 @@ func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
 }
 
 // verify checks a partition's response against its LogIdentity, and reports whether it may be passed to the lane.
-func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Extent, now time.Time) bool {
+func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.LogOffsets, now time.Time) bool {
 	m := s.m
 	if m.identity == nil {
 		return true
@@ -55,7 +55,7 @@ func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Ext
 	ok, err := m.identity.admit(!l.hot && len(rp.RecordBatches) > 0 && s.sent.id.IsZero())
 	switch {
 	case err != nil:
-		l.report(s, &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: err, Extent: x})
+		l.report(s, &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: err, LogOffsets: x})
 	case !ok:
 		l.lastData = now
 		l.warm(s, now)
@@ -64,7 +64,7 @@ func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Ext
 }
 
 // probed handles the response to a probe. It returns true if the response continues at the lane's position.
-func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Extent, now time.Time) bool {
+func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.LogOffsets, now time.Time) bool {
 	m, offset := s.m, s.sent.at.Offset
 	s.limit = l.limit(x)
 	b, err := batchAt(rp.RecordBatches, offset)
@@ -122,7 +122,7 @@ func batchAt(records []byte, offset route.Offset) (batch.Batch, error) {
 
 // resolve handles an offset outside the log, whose offsets are x. It returns the error for the lane, or nil if the
 // partition should be fetched again.
-func (r outOfRange) resolve(x route.Extent, cause *route.Fault) *route.Fault {
+func (r outOfRange) resolve(x route.LogOffsets, cause *route.PartitionError) *route.PartitionError {
 	id, beyondEnd := r.m.identity, r.at.Offset > x.End
 	if !r.probe.active {
 		if beyondEnd && id.beyondLogEnd() {

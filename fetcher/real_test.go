@@ -139,7 +139,7 @@ func realFaults(t *testing.T, c *kafkatest.Cluster, r *rig) {
 // Regression test: lagging partitions whose records did not fit into the responses became or stayed cold and were
 // fetched one at a time (60 of 10,000 per second). The test needs a real broker, which also reports the high watermark
 // of partitions whose records do not fit.
-func TestPartitionsThatWaitForTheirTurnComeTogether(t *testing.T) {
+func TestLaggingPartitionsAreFetchedTogether(t *testing.T) {
 	t.Parallel()
 	const n = 200
 	c := kafkatest.Shared(t, kafkatest.Kafka4)

@@ -82,7 +82,7 @@ func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl
 		l.drop(s)
 		return
 	}
-	x := route.Extent{
+	x := route.LogOffsets{
 		Start: route.Offset(rp.LogStartOffset), LastStable: route.Offset(rp.LastStableOffset), End: route.Offset(rp.HighWatermark),
 	}
 	if d := rp.DivergingEpoch; d.EndOffset >= 0 {
@@ -153,7 +153,7 @@ func (l *loop) handlePartitionError(s *slot, code int16) {
 	case actionRefetch:
 		l.handleCorruption(s, s.sent.at.Offset, name, err)
 	case actionReport:
-		l.report(s, &route.Fault{Class: class, Code: name, Err: err, Extent: noExtent})
+		l.report(s, &route.PartitionError{Class: class, Code: name, Err: err, LogOffsets: noExtent})
 	case actionCheckRange:
 		if s.m.park(l) {
 			l.ranges = append(l.ranges, outOfRange{m: s.m, broker: l.pair.broker, at: s.sent.at, generation: s.generation, probe: s.probe})
@@ -178,7 +178,7 @@ func (l *loop) reroute(s *slot, name string) {
 }
 
 // diverged handles a diverging epoch in a Fetch response: the broker's log differs from the records already read.
-func (l *loop) diverged(s *slot, e *DivergedError, x route.Extent) {
+func (l *loop) diverged(s *slot, e *DivergedError, x route.LogOffsets) {
 	switch {
 	case s.m.placement.Load().leader != l.pair.broker:
 		l.reroute(s, codeDiverged) // a follower may lag, so only the leader's response counts (KIP-392)
@@ -188,7 +188,7 @@ func (l *loop) diverged(s *slot, e *DivergedError, x route.Extent) {
 		s.m.omitEpoch(s.sent.at)
 		l.markDirty(s)
 	default:
-		l.report(s, &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: e, Extent: x})
+		l.report(s, &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: e, LogOffsets: x})
 	}
 }
 
@@ -204,11 +204,11 @@ func (l *loop) handleCorruption(s *slot, at route.Offset, code string, err error
 		return
 	}
 	s.corruptAt = route.NoOffset
-	l.report(s, &route.Fault{Class: route.Corrupt, Code: code, Err: err, Extent: s.extent})
+	l.report(s, &route.PartitionError{Class: route.Corrupt, Code: code, Err: err, LogOffsets: s.extent})
 }
 
 // report passes an error to the lane, unless the lane has been rewound since the request.
-func (l *loop) report(s *slot, f *route.Fault) {
+func (l *loop) report(s *slot, f *route.PartitionError) {
 	if s.m.fail(l, s.generation, f) != outdated {
 		l.drop(s)
 		return

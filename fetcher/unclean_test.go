@@ -15,7 +15,7 @@ import (
 
 // While the partition is not being fetched, a real cluster elects a replica that lacks fetched records, and the log
 // then grows past the old position. The test needs ZooKeeper mode, where one of three brokers keeps working alone.
-func TestUncleanElectionWhileNobodyFetchesIsTold(t *testing.T) {
+func TestUncleanElectionWhileStoppedIsReported(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	c := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3})

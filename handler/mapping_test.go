@@ -70,7 +70,7 @@ func TestTargetTopic(t *testing.T) {
 	}
 }
 
-func TestConfigFaults(t *testing.T) {
+func TestConfigErrors(t *testing.T) {
 	t.Parallel()
 	over := func(tc TopicConfig) Config { return Config{Overrides: map[string]TopicConfig{"orders": tc}} }
 	filtered := func(f FilterConfig) Config { return over(TopicConfig{Filter: &f}) }

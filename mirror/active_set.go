@@ -42,7 +42,7 @@ func (l *Lane) idleLocked() bool {
 
 // ActiveLanes returns the lanes that may have pending work, in no particular order. No other lane has a pending epoch
 // bump, a rejected batch, a reload request or an exhausted source.
-func (m *Mirror) Restless() []*Lane {
+func (m *Mirror) ActiveLanes() []*Lane {
 	var all []*Lane
 	for _, s := range m.streams {
 		all = append(all, s.listActive()...)

@@ -11,12 +11,12 @@ import (
 )
 
 // Regression test: polling ten thousand idle lanes eight times per second used a tenth of a core.
-func TestLaneThatHasNothingToDoIsNotLookedAtUntilSomethingHappens(t *testing.T) {
+func TestIdleLaneLeavesTheActiveSet(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	idle := func() bool {
 		r.commit()
-		return len(r.mirror.Restless()) == 0
+		return len(r.mirror.ActiveLanes()) == 0
 	}
 	require.False(t, idle(), "the lane must query the target")
 	r.respond(fresh)
@@ -38,7 +38,7 @@ func TestLaneThatHasNothingToDoIsNotLookedAtUntilSomethingHappens(t *testing.T) 
 	require.False(t, idle(), "the lane must be retried")
 	r.lane.Retry()
 	require.False(t, idle(), "the lane stays active until the source responds")
-	r.lane.Extent(route.Extent{Start: 0, LastStable: 2, End: 2})
+	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 2, End: 2})
 	require.True(t, idle())
 
 	r.lane.Pause(true)
@@ -48,7 +48,7 @@ func TestLaneThatHasNothingToDoIsNotLookedAtUntilSomethingHappens(t *testing.T) 
 }
 
 // No external event ends throttling, so a throttled lane must stay in the active set.
-func TestLaneThatWaitsForItsTurnIsLookedAt(t *testing.T) {
+func TestThrottledLaneStaysActive(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.mirror.SetLimits(Limits{RecordsPerSecond: 1})
@@ -57,15 +57,15 @@ func TestLaneThatWaitsForItsTurnIsLookedAt(t *testing.T) {
 	r.commit()
 	_, _, most := r.lane.Want()
 	require.Zero(t, most, "two records exceed the limit of one")
-	require.Len(t, r.mirror.Restless(), 1)
+	require.Len(t, r.mirror.ActiveLanes(), 1)
 	r.after(2 * time.Second)
 	r.sources = 0
-	each(r.mirror.Restless(), (*Lane).recheckCapacity)
+	each(r.mirror.ActiveLanes(), (*Lane).recheckCapacity)
 	require.Equal(t, 1, r.sources)
 }
 
 // Regression test: the rate of a lane that was not polled for a minute did not decay.
-func TestRateOfAnIdleLaneSinksWithTimeNotWithLooks(t *testing.T) {
+func TestPeakRateDecaysWithElapsedTime(t *testing.T) {
 	t.Parallel()
 	began := time.Unix(1_700_000_000, 0)
 	m := meter{windowStart: began, rate: 1 << 20}
@@ -74,7 +74,7 @@ func TestRateOfAnIdleLaneSinksWithTimeNotWithLooks(t *testing.T) {
 }
 
 // Regression test: after a target outage, an idle partition stayed degraded until its next record.
-func TestIdleLaneIsWellAsSoonAsItsTargetAnswers(t *testing.T) {
+func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	for range 4 {
@@ -88,7 +88,7 @@ func TestIdleLaneIsWellAsSoonAsItsTargetAnswers(t *testing.T) {
 	}
 	state, _ := r.lane.State()
 	require.Equal(t, Degraded, state)
-	r.lane.Extent(route.Extent{}) // an empty log
+	r.lane.Extent(route.LogOffsets{}) // an empty log
 	r.respond(fresh)
 	state, _ = r.lane.State()
 	require.Equal(t, Mirroring, state)
@@ -110,7 +110,7 @@ func TestIdleLaneIsWellAsSoonAsItsTargetAnswers(t *testing.T) {
 
 // Regression test: the status showed the peak rate that sizes the buffer, which was five times too high for occasional
 // batches.
-func TestRateThatIsShownIsAMean(t *testing.T) {
+func TestReportedRateIsAMean(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	const seconds, every, size = 600, 5, 5000

@@ -71,7 +71,7 @@ type cluster struct {
 	start route.Offset
 	// committed counts the batches that every member of the ISR has. No election may lose any of them.
 	committed int
-	respond   func(r *request, base route.Offset, f *route.Fault)
+	respond   func(r *request, base route.Offset, f *route.PartitionError)
 	broken    func(format string, args ...any)
 	rejects   func(number int) bool // selects the records that every broker rejects; may be nil
 }
@@ -86,8 +86,8 @@ func newCluster(rng *rand.Rand, now func() time.Time) *cluster {
 	return c
 }
 
-func fault(class route.FaultClass, code string) *route.Fault {
-	return &route.Fault{Class: class, Code: code}
+func fault(class route.ErrorClass, code string) *route.PartitionError {
+	return &route.PartitionError{Class: class, Code: code}
 }
 
 // known returns the batches of a producer ID in a replica's duplicate cache, newest first.
@@ -116,7 +116,7 @@ func (c *cluster) produce(r *replica, q *request) {
 		return
 	}
 	if c.rejects != nil && slices.ContainsFunc(q.numbers, c.rejects) { // records are validated before the sequence is checked
-		c.respond(q, route.NoOffset, fault(route.Refused, "INVALID_TIMESTAMP"))
+		c.respond(q, route.NoOffset, fault(route.Rejected, "INVALID_TIMESTAMP"))
 		return
 	}
 	known := r.known(q.id, c.now())
@@ -299,7 +299,7 @@ func (c *cluster) timeout(r *replica) {
 }
 
 // query responds to a query from the log of one replica, which need not be the leader.
-func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *route.Fault) {
+func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *route.PartitionError) {
 	h := offsets.QueryResult{Start: route.NoOffset, End: r.endAt(r.hw), Timestamp: -1, First: -1}
 	if known := r.known(q.ProducerID, c.now()); len(known) > 0 {
 		h.Known, h.Epoch, h.Last, h.Timestamp = true, known[0].epoch, known[0].last(), 1000+known[0].later
@@ -310,7 +310,7 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 	if !r.leads {
 		return h, fault(route.Moved, "NOT_LEADER_OR_FOLLOWER")
 	}
-	h.Start, h.ReadFrom, h.Read, h.Forgotten = c.start, max(q.From, c.start), true, !h.Known
+	h.Start, h.ReadFrom, h.Read, h.FromLogOnly = c.start, max(q.From, c.start), true, !h.Known
 	var previous *stored
 	for _, s := range r.log[:r.hw] {
 		if s.base < c.start {
@@ -322,7 +322,7 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 		if s.end() <= q.From || s.id != q.ProducerID || s.epoch < q.ProducerEpoch {
 			continue
 		}
-		if h.Forgotten {
+		if h.FromLogOnly {
 			h.Known, h.Epoch, h.Last, h.Timestamp = true, s.epoch, s.last(), 1000+s.later
 		}
 		if previous == nil || previous.epoch != s.epoch {
@@ -332,7 +332,7 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 		for i, n := range s.numbers {
 			h.Stored.Add(offsets.Plus(s.seq, int32(i)), markOf(n).Digest)
 		}
-		if h.First, h.LastRecord, h.After = -1, (offsets.Mark{}), 0; h.Epoch == s.epoch && h.Last == s.last() {
+		if h.First, h.LastRecord, h.After = -1, (offsets.RecordMark{}), 0; h.Epoch == s.epoch && h.Last == s.last() {
 			h.First, h.LastRecord, h.After = s.seq, markOf(s.numbers[len(s.numbers)-1]), s.end()
 			h.LastRecord.Timestamp += s.later
 		}

@@ -86,9 +86,9 @@ func recode(b batch.Batch, codec batch.Codec, base route.Offset) batch.Batch {
 }
 
 // markOf returns the digest and timestamp of the record with this number, if it has no padding.
-func markOf(number int) offsets.Mark {
+func markOf(number int) offsets.RecordMark {
 	r := batch.Record{Value: []byte(strconv.Itoa(number) + " ")}
-	return offsets.Mark{Digest: r.Digest(), Timestamp: 1000}
+	return offsets.RecordMark{Digest: r.Digest(), Timestamp: 1000}
 }
 
 // numbersOf returns the numbers of the records in a batch.

@@ -11,15 +11,15 @@ import (
 
 // Regression test: a partition with a deleted topic showed as mirroring during each retry, until the source reported
 // the error again.
-func TestDeletedTopicStaysHaltedWhileItIsTriedAgain(t *testing.T) {
+func TestDeletedTopicStaysHaltedDuringRetries(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
-	ends := route.Extent{Start: 0, LastStable: 2, End: 2}
+	ends := route.LogOffsets{Start: 0, LastStable: 2, End: 2}
 	require.Equal(t, Mirroring, r.lane.Status().State)
 	require.Zero(t, r.lane.Status().LagRecords)
 
-	gone := &route.Fault{Class: route.SourceChanged, Code: codeNoTopic}
+	gone := &route.PartitionError{Class: route.SourceChanged, Code: codeNoTopic}
 	_, generation, _ := r.lane.Want()
 	for range 2 {
 		r.lane.Fail(generation, gone)
@@ -44,7 +44,7 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	r.confirmFirst()
 	_, generation, _ := r.lane.Want()
 	for range 2 {
-		r.lane.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: codeNoTopic})
+		r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeNoTopic})
 		require.Equal(t, Stopped, r.lane.Status().State)
 		r.lane.Retry()
 		s := r.lane.Status()
@@ -54,13 +54,13 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	require.Equal(t, 1, r.countEvents(events.TopicDeleted))
 	require.Zero(t, r.countEvents(events.PartitionHalted))
 
-	r.lane.Extent(route.Extent{Start: 0, LastStable: 2, End: 2})
+	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 2, End: 2})
 	require.Equal(t, Mirroring, r.lane.Status().State)
 	require.Equal(t, 1, r.countEvents(events.PartitionRecovered))
-	r.lane.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: codeNoTopic})
+	r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeNoTopic})
 	require.Equal(t, 2, r.countEvents(events.TopicDeleted))
-	r.lane.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: codeOtherTopic})
-	require.Equal(t, Recreated, r.lane.Stale().Cause, "the topic was recreated")
+	r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeOtherTopic})
+	require.Equal(t, Recreated, r.lane.PendingEpochBump().Cause, "the topic was recreated")
 	require.Equal(t, Halted, r.lane.Status().State)
 }
 
@@ -72,7 +72,7 @@ func TestAcknowledgementDoesNotEndAHaltOfTheSource(t *testing.T) {
 	r.feed(4, batchSpec{base: 2, numbers: []int{2, 3}})
 	r.take(true, 2, 2, 3)
 	_, generation, _ := r.lane.Want()
-	r.lane.Fail(generation, &route.Fault{Class: route.Corrupt, Code: "CORRUPT_BATCH"})
+	r.lane.Fail(generation, &route.PartitionError{Class: route.Corrupt, Code: "CORRUPT_BATCH"})
 	r.ok(true, 2)
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Zero(t, r.countEvents(events.PartitionRecovered))

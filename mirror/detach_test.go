@@ -10,7 +10,7 @@ import (
 )
 
 // A lane that waits for its target holds small parts of many fetch responses, and must not keep them all in memory.
-func TestLaneThatWaitsDoesNotKeepWhatOthersFetched(t *testing.T) {
+func TestWaitingLaneReleasesSharedFetchBuffers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.respond(fresh)
@@ -21,7 +21,7 @@ func TestLaneThatWaitsDoesNotKeepWhatOthersFetched(t *testing.T) {
 		n := copy(s.Bytes(), m.bytes())
 		_, generation, _ := r.lane.Want()
 		at := route.Offset(i + 1)
-		r.lane.Append(generation, s, []batch.Batch{batch.Batch(s.Bytes()[:n:n])}, route.Position{Offset: at, LeaderEpoch: -1}, route.Extent{LastStable: at, End: at})
+		r.lane.Append(generation, s, []batch.Batch{batch.Batch(s.Bytes()[:n:n])}, route.Position{Offset: at, LeaderEpoch: -1}, route.LogOffsets{LastStable: at, End: at})
 		s.Release()
 		r.handle()
 		if i == 0 {

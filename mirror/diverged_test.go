@@ -13,7 +13,7 @@ import (
 // The target had four records after the checkpoint when the process crashed. Before the restart, the source lost two of
 // them in an unclean election, and the new leader appended other records at their offsets. No offset is missing, but
 // counting would match the wrong records.
-func TestRecordsOfANewLeaderAreNotTakenForStored(t *testing.T) {
+func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 	t.Parallel()
 	grown := []batchSpec{
 		{base: 100, numbers: []int{100, 101}, epoch: 3}, {base: 102, numbers: []int{202, 203}, epoch: 4}, {base: 104, numbers: []int{204}, epoch: 4},
@@ -45,7 +45,7 @@ func TestRecordsOfANewLeaderAreNotTakenForStored(t *testing.T) {
 				r.feed(105, row.source...)
 				if row.noRead {
 					_, _ = r.lane.NextQuery()
-					r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Refused, "TOPIC_AUTHORIZATION_FAILED"))
+					r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
 				}
 				r.respond(row.result)
 				if _, _, capacity := r.lane.Want(); capacity > 0 {
@@ -54,7 +54,7 @@ func TestRecordsOfANewLeaderAreNotTakenForStored(t *testing.T) {
 			}
 			reconcile()
 			if row.unverifiable {
-				require.Equal(t, Uncounted, r.lane.Stale().Cause)
+				require.Equal(t, Uncounted, r.lane.PendingEpochBump().Cause)
 				require.Equal(t, route.Offset(100), r.lane.Status().Acked)
 				require.Zero(t, r.lane.Next())
 				return
@@ -83,7 +83,7 @@ func TestRecordsOfANewLeaderAreNotTakenForStored(t *testing.T) {
 	}
 }
 
-func TestCountIsBelievedWhereEachOffsetIsARecordOfOneReign(t *testing.T) {
+func TestCountIsTrustedForDenseOffsetsInOneLeaderEpoch(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch = 50, true, 100, 3

@@ -9,7 +9,7 @@ import "github.com/causeway-mirror/causeway/internal/route"
 
 // NeedsEndOffset reports whether the lane is not getting the source's end offset from fetches. The caller should then
 // list the offset and pass it to SetListedEnd. Only active, paused and suspended lanes need to be checked.
-func (l *Lane) Blind() bool {
+func (l *Lane) NeedsEndOffset() bool {
 	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -22,7 +22,7 @@ func (l *Lane) listedEndUnconfirmedLocked() bool { return l.pos.listed > l.endLo
 
 // SetListedEnd stores the source's listed end offset: the last stable offset, or the high watermark with
 // read_uncommitted. id is the ID of the topic for which the offset was listed.
-func (l *Lane) Listed(id route.TopicID, end route.Offset) {
+func (l *Lane) SetListedEnd(id route.TopicID, end route.Offset) {
 	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,7 +41,7 @@ func (l *Lane) Listed(id route.TopicID, end route.Offset) {
 func (l *Lane) reportedEndLocked() route.Offset { return max(l.endLocked(), l.pos.listed) }
 
 // reportedOffsetsLocked returns the source's log offsets, adjusted to agree with the reported lag.
-func (l *Lane) reportedOffsetsLocked() route.Extent {
+func (l *Lane) reportedOffsetsLocked() route.LogOffsets {
 	x := l.in.extent
 	x.End = max(x.End, l.pos.listed)
 	if !l.stream.cfg.ReadUncommitted {

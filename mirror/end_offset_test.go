@@ -8,38 +8,38 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func TestLagOfAHaltedLaneGrowsAndEndsNoHalt(t *testing.T) {
+func TestListedEndOffsetUpdatesLagWithoutEndingAHalt(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.SourceTopicID = route.TopicID{1}
 	r := newRig(t, at, 1, Plan{})
 	r.confirmFirst()
-	require.False(t, r.lane.Blind(), "a lane that fetches needs no listed end offset")
+	require.False(t, r.lane.NeedsEndOffset(), "a lane that fetches needs no listed end offset")
 	_, generation, _ := r.lane.Want()
 	r.lane.Fail(generation, fault(route.Corrupt, "CORRUPT_MESSAGE"))
-	require.True(t, r.lane.Blind())
+	require.True(t, r.lane.NeedsEndOffset())
 	r.lane.Retry()
-	r.lane.Listed(at.SourceTopicID, 10)
+	r.lane.SetListedEnd(at.SourceTopicID, 10)
 	require.EqualValues(t, 8, r.lane.Status().LagRecords)
 	require.Equal(t, Halted, r.lane.Status().State)
 
 	r.lane.Fail(generation, fault(route.SourceChanged, codeOtherTopic))
 	require.EqualValues(t, -1, r.lane.Status().LagRecords)
-	r.lane.Listed(route.TopicID{2}, 50)
+	r.lane.SetListedEnd(route.TopicID{2}, 50)
 	require.EqualValues(t, -1, r.lane.Status().LagRecords, "the listed offset belongs to a recreated topic")
 }
 
-func TestNoLagIsLeftOfAListedEndThatWasCutOff(t *testing.T) {
+func TestLagClearsWhenTheListedEndOffsetIsTruncated(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
-	r.lane.Listed(route.TopicID{}, 10)
+	r.lane.SetListedEnd(route.TopicID{}, 10)
 	r.commit()
 	r.commit()
-	require.Len(t, r.mirror.Restless(), 1)
-	require.True(t, r.lane.Blind())
-	r.lane.Listed(route.TopicID{}, 2)
+	require.Len(t, r.mirror.ActiveLanes(), 1)
+	require.True(t, r.lane.NeedsEndOffset())
+	r.lane.SetListedEnd(route.TopicID{}, 2)
 	require.Zero(t, r.lane.Status().LagRecords)
 	r.commit()
-	require.Empty(t, r.mirror.Restless())
+	require.Empty(t, r.mirror.ActiveLanes())
 }

@@ -14,13 +14,13 @@ import (
 )
 
 // bumpExpected reports whether the scenario allows an epoch bump with this cause.
-func (w *world) bumpExpected(a Anew) bool {
+func (w *world) bumpExpected(a EpochBump) bool {
 	switch a.Cause {
-	case LeftOut:
+	case RecordSkipped:
 		return w.variant.rejections
-	case Gone:
+	case RecordsDeleted:
 		return w.variant.truncates
-	case Recreated, Uncounted, Parted, Again, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
+	case Recreated, Uncounted, Diverged, CopyAgain, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
 	}
 	return false
 }
@@ -31,8 +31,8 @@ func (w *world) restart(o *owner) {
 	if i < 0 {
 		return
 	}
-	a := o.lane.Stale()
-	_, reload := o.lane.Doubted()
+	a := o.lane.PendingEpochBump()
+	_, reload := o.lane.TakeReloadRequest()
 	newer := w.store.now.ProducerEpoch > o.lane.pos.checkpoint.ProducerEpoch
 	if !w.bumpExpected(a) && (!reload || !newer) {
 		return
@@ -54,8 +54,8 @@ func (w *world) restart(o *owner) {
 }
 
 // skip moves a checkpoint past the skipped records.
-func (w *world) skip(at offsets.Checkpoint, a Anew) offsets.Checkpoint {
-	if a.Cause == Gone {
+func (w *world) skip(at offsets.Checkpoint, a EpochBump) offsets.Checkpoint {
+	if a.Cause == RecordsDeleted {
 		at.SourceOffset, at.TargetOffset, at.LeaderEpoch = a.To, cmp.Or(a.End, at.TargetOffset), -1
 		return at
 	}
@@ -100,7 +100,7 @@ func (w *world) failIfDeleted(o *owner) bool {
 	}
 	f := fault(route.SourceChanged, CodeOutOfRange)
 	end := w.source[w.visible-1].next
-	f.Extent = route.Extent{Start: w.logStart(), LastStable: end, End: end}
+	f.LogOffsets = route.LogOffsets{Start: w.logStart(), LastStable: end, End: end}
 	o.lane.Fail(generation, f)
 	return true
 }
@@ -157,7 +157,7 @@ func (w *world) checkGaps(c offsets.Checkpoint, atEnd bool) {
 }
 
 // Whichever records the source deletes before they are copied, every missing record is reported by an event.
-func TestTargetHoldsEveryRecordOnceButThoseTheSourceDeletes(t *testing.T) {
+func TestTargetHoldsEveryRecordOnceExceptDeletedOnes(t *testing.T) {
 	t.Parallel()
 	seeds := seedCount(100, 5000)
 	for seed := range seeds {

@@ -35,27 +35,27 @@ func TestPositionCarriesItsLeaderEpoch(t *testing.T) {
 	c := r.commit()
 	require.Equal(t, route.Position{Offset: 11, LeaderEpoch: 4}, route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch})
 	r.take(true, 1, 11, 12, 13)
-	r.fail(route.Refused)
+	r.fail(route.Rejected)
 	require.Equal(t, Halted, r.lane.Status().State)
 	r.lane.Retry()
 	require.Equal(t, route.Position{Offset: 11, LeaderEpoch: 4}, r.at(), "the checkpoint's epoch again after a reset")
 }
 
-func TestNothingIsKnownOfTheEpochBehindAGap(t *testing.T) {
+func TestLeaderEpochIsUnknownAfterAGap(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)
 	from.LeaderEpoch = 3
 	r := newRig(t, from, 1, Plan{})
 	r.respond(fresh)
 	gone := fault(route.SourceChanged, CodeOutOfRange)
-	gone.Extent = route.Extent{Start: 50, LastStable: 60, End: 60}
+	gone.LogOffsets = route.LogOffsets{Start: 50, LastStable: 60, End: 60}
 	r.lane.Fail(0, gone)
 	r.restartAfterGap(10, 50)
 	require.Equal(t, route.Position{Offset: 50, LeaderEpoch: -1}, r.at())
 }
 
 // A lane reports a diverged source log at its first fetch too, not only while it is running.
-func TestSourceReplacedBeforeTheStartIsTold(t *testing.T) {
+func TestDivergenceAtTheFirstFetchIsReported(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)
 	from.LeaderEpoch = 3

@@ -270,7 +270,7 @@ func TestEveryInterleavingOfASmallWorld(t *testing.T) {
 	}
 }
 
-func TestSmallWorldNoticesWrongWays(t *testing.T) {
+func TestExhaustiveSearchDetectsInjectedBugs(t *testing.T) {
 	t.Parallel()
 	for name, in := range map[string]space{
 		"acks=1 treated as acks=all":                            {owners: 1, batches: 3, window: 2, variant: variant{countAcksOne: true}},

@@ -28,9 +28,9 @@ type fetchQueue struct {
 	entries                 []entry
 	held                    int64 // bytes in the fetch queue and the send queue
 	withheld                bool  // Want returned 0 bytes, so the fetcher must be woken when the lane has capacity again
-	err                     *route.Fault
+	err                     *route.PartitionError
 	retried                 bool // a retry has cleared the error, and the source has not responded since
-	extent                  route.Extent
+	extent                  route.LogOffsets
 	requestedAt             time.Time     // when Want last allowed a fetch
 	gap                     route.Offset  // the source has deleted the records from position up to this offset; 0 = no gap
 	reportedGap             span          // the gap that was reported last
@@ -103,7 +103,7 @@ func (l *Lane) wakeFetcherLocked(now time.Time) {
 // Append adds fetched batches in offset order. next is the position after everything that the fetcher has read,
 // including filtered ranges such as aborted transactions. The batches point into s. The lane retains s once for each
 // batch that it keeps, and the caller keeps its own reference. A call with an old generation is ignored.
-func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.Extent) {
+func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
@@ -157,10 +157,10 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 // isLoopedLocked reports whether another route copied the batch from this lane's target. Copying it back would create a
 // replication loop, so the lane skips it as it skips an aborted batch.
 func (l *Lane) isLoopedLocked(b batch.Batch) bool {
-	if l.plan.Sieve == nil {
+	if l.plan.LoopFilter == nil {
 		return false
 	}
-	returned, _ := l.plan.Sieve.Copies(b.ProducerID())
+	returned, _ := l.plan.LoopFilter.Copies(b.ProducerID())
 	if returned {
 		l.counts.returned.Add(float64(b.Records()))
 	}
@@ -171,13 +171,13 @@ func (l *Lane) isLoopedLocked(b batch.Batch) bool {
 // the lane discards its unhandled batches and fetches them again after the lookup. The new generation shows the caller,
 // such as package spill, that the lane has not accepted the batches.
 func (l *Lane) awaitLoopFilterLocked(now time.Time, batches []batch.Batch) bool {
-	if l.plan.Sieve == nil {
+	if l.plan.LoopFilter == nil {
 		return false
 	}
 	var unknown []int64
 	bytes, records := int64(0), int64(0)
 	for _, b := range batches {
-		if _, known := l.plan.Sieve.Copies(b.ProducerID()); !known && !slices.Contains(unknown, b.ProducerID()) {
+		if _, known := l.plan.LoopFilter.Copies(b.ProducerID()); !known && !slices.Contains(unknown, b.ProducerID()) {
 			unknown = append(unknown, b.ProducerID())
 		}
 		bytes += int64(len(b))
@@ -191,7 +191,7 @@ func (l *Lane) awaitLoopFilterLocked(now time.Time, batches []batch.Batch) bool 
 	}
 	l.in.lookupSince = now
 	l.rereadLocked()
-	l.plan.Sieve.Ask(unknown, l.loopFilterReady)
+	l.plan.LoopFilter.Ask(unknown, l.loopFilterReady)
 	return true
 }
 
@@ -212,7 +212,7 @@ func (l *Lane) scheduleLocked() {
 }
 
 // Extent updates the source's log offsets from a fetch response without records.
-func (l *Lane) Extent(x route.Extent) {
+func (l *Lane) Extent(x route.LogOffsets) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
@@ -240,14 +240,14 @@ func (l *Lane) clearErrorLocked() {
 
 // Fail reports a source error that the fetcher cannot resolve by retrying. The lane stops fetching, but still sends the
 // batches that it has. A call with an old generation is ignored.
-func (l *Lane) Fail(generation uint32, f *route.Fault) {
+func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
 	l.lock()
 	defer l.mu.Unlock()
 	if generation != l.in.generation || l.closing {
 		return
 	}
-	if f.Code == CodeOutOfRange && f.Extent.Start > l.in.position && f.Extent.Start >= 0 {
-		l.truncatedLocked(f.Extent)
+	if f.Code == CodeOutOfRange && f.LogOffsets.Start > l.in.position && f.LogOffsets.Start >= 0 {
+		l.truncatedLocked(f.LogOffsets)
 		return
 	}
 	if f.Code == codeDiverged || f.Code == CodeOutOfRange {
@@ -255,7 +255,7 @@ func (l *Lane) Fail(generation uint32, f *route.Fault) {
 		f = l.applyDivergedPolicyLocked(f)
 	}
 	if f.Code == route.CodeTopicRecreated {
-		l.bumpEpochLocked(Anew{Cause: RecreatedWithoutID, Why: f.Error()})
+		l.bumpEpochLocked(EpochBump{Cause: RecreatedWithoutID, Reason: f.Error()})
 	}
 	if f.Class == route.SourceChanged && (f.Code == codeNoTopic || f.Code == codeOtherTopic || f.Code == route.CodeTopicRecreated) {
 		l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset // these offsets belong to the deleted topic
@@ -273,7 +273,7 @@ func (l *Lane) Fail(generation uint32, f *route.Fault) {
 const ReasonDeleted = "the source topic or partition no longer exists"
 
 // sourceDeletedLocked emits topic_deleted once and applies the deleted policy.
-func (l *Lane) sourceDeletedLocked(f *route.Fault) {
+func (l *Lane) sourceDeletedLocked(f *route.PartitionError) {
 	severity, reported := events.Error, l.pos.halted
 	if l.plan.On.Deleted == Stop {
 		severity, reported = events.Warning, l.pos.stopped
@@ -289,21 +289,21 @@ func (l *Lane) sourceDeletedLocked(f *route.Fault) {
 }
 
 // reportDivergedLocked emits source_diverged for an offset, once per halt.
-func (l *Lane) reportDivergedLocked(at route.Offset, f *route.Fault) {
+func (l *Lane) reportDivergedLocked(at route.Offset, f *route.PartitionError) {
 	if !l.pos.halted {
 		l.emit(events.Of(l.plan.Source, events.SourceDiverged, events.Error, "the source log has diverged: it no longer has records that were already read").Range(at, at).Because(f.Error()))
 	}
 }
 
-func unknownExtent() route.Extent {
-	return route.Extent{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+func unknownExtent() route.LogOffsets {
+	return route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
 }
 
 // codeNoTopic is Kafka's error code for a missing topic or partition. The fetcher reports it only if it persists.
 const codeNoTopic = "UNKNOWN_TOPIC_OR_PARTITION"
 
 // reportHaltLocked stores the error and emits partition_halted, once per halt.
-func (l *Lane) reportHaltLocked(f *route.Fault) {
+func (l *Lane) reportHaltLocked(f *route.PartitionError) {
 	l.pos.lastError = f.Error()
 	if l.pos.halted {
 		return

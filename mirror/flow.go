@@ -77,19 +77,19 @@ func (l *Lane) CommitThrough(ctx context.Context, at route.Offset) error {
 }
 
 // RateLimiter applies the rate limits of one partition, even while the partition has no lane.
-type Pace struct {
+type RateLimiter struct {
 	partition route.Partition
 	limits    *limits
 	now       func() time.Time
 }
 
 // RateLimiter returns the rate limiter of a partition.
-func (m *Mirror) Pace(p route.Partition) Pace {
-	return Pace{partition: p, limits: m.limits, now: m.streams[0].now}
+func (m *Mirror) RateLimiter(p route.Partition) RateLimiter {
+	return RateLimiter{partition: p, limits: m.limits, now: m.streams[0].now}
 }
 
 // Due reports whether the rate limits allow another fetch.
-func (p Pace) Due() bool {
+func (p RateLimiter) Due() bool {
 	now, due := p.now(), true
 	for _, limit := range p.limits.of(p.partition) {
 		open, _ := limit.allow(now, 0)
@@ -100,7 +100,7 @@ func (p Pace) Due() bool {
 
 // Charge counts records and bytes that were fetched without the lane against the rate limits. Negative values are a
 // refund for data that was already counted and that the lane is about to count again.
-func (p Pace) Charge(records, bytes int64) {
+func (p RateLimiter) Charge(records, bytes int64) {
 	for _, limit := range p.limits.of(p.partition) {
 		limit.charge(records, bytes)
 	}

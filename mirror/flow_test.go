@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func TestFlowSaysSinceWhenTheTargetTakesNothing(t *testing.T) {
+func TestFlowReportsWhenTheTargetStalled(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -46,7 +46,7 @@ func TestFlowSaysSinceWhenTheTargetTakesNothing(t *testing.T) {
 }
 
 // A failure before a long idle period must not count as an outage when the next record arrives.
-func TestFlowForgetsAFailureOfALaneWithoutAnythingToSend(t *testing.T) {
+func TestFlowIgnoresAnOldFailureOfAnIdleLane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.lane.HandleQueryResult(fresh, fault(route.Unreachable, "CODE"))
@@ -60,11 +60,11 @@ func TestFlowForgetsAFailureOfALaneWithoutAnythingToSend(t *testing.T) {
 	require.Zero(t, r.lane.Flow().Stalled)
 }
 
-func TestWhatIsReadPastALaneCountsAgainstItsLimits(t *testing.T) {
+func TestSpilledBatchesCountAgainstRateLimits(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.mirror.SetLimits(Limits{BytesPerSecond: 1000})
-	bucket := r.mirror.Pace(r.lane.plan.Source)
+	bucket := r.mirror.RateLimiter(r.lane.plan.Source)
 	require.True(t, bucket.Due())
 	bucket.Charge(1, 5000)
 	require.False(t, bucket.Due())

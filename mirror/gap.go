@@ -22,7 +22,7 @@ const CodeOutOfRange = "OFFSET_OUT_OF_RANGE"
 const codeDiverged = "DIVERGING_EPOCH"
 
 // truncatedLocked stops fetching at a gap, reports the deleted offsets, and applies the truncated policy.
-func (l *Lane) truncatedLocked(x route.Extent) {
+func (l *Lane) truncatedLocked(x route.LogOffsets) {
 	first, last := l.in.position, x.Start-1
 	l.in.extent = x
 	src := l.plan.Source
@@ -41,9 +41,9 @@ func (l *Lane) truncatedLocked(x route.Extent) {
 
 // haltAtGapLocked halts the partition at a gap until an operator resets the offset. Records that were fetched before
 // the gap are still sent.
-func (l *Lane) haltAtGapLocked(x route.Extent) {
+func (l *Lane) haltAtGapLocked(x route.LogOffsets) {
 	first, last := l.in.position, x.Start-1
-	f := &route.Fault{Class: route.SourceChanged, Code: CodeOutOfRange, Extent: x, Err: fmt.Errorf( //nolint:err113 // only displayed
+	f := &route.PartitionError{Class: route.SourceChanged, Code: CodeOutOfRange, LogOffsets: x, Err: fmt.Errorf( //nolint:err113 // only displayed
 		"the source deleted offsets %d to %d before they were copied, and route.on.truncated is %s; "+
 			"to skip them, run `causeway partitions reset --to earliest` for this partition", first, last, Halt)}
 	if !l.pos.halted {
@@ -63,7 +63,7 @@ func (l *Lane) skipGapLocked() {
 		return
 	}
 	stored, lost := l.takeover.StoredFrom(o.ready), int64(l.in.gap-l.in.position)
-	var gap Anew
+	var gap EpochBump
 	switch {
 	case l.takeover.State() == takeover.Reconciling && stored >= 0 && !l.requireLogLocked():
 		return
@@ -72,7 +72,7 @@ func (l *Lane) skipGapLocked() {
 		return
 	case l.takeover.State() == takeover.Reconciling && stored >= 0: // the target has every record that the lane has read
 		l.reportGapLocked(stored)
-		gap = Anew{To: l.in.gap, Lost: lost - stored, End: l.takeover.LastBatchEnd()}
+		gap = EpochBump{To: l.in.gap, LostOffsets: lost - stored, End: l.takeover.LastBatchEnd()}
 		l.counts.stored(l.takeover.StoredFrom(c.Sequence))
 		c.SourceOffset, c.LeaderEpoch, c.Sequence, l.pos.shifted = l.in.position, l.in.epoch, o.ready, true
 		l.checkpointMovedLocked()
@@ -80,11 +80,11 @@ func (l *Lane) skipGapLocked() {
 		l.in.gap = gap.To // fetch nothing until the partition is restarted
 	case l.takeover.Producing() && !o.incomplete && o.queue.len() == 0 && c.SourceOffset == l.in.position:
 		l.reportGapLocked(0)
-		gap = Anew{To: l.in.gap, Lost: lost}
+		gap = EpochBump{To: l.in.gap, LostOffsets: lost}
 	default:
 		return
 	}
-	gap.Cause, gap.At, gap.Why = Gone, c.SourceOffset, gapNote(c.SourceOffset, gap.To)
+	gap.Cause, gap.At, gap.Reason = RecordsDeleted, c.SourceOffset, gapNote(c.SourceOffset, gap.To)
 	l.bumpEpochLocked(gap)
 }
 
@@ -136,7 +136,7 @@ func (l *Lane) countOverGapLocked(lost int64) {
 // epoch is unknown. After an earlier epoch that left unacknowledged records, AckedAt is zero.
 func (l *Lane) checkEpochStartLocked(e *entry, base route.Offset) {
 	c := &l.pos.checkpoint
-	if l.plan.Shared || l.plan.Sieve != nil || c.Opened || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {
+	if l.plan.Shared || l.plan.LoopFilter != nil || c.Opened || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {
 		return
 	}
 	if base > l.expectedOffsetLocked(e) {

@@ -14,7 +14,7 @@ import (
 
 // The worker crashed after storing records past its checkpoint, and the source has since deleted some of them. The
 // remaining ones are not sent again, and new records are not mistaken for them.
-func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
+func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	opened := firstAt(0)
 	opened.Opened, opened.AckedAt = true, time.Unix(1_700_000_000, 0)
@@ -46,7 +46,7 @@ func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
 					h = offsets.QueryResult{Known: true, Last: 1<<31 - 1, First: -1, Timestamp: -1}
 				}
 				gone := fault(route.SourceChanged, CodeOutOfRange)
-				gone.Extent = route.Extent{Start: row.start, LastStable: 30, End: 30}
+				gone.LogOffsets = route.LogOffsets{Start: row.start, LastStable: 30, End: 30}
 				if early {
 					r.lane.Fail(0, gone)
 					require.Zero(t, r.commit().SourceOffset+1, "the lane skipped the gap before querying the target")
@@ -90,14 +90,14 @@ func TestSourceDeletesWhatWasStoredBeyondTheCheckpoint(t *testing.T) {
 
 // A former leader that does not know about the election reports records that no other replica has. The lane must not
 // discard its batches because of that, since the source no longer has them.
-func TestGapIsNotPassedByWhatADeposedLeaderSays(t *testing.T) {
+func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.AckedAt, at.TargetOffset = 50, true, time.Unix(1_700_000_000, 0), 100
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
 	r.feed(104, batchSpec{base: 100, numbers: []int{100, 101, 102, 103}})
 	gone := fault(route.SourceChanged, CodeOutOfRange)
-	gone.Extent = route.Extent{Start: 120, LastStable: 130, End: 130}
+	gone.LogOffsets = route.LogOffsets{Start: 120, LastStable: 130, End: 130}
 	r.lane.Fail(0, gone)
 	r.respond(lastSequence(57)) // eight records
 	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "unacknowledged records were committed")
@@ -114,7 +114,7 @@ func TestGapIsNotPassedByWhatADeposedLeaderSays(t *testing.T) {
 
 // Records were written to the target between the last response of the old epoch and the first response of the new one.
 // If the writer was an owner that had fetched the deleted records and later ones, those later records are stored twice.
-func TestWhatIsStoredWhileAGapIsPassedIsTold(t *testing.T) {
+func TestWritesDuringAGapEpochBumpAreReported(t *testing.T) {
 	t.Parallel()
 	for base, reported := range map[route.Offset]int{2: 0, 5: 1} {
 		r := newRig(t, firstAt(0), 1, Plan{})
@@ -132,7 +132,7 @@ func TestWhatIsStoredWhileAGapIsPassedIsTold(t *testing.T) {
 
 // An epoch that starts after unacknowledged records of the previous epoch has no AckedAt. Records of the old epoch that
 // arrive late are stored twice.
-func TestWhatIsStoredInTheOldEpochAfterTheNewOneIsToldWhereTheyMeet(t *testing.T) {
+func TestLateWritesOfTheOldEpochAreReported(t *testing.T) {
 	t.Parallel()
 	acked := time.Unix(1_700_000_000, 0)
 	for name, row := range map[string]struct {
@@ -154,7 +154,7 @@ func TestWhatIsStoredInTheOldEpochAfterTheNewOneIsToldWhereTheyMeet(t *testing.T
 }
 
 // The lane finds the gap again each time it refetches from its checkpoint.
-func TestGapIsToldOnce(t *testing.T) {
+func TestGapIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	for _, row := range []struct {
@@ -171,7 +171,7 @@ func TestGapIsToldOnce(t *testing.T) {
 
 // Regression test: the lane freed its batches before the gap during a target outage, and the source then deleted those
 // records too. They were lost without an event.
-func TestGapThatHasGrownAtItsBeginningIsToldAgain(t *testing.T) {
+func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.respond(fresh)
@@ -197,7 +197,7 @@ func TestGapThatHasGrownAtItsBeginningIsToldAgain(t *testing.T) {
 
 // Regression test: an owner with more spilled records than another reported a smaller gap, and was overtaken before it
 // had sent them. Its event was the last one, and hid the loss.
-func TestSkippedRangeDoesNotCountOnWhatIsStillToBeSent(t *testing.T) {
+func TestRangeSkippedWaitsForEarlierRecords(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.respond(fresh)

@@ -107,7 +107,7 @@ func (l *Lane) readyLocked() {
 }
 
 // corruptLocked stops fetching at a batch that cannot be decoded. The next retry fetches the batch again.
-func (l *Lane) corruptLocked(f *route.Fault) {
+func (l *Lane) corruptLocked(f *route.PartitionError) {
 	l.rereadLocked()
 	l.in.err = f
 	l.reportHaltLocked(f)
@@ -125,7 +125,7 @@ func (l *Lane) rereadLocked() {
 
 // run converts the entries of h.in to entries of h.out, which have their producer ID, epoch and sequence. It stops at
 // the first batch that cannot be decoded. It returns the entries that it has postponed.
-func (h *preparer) run(merge int) ([]entry, *route.Fault) {
+func (h *preparer) run(merge int) ([]entry, *route.PartitionError) {
 	h.out = h.out[:0]
 	for i := 0; i < len(h.in); {
 		n := h.group(i, merge)

@@ -84,7 +84,7 @@ func TestLegacyBatchIsConverted(t *testing.T) {
 	copy(s.Bytes(), m)
 	b, _, err := batch.Next(s.Bytes())
 	require.NoError(t, err)
-	r.lane.Append(0, s, []batch.Batch{b}, route.Position{Offset: 1, LeaderEpoch: -1}, route.Extent{LastStable: 1, End: 1})
+	r.lane.Append(0, s, []batch.Batch{b}, route.Position{Offset: 1, LeaderEpoch: -1}, route.LogOffsets{LastStable: 1, End: 1})
 	s.Release()
 	r.handle()
 	require.Equal(t, int8(2), r.take(true, 0, 0).Magic())
@@ -92,7 +92,7 @@ func TestLegacyBatchIsConverted(t *testing.T) {
 	require.Equal(t, route.Offset(1), r.commit().SourceOffset)
 }
 
-func TestUnreadableBatchHaltsBehindWhatIsReadable(t *testing.T) {
+func TestUnreadableBatchHaltsAfterTheReadableOnes(t *testing.T) {
 	t.Parallel()
 	damaged := false
 	plan := Plan{Records: func(rec *batch.Record) (batch.Verdict, error) {
@@ -125,7 +125,7 @@ func TestUnreadableBatchHaltsBehindWhatIsReadable(t *testing.T) {
 	require.Equal(t, Mirroring, r.lane.Status().State)
 }
 
-func TestAnswersWhileBatchesAreHandled(t *testing.T) {
+func TestLaneResetWhileTheStreamHandlesABatch(t *testing.T) {
 	t.Parallel()
 	var r *rig
 	during := func() {}
@@ -138,7 +138,7 @@ func TestAnswersWhileBatchesAreHandled(t *testing.T) {
 	r.take(true, 2, 2)
 	during = func() { // the lane halts and is reset while the stream handles its next batch
 		during = func() {}
-		r.fail(route.Refused)
+		r.fail(route.Rejected)
 	}
 	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
 	require.Equal(t, Halted, r.lane.Status().State)

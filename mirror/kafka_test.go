@@ -38,7 +38,7 @@ type twins struct {
 func (w *twins) send(id int64, epoch int16, seq int32, records int) string {
 	w.t.Helper()
 	want, wantBase := "", route.NoOffset
-	w.model.respond = func(_ *request, base route.Offset, f *route.Fault) {
+	w.model.respond = func(_ *request, base route.Offset, f *route.PartitionError) {
 		if wantBase = base; f != nil {
 			want = f.Code
 		}
@@ -93,7 +93,7 @@ func (w *twins) connect() {
 }
 
 // The model tests are valid only if the model behaves like Kafka.
-func TestModelAnswersAsBrokersDo(t *testing.T) {
+func TestModelMatchesRealBrokers(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {

@@ -34,12 +34,12 @@ type Plan struct {
 	Shared bool
 	// LoopFilter identifies the batches that another route copied from this lane's target, which the lane skips. It is
 	// nil if there is no such route. If it is set, other producers are expected on the target.
-	Sieve Sieve
+	LoopFilter LoopFilter
 	// On holds the error policies.
 	On Policies
 	// Skipped is the previous lane's epoch bump, if it skipped records immediately before the checkpoint (RecordSkipped
 	// or RecordsDeleted). It is used for the status reason and the metrics.
-	Left Anew
+	Skipped EpochBump
 	// Merge is the size in bytes up to which small batches are merged while the lane is lagging; 0 = never.
 	Merge int
 	// Ownership says whether another worker may own the partition at the same time on purpose.
@@ -50,7 +50,7 @@ type Plan struct {
 }
 
 // LoopFilter identifies batches that another route has copied, by their producer IDs. Its methods must not block.
-type Sieve interface {
+type LoopFilter interface {
 	// Copies reports whether the producer ID belongs to such a route. known is false if the ID must be looked up first.
 	Copies(id int64) (copies, known bool)
 	// Ask starts a lookup of the producer IDs. done is called when the lookup has finished, but never from within Ask.
@@ -116,8 +116,8 @@ type progress struct {
 	reload    bool
 	warned    bool // duplicates_possible was emitted because the target deleted records after the checkpoint
 	lastError string
-	bump      Anew   // why the lane cannot continue from its checkpoint
-	note      string // status reason of a healthy partition, such as a skipped range
+	bump      EpochBump // why the lane cannot continue from its checkpoint
+	note      string    // status reason of a healthy partition, such as a skipped range
 }
 
 // newLane creates a lane at a checkpoint that must already be stored. If the producer ID and epoch were stored only
@@ -249,7 +249,7 @@ func (l *Lane) cleanLocked() bool {
 
 // InSyncWithTarget reports whether a takeover has found where the target ends, so that the only records after the
 // checkpoint are those that this lane has sent since.
-func (l *Lane) Even() bool {
+func (l *Lane) InSyncWithTarget() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.inSyncLocked()

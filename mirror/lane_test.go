@@ -30,7 +30,7 @@ func TestOldGenerationsAndKnownBatchesAreDropped(t *testing.T) {
 	require.Equal(t, route.Offset(6), r.commit().SourceOffset)
 }
 
-func TestRoomFollowsTheTarget(t *testing.T) {
+func TestFetchCapacityFollowsTheTarget(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	_, _, capacity := r.lane.Want()
@@ -58,9 +58,9 @@ func TestRoomFollowsTheTarget(t *testing.T) {
 	require.Positive(t, capacity)
 }
 
-func TestEachFailureGoesBackToAsking(t *testing.T) {
+func TestEveryFailureStartsATakeover(t *testing.T) {
 	t.Parallel()
-	for _, class := range []route.FaultClass{route.Moved, route.Ambiguous, route.Order, route.Busy, route.Unreachable} {
+	for _, class := range []route.ErrorClass{route.Moved, route.Ambiguous, route.Order, route.Busy, route.Unreachable} {
 		r := newRig(t, firstAt(0), 1, Plan{})
 		r.confirmFirst()
 		r.feed(5, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 4, numbers: []int{4}})
@@ -80,13 +80,13 @@ func TestEachFailureGoesBackToAsking(t *testing.T) {
 	}
 }
 
-func TestRefusalHaltsUntilRetried(t *testing.T) {
+func TestRejectionHaltsUntilRetried(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
-	r.fail(route.Refused)
+	r.fail(route.Rejected)
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Contains(t, r.lane.Status().Reason, "CODE")
 	require.Zero(t, r.lane.Next())
@@ -103,30 +103,30 @@ func TestRefusalHaltsUntilRetried(t *testing.T) {
 	require.Equal(t, 1, r.countEvents(events.PartitionRecovered))
 }
 
-func TestSourceFaultHaltsReadingOnly(t *testing.T) {
+func TestSourceErrorHaltsOnlyFetching(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	_, generation, _ := r.lane.Want()
-	r.lane.Fail(generation, fault(route.Refused, "TOPIC_AUTHORIZATION_FAILED"))
+	r.lane.Fail(generation, fault(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
 	_, _, capacity := r.lane.Want()
 	require.Zero(t, capacity)
 	require.Equal(t, Halted, r.lane.Status().State)
 	r.take(true, 2, 2)
 	r.lane.Retry()
-	r.lane.Extent(route.Extent{Start: 0, LastStable: 3, End: 3})
+	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 3, End: 3})
 	require.Equal(t, 1, r.countEvents(events.PartitionRecovered), "an idle partition did not report its recovery")
 	r.ok(true, 2)
 }
 
-func TestTruncationGoesOnAtTheFirstRecordLeft(t *testing.T) {
+func TestTruncationResumesAtTheLogStartOffset(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
 	_, generation, _ := r.lane.Want()
 	f := fault(route.SourceChanged, CodeOutOfRange)
-	f.Extent = route.Extent{Start: 50, LastStable: 60, End: 60}
+	f.LogOffsets = route.LogOffsets{Start: 50, LastStable: 60, End: 60}
 	r.lane.Fail(generation, f)
 	r.handle()
 	require.Equal(t, 1, r.countEvents(events.RangeSkipped))
@@ -143,7 +143,7 @@ func TestTruncationGoesOnAtTheFirstRecordLeft(t *testing.T) {
 	r.ok(true, 2)
 }
 
-func TestEmptyRangesMoveThePositionInOrder(t *testing.T) {
+func TestEmptyRangesMoveTheCheckpointInOrder(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -236,7 +236,7 @@ func TestDrainClosesTheWindowAndIsClean(t *testing.T) {
 	require.Equal(t, "w1", c.Writer)
 }
 
-func TestDrainEndsInTimeAndIsNotClean(t *testing.T) {
+func TestDrainTimeoutLeavesAnUncleanCheckpoint(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -310,16 +310,16 @@ func TestCommit(t *testing.T) {
 	require.Len(t, r.saved, 1, "an unchanged checkpoint was committed")
 }
 
-func TestOvertakenCheckpointIsNotCalledCommitted(t *testing.T) {
+func TestConflictingCheckpointIsNotReportedAsCommitted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
-	r.saveErr = &offsets.ConflictError{Refused: []offsets.Refused{{Checkpoint: firstAt(2), Reason: "newer epoch"}}}
+	r.saveErr = &offsets.ConflictError{Rejected: []offsets.Rejection{{Checkpoint: firstAt(2), Reason: "newer epoch"}}}
 	require.NoError(t, r.mirror.Commit(t.Context()))
 	require.Equal(t, route.Offset(0), r.lane.Status().Committed)
 }
 
-func TestTakeOverFromWhatTheTargetHas(t *testing.T) {
+func TestTakeoverResumesAfterTheTargetsLastRecord(t *testing.T) {
 	t.Parallel()
 	opened := firstAt(2)
 	opened.Sequence, opened.Opened, opened.AckedAt, opened.TargetOffset = 2, true, time.Unix(1_700_000_000, 0), 2
@@ -345,7 +345,7 @@ func TestTakeOverFromWhatTheTargetHas(t *testing.T) {
 		{"unconfirmed epoch, stored but not replicated: wait", firstAt(2), []offsets.QueryResult{lastSequence(2), replicated(-1, 2)}, func(r *rig) {
 			require.Equal(t, -1, r.lane.Next())
 		}},
-		{"producer ID expired: never resend", opened, []offsets.QueryResult{{Known: true, Last: 7, First: 7, Read: true, Forgotten: true}}, func(r *rig) {
+		{"producer ID expired: never resend", opened, []offsets.QueryResult{{Known: true, Last: 7, First: 7, Read: true, FromLogOnly: true}}, func(r *rig) {
 			require.Zero(t, r.lane.Next())
 			require.Contains(t, r.lane.Status().Reason, "unconfirmed")
 			r.feed(9, batchSpec{base: 8, numbers: []int{8}})
@@ -368,7 +368,7 @@ func TestTakeOverFromWhatTheTargetHas(t *testing.T) {
 	}
 }
 
-func TestRefusedRepeatGoesAgainWithTheTargetsBoundaries(t *testing.T) {
+func TestRejectedResendIsRebuiltWithTheTargetsBoundaries(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
@@ -393,7 +393,7 @@ func queryKind(r *rig) offsets.QueryKind {
 	return q.Kind
 }
 
-func TestLostTargetIsBelievedAfterAMinuteOnly(t *testing.T) {
+func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 	t.Parallel()
 	at := firstAt(10)
 	at.Sequence, at.Opened, at.AckedAt = 10, true, time.Unix(1_700_000_000, 0)
@@ -422,7 +422,7 @@ func TestLostTargetIsBelievedAfterAMinuteOnly(t *testing.T) {
 	require.Equal(t, takeover.Confirming, r.lane.takeover.State())
 }
 
-func TestSilentIDIsAskedAboutAgain(t *testing.T) {
+func TestIdleProducerIDIsQueriedAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{IDExpiration: time.Hour})
 	r.confirmFirst()
@@ -444,7 +444,7 @@ func TestAcknowledgementInTheFutureProvesNothing(t *testing.T) {
 	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
 	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
 	r.respond(forgotten)
-	forgotten.Read, forgotten.Forgotten = true, true
+	forgotten.Read, forgotten.FromLogOnly = true, true
 	r.respond(forgotten)
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
@@ -452,7 +452,7 @@ func TestAcknowledgementInTheFutureProvesNothing(t *testing.T) {
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
 }
 
-func TestUnreachableTargetGivesMemoryToOthers(t *testing.T) {
+func TestLaneWithUnreachableTargetFreesItsMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.feed(1, batchSpec{base: 0, numbers: []int{0}, pad: 2 * minFetch})
@@ -467,11 +467,11 @@ func TestUnreachableTargetGivesMemoryToOthers(t *testing.T) {
 	require.Zero(t, at.Offset)
 }
 
-func TestStatusTellsLag(t *testing.T) {
+func TestStatusReportsLag(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	require.EqualValues(t, -1, r.lane.Status().LagRecords)
-	r.lane.Extent(route.Extent{Start: 0, LastStable: 90, End: 100})
+	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 90, End: 100})
 	require.EqualValues(t, 90, r.lane.Status().LagRecords)
 	r.after(5 * time.Second)
 	require.InDelta(t, 5, r.lane.Status().LagSeconds, 0.1)
@@ -498,7 +498,7 @@ func TestRunServesLanesUntilItEnds(t *testing.T) {
 	go func() { done <- r.mirror.Run(ctx) }() // owned by the test, which waits for it
 	s := r.pool.Get(1000, 0)
 	n := copy(s.Bytes(), batchSpec{base: 0, numbers: []int{0, 1}}.bytes())
-	r.lane.Append(0, s, []batch.Batch{s.Bytes()[:n:n]}, route.Position{Offset: 2, LeaderEpoch: -1}, route.Extent{LastStable: 2, End: 2})
+	r.lane.Append(0, s, []batch.Batch{s.Bytes()[:n:n]}, route.Position{Offset: 2, LeaderEpoch: -1}, route.LogOffsets{LastStable: 2, End: 2})
 	s.Release()
 	r.lane.HandleQueryResult(fresh, nil)
 	require.Eventually(t, func() bool { return r.lane.Next() > 0 }, 10*time.Second, time.Millisecond)
@@ -507,7 +507,7 @@ func TestRunServesLanesUntilItEnds(t *testing.T) {
 }
 
 // Regression test: after a commit had waited six seconds for an unavailable store, the next commit came a minute later.
-func TestCommitThatWaitedForTheStoreDelaysTheNextByLittle(t *testing.T) {
+func TestCommitDelayIsLimited(t *testing.T) {
 	t.Parallel()
 	c := Config{CommitInterval: 5 * time.Second}
 	require.Equal(t, 5*time.Second, c.commitDelay(time.Millisecond))

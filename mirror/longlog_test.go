@@ -14,7 +14,7 @@ import (
 
 // Reading a long log takes many queries. They must not count towards the limit on waiting for the last batch, which may
 // still be replicated at any moment.
-func TestLongLogCostsNoPatience(t *testing.T) {
+func TestLongLogReadDoesNotCountTowardsTheReadLimit(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.Sequence = 2
@@ -55,7 +55,7 @@ func TestLogThatHasLostOurLastBatchIsNotReadForEver(t *testing.T) {
 		r.lane.HandleQueryResult(gone, nil)
 	}
 	require.InDelta(t, takeover.MaxReadsIfTrimmed, reads, 2)
-	require.Equal(t, Uncounted, r.lane.Stale().Cause, "the records cannot be compared, so a new epoch must begin")
+	require.Equal(t, Uncounted, r.lane.PendingEpochBump().Cause, "the records cannot be compared, so a new epoch must begin")
 }
 
 // After a restore and a reset, an earlier release reused an epoch that the target had seen. The target's last batch
@@ -79,7 +79,7 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 
 // While another owner writes, the log never ends at the batch that the broker has reported. Regression test: a standby
 // that started from an unacknowledged checkpoint kept reading the log and then halted.
-func TestStandbyTrailsATargetThatMovesWhileItsLogIsRead(t *testing.T) {
+func TestStandbyFollowsATargetThatMovesWhileItsLogIsRead(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{Ownership: takeover.HotStandby})
 	r.respond(lastSequence(0))

@@ -45,9 +45,9 @@ const (
 )
 
 // Batches that another route has copied count as read and use no sequence, wherever they are in the log.
-func TestWhatAnotherMirrorBroughtIsLeftOut(t *testing.T) {
+func TestBatchesCopiedByAnotherRouteAreSkipped(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{Sieve: &fakeLoopFilter{mirrors: map[int64]bool{ours: true, theirs: false}}})
+	r := newRig(t, firstAt(0), 1, Plan{LoopFilter: &fakeLoopFilter{mirrors: map[int64]bool{ours: true, theirs: false}}})
 	r.respond(fresh)
 	r.feed(8, batchSpec{base: 0, numbers: []int{0, 1}, producer: ours}, batchSpec{base: 2, numbers: []int{2, 3}, producer: theirs},
 		batchSpec{base: 4, numbers: []int{4}, producer: ours}, batchSpec{base: 5, numbers: []int{5}}, batchSpec{base: 6, numbers: []int{6, 7}, producer: ours})
@@ -72,7 +72,7 @@ causeway_returned_records_total{route="@a@b@1",topic="t"} 6
 func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	t.Parallel()
 	s := &fakeLoopFilter{}
-	r := newRig(t, firstAt(0), 1, Plan{Sieve: s})
+	r := newRig(t, firstAt(0), 1, Plan{LoopFilter: s})
 	r.confirmFirst()
 	_, before, _ := r.lane.Want()
 	response := []batchSpec{{base: 2, numbers: []int{2}}, {base: 3, numbers: []int{3}, producer: ours}, {base: 4, numbers: []int{4}, producer: theirs}}
@@ -104,10 +104,10 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 
 // Regression test: the loop markers on the source were unreadable and nothing was copied. The partition reported that,
 // but the route, which relies on Failing, did so only after 104 s.
-func TestLaneThatStaysUnsureIsFailing(t *testing.T) {
+func TestLaneIsFailingWhenTheLoopLookupTimesOut(t *testing.T) {
 	t.Parallel()
 	s := &fakeLoopFilter{}
-	r := newRig(t, firstAt(0), 1, Plan{Sieve: s})
+	r := newRig(t, firstAt(0), 1, Plan{LoopFilter: s})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}, producer: theirs})
 	require.False(t, r.lane.Failing(), "the lookup may still finish")

@@ -10,7 +10,7 @@ import (
 )
 
 // Merging requires recompression, so it is used only for lanes that are limited by their request rate.
-func TestOnlyBatchesThatRequestsHoldBackAreMerged(t *testing.T) {
+func TestOnlyRequestBoundLanesMergeBatches(t *testing.T) {
 	t.Parallel()
 	of := func(codec batch.Codec) batch.Batch { return recode(batchSpec{numbers: []int{1, 2}}.bytes(), codec, 0) }
 	for name, row := range map[string]struct {

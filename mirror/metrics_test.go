@@ -12,7 +12,7 @@ import (
 
 // Regression test: the last partition of a topic was removed just as another one started, and the records of the new
 // partition were not counted.
-func TestPartitionThatBeginsWhileTheLastOneLeavesIsCounted(t *testing.T) {
+func TestMetricsSurviveConcurrentAddAndForget(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	at := firstAt(0)

@@ -183,7 +183,7 @@ func (w *world) claimedLeader() *replica {
 }
 
 // respond queues a broker's response on the request's connection.
-func respond(q *request, base route.Offset, f *route.Fault) {
+func respond(q *request, base route.Offset, f *route.PartitionError) {
 	if q.conn == nil {
 		return // a request of the foreign writer
 	}
@@ -261,10 +261,10 @@ func (w *world) send(o *owner) {
 // listSourceEnd passes the source's end offset to an owner that has exhausted the source. In this model, the source
 // always has the target's records.
 func (w *world) listSourceEnd(o *owner) {
-	if w.visible > 0 && o.lane.Short() {
-		o.lane.Ends(w.source[w.visible-1].next)
+	if w.visible > 0 && o.lane.SourceExhausted() {
+		o.lane.HandleSourceEnd(w.source[w.visible-1].next)
 	}
-	if a := o.lane.Stale(); !w.variant.restores && (a.Cause != 0 && !w.bumpExpected(a) || w.lostSource(o)) {
+	if a := o.lane.PendingEpochBump(); !w.variant.restores && (a.Cause != 0 && !w.bumpExpected(a) || w.lostSource(o)) {
 		broken("the lane wrongly concluded that the source has lost stored records")
 	}
 }
@@ -274,9 +274,9 @@ func (*world) checkInactive(o *owner) {
 	if _, active := o.stream.active[o.lane]; active {
 		return
 	}
-	_, _, rejected := o.lane.Refused()
-	_, reload := o.lane.Doubted()
-	if o.lane.Stale().Cause != 0 || rejected || reload || o.lane.Short() || o.lane.pos.dirty || o.lane.in.err != nil || o.lane.takeover.State() == takeover.Halted {
+	_, _, rejected := o.lane.RejectedForSize()
+	_, reload := o.lane.TakeReloadRequest()
+	if o.lane.PendingEpochBump().Cause != 0 || rejected || reload || o.lane.SourceExhausted() || o.lane.pos.dirty || o.lane.in.err != nil || o.lane.takeover.State() == takeover.Halted {
 		broken("a lane left the active set too early: %+v", o.lane.Status())
 	}
 }
@@ -619,7 +619,7 @@ func TestTargetHoldsEveryRecordOnceInOrder(t *testing.T) {
 }
 
 // A passing model test is meaningful only if the model detects deliberately injected bugs.
-func TestModelNoticesWrongWays(t *testing.T) {
+func TestModelDetectsInjectedBugs(t *testing.T) {
 	t.Parallel()
 	for name, v := range map[string]variant{
 		"acks=1 treated as acks=all":                   {countAcksOne: true},

@@ -13,7 +13,7 @@ import (
 
 // The broker expired the producer ID right after acknowledging its last batch, because the records are older than
 // producer.id.expiration.ms. The log ends at the expected offset, so nothing is lost and the partition must continue.
-func TestIDForgottenByTheAgeOfItsRecordsIsNoLoss(t *testing.T) {
+func TestProducerIDExpiredByOldRecordsIsNotDataLoss(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(-time.Hour)
@@ -22,7 +22,7 @@ func TestIDForgottenByTheAgeOfItsRecordsIsNoLoss(t *testing.T) {
 	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}}) // records with timestamp 1000, in 1970
 	r.respond(forgotten)
-	forgotten.Read, forgotten.Forgotten = true, true
+	forgotten.Read, forgotten.FromLogOnly = true, true
 	r.respond(forgotten)
 	r.take(true, 2, 2)
 	r.ok(true, 2)
@@ -31,7 +31,7 @@ func TestIDForgottenByTheAgeOfItsRecordsIsNoLoss(t *testing.T) {
 
 // Regression test: records that a killed owner had stored without seeing the acknowledgement counted as lag until the
 // next record arrived. On an idle topic, the lag never went away.
-func TestWhatTheLogShowsOfAForgottenIDIsStored(t *testing.T) {
+func TestCheckpointAdvancesFromTheLogAfterProducerIDExpiry(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
@@ -40,7 +40,7 @@ func TestWhatTheLogShowsOfAForgottenIDIsStored(t *testing.T) {
 	r.feed(4, batchSpec{base: 0, numbers: []int{0, 1}}, batchSpec{base: 2, numbers: []int{2, 3}})
 	r.respond(offsets.QueryResult{First: -1, Timestamp: -1, End: 14})
 	r.respond(offsets.QueryResult{
-		Known: true, Last: 3, First: 2, After: 14, LastRecord: markOf(3), Timestamp: 1000, Start: 0, End: 14, Read: true, Forgotten: true,
+		Known: true, Last: 3, First: 2, After: 14, LastRecord: markOf(3), Timestamp: 1000, Start: 0, End: 14, Read: true, FromLogOnly: true,
 	})
 	require.Zero(t, r.lane.Next(), "a broker that has forgotten the producer ID would store a resent batch again")
 	c := r.commit()
@@ -58,7 +58,7 @@ func TestWhatTheLogShowsOfAForgottenIDIsStored(t *testing.T) {
 
 // Regression test: a batch of old records was stored twice. Its connection was lost, and the slow broker appended it
 // after the lane's query. The broker then expired the producer ID and accepted the resent batch.
-func TestOldRecordsAreNotSentAgainWhileTheFirstCopyMayLinger(t *testing.T) {
+func TestOldRecordsAreNotResentDuringTheLateWriteWindow(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Clean = true
@@ -72,13 +72,13 @@ func TestOldRecordsAreNotSentAgainWhileTheFirstCopyMayLinger(t *testing.T) {
 	began := r.clock
 	r.respond(offsets.QueryResult{First: -1, Timestamp: -1, End: 2})
 	require.Equal(t, lateWriteWindow, r.clock.Sub(began))
-	r.respond(offsets.QueryResult{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true, Forgotten: true})
+	r.respond(offsets.QueryResult{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true, FromLogOnly: true})
 	require.Zero(t, r.lane.Next())
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 }
 
 // Batches of the previous owner may also arrive late, unless that owner stopped cleanly.
-func TestOldRecordsOfAnOwnerThatWasKilledMayLinger(t *testing.T) {
+func TestLateWriteWindowAppliesAfterAnUncleanStop(t *testing.T) {
 	t.Parallel()
 	for _, clean := range []bool{false, true} {
 		at := firstAt(0)
@@ -98,7 +98,7 @@ func TestOldRecordsOfAnOwnerThatWasKilledMayLinger(t *testing.T) {
 
 // The broker still knows the producer ID, but may expire it before a resent batch arrives, and would then store the
 // batch again.
-func TestOldRecordsThatTheLogShowsAreNotRepeated(t *testing.T) {
+func TestOldRecordsInTheLogAreNotResent(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Opened, at.Clean, at.AckedAt = true, true, time.Unix(1_700_000_000, 0)
@@ -112,7 +112,7 @@ func TestOldRecordsThatTheLogShowsAreNotRepeated(t *testing.T) {
 
 // In the middle of a pipeline, the broker rejects a batch and expires the producer ID, so it accepts the next batch.
 // The sequences do not reveal the missing records.
-func TestGapBehindAForgottenIDIsNotSilent(t *testing.T) {
+func TestMissingRecordsAfterProducerIDExpiryAreReported(t *testing.T) {
 	t.Parallel()
 	for name, more := range map[string]bool{"found by the next batch": true, "found in the log": false} {
 		t.Run(name, func(t *testing.T) {

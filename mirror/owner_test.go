@@ -57,7 +57,7 @@ type conn struct {
 type response struct {
 	all  bool
 	base route.Offset
-	f    *route.Fault
+	f    *route.PartitionError
 }
 
 // flight is a batch in flight. Its memory must not change before the response.
@@ -196,7 +196,7 @@ func (o *owner) receive() {
 	}
 	last := f.segments[len(f.segments)-1]
 	next := last.next
-	o.lane.Append(f.generation, buffer, batches, route.Position{Offset: next, LeaderEpoch: last.epoch}, route.Extent{Start: 0, LastStable: next, End: next})
+	o.lane.Append(f.generation, buffer, batches, route.Position{Offset: next, LeaderEpoch: last.epoch}, route.LogOffsets{Start: 0, LastStable: next, End: next})
 	buffer.Release()
 }
 
@@ -267,13 +267,13 @@ func (o *owner) disconnect() {
 }
 
 // respondToQuery passes a query result to the lane, and sends further batches to the broker to.
-func (o *owner) respondToQuery(h offsets.QueryResult, f *route.Fault, to *replica) {
+func (o *owner) respondToQuery(h offsets.QueryResult, f *route.PartitionError, to *replica) {
 	o.query = nil
 	if o.broker != to {
 		o.disconnect()
 		o.broker = to
 	}
-	h.Forgotten = h.Forgotten && !o.v.ignoreExpiry
+	h.FromLogOnly = h.FromLogOnly && !o.v.ignoreExpiry
 	o.lane.HandleQueryResult(h, f)
 	if m := &o.lane.takeover; m.State() == takeover.Halted && m.Err() != nil && m.Err().Code == takeover.CodeTargetLost {
 		broken("data loss was reported although all elections were clean: %v", m.Err())
@@ -313,7 +313,7 @@ func (s *store) Save(_ context.Context, cs []offsets.Checkpoint) error {
 		s.check(c)
 		next, err := offsets.Advance(&s.now, c)
 		if err != nil {
-			return &offsets.ConflictError{Refused: []offsets.Refused{{Checkpoint: c, Reason: err.Error()}}}
+			return &offsets.ConflictError{Rejected: []offsets.Rejection{{Checkpoint: c, Reason: err.Error()}}}
 		}
 		s.now = next
 		s.history = append(s.history, next)

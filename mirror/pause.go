@@ -64,7 +64,7 @@ func (l *Lane) resumeLocked() {
 	switch l.takeover.State() {
 	case takeover.Replicating, takeover.Confirming, takeover.Reconciling:
 		if l.out.inFlight.len() > 0 {
-			l.failedLocked(&route.Fault{Class: route.Moved, Code: "HELD", Err: errHeld})
+			l.failedLocked(&route.PartitionError{Class: route.Moved, Code: "HELD", Err: errHeld})
 		} else {
 			l.restartTakeoverLocked()
 		}

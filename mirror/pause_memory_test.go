@@ -10,7 +10,7 @@ import (
 
 // Regression test: a topic that was paused during a backlog kept its batches for the whole pause, and the worker's
 // other topics had no memory left.
-func TestPausedLaneGivesItsMemoryAway(t *testing.T) {
+func TestPausedLaneFreesItsMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -36,7 +36,7 @@ func TestPausedLaneGivesItsMemoryAway(t *testing.T) {
 }
 
 // This covers batches that are queued while none is in flight, and batches that arrive after the pause has started.
-func TestPausedLaneGivesAtOnceWhatNobodyWaitsFor(t *testing.T) {
+func TestPausedLaneFreesUnsentBatchesImmediately(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	_, generation, _ := r.lane.Want()

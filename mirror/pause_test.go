@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-func TestSuspendedLaneStandsStillAndTakesOverAnew(t *testing.T) {
+func TestSuspendedLaneStopsAndResumesWithATakeover(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -37,7 +37,7 @@ func TestSuspendedLaneStandsStillAndTakesOverAnew(t *testing.T) {
 	require.Equal(t, route.Offset(4), r.commit().SourceOffset)
 }
 
-func TestResumedLaneWaitsForWhatIsUnanswered(t *testing.T) {
+func TestResumedLaneWaitsForBatchesInFlight(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -53,7 +53,7 @@ func TestResumedLaneWaitsForWhatIsUnanswered(t *testing.T) {
 	require.Equal(t, route.Offset(4), r.commit().SourceOffset)
 }
 
-func TestSuspendedLaneThatWasAskingDoesNotAsk(t *testing.T) {
+func TestSuspendedLaneSendsNoQueries(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.lane.Suspend()
@@ -81,11 +81,11 @@ func TestSuspendedLaneDrains(t *testing.T) {
 	require.True(t, c.Clean)
 }
 
-func TestOwnerOfANewerEpochCastsDoubt(t *testing.T) {
+func TestNewerEpochRequestsACheckpointReload(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
-	_, reload := r.lane.Doubted()
+	_, reload := r.lane.TakeReloadRequest()
 	require.False(t, reload)
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
@@ -93,27 +93,27 @@ func TestOwnerOfANewerEpochCastsDoubt(t *testing.T) {
 	newer := lastSequence(0)
 	newer.Epoch = 1
 	r.respond(newer)
-	c, reload := r.lane.Doubted()
+	c, reload := r.lane.TakeReloadRequest()
 	require.True(t, reload, "no checkpoint reload was requested")
 	require.Zero(t, c.ProducerEpoch)
-	_, reload = r.lane.Doubted()
+	_, reload = r.lane.TakeReloadRequest()
 	require.False(t, reload, "the reload was requested twice")
 	r.respond(newer)
-	_, reload = r.lane.Doubted()
+	_, reload = r.lane.TakeReloadRequest()
 	require.True(t, reload, "the reload is requested again while the condition lasts")
 }
 
-func TestOvertakenCheckpointCastsDoubt(t *testing.T) {
+func TestCommitConflictRequestsACheckpointReload(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
-	r.saveErr = &offsets.ConflictError{Refused: []offsets.Refused{{Checkpoint: firstAt(0), Reason: "another epoch"}}}
+	r.saveErr = &offsets.ConflictError{Rejected: []offsets.Rejection{{Checkpoint: firstAt(0), Reason: "another epoch"}}}
 	require.NoError(t, r.mirror.Commit(t.Context()))
-	_, reload := r.lane.Doubted()
+	_, reload := r.lane.TakeReloadRequest()
 	require.True(t, reload)
 }
 
-func TestStoreOutOfReachEndsNothing(t *testing.T) {
+func TestUnavailableStoreDoesNotStopTheCommitLoop(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -142,7 +142,7 @@ func TestStoreOutOfReachEndsNothing(t *testing.T) {
 	}
 	cancel()
 	require.NoError(t, <-ended)
-	require.GreaterOrEqual(t, r.mirror.Load().Unstored, int64(3))
+	require.GreaterOrEqual(t, r.mirror.Load().CommitFailures, int64(3))
 }
 
 func TestLoadCountsBatches(t *testing.T) {
@@ -161,7 +161,7 @@ type saver func(context.Context, []offsets.Checkpoint) error
 
 func (f saver) Save(ctx context.Context, cs []offsets.Checkpoint) error { return f(ctx, cs) }
 
-func TestPausedLaneStandsStillUntilItGoesOn(t *testing.T) {
+func TestPausedLaneStopsUntilResumed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()

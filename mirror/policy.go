@@ -117,14 +117,14 @@ type Cause int8
 
 // The causes. The zero value means that there is none.
 const (
-	Recreated Cause = iota + 1 // the source topic was recreated
-	Uncounted                  // the target's records after the checkpoint cannot be counted; resume at the checkpoint
-	Parted                     // the source log has diverged; resume at the offset where it diverges
-	Again                      // copy the source log again from its log start offset
-	LeftOut                    // the target rejects a record and has acknowledged all earlier ones; resume after the record
-	Gone                       // the source deleted uncopied records and the target has all earlier ones; resume after them
-	Lost                       // the target has lost acknowledged records; resume at the checkpoint without them
-	Resent                     // the target has lost acknowledged records; resume at the first lost record
+	Recreated      Cause = iota + 1 // the source topic was recreated
+	Uncounted                       // the target's records after the checkpoint cannot be counted; resume at the checkpoint
+	Diverged                        // the source log has diverged; resume at the offset where it diverges
+	CopyAgain                       // copy the source log again from its log start offset
+	RecordSkipped                   // the target rejects a record and has acknowledged all earlier ones; resume after the record
+	RecordsDeleted                  // the source deleted uncopied records and the target has all earlier ones; resume after them
+	Lost                            // the target has lost acknowledged records; resume at the checkpoint without them
+	Resent                          // the target has lost acknowledged records; resume at the first lost record
 
 	// ProducerIDForgotten: the target accepts only sequence 0, and has nothing after the checkpoint at source offset At.
 	ProducerIDForgotten
@@ -133,20 +133,20 @@ const (
 )
 
 // EpochBump is a lane's request to restart its partition in a new producer epoch.
-type Anew struct {
+type EpochBump struct {
 	Cause Cause
 	// At is a source offset: the first diverging offset for Diverged, the rejected record for RecordSkipped, and the
 	// first deleted record for RecordsDeleted.
-	At   route.Offset
-	To   route.Offset // RecordsDeleted: the source's log start offset
-	End  route.Offset // RecordsDeleted: the target offset after this route's last record; 0 = as in the checkpoint
-	Lost int64        // RecordsDeleted: how many of the deleted offsets are not on the target
-	Kind string       // RecordSkipped: "oversized" or "refused"
+	At          route.Offset
+	To          route.Offset // RecordsDeleted: the source's log start offset
+	End         route.Offset // RecordsDeleted: the target offset after this route's last record; 0 = as in the checkpoint
+	LostOffsets int64        // RecordsDeleted: how many of the deleted offsets are not on the target
+	Kind        string       // RecordSkipped: "oversized" or "refused"
 	// Record is a batch with only the rejected record, if it must be written to the dead-letter topic.
 	Record batch.Batch
 	// LeaderEpoch is the source's leader epoch of the rejected record.
 	LeaderEpoch int32
-	Why         string
+	Reason      string
 	// ProducerID and ProducerEpoch are those that the lane was using. If the stored checkpoint has different ones,
 	// another owner has already bumped the epoch.
 	ProducerID    int64
@@ -154,19 +154,19 @@ type Anew struct {
 }
 
 // note returns the status reason of the restarted partition, or "" if no records were skipped.
-func (a Anew) note() string {
+func (a EpochBump) note() string {
 	switch a.Cause {
-	case LeftOut:
+	case RecordSkipped:
 		return fmt.Sprintf("the record at offset %d was skipped: %s", a.At, a.Kind)
-	case Gone:
-		return a.Why
-	case Recreated, Uncounted, Parted, Again, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
+	case RecordsDeleted:
+		return a.Reason
+	case Recreated, Uncounted, Diverged, CopyAgain, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
 	}
 	return ""
 }
 
 // bumpEpochLocked requests a restart in a new producer epoch. Only the first request counts.
-func (l *Lane) bumpEpochLocked(a Anew) {
+func (l *Lane) bumpEpochLocked(a EpochBump) {
 	if c := &l.pos.checkpoint; l.pos.bump.Cause == 0 {
 		a.ProducerID, a.ProducerEpoch = c.ProducerID, c.ProducerEpoch
 		l.pos.bump = a
@@ -177,20 +177,20 @@ func (l *Lane) bumpEpochLocked(a Anew) {
 // log shares with the records already read, and the end offset of that epoch on the source.
 type divergenceError interface {
 	error
-	Parting() (epoch int32, end route.Offset)
+	DivergingEpoch() (epoch int32, end route.Offset)
 }
 
 // applyDivergedPolicyLocked applies the diverged policy to the fetch error f, and returns the error to report.
-func (l *Lane) applyDivergedPolicyLocked(f *route.Fault) *route.Fault {
+func (l *Lane) applyDivergedPolicyLocked(f *route.PartitionError) *route.PartitionError {
 	switch l.plan.On.Diverged {
 	case Recopy:
-		l.bumpEpochLocked(Anew{Cause: Again, Why: f.Error()})
+		l.bumpEpochLocked(EpochBump{Cause: CopyAgain, Reason: f.Error()})
 	case Continue:
 		p, reported := errors.AsType[divergenceError](f.Err)
 		at := route.NoOffset
 		if reported {
 			var epoch int32
-			if epoch, at = p.Parting(); epoch != l.in.epoch {
+			if epoch, at = p.DivergingEpoch(); epoch != l.in.epoch {
 				at, reported = l.in.epochs.divergence(epoch, at)
 			}
 		}
@@ -199,7 +199,7 @@ func (l *Lane) applyDivergedPolicyLocked(f *route.Fault) *route.Fault {
 			unknown.Err = fmt.Errorf("%w; cannot continue because the offset where the logs diverge is unknown; choose an offset with `causeway partitions reset`", f.Err)
 			return &unknown
 		}
-		l.bumpEpochLocked(Anew{Cause: Parted, At: at, Why: f.Error()})
+		l.bumpEpochLocked(EpochBump{Cause: Diverged, At: at, Reason: f.Error()})
 	case Halt, Skip, DeadLetter, Raise, Stop, Resend: // only Halt is valid for this kind of error
 	}
 	return f
@@ -207,12 +207,12 @@ func (l *Lane) applyDivergedPolicyLocked(f *route.Fault) *route.Fault {
 
 // haltDivergedLocked applies the diverged policy when the target has records after the checkpoint that the source has
 // lost. The lane halts until the connector restarts it or an operator intervenes.
-func (l *Lane) haltDivergedLocked(f *route.Fault) {
+func (l *Lane) haltDivergedLocked(f *route.PartitionError) {
 	switch l.plan.On.Diverged {
 	case Recopy:
-		l.bumpEpochLocked(Anew{Cause: Again, Why: f.Error()})
+		l.bumpEpochLocked(EpochBump{Cause: CopyAgain, Reason: f.Error()})
 	case Continue: // it is unknown which of those records the source still has, so copy again from the checkpoint
-		l.bumpEpochLocked(Anew{Cause: Uncounted, Why: f.Error()})
+		l.bumpEpochLocked(EpochBump{Cause: Uncounted, Reason: f.Error()})
 	case Halt, Skip, DeadLetter, Raise, Stop, Resend: // only Halt is valid for this kind of error
 	}
 	l.haltLocked(f)

@@ -19,17 +19,17 @@ type divergingEpoch struct {
 
 func (divergingEpoch) Error() string { return "another log" }
 
-func (p divergingEpoch) Parting() (int32, route.Offset) { return p.epoch, p.end }
+func (p divergingEpoch) DivergingEpoch() (int32, route.Offset) { return p.epoch, p.end }
 
-func diverges(err error) *route.Fault {
+func diverges(err error) *route.PartitionError {
 	f := fault(route.SourceChanged, codeDiverged)
 	f.Err = err
 	return f
 }
 
-func (r *rig) requireBump(cause Cause) Anew {
+func (r *rig) requireBump(cause Cause) EpochBump {
 	r.t.Helper()
-	a := r.lane.Stale()
+	a := r.lane.PendingEpochBump()
 	require.Equal(r.t, cause, a.Cause)
 	return a
 }
@@ -41,9 +41,9 @@ func (r *rig) requireHalted(why string) {
 	require.Contains(r.t, s.Reason, why)
 }
 
-func truncatedTo(to route.Offset) *route.Fault {
+func truncatedTo(to route.Offset) *route.PartitionError {
 	f := fault(route.SourceChanged, CodeOutOfRange)
-	f.Extent = route.Extent{Start: to, LastStable: to + 10, End: to + 10}
+	f.LogOffsets = route.LogOffsets{Start: to, LastStable: to + 10, End: to + 10}
 	return f
 }
 
@@ -96,15 +96,15 @@ func TestDivergedSourceByPolicy(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		policy Policy
-		fault  *route.Fault
+		fault  *route.PartitionError
 		cause  Cause
 		at     route.Offset
 		why    string
 	}{
 		"halt":                      {Halt, diverges(divergingEpoch{0, 1}), 0, 0, "another log"},
-		"continue":                  {Continue, diverges(divergingEpoch{0, 1}), Parted, 1, "another log"},
+		"continue":                  {Continue, diverges(divergingEpoch{0, 1}), Diverged, 1, "another log"},
 		"continue, no offset known": {Continue, diverges(errDisk), 0, 0, "causeway partitions reset"},
-		"recopy":                    {Recopy, diverges(errDisk), Again, 0, "disk on fire"},
+		"recopy":                    {Recopy, diverges(errDisk), CopyAgain, 0, "disk on fire"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -125,7 +125,7 @@ func TestDivergedSourceByPolicy(t *testing.T) {
 // The target has records after the checkpoint that the source has lost. The policy decides how the partition restarts.
 func TestReplacedRecordsByPolicy(t *testing.T) {
 	t.Parallel()
-	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Uncounted, Recopy: Again} {
+	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Uncounted, Recopy: CopyAgain} {
 		at := firstAt(100)
 		at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch, at.AckedAt = 50, true, 100, 3, time.Unix(1_700_000_000, 0)
 		r := newRig(t, at, 1, Plan{On: Policies{Diverged: policy}})
@@ -147,7 +147,7 @@ func TestReplacedRecordsByPolicy(t *testing.T) {
 
 // The end offset of the last common epoch on the source is not the point of divergence if that epoch ended earlier in
 // the records that the lane has read. Resuming there would lose the records in between.
-func TestSourceIsGoneOnFromWhereItPartsFromWhatWasRead(t *testing.T) {
+func TestLaneResumesAtTheDivergingOffset(t *testing.T) {
 	t.Parallel()
 	read := []batchSpec{{base: 10, numbers: []int{10, 11}, epoch: 3}, {base: 12, numbers: []int{12, 13}, epoch: 5}, {base: 14, numbers: []int{14}, epoch: 7}}
 	for name, row := range map[string]struct {
@@ -177,7 +177,7 @@ func TestSourceIsGoneOnFromWhereItPartsFromWhatWasRead(t *testing.T) {
 				r.requireHalted("causeway partitions reset")
 				return
 			}
-			require.Equal(t, row.at, r.requireBump(Parted).At)
+			require.Equal(t, row.at, r.requireBump(Diverged).At)
 		})
 	}
 }

@@ -23,7 +23,7 @@ func afterTwoRecords() offsets.Checkpoint {
 // and number.
 func logEndsWith(sequence int32, after route.Offset) offsets.QueryResult {
 	h := logShows(sequence, int(sequence))
-	h.Forgotten, h.After, h.End = true, after, after
+	h.FromLogOnly, h.After, h.End = true, after, after
 	return h
 }
 
@@ -40,11 +40,11 @@ func TestNewEpochForAForgottenProducerIDStartsAfterTheLastStoredRecord(t *testin
 	r.feed(4, source...)
 	r.take(true, 3, 3)
 	r.reject(takeover.CodeUnknownProducer)
-	require.Zero(t, r.lane.Stale().Cause, "the log must be read again first")
+	require.Zero(t, r.lane.PendingEpochBump().Cause, "the log must be read again first")
 
 	r.respond(logEndsWith(2, 3))
 	r.feed(4, source...)
-	a := r.lane.Stale()
+	a := r.lane.PendingEpochBump()
 	require.Equal(t, ProducerIDForgotten, a.Cause)
 	require.EqualValues(t, 3, a.At)
 	require.EqualValues(t, 3, r.commit().SourceOffset)
@@ -56,15 +56,15 @@ func TestOutOfOrderSequenceStartsANewEpochOnlyIfItLastsAndTheBrokerHasNoState(t 
 	for _, forgotten := range []bool{true, false} {
 		r := newRig(t, afterTwoRecords(), 1, Plan{})
 		h := logEndsWith(1, 2)
-		h.Forgotten = forgotten
+		h.FromLogOnly = forgotten
 		start := r.clock
-		for r.respond(h); r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; r.respond(h) {
+		for r.respond(h); r.lane.PendingEpochBump().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; r.respond(h) {
 			r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 			r.take(true, 2, 2)
 			r.reject(takeover.CodeOutOfOrder)
 			r.after(5 * time.Second)
 		}
-		require.Equal(t, forgotten, r.lane.Stale().Cause == ProducerIDForgotten)
+		require.Equal(t, forgotten, r.lane.PendingEpochBump().Cause == ProducerIDForgotten)
 		require.GreaterOrEqual(t, r.clock.Sub(start), takeover.StaleViewTimeout/2)
 	}
 }
@@ -72,7 +72,7 @@ func TestOutOfOrderSequenceStartsANewEpochOnlyIfItLastsAndTheBrokerHasNoState(t 
 func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, afterTwoRecords(), 1, Plan{})
-	emptied := offsets.QueryResult{First: -1, Timestamp: -1, Read: true, Forgotten: true, Start: 5, End: 5}
+	emptied := offsets.QueryResult{First: -1, Timestamp: -1, Read: true, FromLogOnly: true, Start: 5, End: 5}
 	for range 3 {
 		r.respond(emptied) // the producer state
 		r.respond(emptied) // the log
@@ -86,10 +86,10 @@ func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 func TestBatchInARecreatedTopicDoesNotHideTheLossAfterARestart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, afterTwoRecords(), 1, Plan{On: Policies{TargetLost: Resend}})
-	for start := r.clock; r.lane.Stale().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; {
+	for start := r.clock; r.lane.PendingEpochBump().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; {
 		r.respond(logEndsWith(2, 1))
 	}
-	require.Equal(t, Resent, r.lane.Stale().Cause)
+	require.Equal(t, Resent, r.lane.PendingEpochBump().Cause)
 }
 
 func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {
@@ -120,5 +120,5 @@ func TestOneOutOfOrderSequenceBeforeALongPauseStartsNoEpoch(t *testing.T) {
 	r.reject(takeover.CodeOutOfOrder)
 	r.after(48 * time.Hour)
 	r.respond(logEndsWith(1, 2))
-	require.Zero(t, r.lane.Stale().Cause)
+	require.Zero(t, r.lane.PendingEpochBump().Cause)
 }

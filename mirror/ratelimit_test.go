@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func TestLimitIsKeptOverTime(t *testing.T) {
+func TestRateLimitHoldsOnAverage(t *testing.T) {
 	t.Parallel()
 	for name, limits := range map[string]Limits{
 		"records": {RecordsPerSecond: 10},
@@ -115,7 +115,7 @@ func TestLimitOfOnePartitionSlowsNoOther(t *testing.T) {
 }
 
 // Regression test: a partition that lagged because of a rate limit had no status reason.
-func TestLaneThatALimitHoldsBackSaysSo(t *testing.T) {
+func TestThrottledLaneReportsTheLimit(t *testing.T) {
 	t.Parallel()
 	for want, limit := range map[string]func(*Mirror){
 		"the worker's limit of 10 bytes/s":       func(m *Mirror) { m.SetLimits(Limits{BytesPerSecond: 10}) },
@@ -126,7 +126,7 @@ func TestLaneThatALimitHoldsBackSaysSo(t *testing.T) {
 		limit(r.mirror)
 		r.confirmFirst()
 		require.Empty(t, r.lane.Status().Reason, "there is no lag")
-		r.lane.Extent(route.Extent{LastStable: 9, End: 9})
+		r.lane.Extent(route.LogOffsets{LastStable: 9, End: 9})
 		require.Equal(t, "throttled by "+want, r.lane.Status().Reason)
 		r.after(time.Hour)
 		require.Empty(t, r.lane.Status().Reason, "the lane may fetch again")

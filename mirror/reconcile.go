@@ -216,7 +216,7 @@ func (l *Lane) requireLogLocked() bool {
 
 // sourceDivergedLocked applies the diverged policy, because the target has records that the source has lost.
 func (l *Lane) sourceDivergedLocked(at route.Offset, err error) {
-	f := &route.Fault{Class: route.SourceChanged, Code: codeDiverged, Err: err}
+	f := &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: err}
 	l.reportDivergedLocked(at, f)
 	l.haltDivergedLocked(f)
 }
@@ -235,7 +235,7 @@ func (l *Lane) recountLocked(last uint64) {
 // abandonCountLocked stops the lane and requests a new producer epoch at the checkpoint. The records after the
 // checkpoint are then copied again, and the connector reports possible duplicates.
 func (l *Lane) abandonCountLocked(reason string) {
-	l.bumpEpochLocked(Anew{Cause: Uncounted, Why: reason})
+	l.bumpEpochLocked(EpochBump{Cause: Uncounted, Reason: reason})
 	l.takeover.Halt(l.stream.now())
 	l.pos.lastError = reason + "; starting a new producer epoch"
 	l.resetLocked()
@@ -254,7 +254,7 @@ func (l *Lane) shortfallLocked() int64 {
 
 // SourceExhausted reports whether the lane has read the source to its known end while the target has more records. That
 // end may be out of date, so the caller must list the source's end offset and pass it to HandleSourceEnd.
-func (l *Lane) Short() bool {
+func (l *Lane) SourceExhausted() bool {
 	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -266,7 +266,7 @@ func (l *Lane) Short() bool {
 }
 
 // HandleSourceEnd processes the source's end offset, listed after SourceExhausted returned true.
-func (l *Lane) Ends(end route.Offset) {
+func (l *Lane) HandleSourceEnd(end route.Offset) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()

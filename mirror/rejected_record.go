@@ -27,7 +27,7 @@ type rejectedRange struct {
 	single      bool         // the range is the single record at first
 	epoch       int32        // the source's leader epoch of the last record before next
 	kind        string       // "oversized" or "refused"; see Policies.forRejection
-	err         *route.Fault
+	err         *route.PartitionError
 	// record is a batch with only the rejected record, kept for the dead-letter topic. It is not charged to the memory
 	// budget, because a lane has at most one.
 	record batch.Batch
@@ -77,7 +77,7 @@ func (a *rejectedRange) configureRewrite(e *entry, o *batch.Options) {
 }
 
 // noteRejectedLocked records that the target has rejected entry i, if the policy is to skip the record.
-func (l *Lane) noteRejectedLocked(i uint64, f *route.Fault) {
+func (l *Lane) noteRejectedLocked(i uint64, f *route.PartitionError) {
 	o := &l.out
 	policy, kind := l.plan.On.forRejection(f.Code)
 	if policy != Skip && policy != DeadLetter || l.takeover.State() == takeover.Failing || i < o.queue.head {
@@ -107,6 +107,6 @@ func (l *Lane) skipRejectedLocked() {
 		*a = rejectedRange{}
 		l.resetLocked()
 	case c.SourceOffset == a.first && o.queue.len() == 0 && l.inSyncLocked():
-		l.bumpEpochLocked(Anew{Cause: LeftOut, At: a.first, LeaderEpoch: a.epoch, Kind: a.kind, Record: a.record, Why: a.err.Error()})
+		l.bumpEpochLocked(EpochBump{Cause: RecordSkipped, At: a.first, LeaderEpoch: a.epoch, Kind: a.kind, Record: a.record, Reason: a.err.Error()})
 	}
 }

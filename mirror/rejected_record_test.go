@@ -15,14 +15,14 @@ import (
 const badTime = "INVALID_TIMESTAMP"
 
 func (r *rig) rejectRecord(code string) {
-	r.lane.HandleResponse(true, route.NoOffset, fault(route.Refused, code))
+	r.lane.HandleResponse(true, route.NoOffset, fault(route.Rejected, code))
 }
 
 var four = batchSpec{base: 0, numbers: []int{0, 1, 2, 3}}
 
 // The target rejects one record of a batch. The earlier records are stored, only that record is skipped, and no later
 // record is sent in the same epoch.
-func TestOneRefusedRecordOfABatchIsLeftOutAlone(t *testing.T) {
+func TestOnlyTheRejectedRecordOfABatchIsSkipped(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip}})
 	r.respond(fresh)
@@ -42,9 +42,9 @@ func TestOneRefusedRecordOfABatchIsLeftOutAlone(t *testing.T) {
 	r.fail(route.Order)
 	r.requireBump(0)
 	r.respond(lastSequence(1))
-	a := r.requireBump(LeftOut)
+	a := r.requireBump(RecordSkipped)
 	require.Equal(t, []any{route.Offset(2), "refused", int64(7)}, []any{a.At, a.Kind, a.ProducerID})
-	require.Contains(t, a.Why, badTime)
+	require.Contains(t, a.Reason, badTime)
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 	_, _, capacity := r.lane.Want()
 	require.Zero(t, capacity, "the lane fetches past the rejected record")
@@ -53,15 +53,15 @@ func TestOneRefusedRecordOfABatchIsLeftOutAlone(t *testing.T) {
 
 	behind := firstAt(3)
 	behind.ProducerEpoch = 1
-	next := newRig(t, behind, 1, Plan{Left: a})
+	next := newRig(t, behind, 1, Plan{Skipped: a})
 	next.respond(fresh)
-	next.lane.Extent(route.Extent{Start: 0, LastStable: 3, End: 3})
+	next.lane.Extent(route.LogOffsets{Start: 0, LastStable: 3, End: 3})
 	require.Equal(t, "the record at offset 2 was skipped: refused", next.lane.Status().Reason)
 }
 
 // The previous owner was killed after storing records past the checkpoint. The next owner confirms them and skips the
 // rejected record that follows.
-func TestRecordIsLeftOutBehindWhatAnotherOwnerStored(t *testing.T) {
+func TestRejectedRecordIsSkippedAfterATakeover(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
@@ -85,12 +85,12 @@ func TestRecordIsLeftOutBehindWhatAnotherOwnerStored(t *testing.T) {
 	r.take(true, 1, 1)
 	require.Equal(t, route.NoOffset, r.commit().SourceOffset)
 	r.ok(true, 1)
-	require.Equal(t, route.Offset(2), r.requireBump(LeftOut).At)
+	require.Equal(t, route.Offset(2), r.requireBump(RecordSkipped).At)
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 }
 
 // The target has accepted the record from another owner in the meantime, so it is not skipped.
-func TestRecordThatWasTakenAfterAllIsNotLeftOut(t *testing.T) {
+func TestRecordAcceptedFromAnotherOwnerIsNotSkipped(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Oversized: Skip}})
 	r.confirmFirst()
@@ -118,7 +118,7 @@ func TestDeadLetterIsKept(t *testing.T) {
 		r.take(true, 2, 2)
 		r.rejectRecord(codeTooLarge)
 		r.respond(lastSequence(1))
-		a := r.requireBump(LeftOut)
+		a := r.requireBump(RecordSkipped)
 		require.Equal(t, "oversized", a.Kind)
 		require.Equal(t, catchViolation, a.Record != nil)
 		if catchViolation {
@@ -129,7 +129,7 @@ func TestDeadLetterIsKept(t *testing.T) {
 
 // Regression test: the source deleted a rejected record before the lane had skipped it, and the lane never fetched
 // again.
-func TestRefusedRecordThatTheSourceDeletes(t *testing.T) {
+func TestRejectedRecordDeletedByTheSourceDoesNotBlockFetching(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip}})
 	r.confirmFirst()
@@ -147,7 +147,7 @@ func TestRefusedRecordThatTheSourceDeletes(t *testing.T) {
 	r.requireBump(0)
 }
 
-func TestRightsThatAreMissingAlwaysHalt(t *testing.T) {
+func TestMissingACLAlwaysHalts(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip, Oversized: Skip}})
 	r.respond(fresh)
@@ -158,7 +158,7 @@ func TestRightsThatAreMissingAlwaysHalt(t *testing.T) {
 }
 
 // Regression test: a partition that was halted by an oversized batch resent it every ten seconds.
-func TestBatchAboveTheLimitIsNotSentAgainByTime(t *testing.T) {
+func TestOversizedBatchIsNotResentByTheRetryTimer(t *testing.T) {
 	t.Parallel()
 	for limit, again := range map[int]bool{batch.HeaderSize + 5: false, 0: true, 1 << 20: true} {
 		r := newRig(t, firstAt(0), 1, Plan{MaxBatchBytes: limit})
@@ -178,7 +178,7 @@ func TestBatchAboveTheLimitIsNotSentAgainByTime(t *testing.T) {
 
 // Owners in different epochs are killed at random points. They skip exactly the rejected records, and no record is
 // stored twice or out of order.
-func TestTargetHoldsEveryRecordOnceButThoseItRefuses(t *testing.T) {
+func TestTargetHoldsEveryRecordOnceExceptRejectedOnes(t *testing.T) {
 	t.Parallel()
 	seeds := seedCount(100, 5000)
 	for seed := range seeds {

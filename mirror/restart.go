@@ -7,11 +7,11 @@ const codeOtherTopic = "INCONSISTENT_TOPIC_ID"
 
 // PendingEpochBump returns why the lane cannot continue from its checkpoint and must be restarted in a new producer
 // epoch. The Cause is zero if no restart is needed.
-func (l *Lane) Stale() Anew {
+func (l *Lane) PendingEpochBump() EpochBump {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.in.err != nil && l.in.err.Code == codeOtherTopic {
-		return Anew{Cause: Recreated}
+		return EpochBump{Cause: Recreated}
 	}
 	return l.pos.bump
 }
@@ -19,7 +19,7 @@ func (l *Lane) Stale() Anew {
 // RejectedForSize reports whether the target has rejected a batch as too large. limit is the size in bytes to which the
 // lane splits batches, or 0 if there is none. If the target's limit has changed since, the lane must be restarted. size
 // is the size of the batch in bytes if it exceeds limit, and otherwise 0.
-func (l *Lane) Refused() (limit, size int, rejected bool) {
+func (l *Lane) RejectedForSize() (limit, size int, rejected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.plan.MaxBatchBytes, l.out.excess, l.rejectedForSizeLocked()
@@ -40,7 +40,7 @@ func (l *Lane) Halted() bool {
 // TakeReloadRequest reports whether the stored checkpoint must be read again, because the target or the store suggests
 // that another owner has started a newer epoch. It clears the request, and also returns the lane's own checkpoint. The
 // lane keeps retrying in the meantime, because the target's response may be out of date.
-func (l *Lane) Doubted() (c offsets.Checkpoint, reload bool) {
+func (l *Lane) TakeReloadRequest() (c offsets.Checkpoint, reload bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	reload, l.pos.reload = l.pos.reload, false

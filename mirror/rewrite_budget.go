@@ -64,9 +64,9 @@ func (l *Lane) resumeRewrite() {
 }
 
 // decodeError returns the error with which the lane halts at a batch that cannot be decoded.
-func decodeError(err error) *route.Fault {
+func decodeError(err error) *route.PartitionError {
 	if tooLarge := new(batch.TooLargeError); errors.As(err, &tooLarge) {
-		return &route.Fault{Class: route.Corrupt, Code: "MEMORY_LIMIT", Err: err}
+		return &route.PartitionError{Class: route.Corrupt, Code: "MEMORY_LIMIT", Err: err}
 	}
-	return &route.Fault{Class: route.Corrupt, Code: "CORRUPT_MESSAGE", Err: err}
+	return &route.PartitionError{Class: route.Corrupt, Code: "CORRUPT_MESSAGE", Err: err}
 }

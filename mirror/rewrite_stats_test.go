@@ -8,7 +8,7 @@ import (
 
 // A transform that changes every batch must not cause a second decode. If it stops changing batches, the lane must
 // notice.
-func TestHandlerThatChangesEveryBatchIsLookedAtRarely(t *testing.T) {
+func TestScanIsSkippedWhenTheHandlerChangesEveryBatch(t *testing.T) {
 	t.Parallel()
 	var h rewriteStats
 	reads := func(changed bool) (n int) {

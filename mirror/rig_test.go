@@ -95,7 +95,7 @@ func (r *rig) feedTo(generation uint32, next route.Offset, ms ...batchSpec) {
 		batches = append(batches, batch.Batch(rest[:n:n]))
 		rest = rest[n:]
 	}
-	r.lane.Append(generation, s, batches, route.Position{Offset: next, LeaderEpoch: r.epoch}, route.Extent{Start: 0, LastStable: next, End: next})
+	r.lane.Append(generation, s, batches, route.Position{Offset: next, LeaderEpoch: r.epoch}, route.LogOffsets{Start: 0, LastStable: next, End: next})
 	s.Release()
 	r.handle()
 }
@@ -177,7 +177,7 @@ func (r *rig) take(all bool, seq int32, numbers ...int) batch.Batch {
 
 func (r *rig) ok(all bool, base route.Offset) { r.lane.HandleResponse(all, base, nil) }
 
-func (r *rig) fail(class route.FaultClass) {
+func (r *rig) fail(class route.ErrorClass) {
 	r.lane.HandleResponse(true, route.NoOffset, fault(class, "CODE"))
 }
 
@@ -193,14 +193,14 @@ func (r *rig) commit() offsets.Checkpoint {
 // restartAfterGap acts as the connector for a lane that has reached a gap: it starts a new epoch after the gap.
 func (r *rig) restartAfterGap(from, to route.Offset) {
 	r.t.Helper()
-	a := r.requireBump(Gone)
+	a := r.requireBump(RecordsDeleted)
 	require.Equal(r.t, []route.Offset{from, to}, []route.Offset{a.At, a.To})
 	require.Zero(r.t, r.lane.Next(), "the lane sends records after the gap in the old epoch")
 	at, plan, wake := r.lane.pos.checkpoint, r.lane.plan, r.lane.wake
 	require.Equal(r.t, from, at.SourceOffset)
 	r.mirror.Close(r.lane)
 	r.mirror.Remove(r.lane)
-	plan.Left = a
+	plan.Skipped = a
 	at.SourceOffset, at.TargetOffset, at.LeaderEpoch, at.ProducerEpoch, at.Sequence, at.Opened = to, cmp.Or(a.End, at.TargetOffset), -1, at.ProducerEpoch+1, 0, false
 	r.lane = r.mirror.Add(plan, at, wake)
 	h := fresh

@@ -183,7 +183,7 @@ func (l *Lane) rewindLocked(refetch bool) {
 
 // HandleResponse processes the response to the oldest batch in flight. all is the acks setting with which it was sent, and base
 // is the target offset of its first record. If the batch failed, err is set.
-func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.Fault) {
+func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.PartitionError) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
@@ -237,7 +237,7 @@ const (
 
 // explainRejectionLocked makes an error about the contents of entry i actionable. It adds the partitions, the source
 // offset, the size, the limit, and the setting to change. It returns other errors unchanged.
-func (l *Lane) explainRejectionLocked(i uint64, f *route.Fault) *route.Fault {
+func (l *Lane) explainRejectionLocked(i uint64, f *route.PartitionError) *route.PartitionError {
 	q := &l.out.queue
 	policy, kind := l.plan.On.forRejection(f.Code)
 	if kind == "" || i < q.head || i >= q.tail {
@@ -353,7 +353,7 @@ func (l *Lane) trimLocked() {
 }
 
 // failedLocked stops sending until the next takeover has ended.
-func (l *Lane) failedLocked(err *route.Fault) {
+func (l *Lane) failedLocked(err *route.PartitionError) {
 	o := &l.out
 	resent := o.confirm < o.sent && l.takeover.StoredFrom(o.queue.at(o.confirm).seq) > 0
 	l.takeover.BatchFailed(l.stream.now(), err, resent)

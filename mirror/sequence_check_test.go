@@ -12,7 +12,7 @@ import (
 
 // The target had four records after the checkpoint when the process crashed. Before the restart, compaction removed two
 // of them from the source. Counting four of the remaining records would treat two new records as stored, and lose them.
-func TestRecordsAfterCompactedOnesAreNotTakenForStored(t *testing.T) {
+func TestRecordsAfterCompactedOnesAreNotCountedAsStored(t *testing.T) {
 	t.Parallel()
 	keep := Plan{KeepAppendTime: true}
 	for name, row := range map[string]struct {
@@ -44,10 +44,10 @@ func TestRecordsAfterCompactedOnesAreNotTakenForStored(t *testing.T) {
 			r.feed(108, left...)
 			if row.noRead {
 				_, _ = r.lane.NextQuery()
-				r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Refused, "TOPIC_AUTHORIZATION_FAILED"))
+				r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
 			}
 			r.respond(row.result)
-			recount := r.lane.Stale().Cause == Uncounted
+			recount := r.lane.PendingEpochBump().Cause == Uncounted
 			require.Equal(t, row.recount, recount)
 			if row.recount {
 				require.Zero(t, r.lane.Next(), "the lane sends although the records cannot be counted")
@@ -64,7 +64,7 @@ func TestRecordsAfterCompactedOnesAreNotTakenForStored(t *testing.T) {
 // Compaction has removed all stored records from the source, and the empty fetch response arrives before the query
 // result. If the checkpoint's offset moved past them but its sequence did not, later records would be counted as
 // stored, and be lost.
-func TestEmptyRangeMovesNothingBeforeTheTargetIsKnown(t *testing.T) {
+func TestEmptyRangeDoesNotMoveTheCheckpointBeforeTheQuery(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		result  offsets.QueryResult
@@ -84,7 +84,7 @@ func TestEmptyRangeMovesNothingBeforeTheTargetIsKnown(t *testing.T) {
 			r.respond(row.result)
 			require.Equal(t, row.acked, r.lane.Status().Acked)
 			r.feed(106, batchSpec{base: 102, numbers: []int{102, 103}}, batchSpec{base: 104, numbers: []int{104, 105}})
-			recount := r.lane.Stale().Cause == Uncounted
+			recount := r.lane.PendingEpochBump().Cause == Uncounted
 			require.Equal(t, row.recount, recount)
 			if row.recount {
 				require.Zero(t, r.lane.Next(), "the lane sends although the records cannot be counted")
@@ -101,7 +101,7 @@ func TestEmptyRangeMovesNothingBeforeTheTargetIsKnown(t *testing.T) {
 // A transaction marker uses an offset but no sequence. The previous owner split the records after the marker
 // differently, so the target ends inside one of this lane's batches. That must not cause an epoch bump, which would
 // fence every other owner.
-func TestBoundaryInsideABatchBehindAMarkerIsNoReasonForANewEpoch(t *testing.T) {
+func TestDifferentBatchBoundaryAfterAMarkerKeepsTheEpoch(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.TargetOffset = 50, true, 100
@@ -118,7 +118,7 @@ func TestBoundaryInsideABatchBehindAMarkerIsNoReasonForANewEpoch(t *testing.T) {
 
 // Compaction removed two of the four stored records but kept the last one. The records after it are new, and none is
 // sent twice.
-func TestCountIsSetRightByTheLastRecordThatIsStillThere(t *testing.T) {
+func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		left []batchSpec
@@ -147,13 +147,13 @@ func TestCountIsSetRightByTheLastRecordThatIsStillThere(t *testing.T) {
 			}
 			require.Equal(t, []int{104, 105, 106, 107}, got)
 			require.Equal(t, route.Offset(108), r.commit().SourceOffset)
-			recount := r.lane.Stale().Cause == Uncounted
+			recount := r.lane.PendingEpochBump().Cause == Uncounted
 			require.False(t, recount)
 		})
 	}
 }
 
-func TestLastRecordThatIsNotReplicatedYetIsWaitedFor(t *testing.T) {
+func TestLaneWaitsForTheLastRecordToBeReplicated(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.TargetOffset = 50, true, 100

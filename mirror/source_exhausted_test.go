@@ -14,7 +14,7 @@ import (
 
 // The target had six records after the checkpoint when the process crashed, and the source now has fewer. Regression
 // test: an idle partition waited forever, and an active one skipped new records until it had counted six.
-func TestWalkThatTheSourceCannotEndIsEnded(t *testing.T) {
+func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 	t.Parallel()
 	unread := logShows(55, 0)
 	unread.First, unread.Start = -1, 106
@@ -45,7 +45,7 @@ func TestWalkThatTheSourceCannotEndIsEnded(t *testing.T) {
 			at := firstAt(100)
 			at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch = 50, true, 100, 0
 			r := newRig(t, at, 1, Plan{KeepAppendTime: true})
-			r.lane.Extent(route.Extent{Start: 0, LastStable: row.end, End: row.end})
+			r.lane.Extent(route.LogOffsets{Start: 0, LastStable: row.end, End: row.end})
 			feed := func() {
 				if row.end > 100 {
 					r.feed(row.end, row.left...)
@@ -53,25 +53,25 @@ func TestWalkThatTheSourceCannotEndIsEnded(t *testing.T) {
 			}
 			r.respond(withBatchTimestamp(lastSequence(55), 1000))
 			feed()
-			require.True(t, r.lane.Short())
+			require.True(t, r.lane.SourceExhausted())
 			require.Contains(t, r.lane.Status().Reason, "records after the checkpoint that were not found on the source")
-			r.lane.Ends(row.end + 1)
+			r.lane.HandleSourceEnd(row.end + 1)
 			r.after(takeover.StaleViewTimeout - time.Second)
-			require.True(t, r.lane.Short())
-			r.lane.Ends(row.end)
-			require.True(t, r.lane.Short(), "the end offset was trusted too early")
+			require.True(t, r.lane.SourceExhausted())
+			r.lane.HandleSourceEnd(row.end)
+			require.True(t, r.lane.SourceExhausted(), "the end offset was trusted too early")
 			r.after(time.Second)
-			r.lane.Ends(row.end) // triggers a read of the target's log
+			r.lane.HandleSourceEnd(row.end) // triggers a read of the target's log
 			for range 2 * takeover.MaxReadsIfTrimmed {
 				if r.lane.Next() < 0 {
 					r.respond(row.logShows)
 				}
-				if _, _, capacity := r.lane.Want(); capacity > 0 && !r.lane.Short() {
+				if _, _, capacity := r.lane.Want(); capacity > 0 && !r.lane.SourceExhausted() {
 					feed()
 				}
-				r.lane.Ends(row.end)
+				r.lane.HandleSourceEnd(row.end)
 			}
-			recount := r.lane.Stale().Cause == Uncounted
+			recount := r.lane.PendingEpochBump().Cause == Uncounted
 			require.Equal(t, row.recount, recount)
 			if row.cut {
 				require.Equal(t, Halted, r.lane.Status().State)

@@ -18,10 +18,10 @@ type requestTooLargeError interface {
 //
 // The lane reads from its checkpoint again, so the batch boundaries change. The sequence of each record stays the same,
 // and takeover already handles other boundaries because merging changes them too.
-func (l *Lane) splitLocked(i uint64, f *route.Fault) *route.Fault {
+func (l *Lane) splitLocked(i uint64, f *route.PartitionError) *route.PartitionError {
 	tooLarge, ok := errors.AsType[requestTooLargeError](f.Err)
 	q := &l.out.queue
-	if !ok || f.Class != route.Refused || i < q.head || i >= q.tail {
+	if !ok || f.Class != route.Rejected || i < q.head || i >= q.tail {
 		return f
 	}
 	e, limit, result := q.at(i), tooLarge.MaxBatchBytes(), *f

@@ -19,7 +19,7 @@ func TestBatchTooLargeForARequestIsSplitBeforeItHalts(t *testing.T) {
 	on.Oversized = Skip // does not apply: the target topic has not rejected the record
 	r := newRig(t, firstAt(0), 1, Plan{On: on})
 	r.confirmFirst()
-	tooLarge := &route.Fault{Class: route.Refused, Code: "REQUEST_TOO_LARGE", Err: batchLimitError(1)}
+	tooLarge := &route.PartitionError{Class: route.Rejected, Code: "REQUEST_TOO_LARGE", Err: batchLimitError(1)}
 	both := batchSpec{base: 2, numbers: []int{2, 3}}
 	r.feed(4, both)
 	r.take(true, 2, 2, 3)

@@ -55,7 +55,7 @@ func TestStandbySendsNothingWhileTheOtherOwnerDoes(t *testing.T) {
 
 // During a handover, the new owner sends as soon as it has caught up. If the broker rejects its batch, it becomes a
 // standby.
-func TestNewOwnerSendsBesideTheFormerOne(t *testing.T) {
+func TestNewOwnerSendsAlongsideThePreviousOne(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.Handover})
 	r.feed(110, batchSpec{base: 100, numbers: numbers(100, 10)})
@@ -85,7 +85,7 @@ func TestNewOwnerSendsBesideTheFormerOne(t *testing.T) {
 }
 
 // A lane that was producing becomes a standby when the broker rejects a batch that another owner stored long ago.
-func TestOvertakenOwnerTrails(t *testing.T) {
+func TestOvertakenOwnerBecomesAStandby(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(100), 1, Plan{Ownership: takeover.HotStandby})
 	r.respond(fresh)
@@ -111,14 +111,14 @@ func TestOvertakenOwnerTrails(t *testing.T) {
 
 // The target's log is truncated after a lane has been a standby for a long time. The lane refetches from the other
 // owner's checkpoint.
-func TestStandbyBeginsAgainAtWhatTheOtherOwnerHasStored(t *testing.T) {
+func TestStandbyRefetchesFromTheOtherOwnersCheckpoint(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.HotStandby})
 	for n := 100; n < 160; n += 10 {
 		r.feed(route.Offset(n+10), batchSpec{base: route.Offset(n), numbers: numbers(n, 10)})
 		r.targetAdvances(int32(n + 9))
 	}
-	_, reload := r.lane.Doubted()
+	_, reload := r.lane.TakeReloadRequest()
 	require.True(t, reload, "no checkpoint reload was requested")
 	stored := sharedCheckpoint()
 	stored.SourceOffset, stored.Sequence, stored.TargetOffset = 140, 140, 140
@@ -166,7 +166,7 @@ func TestOvertakenOwnerHasNothingLeftToStore(t *testing.T) {
 }
 
 // A partition with a single owner never waits as a standby.
-func TestLaneOfOneOwnerWaitsForNobody(t *testing.T) {
+func TestExclusiveOwnerNeverWaitsAsAStandby(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{})
 	r.feed(110, batchSpec{base: 100, numbers: numbers(100, 10)})
@@ -175,7 +175,7 @@ func TestLaneOfOneOwnerWaitsForNobody(t *testing.T) {
 }
 
 // The model's owners act as standbys for each other.
-func TestOwnersThatTrailBreakNoPromise(t *testing.T) {
+func TestStandbysPreserveExactlyOnce(t *testing.T) {
 	t.Parallel()
 	seeds := seedCount(150, 300)
 	for seed := range seeds {
@@ -199,7 +199,7 @@ func (r *rig) nextQuery() offsets.QueryKind {
 
 // If the source has offsets without records, the lane must read the target's log before it sends. The previous owner
 // has produced more by then, and the lane must still join it.
-func TestNewOwnerJoinsBehindHoles(t *testing.T) {
+func TestNewOwnerJoinsAfterOffsetHoles(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.Handover})
 	for range 2 { // the records are refetched for the comparison
@@ -232,7 +232,7 @@ func (r *rig) joined() bool {
 }
 
 // After a long idle period, the lane must read the log first, because the producer ID may have expired.
-func TestNewOwnerJoinsAPartitionThatWasSilentForLong(t *testing.T) {
+func TestNewOwnerJoinsAfterALongIdlePeriod(t *testing.T) {
 	t.Parallel()
 	at := sharedCheckpoint()
 	r := newRig(t, at, 1, Plan{Ownership: takeover.Handover, IDExpiration: 24 * time.Hour})
@@ -242,7 +242,7 @@ func TestNewOwnerJoinsAPartitionThatWasSilentForLong(t *testing.T) {
 }
 
 // With old records, the broker may expire the producer ID between two owners' copies of a batch, and would store both.
-func TestNobodySendsOldRecordsBesideAnotherOwner(t *testing.T) {
+func TestOldRecordsAreNotSentByTwoOwnersAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, ownership := range []takeover.Ownership{takeover.Handover, takeover.HotStandby} {
 		r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: ownership, IDExpiration: 24 * time.Hour, KeepAppendTime: true})
@@ -267,7 +267,7 @@ func TestNobodySendsOldRecordsBesideAnotherOwner(t *testing.T) {
 
 // A new owner is not ready before the source has responded. Otherwise the previous owner would stop and the partition
 // would stall.
-func TestOwnerThatHasReadNothingIsNotThere(t *testing.T) {
+func TestOwnerIsNotReadyBeforeTheSourceResponds(t *testing.T) {
 	t.Parallel()
 	for _, ownership := range []takeover.Ownership{takeover.Exclusive, takeover.Handover, takeover.HotStandby} {
 		r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: ownership})
@@ -276,14 +276,14 @@ func TestOwnerThatHasReadNothingIsNotThere(t *testing.T) {
 		}
 		state, _ := r.lane.State()
 		require.Equal(t, Starting, state, "ownership %d", ownership)
-		r.lane.Extent(route.Extent{Start: 0, LastStable: 100, End: 100})
+		r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 100, End: 100})
 		state, _ = r.lane.State()
 		require.Equal(t, Mirroring, state, "ownership %d", ownership)
 	}
 }
 
 // A standby that lags far behind must not appear ready to take over.
-func TestStandbyThatFallsFarBehindIsNotLevel(t *testing.T) {
+func TestLaggingStandbyIsNotCaughtUp(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.HotStandby})
 	r.feed(110, batchSpec{base: 100, numbers: numbers(100, 10)})
@@ -300,7 +300,7 @@ func TestStandbyThatFallsFarBehindIsNotLevel(t *testing.T) {
 }
 
 // The test counts the fetches of a lane while its target is unreachable.
-func TestDeadTargetDoesNotHaveTheSourceReadAgainAndAgain(t *testing.T) {
+func TestUnreachableTargetCausesNoRepeatedFetches(t *testing.T) {
 	t.Parallel()
 	read := map[takeover.Ownership]int{}
 	for _, ownership := range []takeover.Ownership{takeover.Exclusive, takeover.Handover, takeover.HotStandby} {
@@ -322,7 +322,7 @@ func TestDeadTargetDoesNotHaveTheSourceReadAgainAndAgain(t *testing.T) {
 
 // With two owners, a checkpoint is never clean, because the other owner may have sent later records without committing
 // them.
-func TestNobodySaysCleanBesideAnotherOwner(t *testing.T) {
+func TestCheckpointIsNeverCleanWithTwoOwners(t *testing.T) {
 	t.Parallel()
 	for ownership, clean := range map[takeover.Ownership]bool{takeover.Exclusive: true, takeover.Handover: false, takeover.HotStandby: false} {
 		r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: ownership})
@@ -339,7 +339,7 @@ func TestNobodySaysCleanBesideAnotherOwner(t *testing.T) {
 
 // The target's last record does not match the counted record. The lane must not bump the epoch yet, because records
 // that the previous owner is still sending would be stored again in the new epoch.
-func TestNewOwnerDecidesNothingWhileTheFormerOneIsAtWork(t *testing.T) {
+func TestNoEpochBumpWhileThePreviousOwnerProduces(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.Handover})
 	for range 2 {

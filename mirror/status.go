@@ -29,13 +29,13 @@ type Status struct {
 	SourceTopicID  route.TopicID // the topic to which the offsets refer; zero if unknown
 	State          State
 	Reason         string
-	Extent         route.Extent // the source's log offsets
-	Position       route.Offset // next source offset to fetch
-	Acked          route.Offset // all records before this source offset are on the target
-	Committed      route.Offset // source offset of the committed checkpoint
-	TargetEnd      route.Offset // target offset after this route's last record
-	LagRecords     int64        // -1 until the source's end is known
-	LagBytes       int64        // estimated from the mean record size; -1 until that is known
+	Extent         route.LogOffsets // the source's log offsets
+	Position       route.Offset     // next source offset to fetch
+	Acked          route.Offset     // all records before this source offset are on the target
+	Committed      route.Offset     // source offset of the committed checkpoint
+	TargetEnd      route.Offset     // target offset after this route's last record
+	LagRecords     int64            // -1 until the source's end is known
+	LagBytes       int64            // estimated from the mean record size; -1 until that is known
 	LagSeconds     float64
 	Uncommitted    time.Duration // how long an acknowledged offset has been waiting for its commit
 	BytesPerSecond float64
@@ -206,15 +206,15 @@ func (m *Mirror) Records() (n int64) {
 
 // Load holds the worker statistics from which the uReplicator-compatible metrics are computed.
 type Load struct {
-	Queued   []int // number of batches buffered by the lanes of each stream
-	Unstored int64 // total number of checkpoints that could not be committed
+	Queued         []int // number of batches buffered by the lanes of each stream
+	CommitFailures int64 // total number of checkpoints that could not be committed
 }
 
 // Load returns the current statistics.
 func (m *Mirror) Load() Load {
 	l := Load{Queued: make([]int, len(m.streams))}
 	for i, s := range m.streams {
-		l.Unstored += s.commitFailures.Load()
+		l.CommitFailures += s.commitFailures.Load()
 		for _, lane := range s.list() {
 			lane.mu.Lock()
 			l.Queued[i] += len(lane.in.entries) + lane.out.queue.len()

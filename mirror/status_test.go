@@ -9,13 +9,13 @@ import (
 )
 
 // Regression test: with read_uncommitted, records after the start of an open transaction did not count as lag.
-func TestWhatIsNotCommittedLacksWhereItIsCopied(t *testing.T) {
+func TestOpenTransactionsCountAsLagWithReadUncommitted(t *testing.T) {
 	t.Parallel()
 	for uncommitted, lag := range map[bool]int64{false: 0, true: 7} {
 		r := newRig(t, firstAt(0), 1, Plan{})
 		r.lane.stream.cfg.ReadUncommitted = uncommitted
 		r.confirmFirst()
-		r.lane.Extent(route.Extent{Start: 0, LastStable: 2, End: 9})
+		r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 2, End: 9})
 		require.Equal(t, lag, r.lane.Status().LagRecords)
 	}
 }

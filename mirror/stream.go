@@ -91,19 +91,19 @@ func (m *Mirror) Run(ctx context.Context) error {
 func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	s := m.stream(plan.Source)
 	l := newLane(s, plan, at, wake)
-	l.pos.note = plan.Left.note()
+	l.pos.note = plan.Skipped.note()
 	m.metrics.register(plan.Source.Topic, func(c *counts) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		l.counts = c
 		s.lanes[plan.Source] = l
 		s.active[l] = struct{}{}
-		switch plan.Left.Cause {
-		case LeftOut:
-			m.metrics.skipped.WithLabelValues(plan.Source.Topic, plan.Left.Kind).Inc()
-		case Gone:
-			c.truncated.Add(float64(plan.Left.Lost))
-		case Recreated, Uncounted, Parted, Again, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID: // no records were skipped
+		switch plan.Skipped.Cause {
+		case RecordSkipped:
+			m.metrics.skipped.WithLabelValues(plan.Source.Topic, plan.Skipped.Kind).Inc()
+		case RecordsDeleted:
+			c.truncated.Add(float64(plan.Skipped.LostOffsets))
+		case Recreated, Uncounted, Diverged, CopyAgain, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID: // no records were skipped
 		}
 	})
 	l.updateLimiters(m.limits) // after the lane is registered, so that it cannot miss a concurrent change of the limits
@@ -365,7 +365,7 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 	unexpected := false
 	for i, l := range lanes {
 		c := checkpoints[i]
-		overtaken := conflict != nil && slices.ContainsFunc(conflict.Refused, func(r offsets.Refused) bool { return r.Checkpoint.Partition == c.Partition })
+		overtaken := conflict != nil && slices.ContainsFunc(conflict.Rejected, func(r offsets.Rejection) bool { return r.Checkpoint.Partition == c.Partition })
 		unexpected = unexpected || overtaken && l.plan.Ownership == takeover.Exclusive
 		l.handleCommitResult(c, overtaken, err)
 	}

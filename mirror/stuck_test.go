@@ -11,7 +11,7 @@ import (
 
 // A partition whose target rejects everything for hours, for example with too few replicas, must not hold memory that
 // other partitions need.
-func TestRefusedLaneGivesItsMemoryAway(t *testing.T) {
+func TestLaneWithRejectedBatchesFreesItsMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()

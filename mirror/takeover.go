@@ -40,7 +40,7 @@ func (l *Lane) NextQuery() (q offsets.Query, due time.Time) {
 }
 
 // HandleQueryResult processes the result of a query. If the query failed, err is set and the lane retries with backoff.
-func (l *Lane) HandleQueryResult(result offsets.QueryResult, err *route.Fault) {
+func (l *Lane) HandleQueryResult(result offsets.QueryResult, err *route.PartitionError) {
 	l.lock()
 	defer l.mu.Unlock()
 	now := l.stream.now()
@@ -98,7 +98,7 @@ func (l *Lane) applyLocked(d takeover.Decision) {
 }
 
 // haltLocked stops sending until Retry. Other lanes get the lane's memory, and the records are fetched again later.
-func (l *Lane) haltLocked(err *route.Fault) {
+func (l *Lane) haltLocked(err *route.PartitionError) {
 	l.takeover.Halt(l.stream.now())
 	l.reportHaltLocked(err)
 	l.setBacklogLocked(false)
@@ -119,7 +119,7 @@ func (l *Lane) targetLostLocked(d takeover.Decision) {
 		l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, message).Range(at, at).Because(d.Reason))
 	}
 	if cause != 0 {
-		l.bumpEpochLocked(Anew{Cause: cause, Why: d.Reason})
+		l.bumpEpochLocked(EpochBump{Cause: cause, Reason: d.Reason})
 	}
 	l.haltLocked(d.Err)
 }
@@ -127,7 +127,7 @@ func (l *Lane) targetLostLocked(d takeover.Decision) {
 // requestEpochLocked requests a new producer epoch because the broker has forgotten the producer ID.
 func (l *Lane) requestEpochLocked() {
 	c := &l.pos.checkpoint
-	a := Anew{Cause: ProducerIDForgotten, At: c.SourceOffset, Why: "the target broker has forgotten the producer ID"}
+	a := EpochBump{Cause: ProducerIDForgotten, At: c.SourceOffset, Reason: "the target broker has forgotten the producer ID"}
 	if l.takeover.StoredFrom(c.Sequence) != 0 {
 		// The checkpoint could not be moved, because the target's last batch ends inside a source batch. The records
 		// after the checkpoint are sent again, and the connector reports duplicates_possible.
@@ -161,16 +161,16 @@ const codeTargetChanged = "TARGET_CHANGED"
 
 // targetChangedLocked reports that a batch was stored at base, below the checkpoint's target offset, and applies the
 // target_lost policy.
-func (l *Lane) targetChangedLocked(base route.Offset) *route.Fault {
+func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	c := &l.pos.checkpoint
 	err := fmt.Errorf( //nolint:err113 // only displayed
 		"the target stored a batch at offset %d, although it had acknowledged everything before %d", base, c.TargetOffset)
 	l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, messageTargetLost).
 		Range(c.SourceOffset, c.SourceOffset).Because(err.Error()))
 	if cause := l.plan.On.targetLostCause(); cause != 0 {
-		l.bumpEpochLocked(Anew{Cause: cause, Why: err.Error()})
+		l.bumpEpochLocked(EpochBump{Cause: cause, Reason: err.Error()})
 	}
-	return &route.Fault{Class: route.Refused, Code: codeTargetChanged, Err: err}
+	return &route.PartitionError{Class: route.Rejected, Code: codeTargetChanged, Err: err}
 }
 
 // targetSuspectLocked reports whether repeated takeovers have found the target partition missing, recreated or too short.

@@ -21,16 +21,16 @@ func (l *Lane) expectedOffsetLocked(e *entry) route.Offset {
 // checkForeignWriterLocked detects another producer: entry i was stored at base, and that offset is higher than
 // expected. It emits the event once per lane. It does not check the first batch of an epoch, because the extra records
 // may be this route's own from an earlier epoch.
-func (l *Lane) checkForeignWriterLocked(i uint64, base route.Offset) *route.Fault {
+func (l *Lane) checkForeignWriterLocked(i uint64, base route.Offset) *route.PartitionError {
 	o, c := &l.out, &l.pos.checkpoint
-	if i < o.queue.head || l.plan.Shared || l.plan.Sieve != nil || l.pos.shifted || !c.Opened || c.TargetOffset < 0 {
+	if i < o.queue.head || l.plan.Shared || l.plan.LoopFilter != nil || l.pos.shifted || !c.Opened || c.TargetOffset < 0 {
 		return nil
 	}
 	expected := l.expectedOffsetLocked(o.queue.at(i))
 	if base <= expected {
 		return nil
 	}
-	f := &route.Fault{Class: route.Refused, Code: codeForeign, Err: fmt.Errorf( //nolint:err113 // only displayed
+	f := &route.PartitionError{Class: route.Rejected, Code: codeForeign, Err: fmt.Errorf( //nolint:err113 // only displayed
 		"a batch was stored at target offset %d instead of %d, so another producer is writing to %s", base, expected, l.plan.Target)}
 	if !l.pos.foreign {
 		l.pos.foreign = true

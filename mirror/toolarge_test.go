@@ -10,14 +10,14 @@ import (
 )
 
 // The status reason must have everything that an operator needs: partitions, offset, size, limit and settings.
-func TestTooLargeBatchIsToldWithItsSizeAndTheLimit(t *testing.T) {
+func TestOversizedBatchIsReportedWithItsSizeAndTheLimit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{MaxBatchBytes: 5000})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	size := len(r.take(true, 2, 2))
 	require.Less(t, size, 100)
-	r.lane.HandleResponse(true, route.NoOffset, &route.Fault{Class: route.Refused, Code: codeTooLarge, Err: errors.New("MESSAGE_TOO_LARGE: it is larger than it may be")}) //nolint:err113 // simulates the broker's error
+	r.lane.HandleResponse(true, route.NoOffset, &route.PartitionError{Class: route.Rejected, Code: codeTooLarge, Err: errors.New("MESSAGE_TOO_LARGE: it is larger than it may be")}) //nolint:err113 // simulates the broker's error
 	s := r.lane.Status()
 	require.Equal(t, Halted, s.State)
 	require.Equal(t, "MESSAGE_TOO_LARGE: target partition u-0 rejected the record at offset 2 of source partition t-0 ("+

@@ -11,7 +11,7 @@ import (
 )
 
 // A partition that was idle for ten minutes has committed everything. The uncommitted age starts with the next record.
-func TestIdlePartitionIsNotCalledLongUnstored(t *testing.T) {
+func TestIdleTimeDoesNotCountAsUncommitted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -34,7 +34,7 @@ func TestIdlePartitionIsNotCalledLongUnstored(t *testing.T) {
 }
 
 // Records that are acknowledged during a commit wait for the next commit.
-func TestAcknowledgedDuringACommitIsUnstored(t *testing.T) {
+func TestAcknowledgementDuringACommitStaysUncommitted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -53,7 +53,7 @@ func TestAcknowledgedDuringACommitIsUnstored(t *testing.T) {
 }
 
 // A commit that the store rejects stores nothing, so the uncommitted age keeps growing.
-func TestRefusedCommitDoesNotCountAsStored(t *testing.T) {
+func TestRejectedCommitDoesNotCountAsStored(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
@@ -61,14 +61,14 @@ func TestRefusedCommitDoesNotCountAsStored(t *testing.T) {
 	require.Zero(t, r.lane.Status().Uncommitted)
 
 	before := r.lane.Status().Committed
-	r.saveErr = &offsets.ConflictError{Refused: []offsets.Refused{{Checkpoint: firstAt(0), Reason: "no checkpoint exists"}}}
+	r.saveErr = &offsets.ConflictError{Rejected: []offsets.Rejection{{Checkpoint: firstAt(0), Reason: "no checkpoint exists"}}}
 	for n := 2; n < 4; n++ {
 		r.after(time.Minute)
 		r.feed(route.Offset(n+1), batchSpec{base: route.Offset(n), numbers: []int{n}})
 		r.take(true, int32(n), n)
 		r.ok(true, route.Offset(n))
 		require.NoError(t, r.mirror.Commit(t.Context()))
-		_, reload := r.lane.Doubted()
+		_, reload := r.lane.TakeReloadRequest()
 		require.True(t, reload)
 	}
 	r.after(time.Minute)

@@ -26,7 +26,7 @@ const exampleText = `{"v":1,"topic":"orders","partition":3,"source_offset":1200,
 	`"producer_epoch":2,"source_topic_id":"AQAAAAAAAAAAAAAAAAAAAA","target_topic_id":"AgAAAAAAAAAAAAAAAAAAAA","leader_epoch":7,` +
 	`"fingerprint":"1:ab","writer":"w1","opened":true,"clean":true,"acked_at":"2026-01-02T03:04:05.000000006Z"}`
 
-func TestCheckpointText(t *testing.T) {
+func TestCheckpointJSON(t *testing.T) {
 	t.Parallel()
 	text, err := json.Marshal(example())
 	require.NoError(t, err)
@@ -70,7 +70,7 @@ func TestCheckpointIsReadStrictly(t *testing.T) {
 	require.Equal(t, 7, version.Got)
 }
 
-func TestValidateNamesAllFaults(t *testing.T) {
+func TestValidateReportsAllErrors(t *testing.T) {
 	t.Parallel()
 	err := Checkpoint{Partition: route.Partition{Partition: -1}, SourceOffset: -2, TargetOffset: -3, Sequence: -4, ProducerID: -5, ProducerEpoch: -6, LeaderEpoch: -7}.Validate()
 	for _, field := range []string{"topic", "partition", "source_offset", "target_offset", "sequence", "producer_id", "producer_epoch", "leader_epoch"} {
@@ -102,7 +102,7 @@ func anyCheckpoint() *rapid.Generator[Checkpoint] {
 	})
 }
 
-func TestAnyCheckpointSurvives(t *testing.T) {
+func TestCheckpointRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		want := anyCheckpoint().Draw(t, "checkpoint")
@@ -131,7 +131,7 @@ func FuzzCheckpoint(f *testing.F) {
 	})
 }
 
-func TestRouteText(t *testing.T) {
+func TestRouteJSON(t *testing.T) {
 	t.Parallel()
 	r := Route{SourceCluster: "a", TargetCluster: "b", ProducerID: math.MaxInt64, Discovered: true, FirstTopics: map[string]int32{"x": 3}, Version: 4}
 	text, err := json.Marshal(r)
@@ -149,29 +149,29 @@ func TestRouteText(t *testing.T) {
 	require.Error(t, json.Unmarshal([]byte(strings.Replace(string(text), `-1`, `-2`, 1)), &got))
 }
 
-func TestRouteOfVersion1HasNoNumbers(t *testing.T) {
+func TestVersion1RouteHasNoPartitionCounts(t *testing.T) {
 	t.Parallel()
 	const old = `{"v":1,"source_cluster":"a","target_cluster":"b","producer_id":5,"discovered":true,"first_topics":["x"],"version":4}`
 	var got Route
 	require.NoError(t, json.Unmarshal([]byte(old), &got))
 	require.Equal(t, map[string]int32{"x": 0}, got.FirstTopics)
-	require.False(t, got.Found(route.Partition{Topic: "x"}))
+	require.False(t, got.InFirstDiscovery(route.Partition{Topic: "x"}))
 	var version *VersionError
 	require.ErrorAs(t, json.Unmarshal([]byte(strings.Replace(old, `"v":1`, `"v":4`, 1)), &got), &version)
 	require.ErrorContains(t, version, "unsupported format version 4 (the latest that this Causeway release supports is 3)")
 }
 
-func TestFoundIsOfTheFirstDiscovery(t *testing.T) {
+func TestInFirstDiscovery(t *testing.T) {
 	t.Parallel()
 	r := NoRoute()
-	require.True(t, r.Found(route.Partition{Topic: "x", Partition: 9}), "not discovered yet")
+	require.True(t, r.InFirstDiscovery(route.Partition{Topic: "x", Partition: 9}), "not discovered yet")
 	r.Discovered, r.FirstTopics = true, map[string]int32{"x": 2}
-	require.True(t, r.Found(route.Partition{Topic: "x", Partition: 1}))
-	require.False(t, r.Found(route.Partition{Topic: "x", Partition: 2}))
-	require.False(t, r.Found(route.Partition{Topic: "y"}))
+	require.True(t, r.InFirstDiscovery(route.Partition{Topic: "x", Partition: 1}))
+	require.False(t, r.InFirstDiscovery(route.Partition{Topic: "x", Partition: 2}))
+	require.False(t, r.InFirstDiscovery(route.Partition{Topic: "y"}))
 }
 
-func TestForeignCheckpointIsBegunAnewOnly(t *testing.T) {
+func TestForeignCheckpointCanOnlyBeReplacedByBegin(t *testing.T) {
 	t.Parallel()
 	foreign := example()
 	foreign.Foreign = true
@@ -185,7 +185,7 @@ func TestForeignCheckpointIsBegunAnewOnly(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	t.Parallel()
-	conflict := &ConflictError{Refused: []Refused{{example(), "one"}, {example(), "two"}}}
+	conflict := &ConflictError{Rejected: []Rejection{{example(), "one"}, {example(), "two"}}}
 	require.ErrorIs(t, conflict, ErrConflict)
 	require.Equal(t, "save checkpoints: orders-3: one; orders-3: two", conflict.Error())
 	storage := &StorageError{Op: "save route", Path: "/x", Err: ErrCorrupt}

@@ -40,7 +40,7 @@ func NoRoute() Route { return Route{ProducerID: -1} }
 
 // InFirstDiscovery reports whether the first discovery found the partition. It also returns true if the first discovery
 // has not happened yet.
-func (r Route) Found(p route.Partition) bool {
+func (r Route) InFirstDiscovery(p route.Partition) bool {
 	return !r.Discovered || p.Partition < r.FirstTopics[p.Topic]
 }
 

@@ -37,7 +37,7 @@ type Query struct {
 }
 
 // RecordMark identifies a record without holding its content.
-type Mark struct {
+type RecordMark struct {
 	Digest    uint64 // hash of key, value and headers; 0 only in the zero RecordMark
 	Timestamp int64  // Unix time in milliseconds, as stored in the log
 }
@@ -51,12 +51,12 @@ type QueryResult struct {
 	Timestamp int64 // of the producer's last batch, in Unix milliseconds; -1 if unknown
 	// FromLogOnly is true if the producer was found only by scanning the log, because the broker's producer state has
 	// expired or cannot be queried. The broker may then fail to deduplicate a batch that is sent again.
-	Forgotten bool
+	FromLogOnly bool
 	// First is the base sequence of the batch that ends at Last. It is -1 unless the log scan found that batch.
 	First int32
 	// LastRecord identifies the record with sequence Last, so that it can be compared with the source record that has
 	// the same sequence. It is zero unless First is known and the record could be decoded.
-	LastRecord Mark
+	LastRecord RecordMark
 	// After is the target offset after the record with sequence Last. It is valid only if First is known.
 	After route.Offset
 	// Stored is a digest of the records of Epoch in the log, from the query's Sequence to Last. It is valid only if

@@ -25,7 +25,7 @@ type Store interface {
 	Begin(ctx context.Context, old *Checkpoint, next Checkpoint) error
 	// BeginAll is Begin for many partitions, with few round trips. It returns a *ConflictError that lists the requests
 	// whose Old differs from the stored checkpoint, and still stores the others.
-	BeginAll(ctx context.Context, all []Beginning) error
+	BeginAll(ctx context.Context, all []BeginRequest) error
 	// Route reads the route state. It returns NoRoute before the first SaveRoute.
 	Route(ctx context.Context) (Route, error)
 	// SaveRoute stores the route state and increments its version. It returns ErrConflict if r.Version is no longer the
@@ -39,7 +39,7 @@ type Store interface {
 }
 
 // BeginRequest holds the arguments of one [Store.Begin] call.
-type Beginning struct {
+type BeginRequest struct {
 	Old  *Checkpoint // nil if no checkpoint is stored yet
 	Next Checkpoint
 	// ReplacesMissing stores Next even if the store reports the partition's checkpoint as lost (ErrMissing). Old must be nil.
@@ -69,7 +69,7 @@ var ErrMissing = fmt.Errorf("%w: a previously stored checkpoint is missing", Err
 var ErrUnavailable = errors.New("checkpoint store is unavailable")
 
 // Rejection is a checkpoint that Save or BeginAll did not store, and the reason.
-type Refused struct {
+type Rejection struct {
 	Checkpoint Checkpoint
 	Reason     string
 }
@@ -77,13 +77,13 @@ type Refused struct {
 // ConflictError lists the checkpoints that Save or BeginAll rejected. All other checkpoints of the call were stored. It
 // matches ErrConflict.
 type ConflictError struct {
-	Refused []Refused
+	Rejected []Rejection
 }
 
 // Error lists every rejected partition with its reason.
 func (e *ConflictError) Error() string {
-	parts := make([]string, len(e.Refused))
-	for i, r := range e.Refused {
+	parts := make([]string, len(e.Rejected))
+	for i, r := range e.Rejected {
 		parts[i] = r.Checkpoint.Partition.String() + ": " + r.Reason
 	}
 	return "save checkpoints: " + strings.Join(parts, "; ")

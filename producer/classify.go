@@ -10,11 +10,11 @@ import (
 )
 
 // classify converts the error of a Produce request or a query to a partition error. It returns nil for success.
-func classify(err error) *route.Fault {
+func classify(err error) *route.PartitionError {
 	if err == nil || errors.Is(err, kerr.DuplicateSequenceNumber) {
 		return nil // old brokers return this where newer ones acknowledge a duplicate batch
 	}
-	f := &route.Fault{Err: err, Extent: route.Extent{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}}
+	f := &route.PartitionError{Err: err, LogOffsets: route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}}
 	var k *kerr.Error
 	if !errors.As(err, &k) {
 		return classifyLinkError(f, err)
@@ -33,7 +33,7 @@ func classify(err error) *route.Fault {
 	case kerr.MessageTooLarge.Code, kerr.RecordListTooLarge.Code, kerr.InvalidTimestamp.Code, kerr.InvalidRecord.Code,
 		kerr.TopicAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.PolicyViolation.Code, kerr.InvalidTopicException.Code,
 		kerr.UnsupportedForMessageFormat.Code, kerr.UnsupportedCompressionType.Code, kerr.InvalidRequiredAcks.Code:
-		f.Class = route.Refused // an immediate retry of the same batch cannot succeed
+		f.Class = route.Rejected // an immediate retry of the same batch cannot succeed
 	case kerr.CorruptMessage.Code:
 		f.Class = route.Corrupt // corrupted in transit; the lane refetches from the source
 	default: // REQUEST_TIMED_OUT, NOT_ENOUGH_REPLICAS_AFTER_APPEND, UNKNOWN_SERVER_ERROR, KAFKA_STORAGE_ERROR and others
@@ -43,14 +43,14 @@ func classify(err error) *route.Fault {
 }
 
 // classifyLinkError classifies an error that has no Kafka error code.
-func classifyLinkError(f *route.Fault, err error) *route.Fault {
+func classifyLinkError(f *route.PartitionError, err error) *route.PartitionError {
 	var auth *wire.AuthError
 	f.Class, f.Code = route.Ambiguous, "LINK"
 	if errors.As(err, &auth) {
 		f.Class, f.Code = route.Unreachable, "AUTHENTICATION"
 	}
 	if _, tooLarge := errors.AsType[*RequestTooLargeError](err); tooLarge {
-		f.Class, f.Code = route.Refused, "REQUEST_TOO_LARGE"
+		f.Class, f.Code = route.Rejected, "REQUEST_TOO_LARGE"
 	}
 	return f
 }

@@ -30,7 +30,7 @@ type fakeLane struct {
 	sent        int
 	acked       int
 	inFlight    []int
-	errs        []*route.Fault
+	errs        []*route.PartitionError
 	results     int
 	maxInFlight int // highest number of batches in flight
 	all         int // responses with acks=all
@@ -40,9 +40,9 @@ type fakeLane struct {
 
 	onResponse func() // called in HandleResponse
 
-	queryKind offsets.QueryKind   // 0 = QueryState
-	result    offsets.QueryResult // the last query result
-	queryErrs []*route.Fault      // errors of queries
+	queryKind offsets.QueryKind       // 0 = QueryState
+	result    offsets.QueryResult     // the last query result
+	queryErrs []*route.PartitionError // errors of queries
 }
 
 func (l *fakeLane) Next() int {
@@ -78,7 +78,7 @@ func (l *fakeLane) SentAll() {
 	l.sentAll++
 }
 
-func (l *fakeLane) HandleResponse(all bool, base route.Offset, f *route.Fault) {
+func (l *fakeLane) HandleResponse(all bool, base route.Offset, f *route.PartitionError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.inFlight) == 0 {
@@ -119,7 +119,7 @@ func (l *fakeLane) NextQuery() (q offsets.Query, due time.Time) {
 	return offsets.Query{Kind: max(l.queryKind, offsets.QueryState), ProducerID: 7}, due
 }
 
-func (l *fakeLane) HandleQueryResult(h offsets.QueryResult, f *route.Fault) {
+func (l *fakeLane) HandleQueryResult(h offsets.QueryResult, f *route.PartitionError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.querying = false

@@ -81,7 +81,7 @@ func (l *link) run(ctx context.Context) {
 			continue
 		}
 		l.setConn(conn)
-		stopAbort := context.AfterFunc(ctx, conn.Cut) // unblocks a write that the broker does not read
+		stopAbort := context.AfterFunc(ctx, conn.Abort) // unblocks a write that the broker does not read
 		l.limit.connected(ctx, conn)
 		l.serve(ctx, conn)
 		stopAbort()

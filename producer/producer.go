@@ -355,7 +355,7 @@ func (p *Producer) watch() {
 		if len(slots) == 0 {
 			continue
 		}
-		p.links.Go(conn.Cut) // in the background: closing a TLS connection can take seconds
+		p.links.Go(conn.Abort) // in the background: closing a TLS connection can take seconds
 		p.metrics.dedicated.Add(float64(len(slots)))
 		// Log once for all partitions, because there may be hundreds.
 		p.log.Warn("slow Produce responses; moving partitions to dedicated connections",

@@ -69,7 +69,7 @@ func TestOrderIsKeptAndRequestsAreShared(t *testing.T) {
 // Regression test: a source topic grew beyond its target's partition count, so two source partitions mapped to one
 // target partition. The first lane had started alone and did not check for the second. The broker stored one of the two
 // batches in a request, and both lanes accepted its response.
-func TestPartitionThatGetsCompanyLaterStillGoesOnceARequest(t *testing.T) {
+func TestLanesWithSameTargetNeverShareARequest(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	a := r.lane(0, 0)
@@ -90,7 +90,7 @@ func TestPartitionThatGetsCompanyLaterStillGoesOnceARequest(t *testing.T) {
 }
 
 // A lane must never receive the result of another lane's batch.
-func TestAnswerIsOfOneLaneOnly(t *testing.T) {
+func TestResponseEntryGoesToOneLane(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name    string
@@ -130,14 +130,14 @@ func TestAnswerIsOfOneLaneOnly(t *testing.T) {
 type recordingLane struct {
 	fakeLane
 	base route.Offset
-	err  *route.Fault
+	err  *route.PartitionError
 }
 
-func (l *recordingLane) HandleResponse(_ bool, base route.Offset, f *route.Fault) {
+func (l *recordingLane) HandleResponse(_ bool, base route.Offset, f *route.PartitionError) {
 	l.base, l.err = base, f
 }
 
-func TestOneAcksSettingARequest(t *testing.T) {
+func TestRequestUsesStrongestAcks(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	hold := make(chan struct{})
@@ -191,7 +191,7 @@ func TestInFlightIsBounded(t *testing.T) {
 	require.LessOrEqual(t, l.maxInFlight, 11, "one more batch may be taken while a response is being delivered")
 }
 
-func TestLostConnectionAnswersEverything(t *testing.T) {
+func TestLostConnectionFailsAllInFlightBatches(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	n := 0
@@ -237,7 +237,7 @@ func TestLaneFollowsItsLeader(t *testing.T) {
 	require.Empty(t, other.errs, "another partition on the same broker got an error")
 }
 
-func TestFaultConcernsItsPartitionOnly(t *testing.T) {
+func TestErrorAffectsOnlyItsPartition(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	var mu sync.Mutex
@@ -272,7 +272,7 @@ func TestFaultConcernsItsPartitionOnly(t *testing.T) {
 	require.Equal(t, 1, n)
 }
 
-func TestLatePartitionGoesItsOwnWayAndComesBack(t *testing.T) {
+func TestSlowPartitionMovesToDedicatedLinkAndBack(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, func(c *Config) { c.Late = 200 * time.Millisecond })
 	slow, quick := r.lane(0, 0), r.lane(1, 0)
@@ -319,7 +319,7 @@ func TestLatePartitionGoesItsOwnWayAndComesBack(t *testing.T) {
 
 // Regression test: the slot was free to move before the lane had received its last response. The next batch could then
 // use the shared connection, and its response could reach the lane first.
-func TestPartitionLeavesItsOwnConnectionOnlyWhenItsLaneHasItsAnswers(t *testing.T) {
+func TestPartitionLeavesDedicatedLinkOnlyAfterItsResponses(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	l := r.unattached(0, 0)
@@ -377,7 +377,7 @@ func TestThrottledPartitionIsNotLate(t *testing.T) {
 
 // Regression test: closing a TLS connection whose peer does not read takes seconds. It was closed under the link's
 // lock, which blocked every lane that called Wake.
-func TestLateConnectionIsNotEndedUnderTheLock(t *testing.T) {
+func TestSlowConnectionIsNotClosedUnderLock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, func(c *Config) { c.Late = 20 * time.Millisecond })
 	r.k.with(func() {
@@ -404,7 +404,7 @@ func TestLateConnectionIsNotEndedUnderTheLock(t *testing.T) {
 	conn.Close()
 }
 
-func TestDetachedLaneIsLeftAlone(t *testing.T) {
+func TestDetachedLaneIsNotServed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	l, other := r.lane(0, 0), r.lane(1, 0)
@@ -418,7 +418,7 @@ func TestDetachedLaneIsLeftAlone(t *testing.T) {
 }
 
 // Regression test: the metric showed only one of a broker's connections, and it kept brokers that had left the cluster.
-func TestUnansweredRequestsAreThoseOfAllConnectionsThatThereAre(t *testing.T) {
+func TestInFlightMetricSumsOpenConnections(t *testing.T) {
 	t.Parallel()
 	p := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	shared, own := p.link(7), p.dedicatedLink(7, route.Partition{Topic: "t"})
@@ -447,7 +447,7 @@ func TestUnansweredRequestsAreThoseOfAllConnectionsThatThereAre(t *testing.T) {
 	require.Eventually(t, func() bool { return len(reported()) == 0 }, 10*time.Second, time.Millisecond)
 }
 
-func TestStopAnswersWhatIsUnanswered(t *testing.T) {
+func TestStopFailsInFlightBatches(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	r.k.with(func() {
@@ -466,7 +466,7 @@ func TestStopAnswersWhatIsUnanswered(t *testing.T) {
 	})
 }
 
-func TestUnreachableClusterIsToldAndAskedAgain(t *testing.T) {
+func TestUnreachableClusterIsReported(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	l := r.lane(0, 0)
@@ -485,15 +485,15 @@ func TestClassify(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		err   error
-		class route.FaultClass
+		class route.ErrorClass
 	}{
 		{kerr.NotLeaderForPartition, route.Moved},
 		{kerr.UnknownTopicOrPartition, route.Moved},
 		{kerr.OutOfOrderSequenceNumber, route.Order},
 		{kerr.InvalidProducerEpoch, route.Order},
 		{kerr.NotEnoughReplicas, route.Busy},
-		{kerr.MessageTooLarge, route.Refused},
-		{kerr.TopicAuthorizationFailed, route.Refused},
+		{kerr.MessageTooLarge, route.Rejected},
+		{kerr.TopicAuthorizationFailed, route.Rejected},
 		{kerr.CorruptMessage, route.Corrupt},
 		{kerr.RequestTimedOut, route.Ambiguous},
 		{kerr.NotEnoughReplicasAfterAppend, route.Ambiguous},
@@ -507,14 +507,14 @@ func TestClassify(t *testing.T) {
 			f := classify(row.err)
 			require.Equal(t, row.class, f.Class)
 			require.NotEmpty(t, f.Code)
-			require.Equal(t, route.NoOffset, f.Extent.Start)
+			require.Equal(t, route.NoOffset, f.LogOffsets.Start)
 		})
 	}
 	require.Nil(t, classify(nil))
 	require.Nil(t, classify(kerr.DuplicateSequenceNumber))
 }
 
-func TestWindowFollowsTheWay(t *testing.T) {
+func TestWindowTracksBandwidthDelayProduct(t *testing.T) {
 	t.Parallel()
 	var w window
 	now := time.Unix(1000, 0)
@@ -528,7 +528,7 @@ func TestWindowFollowsTheWay(t *testing.T) {
 }
 
 // On a busy connection, queueing time must not count as round-trip time. Otherwise the queue would grow without limit.
-func TestQueueIsNotTakenForTheWay(t *testing.T) {
+func TestQueueingDoesNotRaiseMinRoundTrip(t *testing.T) {
 	t.Parallel()
 	var w window
 	now := time.Unix(1000, 0)
@@ -544,7 +544,7 @@ func TestQueueIsNotTakenForTheWay(t *testing.T) {
 	require.Equal(t, 30*time.Millisecond, w.minTrip, "the round-trip time has increased")
 }
 
-func TestSmallRequestsFillALongWay(t *testing.T) {
+func TestRequestLimitGrowsWithLatency(t *testing.T) {
 	t.Parallel()
 	var w window
 	now := time.Unix(1000, 0)
@@ -559,7 +559,7 @@ func TestSmallRequestsFillALongWay(t *testing.T) {
 }
 
 // Thousands of small batches fit into the byte limit, but they form a long queue that delays all other partitions.
-func TestPartitionThatCatchesUpDoesNotFillThePipe(t *testing.T) {
+func TestCatchUpRespectsRequestLimit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	stalled := make(chan struct{})

@@ -82,7 +82,7 @@ func leaderOf(m *wire.Metadata, target route.Partition) (at wire.PartitionMetada
 }
 
 // complete passes the result to the lane. The lane then wakes its slot.
-func (q query) complete(h offsets.QueryResult, f *route.Fault) {
+func (q query) complete(h offsets.QueryResult, f *route.PartitionError) {
 	q.slot.queued.Store(false)
 	q.slot.lane.HandleQueryResult(h, f)
 	if q.slot.link.Load() == nil {
@@ -137,7 +137,7 @@ func (p *Producer) bind(s *Slot, shared *link) {
 	s.link.Store(to)
 }
 
-func newResult(q query, known wire.Producers, end wire.ListedOffset, endErr error) (offsets.QueryResult, *route.Fault) {
+func newResult(q query, known wire.Producers, end wire.ListedOffset, endErr error) (offsets.QueryResult, *route.PartitionError) {
 	h := offsets.QueryResult{Start: route.NoOffset, End: end.Offset, Timestamp: -1, First: -1, TopicID: q.topic}
 	for _, err := range []error{known.Err, endErr, end.Err} {
 		if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // the query needs the Read ACL, but producing does not

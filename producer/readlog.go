@@ -38,7 +38,7 @@ type scanState struct {
 	first, last int32 // its first and last sequence
 	after       route.Offset
 	timestamp   int64
-	mark        offsets.Mark
+	mark        offsets.RecordMark
 
 	stored         offsets.Run // the records of epoch, starting at the query's sequence
 	timestampsVary bool        // among the scanned batches of epoch
@@ -58,11 +58,11 @@ func (q query) scanKey() scanKey { return scanKey{q.Query, q.topic, q.leader, q.
 // fill adds the findings to a query result. The broker's producer state takes precedence, because the scan ends at the
 // high watermark.
 func (f *scanState) fill(h *offsets.QueryResult) {
-	h.Read, h.ReadFrom, h.Forgotten, h.Replaced = true, f.from, !h.Known, f.replaced
+	h.Read, h.ReadFrom, h.FromLogOnly, h.Replaced = true, f.from, !h.Known, f.replaced
 	if !f.known {
 		return
 	}
-	if h.Forgotten {
+	if h.FromLogOnly {
 		h.Known, h.Epoch, h.Last, h.Timestamp = true, f.epoch, f.last, f.timestamp
 	}
 	if h.Epoch == f.epoch && h.Last == f.last {
@@ -96,12 +96,12 @@ func (p *Producer) readLogs(ctx context.Context, from *link, logs []logQuery, st
 }
 
 // classifyScanError is classify for the error of a log scan.
-func classifyScanError(err error) *route.Fault {
+func classifyScanError(err error) *route.PartitionError {
 	var incomplete *incompleteScanError
 	if !errors.As(err, &incomplete) {
 		return classify(err)
 	}
-	f := &route.Fault{Class: route.Busy, Code: "LOG_LONG", Err: err}
+	f := &route.PartitionError{Class: route.Busy, Code: "LOG_LONG", Err: err}
 	if incomplete.short {
 		f.Class, f.Code = route.Ambiguous, "LOG_SHORT"
 	}
@@ -177,7 +177,7 @@ type logReader struct {
 
 // read fetches once from offset at, scans the batches and returns the next offset.
 func (r *logReader) read(ctx context.Context, at route.Offset) (route.Offset, error) {
-	a, s, err := r.conn.FetchOne(ctx, wire.One{Partition: r.target, At: at, Pool: r.pool, Bytes: readLogBytes})
+	a, s, err := r.conn.FetchOne(ctx, wire.SingleFetch{Partition: r.target, At: at, Pool: r.pool, Bytes: readLogBytes})
 	if err != nil {
 		return at, err
 	}
@@ -211,14 +211,14 @@ func (r *logReader) note(ours batch.Batch) {
 		f.stored, f.timestampsVary, f.timestamp = offsets.Run{From: f.key.Sequence}, false, ours.MaxTimestamp()
 	}
 	f.timestampsVary = f.timestampsVary || f.timestamp != ours.MaxTimestamp()
-	f.known, f.epoch, f.timestamp, f.mark = true, ours.ProducerEpoch(), ours.MaxTimestamp(), offsets.Mark{}
+	f.known, f.epoch, f.timestamp, f.mark = true, ours.ProducerEpoch(), ours.MaxTimestamp(), offsets.RecordMark{}
 	f.first, f.last, f.after = ours.BaseSequence(), offsets.Plus(ours.BaseSequence(), ours.LastOffsetDelta()), ours.NextOffset()
 	_ = batch.Each(ours, func(rec *batch.Record) error {
 		digest := rec.Digest()
 		f.stored.Add(offsets.Plus(f.first, int32(rec.Offset-ours.BaseOffset())), digest)
 		f.timestampsVary = f.timestampsVary || rec.Timestamp != f.timestamp
 		if rec.Offset == ours.NextOffset()-1 {
-			f.mark = offsets.Mark{Digest: digest, Timestamp: rec.Timestamp}
+			f.mark = offsets.RecordMark{Digest: digest, Timestamp: rec.Timestamp}
 		}
 		return nil
 	})

@@ -35,7 +35,7 @@ func logged(base route.Offset, seq, last int32, deltas []int32, values ...string
 	return out
 }
 
-func TestLogShowsTheLastRecordOfOurs(t *testing.T) {
+func TestLogScanFindsLastOwnRecord(t *testing.T) {
 	t.Parallel()
 	dense := []int32{0, 1, 2}
 	first, second := logged(10, 0, 2, dense, "a", "b", "c"), logged(13, 3, 2, dense, "d", "e", "f")
@@ -44,19 +44,19 @@ func TestLogShowsTheLastRecordOfOurs(t *testing.T) {
 		return (&batch.Record{Key: []byte("k"), Value: []byte(value), Headers: []batch.Header{{Key: "h"}}}).Digest()
 	}
 	require.NotEqual(t, digest("c"), digest("f"))
-	forgotten, known := offsets.QueryResult{Forgotten: true, First: -1}, offsets.QueryResult{Known: true, Last: 5, First: -1}
+	forgotten, known := offsets.QueryResult{FromLogOnly: true, First: -1}, offsets.QueryResult{Known: true, Last: 5, First: -1}
 	for name, row := range map[string]struct {
 		hint  offsets.QueryResult
 		reads [][]byte
 		first int32
-		want  offsets.Mark
+		want  offsets.RecordMark
 	}{
-		"several batches":            {known, [][]byte{append(first[:len(first):len(first)], second...)}, 3, offsets.Mark{Digest: digest("f"), Timestamp: 5002}},
-		"several fetches":            {known, [][]byte{first, second}, 3, offsets.Mark{Digest: digest("f"), Timestamp: 5002}},
-		"producer state expired":     {forgotten, [][]byte{first, second}, 3, offsets.Mark{Digest: digest("f"), Timestamp: 5002}},
-		"last batch not visible yet": {known, [][]byte{first}, -1, offsets.Mark{}},
-		"last record compacted":      {known, [][]byte{first, cleaned}, 3, offsets.Mark{}},
-		"log not read":               {known, nil, -1, offsets.Mark{}},
+		"several batches":            {known, [][]byte{append(first[:len(first):len(first)], second...)}, 3, offsets.RecordMark{Digest: digest("f"), Timestamp: 5002}},
+		"several fetches":            {known, [][]byte{first, second}, 3, offsets.RecordMark{Digest: digest("f"), Timestamp: 5002}},
+		"producer state expired":     {forgotten, [][]byte{first, second}, 3, offsets.RecordMark{Digest: digest("f"), Timestamp: 5002}},
+		"last batch not visible yet": {known, [][]byte{first}, -1, offsets.RecordMark{}},
+		"last record compacted":      {known, [][]byte{first, cleaned}, 3, offsets.RecordMark{}},
+		"log not read":               {known, nil, -1, offsets.RecordMark{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -103,7 +103,7 @@ func (k *target) readsOf(l *fakeLane) (at []int64) {
 	return at
 }
 
-func TestLogThatTakesLongHoldsUpNobodyElse(t *testing.T) {
+func TestSlowLogScanDoesNotDelayOtherQueries(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	free := make(chan struct{})
@@ -154,7 +154,7 @@ func TestLongLogIsReadInSeveralRounds(t *testing.T) {
 	}
 	for _, l := range lanes {
 		require.True(t, l.result.Read)
-		require.True(t, l.result.Forgotten)
+		require.True(t, l.result.FromLogOnly)
 		require.Equal(t, []int32{4, 4}, []int32{l.result.First, l.result.Last})
 		require.Equal(t, []int64{0, 1, 2, 3, 4}, r.k.readsOf(l), "no offset is fetched twice")
 	}
@@ -168,7 +168,7 @@ func TestLongLogIsReadInSeveralRounds(t *testing.T) {
 	require.False(t, lanes[1].result.Known)
 }
 
-func TestFewLogsOfABrokerAreReadAtTheSameTime(t *testing.T) {
+func TestConcurrentLogScansAreLimited(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
 	var mu sync.Mutex

@@ -76,7 +76,7 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 	now := time.Now()
 	trip := now.Sub(r.sent)
 	r.link.complete(r, now, trip, err == nil)
-	var f *route.Fault
+	var f *route.PartitionError
 	a := response{resp: resp}
 	if err != nil {
 		f = classify(err)
@@ -134,7 +134,7 @@ func (a *response) count() {
 const taken = -1
 
 // take returns the base offset and the error of a partition, and marks its entry as used.
-func (a *response) take(client *wire.Client, p route.Partition) (route.Offset, *route.Fault) {
+func (a *response) take(client *wire.Client, p route.Partition) (route.Offset, *route.PartitionError) {
 	for k := range a.entries {
 		at := (a.next + k) % a.entries
 		t, i := 0, at
@@ -154,6 +154,6 @@ func (a *response) take(client *wire.Client, p route.Partition) (route.Offset, *
 }
 
 // missingEntry returns the error for a batch that has no entry in the response.
-func missingEntry() *route.Fault {
-	return &route.Fault{Class: route.Ambiguous, Code: "NO_ANSWER", Err: errMissingEntry}
+func missingEntry() *route.PartitionError {
+	return &route.PartitionError{Class: route.Ambiguous, Code: "NO_ANSWER", Err: errMissingEntry}
 }

@@ -13,7 +13,7 @@ import (
 func (l *fakeLane) tooLarge() (found *RequestTooLargeError) {
 	l.with(func() {
 		for _, f := range l.errs {
-			if err, ok := f.Err.(*RequestTooLargeError); ok && f.Class == route.Refused { //nolint:errorlint // it is not wrapped
+			if err, ok := f.Err.(*RequestTooLargeError); ok && f.Class == route.Rejected { //nolint:errorlint // it is not wrapped
 				found = err
 			}
 		}
@@ -77,5 +77,5 @@ func TestRepeatedDisconnectsAreNotMistakenForARequestLimit(t *testing.T) {
 	l.add(1)
 	r.finish(l)
 	require.NotEmpty(t, l.errs)
-	require.False(t, slices.ContainsFunc(l.errs, func(f *route.Fault) bool { return f.Class != route.Ambiguous }))
+	require.False(t, slices.ContainsFunc(l.errs, func(f *route.PartitionError) bool { return f.Class != route.Ambiguous }))
 }

@@ -21,11 +21,11 @@ type Lane interface {
 	SentAll()
 	// HandleResponse delivers the result of the oldest batch in flight: its base offset (-1 if unknown) or its error.
 	// all is true if the batch was sent with acks=all.
-	HandleResponse(all bool, base route.Offset, f *route.Fault)
+	HandleResponse(all bool, base route.Offset, f *route.PartitionError)
 	// NextQuery returns the query to send now or, if none is due yet, the time at which to call again.
 	NextQuery() (q offsets.Query, due time.Time)
 	// HandleQueryResult is called once for each query, with its result or its error.
-	HandleQueryResult(h offsets.QueryResult, f *route.Fault)
+	HandleQueryResult(h offsets.QueryResult, f *route.PartitionError)
 }
 
 // Slot is a lane's registration in the producer.

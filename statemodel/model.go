@@ -142,14 +142,14 @@ func isValidTransition(from, to State) bool {
 func (m *Model) Reset(ctx context.Context, parts []route.Partition) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	timer := time.AfterFunc(m.cfg.ResetPatience, cancel)
+	timer := time.AfterFunc(m.cfg.ResetTimeout, cancel)
 	defer timer.Stop()
 	var undrained atomic.Int64
 	var wg sync.WaitGroup
 	for _, p := range parts {
 		wg.Go(func() {
 			if m.reset(ctx, p) {
-				timer.Reset(m.cfg.ResetPatience)
+				timer.Reset(m.cfg.ResetTimeout)
 			} else {
 				undrained.Add(1)
 			}
@@ -161,7 +161,7 @@ func (m *Model) Reset(ctx context.Context, parts []route.Partition) {
 			Type: events.DrainIncomplete, Severity: events.Warning,
 			Message: fmt.Sprintf("%d of %d partitions are still draining and may be reassigned; "+
 				"their new owners will check which records the target already has", n, len(parts)),
-			Reason: "no partition finished draining for " + m.cfg.ResetPatience.String(),
+			Reason: "no partition finished draining for " + m.cfg.ResetTimeout.String(),
 		})
 	}
 }

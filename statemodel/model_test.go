@@ -90,7 +90,7 @@ var orders = route.Partition{Topic: "orders", Partition: 3}
 
 var errBroken = errors.New("broken")
 
-func TestStepsDriveThePartition(t *testing.T) {
+func TestTransitionsStartAndStopThePartition(t *testing.T) {
 	t.Parallel()
 	m, r, _ := newModel()
 	for _, step := range []struct {
@@ -111,7 +111,7 @@ func TestStepsDriveThePartition(t *testing.T) {
 	require.Empty(t, m.States(), "a dropped partition is removed")
 }
 
-func TestUnknownStepIsRefused(t *testing.T) {
+func TestInvalidTransitionIsRejected(t *testing.T) {
 	t.Parallel()
 	m, r, _ := newModel()
 	var wrong *TransitionError
@@ -120,7 +120,7 @@ func TestUnknownStepIsRefused(t *testing.T) {
 	require.Equal(t, Error, m.States()[orders])
 }
 
-func TestInterruptedStepLeavesTheState(t *testing.T) {
+func TestCanceledTransitionKeepsTheState(t *testing.T) {
 	t.Parallel()
 	m, r, _ := newModel()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -130,7 +130,7 @@ func TestInterruptedStepLeavesTheState(t *testing.T) {
 	require.ErrorIs(t, m.Transition(ctx, orders, Offline, Online), context.Canceled, "the context is already canceled")
 }
 
-func TestErrorIsLeftByTheStepToOffline(t *testing.T) {
+func TestTransitionToOfflineClearsError(t *testing.T) {
 	t.Parallel()
 	m, r, _ := newModel()
 	r.failing(errBroken)
@@ -163,7 +163,7 @@ func TestSuspendedOnceAndResumedOnce(t *testing.T) {
 	require.Equal(t, events.LeaseLost, emitted[0].Type)
 }
 
-func TestResetBringsAllOfflineAtOnce(t *testing.T) {
+func TestResetStopsPartitionsConcurrently(t *testing.T) {
 	t.Parallel()
 	m, r, _ := newModel()
 	var parts []route.Partition
@@ -185,7 +185,7 @@ func TestResetBringsAllOfflineAtOnce(t *testing.T) {
 
 // Regression test: a stopping worker waited for the partitions of a broker that was down (26 seconds with the default
 // timeouts) before it left the cluster. No worker mirrored its other partitions during that time.
-func TestPartitionThatCanNotBeDrainedHoldsNoOtherUp(t *testing.T) {
+func TestResetDoesNotWaitForUndrainablePartition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, r, log := newModel()
@@ -204,7 +204,7 @@ func TestPartitionThatCanNotBeDrainedHoldsNoOtherUp(t *testing.T) {
 		}
 		start := time.Now()
 		m.Reset(t.Context(), parts)
-		require.Equal(t, DefaultConfig().ResetPatience, time.Since(start))
+		require.Equal(t, DefaultConfig().ResetTimeout, time.Since(start))
 		require.Len(t, r.takeCalls(), len(parts), "Offline is called for every partition")
 		emitted := log.Since(0)
 		require.Len(t, emitted, 1)
@@ -219,7 +219,7 @@ func TestPartitionThatCanNotBeDrainedHoldsNoOtherUp(t *testing.T) {
 
 // With arbitrary concurrent transitions, those of one partition never overlap, and the model's state matches the
 // partitions that are running.
-func TestStepsOfOnePartitionNeverOverlap(t *testing.T) {
+func TestTransitionsOfOnePartitionNeverOverlap(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m, r, _ := newModel()

@@ -68,7 +68,7 @@ type Checker struct {
 	newIDs chan struct{} // requests a review, which adds new producer IDs to the markers
 
 	mu     sync.Mutex // guards the fields below
-	ends   loops.Ends
+	ends   loops.Identity
 	topics map[string]*progress // by source topic
 }
 
@@ -81,7 +81,7 @@ func New(cfg Config, deps Deps) *Checker {
 
 // Request queues a step for topics, given as source topic → target topic. It returns the source topics that must wait
 // for the step. It does not block.
-func (c *Checker) Request(step Step, ends loops.Ends, topics map[string]string) (waiting []string) {
+func (c *Checker) Request(step Step, ends loops.Identity, topics map[string]string) (waiting []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ends = ends
@@ -148,7 +148,7 @@ func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partiti
 // these IDs. newIDs means that one of them was just allocated. The error is a *halt.Error if the topic must not start.
 func (c *Checker) Announce(ctx context.Context, topic string, ids []int64, newIDs bool) error {
 	err := c.deps.Watch.Announce(ctx, topic, ids...)
-	if _, rejected := errors.AsType[*loops.RefusedError](err); rejected || errors.Is(err, loops.ErrUnannounced) {
+	if _, rejected := errors.AsType[*loops.LoopError](err); rejected || errors.Is(err, loops.ErrUnannounced) {
 		return halt.Wrap(err)
 	}
 	if newIDs {
@@ -181,7 +181,7 @@ func (c *Checker) runStep(ctx context.Context, step Step) {
 	if len(topics) == 0 {
 		return
 	}
-	var rejected map[string]*loops.RefusedError
+	var rejected map[string]*loops.LoopError
 	if step == Admit {
 		rejected = c.deps.Watch.Admit(ctx, c.withProducerID(ctx, ends), topics)
 	} else {
@@ -194,7 +194,7 @@ func (c *Checker) runStep(ctx context.Context, step Step) {
 }
 
 // due returns the topics for which step is the next requested step.
-func (c *Checker) due(step Step) (loops.Ends, map[string]string) {
+func (c *Checker) due(step Step) (loops.Identity, map[string]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	topics := map[string]string{}
@@ -207,7 +207,7 @@ func (c *Checker) due(step Step) (loops.Ends, map[string]string) {
 }
 
 // finish marks a step as done.
-func (c *Checker) finish(step Step, topics map[string]string, rejected map[string]*loops.RefusedError) {
+func (c *Checker) finish(step Step, topics map[string]string, rejected map[string]*loops.LoopError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for topic, target := range topics {
@@ -246,7 +246,7 @@ func (c *Checker) review(ctx context.Context) {
 
 // withProducerID allocates the route's producer ID if there is none yet, so that a topic's first marker has the ID
 // before the first record is written. If the checkpoints are lost later, the ID identifies the route's records.
-func (c *Checker) withProducerID(ctx context.Context, ends loops.Ends) loops.Ends {
+func (c *Checker) withProducerID(ctx context.Context, ends loops.Identity) loops.Identity {
 	if ends.Producer >= 0 {
 		return ends
 	}
@@ -260,7 +260,7 @@ func (c *Checker) withProducerID(ctx context.Context, ends loops.Ends) loops.End
 
 // storeRejected records in the store which of the checked topics are rejected. The next review repeats a failed write.
 func (c *Checker) storeRejected(ctx context.Context, checked []string) {
-	rejected := slices.DeleteFunc(slices.Collect(maps.Keys(c.deps.Watch.Refused())), func(topic string) bool {
+	rejected := slices.DeleteFunc(slices.Collect(maps.Keys(c.deps.Watch.Rejected())), func(topic string) bool {
 		return !slices.Contains(checked, topic)
 	})
 	for {

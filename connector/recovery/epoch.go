@@ -88,7 +88,7 @@ func (d *decision) newestEpoch(ctx context.Context, of offsets.Checkpoint) (epoc
 func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	d.next.Sequence, d.next.Opened, d.next.Clean, d.next.Writer, d.next.Foreign = 0, false, false, d.cfg.Worker, false
 	if d.missing[d.source] != nil {
-		err = d.deps.Store.BeginAll(ctx, []offsets.Beginning{{Next: d.next, ReplacesMissing: true}})
+		err = d.deps.Store.BeginAll(ctx, []offsets.BeginRequest{{Next: d.next, ReplacesMissing: true}})
 	} else {
 		err = d.deps.Store.Begin(ctx, &d.at, d.next)
 	}

@@ -42,7 +42,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	if err := a.findLostCheckpoints(ctx, parts); err != nil {
 		return err
 	}
-	var firsts []offsets.Beginning
+	var firsts []offsets.BeginRequest
 	var written []route.Partition // those whose target already has records
 	for _, p := range parts {
 		if a.missing[p.Source] != nil {
@@ -56,7 +56,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 		if first.ProducerID, err = a.firstProducerID(ctx, p.Source, p.targetEnd); err != nil {
 			return err
 		}
-		firsts = append(firsts, offsets.Beginning{Next: first})
+		firsts = append(firsts, offsets.BeginRequest{Next: first})
 		if p.targetEnd > 0 && !a.pair.SharesTarget(p.Source) {
 			written = append(written, p.Source)
 		}
@@ -112,7 +112,7 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 		if err := errors.Join(start.Err, end.Err); err != nil {
 			return nil, fmt.Errorf("find the start offset of %s (the new partitions of a topic start together): %w", p.Source, err)
 		}
-		skips := a.cfg.StartAt != wire.AtStart && r.Found(p.Source) && start.Offset > 0
+		skips := a.cfg.StartAt != wire.AtStart && r.InFirstDiscovery(p.Source) && start.Offset > 0
 		located = append(located, newPartition{Partition: p, start: start.Offset, targetEnd: end.Offset, skips: skips})
 	}
 	return located, nil
@@ -130,8 +130,8 @@ func (a *attempt) startOffsets(ctx context.Context, r offsets.Route, leaders map
 		grown = err != nil || len(stored) > 0
 	}
 	first, later := maps.Clone(leaders), maps.Clone(leaders)
-	maps.DeleteFunc(first, func(p route.Partition, _ int32) bool { return grown || !r.Found(p) })
-	maps.DeleteFunc(later, func(p route.Partition, _ int32) bool { return !grown && r.Found(p) })
+	maps.DeleteFunc(first, func(p route.Partition, _ int32) bool { return grown || !r.InFirstDiscovery(p) })
+	maps.DeleteFunc(later, func(p route.Partition, _ int32) bool { return !grown && r.InFirstDiscovery(p) })
 	found, err := offsetsAt(ctx, a.deps.Source.ListOffsets, first, a.cfg.StartAt, a.cfg.ReadCommitted)
 	if err != nil {
 		return nil, err

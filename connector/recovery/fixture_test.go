@@ -92,12 +92,12 @@ func (f *fixture) store(change func(*offsets.Checkpoint)) offsets.Checkpoint {
 }
 
 // decision starts a decision as if at had been loaded.
-func (f *fixture) decision(at offsets.Checkpoint, restart mirror.Anew) *decision {
+func (f *fixture) decision(at offsets.Checkpoint, restart mirror.EpochBump) *decision {
 	a := &attempt{Resolver: f.Resolver, pair: f.pair}
 	return a.newDecision(&Partition{Source: at.Partition, Restart: restart}, at)
 }
 
-func (f *fixture) resume(at offsets.Checkpoint, restart mirror.Anew) (offsets.Checkpoint, error) {
+func (f *fixture) resume(at offsets.Checkpoint, restart mirror.EpochBump) (offsets.Checkpoint, error) {
 	d := f.decision(at, restart)
 	err := d.decide(f.t.Context())
 	return d.next, err

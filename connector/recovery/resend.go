@@ -130,7 +130,7 @@ func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (r
 		return 0, halt.Errorf("cannot find the first record that the target has lost: the source record before the last %d is "+
 			"not the target's last record, because records were compacted or skipped; run `causeway partitions reset`", n)
 	}
-	return max(0, back.First-route.Offset(back.Lacks)), nil
+	return max(0, back.First-route.Offset(back.Missing)), nil
 }
 
 // removeMisplaced prepares a resend to a target partition that has lost all acknowledged records. It reports whether the

@@ -22,7 +22,7 @@ func TestChangedFilterHidesNoTargetLoss(t *testing.T) {
 	f.produce(10)
 	for _, row := range []struct{ stored, want route.Offset }{{8, 10}, {12, 12}} {
 		f.at.SourceOffset, f.at.TargetOffset = 10, row.stored
-		d := f.decision(f.at, mirror.Anew{})
+		d := f.decision(f.at, mirror.EpochBump{})
 		require.NoError(t, d.filterChanged(t.Context()))
 		require.Equal(t, row.want, d.next.TargetOffset)
 		require.Equal(t, route.Offset(10), d.next.SourceOffset)
@@ -39,9 +39,9 @@ func TestUnresolvedLossIsNotSearchedAgain(t *testing.T) {
 	require.NoError(t, err)
 	f.at.SourceOffset, f.at.Sequence, f.at.TargetOffset = 5, 12, 12 // the target's last record is not the one at offset 2
 	var first, again *halt.Error
-	require.ErrorAs(t, f.decision(f.at, mirror.Anew{}).resend(t.Context(), "lost"), &first)
+	require.ErrorAs(t, f.decision(f.at, mirror.EpochBump{}).resend(t.Context(), "lost"), &first)
 	f.produce(3)
-	require.ErrorAs(t, f.decision(f.at, mirror.Anew{}).resend(t.Context(), "lost"), &again)
+	require.ErrorAs(t, f.decision(f.at, mirror.EpochBump{}).resend(t.Context(), "lost"), &again)
 	require.Same(t, first, again)
 }
 
@@ -64,7 +64,7 @@ func TestResendRetriesTransientDescribeProducersErrors(t *testing.T) {
 			if tc.err != nil {
 				f.failDescribeProducers(tc.err.Code)
 			}
-			d := f.decision(f.at, mirror.Anew{})
+			d := f.decision(f.at, mirror.EpochBump{})
 			err := d.resend(t.Context(), "lost")
 			if !tc.retried {
 				require.NoError(t, err)

@@ -13,13 +13,13 @@ import (
 
 // Reset is an operator's request to move a partition's checkpoint.
 type Reset struct {
-	To control.Place
+	To control.OffsetSpec
 	// From is the producer epoch in which an earlier attempt of the same reset found the partition. If the partition is in
 	// another epoch now, that attempt has succeeded.
 	From *control.Epoch
 	// SaveFrom, if set, persists From before anything is changed, so that an interrupted reset is not applied twice. An
 	// error from it cancels the reset.
-	Note func(ctx context.Context, from control.Epoch) error
+	SaveFrom func(ctx context.Context, from control.Epoch) error
 }
 
 // ResetRequest is a pending Reset.
@@ -75,8 +75,8 @@ func (d *decision) decide(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	if request.From == nil && request.Note != nil {
-		if err := request.Note(ctx, from); err != nil {
+	if request.From == nil && request.SaveFrom != nil {
+		if err := request.SaveFrom(ctx, from); err != nil {
 			return resumeInstead(err)
 		}
 	}
@@ -89,7 +89,7 @@ func (d *decision) decide(ctx context.Context) error {
 }
 
 // locateReset moves d.next to the offset of a reset.
-func (d *decision) locateReset(ctx context.Context, to control.Place) error {
+func (d *decision) locateReset(ctx context.Context, to control.OffsetSpec) error {
 	if to.IsTarget() {
 		err := d.seekAfterTarget(ctx)
 		if ResetRejected(err) && !d.cfg.StartAtTarget {
@@ -113,7 +113,7 @@ func (d *decision) reposition(offset route.Offset) {
 }
 
 // resetOffset returns the source offset of a reset, or a *RangeError.
-func (d *decision) resetOffset(ctx context.Context, to control.Place) (route.Offset, error) {
+func (d *decision) resetOffset(ctx context.Context, to control.OffsetSpec) (route.Offset, error) {
 	offset, exact := to.Offset()
 	if !exact {
 		return d.sourceOffset(ctx, to.Timestamp())
@@ -130,7 +130,7 @@ func (d *decision) resetOffset(ctx context.Context, to control.Place) (route.Off
 }
 
 // storeReset reports which records the reset skips or repeats, and then stores d.next.
-func (d *decision) storeReset(ctx context.Context, to control.Place) error {
+func (d *decision) storeReset(ctx context.Context, to control.OffsetSpec) error {
 	was, now := d.at.SourceOffset, d.next.SourceOffset
 	reason := fmt.Sprintf("reset to %s; the previous offset was %d", to, was)
 	reports := []events.Event{

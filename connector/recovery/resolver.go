@@ -60,7 +60,7 @@ type Partition struct {
 	// Removed is closed when the partition has left the worker. That cancels its searches.
 	Removed <-chan struct{}
 	// Restart is why the previous lane could not continue from its checkpoint. Its Cause is 0 if it could.
-	Restart mirror.Anew
+	Restart mirror.EpochBump
 	// HasRun is set if the partition has run on this worker, so that it must have a checkpoint.
 	HasRun bool
 	// Reset is the pending reset, which may be set or withdrawn at any time. Resolve clears it when it has finished.

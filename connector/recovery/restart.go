@@ -18,18 +18,18 @@ import (
 var errKeepCheckpoint = errors.New("keep the stored checkpoint")
 
 // applyRestart moves d.next to where a partition resumes after its lane could not continue from the checkpoint.
-func (d *decision) applyRestart(ctx context.Context, restart mirror.Anew) error {
+func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) error {
 	switch restart.Cause {
-	case mirror.Parted: // the source's log diverges from the copy at restart.At
+	case mirror.Diverged: // the source's log diverges from the copy at restart.At
 		d.next.SourceMarks = route.LogMarks{}
 		if restart.At < d.at.SourceOffset {
 			d.seek(restart.At)
 			d.emitWhenStored(d.event(events.SourceDiverged, events.Warning,
 				"resumed where the source's log diverges from the copy; the target keeps the records that the source has lost",
-				restart.Why).Range(restart.At, d.at.SourceOffset-1))
+				restart.Reason).Range(restart.At, d.at.SourceOffset-1))
 			return nil
 		}
-	case mirror.Again: // the policy is to copy the whole source log again
+	case mirror.CopyAgain: // the policy is to copy the whole source log again
 		first, err := d.sourceOffset(ctx, wire.AtStart)
 		if err != nil {
 			return err
@@ -37,52 +37,52 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.Anew) error 
 		d.seek(min(first, d.at.SourceOffset)) // the lane reports records that were deleted after the checkpoint
 		d.next.SourceMarks = route.LogMarks{}
 		if first < d.at.SourceOffset {
-			d.emitWhenStored(d.recopyEvent(restart.Why))
+			d.emitWhenStored(d.recopyEvent(restart.Reason))
 			return nil
 		}
-	case mirror.LeftOut, mirror.Gone, mirror.ProducerIDForgotten:
+	case mirror.RecordSkipped, mirror.RecordsDeleted, mirror.ProducerIDForgotten:
 		return d.restartAtCheckpoint(ctx, restart)
 	case mirror.Lost: // the policy is to continue without the lost records, which the lane has reported
 		if err := d.moveToTargetEnd(ctx); err != nil {
 			return err
 		}
 	case mirror.Resent:
-		return d.resend(ctx, restart.Why)
+		return d.resend(ctx, restart.Reason)
 	case mirror.RecreatedWithoutID:
-		if err := d.restartSource(ctx, "source recreated in "+d.epochKey(), restart.Why); err != nil {
+		if err := d.restartSource(ctx, "source recreated in "+d.epochKey(), restart.Reason); err != nil {
 			return err
 		}
 		d.next.SourceMarks = route.LogMarks{}
 		return d.discardSourceWithoutID("the source topic was recreated")
 	case mirror.Recreated, mirror.Uncounted: // resume handles a new topic ID before it gets here
 	}
-	d.warnIfUnclean(restart.Why)
+	d.warnIfUnclean(restart.Reason)
 	return nil
 }
 
 // restartAtCheckpoint handles the causes for which the lane has established that the target has everything before
 // restart.At and nothing after it. If the lane's last commit failed, the checkpoint is older than that. A new epoch
 // would then skip or duplicate the records in between, so the next lane must repeat the takeover first.
-func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Anew) error {
+func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.EpochBump) error {
 	switch {
 	case restart.At != d.at.SourceOffset:
 		return errKeepCheckpoint
-	case restart.Cause == mirror.LeftOut:
+	case restart.Cause == mirror.RecordSkipped:
 		return d.skipRecord(ctx, restart)
-	case restart.Cause == mirror.Gone: // the source deleted records before they were copied; the lane emitted the event
+	case restart.Cause == mirror.RecordsDeleted: // the source deleted records before they were copied; the lane emitted the event
 		d.seek(restart.To)
 		d.next.TargetOffset = cmp.Or(restart.End, d.at.TargetOffset)
 		return d.flushEvents(ctx)
 	}
 	d.onStored = append(d.onStored, func() {
-		d.deps.Log.Info("started a new producer epoch", "topic", d.source.Topic, "partition", d.source.Partition, "reason", restart.Why)
+		d.deps.Log.Info("started a new producer epoch", "topic", d.source.Topic, "partition", d.source.Partition, "reason", restart.Reason)
 	})
 	return nil
 }
 
 // skipRecord moves d.next past a record that the target rejects. The dead letter and the event are stored first.
-func (d *decision) skipRecord(ctx context.Context, restart mirror.Anew) error {
-	key, reason := fmt.Sprintf("record %d in %s", restart.At, d.epochKey()), restart.Kind+": "+restart.Why
+func (d *decision) skipRecord(ctx context.Context, restart mirror.EpochBump) error {
+	key, reason := fmt.Sprintf("record %d in %s", restart.At, d.epochKey()), restart.Kind+": "+restart.Reason
 	if restart.Record != nil {
 		topic := deadletter.Topic(d.cfg.DeadLetter, d.source.Topic)
 		if topic == d.target.Topic {

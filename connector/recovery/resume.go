@@ -243,7 +243,7 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 	if err != nil || target.End < d.at.TargetOffset {
 		return false, err
 	}
-	digests, complete, err := target.Beyond(ctx, d.at, appended)
+	digests, complete, err := target.DigestsAfter(ctx, d.at, appended)
 	switch {
 	case err != nil:
 		return false, fmt.Errorf("target: %w", err)
@@ -257,7 +257,7 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 		return false, err
 	}
 	from := route.Position{Offset: d.at.SourceOffset, LeaderEpoch: d.at.LeaderEpoch}
-	after, found, err := source.Follow(ctx, from, digests, digestSearchBytes)
+	after, found, err := source.MatchDigests(ctx, from, digests, digestSearchBytes)
 	if err != nil || !found {
 		return false, wrap("source", err)
 	}

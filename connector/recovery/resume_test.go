@@ -19,7 +19,7 @@ func TestRecreatedSourceHaltsByPolicyWithOneEvent(t *testing.T) {
 	f.cfg.On.Recreated = mirror.Halt
 	at := f.store(func(at *offsets.Checkpoint) { at.SourceTopicID = route.TopicID{1} })
 	for range 3 {
-		_, err := f.resume(at, mirror.Anew{})
+		_, err := f.resume(at, mirror.EpochBump{})
 		require.True(t, halt.Is(err), err)
 		require.Equal(t, at, f.load())
 	}
@@ -34,12 +34,12 @@ func TestStaleSourceTopicIDIsRetried(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	old := route.TopicID{1}
-	at, err := f.resume(f.store(func(at *offsets.Checkpoint) { at.SourceTopicID = old }), mirror.Anew{})
+	at, err := f.resume(f.store(func(at *offsets.Checkpoint) { at.SourceTopicID = old }), mirror.EpochBump{})
 	require.NoError(t, err)
 	require.Equal(t, f.pair.Source.ID, at.SourceTopicID)
 
 	f.pair.Source.ID = old
-	_, err = f.resume(at, mirror.Anew{})
+	_, err = f.resume(at, mirror.EpochBump{})
 	require.Error(t, err)
 	require.False(t, halt.Is(err))
 	require.Equal(t, at, f.load())
@@ -53,17 +53,17 @@ func TestRecreatedTargetContinuesByPolicy(t *testing.T) {
 	old := route.TopicID{1}
 	was := f.store(func(at *offsets.Checkpoint) { at.TargetTopicID, at.Clean = old, true })
 	f.pair.Target.Partitions[0].Leader = -1
-	_, err := f.resume(was, mirror.Anew{})
+	_, err := f.resume(was, mirror.EpochBump{})
 	require.Error(t, err)
 	require.Empty(t, f.emitted())
 
 	f.pair.Target.Partitions[0].Leader = 0
-	at, err := f.resume(was, mirror.Anew{})
+	at, err := f.resume(was, mirror.EpochBump{})
 	require.NoError(t, err)
 	require.Equal(t, []any{was.SourceOffset, route.Offset(0), f.pair.Target.ID}, []any{at.SourceOffset, at.TargetOffset, at.TargetTopicID})
 
 	f.pair.Target.ID = old // a broker with stale metadata
-	_, err = f.resume(at, mirror.Anew{})
+	_, err = f.resume(at, mirror.EpochBump{})
 	require.Error(t, err)
 	require.False(t, halt.Is(err))
 	require.Len(t, f.emitted(), 1)
@@ -75,7 +75,7 @@ func TestOtherTargetTopicIDNamesBothCauses(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.at.TargetTopicID = route.TopicID{1}
-	_, err := f.resume(f.at, mirror.Anew{})
+	_, err := f.resume(f.at, mirror.EpochBump{})
 	require.True(t, halt.Is(err), err)
 	require.ErrorContains(t, err, f.pair.Target.ID.String())
 	require.ErrorContains(t, err, "it was recreated, or the mapping was changed")
@@ -87,7 +87,7 @@ func TestDivergedSourceResumesOnceWhereItDiverges(t *testing.T) {
 	at := f.store(func(at *offsets.Checkpoint) {
 		at.SourceOffset, at.TargetOffset, at.Sequence, at.LeaderEpoch = 50, 50, 50, 2
 	})
-	restart := mirror.Anew{Cause: mirror.Parted, At: 40, ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch}
+	restart := mirror.EpochBump{Cause: mirror.Diverged, At: 40, ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch}
 
 	next, err := f.resume(at, restart)
 	require.NoError(t, err)
@@ -113,8 +113,8 @@ func TestSkippedRecordIsReportedBeforeTheCheckpointIsStored(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	at := f.at
-	restart := mirror.Anew{
-		Cause: mirror.LeftOut, At: at.SourceOffset + 1, Kind: "oversized", Why: "too large", LeaderEpoch: 3,
+	restart := mirror.EpochBump{
+		Cause: mirror.RecordSkipped, At: at.SourceOffset + 1, Kind: "oversized", Reason: "too large", LeaderEpoch: 3,
 		ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch,
 	}
 	same, err := f.resume(at, restart)
@@ -156,8 +156,8 @@ func TestNewEpochStartsAfterDeletedRecords(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	at := f.at
-	restart := mirror.Anew{
-		Cause: mirror.Gone, At: at.SourceOffset + 1, To: at.SourceOffset + 9, Lost: 8, ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch,
+	restart := mirror.EpochBump{
+		Cause: mirror.RecordsDeleted, At: at.SourceOffset + 1, To: at.SourceOffset + 9, LostOffsets: 8, ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch,
 	}
 	same, err := f.resume(at, restart)
 	require.NoError(t, err)
@@ -178,7 +178,7 @@ func TestNewEpochStartsAfterDeletedRecords(t *testing.T) {
 func TestFailedEpochBumpEmitsNothing(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	restart := mirror.Anew{Cause: mirror.Uncounted, ProducerID: f.at.ProducerID, ProducerEpoch: f.at.ProducerEpoch}
+	restart := mirror.EpochBump{Cause: mirror.Uncounted, ProducerID: f.at.ProducerID, ProducerEpoch: f.at.ProducerEpoch}
 	outdated := f.at
 	outdated.SourceOffset++
 	_, err := f.resume(outdated, restart)
@@ -203,7 +203,7 @@ func TestFingerprintRecordsTheTargetPartition(t *testing.T) {
 	} {
 		f.pair.Mapping.Fingerprint, f.pair.Alignment = "1:ab", align(t, row.source, row.target)
 		at := offsets.Checkpoint{Partition: route.Partition{Topic: "t", Partition: 5}, Fingerprint: row.stored, ProducerID: 7, Sequence: 9}
-		next, err := f.resume(at, mirror.Anew{})
+		next, err := f.resume(at, mirror.EpochBump{})
 		require.NoError(t, err)
 		at.Fingerprint = row.next
 		require.Equal(t, at, next)
@@ -219,9 +219,9 @@ func TestRetriedResetIsReportedOnce(t *testing.T) {
 	outdated := f.at
 	outdated.TargetOffset++
 	reset := func() {
-		d := f.decision(outdated, mirror.Anew{})
+		d := f.decision(outdated, mirror.EpochBump{})
 		d.seek(9)
-		require.ErrorIs(t, d.storeReset(t.Context(), control.Place{}), offsets.ErrConflict)
+		require.ErrorIs(t, d.storeReset(t.Context(), control.OffsetSpec{}), offsets.ErrConflict)
 	}
 	reset()
 	reset()

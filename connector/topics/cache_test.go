@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestBatchLimitIsTheLeastThatTheTopicSets(t *testing.T) {
+func TestBatchLimitIsTheSmallestTopicLimit(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		config map[string]string

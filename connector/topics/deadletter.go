@@ -22,7 +22,7 @@ func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string,
 			err = m.writeDeadLetter(ctx, pair, topic, source, b)
 		}
 	}
-	if errors.Is(err, wire.ErrRefused) || errors.Is(err, wire.ErrTooLarge) || cluster.Classify(err) == cluster.Authorization {
+	if errors.Is(err, wire.ErrRejected) || errors.Is(err, wire.ErrTooLarge) || cluster.Classify(err) == cluster.Authorization {
 		return halt.Wrap(err)
 	}
 	return err

@@ -64,7 +64,7 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 	for _, name := range append(mapped, renamed...) {
 		// Without patterns, operators add topics by name. A topic that has a mapping is then expected to be added.
 		expected := len(m.selection.Load().Include) == 0 && slices.Contains(mapped, name)
-		if !slices.Contains(sources, name) && (expected || m.selection.Load().Takes(name)) {
+		if !slices.Contains(sources, name) && (expected || m.selection.Load().Matches(name)) {
 			sources = append(sources, name)
 		}
 	}

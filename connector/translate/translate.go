@@ -27,8 +27,8 @@ type Translation struct {
 	TargetOffset route.Offset
 	// Exact is set if the first record from Offset on is at TargetOffset, or will be appended there next. Otherwise
 	// TargetOffset may be earlier.
-	Exact bool
-	Why   string // why TargetOffset is unknown
+	Exact  bool
+	Reason string // why TargetOffset is unknown
 }
 
 // Translator translates the offsets of one route. It keeps no state.
@@ -46,7 +46,7 @@ func (t Translator) Translate(ctx context.Context, source, target route.Partitio
 	out := Translation{Source: source, Offset: at, Target: target, TargetOffset: route.NoOffset}
 	err := t.fill(ctx, &out)
 	if rejected, ok := errors.AsType[*untranslatableError](err); ok {
-		out.Why, err = rejected.why, nil
+		out.Reason, err = rejected.why, nil
 	}
 	return out, err
 }

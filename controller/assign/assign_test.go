@@ -57,7 +57,7 @@ func moves(plan Plan) []string {
 }
 
 // Regression test: balancing moved partitions to and from a worker that was not responding.
-func TestASilentWorkerIsLeftAlone(t *testing.T) {
+func TestSilentWorkerNeitherGainsNorLosesPartitions(t *testing.T) {
 	t.Parallel()
 	workers := fleet("w1", "w2", "w3")
 	workers[1].Silent = true

@@ -61,7 +61,7 @@ func drawOptions(t *rapid.T) Options {
 }
 
 // Checks the invariants that hold for every input.
-func TestEveryDecisionKeepsTheRules(t *testing.T) {
+func TestDecideInvariants(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		workers := drawWorkers(t)

@@ -14,7 +14,7 @@ import (
 func TestMain(m *testing.M) { testkit.Main(m) }
 
 // The checked-in file must match the generator's output.
-func TestDashboardIsWhatItsSourceGives(t *testing.T) {
+func TestDashboardFileIsUpToDate(t *testing.T) {
 	t.Parallel()
 	var made bytes.Buffer
 	require.NoError(t, write(&made))
@@ -24,7 +24,7 @@ func TestDashboardIsWhatItsSourceGives(t *testing.T) {
 }
 
 // Panels must fit in the grid, must not overlap and must have unique IDs.
-func TestPanelsLieBesideEachOther(t *testing.T) {
+func TestPanelsDoNotOverlap(t *testing.T) {
 	t.Parallel()
 	var made bytes.Buffer
 	require.NoError(t, write(&made))

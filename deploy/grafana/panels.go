@@ -67,6 +67,8 @@ func overview() row {
 		stat("Degraded routes", "short",
 			`count(max by (route) (causeway_route_degraded{route=~"$route"}) > 0) or vector(0)`,
 			"Routes that cannot reach a cluster or are making no progress. Alert: CausewayRouteDegraded.", good, bad),
+		graph("Rejected configuration reloads", "short", "1 while a process runs with its old configuration because the last reload failed.",
+			query{"1 - causeway_config_last_reload_successful" + ofRoute, "{{instance}}"}),
 		graph("Partitions by state", "short", "As reported by workers and standalone processes.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
 		graph("Lag by route", "short", "The controller's series also includes partitions that no worker is mirroring.",
 			query{"sum by (route) (causeway_lag_records" + ofRoute + ")", "{{route}}"},

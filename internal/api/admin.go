@@ -43,7 +43,7 @@ type PartitionAdmin interface {
 	PausePartition(ctx context.Context, p route.Partition, on bool) error
 	LimitTopic(ctx context.Context, topic string, l control.Limits) error
 	LimitPartition(ctx context.Context, p route.Partition, l control.Limits) error
-	Reset(ctx context.Context, p route.Partition, to control.Place) error
+	Reset(ctx context.Context, p route.Partition, to control.OffsetSpec) error
 	Retry(ctx context.Context, p route.Partition) error
 }
 
@@ -209,7 +209,7 @@ func writeAdminError(w http.ResponseWriter, err error) {
 		{control.ErrAbsent, http.StatusNotFound, "not_found"},
 		{control.ErrExists, http.StatusConflict, "conflict"},
 		{control.ErrAlready, http.StatusConflict, "conflict"},
-		{control.ErrImpossible, http.StatusConflict, "conflict"},
+		{control.ErrUnsupported, http.StatusConflict, "conflict"},
 		{control.ErrInvalid, http.StatusUnprocessableEntity, "invalid"},
 		{control.ErrNoSource, http.StatusUnprocessableEntity, "invalid"},
 		{control.ErrNotLeader, http.StatusServiceUnavailable, "no_leader"},

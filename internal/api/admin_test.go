@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
-func TestAWorkerIsShownAsItStands(t *testing.T) {
+func TestWorkerStateAndReason(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		worker        controller.Load

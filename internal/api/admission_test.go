@@ -29,7 +29,7 @@ func harnessWithConfig(t *testing.T, change func(*Config)) harness {
 	return h
 }
 
-func TestOneRequestTooManyIsRefusedAndProbesAreNot(t *testing.T) {
+func TestFullPoolRejectsRequestsButNotProbes(t *testing.T) {
 	t.Parallel()
 	h := harnessWithConfig(t, func(c *Config) { c.MaxRequests, c.MaxWaits = 1, 1 })
 	busy := func(path string) bool {
@@ -46,11 +46,11 @@ func TestOneRequestTooManyIsRefusedAndProbesAreNot(t *testing.T) {
 		require.False(t, busy("/api/v1/status"))
 		require.False(t, busy("/api/v1/events"))
 	}
-	require.True(t, h.server.admission.waits.Take())
+	require.True(t, h.server.admission.waits.TryAcquire())
 	require.True(t, busy("/api/v1/wait?topic=orders"))
 	require.True(t, busy("/api/v1/events?wait=30s"))
 	require.False(t, busy("/api/v1/status"), "long polls must not block other requests")
-	require.True(t, h.server.admission.requests.Take())
+	require.True(t, h.server.admission.requests.TryAcquire())
 	require.True(t, busy("/api/v1/status"))
 	require.True(t, busy("/ui/"))
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
@@ -62,7 +62,7 @@ func TestOneRequestTooManyIsRefusedAndProbesAreNot(t *testing.T) {
 }
 
 // The clients connect and then send nothing, incomplete headers, or data that is not HTTP.
-func TestIdleAndHalfSentRequestsKeepNobodyOut(t *testing.T) {
+func TestIdleConnectionsDoNotBlockNewClients(t *testing.T) {
 	t.Parallel()
 	const total = 50
 	clients := 500

@@ -23,7 +23,7 @@ func auditedServer(t *testing.T) (*Server, *bytes.Buffer) {
 	return s, &log
 }
 
-func TestEveryWriteIsLoggedWithWhoAndWhatAndHowItEnded(t *testing.T) {
+func TestAuditLogsClientRequestAndStatus(t *testing.T) {
 	t.Parallel()
 	s, log := auditedServer(t)
 	write := func(method, path, body, token string) string {
@@ -46,7 +46,7 @@ func TestEveryWriteIsLoggedWithWhoAndWhatAndHowItEnded(t *testing.T) {
 	require.Empty(t, write(http.MethodGet, "/api/v1/status", "", "s3cret"), "reads are not logged")
 }
 
-func TestWhoGuessesTokensFillsNoLog(t *testing.T) {
+func TestAuditRateLimitsRejectedWrites(t *testing.T) {
 	t.Parallel()
 	s, log := auditedServer(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestWhoGuessesTokensFillsNoLog(t *testing.T) {
 
 // On uReplicator's paths the method can be any token up to the header size limit. Without truncation, an
 // unauthenticated client could log a megabyte per second.
-func TestLongMethodFillsNoLog(t *testing.T) {
+func TestAuditTruncatesLongMethod(t *testing.T) {
 	t.Parallel()
 	s, log := auditedServer(t)
 	s.deps.Fallback = http.NotFoundHandler()
@@ -76,7 +76,7 @@ func TestLongMethodFillsNoLog(t *testing.T) {
 	require.Contains(t, log.String(), `"status":401`)
 }
 
-func TestBlanksHideNoBodyFromTheLog(t *testing.T) {
+func TestAuditCollapsesWhitespaceInBody(t *testing.T) {
 	t.Parallel()
 	blanks := strings.Repeat(" \n", maxLoggedBody)
 	b := &prefixReader{Reader: strings.NewReader(blanks + "{" + blanks + `"to": "latest"}`)}
@@ -85,7 +85,7 @@ func TestBlanksHideNoBodyFromTheLog(t *testing.T) {
 	require.Contains(t, string(b.read), `"to": "latest"`)
 }
 
-func TestTokenThatCannotBeReadLetsNobodyFillTheLog(t *testing.T) {
+func TestAuditIsRateLimitedWhileTokenFileIsUnreadable(t *testing.T) {
 	t.Parallel()
 	s, log := auditedServer(t)
 	s.guard.tokenFile += ".gone"

@@ -73,7 +73,7 @@ func TestWritesNeedTheToken(t *testing.T) {
 	}
 }
 
-func TestNoWriteOfTheDocumentIsDoneWithoutTheToken(t *testing.T) {
+func TestEveryDocumentedWriteRequiresToken(t *testing.T) {
 	t.Parallel()
 	_, operations := readDescription(t)
 	writes := 0
@@ -96,7 +96,7 @@ func TestNoWriteOfTheDocumentIsDoneWithoutTheToken(t *testing.T) {
 	require.Greater(t, writes, 3*10)
 }
 
-func TestNoWriteOfTheDocumentIsDoneWhereNothingMayBeChanged(t *testing.T) {
+func TestReadOnlyRejectsEveryDocumentedWrite(t *testing.T) {
 	t.Parallel()
 	_, operations := readDescription(t)
 	for _, role := range roles() {
@@ -114,7 +114,7 @@ func TestNoWriteOfTheDocumentIsDoneWhereNothingMayBeChanged(t *testing.T) {
 	}
 }
 
-func TestTheOldRESTNeedsTheTokenToo(t *testing.T) {
+func TestUReplicatorAPIRequiresToken(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	cfg := DefaultConfig()
@@ -133,7 +133,7 @@ func TestTheOldRESTNeedsTheTokenToo(t *testing.T) {
 }
 
 // A rotated token takes effect immediately. While the file is unreadable or empty, all writes are rejected.
-func TestTheTokenIsThatOfItsFileNow(t *testing.T) {
+func TestTokenRotationTakesEffectImmediately(t *testing.T) {
 	t.Parallel()
 	path := tokenFile(t, "first")
 	s := serverOf(t, "controller", leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) { c.TokenFile = path })
@@ -152,7 +152,7 @@ func TestTheTokenIsThatOfItsFileNow(t *testing.T) {
 }
 
 // Without a token, any website could make a browser submit a form to the API (cross-site request forgery).
-func TestPagesOfOtherOriginsChangeNothing(t *testing.T) {
+func TestCrossOriginWritesAreRejected(t *testing.T) {
 	t.Parallel()
 	s := serverOf(t, "standalone", nil, unchanged)
 	for _, row := range []struct {
@@ -176,7 +176,7 @@ func TestPagesOfOtherOriginsChangeNothing(t *testing.T) {
 	}
 }
 
-func TestAStandbyPassesTheTokenOnToTheLeader(t *testing.T) {
+func TestStandbyForwardsTokenOnUReplicatorPaths(t *testing.T) {
 	t.Parallel()
 	member := memberWith(t, "s3cret")
 	send(t, standbyOf(t, member.URL, withToken(t, "s3cret")), http.MethodPost, "/topics/a", "Authorization", "Bearer s3cret")

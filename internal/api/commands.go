@@ -85,25 +85,25 @@ func (s *Server) resetPartition(r *http.Request, admin Admin, p route.Partition)
 }
 
 // readResetTarget parses the body of a reset request. An offset may be a JSON number or a string.
-func readResetTarget(r *http.Request) (control.Place, error) {
+func readResetTarget(r *http.Request) (control.OffsetSpec, error) {
 	var body struct {
 		To json.RawMessage `json:"to"`
 	}
 	if err := decode(r, &body); err != nil {
-		return control.Place{}, err
+		return control.OffsetSpec{}, err
 	}
 	if len(body.To) == 0 {
-		return control.Place{}, fmt.Errorf("%w: to is missing: must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", control.ErrInvalid)
+		return control.OffsetSpec{}, fmt.Errorf("%w: to is missing: must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", control.ErrInvalid)
 	}
 	text := string(body.To)
 	if text[0] == '"' {
 		if err := json.Unmarshal(body.To, &text); err != nil {
-			return control.Place{}, fmt.Errorf("%w: to: %w", control.ErrInvalid, err)
+			return control.OffsetSpec{}, fmt.Errorf("%w: to: %w", control.ErrInvalid, err)
 		}
 	}
-	to, err := control.ParsePlace(text)
+	to, err := control.ParseOffsetSpec(text)
 	if err != nil {
-		return control.Place{}, fmt.Errorf("%w: %w", control.ErrInvalid, err)
+		return control.OffsetSpec{}, fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	return to, nil
 }

@@ -28,12 +28,12 @@ func (f *fakeOperator) record(format string, args ...any) error {
 	return f.err
 }
 
-func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.Place) error {
+func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.OffsetSpec) error {
 	return f.record("reset %s %s", p, to)
 }
 
 func (f *fakeOperator) RetryDeadLetters(_ context.Context, topic string) (DeadLetters, error) {
-	return DeadLetters{Topic: topic, PutBack: 2}, f.record("letters %s", topic)
+	return DeadLetters{Topic: topic, Replayed: 2}, f.record("letters %s", topic)
 }
 
 func (f *fakeOperator) DeadLetters(_ context.Context, topic string) ([]DeadLetter, error) {
@@ -78,7 +78,7 @@ func operatorServer(t *testing.T, o *fakeOperator) *Server {
 		Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), DeadLetters: o, Leadership: leader{operatorAdmin{fakeOperator: o}},
 		Identity: Identity{Role: "standalone", Worker: "w1", Route: r},
 		Mirror: &fakeMirror{snapshot: Snapshot{State: StateMirroring, Partitions: []Partition{
-			{Topic: "orders", Partition: 2, State: StateMirroring, Extent: Extent{SourceStart: 100, SourceEnd: 200}}, {Topic: "orders", Partition: 3, Extent: Extent{SourceStart: -1, SourceEnd: -1}},
+			{Topic: "orders", Partition: 2, State: StateMirroring, LogOffsets: LogOffsets{SourceStart: 100, SourceEnd: 200}}, {Topic: "orders", Partition: 3, LogOffsets: LogOffsets{SourceStart: -1, SourceEnd: -1}},
 		}}},
 	}
 	s, err := New(DefaultConfig(), deps)
@@ -94,7 +94,7 @@ func call(t *testing.T, s *Server, method, path, body string) (int, string) {
 	return w.Code, w.Body.String()
 }
 
-func TestWhatOperatorsAskIsPassedOn(t *testing.T) {
+func TestCommandsReachAdmin(t *testing.T) {
 	t.Parallel()
 	const part = "/api/v1/topics/orders/partitions/2"
 	for _, row := range []struct{ method, path, body, want string }{
@@ -119,7 +119,7 @@ func TestWhatOperatorsAskIsPassedOn(t *testing.T) {
 		require.Empty(t, body)
 		require.Equal(t, []string{row.want}, o.calls)
 		for err, want := range map[error]int{
-			control.ErrNotFound: 404, control.ErrInvalid: 422, control.ErrAlready: 409, control.ErrImpossible: 409, errors.New("zookeeper is unreachable"): 503,
+			control.ErrNotFound: 404, control.ErrInvalid: 422, control.ErrAlready: 409, control.ErrUnsupported: 409, errors.New("zookeeper is unreachable"): 503,
 		} {
 			o.err = err
 			code, body = call(t, s, row.method, row.path, row.body)
@@ -133,7 +133,7 @@ func TestWhatOperatorsAskIsPassedOn(t *testing.T) {
 	}
 }
 
-func TestDeadLettersAreAnsweredWithCounts(t *testing.T) {
+func TestDeadLetterReplayReturnsCounts(t *testing.T) {
 	t.Parallel()
 	o := &fakeOperator{}
 	s := operatorServer(t, o)
@@ -148,7 +148,7 @@ func TestDeadLettersAreAnsweredWithCounts(t *testing.T) {
 }
 
 // Dead letters are listed in log order. An invalid query is rejected before they are read.
-func TestDeadLettersAreListedByPages(t *testing.T) {
+func TestDeadLetterListIsPaginated(t *testing.T) {
 	t.Parallel()
 	o := &fakeOperator{}
 	s := operatorServer(t, o)
@@ -168,7 +168,7 @@ func TestDeadLettersAreListedByPages(t *testing.T) {
 	require.Contains(t, body, "this is why")
 }
 
-func TestWhatOperatorsCannotMeanIsNamed(t *testing.T) {
+func TestInvalidCommandsAreRejectedWithReason(t *testing.T) {
 	t.Parallel()
 	const part = "/api/v1/topics/orders/partitions/2"
 	for _, row := range []struct{ method, path, body, want string }{
@@ -202,7 +202,7 @@ func TestWhatOperatorsCannotMeanIsNamed(t *testing.T) {
 	}
 }
 
-func TestWorkerRefusesWhatTheLeaderDecides(t *testing.T) {
+func TestWorkerDoesNotServeAdminCommands(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	code, _, _ := h.do(t, http.MethodPost, "/api/v1/topics/orders/partitions/2/retry")

@@ -21,8 +21,8 @@ type DeadLetterStore interface {
 type DeadLetters struct {
 	Topic           string `json:"topic"` // source topic
 	DeadLetterTopic string `json:"dead_letter_topic"`
-	PutBack         int64  `json:"put_back"` // records written to their target topics
-	Refused         int64  `json:"refused"`  // records rejected again and appended to the dead-letter topic
+	Replayed        int64  `json:"put_back"` // records written to their target topics
+	Rejected        int64  `json:"refused"`  // records rejected again and appended to the dead-letter topic
 	Foreign         int64  `json:"foreign"`  // records skipped because they are not dead letters of this topic
 }
 

@@ -147,16 +147,16 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 		// If the offsets cannot be listed because the topic does not exist, add that reason.
 		writeError(w, http.StatusServiceUnavailable, "unavailable", withReason(err.Error(), selectionObstacle(s.deps.Mirror.Snapshot(), topic)))
 	case result.ok:
-		respond(w, http.StatusOK, Waited{Topic: topic, LagRecords: remaining, Warnings: result.warnings})
+		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: remaining, Warnings: result.warnings})
 	case result.obstacle != "":
-		respond(w, http.StatusRequestTimeout, Waited{Code: "timeout", Message: result.obstacle, Topic: topic, LagRecords: remaining})
+		respond(w, http.StatusRequestTimeout, WaitResponse{Code: "timeout", Message: result.obstacle, Topic: topic, LagRecords: remaining})
 	default:
 		parts := s.partitionsOf(topic)
 		message := fmt.Sprintf("still %d records behind", remaining) + heldBack(parts) + stallReasons(parts)
 		if err != nil && remaining == 0 { // timed out before the lag was known
 			message, remaining = err.Error(), -1
 		}
-		respond(w, http.StatusRequestTimeout, Waited{Code: "timeout", Message: message, Topic: topic, LagRecords: remaining})
+		respond(w, http.StatusRequestTimeout, WaitResponse{Code: "timeout", Message: message, Topic: topic, LagRecords: remaining})
 	}
 }
 
@@ -260,5 +260,5 @@ func respond(w http.ResponseWriter, code int, body any) {
 }
 
 func writeError(w http.ResponseWriter, code int, kind, message string) {
-	respond(w, code, Failure{Code: kind, Message: message})
+	respond(w, code, ErrorResponse{Code: kind, Message: message})
 }

@@ -106,7 +106,7 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 }
 
 // Regression test: an unknown lag was charted as zero.
-func TestALagThatIsNotKnownIsAGapInItsHistory(t *testing.T) {
+func TestUnknownLagIsGapInHistory(t *testing.T) {
 	t.Parallel()
 	m := &mutableMirror{}
 	s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
@@ -128,7 +128,7 @@ func TestALagThatIsNotKnownIsAGapInItsHistory(t *testing.T) {
 	require.Equal(t, []*float64{nil, nil, nil}, trend[1:])
 }
 
-func TestWhoDoesNotLeadTakesNoSamples(t *testing.T) {
+func TestStandbyTakesNoSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &mutableMirror{}
 		m.set(Partition{Topic: "a"})
@@ -146,7 +146,7 @@ func TestWhoDoesNotLeadTakesNoSamples(t *testing.T) {
 	})
 }
 
-func TestHistoryRefusesWhatItCannotTell(t *testing.T) {
+func TestHistoryRejectsInvalidQueries(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for _, row := range []struct {
@@ -179,7 +179,7 @@ func namedTopics(from, n int) []Topic {
 	return out
 }
 
-func TestHistoryTakesNoMoreThanItsShareOfMemory(t *testing.T) { // not parallel: it measures the heap
+func TestHistoryMemoryIsBounded(t *testing.T) { // not parallel: it measures the heap
 	heap := func() uint64 {
 		runtime.GC()
 		var m runtime.MemStats
@@ -197,7 +197,7 @@ func TestHistoryTakesNoMoreThanItsShareOfMemory(t *testing.T) { // not parallel:
 	require.Len(t, h.topics, historyTopics)
 }
 
-func TestAPlaceOfATopicThatLeftIsTaken(t *testing.T) {
+func TestFullHistoryEvictsRemovedTopics(t *testing.T) {
 	t.Parallel()
 	h := newHistory()
 	at := time.Unix(0, 0)
@@ -215,7 +215,7 @@ func TestAPlaceOfATopicThatLeftIsTaken(t *testing.T) {
 }
 
 // The topic list can include recent samples, so that the web UI draws all sparklines with one request.
-func TestTopicsComeWithTheirTrend(t *testing.T) {
+func TestTopicListIncludesTrend(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	all := totalsOfTopics(h.mirror.snapshot.Partitions) // bills, orders, zebra

@@ -76,22 +76,22 @@ func (f fakeAdmin) Add(context.Context, string, int32) error { return f.err }
 func (f fakeAdmin) AddFromSource(context.Context, string) (int32, error) {
 	return 3, f.err
 }
-func (f fakeAdmin) InSource(context.Context, string) (int32, error)             { return 100, f.err }
-func (f fakeAdmin) Expand(context.Context, string, int32) error                 { return f.err }
-func (f fakeAdmin) Delete(context.Context, string) error                        { return f.err }
-func (f fakeAdmin) Drain(context.Context, string, bool) error                   { return f.err }
-func (f fakeAdmin) Move(context.Context, route.Partition, string) error         { return f.err }
-func (fakeAdmin) Save() controller.Saved                                        { return controller.Saved{Version: 1} }
-func (f fakeAdmin) Restore(context.Context, controller.Saved) error             { return f.err }
-func (f fakeAdmin) Reset(context.Context, route.Partition, control.Place) error { return f.err }
-func (f fakeAdmin) Retry(context.Context, route.Partition) error                { return f.err }
-func (f fakeAdmin) LimitTopic(context.Context, string, control.Limits) error    { return f.err }
+func (f fakeAdmin) InSource(context.Context, string) (int32, error)                  { return 100, f.err }
+func (f fakeAdmin) Expand(context.Context, string, int32) error                      { return f.err }
+func (f fakeAdmin) Delete(context.Context, string) error                             { return f.err }
+func (f fakeAdmin) Drain(context.Context, string, bool) error                        { return f.err }
+func (f fakeAdmin) Move(context.Context, route.Partition, string) error              { return f.err }
+func (fakeAdmin) Save() controller.Saved                                             { return controller.Saved{Version: 1} }
+func (f fakeAdmin) Restore(context.Context, controller.Saved) error                  { return f.err }
+func (f fakeAdmin) Reset(context.Context, route.Partition, control.OffsetSpec) error { return f.err }
+func (f fakeAdmin) Retry(context.Context, route.Partition) error                     { return f.err }
+func (f fakeAdmin) LimitTopic(context.Context, string, control.Limits) error         { return f.err }
 func (f fakeAdmin) LimitPartition(context.Context, route.Partition, control.Limits) error {
 	return f.err
 }
 
 func (f fakeAdmin) RetryDeadLetters(_ context.Context, topic string) (DeadLetters, error) {
-	return DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", PutBack: 3, Refused: 1}, f.err
+	return DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Replayed: 3, Rejected: 1}, f.err
 }
 
 func (f fakeAdmin) DeadLetters(_ context.Context, topic string) ([]DeadLetter, error) {
@@ -157,7 +157,7 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 
 func unchanged(*Config, *fakeMirror) {}
 
-func TestTheDocumentHasEveryRouteOfEachRoleAndNoOther(t *testing.T) {
+func TestOpenAPIMatchesRoutesOfEachRole(t *testing.T) {
 	t.Parallel()
 	_, operations := readDescription(t)
 	for _, role := range roles() {
@@ -175,7 +175,7 @@ func TestTheDocumentHasEveryRouteOfEachRoleAndNoOther(t *testing.T) {
 	}
 }
 
-func TestTheDocumentIsWellFormed(t *testing.T) {
+func TestOpenAPIIsWellFormed(t *testing.T) {
 	t.Parallel()
 	d, operations := readDescription(t)
 	names := map[any]bool{}
@@ -293,7 +293,7 @@ func requestFor(t *testing.T, o operation, status int) request {
 }
 
 // The test triggers every documented response for every role and validates it against the document.
-func TestEveryDocumentedAnswerIsGivenAsDocumented(t *testing.T) {
+func TestResponsesMatchOpenAPI(t *testing.T) {
 	t.Parallel()
 	d, operations := readDescription(t)
 	for _, o := range operations {
@@ -352,7 +352,7 @@ func (d description) compare(t *testing.T, content map[string]any, w *httptest.R
 	require.Empty(t, d.check(table(table(content, kind), "schema"), value, "response"))
 }
 
-func TestTheCheckerFindsWhatIsWrong(t *testing.T) {
+func TestSchemaCheckDetectsViolations(t *testing.T) {
 	t.Parallel()
 	d, _ := readDescription(t)
 	for text, want := range map[string]string{
@@ -387,7 +387,7 @@ func decoded(t *testing.T, text string) (value any) {
 	return value
 }
 
-func TestListsAreSortedByWhatTheDocumentNames(t *testing.T) {
+func TestSortKeysMatchOpenAPI(t *testing.T) {
 	t.Parallel()
 	_, operations := readDescription(t)
 	for path, names := range map[string][]string{
@@ -412,7 +412,7 @@ func TestListsAreSortedByWhatTheDocumentNames(t *testing.T) {
 	}
 }
 
-func TestTheDocumentIsServed(t *testing.T) {
+func TestOpenAPIIsServed(t *testing.T) {
 	t.Parallel()
 	code, header, body := newHarness(t).do(t, http.MethodGet, "/api/v1/openapi.yaml")
 	require.Equal(t, http.StatusOK, code)

@@ -23,7 +23,7 @@ func (standby) Admin() (Admin, bool) { return nil, false }
 
 func (s standby) Leader(context.Context) (id, address string) { return "other", s.leader }
 
-func TestTheClientsFavouriteFormIsFound(t *testing.T) {
+func TestPreferredType(t *testing.T) {
 	for accept, want := range map[string]string{
 		"": "application/json", "*/*": "application/json", "application/json": "application/json", "image/png": "application/json",
 		"text/html": "text/html", "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8": "text/html",
@@ -34,7 +34,7 @@ func TestTheClientsFavouriteFormIsFound(t *testing.T) {
 	}
 }
 
-func TestAStandbyPassesACallOnAsItCame(t *testing.T) {
+func TestStandbyForwardsRequestUnchanged(t *testing.T) {
 	var got *http.Request
 	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		got = r
@@ -53,7 +53,7 @@ func TestAStandbyPassesACallOnAsItCame(t *testing.T) {
 	require.NotEmpty(t, got.Header.Get(forwardedHeader))
 }
 
-func TestTwoStandbysDoNotPlayACallBackAndForth(t *testing.T) {
+func TestRequestIsForwardedAtMostOnce(t *testing.T) {
 	var second http.Handler
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { second.ServeHTTP(w, r) }))
 	defer server.Close()
@@ -71,7 +71,7 @@ func TestTwoStandbysDoNotPlayACallBackAndForth(t *testing.T) {
 }
 
 // Regression test: at the start or end of its term, the registered leader forwarded writes to itself in a loop.
-func TestNobodyIsSentToWhereHeIs(t *testing.T) {
+func TestControllerDoesNotForwardToItself(t *testing.T) {
 	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8080"}, unchanged)
 	s.deps.Address = "http://me:8080"
 	for _, row := range [][2]string{{"DELETE", "/api/v1/topics/x"}, {"POST", "/api/v1/topics/x/pause"}, {"GET", "/api/v1/topics"}} {
@@ -108,7 +108,7 @@ func (p *deadlineRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // Regression test: a long wait through a standby failed with no_leader after 30 seconds.
-func TestAWaitThroughAStandbyLastsAsLongAsItWasAskedTo(t *testing.T) {
+func TestForwardedWaitHonorsRequestedTimeout(t *testing.T) {
 	for query, least := range map[string]time.Duration{
 		"wait?topic=x&timeout=5m": 5 * time.Minute, "wait?topic=x": defaultWaitTimeout, "wait?topic=x&timeout=long": forwardTimeout - time.Second,
 		"topics?timeout=5m": forwardTimeout - time.Second, "events?wait=2m": 2 * time.Minute, "dead-letters/x": DefaultConfig().MaxWait,
@@ -122,7 +122,7 @@ func TestAWaitThroughAStandbyLastsAsLongAsItWasAskedTo(t *testing.T) {
 	}
 }
 
-func TestErrorsThatAStandbyMeetsAreJSON(t *testing.T) {
+func TestForwardingErrorsAreJSON(t *testing.T) {
 	s := serverOf(t, "controller", standby{"http://127.0.0.1:1"}, unchanged)
 	w := send(t, s, "GET", "/api/v1/topics")
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
@@ -170,7 +170,7 @@ func (s threePartitionAdmin) Expand(_ context.Context, topic string, n int32) er
 
 // Regression test: partitions that did not exist on the source halted the whole topic, and the partition count could
 // not be reduced.
-func TestATopicIsNotGivenMorePartitionsThanItsSourceHas(t *testing.T) {
+func TestPartitionCountAboveSourceIsRejected(t *testing.T) {
 	var calls []string
 	s := serverOf(t, "controller", leader{threePartitionAdmin{calls: &calls}}, unchanged)
 	for _, row := range []struct {

@@ -214,12 +214,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if pool := s.admission.poolOf(r); pool != nil {
-		if !pool.Take() {
+		if !pool.TryAcquire() {
 			rejectBusy(w)
 			s.metrics.count("busy", counted.status())
 			return
 		}
-		defer pool.Give()
+		defer pool.Release()
 	}
 	if useFallback {
 		if s.leads() {

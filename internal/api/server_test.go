@@ -95,7 +95,7 @@ func (h harness) do(t *testing.T, method, path string, header ...string) (int, h
 	return w.Code, w.Header(), w.Body.String()
 }
 
-func TestAnswers(t *testing.T) {
+func TestResponses(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for _, row := range []struct {
@@ -162,13 +162,13 @@ func TestRootRedirectsToUI(t *testing.T) {
 	require.Equal(t, "/ui/", header.Get("Location"))
 }
 
-func TestMethodNotAllowedNamesWhatIs(t *testing.T) {
+func TestMethodNotAllowedSetsAllowHeader(t *testing.T) {
 	t.Parallel()
 	_, header, _ := newHarness(t).do(t, "DELETE", "/api/v1/topics")
 	require.Contains(t, header.Get("Allow"), "GET")
 }
 
-func TestWaitTimesOutWithPresentLag(t *testing.T) {
+func TestWaitTimesOutWithCurrentLag(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.mirror.lag.Store(42)
@@ -187,7 +187,7 @@ func TestWaitTimesOutWithPresentLag(t *testing.T) {
 }
 
 // The wait can time out before the source has returned its log end offsets.
-func TestWaitClaimsNoLagThatItDoesNotKnow(t *testing.T) {
+func TestWaitReportsUnknownLagOnEarlyTimeout(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.mirror.lag.Store(42)
@@ -200,7 +200,7 @@ func TestWaitClaimsNoLagThatItDoesNotKnow(t *testing.T) {
 	require.Contains(t, body, `"lag_records":-1`)
 }
 
-func TestTopicOfUnknownLagIsNotSaidToHaveNone(t *testing.T) {
+func TestUnknownTopicLagIsNotReportedAsZero(t *testing.T) {
 	t.Parallel()
 	topics := totalsOfTopics([]Partition{
 		{Topic: "bills", Partition: 0, State: StateStarting, LagRecords: -1},
@@ -215,7 +215,7 @@ func TestTopicOfUnknownLagIsNotSaidToHaveNone(t *testing.T) {
 }
 
 // Regression test: the status showed `lag 0` while a cluster was unreachable or all partitions were halted.
-func TestRouteOfUnknownLagIsNotSaidToHaveNone(t *testing.T) {
+func TestUnknownRouteLagIsNotReportedAsZero(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -234,7 +234,7 @@ func TestRouteOfUnknownLagIsNotSaidToHaveNone(t *testing.T) {
 }
 
 // Regression test: the route was `mirroring` although all of its partitions were halted or unassigned.
-func TestRouteOfWhichNothingMovesIsNotMirroring(t *testing.T) {
+func TestRouteStateWhenAllPartitionsAreHaltedOrUnassigned(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name          string
@@ -257,7 +257,7 @@ func TestRouteOfWhichNothingMovesIsNotMirroring(t *testing.T) {
 }
 
 // Regression test: "still 79051 records behind" did not mention that the partitions were halted.
-func TestWaitThatRunsOutSaysWhatIsHalted(t *testing.T) {
+func TestWaitTimeoutNamesHaltedPartitions(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.mirror.lag.Store(42)
@@ -279,7 +279,7 @@ func TestWaitThatRunsOutSaysWhatIsHalted(t *testing.T) {
 }
 
 // Regression test: /api/v1/excluded-topics showed the reason, but the 404 responses for the topic did not.
-func TestATopicThatIsNotMirroredHasItsReason(t *testing.T) {
+func TestNotFoundIncludesExclusionReason(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for _, path := range []string{"/api/v1/topics/gone", "/api/v1/wait?topic=gone"} {
@@ -288,7 +288,7 @@ func TestATopicThatIsNotMirroredHasItsReason(t *testing.T) {
 	}
 }
 
-func TestATopicMayNotBeMirroredYet(t *testing.T) {
+func TestNotFoundMentionsStartingMirror(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for _, path := range []string{"/api/v1/topics/nope", "/api/v1/wait?topic=nope"} {
@@ -437,7 +437,7 @@ func TestMetrics(t *testing.T) {
 	require.Contains(t, body, `causeway_build_info{`)
 }
 
-func TestConfigNamesEveryFault(t *testing.T) {
+func TestValidateReportsEveryError(t *testing.T) {
 	t.Parallel()
 	err := Config{}.Validate()
 	for _, key := range []string{"header_timeout", "write_timeout", "idle_timeout", "max_wait", "drain_timeout"} {
@@ -450,7 +450,7 @@ func TestConfigNamesEveryFault(t *testing.T) {
 func id10(n int64) string { return strconv.FormatInt(n, 10) }
 
 // Regression test: after its listener failed, the server continued to serve existing connections.
-func TestListenerThatFailsLeavesNoConnection(t *testing.T) {
+func TestListenerFailureClosesConnections(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")

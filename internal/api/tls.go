@@ -96,7 +96,7 @@ const (
 // NewPeerTransport returns a transport for requests to the other processes of the cluster. It uses TLS for https
 // addresses. A peer's certificate must be signed by a CA in caFile, which is read for every new connection. If caFile
 // is empty, the system CAs are used. The caller must close idle connections on shutdown.
-func NewPeers(caFile string) *http.Transport {
+func NewPeerTransport(caFile string) *http.Transport {
 	dialer := &net.Dialer{Timeout: peerDialTimeout}
 	return &http.Transport{
 		DialContext: dialer.DialContext,

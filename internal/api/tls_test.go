@@ -74,7 +74,7 @@ func TestCertificatesAreReplacedWithoutARestart(t *testing.T) {
 	require.NotContains(t, log.String(), "BEGIN")
 }
 
-func TestOldTLSAndPlainHTTPAreRefused(t *testing.T) {
+func TestOldTLSAndPlainHTTPAreRejected(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
 	address, _, _ := startTLSServer(t, ca, hclog.NewNullLogger())
@@ -91,7 +91,7 @@ func TestOldTLSAndPlainHTTPAreRefused(t *testing.T) {
 	require.Equal(t, http.StatusBadRequest, resp.StatusCode)
 }
 
-func TestPeersTrustTheAuthorityAndFollowItsRotation(t *testing.T) {
+func TestPeerTransportReloadsCAFile(t *testing.T) {
 	t.Parallel()
 	ca, other := testkit.NewAuthority(t), testkit.NewAuthority(t)
 	address, _, _ := startTLSServer(t, ca, hclog.NewNullLogger())
@@ -101,7 +101,7 @@ func TestPeersTrustTheAuthorityAndFollowItsRotation(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(file, text, 0o600))
 	}
-	peers := NewPeers(file)
+	peers := NewPeerTransport(file)
 	defer peers.CloseIdleConnections()
 	get := func() error {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/healthz", http.NoBody)
@@ -127,7 +127,7 @@ func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
 	address, _, _ := startTLSServer(t, ca, hclog.NewNullLogger())
-	peers := NewPeers(ca.File)
+	peers := NewPeerTransport(ca.File)
 	defer peers.CloseIdleConnections()
 	h := newHarness(t)
 	s, err := New(DefaultConfig(), Deps{
@@ -140,7 +140,7 @@ func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 	require.Contains(t, w.Body.String(), `"topic":"orders"`)
 }
 
-func TestWithoutItsCertificateAServerIsNotBuilt(t *testing.T) {
+func TestNewFailsWithoutCertificateFile(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	cfg := DefaultConfig()
@@ -149,7 +149,7 @@ func TestWithoutItsCertificateAServerIsNotBuilt(t *testing.T) {
 	require.ErrorContains(t, err, "/nosuch")
 }
 
-func TestAnAddressWithTooManyConnectionsIsRefusedAndOthersAreNot(t *testing.T) {
+func TestConnectionLimitIsPerAddress(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	cfg := DefaultConfig()
@@ -194,7 +194,7 @@ func TestAnAddressWithTooManyConnectionsIsRefusedAndOthersAreNot(t *testing.T) {
 	}
 }
 
-func TestSilentConnectionsAreClosed(t *testing.T) {
+func TestIdleConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	cfg := DefaultConfig()

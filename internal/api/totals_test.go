@@ -7,7 +7,7 @@ import (
 )
 
 // Regression test: the timeout message for a paused topic did not mention the pause.
-func TestWaitThatRunsOutTellsWhatHoldsPartitionsBack(t *testing.T) {
+func TestStallReasons(t *testing.T) {
 	t.Parallel()
 	parts := []Partition{
 		{Topic: "a", State: StatePaused, Reason: "by an operator"},

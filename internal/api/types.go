@@ -70,7 +70,7 @@ type Partition struct {
 	SourceTopicID string `json:"source_topic_id,omitempty"` // empty if it is unknown
 	TopicOrigin   string `json:"-"`                         // see Topic.Origin
 
-	Extent
+	LogOffsets
 
 	Position         route.Offset `json:"position"`
 	Acked            route.Offset `json:"acked"`
@@ -88,7 +88,7 @@ type Partition struct {
 }
 
 // LogOffsets holds the log start offset, log end offset and last stable offset of a source partition.
-type Extent struct {
+type LogOffsets struct {
 	SourceStart      route.Offset `json:"source_start"`
 	SourceEnd        route.Offset `json:"source_end"`
 	SourceLastStable route.Offset `json:"source_last_stable"`
@@ -150,13 +150,13 @@ type List[T any] struct {
 }
 
 // ErrorResponse is the body of every error response.
-type Failure struct {
+type ErrorResponse struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
 
 // WaitResponse is the response of GET /api/v1/wait. Code and Message are set only with status 408.
-type Waited struct {
+type WaitResponse struct {
 	Code       string   `json:"code,omitempty"`
 	Message    string   `json:"message,omitempty"`
 	Topic      string   `json:"topic"`

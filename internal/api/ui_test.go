@@ -14,7 +14,7 @@ import (
 
 // The test compares the UI sources and the built files with the checksums from the last build, so that neither changes
 // without the other. `make ui-check`, which needs Node.js, verifies that the build reproduces the files.
-func TestThePageIsWhatItsSourcesGive(t *testing.T) {
+func TestBuiltUIMatchesSources(t *testing.T) {
 	t.Parallel()
 	const uiDir = "ui"
 	text, err := os.ReadFile(filepath.Join(uiDir, "built.sha256"))
@@ -45,7 +45,7 @@ func TestThePageIsWhatItsSourcesGive(t *testing.T) {
 	require.Equal(t, recorded, present, "run make ui")
 }
 
-func TestThePageAsksNobodyElse(t *testing.T) {
+func TestUILoadsNoExternalResources(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	require.NoError(t, fs.WalkDir(web, "web", func(path string, d fs.DirEntry, err error) error {

@@ -63,7 +63,7 @@ func TestJitterIsFull(t *testing.T) {
 	}
 }
 
-func TestWaitTakesItsTime(t *testing.T) {
+func TestWaitSleepsWithinCeiling(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := New(time.Second, time.Minute)
@@ -92,7 +92,7 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 	})
 }
 
-func TestNewRefusesNonsense(t *testing.T) {
+func TestNewPanicsOnInvalidBounds(t *testing.T) {
 	t.Parallel()
 	for _, row := range [][2]time.Duration{{0, time.Second}, {-1, time.Second}, {time.Second, time.Millisecond}} {
 		require.Panics(t, func() { New(row[0], row[1]) })

@@ -63,7 +63,7 @@ func newRestore(stdout io.Writer) *cobra.Command {
 			}
 			summary, err := summarizeBackup(backup)
 			if err != nil {
-				return "", config.Fault("FILE", args[0], "is not a valid backup: "+err.Error())
+				return "", config.InvalidValue("FILE", args[0], "is not a valid backup: "+err.Error())
 			}
 			err = c.Send(ctx, http.MethodPost, "/api/v1/restore", json.RawMessage(backup), nil)
 			return fmt.Sprintf("%s: restored %s", args[0], summary), err

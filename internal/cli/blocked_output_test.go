@@ -21,7 +21,7 @@ func (s blockedWriter) Write(text []byte) (int, error) {
 }
 
 // Blocked output must delay neither mirroring nor shutdown.
-func TestOutputThatNobodyReadsHoldsUpNothing(t *testing.T) {
+func TestBlockedOutputDoesNotBlockMirror(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t)
 	fill(t, source, "orders", sampleRecords()...)
@@ -56,7 +56,7 @@ func TestOutputThatNobodyReadsHoldsUpNothing(t *testing.T) {
 }
 
 // A failed process must exit even if its output is blocked, so that its supervisor can restart it.
-func TestFailureThatNobodyReadsEndsTheProcess(t *testing.T) {
+func TestFailedProcessExitsDespiteBlockedOutput(t *testing.T) {
 	t.Parallel()
 	out := blockedWriter{make(chan struct{})}
 	t.Cleanup(func() { close(out.free) })

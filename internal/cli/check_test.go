@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCheckRefusesAWrongFileBeforeItAsksAnybody(t *testing.T) {
+func TestCheckRejectsInvalidConfigBeforeConnecting(t *testing.T) {
 	t.Parallel()
 	code, stdout, stderr := command(t.Context(), "check", "--source", "127.0.0.1:1", "--topics", "a(")
 	require.Equal(t, 1, code)

@@ -102,13 +102,13 @@ func (f *apiFlags) address() (string, error) {
 func localAPI(s *config.File) (string, error) {
 	host, port, err := net.SplitHostPort(s.Server.Listen)
 	if err != nil {
-		return "", config.Fault("server.listen (--listen)", s.Server.Listen, "must be HOST:PORT or :PORT")
+		return "", config.InvalidValue("server.listen (--listen)", s.Server.Listen, "must be HOST:PORT or :PORT")
 	}
 	if ip := net.ParseIP(host); host == "" || (ip != nil && ip.IsUnspecified()) {
 		host = "127.0.0.1"
 	}
 	scheme := "http://"
-	if s.Server.TLS.On() {
+	if s.Server.TLS.Enabled() {
 		scheme = "https://"
 	}
 	return scheme + net.JoinHostPort(host, port), nil

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 )
 
-func TestAStateHasTheColourOfItsWorstWord(t *testing.T) {
+func TestCellColorFollowsMostSevereState(t *testing.T) {
 	t.Parallel()
 	paint := table{colors: true}
 	for cell, color := range map[string]string{
@@ -25,7 +25,7 @@ func TestAStateHasTheColourOfItsWorstWord(t *testing.T) {
 }
 
 // With the escape sequences removed, the colored table must equal the plain table.
-func TestColoursDoNotMoveColumns(t *testing.T) {
+func TestColorsKeepColumnsAligned(t *testing.T) {
 	t.Parallel()
 	parts := []api.Partition{
 		{Topic: "orders", State: api.StateMirroring, LagRecords: -1, Reason: "none"}, {Topic: strings.Repeat("long-", 20), State: api.StateHalted, Reason: "MESSAGE_TOO_LARGE"},

@@ -119,7 +119,7 @@ func (f *settingFlags) loadFor(s config.File, validateFile func(*config.File) er
 	}
 	// Report parse errors and validation errors together. Do not report a value as missing if it may be in a part of
 	// the file that could not be parsed.
-	validationErr := config.Without(validateFile(&s), errors.Join(append(f.readErrs, fileErr)...))
+	validationErr := config.DropFollowUpErrors(validateFile(&s), errors.Join(append(f.readErrs, fileErr)...))
 	return s, errors.Join(fileErr, flagErr, validationErr)
 }
 
@@ -151,8 +151,8 @@ func (f *settingFlags) applyCluster(c *cluster.Config, flag, bootstrap, file str
 	if f.isSet(flag + "-config") {
 		properties, err := cluster.LoadProperties(file)
 		if err != nil {
-			f.readErrs = append(f.readErrs, &conf.FaultError{Key: "route." + flag})
-			return config.Fault("--"+flag+"-config", file, err.Error())
+			f.readErrs = append(f.readErrs, &conf.DecodeError{Key: "route." + flag})
+			return config.InvalidValue("--"+flag+"-config", file, err.Error())
 		}
 		read, err := cluster.FromProperties(c.Name, properties)
 		if len(read.Bootstrap) == 0 || f.isSet(flag) {
@@ -160,7 +160,7 @@ func (f *settingFlags) applyCluster(c *cluster.Config, flag, bootstrap, file str
 		}
 		if err != nil { // keep the bootstrap servers, so that they are not also reported as missing
 			c.Bootstrap = read.Bootstrap
-			return config.Prefixed(err, "--"+flag+"-config "+file+": ")
+			return config.PrefixEach(err, "--"+flag+"-config "+file+": ")
 		}
 		*c = read
 	}
@@ -187,7 +187,7 @@ func (f *settingFlags) size(name, text string, field *conf.Bytes) error {
 		return nil
 	}
 	if err := field.UnmarshalText([]byte(text)); err != nil {
-		return config.Fault("--"+name, text, withoutValue(err))
+		return config.InvalidValue("--"+name, text, withoutValue(err))
 	}
 	return nil
 }

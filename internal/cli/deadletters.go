@@ -52,7 +52,7 @@ func newDeadLettersRetry(stdout io.Writer) *cobra.Command {
 			var result api.DeadLetters
 			err := c.Waiting(logScanTimeout).Send(ctx, http.MethodPost, "/api/v1/dead-letters/"+url.PathEscape(args[0])+"/retry", nil, &result)
 			return fmt.Sprintf("%s: replayed %s from %s; %d rejected again, %d skipped because they are not dead letters of this topic",
-				args[0], human.Plural(result.PutBack, "record"), result.DeadLetterTopic, result.Refused, result.Foreign), err
+				args[0], human.Plural(result.Replayed, "record"), result.DeadLetterTopic, result.Rejected, result.Foreign), err
 		},
 	}.command(stdout)
 }

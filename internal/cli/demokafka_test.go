@@ -61,7 +61,7 @@ func connectionRefused(address string) bool {
 }
 
 // This test is not parallel, because it changes the environment.
-func TestDemoSaysWhatRealBrokersLack(t *testing.T) {
+func TestDemoReportsMissingJavaAndKafka(t *testing.T) {
 	empty := t.TempDir()
 	for _, name := range []string{"JAVA_HOME", "KAFKA_HOME"} {
 		t.Setenv(name, "")

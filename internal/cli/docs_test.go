@@ -173,7 +173,7 @@ func TestEveryEventIsDocumented(t *testing.T) {
 }
 
 // Every relative link in a Markdown file must point to an existing file and heading.
-func TestLinksLeadSomewhere(t *testing.T) {
+func TestDocumentLinksResolve(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join("..", "..")
 	followed := 0

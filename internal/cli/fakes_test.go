@@ -30,7 +30,7 @@ type fakeOperator struct {
 	mu       sync.Mutex
 	topics   map[string]int32 // partition count of each mirrored topic
 	settings map[string]control.Topic
-	resets   map[route.Partition]control.Place
+	resets   map[route.Partition]control.OffsetSpec
 	retried  map[route.Partition]bool
 	log      *events.Log // receives reset events, as from the connector; nil if a separate worker would emit them
 	mirror   api.Mirror  // nil means a mirror without partitions
@@ -38,7 +38,7 @@ type fakeOperator struct {
 
 func newFakeOperator() fakeOperator {
 	return fakeOperator{
-		topics: map[string]int32{"orders": 4}, settings: map[string]control.Topic{}, resets: map[route.Partition]control.Place{},
+		topics: map[string]int32{"orders": 4}, settings: map[string]control.Topic{}, resets: map[route.Partition]control.OffsetSpec{},
 		retried: map[route.Partition]bool{},
 	}
 }
@@ -94,7 +94,7 @@ func (*fakeOperator) RetryDeadLetters(_ context.Context, topic string) (api.Dead
 	if topic != "orders" {
 		return api.DeadLetters{}, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", control.ErrNotFound, topic)
 	}
-	return api.DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", PutBack: 3, Refused: 1}, nil
+	return api.DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Replayed: 3, Rejected: 1}, nil
 }
 
 func (*fakeOperator) DeadLetters(_ context.Context, topic string) ([]api.DeadLetter, error) {
@@ -107,7 +107,7 @@ func (*fakeOperator) DeadLetters(_ context.Context, topic string) ([]api.DeadLet
 	}}, nil
 }
 
-func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.Place) error {
+func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.OffsetSpec) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.checkExists(p); err != nil {

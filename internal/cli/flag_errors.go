@@ -31,7 +31,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("--%s: requires a value", e.GetFlag().Name)
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		return config.Fault("--"+e.GetFlag().Name, e.GetValue(), parseErrorReason(e.GetFlag().Value.Type(), e.Unwrap()))
+		return config.InvalidValue("--"+e.GetFlag().Name, e.GetValue(), parseErrorReason(e.GetFlag().Value.Type(), e.Unwrap()))
 	}
 	return errors.New("invalid flag syntax: write --NAME, --NAME=VALUE or -X")
 }

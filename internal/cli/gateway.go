@@ -119,7 +119,7 @@ func readGatewayFile(path string, flags *pflag.FlagSet) error {
 		}
 		for _, value := range flagValues(all.Field(i)) {
 			if err := flags.Set(name, value); err != nil {
-				return config.Fault(key, value, err.Error())
+				return config.InvalidValue(key, value, err.Error())
 			}
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-func TestGatewayTellsAllFaultsAtOnce(t *testing.T) {
+func TestGatewayReportsAllErrorsAtOnce(t *testing.T) {
 	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "none.pem")
 	code, _, stderr := command(t.Context(), "gateway", "--upstream", "kafka", "--listen", ":9092", "--port-range", "9000-9200", "--max-connections", "0",

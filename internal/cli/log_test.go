@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func TestAQuietLogStillHasEveryWrite(t *testing.T) {
+func TestAuditLogIgnoresLogLevel(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[string]int{"warn": 50, "error": 50, "off": 0} {
 		var (
@@ -39,7 +39,7 @@ func TestAQuietLogStillHasEveryWrite(t *testing.T) {
 	}
 }
 
-func TestTheLogLeavesOutRepeatedWarningsButNoEvent(t *testing.T) {
+func TestLogSuppressesRepeatedWarningsButNotEvents(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // so that no timer outlives it
 		var text bytes.Buffer

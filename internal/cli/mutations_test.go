@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-func TestVerbsChangeTopics(t *testing.T) {
+func TestTopicAddExpandAndRemove(t *testing.T) {
 	t.Parallel()
 	fleet := newFakeCluster()
 	base := serve(t, apiOf(t, "controller", leadership{fleet: fleet}))
@@ -30,7 +30,7 @@ func TestVerbsChangeTopics(t *testing.T) {
 }
 
 // These commands work the same in standalone mode and in cluster mode.
-func TestVerbsOfTopicsAndPartitions(t *testing.T) {
+func TestPauseLimitAndRetryCommands(t *testing.T) {
 	t.Parallel()
 	standalone, fleet := newFakeOperator(), newFakeCluster()
 	for base, o := range map[string]*fakeOperator{
@@ -82,7 +82,7 @@ func partitionSettings(s control.Settings) control.Topic {
 	return t
 }
 
-func TestAResetTellsWhatHappened(t *testing.T) {
+func TestResetPrintsItsResult(t *testing.T) {
 	t.Parallel()
 	standalone, fleet := newFakeOperator(), newFakeCluster()
 	p := route.Partition{Topic: "orders", Partition: 3}
@@ -113,7 +113,7 @@ func TestAPartitionIsMoved(t *testing.T) {
 	require.Empty(t, fleet.pins[p])
 }
 
-func TestVerbsChangeWorkers(t *testing.T) {
+func TestWorkerDrainAndEnable(t *testing.T) {
 	t.Parallel()
 	fleet := newFakeCluster()
 	base := serve(t, apiOf(t, "controller", leadership{fleet: fleet}))
@@ -154,7 +154,7 @@ func TestABackupIsRestored(t *testing.T) {
 }
 
 // A rejected command prints the server's message, exits with 1 and changes nothing.
-func TestVerbsAreRefused(t *testing.T) {
+func TestRejectedCommandsPrintTheServerError(t *testing.T) {
 	t.Parallel()
 	fleet := newFakeCluster()
 	base := serve(t, apiOf(t, "controller", leadership{fleet: fleet}))
@@ -188,7 +188,7 @@ func TestVerbsAreRefused(t *testing.T) {
 	require.Empty(t, fleet.settings)
 }
 
-func TestVerbsNeedToBeWholeAndRight(t *testing.T) {
+func TestMutationUsageErrors(t *testing.T) {
 	t.Parallel()
 	for line, message := range map[string][]string{
 		"topics add":                                         {"TOPIC: is required"},
@@ -217,7 +217,7 @@ func TestVerbsNeedToBeWholeAndRight(t *testing.T) {
 	}
 }
 
-func TestAWorkerSaysThatTheControllerIsToBeAsked(t *testing.T) {
+func TestWorkerRefersAdminCommandsToController(t *testing.T) {
 	t.Parallel()
 	worker := serve(t, apiOf(t, "worker", nil))
 	backup := writeFile(t, `{"v":1}`)
@@ -233,7 +233,7 @@ func TestAWorkerSaysThatTheControllerIsToBeAsked(t *testing.T) {
 }
 
 // The standby forwards the method, body and token to the leader.
-func TestAStandbyLeadsToTheLeader(t *testing.T) {
+func TestStandbyForwardsToLeader(t *testing.T) {
 	t.Parallel()
 	fleet := newFakeCluster()
 	file := writeFile(t, "  s3cret\n")
@@ -279,7 +279,7 @@ func TestRedirectOfAnOlderStandbyNamesTheLeader(t *testing.T) {
 	require.Contains(t, stderr, "the leader is at controller-0:8080")
 }
 
-func TestTheTokenIsNotSentUnencryptedWhereItWasNot(t *testing.T) {
+func TestTokenIsNotSentAfterRedirectToHTTP(t *testing.T) {
 	t.Parallel()
 	plain := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s came with %v", r.URL, r.Header) }))
 	secure := httptest.NewTLSServer(http.RedirectHandler(plain+"/api/v1/topics", http.StatusTemporaryRedirect))
@@ -311,7 +311,7 @@ func TestTheCertificateIsChecked(t *testing.T) {
 	}
 }
 
-func TestATokenThatIsNoneIsNotSent(t *testing.T) {
+func TestInvalidTokenFileIsRejected(t *testing.T) {
 	t.Parallel()
 	for content, message := range map[string]string{
 		" \n":           "is empty",
@@ -339,7 +339,7 @@ func TestTheTokenIsNeverLogged(t *testing.T) {
 	require.NotContains(t, stdout+stderr, "s3cret")
 }
 
-func TestTheTokensFileMayStandInTheEnvironment(t *testing.T) {
+func TestTokenFileFromEnvironment(t *testing.T) {
 	file := writeFile(t, "s3cret")
 	t.Setenv("CAUSEWAY_TOKEN_FILE", file)
 	base := serve(t, apiOf(t, "controller", leadership{fleet: newFakeCluster()}, func(cfg *api.Config) { cfg.TokenFile = file }))
@@ -349,7 +349,7 @@ func TestTheTokensFileMayStandInTheEnvironment(t *testing.T) {
 }
 
 // The response comes from a proxy or another program, not from Causeway's API.
-func TestWhatIsNoAPIIsShown(t *testing.T) {
+func TestNonAPIResponseIsShown(t *testing.T) {
 	t.Parallel()
 	base := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "upstream is down\nsee log", http.StatusBadGateway)
@@ -360,7 +360,7 @@ func TestWhatIsNoAPIIsShown(t *testing.T) {
 	require.NotContains(t, strings.TrimSuffix(stderr, "\n"), "\n")
 }
 
-func TestTheMirrorsFileSaysWhatIsNeeded(t *testing.T) {
+func TestClientSettingsFromConfigFile(t *testing.T) {
 	t.Parallel()
 	token := writeFile(t, "s3cret")
 	secure := httptest.NewTLSServer(apiOf(t, "controller", leadership{fleet: newFakeCluster()}, func(cfg *api.Config) { cfg.TokenFile = token }))
@@ -381,7 +381,7 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	standalone := newFakeOperator()
 	mirror := &fakeMirror{}
 	for p, committed := range []route.Offset{120, 0, -1} {
-		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{Topic: "orders", Partition: int32(p), Committed: committed, Extent: api.Extent{SourceEnd: 5000}})
+		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{Topic: "orders", Partition: int32(p), Committed: committed, LogOffsets: api.LogOffsets{SourceEnd: 5000}})
 	}
 	standalone.mirror = mirror
 	base := serve(t, apiOf(t, "standalone", &standalone))

@@ -185,15 +185,15 @@ func readExportFile(file string) (exportFile, error) {
 		return saved, config.Unreadable("FILE", file, err)
 	}
 	if err = json.Unmarshal(text, &saved); err != nil {
-		return saved, config.Fault("FILE", file, "is not a valid offsets file: "+err.Error())
+		return saved, config.InvalidValue("FILE", file, "is not a valid offsets file: "+err.Error())
 	}
 	if saved.Version != exportVersion {
-		return saved, config.Fault("FILE", file, fmt.Sprintf("v: %d: must be %d", saved.Version, exportVersion))
+		return saved, config.InvalidValue("FILE", file, fmt.Sprintf("v: %d: must be %d", saved.Version, exportVersion))
 	}
 	var errs []error
 	for _, p := range saved.Offsets {
 		if p.Topic == "" || p.Partition < 0 || p.Offset < 0 {
-			errs = append(errs, config.Fault("FILE", file, fmt.Sprintf("%s: offset %d: the topic must be set, and the partition and offset must be 0 or more", p.partitionsByReason(), p.Offset)))
+			errs = append(errs, config.InvalidValue("FILE", file, fmt.Sprintf("%s: offset %d: the topic must be set, and the partition and offset must be 0 or more", p.partitionsByReason(), p.Offset)))
 		}
 	}
 	return saved, errors.Join(errs...)

@@ -71,7 +71,7 @@ func (f *outputFile) write(content []byte, summary string) (string, error) {
 		return string(content), nil
 	}
 	if err := replace.File(f.String(), append(content, '\n')); err != nil {
-		return "", config.Fault("--output", f.String(), "cannot be written: "+causeOf(err).Error())
+		return "", config.InvalidValue("--output", f.String(), "cannot be written: "+causeOf(err).Error())
 	}
 	return f.String() + ": " + summary, nil
 }

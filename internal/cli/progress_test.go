@@ -38,7 +38,7 @@ func TestProgressLine(t *testing.T) {
 	require.Contains(t, at(20_001, api.StateMirroring), "  not catching up")
 }
 
-func TestProgressClaimsNothing(t *testing.T) {
+func TestProgressMakesNoEstimateForUnknownLag(t *testing.T) {
 	t.Parallel()
 	var p progress
 	now := time.Unix(1000, 0)

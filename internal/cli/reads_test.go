@@ -55,7 +55,7 @@ func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirro
 	for p := range partitions {
 		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{
 			Topic: "orders", Partition: int32(p), TargetTopic: "a.orders", TargetPartition: int32(p), State: api.StateMirroring,
-			Extent: api.Extent{SourceEnd: 1234}, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10, SpilledBytes: 2e6,
+			LogOffsets: api.LogOffsets{SourceEnd: 1234}, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10, SpilledBytes: 2e6,
 		})
 	}
 	server, err := api.New(api.DefaultConfig(), api.Deps{
@@ -132,7 +132,7 @@ func TestReadsTakeTheAddressFromAFile(t *testing.T) {
 	require.Contains(t, stderr, `log.level (--log-level) "loud"`)
 }
 
-func TestReadsSayNo(t *testing.T) {
+func TestReadsFailForUnknownTopic(t *testing.T) {
 	t.Parallel()
 	base, _, _ := serveAPI(t, 1)
 	code, _, stderr := command(t.Context(), "topics", "describe", "a b", "--api", base)
@@ -166,7 +166,7 @@ func TestWaitTimesOut(t *testing.T) {
 }
 
 // Regression test: status did not mention a configured topic that does not exist, and showed an unknown lag as zero.
-func TestStatusSaysWhatItDoesNotKnowAndLacks(t *testing.T) {
+func TestStatusReportsMissingTopicAndUnknownLag(t *testing.T) {
 	t.Parallel()
 	base, _, mirror := serveAPI(t, 1)
 	_, stdout, _ := command(t.Context(), "status", "--api", base)
@@ -186,7 +186,7 @@ func TestStatusSaysWhatItDoesNotKnowAndLacks(t *testing.T) {
 }
 
 // After an interrupt, the error of the canceled request is not useful to the user.
-func TestAnInterruptIsCalledOne(t *testing.T) {
+func TestInterruptIsReportedAsInterrupted(t *testing.T) {
 	t.Parallel()
 	base, _, _ := serveAPI(t, 1)
 	cluster := embedded(t, "orders").ListenAddrs()[0]
@@ -205,7 +205,7 @@ func TestAnInterruptIsCalledOne(t *testing.T) {
 	}
 }
 
-func TestAPlaceIsNoRange(t *testing.T) {
+func TestEventTextFormatsOffsetAndRange(t *testing.T) {
 	t.Parallel()
 	e := events.Of(route.Partition{Topic: "orders"}, events.PartitionHalted, events.Error, "partition halted").Range(7, 7).Because("why")
 	require.Equal(t, "partition halted (at offset 7): why", eventText(&e))
@@ -276,7 +276,7 @@ func TestLongNamesDoNotWidenTables(t *testing.T) {
 
 // Regression test: after a worker had died, the route's state was just "mirroring", although half of the partitions
 // were degraded.
-func TestStatusDoesNotLookWellWhilePartitionsStandStill(t *testing.T) {
+func TestRouteStateCountsStoppedPartitions(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "mirroring", routeState(api.StateMirroring, "", map[string]int{api.StateMirroring: 5, api.StateStarting: 1}))
 	require.Equal(t, "mirroring, but 7 degraded, 1 paused",

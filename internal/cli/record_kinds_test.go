@@ -13,7 +13,7 @@ import (
 
 // This test mirrors and verifies the cases that mirrors often get wrong: committed and aborted transactions, compacted
 // logs, LogAppendTime and large records.
-func TestStandaloneCopiesEverySort(t *testing.T) {
+func TestStandaloneCopiesEveryKindOfRecord(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "plain"), embedded(t)
 	require.NoError(t, source.CreateTopic("transactions", 1, nil))

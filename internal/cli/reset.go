@@ -76,7 +76,7 @@ func (*resetTarget) Type() string { return "position" }
 
 // Set accepts the same values as the API.
 func (p *resetTarget) Set(text string) error {
-	_, err := control.ParsePlace(text)
+	_, err := control.ParseOffsetSpec(text)
 	if invalid, ok := errors.AsType[*control.InvalidError](err); ok {
 		return errors.New(invalid.Reason)
 	}

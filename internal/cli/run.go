@@ -80,7 +80,7 @@ func withExitCode(ctx context.Context, err error) error {
 		return nil
 	}
 	exit := &exitError{exitFailure, err}
-	if errors.Is(err, program.ErrFault) {
+	if errors.Is(err, program.ErrInternal) {
 		exit.code = exitInternal
 	}
 	errors.As(err, &exit) // a command may choose another code

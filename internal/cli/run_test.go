@@ -111,7 +111,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-func TestPanicIsOwnFault(t *testing.T) {
+func TestPanicExitsWithInternalError(t *testing.T) {
 	t.Parallel()
 	code := func() (code int) {
 		var errs strings.Builder

@@ -38,8 +38,8 @@ func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.
 	finishShown, finishLogged := shown.Serve(), logged.Serve()
 	finish = func() {
 		var both sync.WaitGroup // flush concurrently, so that the two timeouts do not add up
-		both.Go(func() { finishShown(program.LastWords) })
-		finishLogged(program.LastWords)
+		both.Go(func() { finishShown(program.LogFlushTimeout) })
+		finishLogged(program.LogFlushTimeout)
 		both.Wait()
 	}
 	s = newScreen(stdout)

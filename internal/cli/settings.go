@@ -34,5 +34,5 @@ func requireTopics(s *config.File) error {
 	if len(s.Route.Topics.Include) > 0 {
 		return nil
 	}
-	return config.Fault(config.IncludeKey, "", "must list at least one topic or pattern")
+	return config.InvalidValue(config.IncludeKey, "", "must list at least one topic or pattern")
 }

@@ -115,7 +115,7 @@ func TestConfigShowMasksSecrets(t *testing.T) {
 
 // Regression test: a cluster's file was shown with the defaults of standalone, and offsets.store: zookeeper was
 // rejected.
-func TestAClustersFileIsShownAsItsProcessesHaveIt(t *testing.T) {
+func TestClusterConfigIsShownWithClusterDefaults(t *testing.T) {
 	t.Parallel()
 	const route = "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}}\ncoordination: {zookeeper: zk1}\n"
 	for _, offsets := range []string{"", "offsets: {store: zookeeper}\n"} {
@@ -137,7 +137,7 @@ func TestAClustersFileIsShownAsItsProcessesHaveIt(t *testing.T) {
 	require.Contains(t, stderr, `offsets.store "tape"`)
 }
 
-func TestConfigShowIsAFileAgain(t *testing.T) {
+func TestConfigShowRoundTrips(t *testing.T) {
 	t.Parallel()
 	_, shown, _ := command(t.Context(), "config", "show", "--source", "a:1", "--target", "b:1", "--topics", "t")
 	again, err := load(t, "--config", writeFile(t, shown))
@@ -148,7 +148,7 @@ func TestConfigShowIsAFileAgain(t *testing.T) {
 	require.Equal(t, want.Route.Topics.Include, again.Route.Topics.Include)
 }
 
-func TestFaultyFilesLeaveFlagsToBeJudged(t *testing.T) {
+func TestFlagsAreValidatedDespiteFileErrors(t *testing.T) {
 	t.Parallel()
 	properties := filepath.Join(t.TempDir(), "absent.properties")
 	_, err := load(t, "--config", writeFile(t, "rout: {}\n"), "--source", "a:1", "--source-config", properties, "--start", "soon", "--streams", "0", "--log-level", "loud")
@@ -196,7 +196,7 @@ func TestUnreadableValuesHideNothingElse(t *testing.T) {
 	require.NotContains(t, err.Error(), "route.source (--source)", "already reported as a parse error")
 }
 
-func TestEmptyRenameKeepsNamesAndIsShownSo(t *testing.T) {
+func TestEmptyRenameKeepsTopicNames(t *testing.T) {
 	t.Parallel()
 	code, stdout, stderr := command(t.Context(), "config", "show", "--source", "a:1", "--target", "b:1", "--topics", "t", "--rename", "")
 	require.Equal(t, 0, code, stderr)
@@ -207,7 +207,7 @@ func TestEmptyRenameKeepsNamesAndIsShownSo(t *testing.T) {
 }
 
 // The bootstrap servers are in the invalid properties file, so they must not also be reported as missing.
-func TestFaultyPropertiesBringNoFalseSecondFault(t *testing.T) {
+func TestInvalidPropertiesCauseNoFollowUpError(t *testing.T) {
 	t.Parallel()
 	properties := filepath.Join(t.TempDir(), "client.properties")
 	require.NoError(t, os.WriteFile(properties, []byte("bootstrap.servers=a:1\nsecurity.protocol=SASL_SLS\nsasl.mechanism=GSSAPI\nssl.protcol=TLS\n"), 0o600))

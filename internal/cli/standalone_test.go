@@ -103,7 +103,7 @@ func TestStandaloneMirrorsStopsAndResumes(t *testing.T) {
 }
 
 // A topic whose renamed target is too long is reported as halted. The other topics are still mirrored.
-func TestStandaloneTellsOfTopicsWithoutAName(t *testing.T) {
+func TestStandaloneHaltsTopicsWithInvalidTargetName(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("l", 245)
 	source, target := embedded(t, "orders", long), embedded(t)
@@ -150,7 +150,7 @@ func TestStartLatestAppliesToFirstTopicsOnly(t *testing.T) {
 	require.Equal(t, int64(3), ends("later"), "a topic found later is copied from its beginning")
 }
 
-func TestStandaloneKeepsTryingAndSaysWhy(t *testing.T) {
+func TestStandaloneRetriesUnreachableSource(t *testing.T) {
 	t.Parallel()
 	reserved, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -189,7 +189,7 @@ func TestDemoEndToEnd(t *testing.T) {
 	require.Empty(t, stderr)
 }
 
-func TestDemoKeepsItsFolder(t *testing.T) {
+func TestDemoReusesItsDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	counts := regexp.MustCompile(`equal: ([0-9,]+) records`)
@@ -206,7 +206,7 @@ func TestDemoKeepsItsFolder(t *testing.T) {
 
 // Embedded clusters track one epoch per producer, so a reset would make them reject the batches of all other
 // partitions.
-func TestAResetInTheDemoStopsNoOtherPartition(t *testing.T) {
+func TestEmbeddedDemoRejectsResets(t *testing.T) {
 	t.Parallel()
 	p := start(t, "demo", "--listen", "127.0.0.1:0")
 	api := p.api(t)

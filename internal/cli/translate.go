@@ -93,7 +93,7 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 		}
 	}
 	if len(all) == 0 { // Kafka returns the same response for an unknown group and a group without offsets
-		return config.Fault("--group", t.group, "has no committed offsets in any mirrored partition")
+		return config.InvalidValue("--group", t.group, "has no committed offsets in any mirrored partition")
 	}
 	for i := range all {
 		if all[i].TargetOffset < 0 {

@@ -11,7 +11,7 @@ import (
 )
 
 // Usage errors are detected before any request is sent.
-func TestWhatIsNoWayToAskIsNamed(t *testing.T) {
+func TestUsageErrorsAreReported(t *testing.T) {
 	t.Parallel()
 	const unreachable = "http://127.0.0.1:1"
 	for _, row := range []struct {
@@ -50,7 +50,7 @@ func TestAGroupWithoutOffsetsIsAFailure(t *testing.T) {
 	require.Equal(t, "causeway: --group \"biling\": has no committed offsets in any mirrored partition\n", stderr)
 }
 
-func TestSeveralFaultsAreOneRow(t *testing.T) {
+func TestMultiLineErrorIsOneRow(t *testing.T) {
 	t.Parallel()
 	var screen bytes.Buffer
 	table := newTable(&screen)

@@ -79,10 +79,10 @@ func (v *verifyCommand) settings() (config.File, error) {
 	s, err := v.flags.loadAny()
 	errs := []error{err, config.OneOf("--from", v.from, "earliest", "checkpoint"), config.Positive("--timeout", conf.Duration(v.timeout))}
 	if !(v.sample > 0 && v.sample <= 1) {
-		errs = append(errs, config.Fault("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
+		errs = append(errs, config.InvalidValue("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}
 	if s.Clustered() && v.from == "checkpoint" {
-		errs = append(errs, config.Fault("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper; use --from earliest"))
+		errs = append(errs, config.InvalidValue("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper; use --from earliest"))
 	}
 	if s.Clustered() { // a cluster's file does not have to list topics, but verify needs them
 		errs = append(errs, requireTopics(&s))

@@ -55,7 +55,7 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 
 // Regression test: after a clean shutdown, there are no records after the checkpoints, and `equal: 0 records` looked
 // like a successful check.
-func TestVerifyOfNothingIsNotEqual(t *testing.T) {
+func TestVerifyWithoutRecordsIsNotEqual(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t, "orders")
 	fill(t, source, "orders", sampleRecords()...)
@@ -77,7 +77,7 @@ func TestVerifyOfNothingIsNotEqual(t *testing.T) {
 }
 
 // Regression test: with a cluster's file, verify silently skipped a manually added topic and reported "equal".
-func TestVerifySaysThatItDoesNotKnowTopicsAddedByHand(t *testing.T) {
+func TestVerifyWarnsAboutManuallyAddedTopics(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "causeway.yaml")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders]}}\n"+

@@ -53,10 +53,10 @@ func newWait(stdout io.Writer) *cobra.Command {
 func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) error {
 	var errs []error
 	if w.lag < 0 {
-		errs = append(errs, config.Fault("--lag", strconv.FormatInt(w.lag, 10), "must be 0 or more"))
+		errs = append(errs, config.InvalidValue("--lag", strconv.FormatInt(w.lag, 10), "must be 0 or more"))
 	}
 	if w.timeout < 0 {
-		errs = append(errs, config.Fault("--timeout", w.timeout.String(), "must be 0s or more"))
+		errs = append(errs, config.InvalidValue("--timeout", w.timeout.String(), "must be 0s or more"))
 	}
 	if len(errs) > 0 {
 		return errors.Join(errs...)
@@ -68,7 +68,7 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 			left = singleCheckTimeout
 		}
 		q := url.Values{"topic": {w.topic}, "lag": {strconv.FormatInt(w.lag, 10)}, "timeout": {min(left, waitPoll).String()}}
-		var done api.Waited
+		var done api.WaitResponse
 		requested := time.Now() // the mirror reads the source's log end offsets when the request arrives
 		err := c.Waiting(min(left, waitPoll)).Get(ctx, "/api/v1/wait", q, &done)
 		if err == nil {

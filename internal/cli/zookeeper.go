@@ -48,7 +48,7 @@ func secureZooKeeper(ctx context.Context, stdout io.Writer, path, oldPasswordFil
 	oldPassword, err := conf.SecretOr("", oldPasswordFile)
 	if err != nil {
 		name, cause := redact.SecretFile(oldPasswordFile, err)
-		return config.Fault("--old-password-file", name, cause.Error())
+		return config.InvalidValue("--old-password-file", name, cause.Error())
 	}
 	trees, err := f.ZooKeeperTrees()
 	if err != nil {

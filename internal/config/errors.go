@@ -15,21 +15,21 @@ import (
 )
 
 // ValueError reports an invalid configuration value.
-type FaultError struct {
+type ValueError struct {
 	Key, Value string // Value is empty if the value is missing
 	Reason     string
 }
 
 // Error returns the key, the value and the reason as one line.
-func (f *FaultError) Error() string { return fmt.Sprintf("%s %q: %s", f.Key, f.Value, f.Reason) }
+func (f *ValueError) Error() string { return fmt.Sprintf("%s %q: %s", f.Key, f.Value, f.Reason) }
 
 // InvalidValue returns a *ValueError.
-func Fault(key, value, reason string) error { return &FaultError{key, value, reason} }
+func InvalidValue(key, value, reason string) error { return &ValueError{key, value, reason} }
 
 // JoinFileErrors joins the parse errors and the validation errors of the file at path, for programs that have no flags.
 // It removes flag names from the messages and applies DropFollowUpErrors.
-func Judged(path string, fileErr, validationErr error) error {
-	return errors.Join(fileErr, Prefixed(Unflagged(Without(validationErr, fileErr)), path+": "))
+func JoinFileErrors(path string, fileErr, validationErr error) error {
+	return errors.Join(fileErr, PrefixEach(StripFlagNames(DropFollowUpErrors(validationErr, fileErr)), path+": "))
 }
 
 // DropFollowUpErrors removes the "missing value" errors from the joined error err that may only be a consequence of the
@@ -37,11 +37,11 @@ func Judged(path string, fileErr, validationErr error) error {
 //
 // A value that could not be parsed suppresses the errors for its own key. Any other parse error, such as a misspelled
 // key, suppresses all "missing value" errors, because any of the values could be in the part that was not parsed.
-func Without(err, fileErr error) error {
+func DropFollowUpErrors(err, fileErr error) error {
 	var unread []string
 	anything := false
 	_ = mapErrors(fileErr, func(e error) error {
-		keyErr, ok := errors.AsType[*conf.FaultError](e)
+		keyErr, ok := errors.AsType[*conf.DecodeError](e)
 		if !ok || keyErr.Unknown || keyErr.Key == "" {
 			anything = true
 		} else {
@@ -65,7 +65,7 @@ var (
 
 // missingKey reports whether err is about a missing value, and returns the key of that value.
 func missingKey(err error) (key string, missing bool) {
-	if ours, ok := errors.AsType[*FaultError](err); ok {
+	if ours, ok := errors.AsType[*ValueError](err); ok {
 		return flagName.ReplaceAllString(ours.Key, ""), ours.Value == ""
 	}
 	theirs, ok := errors.AsType[*cluster.ConfigError](err)
@@ -81,7 +81,7 @@ func OneOf(key, value string, allowed ...string) error {
 	if slices.Contains(allowed, value) {
 		return nil
 	}
-	return Fault(key, value, "must be "+strings.Join(allowed, " or "))
+	return InvalidValue(key, value, "must be "+strings.Join(allowed, " or "))
 }
 
 // AtLeastOne returns an error if n is less than 1.
@@ -89,7 +89,7 @@ func AtLeastOne(key string, n int) error {
 	if n >= 1 {
 		return nil
 	}
-	return Fault(key, strconv.Itoa(n), "must be at least 1")
+	return InvalidValue(key, strconv.Itoa(n), "must be at least 1")
 }
 
 // Positive returns an error if d is zero or negative.
@@ -97,19 +97,19 @@ func Positive(key string, d conf.Duration) error {
 	if d > 0 {
 		return nil
 	}
-	return Fault(key, d.String(), "must be more than 0s")
+	return InvalidValue(key, d.String(), "must be more than 0s")
 }
 
 func notNegative(key string, d conf.Duration) error {
 	if d >= 0 {
 		return nil
 	}
-	return Fault(key, d.String(), "must be 0s or more")
+	return InvalidValue(key, d.String(), "must be 0s or more")
 }
 
 // StripFlagNames removes flag names such as " (--listen)" from each error that is joined in err. It is for programs
 // that do not have those flags.
-func Unflagged(err error) error {
+func StripFlagNames(err error) error {
 	return mapErrors(err, func(e error) error { return &unflaggedError{e} })
 }
 
@@ -119,7 +119,7 @@ func (e *unflaggedError) Error() string { return flagName.ReplaceAllString(e.err
 func (e *unflaggedError) Unwrap() error { return e.err }
 
 // PrefixEach adds a prefix to each error that is joined in err.
-func Prefixed(err error, prefix string) error {
+func PrefixEach(err error, prefix string) error {
 	return mapErrors(err, func(err error) error { return fmt.Errorf("%s%w", prefix, err) })
 }
 

@@ -263,7 +263,7 @@ func LoadInto(path string, into any) error {
 		return fmt.Errorf("--config %q: %w", path, err)
 	}
 	if err = conf.Decode(text, into, os.LookupEnv); err != nil {
-		return Prefixed(err, path+": ")
+		return PrefixEach(err, path+": ")
 	}
 	return nil
 }
@@ -278,7 +278,7 @@ func (f *File) RouteName() route.Route {
 
 // UniformRenamePattern returns the template for target topic names, with {topic} as the only placeholder. It returns ""
 // if a mapping is configured, because no single template then applies to all topics.
-func (f *File) Renamed() string {
+func (f *File) UniformRenamePattern() string {
 	t := &f.Route.Topics
 	if len(t.Mapping) > 0 || t.MappingFile != "" {
 		return ""
@@ -294,7 +294,7 @@ func (f *File) RenamePattern() string {
 // Handler compiles the route's topic mapping, filters and transforms. It reads the mapping file.
 func (f *File) Handler() (*handler.Handler, error) {
 	h, err := handler.New(f.Route.Topics.Config, f.Route.Source.Name, f.Route.Target.Name)
-	return h, TopicFaults(err)
+	return h, TopicErrors(err)
 }
 
 // WorkerID returns worker.id, or else the host name, or else fallback.
@@ -326,7 +326,7 @@ func (f *File) InFlight() (int64, error) {
 	}
 	var b conf.Bytes
 	if err := b.UnmarshalText([]byte(f.Worker.InFlight)); err != nil || b == 0 {
-		return 0, Fault("worker.in_flight", f.Worker.InFlight, "must be auto or a size such as 8MiB")
+		return 0, InvalidValue("worker.in_flight", f.Worker.InFlight, "must be auto or a size such as 8MiB")
 	}
 	return int64(b), nil
 }

@@ -44,7 +44,7 @@ func compilePattern(text string) (pattern, error) {
 }
 
 // SkipReason returns the reason why a topic is not mirrored, or "" if it is mirrored.
-func (f Filter) Refusal(topic string, internal bool) string {
+func (f Filter) SkipReason(topic string, internal bool) string {
 	if internal || selection.Internal(topic) {
 		return "internal topic"
 	}

@@ -22,7 +22,7 @@ func filterOf(t *testing.T, include, exclude []string) Filter {
 	return f
 }
 
-func TestRefusal(t *testing.T) {
+func TestSkipReason(t *testing.T) {
 	t.Parallel()
 	f := filterOf(t, []string{"orders|bills", `pay\..*`, "__.*"}, []string{".*secret"})
 	for _, row := range []struct {
@@ -40,18 +40,18 @@ func TestRefusal(t *testing.T) {
 		{"__consumer_offsets", false, "internal topic"},
 		{"orders", true, "internal topic"},
 	} {
-		require.Equal(t, row.want, f.Refusal(row.topic, row.internal), row.topic)
+		require.Equal(t, row.want, f.SkipReason(row.topic, row.internal), row.topic)
 	}
 }
 
 func TestLiterallyNamedTopicWithTwoUnderscoresIsMirrored(t *testing.T) {
 	t.Parallel()
 	f := filterOf(t, []string{".*", "__connect-offsets", "orders|__connect-status", "__consumer_offsets", "__vendor"}, nil)
-	require.Empty(t, f.Refusal("__connect-offsets", false))
-	require.Empty(t, f.Refusal("__connect-status", false))
-	require.NotEmpty(t, f.Refusal("__connect-configs", false), "only a pattern matches it")
-	require.NotEmpty(t, f.Refusal("__consumer_offsets", true))
-	require.NotEmpty(t, f.Refusal("__vendor", true))
+	require.Empty(t, f.SkipReason("__connect-offsets", false))
+	require.Empty(t, f.SkipReason("__connect-status", false))
+	require.NotEmpty(t, f.SkipReason("__connect-configs", false), "only a pattern matches it")
+	require.NotEmpty(t, f.SkipReason("__consumer_offsets", true))
+	require.NotEmpty(t, f.SkipReason("__vendor", true))
 }
 
 func TestCompilePattern(t *testing.T) {

@@ -33,7 +33,7 @@ const referenceHead = "# Configuration\n\n" +
 	"- If no default is shown, the default is empty.\n" +
 	"- SIGHUP [reloads](operations.md#reloading-the-configuration) some keys.\n"
 
-func TestReferenceIsWhatTheStructsSay(t *testing.T) {
+func TestReferenceMatchesStructComments(t *testing.T) {
 	t.Parallel()
 	const path = "../../docs/configuration.md"
 	r := reference{t: t, declared: map[string]*ast.TypeSpec{}}

@@ -8,7 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 )
 
-func TestHowManyMirrorAPartition(t *testing.T) {
+func TestReplicas(t *testing.T) {
 	t.Parallel()
 	f := Default()
 	require.Equal(t, 1, f.Replicas("orders"))

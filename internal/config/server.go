@@ -39,7 +39,7 @@ type ServerTLS struct {
 }
 
 // Enabled reports whether TLS is configured.
-func (t ServerTLS) On() bool { return t.CertFile != "" || t.KeyFile != "" }
+func (t ServerTLS) Enabled() bool { return t.CertFile != "" || t.KeyFile != "" }
 
 // ServerAuth configures bearer token authentication for the API.
 type ServerAuth struct {
@@ -62,7 +62,7 @@ func (f *File) ValidateServer() error {
 		ValidateHosts("server.allowed_hosts", s.AllowedHosts),
 	}
 	if s.Auth.ProtectReads && s.Auth.TokenFile == "" {
-		errs = append(errs, Fault("server.auth.protect_reads", "true", "requires server.auth.token_file"))
+		errs = append(errs, InvalidValue("server.auth.protect_reads", "true", "requires server.auth.token_file"))
 	}
 	return errors.Join(errs...)
 }
@@ -74,7 +74,7 @@ func ValidateHosts(key string, hosts []string) error {
 	var errs []error
 	for _, host := range hosts {
 		if !hostPattern.MatchString(host) {
-			errs = append(errs, Fault(key, host, "must be a host name without scheme and port, *.DOMAIN, or *"))
+			errs = append(errs, InvalidValue(key, host, "must be a host name without scheme and port, *.DOMAIN, or *"))
 		}
 	}
 	return errors.Join(errs...)
@@ -86,9 +86,9 @@ func validateOverrides(of map[string]int) error {
 	for _, address := range slices.Sorted(maps.Keys(of)) {
 		key := "server.max_connections_of." + address
 		if _, err := netip.ParseAddr(address); err != nil {
-			errs = append(errs, Fault(key, strconv.Itoa(of[address]), "the key must be an IP address"))
+			errs = append(errs, InvalidValue(key, strconv.Itoa(of[address]), "the key must be an IP address"))
 		} else if of[address] < 0 {
-			errs = append(errs, Fault(key, strconv.Itoa(of[address]), "must be 0 or more"))
+			errs = append(errs, InvalidValue(key, strconv.Itoa(of[address]), "must be 0 or more"))
 		}
 	}
 	return errors.Join(errs...)
@@ -97,17 +97,17 @@ func validateOverrides(of map[string]int) error {
 func validateListen(text string) error {
 	_, port, err := net.SplitHostPort(text)
 	if err != nil {
-		return Fault("server.listen (--listen)", text, "must be HOST:PORT or :PORT")
+		return InvalidValue("server.listen (--listen)", text, "must be HOST:PORT or :PORT")
 	}
 	if _, err = strconv.ParseUint(port, 10, 16); err != nil {
-		return Fault("server.listen (--listen)", text, "the port must be a number from 0 to 65535")
+		return InvalidValue("server.listen (--listen)", text, "the port must be a number from 0 to 65535")
 	}
 	return nil
 }
 
 func (t ServerTLS) validate() error {
 	var errs []error
-	if t.On() {
+	if t.Enabled() {
 		errs = append(errs, t.validatePair())
 	}
 	if _, err := network.ReadCertPool(t.CAFile); err != nil {
@@ -126,7 +126,7 @@ func (t ServerTLS) validatePair() error {
 		{"server.tls.cert_file", t.CertFile, "key_file"}, {"server.tls.key_file", t.KeyFile, "cert_file"},
 	} {
 		if file.path == "" {
-			errs = append(errs, Fault(file.key, "", "is required with "+file.other))
+			errs = append(errs, InvalidValue(file.key, "", "is required with "+file.other))
 			continue
 		}
 		var err error
@@ -138,7 +138,7 @@ func (t ServerTLS) validatePair() error {
 		return errors.Join(errs...)
 	}
 	if _, err := tls.X509KeyPair(texts[0], texts[1]); err != nil {
-		return Fault("server.tls.cert_file", t.CertFile, "is not a valid PEM key pair with key_file "+t.KeyFile+": "+strings.TrimPrefix(err.Error(), "tls: "))
+		return InvalidValue("server.tls.cert_file", t.CertFile, "is not a valid PEM key pair with key_file "+t.KeyFile+": "+strings.TrimPrefix(err.Error(), "tls: "))
 	}
 	return nil
 }
@@ -156,9 +156,9 @@ func ReadToken(key, path string) (string, error) {
 		path, err = redact.SecretFile(path, err)
 		return "", Unreadable(key, path, err)
 	case token == "":
-		return "", Fault(key, path, "is empty")
+		return "", InvalidValue(key, path, "is empty")
 	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):
-		return "", Fault(key, path, "must contain a single token of printable ASCII characters without spaces")
+		return "", InvalidValue(key, path, "must contain a single token of printable ASCII characters without spaces")
 	}
 	return token, nil
 }
@@ -172,5 +172,5 @@ func Unreadable(key, path string, err error) error {
 	if whole, absErr := filepath.Abs(path); absErr == nil && whole != path && path != redact.Mask {
 		reason += " (resolved to " + whole + ")"
 	}
-	return Fault(key, path, reason)
+	return InvalidValue(key, path, reason)
 }

@@ -32,14 +32,14 @@ func TestServerWithCertificateAndToken(t *testing.T) {
 	ca := testkit.NewAuthority(t)
 	cert, key := ca.Files(t, "me")
 	f := Default()
-	require.False(t, f.Server.TLS.On())
+	require.False(t, f.Server.TLS.Enabled())
 	f.Server.TLS = ServerTLS{CertFile: cert, KeyFile: key, CAFile: ca.File}
 	f.Server.Auth.TokenFile = fileWith(t, "\n s3cret-token \r\n")
 	require.NoError(t, f.ValidateServer())
-	require.True(t, f.Server.TLS.On())
+	require.True(t, f.Server.TLS.Enabled())
 }
 
-func TestEveryFaultOfTheServerIsToldWithoutWhatIsSecret(t *testing.T) {
+func TestServerErrorsAreReportedWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
 	cert, key := ca.Files(t, "me")

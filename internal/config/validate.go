@@ -42,11 +42,11 @@ func defaultPolicies() map[string]string {
 func (f *File) ValidateRoute() error {
 	r := &f.Route
 	errs := []error{
-		Prefixed(r.Source.Validate(), "route.source (--source): "),
-		Prefixed(r.Target.Validate(), "route.target (--target): "),
-		TopicFaults(r.Topics.Validate()),
+		PrefixEach(r.Source.Validate(), "route.source (--source): "),
+		PrefixEach(r.Target.Validate(), "route.target (--target): "),
+		TopicErrors(r.Topics.Validate()),
 		validateReplicationFactor(r.Topics.ReplicationFactor),
-		Prefixed(r.Sync.Configs.Validate(), "route.sync.configs."),
+		PrefixEach(r.Sync.Configs.Validate(), "route.sync.configs."),
 		f.ValidateModes(),
 		Positive("route.transaction_stall_timeout", r.TransactionStallTimeout),
 	}
@@ -54,11 +54,11 @@ func (f *File) ValidateRoute() error {
 		{"route.source.name (--source-name)", r.Source.Name}, {"route.target.name (--target-name)", r.Target.Name}, {"route.id", r.ID},
 	} {
 		if name.value == "" || strings.ContainsAny(name.value, "@/ ") {
-			errs = append(errs, Fault(name.key, name.value, "must not be empty or contain @, / or spaces"))
+			errs = append(errs, InvalidValue(name.key, name.value, "must not be empty or contain @, / or spaces"))
 		}
 	}
 	if SameCluster(r.Source.Bootstrap, r.Target.Bootstrap) && cmp.Or(r.Topics.Rename, "{topic}") == "{topic}" && len(r.Topics.Mapping) == 0 && r.Topics.MappingFile == "" {
-		errs = append(errs, Fault("route.target (--target)", strings.Join(r.Target.Bootstrap, ","), "is the same cluster as the source, so each topic would be mirrored onto itself; use another target or set route.topics.rename"))
+		errs = append(errs, InvalidValue("route.target (--target)", strings.Join(r.Target.Bootstrap, ","), "is the same cluster as the source, so each topic would be mirrored onto itself; use another target or set route.topics.rename"))
 	}
 	_, filterErr := f.Filter()
 	errs = append(errs, Positive("route.topics.discover_interval", r.Topics.DiscoverInterval), validatePolicies(r.On), validateDeadLetter(r.DeadLetter.Topic), filterErr)
@@ -70,19 +70,19 @@ func validateReplicationFactor(n int) error {
 	if n >= -1 && n <= math.MaxInt16 {
 		return nil
 	}
-	return Fault("route.topics.replication_factor", strconv.Itoa(n), "must be between 1 and 32767, or 0 for the target's default")
+	return InvalidValue("route.topics.replication_factor", strconv.Itoa(n), "must be between 1 and 32767, or 0 for the target's default")
 }
 
 // ValidateMapping validates the mapping file, and the rename template with the cluster names filled in.
 func (f *File) ValidateMapping() error {
-	return TopicFaults(f.Route.Topics.ValidateNames(f.Route.Source.Name, f.Route.Target.Name))
+	return TopicErrors(f.Route.Topics.ValidateNames(f.Route.Source.Name, f.Route.Target.Name))
 }
 
 // TopicErrors rewrites the errors of a handler configuration to use the full configuration keys and flag names.
-func TopicFaults(err error) error {
+func TopicErrors(err error) error {
 	return mapErrors(err, func(err error) error {
 		if keyErr, ok := errors.AsType[*handler.ConfigError](err); ok && keyErr.Key == "rename" {
-			return Fault("route.topics.rename (--rename)", keyErr.Value, keyErr.Reason)
+			return InvalidValue("route.topics.rename (--rename)", keyErr.Value, keyErr.Reason)
 		}
 		return fmt.Errorf("route.topics.%w", err)
 	})
@@ -108,9 +108,9 @@ func validateDelivery(text string) error {
 	case deliveryExactlyOnce:
 		return nil
 	case "at-least-once":
-		return Fault("route.delivery (--delivery)", text, "only "+deliveryExactlyOnce+" is supported; a partition halts if its target cannot provide that")
+		return InvalidValue("route.delivery (--delivery)", text, "only "+deliveryExactlyOnce+" is supported; a partition halts if its target cannot provide that")
 	}
-	return Fault("route.delivery (--delivery)", text, "must be "+deliveryExactlyOnce)
+	return InvalidValue("route.delivery (--delivery)", text, "must be "+deliveryExactlyOnce)
 }
 
 // LoopsDrop is the value of route.loops that lets two routes mirror a topic in both directions under the same name.
@@ -124,7 +124,7 @@ func (f *File) validateLoops() error {
 		return OneOf(key, f.Route.Loops, "refuse", LoopsDrop)
 	}
 	if f.Route.On["foreign_writer"] == "halt" {
-		return Fault(key, LoopsDrop, "cannot be combined with route.on.foreign_writer: halt, because other producers write to both clusters in a two-way mirror")
+		return InvalidValue(key, LoopsDrop, "cannot be combined with route.on.foreign_writer: halt, because other producers write to both clusters in a two-way mirror")
 	}
 	return nil
 }
@@ -133,14 +133,14 @@ func validateRate(key string, perSecond float64) error {
 	if perSecond >= 0 && !math.IsInf(perSecond, 0) { // false for NaN
 		return nil
 	}
-	return Fault(key, strconv.FormatFloat(perSecond, 'g', -1, 64), "must be 0 (no limit) or more")
+	return InvalidValue(key, strconv.FormatFloat(perSecond, 'g', -1, 64), "must be 0 (no limit) or more")
 }
 
 // validateDeadLetter validates the name template by substituting a placeholder topic name.
 func validateDeadLetter(topic string) error {
 	name := strings.ReplaceAll(topic, "{topic}", "t")
 	if !plainName.MatchString(name) || name == "." || name == ".." || topic == "{topic}" {
-		return Fault("route.dead_letter.topic", topic, "must be a valid topic name that differs from the source topic; {topic} is replaced with the source topic")
+		return InvalidValue("route.dead_letter.topic", topic, "must be a valid topic name that differs from the source topic; {topic} is replaced with the source topic")
 	}
 	return nil
 }
@@ -152,9 +152,9 @@ func validatePolicies(on map[string]string) error {
 		can, ok := known[key]
 		switch {
 		case !ok:
-			errs = append(errs, Fault("route.on."+key, on[key], "unknown key; valid keys are "+strings.Join(sortedKeys(known), ", ")))
+			errs = append(errs, InvalidValue("route.on."+key, on[key], "unknown key; valid keys are "+strings.Join(sortedKeys(known), ", ")))
 		case !slices.Contains(can, on[key]):
-			errs = append(errs, Fault("route.on."+key, on[key], "must be one of "+strings.Join(can, ", ")))
+			errs = append(errs, InvalidValue("route.on."+key, on[key], "must be one of "+strings.Join(can, ", ")))
 		}
 	}
 	return errors.Join(errs...)
@@ -170,7 +170,7 @@ func (f *File) Filter() (Filter, error) {
 		for i, text := range texts {
 			p, err := compilePattern(text)
 			if err != nil {
-				errs = append(errs, Fault(fmt.Sprintf("route.topics.%s[%d] (%s)", key, i, flag), text, err.Error()))
+				errs = append(errs, InvalidValue(fmt.Sprintf("route.topics.%s[%d] (%s)", key, i, flag), text, err.Error()))
 				continue
 			}
 			out = append(out, p)
@@ -193,16 +193,16 @@ func (f *File) ValidateWorker() error {
 		Positive("worker.shutdown_timeout", w.ShutdownTimeout),
 	}
 	if w.AckWindow < 1 || w.AckWindow > maxAckWindow {
-		errs = append(errs, Fault("worker.ack_window", strconv.Itoa(w.AckWindow), "must be between 1 and "+strconv.Itoa(maxAckWindow)+" batches"))
+		errs = append(errs, InvalidValue("worker.ack_window", strconv.Itoa(w.AckWindow), "must be between 1 and "+strconv.Itoa(maxAckWindow)+" batches"))
 	}
 	if size := w.MaxRequestSize; size != 0 && (size < 16<<10 || size > 64<<20) {
-		errs = append(errs, Fault("worker.max_request_size", size.String(), "must be 0 or between 16KiB and 64MiB"))
+		errs = append(errs, InvalidValue("worker.max_request_size", size.String(), "must be 0 or between 16KiB and 64MiB"))
 	}
 	if w.CommitInterval < minCommitInterval {
-		errs = append(errs, Fault("worker.commit_interval (--commit-interval)", w.CommitInterval.String(), "must be at least "+minCommitInterval.String()))
+		errs = append(errs, InvalidValue("worker.commit_interval (--commit-interval)", w.CommitInterval.String(), "must be at least "+minCommitInterval.String()))
 	}
 	if w.Memory < MinMemory {
-		errs = append(errs, Fault("worker.memory (--memory)", w.Memory.String(), "must be at least "+conf.Bytes(MinMemory).String()))
+		errs = append(errs, InvalidValue("worker.memory (--memory)", w.Memory.String(), "must be at least "+conf.Bytes(MinMemory).String()))
 	}
 	errs = append(errs, f.validateSpill())
 	return errors.Join(append(errs, inFlightErr)...)
@@ -216,13 +216,13 @@ func (f *File) validateSpill() error {
 	w, c := &f.Worker.Spill, f.Spill()
 	var errs []error
 	if err := c.Limits.Validate(); err != nil {
-		errs = append(errs, Prefixed(err, "worker.spill."))
+		errs = append(errs, PrefixEach(err, "worker.spill."))
 	}
 	if w.MaxBytes != 0 && w.MaxBytes < minSpill {
-		errs = append(errs, Fault("worker.spill.max_bytes (--spill-max)", w.MaxBytes.String(), "must be 0 or at least "+minSpill.String()))
+		errs = append(errs, InvalidValue("worker.spill.max_bytes (--spill-max)", w.MaxBytes.String(), "must be 0 or at least "+minSpill.String()))
 	}
 	if w.MaxBytes != 0 && c.Dir == "" {
-		errs = append(errs, Fault("worker.spill.dir", w.Dir, "is required unless offsets.store is "+StoreFile))
+		errs = append(errs, InvalidValue("worker.spill.dir", w.Dir, "is required unless offsets.store is "+StoreFile))
 	}
 	return errors.Join(errs...)
 }
@@ -235,10 +235,10 @@ func (f *File) ValidateCoordination() error {
 	c := &f.Coordination
 	errs := []error{validateZooKeeper("coordination.zookeeper", c.ZooKeeper), c.validate("coordination")}
 	if c.Cluster == "" || strings.Contains(c.Cluster, "/") {
-		errs = append(errs, Fault("coordination.cluster", c.Cluster, "must be a Helix cluster name without /"))
+		errs = append(errs, InvalidValue("coordination.cluster", c.Cluster, "must be a Helix cluster name without /"))
 	}
 	if c.SessionTimeout < minSessionTimeout {
-		errs = append(errs, Fault("coordination.session_timeout", c.SessionTimeout.String(), "must be at least "+minSessionTimeout.String()))
+		errs = append(errs, InvalidValue("coordination.session_timeout", c.SessionTimeout.String(), "must be at least "+minSessionTimeout.String()))
 	}
 	return errors.Join(errs...)
 }
@@ -257,7 +257,7 @@ func validateZooKeeper(key, text string) error {
 			_, err = strconv.ParseUint(port, 10, 16)
 		}
 		if err != nil || name == "" {
-			return Fault(key, text, "must be HOST:PORT,... with an optional /chroot suffix")
+			return InvalidValue(key, text, "must be HOST:PORT,... with an optional /chroot suffix")
 		}
 	}
 	return nil
@@ -267,13 +267,13 @@ func validateZooKeeper(key, text string) error {
 func (f *File) ValidateOffsets(stores ...string) error {
 	errs := []error{OneOf("offsets.store", f.Offsets.Store, stores...), f.Offsets.validate("offsets")}
 	if f.Offsets.Store == StoreFile && f.Offsets.Dir == "" {
-		errs = append(errs, Fault("offsets.dir (--state)", "", "must be set to a directory"))
+		errs = append(errs, InvalidValue("offsets.dir (--state)", "", "must be set to a directory"))
 	}
 	if f.Offsets.Store == StoreZooKeeper && f.Offsets.ZooKeeper != "" {
 		errs = append(errs, validateZooKeeper("offsets.zookeeper", f.Offsets.ZooKeeper))
 	}
 	if group := f.Group(); strings.Contains(group, "/") {
-		errs = append(errs, Fault("offsets.group", group, "must not contain /"))
+		errs = append(errs, InvalidValue("offsets.group", group, "must not contain /"))
 	}
 	return errors.Join(errs...)
 }
@@ -291,17 +291,17 @@ func (f *File) ValidateController() error {
 		notNegative("controller.stuck.after", c.Stuck.After),
 	}
 	if c.Rebalance.Threshold < 1 {
-		errs = append(errs, Fault("controller.rebalance.threshold", strconv.FormatFloat(c.Rebalance.Threshold, 'g', -1, 64), "must be at least 1"))
+		errs = append(errs, InvalidValue("controller.rebalance.threshold", strconv.FormatFloat(c.Rebalance.Threshold, 'g', -1, 64), "must be at least 1"))
 	}
 	if c.Backup.Git != "" && c.Backup.Dir == "" {
-		errs = append(errs, Fault("controller.backup.dir", "", "is required with controller.backup.git, as the directory of the local clone"))
+		errs = append(errs, InvalidValue("controller.backup.dir", "", "is required with controller.backup.git, as the directory of the local clone"))
 	}
 	for _, n := range []struct {
 		key   string
 		value int
 	}{{"controller.standby_workers", c.StandbyWorkers}, {"controller.stuck.max_moves", c.Stuck.MaxMoves}} {
 		if n.value < 0 {
-			errs = append(errs, Fault(n.key, strconv.Itoa(n.value), "must be 0 or more"))
+			errs = append(errs, InvalidValue(n.key, strconv.Itoa(n.value), "must be 0 or more"))
 		}
 	}
 	return errors.Join(errs...)
@@ -311,7 +311,7 @@ func (f *File) ValidateController() error {
 func (f *File) ValidateLog() error {
 	levelErr := error(nil)
 	if hclog.LevelFromString(f.Log.Level) == hclog.NoLevel {
-		levelErr = Fault("log.level (--log-level)", f.Log.Level, "must be trace, debug, info, warn, error or off")
+		levelErr = InvalidValue("log.level (--log-level)", f.Log.Level, "must be trace, debug, info, warn, error or off")
 	}
 	return errors.Join(levelErr, OneOf("log.format (--log-format)", f.Log.Format, "text", "json"))
 }
@@ -327,7 +327,7 @@ func validateStart(text string) error {
 	if d, err := time.ParseDuration(text); err == nil && d > 0 {
 		return nil
 	}
-	return Fault("route.start (--start)", text, "must be earliest, latest, target, a time (RFC 3339) or a duration such as 24h")
+	return InvalidValue("route.start (--start)", text, "must be earliest, latest, target, a time (RFC 3339) or a duration such as 24h")
 }
 
 // SameCluster reports whether two lists of bootstrap servers have an address in common.

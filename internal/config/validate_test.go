@@ -32,7 +32,7 @@ func validateAll(change func(*File)) string {
 	return err.Error()
 }
 
-func TestEveryFaultNamesItsKey(t *testing.T) {
+func TestEveryErrorNamesItsKey(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, validateAll(func(*File) {}))
 	for key, change := range map[string]func(*File){
@@ -66,7 +66,7 @@ func TestEveryFaultNamesItsKey(t *testing.T) {
 	}
 }
 
-func TestPoliciesAreThoseThatAreThere(t *testing.T) {
+func TestPolicyAndDeadLetterValidation(t *testing.T) {
 	t.Parallel()
 	for key, words := range route.Policies() {
 		for _, word := range words {
@@ -82,17 +82,17 @@ func TestPoliciesAreThoseThatAreThere(t *testing.T) {
 }
 
 // Regression test: a worker reported `server.listen (--listen)`, although it has no such flag.
-func TestProgramsWithoutFlagsNameNone(t *testing.T) {
+func TestStripFlagNames(t *testing.T) {
 	t.Parallel()
 	f := Default()
 	f.Server.Listen, f.Route.Source.Name = "8080", ""
-	err := Unflagged(errors.Join(f.ValidateServer(), f.ValidateRoute()))
+	err := StripFlagNames(errors.Join(f.ValidateServer(), f.ValidateRoute()))
 	require.ErrorContains(t, err, `server.listen "8080": must be HOST:PORT or :PORT`)
 	require.ErrorContains(t, err, "route.source: bootstrap: ")
 	require.NotContains(t, err.Error(), "(--")
-	var keyErr *FaultError
+	var keyErr *ValueError
 	require.ErrorAs(t, err, &keyErr)
-	require.NoError(t, Unflagged(nil))
+	require.NoError(t, StripFlagNames(nil))
 }
 
 func TestNamesHaveDefaults(t *testing.T) {
@@ -107,7 +107,7 @@ func TestNamesHaveDefaults(t *testing.T) {
 	require.Equal(t, []string{"w9", "g", "zk9:2181"}, []string{f.WorkerID("w"), f.Group(), f.OffsetsZooKeeper()})
 }
 
-func TestSpillGoesBelowThePositions(t *testing.T) {
+func TestSpillDirDefaultsToStateDir(t *testing.T) {
 	t.Parallel()
 	f := Default()
 	f.Offsets.Store, f.Offsets.Dir, f.Worker.Spill.MaxBytes = StoreFile, "/var/lib/causeway", 1<<30
@@ -120,7 +120,7 @@ func TestSpillGoesBelowThePositions(t *testing.T) {
 	require.True(t, f.Spill().MemoryFirst)
 }
 
-func TestLoopsAreDroppedWhereOthersMayWrite(t *testing.T) {
+func TestLoopsDropConflictsWithForeignWriterHalt(t *testing.T) {
 	t.Parallel()
 	f := Default()
 	f.Route.Loops = LoopsDrop

@@ -30,7 +30,7 @@ type ZooKeeperAuth struct {
 // validate checks the settings and reads their files. section is the key that contains them.
 func (z ZooKeeperSecurity) validate(section string) error {
 	_, err := z.Auth.digest(section + ".auth")
-	return errors.Join(err, Prefixed(z.TLS.Validate(), section+"."))
+	return errors.Join(err, PrefixEach(z.TLS.Validate(), section+"."))
 }
 
 // digest returns the credentials, or nil if authentication is not configured.
@@ -46,9 +46,9 @@ func (a ZooKeeperAuth) digest(key string) (*zkconn.Digest, error) {
 	password, err := conf.SecretOr(a.Password.Reveal(), a.PasswordFile)
 	if err != nil {
 		name, cause := redact.SecretFile(a.PasswordFile, err)
-		errs = append(errs, Fault(key+".password_file", name, cause.Error()))
+		errs = append(errs, InvalidValue(key+".password_file", name, cause.Error()))
 	} else if password == "" {
-		errs = append(errs, Fault(key+".password", "", "is required; set password or password_file"))
+		errs = append(errs, InvalidValue(key+".password", "", "is required; set password or password_file"))
 	}
 	return zkconn.NewDigest(a.Username, password), errors.Join(errs...)
 }

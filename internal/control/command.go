@@ -10,7 +10,7 @@ import (
 type Command struct {
 	// To is the offset to reset the partition to. If it is nil, the partition is only retried. A reset includes a
 	// retry.
-	To *Place
+	To *OffsetSpec
 	// From is the producer epoch that the partition had at the first attempt of the reset, or nil before that attempt.
 	// If the partition now has another epoch, the reset has already been applied.
 	From *Epoch
@@ -81,7 +81,7 @@ func ReadCommand(simple map[string]string) (Command, error) {
 	default:
 		return c, &InvalidError{Key: fieldCommand, Value: text, Reason: "must be reset or retry"}
 	}
-	to, err := ParsePlace(simple[fieldTo])
+	to, err := ParseOffsetSpec(simple[fieldTo])
 	if err != nil {
 		return c, err
 	}

@@ -11,12 +11,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestPlacesAreReadAndWritten(t *testing.T) {
+func TestOffsetSpecRoundTrip(t *testing.T) {
 	t.Parallel()
 	for text, stamp := range map[string]int64{
 		"earliest": -2, "latest": -1, "42": -2, "2026-01-02T03:04:05Z": 1767323045000, "2026-01-02T03:04:05.25+02:00": 1767315845250, "1969-12-31T23:59:59.999Z": 0,
 	} {
-		p, err := ParsePlace(text)
+		p, err := ParseOffsetSpec(text)
 		require.NoError(t, err, text)
 		require.Equal(t, text, p.String())
 		require.Equal(t, stamp, p.Timestamp(), text)
@@ -25,7 +25,7 @@ func TestPlacesAreReadAndWritten(t *testing.T) {
 		require.Equal(t, ok, at == 42)
 	}
 	for _, text := range []string{"", "Earliest", "-1", "1.5", "yesterday", "2026-01-02", "99999999999999999999"} {
-		_, err := ParsePlace(text)
+		_, err := ParseOffsetSpec(text)
 		invalid, ok := errors.AsType[*InvalidError](err)
 		require.True(t, ok, text)
 		require.Equal(t, "to", invalid.Key)
@@ -50,7 +50,7 @@ func anyTopic(t *rapid.T) Topic {
 	return topic
 }
 
-func TestSettingsSurviveARecordAndAFile(t *testing.T) {
+func TestSettingsRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		simple, parts := map[string]string{"replicas": "2"}, map[string]map[string]string{"x": {"paused": "what"}, "3": {"pinned": "w1"}}
@@ -76,7 +76,7 @@ func TestSettingsSurviveARecordAndAFile(t *testing.T) {
 	})
 }
 
-func TestSettingsThatCannotBeReadAreNamed(t *testing.T) {
+func TestInvalidSettingsAreReported(t *testing.T) {
 	t.Parallel()
 	_, err := ReadTopic(map[string]string{"paused": "perhaps", "records_per_second": "-1"}, map[string]map[string]string{"4": {"bytes_per_second": "much"}})
 	for _, want := range []string{
@@ -90,7 +90,7 @@ func TestSettingsThatCannotBeReadAreNamed(t *testing.T) {
 	require.NoError(t, Topic{}.Validate())
 }
 
-func TestPartitionIsStoppedByItselfOrWithItsTopic(t *testing.T) {
+func TestPartitionIsPausedByItselfOrWithItsTopic(t *testing.T) {
 	t.Parallel()
 	var topic Topic
 	require.True(t, topic.IsZero())
@@ -98,17 +98,17 @@ func TestPartitionIsStoppedByItselfOrWithItsTopic(t *testing.T) {
 	other := topic.Clone()
 	other.Set(1, Settings{})
 	require.True(t, other.IsZero())
-	require.True(t, topic.Stopped(1))
-	require.False(t, topic.Stopped(0))
+	require.True(t, topic.IsPaused(1))
+	require.False(t, topic.IsPaused(0))
 	topic.Paused = true
-	require.True(t, topic.Stopped(0))
+	require.True(t, topic.IsPaused(0))
 	topic.Paused = false
-	require.True(t, topic.Stopped(1), "resuming the topic does not resume a paused partition")
+	require.True(t, topic.IsPaused(1), "resuming the topic does not resume a paused partition")
 }
 
-func TestCommandsSurviveARecord(t *testing.T) {
+func TestCommandRoundTrip(t *testing.T) {
 	t.Parallel()
-	earliest, at := Place{}, Place{kind: specTime, at: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
+	earliest, at := OffsetSpec{}, OffsetSpec{kind: specTime, at: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
 	simple := map[string]string{"kept": "yes"}
 	for _, want := range []Command{{To: &at, From: &Epoch{ProducerID: 4001, Epoch: 3}}, {To: &earliest, From: &Epoch{ProducerID: -1, Epoch: -1}}, {To: &earliest}, {}} {
 		want.Write(simple)

@@ -13,10 +13,10 @@ var (
 	ErrConflict = errors.New("changed concurrently by another writer")
 	// ErrNoSource means that the controller has no connection settings for the source cluster.
 	ErrNoSource = errors.New("the source cluster is not configured")
-	// ErrNoPositions means that the controller has no access to the workers' checkpoints.
-	ErrNoPositions = errors.New("the checkpoint store is not configured, so the lag is unknown")
-	// ErrImpossible means that this process cannot run the command, whatever its arguments are.
-	ErrImpossible = errors.New("not supported by this process")
+	// ErrNoCheckpoints means that the controller has no access to the workers' checkpoints.
+	ErrNoCheckpoints = errors.New("the checkpoint store is not configured, so the lag is unknown")
+	// ErrUnsupported means that this process cannot run the command, whatever its arguments are.
+	ErrUnsupported = errors.New("not supported by this process")
 
 	// ErrExists is the kind of ExistsError.
 	ErrExists = errors.New("already exists")

@@ -9,7 +9,7 @@ import (
 
 // OffsetSpec specifies an offset in a source partition: earliest, latest, target, an exact offset, or the first record
 // at or after a time.
-type Place struct {
+type OffsetSpec struct {
 	kind   specKind
 	offset route.Offset
 	at     time.Time
@@ -36,30 +36,30 @@ const Target = "target"
 
 // ParseOffsetSpec parses earliest, latest, target, an offset, or an RFC 3339 time. The error is an *InvalidError with
 // the key "to".
-func ParsePlace(text string) (Place, error) {
+func ParseOffsetSpec(text string) (OffsetSpec, error) {
 	switch text {
 	case Earliest:
-		return Place{kind: specEarliest}, nil
+		return OffsetSpec{kind: specEarliest}, nil
 	case Target:
-		return Place{kind: specTarget}, nil
+		return OffsetSpec{kind: specTarget}, nil
 	case Latest:
-		return Place{kind: specLatest}, nil
+		return OffsetSpec{kind: specLatest}, nil
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		if n < 0 {
-			return Place{}, &InvalidError{Key: "to", Value: text, Reason: "an offset must not be negative"}
+			return OffsetSpec{}, &InvalidError{Key: "to", Value: text, Reason: "an offset must not be negative"}
 		}
-		return Place{kind: specOffset, offset: route.Offset(n)}, nil
+		return OffsetSpec{kind: specOffset, offset: route.Offset(n)}, nil
 	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return Place{}, &InvalidError{Key: "to", Value: text, Reason: "must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z"}
+		return OffsetSpec{}, &InvalidError{Key: "to", Value: text, Reason: "must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z"}
 	}
-	return Place{kind: specTime, at: at}, nil
+	return OffsetSpec{kind: specTime, at: at}, nil
 }
 
 // String returns the format that ParseOffsetSpec accepts.
-func (p Place) String() string {
+func (p OffsetSpec) String() string {
 	switch p.kind {
 	case specLatest:
 		return Latest
@@ -75,14 +75,14 @@ func (p Place) String() string {
 }
 
 // Offset returns the offset if p specifies an exact offset.
-func (p Place) Offset() (at route.Offset, ok bool) { return p.offset, p.kind == specOffset }
+func (p OffsetSpec) Offset() (at route.Offset, ok bool) { return p.offset, p.kind == specOffset }
 
 // IsTarget reports whether p specifies the source offset after the last record of the target partition.
-func (p Place) IsTarget() bool { return p.kind == specTarget }
+func (p OffsetSpec) IsTarget() bool { return p.kind == specTarget }
 
 // Timestamp returns the ListOffsets timestamp: -2 for earliest, -1 for latest, or Unix milliseconds for a time. It
 // returns -2 for an exact offset and for target.
-func (p Place) Timestamp() int64 {
+func (p OffsetSpec) Timestamp() int64 {
 	const earliest, latest = -2, -1
 	switch p.kind {
 	case specLatest:

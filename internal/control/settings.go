@@ -43,7 +43,7 @@ type Topic struct {
 }
 
 // IsPaused reports whether a partition or its topic is paused.
-func (t Topic) Stopped(partition int32) bool { return t.Paused || t.Partitions[partition].Paused }
+func (t Topic) IsPaused(partition int32) bool { return t.Paused || t.Partitions[partition].Paused }
 
 // IsZero reports whether neither the topic nor any of its partitions has settings.
 func (t Topic) IsZero() bool { return t.Settings == Settings{} && len(t.Partitions) == 0 }

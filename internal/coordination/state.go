@@ -76,7 +76,7 @@ func (t Topic) Standby(p int32) string {
 }
 
 // Blacklisted reports whether partition p is paused in the assignment: it has a worker, but must not be mirrored.
-func (t Topic) Off(p int32) bool {
+func (t Topic) Blacklisted(p int32) bool {
 	for _, state := range t.Assigned[p] {
 		if state != Offline {
 			return false
@@ -101,8 +101,8 @@ type State struct {
 	Topics map[string]Topic
 	// Unreadable lists the topics whose stored assignment cannot be parsed. They are not in Topics, so nothing
 	// overwrites them.
-	Torn    map[string]bool
-	Workers map[string]Worker
+	Unreadable map[string]bool
+	Workers    map[string]Worker
 	// Views holds the partition states that the live workers report, by topic.
 	Views map[string]Assignment
 	// Balancing is false if an operator has disabled partition moves.
@@ -143,7 +143,7 @@ func (s *State) CheckTopic(topic string) error {
 	if _, ok := s.Topics[topic]; ok {
 		return nil
 	}
-	if s.Torn[topic] {
+	if s.Unreadable[topic] {
 		const reason = "its stored assignment is unreadable: repair it, or remove the topic and add it again"
 		return &control.InvalidError{Key: "topic", Value: topic, Reason: reason}
 	}
@@ -152,7 +152,7 @@ func (s *State) CheckTopic(topic string) error {
 
 // CheckPartition is CheckTopic for a partition.
 func (s *State) CheckPartition(p route.Partition) error {
-	if s.Torn[p.Topic] {
+	if s.Unreadable[p.Topic] {
 		return s.CheckTopic(p.Topic)
 	}
 	if topic, ok := s.Topics[p.Topic]; !ok || p.Partition < 0 || p.Partition >= topic.Partitions {

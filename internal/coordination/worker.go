@@ -56,7 +56,7 @@ type Commands interface {
 	Pending(ctx context.Context) ([]Command, error)
 	// SaveFrom stores from as the command's From, so that the next worker does not repeat an interrupted reset. It
 	// updates only c.Version. It returns control.ErrConflict if the command was replaced or removed.
-	Note(ctx context.Context, c *Command, from control.Epoch) error
+	SaveFrom(ctx context.Context, c *Command, from control.Epoch) error
 	// Complete removes a command. A rejection that is not empty is passed to Cluster.AwaitCommand. It returns
 	// control.ErrConflict if the command was replaced.
 	Complete(ctx context.Context, c Command, rejection string) error

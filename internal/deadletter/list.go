@@ -11,12 +11,12 @@ import (
 
 // Letter describes a dead letter that has not been replayed yet.
 type Letter struct {
-	At     route.Partition // its partition in the dead-letter topic
-	Offset route.Offset    // its offset in that partition
-	Buried time.Time       // when the dead letter was written
-	Time   time.Time       // the original timestamp of the record
-	From   Origin          // Cluster is not set
-	Bytes  int             // the size of the key and the value
+	At        route.Partition // its partition in the dead-letter topic
+	Offset    route.Offset    // its offset in that partition
+	WrittenAt time.Time       // when the dead letter was written
+	Time      time.Time       // the original timestamp of the record
+	From      Origin          // Cluster is not set
+	Bytes     int             // the size of the key and the value
 }
 
 // maxLetters limits the length of a list, which is held in memory.
@@ -28,7 +28,7 @@ const maxListText = 24 << 20
 // List returns the dead letters of a source topic that have not been replayed, in offset order for each partition. It
 // reads all of them and does not change the replay progress. It returns ErrNoTopic, a broker error, or an error if the
 // list is too large.
-func (b *Box) List(ctx context.Context, source, topic string) (all []Letter, err error) {
+func (b *Queue) List(ctx context.Context, source, topic string) (all []Letter, err error) {
 	w, err := b.newPass(ctx, source, topic)
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (b *Box) List(ctx context.Context, source, topic string) (all []Letter, err
 				return fmt.Errorf("cannot list the dead letters: their reasons have more than %d bytes", maxListText) //nolint:err113 // only displayed
 			}
 			all = append(all, Letter{
-				At: p, Offset: record.First, Buried: time.UnixMilli(r.Timestamp).UTC(), Time: time.UnixMilli(l.timestamp).UTC(), Bytes: len(r.Key) + len(r.Value),
+				At: p, Offset: record.First, WrittenAt: time.UnixMilli(r.Timestamp).UTC(), Time: time.UnixMilli(l.timestamp).UTC(), Bytes: len(r.Key) + len(r.Value),
 				From: Origin{Source: route.Partition{Topic: source, Partition: l.partition}, Offset: l.offset, Target: l.target, Reason: l.reason},
 			})
 			return nil

@@ -26,25 +26,25 @@ var (
 	// ErrBusy means that this process is already replaying dead letters.
 	ErrBusy = errors.New("a dead-letter replay is already in progress")
 	// ErrNoTopic means that the dead-letter topic does not exist.
-	ErrNone = errors.New("dead-letter topic not found")
+	ErrNoTopic = errors.New("dead-letter topic not found")
 )
 
 // ProgressStore stores one text per topic in a consumer group's offset metadata on the target. *cluster.Admin
 // implements it.
 type ProgressStore interface {
-	GroupNotes(ctx context.Context, group string) (map[string]string, error)
-	SaveGroupNotes(ctx context.Context, group string, notes map[string]string) error
+	GroupMetadata(ctx context.Context, group string) (map[string]string, error)
+	SaveGroupMetadata(ctx context.Context, group string, notes map[string]string) error
 }
 
 // Result counts the records that one replay has processed.
 type Result struct {
-	PutBack int64 // written to their target topics
-	Refused int64 // rejected again, and appended to the dead-letter topic again
-	Foreign int64 // skipped, because they are not dead letters of this source topic
+	Replayed int64 // written to their target topics
+	Rejected int64 // rejected again, and appended to the dead-letter topic again
+	Foreign  int64 // skipped, because they are not dead letters of this source topic
 }
 
 // Queue lists and replays the dead letters of a route. It is safe for concurrent use.
-type Box struct {
+type Queue struct {
 	group     string
 	client    *wire.Client // for the target cluster
 	announce  func(ctx context.Context, source string, id int64) error
@@ -54,8 +54,8 @@ type Box struct {
 
 // NewQueue returns a Queue. It does no I/O. announce may be nil. Otherwise it is called with the producer ID of each
 // replay before anything is written, and an error from it cancels the replay.
-func NewBox(routeName string, client *wire.Client, notes ProgressStore, announce func(ctx context.Context, source string, id int64) error) *Box {
-	return &Box{group: GroupPrefix + routeName, client: client, store: notes, announce: announce, replaying: make(chan struct{}, 1)}
+func NewQueue(routeName string, client *wire.Client, notes ProgressStore, announce func(ctx context.Context, source string, id int64) error) *Queue {
+	return &Queue{group: GroupPrefix + routeName, client: client, store: notes, announce: announce, replaying: make(chan struct{}, 1)}
 }
 
 const (
@@ -77,7 +77,7 @@ type progress struct {
 //
 // After an error, the result counts the records that were processed before it. The errors are ErrBusy, ErrNoTopic and
 // broker errors.
-func (b *Box) PutBack(ctx context.Context, source, topic string) (Result, error) {
+func (b *Queue) Replay(ctx context.Context, source, topic string) (Result, error) {
 	select {
 	case b.replaying <- struct{}{}:
 	default:
@@ -106,14 +106,14 @@ func (b *Box) PutBack(ctx context.Context, source, topic string) (Result, error)
 }
 
 // newPass reads the stored progress and determines the offset range to read in each partition.
-func (b *Box) newPass(ctx context.Context, source, topic string) (*pass, error) {
+func (b *Queue) newPass(ctx context.Context, source, topic string) (*pass, error) {
 	m, err := b.client.Metadata(ctx, topic)
 	if err != nil {
 		return nil, fmt.Errorf("target: %w", err)
 	}
 	t := m.Topics[topic]
 	if len(t.Partitions) == 0 {
-		return nil, fmt.Errorf("%w: %s: %w", ErrNone, topic, orUnknown(t.Err))
+		return nil, fmt.Errorf("%w: %s: %w", ErrNoTopic, topic, orUnknown(t.Err))
 	}
 	stored, err := b.loadProgress(ctx, topic, t.ID)
 	if err != nil {
@@ -134,7 +134,7 @@ func (b *Box) newPass(ctx context.Context, source, topic string) (*pass, error) 
 	return w, nil
 }
 
-func (b *Box) announceID(ctx context.Context, source string, id int64) error {
+func (b *Queue) announceID(ctx context.Context, source string, id int64) error {
 	if b.announce == nil {
 		return nil
 	}
@@ -151,9 +151,9 @@ func orUnknown(err error) error {
 }
 
 // loadProgress reads the replay progress. It ignores the progress of an earlier topic with the same name.
-func (b *Box) loadProgress(ctx context.Context, topic string, id route.TopicID) (progress, error) {
+func (b *Queue) loadProgress(ctx context.Context, topic string, id route.TopicID) (progress, error) {
 	fresh := progress{Version: progressVersion, ID: id, Next: map[string]map[int32]route.Offset{}}
-	all, err := b.store.GroupNotes(ctx, b.group)
+	all, err := b.store.GroupMetadata(ctx, b.group)
 	if err != nil {
 		return fresh, fmt.Errorf("read the dead-letter replay progress: %w", err)
 	}
@@ -177,7 +177,7 @@ func (b *Box) loadProgress(ctx context.Context, topic string, id route.TopicID) 
 
 // pass is the state of one call of Replay or List.
 type pass struct {
-	queue  *Box
+	queue  *Queue
 	source string
 	stored progress
 	id     int64 // the producer ID
@@ -262,7 +262,7 @@ func (w *pass) save(ctx context.Context, topic string, padding int) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 	defer cancel()
-	if err := w.queue.store.SaveGroupNotes(ctx, w.queue.group, map[string]string{topic: string(text) + strings.Repeat(" ", padding)}); err != nil {
+	if err := w.queue.store.SaveGroupMetadata(ctx, w.queue.group, map[string]string{topic: string(text) + strings.Repeat(" ", padding)}); err != nil {
 		return fmt.Errorf("save the dead-letter replay progress: %w", err)
 	}
 	return nil
@@ -318,7 +318,7 @@ func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Pi
 	}
 	switch err = w.write(ctx, l.target, record); {
 	case err == nil:
-		w.result.PutBack++
+		w.result.Replayed++
 		return nil
 	case !isRejected(err):
 		return fmt.Errorf("replay the record at offset %d: %w", rec.First, err)
@@ -330,7 +330,7 @@ func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Pi
 	if err != nil {
 		return fmt.Errorf("append the record at offset %d, which was rejected again, to the dead-letter topic: %w", rec.First, err)
 	}
-	w.result.Refused++
+	w.result.Rejected++
 	return nil
 }
 
@@ -364,7 +364,7 @@ func (w *pass) write(caller context.Context, to route.Partition, b batch.Batch) 
 			w.next[to]++
 			return nil
 		}
-		if errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrRefused) || pause.Failures() >= writeTries || pause.Wait(ctx) != nil {
+		if errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrRejected) || pause.Failures() >= writeTries || pause.Wait(ctx) != nil {
 			return err
 		}
 	}

@@ -31,14 +31,14 @@ type fakeProgressStore struct {
 	maxBytes int // the maximum size of the metadata; 0 = no limit
 }
 
-func (k *fakeProgressStore) GroupNotes(_ context.Context, group string) (map[string]string, error) {
+func (k *fakeProgressStore) GroupMetadata(_ context.Context, group string) (map[string]string, error) {
 	if group != GroupPrefix+"@a@b@1" {
 		return nil, errors.New(group)
 	}
 	return k.notes, nil
 }
 
-func (k *fakeProgressStore) SaveGroupNotes(_ context.Context, _ string, notes map[string]string) error {
+func (k *fakeProgressStore) SaveGroupMetadata(_ context.Context, _ string, notes map[string]string) error {
 	if k.maxBytes > 0 && len(notes[letterTopic]) > k.maxBytes {
 		return errors.New("too large")
 	}
@@ -50,7 +50,7 @@ func (k *fakeProgressStore) SaveGroupNotes(_ context.Context, _ string, notes ma
 
 // fixture is a Queue with a fake target cluster whose target topic rejects batches above a size limit.
 type fixture struct {
-	*Box
+	*Queue
 
 	t             *testing.T
 	progressStore *fakeProgressStore
@@ -87,7 +87,7 @@ func newFixture(t *testing.T) *fixture {
 	w, err := wire.NewClient(cluster.Config{Name: "target", Bootstrap: o.kc.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(w.Close)
-	o.Box = NewBox("@a@b@1", w, o.progressStore, o.onAnnounce)
+	o.Queue = NewQueue("@a@b@1", w, o.progressStore, o.onAnnounce)
 	return o
 }
 
@@ -134,7 +134,7 @@ func (o *fixture) writeLetters(rs ...*kgo.Record) {
 
 func (o *fixture) requireReplay(want Result) {
 	o.t.Helper()
-	got, err := o.PutBack(o.t.Context(), "orders", letterTopic)
+	got, err := o.Replay(o.t.Context(), "orders", letterTopic)
 	require.NoError(o.t, err)
 	require.Equal(o.t, want, got)
 }
@@ -164,7 +164,7 @@ func (o *fixture) read(partition int32, n int) (values []string, last *kgo.Recor
 
 // Each dead letter is replayed once, in its original form, to the partition that rejected it. A record that is rejected
 // again, or is not a dead letter, does not block the others.
-func TestDeadLettersArePutBackOnce(t *testing.T) {
+func TestDeadLettersAreReplayedOnce(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
 	large := string(make([]byte, 5000))
@@ -175,7 +175,7 @@ func TestDeadLettersArePutBackOnce(t *testing.T) {
 	require.Len(t, listed, 4)
 	require.Equal(t, []any{"oversized", int64(1700000000123), 5}, []any{listed[0].From.Reason, listed[0].Time.UnixMilli(), listed[0].Bytes})
 	o.busy.Store(2)
-	o.requireReplay(Result{PutBack: 3, Refused: 1, Foreign: 2})
+	o.requireReplay(Result{Replayed: 3, Rejected: 1, Foreign: 2})
 	require.Len(t, o.list(), 1, "the record that was rejected again")
 	values, last := o.read(1, 2)
 	require.Equal(t, []string{"first", "last"}, values)
@@ -185,65 +185,65 @@ func TestDeadLettersArePutBackOnce(t *testing.T) {
 	require.Equal(t, []string{"no partition header"}, values)
 
 	o.limit.Store(1 << 20)
-	o.requireReplay(Result{PutBack: 1})
+	o.requireReplay(Result{Replayed: 1})
 	values, last = o.read(1, 3)
 	require.Equal(t, []string{"first", "last", large}, values)
 	require.Equal(t, int64(1700000000123), last.Timestamp.UnixMilli())
 	o.requireReplay(Result{})
 	o.writeLetters(letterOf("orders", "new", 0))
-	o.requireReplay(Result{PutBack: 1})
+	o.requireReplay(Result{Replayed: 1})
 }
 
 // Nothing is replayed if the progress cannot be saved.
-func TestProgressThatCannotBeKeptIsAnError(t *testing.T) {
+func TestReplayFailsIfProgressCannotBeSaved(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
 	o.writeLetters(letterOf("orders", "first", 1))
 	o.progressStore.err = errors.New("group access denied")
-	got, err := o.PutBack(t.Context(), "orders", letterTopic)
+	got, err := o.Replay(t.Context(), "orders", letterTopic)
 	require.ErrorContains(t, err, "group access denied")
 	require.Empty(t, got, "every call would replay the record again")
 	o.progressStore.err = nil
-	o.requireReplay(Result{PutBack: 1})
+	o.requireReplay(Result{Replayed: 1})
 	o.requireReplay(Result{})
 }
 
 // The reverse route must be able to look up the producer ID before any record is written with it.
-func TestNothingIsPutBackUnderAnIDThatCannotBeNamed(t *testing.T) {
+func TestNothingIsReplayedIfAnnounceFails(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
 	o.writeLetters(letterOf("orders", "first", 1))
 	o.announceErr = errors.New("no marker")
-	got, err := o.PutBack(t.Context(), "orders", letterTopic)
+	got, err := o.Replay(t.Context(), "orders", letterTopic)
 	require.ErrorIs(t, err, o.announceErr)
 	require.Empty(t, got)
 	require.Zero(t, o.kc.PartitionInfo(targetTopic, 1).HighWatermark)
 	o.announceErr = nil
-	o.requireReplay(Result{PutBack: 1})
+	o.requireReplay(Result{Replayed: 1})
 	require.Len(t, o.announced, 2)
 }
 
-func TestWhatCannotBePutBackIsNamed(t *testing.T) {
+func TestReplayErrors(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
-	_, err := o.PutBack(t.Context(), "orders", "nothing")
-	require.ErrorIs(t, err, ErrNone)
+	_, err := o.Replay(t.Context(), "orders", "nothing")
+	require.ErrorIs(t, err, ErrNoTopic)
 	_, err = o.List(t.Context(), "orders", "nothing")
-	require.ErrorIs(t, err, ErrNone)
+	require.ErrorIs(t, err, ErrNoTopic)
 	o.replaying <- struct{}{}
-	_, err = o.PutBack(t.Context(), "orders", letterTopic)
+	_, err = o.Replay(t.Context(), "orders", letterTopic)
 	require.ErrorIs(t, err, ErrBusy)
 	<-o.replaying
 	o.progressStore.notes = map[string]string{letterTopic: "what"}
-	_, err = o.PutBack(t.Context(), "orders", letterTopic)
+	_, err = o.Replay(t.Context(), "orders", letterTopic)
 	require.ErrorContains(t, err, `topic orders.dead-letter: metadata "what"`)
 	o.progressStore.notes = map[string]string{letterTopic: `{"v":1,"id":"AAAAAAAAAAAAAAAAAAAAAQ","next":{"orders":{"0":5}}}`}
 	o.writeLetters(letterOf("orders", "from a recreated topic", 1))
-	o.requireReplay(Result{PutBack: 1})
+	o.requireReplay(Result{Replayed: 1})
 }
 
 // Regression test: the record that was in flight when the context ended was appended, but its progress was not saved.
-func TestCallThatIsCutOffPutsNothingBackTwice(t *testing.T) {
+func TestCanceledReplayCausesNoDuplicates(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
 	o.writeLetters(letterOf("orders", "first", 1), letterOf("orders", "second", 1))
@@ -255,27 +255,27 @@ func TestCallThatIsCutOffPutsNothingBackTwice(t *testing.T) {
 		}
 		return nil, nil, false
 	})
-	_, err := o.PutBack(ctx, "orders", letterTopic)
+	_, err := o.Replay(ctx, "orders", letterTopic)
 	require.ErrorIs(t, err, context.Canceled)
-	o.requireReplay(Result{PutBack: 1})
+	o.requireReplay(Result{Replayed: 1})
 	require.EqualValues(t, 2, o.kc.PartitionInfo(targetTopic, 1).HighWatermark)
 }
 
 // With `loops: drop`, each producer ID is claimed permanently. One empty replay per minute would create 1,440 groups a
 // day.
-func TestCallWithNothingToPutBackTakesNoID(t *testing.T) {
+func TestEmptyReplayAllocatesNoProducerID(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
 	o.requireReplay(Result{})
 	require.Empty(t, o.announced)
 }
 
-func TestNoteThatFitsIsNotRefusedTheSecondTime(t *testing.T) {
+func TestProgressAtSizeLimitCanBeSavedAgain(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
 	o.writeLetters(letterOf("orders", "first", 1))
-	o.requireReplay(Result{PutBack: 1})
+	o.requireReplay(Result{Replayed: 1})
 	o.progressStore.maxBytes = len(o.progressStore.notes[letterTopic])
 	o.writeLetters(letterOf("orders", "second", 1))
-	o.requireReplay(Result{PutBack: 1})
+	o.requireReplay(Result{Replayed: 1})
 }

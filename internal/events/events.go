@@ -40,7 +40,7 @@ const (
 	DiskFull           Type = "disk_full"
 	TopicDeleted       Type = "topic_deleted"
 	CheckpointMissing  Type = "checkpoint_missing"
-	LoopRefused        Type = "loop_refused"
+	LoopRejected       Type = "loop_refused"
 	LoopsUnseen        Type = "loops_unseen"
 
 	SpillStarted         Type = "spill_started"
@@ -77,7 +77,7 @@ func Types() []Type {
 		TopicDiscovered, PartitionsAdded, TopicDeleted, RouteDegraded, RouteRecovered, DiskFull,
 		SourceTruncated, RangeSkipped, TopicRecreated, SourceDiverged, CheckpointMissing,
 		PartitionHalted, PartitionRecovered, TargetChanged, ForeignWriter, DuplicatesPossible, DeliveryDegraded, DrainIncomplete,
-		LoopRefused, LoopsUnseen,
+		LoopRejected, LoopsUnseen,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
 		PatternMatchesNothing, TransactionStalled, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
@@ -187,7 +187,7 @@ func (l *Log) After(id int64) {
 
 // SetStore makes Flush persist error events in store. maxStored is the number of events that the store retains; older
 // events that are still waiting for Flush are discarded.
-func (l *Log) Keep(store Store, maxStored int) {
+func (l *Log) SetStore(store Store, maxStored int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.store, l.maxStored = store, maxStored

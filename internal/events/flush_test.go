@@ -43,7 +43,7 @@ func TestFlushStoresErrorsOnceAndInOrder(t *testing.T) {
 	t.Parallel()
 	l, s := newLog(), &fakeStore{}
 	require.NoError(t, l.Flush(t.Context()), "without a store there is nothing to do")
-	l.Keep(s, 1000)
+	l.SetStore(s, 1000)
 	first := l.Emit(Event{Type: RangeSkipped, Severity: Error})
 	l.Emit(Event{Type: TopicDiscovered, Severity: Info})
 	l.Emit(Event{Type: DuplicatesPossible, Severity: Warning})
@@ -53,11 +53,11 @@ func TestFlushStoresErrorsOnceAndInOrder(t *testing.T) {
 	require.Equal(t, []int64{first.ID, second.ID}, s.ids)
 }
 
-func TestFlushTriesAgainWhatFailed(t *testing.T) {
+func TestFlushRetriesFailedEvents(t *testing.T) {
 	t.Parallel()
 	full := errors.New("full")
 	l, s := newLog(), &fakeStore{fail: full}
-	l.Keep(s, 1000)
+	l.SetStore(s, 1000)
 	e := l.Emit(Event{Type: RangeSkipped, Severity: Error})
 	require.ErrorIs(t, l.Flush(t.Context()), full)
 	s.fail = nil
@@ -65,10 +65,10 @@ func TestFlushTriesAgainWhatFailed(t *testing.T) {
 	require.Equal(t, []int64{e.ID}, s.ids)
 }
 
-func TestOnlyTheNewestWaitForTheStore(t *testing.T) {
+func TestOnlyNewestPendingEventsAreStored(t *testing.T) {
 	t.Parallel()
 	l, s := newLog(), &fakeStore{}
-	l.Keep(s, 3)
+	l.SetStore(s, 3)
 	var ids []int64
 	for range 10 {
 		ids = append(ids, l.Emit(Event{Type: RangeSkipped, Severity: Error}).ID)
@@ -78,10 +78,10 @@ func TestOnlyTheNewestWaitForTheStore(t *testing.T) {
 }
 
 // When Flush returns, the caller's events are stored, even while other goroutines emit and flush.
-func TestFlushCoversWhatWasEmittedBefore(t *testing.T) {
+func TestFlushStoresAllEarlierEvents(t *testing.T) {
 	t.Parallel()
 	l, s := newLog(), &fakeStore{}
-	l.Keep(s, 10_000)
+	l.SetStore(s, 10_000)
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {

@@ -11,7 +11,7 @@ import (
 func TestSelectedWarningsAreStoredUpToALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, s := newLog(), &fakeStore{}
-		l.Keep(s, 1000)
+		l.SetStore(s, 1000)
 		l.StoreWarnings(DuplicatesPossible, TopicRecreated)
 		var want []int64
 		for range 2 {

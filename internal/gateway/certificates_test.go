@@ -15,7 +15,7 @@ import (
 )
 
 // The brokers require a client certificate from the gateway, and the gateway requires one from its clients.
-func TestCertificatesAreDemandedOnBothSides(t *testing.T) {
+func TestMutualTLSOnBothSides(t *testing.T) {
 	t.Parallel()
 	ca, other := testkit.NewAuthority(t), testkit.NewAuthority(t)
 	pair := func(ca *testkit.Authority, name string) tls.Certificate {

@@ -40,7 +40,7 @@ func TestABrokerKeepsItsPort(t *testing.T) {
 	})
 }
 
-func TestABrokersName(t *testing.T) {
+func TestBrokerHostNames(t *testing.T) {
 	t.Parallel()
 	d := testDirectory("b{id}.Kafka.test")
 	host, port := d.translate(12, "10.0.0.1", 9092)

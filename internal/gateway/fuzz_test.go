@@ -37,7 +37,7 @@ func responseFrame(resp kmsg.Response, correlation int32) []byte {
 
 func outside(int32, string, int32) (string, int32) { return "outside.example.com", 99 }
 
-func TestEveryVersionOfAnAnswerHasItsAddressesChanged(t *testing.T) {
+func TestAddressesAreRewrittenInEveryResponseVersion(t *testing.T) {
 	t.Parallel()
 	allowed := allowedVersions()
 	for _, resp := range responsesWithAddresses() {
@@ -64,7 +64,7 @@ func TestEveryVersionOfAnAnswerHasItsAddressesChanged(t *testing.T) {
 	}
 }
 
-func TestProduceSaysWhetherItWantsAnAnswer(t *testing.T) {
+func TestProduceAcksDetermineWhetherAResponseIsExpected(t *testing.T) {
 	t.Parallel()
 	id, transaction := "a client", "a transaction"
 	for version := range int16(14) {
@@ -88,7 +88,7 @@ func TestProduceSaysWhetherItWantsAnAnswer(t *testing.T) {
 	}
 }
 
-func FuzzAnswers(f *testing.F) {
+func FuzzResponses(f *testing.F) {
 	allowed := allowedVersions()
 	for _, resp := range append(responsesWithAddresses(), &kmsg.ApiVersionsResponse{Version: 3}) {
 		resp.SetVersion(resp.MaxVersion())

@@ -158,7 +158,7 @@ func TestClientsSeeOnlyTheGateway(t *testing.T) {
 	require.Empty(t, found)
 }
 
-func TestRequestsWithoutAnswersPass(t *testing.T) {
+func TestProduceWithoutAcksIsForwarded(t *testing.T) {
 	t.Parallel()
 	s := startGateway(t, fake(t).ListenAddrs(), 3, nil)
 	cl := s.client(t, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -170,7 +170,7 @@ func TestRequestsWithoutAnswersPass(t *testing.T) {
 	consume(t, s.client(t, kgo.ConsumeTopics("numbers")), 20)
 }
 
-func TestBrokersAreToldApartByName(t *testing.T) {
+func TestSNISelectsTheBroker(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
 	cert, key := ca.Files(t, "gateway")
@@ -245,7 +245,7 @@ func (s *fixture) connect(t *testing.T) net.Conn {
 	return conn
 }
 
-func TestVersionsAreLimitedToWhatPasses(t *testing.T) {
+func TestApiVersionsListsOnlyAllowedVersions(t *testing.T) {
 	t.Parallel()
 	s := startGateway(t, fake(t).ListenAddrs(), 3, nil)
 	conn := s.connect(t)
@@ -279,7 +279,7 @@ func TestVersionsAreLimitedToWhatPasses(t *testing.T) {
 	}
 }
 
-func TestWhatMayNotPassEndsItsConnection(t *testing.T) {
+func TestRejectedRequestClosesItsConnection(t *testing.T) {
 	t.Parallel()
 	s := startGateway(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.MaxRequest = 1 << 20 })
 	for name, bytes := range map[string][]byte{
@@ -305,7 +305,7 @@ func TestWhatMayNotPassEndsItsConnection(t *testing.T) {
 }
 
 // A stalled client is disconnected, and other clients are still served.
-func TestWhoSendsSlowlyOrNothingIsDisconnected(t *testing.T) {
+func TestStalledClientIsDisconnected(t *testing.T) {
 	t.Parallel()
 	s := startGateway(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.FrameTimeout, c.IdleTimeout = 100*time.Millisecond, time.Second })
 	for name, bytes := range map[string][]byte{
@@ -326,7 +326,7 @@ func TestWhoSendsSlowlyOrNothingIsDisconnected(t *testing.T) {
 	}
 }
 
-func TestAnAddressHasItsQuotaOverAllPorts(t *testing.T) {
+func TestAddressQuotaCoversAllPorts(t *testing.T) {
 	t.Parallel()
 	s := startGateway(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.Connections.PerAddress = 2 })
 	first := s.connect(t)
@@ -348,7 +348,7 @@ func TestAnAddressHasItsQuotaOverAllPorts(t *testing.T) {
 
 // After a gateway restart, a client can connect to a broker's port before the gateway knows that broker. The connection
 // goes to a bootstrap broker, and must be closed once the gateway learns the right address.
-func TestWhoIsConnectedToTheWrongBrokerIsCutOff(t *testing.T) {
+func TestConnectionToWrongBrokerIsClosed(t *testing.T) {
 	t.Parallel()
 	c := fake(t)
 	s := startGateway(t, c.ListenAddrs()[:1], 3, nil) // the bootstrap broker is broker 0
@@ -367,7 +367,7 @@ func TestWhoIsConnectedToTheWrongBrokerIsCutOff(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestWhatIsInFlightIsAnsweredBeforeTheEnd(t *testing.T) {
+func TestShutdownDrainsInFlightRequests(t *testing.T) {
 	t.Parallel()
 	c := fake(t)
 	s := startGateway(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.DrainTimeout = testTimeout })

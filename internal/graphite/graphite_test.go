@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFiguresArriveAsLines(t *testing.T) {
+func TestSamplesAreSentAsPlaintextLines(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -38,7 +38,7 @@ func TestFiguresArriveAsLines(t *testing.T) {
 	<-ended
 }
 
-func TestGraphiteThatIsAwayIsToldOnce(t *testing.T) {
+func TestUnreachableGraphiteIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

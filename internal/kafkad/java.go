@@ -28,11 +28,11 @@ func JDK(home, program string) (string, error) {
 
 // Install describes the Java and Kafka installations that run the servers.
 type Install struct {
-	Java     string   // path of the java program
-	Libs     string   // directory of the jars
-	LogLevel string   // the servers' log level; WARN if empty
-	Brief    bool     // limits JIT compilation: a third less CPU at startup, but slower under heavy load
-	Flags    []string // additional JVM options
+	Java       string   // path of the java program
+	Libs       string   // directory of the jars
+	LogLevel   string   // the servers' log level; WARN if empty
+	ShortLived bool     // limits JIT compilation: a third less CPU at startup, but slower under heavy load
+	Flags      []string // additional JVM options
 }
 
 // Command returns the command line of a Java server, and writes its log configuration to dir. heap is the value for
@@ -48,7 +48,7 @@ func (i Install) Command(dir, heap, main string, args ...string) ([]string, erro
 	}
 	// The serial collector and a small initial heap let several servers share a small machine.
 	options := []string{i.Java, "-Xmx" + heap, "-Xms64m", "-XX:+UseSerialGC", "-Xshare:auto", "-XX:-UsePerfData"}
-	if i.Brief {
+	if i.ShortLived {
 		options = append(options, "-XX:TieredStopAtLevel=1")
 	}
 	return slices.Concat(options, i.Flags, []string{

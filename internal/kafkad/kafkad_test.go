@@ -21,7 +21,7 @@ func libs(t *testing.T, dir, release string) string {
 	return dir
 }
 
-func TestNewestFetchedReleaseIsTaken(t *testing.T) {
+func TestFetchedSelectsNewestRelease(t *testing.T) {
 	t.Parallel()
 	cache := t.TempDir()
 	_, _, err := Fetched(cache)
@@ -54,7 +54,7 @@ func TestInstallation(t *testing.T) {
 	require.ErrorContains(t, err, "2.8.1")
 }
 
-func TestJavaOfItsHomeComesFirst(t *testing.T) {
+func TestJDKPrefersJavaHome(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(home, "bin"), 0o750))
@@ -75,7 +75,7 @@ func shell(t *testing.T, script string) *Process {
 	return p
 }
 
-func TestStopAndKillLeaveNothing(t *testing.T) {
+func TestStopAndKillEndTheProcessGroup(t *testing.T) {
 	t.Parallel()
 	p := shell(t, "echo up; sleep 100 & wait")
 	require.NoError(t, p.Until(t.Context(), func(context.Context) error {
@@ -100,7 +100,7 @@ func TestStopAndKillLeaveNothing(t *testing.T) {
 	require.Equal(t, -1, p.ExitCode())
 }
 
-func TestUntilTellsOfAnEarlyEnd(t *testing.T) {
+func TestUntilReportsEarlyExit(t *testing.T) {
 	t.Parallel()
 	p := shell(t, "echo Address already in use; exit 3")
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -108,7 +108,7 @@ func TestUntilTellsOfAnEarlyEnd(t *testing.T) {
 	err := p.Until(ctx, func(context.Context) error { return errors.New("not yet") })
 	require.ErrorContains(t, err, "shell exited before it was ready")
 	require.ErrorContains(t, err, "Address already in use")
-	require.True(t, p.Unlucky())
+	require.True(t, p.FailedTransiently())
 	require.Equal(t, 3, p.ExitCode())
 }
 

@@ -38,7 +38,7 @@ func (p *Process) Until(ctx context.Context, probe func(context.Context) error) 
 
 // FailedTransiently reports whether the log shows a startup failure that a retry might avoid: the port was in use, or
 // the machine was so busy that the ZooKeeper session expired during startup.
-func (p *Process) Unlucky() bool {
+func (p *Process) FailedTransiently() bool {
 	log := p.Log()
 	return strings.Contains(log, "Address already in use") || p.LostSession()
 }

@@ -30,7 +30,7 @@ func (s *stuck) Write(text []byte) (int, error) {
 	return s.Buffer.Write(text)
 }
 
-func TestLinesKeepTheirOrderOverWriters(t *testing.T) {
+func TestLinesKeepTheirOrderAcrossWriters(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	q := NewQueue()
@@ -46,7 +46,7 @@ func TestLinesKeepTheirOrderOverWriters(t *testing.T) {
 	require.Equal(t, "a0\nb1\na2\n", out.String())
 }
 
-func TestNobodyWaitsForAReaderThatStandsStill(t *testing.T) {
+func TestStalledReaderDoesNotBlockWriters(t *testing.T) {
 	t.Parallel()
 	out := newStuck()
 	q := NewQueue()
@@ -66,7 +66,7 @@ func TestNobodyWaitsForAReaderThatStandsStill(t *testing.T) {
 	require.Equal(t, strings.Repeat(line, kept)+fmt.Sprintf("%d lines dropped: the reader of this output was too slow\n", 2*kept), out.String())
 }
 
-func TestLinesGoOnWhenTheReaderDoes(t *testing.T) {
+func TestOutputResumesWhenReaderResumes(t *testing.T) {
 	t.Parallel()
 	r, w, err := os.Pipe()
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ import (
 // therefore cannot remove a producer ID.
 type claim struct {
 	route  string
-	from   Place
+	from   ClusterTopic
 	target string
 	id     int64
 }
@@ -41,7 +41,7 @@ func (c claim) text() string {
 }
 
 func (c claim) store(ctx context.Context, target MarkerStore) error {
-	if err := target.SaveGroupNotes(ctx, c.group(), map[string]string{c.target: c.text()}); err != nil {
+	if err := target.SaveGroupMetadata(ctx, c.group(), map[string]string{c.target: c.text()}); err != nil {
 		return fmt.Errorf("loops: drop: failed to claim producer ID %d for topic %s on the target: %w", c.id, c.from.Topic, err)
 	}
 	return nil
@@ -51,7 +51,7 @@ func (c claim) store(ctx context.Context, target MarkerStore) error {
 // the controller when it replays dead letters. It takes the source cluster and the target topic from the route's
 // markers, and returns ErrUnannounced if no marker lists the topic.
 func Claim(ctx context.Context, target MarkerStore, route, topic string, id int64) error {
-	texts, err := target.GroupNotes(ctx, Group(route))
+	texts, err := target.GroupMetadata(ctx, Group(route))
 	if err != nil {
 		return fmt.Errorf("loops: drop: read this route's markers on the target: %w", err)
 	}
@@ -93,7 +93,7 @@ func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool 
 
 // usesClaims reports whether producer IDs need claims: the reverse route needs the IDs, and other workers can overwrite
 // this route's markers.
-func (w *Watch) usesClaims() bool { return w.cfg.Drop && !w.cfg.Alone }
+func (w *Watch) usesClaims() bool { return w.cfg.Drop && !w.cfg.Standalone }
 
 // maybeClaim stores a claim for each producer ID. It also rewrites existing claims, because deleting and recreating the
 // target topic deletes them.
@@ -102,7 +102,7 @@ func (w *Watch) maybeClaim(ctx context.Context, topic, target string, producers 
 		return nil
 	}
 	for _, id := range producers.with() {
-		c := claim{route: w.cfg.Route, from: Place{w.ends.Source, topic}, target: target, id: id}
+		c := claim{route: w.cfg.Route, from: ClusterTopic{w.ends.Source, topic}, target: target, id: id}
 		if err := c.store(ctx, w.target); !w.recordResult(msgClaim, err) {
 			return err
 		}
@@ -128,9 +128,9 @@ func (w *Watch) maybeRenewClaims(ctx context.Context) {
 	listed := due && err == nil
 	var unrenewedGroups []string
 	for _, group := range groups {
-		markers, failed := w.target.GroupNotes(ctx, group)
+		markers, failed := w.target.GroupMetadata(ctx, group)
 		if failed == nil {
-			failed = w.target.SaveGroupNotes(ctx, group, markers)
+			failed = w.target.SaveGroupMetadata(ctx, group, markers)
 		}
 		if failed != nil { // continue, so that the other claims do not expire
 			unrenewedGroups, err = append(unrenewedGroups, group), cmp.Or(err, failed)

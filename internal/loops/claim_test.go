@@ -22,27 +22,27 @@ type hookedStore struct {
 	reading func(group string)
 }
 
-func (l *hookedStore) SaveGroupNotes(ctx context.Context, group string, markers map[string]string) error {
+func (l *hookedStore) SaveGroupMetadata(ctx context.Context, group string, markers map[string]string) error {
 	if l.saving != nil {
 		if err := l.saving(group, markers); err != nil {
 			return err
 		}
 	}
-	return l.fakeCluster.SaveGroupNotes(ctx, group, markers)
+	return l.fakeCluster.SaveGroupMetadata(ctx, group, markers)
 }
 
-func (l *hookedStore) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
+func (l *hookedStore) GroupMetadata(ctx context.Context, group string) (map[string]string, error) {
 	if l.reading != nil {
 		l.reading(group)
 	}
-	return l.fakeCluster.GroupNotes(ctx, group)
+	return l.fakeCluster.GroupMetadata(ctx, group)
 }
 
 // worker starts one of several workers of the route from A to B, with Drop. It copies a topic to target topic t.
 func (w clusters) worker(t *testing.T, topic string) (*mirror, *hookedStore) {
 	t.Helper()
 	m := w.dropper("A", "B", topic)
-	m.cfg.Alone, m.topics[topic] = false, "t"
+	m.cfg.Standalone, m.topics[topic] = false, "t"
 	target := &hookedStore{fakeCluster: w["B"]}
 	m.Watch = NewWatch(m.cfg, w["A"], target, hclog.NewNullLogger(), m.events)
 	require.Empty(t, m.start(t.Context()))
@@ -56,7 +56,7 @@ func (w clusters) reverse(t *testing.T) (*mirror, *hookedStore) {
 	source := &hookedStore{fakeCluster: w["B"]}
 	m.Watch = NewWatch(m.cfg, source, w["A"], hclog.NewNullLogger(), m.events)
 	require.Empty(t, m.start(t.Context()))
-	go m.Sift(t.Context()) // synctest waits for it
+	go m.RunLookups(t.Context()) // synctest waits for it
 	return m, source
 }
 
@@ -99,7 +99,7 @@ func TestLateWritesLoseNoID(t *testing.T) {
 		m, target := w.worker(t, "t")
 		var late []func() error
 		target.saving = func(group string, markers map[string]string) error {
-			late = append([]func() error{func() error { return w["B"].SaveGroupNotes(t.Context(), group, markers) }}, late...)
+			late = append([]func() error{func() error { return w["B"].SaveGroupMetadata(t.Context(), group, markers) }}, late...)
 			return nil
 		}
 		for id := range int64(3) {
@@ -131,7 +131,7 @@ func TestIDThatCannotBeClaimedIsAnError(t *testing.T) {
 }
 
 // Brokers expire offsets that are not rewritten, and batches outlive the worker that sent them.
-func TestClaimsOfAWorkerThatIsGoneAreRenewed(t *testing.T) {
+func TestClaimsOfStoppedWorkerAreRenewed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -155,7 +155,7 @@ func TestClaimsOfAWorkerThatIsGoneAreRenewed(t *testing.T) {
 	})
 }
 
-func TestClaimsCostNoReadingAndCloseNoRing(t *testing.T) {
+func TestClaimsAreReadOnDemandAndFormNoLoop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -171,7 +171,7 @@ func TestClaimsCostNoReadingAndCloseNoRing(t *testing.T) {
 	})
 }
 
-func TestIDOfDeadLettersIsKnownToTheRouteBack(t *testing.T) {
+func TestReverseRouteRecognizesReplayProducerID(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -197,14 +197,14 @@ func (l *leaderless) Groups(ctx context.Context, prefix string) ([]string, error
 	return slices.DeleteFunc(groups, func(g string) bool { return !l.listed && strings.HasSuffix(g, l.away) }), err
 }
 
-func (l *leaderless) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
+func (l *leaderless) GroupMetadata(ctx context.Context, group string) (map[string]string, error) {
 	if strings.HasSuffix(group, l.away) {
 		<-ctx.Done()
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return l.fakeCluster.GroupNotes(ctx, group)
+	return l.fakeCluster.GroupMetadata(ctx, group)
 }
 
 // leaderless restarts a route on clusters that can lose group coordinators.
@@ -216,7 +216,7 @@ func (w clusters) leaderless(t *testing.T, m *mirror) (source, target *leaderles
 	return source, target
 }
 
-func TestClaimWithoutCoordinatorHoldsNobodyUp(t *testing.T) {
+func TestClaimWithoutCoordinatorDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -234,7 +234,7 @@ func TestClaimWithoutCoordinatorHoldsNobodyUp(t *testing.T) {
 	})
 }
 
-func TestSilentSourceIsNotBlamedOnTheTarget(t *testing.T) {
+func TestSourceTimeoutIsNotReportedAsTargetError(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -249,7 +249,7 @@ func TestSilentSourceIsNotBlamedOnTheTarget(t *testing.T) {
 }
 
 // Regression test: a route's new producer ID was classified as an application's, and its records were copied back.
-func TestMarkerThatNoBrokerListsIsNotTakenForGone(t *testing.T) {
+func TestUnlistedMarkerIsNotTreatedAsDeleted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -257,9 +257,9 @@ func TestMarkerThatNoBrokerListsIsNotTakenForGone(t *testing.T) {
 		back := w.dropper("B", "A", "t")
 		source, _ := w.leaderless(t, back)
 		source.away, source.listed = "@A@B@1", false
-		back.Sieve("t").Ask([]int64{1}, func() {})
+		back.Filter("t").Ask([]int64{1}, func() {})
 		back.lookUp(t.Context())
-		_, known := back.Sieve("t").Copies(1)
+		_, known := back.Filter("t").Copies(1)
 		require.False(t, known)
 	})
 }

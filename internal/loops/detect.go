@@ -10,19 +10,19 @@ import (
 // Candidate is a topic that a route intends to copy.
 type Candidate struct {
 	Hop    // Upstream has the paths by which the source topic was copied
-	Target Place
+	Target ClusterTopic
 }
 
 // LoopError means that copying a topic would create a replication loop.
-type RefusedError struct {
-	Route  string // the route that rejects the topic
-	Drop   bool   // that route has `loops: drop`
-	Target Place  // the target of the rejected topic
-	Loop   []Hop  // the other routes of the loop, nearest first
+type LoopError struct {
+	Route  string       // the route that rejects the topic
+	Drop   bool         // that route has `loops: drop`
+	Target ClusterTopic // the target of the rejected topic
+	Loop   []Hop        // the other routes of the loop, nearest first
 }
 
 // Error names all routes of the loop.
-func (e *RefusedError) Error() string {
+func (e *LoopError) Error() string {
 	routes := make([]string, len(e.Loop))
 	for i := range e.Loop {
 		routes[len(routes)-1-i] = e.Loop[i].Route
@@ -38,7 +38,7 @@ func (e *RefusedError) Error() string {
 }
 
 // describePath returns the beginning that all messages share.
-func (e *RefusedError) describePath(origin Hop, routes []string) string {
+func (e *LoopError) describePath(origin Hop, routes []string) string {
 	return fmt.Sprintf("replication loop: the topic is copied from topic %s of cluster %s by %s, and this route, %s,",
 		origin.Topic, origin.Cluster, strings.Join(routes, " and "), e.Route)
 }
@@ -50,11 +50,11 @@ func (e *RefusedError) describePath(origin Hop, routes []string) string {
 //
 // Only the newest route of a loop rejects the topic. Routes that cannot read their source's markers are not counted,
 // because they do not see the loop and would continue to copy. Every route that runs Detect reaches the same decision.
-func Detect(c Candidate) *RefusedError {
+func Detect(c Candidate) *LoopError {
 	return c.walk(c.Upstream, nil)
 }
 
-func (c *Candidate) walk(hops, path []Hop) *RefusedError {
+func (c *Candidate) walk(hops, path []Hop) *LoopError {
 	if len(path) == maxDepth {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (c *Candidate) walk(hops, path []Hop) *RefusedError {
 		}
 		extended := slices.Concat(path, []Hop{h})
 		if c.closesLoop(extended) && c.isNewest(extended) {
-			return &RefusedError{Route: c.Route, Drop: c.Drop, Target: c.Target, Loop: extended}
+			return &LoopError{Route: c.Route, Drop: c.Drop, Target: c.Target, Loop: extended}
 		}
 		if rejected := c.walk(h.Upstream, extended); rejected != nil {
 			return rejected
@@ -97,12 +97,12 @@ func (c *Candidate) closesLoop(path []Hop) bool {
 	// The topic returns under another name. If every route also selects that name, copies are copied again without end.
 	topic, known := c.Target.Topic, true
 	for i := len(path) - 1; i >= 0 && known; i-- {
-		if !path[i].Selection.Takes(topic) {
+		if !path[i].Selection.Matches(topic) {
 			return false
 		}
 		topic, known = path[i].Selection.renamed(topic)
 	}
-	return !known || c.Selection.Takes(topic)
+	return !known || c.Selection.Matches(topic)
 }
 
 // isNewest reports whether the candidate started after every route on the path that can detect the loop.

@@ -28,64 +28,64 @@ func dropping(h Hop) Hop {
 	return h
 }
 
-func TestJudge(t *testing.T) {
+func TestDetect(t *testing.T) {
 	t.Parallel()
 	unknown := func(h Hop) Hop { h.Selection = nil; return h }
 	for name, tc := range map[string]struct {
 		hop    Hop
-		target Place
+		target ClusterTopic
 		loop   []string // the routes that the error names, nearest first; nil if there is no loop
 	}{
-		"no upstream hops":                              {hop("A", "B", "t", 5), Place{"B", "t"}, nil},
-		"chain of two routes":                           {hop("B", "C", "t", 9, hop("A", "B", "t", 1)), Place{"C", "t"}, nil},
-		"opposite routes, the newer is rejected":        {hop("B", "A", "t", 9, hop("A", "B", "t", 1)), Place{"A", "t"}, []string{"@A@B@1"}},
-		"opposite routes, the older continues":          {hop("A", "B", "t", 1, hop("B", "A", "t", 9)), Place{"B", "t"}, nil},
-		"same start time, the greater name is rejected": {hop("B", "A", "t", 5, hop("A", "B", "t", 5)), Place{"A", "t"}, []string{"@A@B@1"}},
-		"same start time, the smaller name continues":   {hop("A", "B", "t", 5, hop("B", "A", "t", 5)), Place{"B", "t"}, nil},
+		"no upstream hops":                              {hop("A", "B", "t", 5), ClusterTopic{"B", "t"}, nil},
+		"chain of two routes":                           {hop("B", "C", "t", 9, hop("A", "B", "t", 1)), ClusterTopic{"C", "t"}, nil},
+		"opposite routes, the newer is rejected":        {hop("B", "A", "t", 9, hop("A", "B", "t", 1)), ClusterTopic{"A", "t"}, []string{"@A@B@1"}},
+		"opposite routes, the older continues":          {hop("A", "B", "t", 1, hop("B", "A", "t", 9)), ClusterTopic{"B", "t"}, nil},
+		"same start time, the greater name is rejected": {hop("B", "A", "t", 5, hop("A", "B", "t", 5)), ClusterTopic{"A", "t"}, []string{"@A@B@1"}},
+		"same start time, the smaller name continues":   {hop("A", "B", "t", 5, hop("B", "A", "t", 5)), ClusterTopic{"B", "t"}, nil},
 		"the newer route cannot read its source": {
-			hop("A", "B", "t", 1, cannotReadSource(hop("B", "A", "t", 9))), Place{"B", "t"}, []string{"@B@A@1"},
+			hop("A", "B", "t", 1, cannotReadSource(hop("B", "A", "t", 9))), ClusterTopic{"B", "t"}, []string{"@B@A@1"},
 		},
 		"three clusters": {
-			hop("C", "A", "t", 9, hop("B", "C", "t", 5, hop("A", "B", "t", 1))), Place{"A", "t"}, []string{"@B@C@1", "@A@B@1"},
+			hop("C", "A", "t", 9, hop("B", "C", "t", 5, hop("A", "B", "t", 1))), ClusterTopic{"A", "t"}, []string{"@B@C@1", "@A@B@1"},
 		},
 		"three clusters, the middle route is the newest": {
-			hop("C", "A", "t", 5, hop("B", "C", "t", 9, hop("A", "B", "t", 1))), Place{"A", "t"}, nil,
+			hop("C", "A", "t", 5, hop("B", "C", "t", 9, hop("A", "B", "t", 1))), ClusterTopic{"A", "t"}, nil,
 		},
 		"three clusters with renaming": {
-			hop("C", "A", "t2", 9, hop("B", "C", "t1", 5, hop("A", "B", "t", 1))), Place{"A", "t"}, []string{"@B@C@1", "@A@B@1"},
+			hop("C", "A", "t2", 9, hop("B", "C", "t1", 5, hop("A", "B", "t", 1))), ClusterTopic{"A", "t"}, []string{"@B@C@1", "@A@B@1"},
 		},
 		"one of two paths to the source": {
-			hop("B", "A", "t", 9, hop("X", "B", "t", 1), hop("A", "B", "t", 2)), Place{"A", "t"}, []string{"@A@B@1"},
+			hop("B", "A", "t", 9, hop("X", "B", "t", 1), hop("A", "B", "t", 2)), ClusterTopic{"A", "t"}, []string{"@A@B@1"},
 		},
-		"returns under a name that no route selects": {hop("B", "A", "A.t", 9, hop("A", "B", "t", 1)), Place{"A", "B.A.t"}, nil},
+		"returns under a name that no route selects": {hop("B", "A", "A.t", 9, hop("A", "B", "t", 1)), ClusterTopic{"A", "B.A.t"}, nil},
 		"returns under a name that is selected again": {
-			withSelection(hop("B", "A", "A.t", 9, withSelection(hop("A", "B", "t", 1), ".*", "A.{topic}")), ".*", "B.{topic}"), Place{"A", "B.A.t"}, []string{"@A@B@1"},
+			withSelection(hop("B", "A", "A.t", 9, withSelection(hop("A", "B", "t", 1), ".*", "A.{topic}")), ".*", "B.{topic}"), ClusterTopic{"A", "B.A.t"}, []string{"@A@B@1"},
 		},
 		"returns under a name that only the first route selects": {
-			withSelection(hop("B", "A", "A.t", 9, withSelection(hop("A", "B", "t", 1), ".*", "A.{topic}")), `A\.t`, "B.{topic}"), Place{"A", "B.A.t"}, nil,
+			withSelection(hop("B", "A", "A.t", 9, withSelection(hop("A", "B", "t", 1), ".*", "A.{topic}")), `A\.t`, "B.{topic}"), ClusterTopic{"A", "B.A.t"}, nil,
 		},
-		"returns, and the selection is unknown": {hop("B", "A", "A.t", 9, unknown(hop("A", "B", "t", 1))), Place{"A", "B.A.t"}, []string{"@A@B@1"}},
-		"opposite routes, both drop":            {dropping(hop("B", "A", "t", 9, dropping(hop("A", "B", "t", 1)))), Place{"A", "t"}, nil},
+		"returns, and the selection is unknown": {hop("B", "A", "A.t", 9, unknown(hop("A", "B", "t", 1))), ClusterTopic{"A", "B.A.t"}, []string{"@A@B@1"}},
+		"opposite routes, both drop":            {dropping(hop("B", "A", "t", 9, dropping(hop("A", "B", "t", 1)))), ClusterTopic{"A", "t"}, nil},
 		"opposite routes, the older does not drop": {
-			dropping(hop("B", "A", "t", 9, hop("A", "B", "t", 1))), Place{"A", "t"}, []string{"@A@B@1"},
+			dropping(hop("B", "A", "t", 9, hop("A", "B", "t", 1))), ClusterTopic{"A", "t"}, []string{"@A@B@1"},
 		},
-		"opposite routes, the newer does not drop": {hop("B", "A", "t", 9, dropping(hop("A", "B", "t", 1))), Place{"A", "t"}, []string{"@A@B@1"}},
+		"opposite routes, the newer does not drop": {hop("B", "A", "t", 9, dropping(hop("A", "B", "t", 1))), ClusterTopic{"A", "t"}, []string{"@A@B@1"}},
 		"three clusters, and all drop": {
-			dropping(hop("C", "A", "t", 9, dropping(hop("B", "C", "t", 5, dropping(hop("A", "B", "t", 1)))))), Place{"A", "t"}, []string{"@B@C@1", "@A@B@1"},
+			dropping(hop("C", "A", "t", 9, dropping(hop("B", "C", "t", 5, dropping(hop("A", "B", "t", 1)))))), ClusterTopic{"A", "t"}, []string{"@B@C@1", "@A@B@1"},
 		},
 		"two pairs that drop and share cluster B": {
-			dropping(hop("B", "A", "t", 9, dropping(hop("A", "B", "t", 1)), dropping(hop("C", "B", "t", 2, dropping(hop("B", "C", "t", 3)))))), Place{"A", "t"}, nil,
+			dropping(hop("B", "A", "t", 9, dropping(hop("A", "B", "t", 1)), dropping(hop("C", "B", "t", 2, dropping(hop("B", "C", "t", 3)))))), ClusterTopic{"A", "t"}, nil,
 		},
 		"a pair that drops, in a loop of three": {
-			dropping(hop("A", "B", "t", 9, dropping(hop("B", "A", "t", 1)), hop("C", "A", "t", 2, hop("B", "C", "t", 3)))), Place{"B", "t"}, []string{"@C@A@1", "@B@C@1"},
+			dropping(hop("A", "B", "t", 9, dropping(hop("B", "A", "t", 1)), hop("C", "A", "t", 2, hop("B", "C", "t", 3)))), ClusterTopic{"B", "t"}, []string{"@C@A@1", "@B@C@1"},
 		},
 		"both drop, but the topic returns under a name that is selected again": {
 			dropping(withSelection(hop("B", "A", "A.t", 9, dropping(withSelection(hop("A", "B", "t", 1), ".*", "A.{topic}"))), ".*", "B.{topic}")),
-			Place{"A", "B.A.t"},
+			ClusterTopic{"A", "B.A.t"},
 			[]string{"@A@B@1"},
 		},
-		"within one cluster":         {hop("A", "A", "b", 9, hop("A", "A", "a", 1)), Place{"A", "a"}, []string{"@A@A@1"}},
-		"a chain within one cluster": {hop("A", "A", "b", 9, hop("A", "A", "a", 1)), Place{"A", "c"}, nil},
+		"within one cluster":         {hop("A", "A", "b", 9, hop("A", "A", "a", 1)), ClusterTopic{"A", "a"}, []string{"@A@A@1"}},
+		"a chain within one cluster": {hop("A", "A", "b", 9, hop("A", "A", "a", 1)), ClusterTopic{"A", "c"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -107,7 +107,7 @@ func TestJudge(t *testing.T) {
 }
 
 // Exactly one route of a loop is rejected, for any number of clusters and any route that starts first.
-func TestOneRouteOfEachRingIsRefused(t *testing.T) {
+func TestOneRouteOfEachLoopIsRejected(t *testing.T) {
 	t.Parallel()
 	for n := 2; n <= 6; n++ {
 		for first := range n { // the routes start in order, beginning with this one
@@ -120,7 +120,7 @@ func TestOneRouteOfEachRingIsRefused(t *testing.T) {
 					before = []Hop{hop(name(j), name(j+1), "t", since(j), before...)}
 				}
 				own := hop(name(i), name(i+1), "t", since(i), before...)
-				if Detect(Candidate{Hop: own, Target: Place{name(i + 1), "t"}}) != nil {
+				if Detect(Candidate{Hop: own, Target: ClusterTopic{name(i + 1), "t"}}) != nil {
 					rejected++
 					require.EqualValues(t, n-1, since(i), "the newest route is rejected")
 				}

@@ -17,7 +17,7 @@ import (
 // A route stores a producer ID in its marker or in a claim, and waits for the acknowledgement, before it sends anything
 // with that ID. A lookup that starts after a batch was fetched therefore always finds the ID, and its result is final.
 // Routes do not need to notify each other of new IDs.
-type Sieve struct {
+type Filter struct {
 	wake chan<- struct{} // wakes Watch.RunLookups
 
 	mu        sync.Mutex // guards the fields below
@@ -30,13 +30,13 @@ type Sieve struct {
 // maxOrdinaryIDs limits the cached IDs of ordinary producers. An evicted ID is looked up again.
 const maxOrdinaryIDs = 100_000
 
-func newFilter(wake chan<- struct{}) *Sieve {
-	return &Sieve{wake: wake, mirrored: map[int64]bool{}, ordinary: map[int64]bool{}, pending: map[int64]bool{}}
+func newFilter(wake chan<- struct{}) *Filter {
+	return &Filter{wake: wake, mirrored: map[int64]bool{}, ordinary: map[int64]bool{}, pending: map[int64]bool{}}
 }
 
 // Copies reports whether a producer ID belongs to a route that copies from this route's target topic. known is false
 // until the ID has been looked up.
-func (s *Sieve) Copies(id int64) (copies, known bool) {
+func (s *Filter) Copies(id int64) (copies, known bool) {
 	if id < 0 {
 		return false, true // routes with `loops: drop` always use a producer ID
 	}
@@ -47,7 +47,7 @@ func (s *Sieve) Copies(id int64) (copies, known bool) {
 
 // Ask requests a lookup of producer IDs. It does not block. done is called from another goroutine when the IDs are
 // known.
-func (s *Sieve) Ask(ids []int64, done func()) {
+func (s *Filter) Ask(ids []int64, done func()) {
 	s.mu.Lock()
 	for _, id := range ids {
 		s.pending[id] = true
@@ -61,7 +61,7 @@ func (s *Sieve) Ask(ids []int64, done func()) {
 }
 
 // pendingIDs returns a copy of the IDs that are waiting for a lookup.
-func (s *Sieve) pendingIDs() map[int64]bool {
+func (s *Filter) pendingIDs() map[int64]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.pending)
@@ -69,7 +69,7 @@ func (s *Sieve) pendingIDs() map[int64]bool {
 
 // update records the producer IDs of the other routes. requested has the IDs that were pending before the markers were
 // read. Those that are not among the routes' IDs belong to ordinary producers.
-func (s *Sieve) update(copies ids, requested map[int64]bool) {
+func (s *Filter) update(copies ids, requested map[int64]bool) {
 	s.mu.Lock()
 	for _, id := range copies {
 		s.mirrored[id] = true // never removed: the batches can outlive the marker
@@ -105,7 +105,7 @@ func (i ids) with(more ...int64) ids {
 }
 
 // Filter returns the filter of an admitted source topic, or nil if the route does not drop batches.
-func (w *Watch) Sieve(topic string) *Sieve {
+func (w *Watch) Filter(topic string) *Filter {
 	if !w.cfg.Drop {
 		return nil
 	}
@@ -139,7 +139,7 @@ func (w *Watch) updateFilters(requested map[string]map[int64]bool) {
 			continue // no longer mirrored; the IDs are looked up again if it is added back
 		}
 		for _, h := range w.upstream[topic] {
-			if h.From() == (Place{w.ends.Target, c.target}) {
+			if h.From() == (ClusterTopic{w.ends.Target, c.target}) {
 				c.droppedIDs = c.droppedIDs.with(h.Producers...)
 			}
 		}
@@ -148,7 +148,7 @@ func (w *Watch) updateFilters(requested map[string]map[int64]bool) {
 }
 
 // RunLookups looks up the producer IDs that filters request, until ctx ends. It retries failed lookups.
-func (w *Watch) Sift(ctx context.Context) {
+func (w *Watch) RunLookups(ctx context.Context) {
 	for {
 		select {
 		case <-w.lookups:
@@ -200,7 +200,7 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 		return err
 	}
 	w.evaluate()
-	if why := w.Refused()[topic]; why != nil {
+	if why := w.Rejected()[topic]; why != nil {
 		return why
 	}
 	c.declared = true

@@ -21,7 +21,7 @@ func (w clusters) dropper(from, to string, topics ...string) *mirror {
 // isMirrored looks up a producer ID and reports whether it belongs to the reverse route.
 func (m *mirror) isMirrored(t *testing.T, topic string, id int64) bool {
 	t.Helper()
-	s := m.Sieve(topic)
+	s := m.Filter(topic)
 	copies, known := s.Copies(id)
 	if !known {
 		done := make(chan struct{})
@@ -34,14 +34,14 @@ func (m *mirror) isMirrored(t *testing.T, topic string, id int64) bool {
 }
 
 // A new producer ID of the reverse route is recognized at its first lookup, and is remembered after the marker expires.
-func TestSieveKnowsTheIDsOfTheRouteBack(t *testing.T) {
+func TestFilterRecognizesReverseRouteIDs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
 		forward, back := w.dropper("A", "B", "t"), w.dropper("B", "A", "t")
 		for _, m := range []*mirror{forward, back} {
 			require.Empty(t, m.start(t.Context()))
-			go m.Sift(t.Context()) // synctest waits for it
+			go m.RunLookups(t.Context()) // synctest waits for it
 			time.Sleep(time.Second)
 		}
 		require.NoError(t, forward.Announce(t.Context(), "t", 4711))
@@ -61,22 +61,22 @@ func TestSieveKnowsTheIDsOfTheRouteBack(t *testing.T) {
 		w["B"].markers[Group("@A@B@1")] = nil // the broker expires the offsets after a week
 		back = w.dropper("B", "A", "t")
 		require.Empty(t, back.start(t.Context()))
-		go back.Sift(t.Context()) // synctest waits for it
+		go back.RunLookups(t.Context()) // synctest waits for it
 		require.True(t, back.isMirrored(t, "t", 4711))
 	})
 }
 
-func TestWhoeverSeesTheMarkersLateWaits(t *testing.T) {
+func TestLookupWaitsUntilMarkersAreReadable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
 		forward, back := w.dropper("A", "B", "t"), w.dropper("B", "A", "t")
 		require.Empty(t, forward.start(t.Context()))
 		require.Empty(t, back.start(t.Context()))
-		go back.Sift(t.Context()) // synctest waits for it
+		go back.RunLookups(t.Context()) // synctest waits for it
 		w["B"].fail(kerr.CoordinatorNotAvailable)
 		done := make(chan struct{})
-		s := back.Sieve("t")
+		s := back.Filter("t")
 		s.Ask([]int64{4711}, func() { close(done) })
 		time.Sleep(time.Minute)
 		synctest.Wait()
@@ -91,7 +91,7 @@ func TestWhoeverSeesTheMarkersLateWaits(t *testing.T) {
 }
 
 // Nothing may be sent with a producer ID that is not in a marker.
-func TestIDThatCannotBeNamedIsAnError(t *testing.T) {
+func TestAnnounceFailsIfMarkerCannotBeWritten(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -120,7 +120,7 @@ func TestIDThatCannotBeNamedIsAnError(t *testing.T) {
 }
 
 // If one route of a pair turns off Drop, that route rejects the topic.
-func TestRouteThatNoLongerDropsGivesWay(t *testing.T) {
+func TestRouteThatStopsDroppingIsRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}

@@ -29,7 +29,7 @@ const maxDepth = 16
 const version = 1
 
 // ClusterTopic identifies a topic on a cluster.
-type Place struct {
+type ClusterTopic struct {
 	Cluster string // the cluster ID
 	Topic   string
 }
@@ -43,7 +43,7 @@ type Selection struct {
 
 // Matches reports whether a route with this selection copies a topic. A nil selection is unknown and matches every
 // topic. So does an invalid include pattern.
-func (s *Selection) Takes(topic string) bool {
+func (s *Selection) Matches(topic string) bool {
 	if s == nil {
 		return true
 	}
@@ -91,7 +91,7 @@ type Hop struct {
 }
 
 // From returns the source of the hop.
-func (h *Hop) From() Place { return Place{h.Cluster, h.Topic} }
+func (h *Hop) From() ClusterTopic { return ClusterTopic{h.Cluster, h.Topic} }
 
 // Marker lists the paths by which records are copied into one target topic.
 type Marker struct {

@@ -26,7 +26,7 @@ func chain(n int) []Hop {
 	return []Hop{h}
 }
 
-func TestMarkerIsReadAsItWasWritten(t *testing.T) {
+func TestMarkerRoundTrip(t *testing.T) {
 	t.Parallel()
 	hops := []Hop{full(full2()), full2()}
 	text, truncated := Format(hops, MaxBytes)
@@ -53,7 +53,7 @@ func formatOf(t *testing.T, hops ...Hop) string {
 
 // By default, a broker rejects offset metadata of more than 4096 bytes. Format first removes the fields whose absence
 // makes loop detection stricter.
-func TestMarkerFitsIntoAnOffsetsMetadata(t *testing.T) {
+func TestMarkerFitsInOffsetMetadata(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 5, 8, 12, maxDepth, 100} {
 		text, _ := Format(chain(n), MaxBytes)
@@ -69,7 +69,7 @@ func TestMarkerFitsIntoAnOffsetsMetadata(t *testing.T) {
 	m, err := Parse(text)
 	require.NoError(t, err)
 	require.Nil(t, m.Hops[0].Selection)
-	require.True(t, m.Hops[0].Selection.Takes("anything"))
+	require.True(t, m.Hops[0].Selection.Matches("anything"))
 
 	many := make([]Hop, 100) // 100 topics merged into one: even their names do not fit
 	for i := range many {
@@ -84,7 +84,7 @@ func TestMarkerFitsIntoAnOffsetsMetadata(t *testing.T) {
 	require.Empty(t, text)
 }
 
-func TestHopsThatComeRoundAreCarriedOnce(t *testing.T) {
+func TestCyclicHopsAreRecordedOnce(t *testing.T) {
 	t.Parallel()
 	a, b := Hop{Route: "@b@a@1", Cluster: "B", Topic: "t"}, Hop{Route: "@a@b@1", Cluster: "A", Topic: "t"}
 	inner := a
@@ -98,7 +98,7 @@ func TestHopsThatComeRoundAreCarriedOnce(t *testing.T) {
 	require.Empty(t, got[0].Upstream[0].Upstream)
 }
 
-func TestTextsThatAreNoMarkers(t *testing.T) {
+func TestParseRejectsInvalidMarkers(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"", "{", "null", "[]", `{"v":2,"hops":[]}`, `{"hops":[]}`, `{"v":"1"}`, `{"v":1,"hops":[{"route":"r","cluster":"","topic":"t"}]}`,
@@ -108,18 +108,18 @@ func TestTextsThatAreNoMarkers(t *testing.T) {
 	}
 	m, err := Parse(`{"v":1,"hops":[{"route":"r","cluster":"c","topic":"t","later":true}],"more":1}`)
 	require.NoError(t, err, "unknown fields are ignored")
-	require.Equal(t, Place{"c", "t"}, m.Hops[0].From())
+	require.Equal(t, ClusterTopic{"c", "t"}, m.Hops[0].From())
 }
 
-func TestSelectionTakesWholeNames(t *testing.T) {
+func TestSelectionMatchesWholeNames(t *testing.T) {
 	t.Parallel()
 	s := &Selection{Include: []string{"orders", `pay\..*`}, Exclude: []string{`.*\.tmp`}}
 	for topic, want := range map[string]bool{"orders": true, "orders2": false, "pay.x": true, "pay.x.tmp": false, "__consumer_offsets": false} {
-		require.Equal(t, want, s.Takes(topic), topic)
+		require.Equal(t, want, s.Matches(topic), topic)
 	}
-	require.False(t, (&Selection{}).Takes("t"), "an empty selection matches no topic")
-	require.True(t, (&Selection{Include: []string{"("}}).Takes("t"), "an invalid include pattern matches every topic")
-	require.True(t, (&Selection{Include: []string{".*"}, Exclude: []string{"("}}).Takes("t"))
+	require.False(t, (&Selection{}).Matches("t"), "an empty selection matches no topic")
+	require.True(t, (&Selection{Include: []string{"("}}).Matches("t"), "an invalid include pattern matches every topic")
+	require.True(t, (&Selection{Include: []string{".*"}, Exclude: []string{"("}}).Matches("t"))
 }
 
 // FuzzParse checks that Parse and Detect terminate for any text, and that the re-encoded marker fits and can be parsed.
@@ -134,7 +134,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		Detect(Candidate{Hop: Hop{Route: "r", Cluster: "s", Topic: "t", Upstream: m.Hops}, Target: Place{"c", "t"}})
+		Detect(Candidate{Hop: Hop{Route: "r", Cluster: "s", Topic: "t", Upstream: m.Hops}, Target: ClusterTopic{"c", "t"}})
 		again, truncated := Format(m.Hops, MaxBytes)
 		if len(again) > MaxBytes {
 			t.Fatalf("%d bytes", len(again))

@@ -22,11 +22,11 @@ import (
 type MarkerStore interface {
 	// Groups lists the consumer groups whose names start with prefix.
 	Groups(ctx context.Context, prefix string) ([]string, error)
-	// GroupNotes reads a group's markers, by topic.
-	GroupNotes(ctx context.Context, group string) (map[string]string, error)
-	// SaveGroupNotes stores markers by topic, and returns when the broker has acknowledged them. An empty text deletes
+	// GroupMetadata reads a group's markers, by topic.
+	GroupMetadata(ctx context.Context, group string) (map[string]string, error)
+	// SaveGroupMetadata stores markers by topic, and returns when the broker has acknowledged them. An empty text deletes
 	// the marker of its topic.
-	SaveGroupNotes(ctx context.Context, group string, markers map[string]string) error
+	SaveGroupMetadata(ctx context.Context, group string, markers map[string]string) error
 }
 
 // timeoutStore applies requestTimeout to each call. The client would otherwise retry for minutes while a group
@@ -40,18 +40,18 @@ func (b timeoutStore) Groups(ctx context.Context, prefix string) ([]string, erro
 	return b.markers.Groups(ctx, prefix)
 }
 
-// GroupNotes implements [MarkerStore].
-func (b timeoutStore) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
+// GroupMetadata implements [MarkerStore].
+func (b timeoutStore) GroupMetadata(ctx context.Context, group string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return b.markers.GroupNotes(ctx, group)
+	return b.markers.GroupMetadata(ctx, group)
 }
 
-// SaveGroupNotes implements [MarkerStore].
-func (b timeoutStore) SaveGroupNotes(ctx context.Context, group string, markers map[string]string) error {
+// SaveGroupMetadata implements [MarkerStore].
+func (b timeoutStore) SaveGroupMetadata(ctx context.Context, group string, markers map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return b.markers.SaveGroupNotes(ctx, group, markers)
+	return b.markers.SaveGroupMetadata(ctx, group, markers)
 }
 
 // Intervals and timeouts. By default, brokers expire the offsets of an empty group a week after the commit.
@@ -66,17 +66,17 @@ const (
 
 // Config describes the route of a Watch.
 type Config struct {
-	Route string     // as in route.Route.String
-	Takes *Selection // nil if the route may select any topic
+	Route     string     // as in route.Route.String
+	Selection *Selection // nil if the route may select any topic
 	// Standalone is set if the route has no other workers. The markers of topics that are no longer mirrored are then
 	// deleted, and producer IDs need no claims.
-	Alone bool
+	Standalone bool
 	// Drop omits the batches that another route has copied from this route's target, instead of rejecting the topic.
 	Drop bool
 }
 
 // Identity holds the cluster IDs and the producer ID of a route.
-type Ends struct {
+type Identity struct {
 	Source, Target string // cluster IDs; loop detection is off if either is empty
 	Producer       int64  // the route's producer ID on the target; -1 if not known yet
 }
@@ -91,7 +91,7 @@ type Watch struct {
 	currentSelection atomic.Pointer[Selection] // replaces the selection in cfg
 
 	ioMu            sync.Mutex // serializes I/O and guards the fields below; taken before mu
-	ends            Ends
+	ends            Identity
 	topics          map[string]*watchedTopic // by source topic
 	upstream        map[string][]Hop         // by source topic: the hops last read from the source, including stale ones
 	stored          map[string]Marker        // this route's markers as last read or written, by target topic
@@ -101,13 +101,13 @@ type Watch struct {
 	waitUntil       time.Time                // when the initial wait for the clusters ends; zero before the first topic
 	claimsRenewedAt time.Time                // when the claims were last renewed
 	unrenewedGroups []string                 // claim groups whose renewal has failed and must be retried
-	filters         map[string]*Sieve        // by source topic
+	filters         map[string]*Filter       // by source topic
 	lookups         chan struct{}            // signals that a filter has a pending lookup
 
 	mu        sync.Mutex
-	rejected  map[string]*RefusedError // by source topic; guarded by mu
-	producers map[string]ids           // by source topic: the result of Producers; guarded by mu
-	announced map[string]ids           // by source topic: producer IDs that are not in topics yet; guarded by mu
+	rejected  map[string]*LoopError // by source topic; guarded by mu
+	producers map[string]ids        // by source topic: the result of Producers; guarded by mu
+	announced map[string]ids        // by source topic: producer IDs that are not in topics yet; guarded by mu
 }
 
 // watchedTopic is a source topic that the route mirrors or is about to mirror.
@@ -130,10 +130,10 @@ func NewWatch(cfg Config, source, target MarkerStore, log hclog.Logger, eventLog
 	w := &Watch{
 		cfg: cfg, source: timeoutStore{source}, target: timeoutStore{target}, events: eventLog, log: log,
 		topics: map[string]*watchedTopic{}, upstream: map[string][]Hop{},
-		stored: map[string]Marker{}, texts: map[string]string{}, failures: map[string]*failure{}, truncated: map[string]bool{}, rejected: map[string]*RefusedError{},
-		filters: map[string]*Sieve{}, lookups: make(chan struct{}, 1), announced: map[string]ids{},
+		stored: map[string]Marker{}, texts: map[string]string{}, failures: map[string]*failure{}, truncated: map[string]bool{}, rejected: map[string]*LoopError{},
+		filters: map[string]*Filter{}, lookups: make(chan struct{}, 1), announced: map[string]ids{},
 	}
-	w.SetSelection(cfg.Takes)
+	w.SetSelection(cfg.Selection)
 	return w
 }
 
@@ -145,7 +145,7 @@ func (w *Watch) SetSelection(s *Selection) { w.currentSelection.Store(s) }
 //
 // Admit waits a limited time for an unreachable cluster. If the markers cannot be read, the topics are admitted and a
 // loops_unseen event is emitted.
-func (w *Watch) Admit(ctx context.Context, ends Ends, topics map[string]string) map[string]*RefusedError {
+func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]string) map[string]*LoopError {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
 	if ends.Source == "" || ends.Target == "" {
@@ -169,7 +169,7 @@ func (w *Watch) Admit(ctx context.Context, ends Ends, topics map[string]string) 
 // Declare writes the first markers of admitted topics, and returns the rejected topics. Call it after the target topics
 // exist. It reads the markers and checks again after writing, so that at least one of two routes that start at the same
 // time sees the other.
-func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[string]*RefusedError {
+func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[string]*LoopError {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
 	fresh := false
@@ -218,14 +218,14 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 		all[topic] = c.target
 	}
 	// With Drop, markers are never deleted: their producer IDs are needed as long as the batches are in the log.
-	if wanted := w.changedMarkers(all, w.cfg.Alone && !w.cfg.Drop); len(wanted) > 0 {
+	if wanted := w.changedMarkers(all, w.cfg.Standalone && !w.cfg.Drop); len(wanted) > 0 {
 		_ = w.write(round, wanted) // write reports the error, and the next Review retries
 	}
-	return slices.Sorted(maps.Keys(w.Refused()))
+	return slices.Sorted(maps.Keys(w.Rejected()))
 }
 
 // Rejected returns the rejected source topics with their errors. It does no I/O.
-func (w *Watch) Refused() map[string]*RefusedError {
+func (w *Watch) Rejected() map[string]*LoopError {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return maps.Clone(w.rejected)
@@ -239,9 +239,9 @@ func (w *Watch) Producers(topic string) []int64 {
 	return slices.Clone(w.producers[topic])
 }
 
-func (w *Watch) rejectedAmong(topics map[string]string) map[string]*RefusedError {
-	found := w.Refused()
-	maps.DeleteFunc(found, func(topic string, _ *RefusedError) bool { _, requested := topics[topic]; return !requested })
+func (w *Watch) rejectedAmong(topics map[string]string) map[string]*LoopError {
+	found := w.Rejected()
+	maps.DeleteFunc(found, func(topic string, _ *LoopError) bool { _, requested := topics[topic]; return !requested })
 	return found
 }
 
@@ -269,7 +269,7 @@ func (w *Watch) readMarkers(ctx context.Context) error {
 }
 
 func (w *Watch) readOwnMarkers(ctx context.Context) error {
-	texts, err := w.target.GroupNotes(ctx, Group(w.cfg.Route))
+	texts, err := w.target.GroupMetadata(ctx, Group(w.cfg.Route))
 	if w.recordResult(msgOwnRead, err) {
 		w.setStored(texts)
 	}
@@ -301,7 +301,7 @@ func (w *Watch) setStored(texts map[string]string) {
 // Preview returns the topics that Admit would reject. topics maps source topics to target topics. Preview writes
 // nothing, emits no events and does not retry; a failed read is returned as an error. The Watch must not be used for
 // anything else afterwards.
-func (w *Watch) Preview(ctx context.Context, ends Ends, topics map[string]string) (map[string]*RefusedError, error) {
+func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]string) (map[string]*LoopError, error) {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
 	w.ends = ends
@@ -316,7 +316,7 @@ func (w *Watch) Preview(ctx context.Context, ends Ends, topics map[string]string
 		return nil, fmt.Errorf("read this route's markers on the target: %w", err)
 	}
 	w.evaluate()
-	return w.Refused(), nil
+	return w.Rejected(), nil
 }
 
 // readOwnMarkersIfAny reads the route's own markers if its group exists. It lists the groups first, because looking up
@@ -327,7 +327,7 @@ func (w *Watch) readOwnMarkersIfAny(ctx context.Context) error {
 	if err != nil || !slices.Contains(groups, own) {
 		return err
 	}
-	texts, err := w.target.GroupNotes(ctx, own)
+	texts, err := w.target.GroupMetadata(ctx, own)
 	w.setStored(texts)
 	return err
 }
@@ -351,7 +351,7 @@ func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int6
 		if isUnrequestedClaim(group, requested) {
 			continue
 		}
-		markers, err := w.source.GroupNotes(ctx, group)
+		markers, err := w.source.GroupMetadata(ctx, group)
 		if err != nil {
 			return nil, err
 		}
@@ -397,7 +397,7 @@ func (w *Watch) isOwnHop(h Hop, topic string) bool {
 
 // evaluate runs loop detection for every topic and publishes the results.
 func (w *Watch) evaluate() {
-	rejected, producers := map[string]*RefusedError{}, map[string]ids{}
+	rejected, producers := map[string]*LoopError{}, map[string]ids{}
 	for topic, c := range w.topics {
 		w.mu.Lock()
 		c.ids = c.ids.with(w.announced[topic]...)
@@ -407,7 +407,7 @@ func (w *Watch) evaluate() {
 		producers[topic] = c.ids
 		hop := w.ownHop(topic, c)
 		hop.Upstream = fresh(w.upstream[topic])
-		if why := Detect(Candidate{Hop: hop, Target: Place{w.ends.Target, c.target}}); why != nil {
+		if why := Detect(Candidate{Hop: hop, Target: ClusterTopic{w.ends.Target, c.target}}); why != nil {
 			rejected[topic] = why
 		}
 	}
@@ -433,7 +433,7 @@ func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
 // changedMarkers returns the markers of these topics that differ from the stored ones, by target topic. With prune, it
 // also removes the hops of topics that are no longer mirrored.
 func (w *Watch) changedMarkers(topics map[string]string, prune bool) map[string]string {
-	rejected := w.Refused()
+	rejected := w.Rejected()
 	hops := map[string][]Hop{}
 	for _, target := range topics {
 		hops[target] = nil
@@ -499,7 +499,7 @@ func (w *Watch) renewed(topic string, c *watchedTopic) Hop {
 }
 
 func (w *Watch) write(ctx context.Context, markers map[string]string) error {
-	err := w.target.SaveGroupNotes(ctx, Group(w.cfg.Route), markers)
+	err := w.target.SaveGroupMetadata(ctx, Group(w.cfg.Route), markers)
 	if !w.recordResult(msgWrite, err) {
 		return err
 	}

@@ -40,13 +40,13 @@ func (b *fakeCluster) Groups(_ context.Context, prefix string) ([]string, error)
 	return out, b.fails
 }
 
-func (b *fakeCluster) GroupNotes(_ context.Context, group string) (map[string]string, error) {
+func (b *fakeCluster) GroupMetadata(_ context.Context, group string) (map[string]string, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return maps.Clone(b.markers[group]), b.fails
 }
 
-func (b *fakeCluster) SaveGroupNotes(_ context.Context, group string, markers map[string]string) error {
+func (b *fakeCluster) SaveGroupMetadata(_ context.Context, group string, markers map[string]string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.fails != nil {
@@ -77,7 +77,7 @@ func (b *fakeCluster) fail(err error) {
 type mirror struct {
 	*Watch
 
-	ends   Ends
+	ends   Identity
 	topics map[string]string
 	events *events.Log
 }
@@ -92,18 +92,18 @@ func (w clusters) mirror(from, to string, topics ...string) *mirror {
 		}
 	}
 	r := route.Route{Source: from, Target: to, ID: "1"}
-	m := &mirror{ends: Ends{Source: from, Target: to, Producer: int64(from[0])*100 + int64(to[0])}, topics: map[string]string{}}
+	m := &mirror{ends: Identity{Source: from, Target: to, Producer: int64(from[0])*100 + int64(to[0])}, topics: map[string]string{}}
 	for _, topic := range topics {
 		m.topics[topic] = topic
 	}
 	m.events = events.NewLog(r, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
-	cfg := Config{Route: r.String(), Takes: &Selection{Include: topics, Rename: "{topic}"}, Alone: true}
+	cfg := Config{Route: r.String(), Selection: &Selection{Include: topics, Rename: "{topic}"}, Standalone: true}
 	m.Watch = NewWatch(cfg, w[from], w[to], hclog.NewNullLogger(), m.events)
 	return m
 }
 
 // start calls Admit and Declare as the connector does, and returns the rejected topics.
-func (m *mirror) start(ctx context.Context) map[string]*RefusedError {
+func (m *mirror) start(ctx context.Context) map[string]*LoopError {
 	admitted := maps.Clone(m.topics)
 	rejected := m.Admit(ctx, m.ends, admitted)
 	maps.DeleteFunc(admitted, func(topic, _ string) bool { return rejected[topic] != nil })
@@ -128,7 +128,7 @@ func (m *mirror) eventTypes() (kinds []events.Type) {
 	return kinds
 }
 
-func TestTheWayBackIsRefusedAndNothingElse(t *testing.T) {
+func TestOnlyTheLoopingTopicIsRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -167,7 +167,7 @@ func TestTheWayBackIsRefusedAndNothingElse(t *testing.T) {
 	})
 }
 
-func TestTheOlderRouteKeepsItsPlaceOverARestart(t *testing.T) {
+func TestOlderRouteKeepsPriorityAfterRestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -183,7 +183,7 @@ func TestTheOlderRouteKeepsItsPlaceOverARestart(t *testing.T) {
 }
 
 // Two routes that start at the same time cannot see each other until they have written their markers.
-func TestTwoThatBeginAtOnce(t *testing.T) {
+func TestRoutesStartingAtTheSameTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -199,7 +199,7 @@ func TestTwoThatBeginAtOnce(t *testing.T) {
 
 // Three routes form a loop that none of them sees at its start. Reviews propagate the upstream hops until it is
 // detected.
-func TestARingThatIsClosedWhileAllRun(t *testing.T) {
+func TestLoopAmongRunningRoutesIsDetected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -218,13 +218,13 @@ func TestARingThatIsClosedWhileAllRun(t *testing.T) {
 			}
 		}
 		require.Equal(t, []int{2}, rejected, "only the newest route is rejected")
-		require.ErrorContains(t, all[2].Refused()["t"], "@A@B@1")
-		require.ErrorContains(t, all[2].Refused()["t"], "@C@A@1")
+		require.ErrorContains(t, all[2].Rejected()["t"], "@A@B@1")
+		require.ErrorContains(t, all[2].Rejected()["t"], "@C@A@1")
 		require.Empty(t, w["C"].markers[Group("@B@C@1")])
 	})
 }
 
-func TestMarkersAreRenewedAndGrowOld(t *testing.T) {
+func TestMarkersAreRenewedAndExpire(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -247,7 +247,7 @@ func TestMarkersAreRenewedAndGrowOld(t *testing.T) {
 }
 
 // Merged topics share one marker. Each process preserves the hop that the other has written.
-func TestTopicsThatFlowIntoOne(t *testing.T) {
+func TestMergedTopicsShareOneMarker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -267,7 +267,7 @@ func TestTopicsThatFlowIntoOne(t *testing.T) {
 }
 
 // A missing ACL or an unreachable cluster stops no topic. Each failing operation is reported once.
-func TestWithoutRightsTheMirrorGoesOn(t *testing.T) {
+func TestMirroringContinuesWithoutMarkerAccess(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{"missing ACL": kerr.GroupAuthorizationFailed, "unreachable": context.DeadlineExceeded} {
 		t.Run(name, func(t *testing.T) {

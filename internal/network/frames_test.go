@@ -33,7 +33,7 @@ func send(t *testing.T, c net.Conn, b []byte) {
 	require.NoError(t, err)
 }
 
-func TestFramesPassAsTheyCome(t *testing.T) {
+func TestFramesAreStreamed(t *testing.T) {
 	t.Parallel()
 	limits := Limits{Frame: 1 << 20, ReadTimeout: limit, WriteTimeout: limit}
 	from, in := framed(t, limits)
@@ -69,7 +69,7 @@ func TestFramesPassAsTheyCome(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-func TestWhatIsNoFrameIsRefused(t *testing.T) {
+func TestInvalidFrameSizeIsRejected(t *testing.T) {
 	t.Parallel()
 	for name, sent := range map[string][]byte{
 		"too long": {0, 0, 4, 1, 0, 0, 0, 0}, "too short": {0, 0, 0, 3, 0, 0, 0, 0}, "negative": {0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0},
@@ -89,7 +89,7 @@ func TestWhatIsNoFrameIsRefused(t *testing.T) {
 }
 
 // A client that stalls in any part of a frame times out.
-func TestWhoSendsByteByByteIsGivenUp(t *testing.T) {
+func TestStalledFrameTimesOut(t *testing.T) {
 	t.Parallel()
 	for name, prefix := range map[string][]byte{
 		"the length": {0, 0}, "the head": {0, 0, 1, 0, 9}, "the body": append([]byte{0, 0, 1, 0}, make([]byte, 100)...),
@@ -114,7 +114,7 @@ func TestWhoSendsByteByByteIsGivenUp(t *testing.T) {
 	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
 }
 
-func TestWhoSendsNothingIsIdle(t *testing.T) {
+func TestAwaitCanBeRetriedAfterTimeout(t *testing.T) {
 	t.Parallel()
 	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
 	var head [8]byte
@@ -126,7 +126,7 @@ func TestWhoSendsNothingIsIdle(t *testing.T) {
 	require.Zero(t, left)
 }
 
-func TestWhoTakesNothingIsGivenUp(t *testing.T) {
+func TestWriteTimesOutIfPeerDoesNotRead(t *testing.T) {
 	t.Parallel()
 	_, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: 50 * time.Millisecond})
 	var err error
@@ -139,7 +139,7 @@ func TestWhoTakesNothingIsGivenUp(t *testing.T) {
 }
 
 // The client declares a 2 GiB frame but sends only 1,000 bytes.
-func TestWhoClaimsToSendMuchGetsLittle(t *testing.T) {
+func TestDeclaredFrameSizeIsNotPreallocated(t *testing.T) {
 	client, f := framed(t, Limits{Frame: 1<<31 - 1, ReadTimeout: 50 * time.Millisecond, WriteTimeout: limit})
 	send(t, client, append([]byte{0x7f, 0xff, 0xff, 0xff}, make([]byte, 1000)...))
 	var head [8]byte
@@ -153,7 +153,7 @@ func TestWhoClaimsToSendMuchGetsLittle(t *testing.T) {
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(4<<20))
 }
 
-func TestAFrameThatHasBegunIsReadAfterStop(t *testing.T) {
+func TestPartialFrameIsReadAfterStop(t *testing.T) {
 	t.Parallel()
 	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
 	send(t, client, frame(make([]byte, 100))[:50])
@@ -172,7 +172,7 @@ func TestAFrameThatHasBegunIsReadAfterStop(t *testing.T) {
 	require.ErrorIs(t, err, ErrStopped)
 }
 
-func TestStopWakesWhoAwaits(t *testing.T) {
+func TestStopInterruptsAwait(t *testing.T) {
 	t.Parallel()
 	_, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
 	got := make(chan error, 1)
@@ -196,7 +196,7 @@ type eagerEOFConn struct {
 func (p eagerEOFConn) Read(b []byte) (int, error) { return p.last.Read(b) }
 
 // Regression test: the last request of an acks=0 producer, and a broker's last response, used to be dropped.
-func TestLastFrameBeforeAGoodByePasses(t *testing.T) {
+func TestLastFrameBeforeEOFIsForwarded(t *testing.T) {
 	t.Parallel()
 	limits := Limits{Frame: 1 << 20, ReadTimeout: limit, WriteTimeout: limit}
 	to, out := framed(t, limits)

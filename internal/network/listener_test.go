@@ -97,7 +97,7 @@ func requireOpen(t *testing.T, client, server net.Conn) {
 	require.NoError(t, err)
 }
 
-func TestAnAddressHasNoMoreThanItsQuota(t *testing.T) {
+func TestPerAddressQuota(t *testing.T) {
 	t.Parallel()
 	d := open(t, Quotas{PerAddress: 2, Overrides: map[string]int{"127.0.0.3": 3, "127.0.0.4": 0}, Total: 100})
 	requireClosed(t, d.dial("127.0.0.4"))
@@ -118,7 +118,7 @@ func TestAnAddressHasNoMoreThanItsQuota(t *testing.T) {
 	require.InDelta(t, 5, testutil.ToFloat64(d.metrics.connections), 0)
 }
 
-func TestTheOneThatIsIdleForLongestMakesRoom(t *testing.T) {
+func TestLongestIdleConnectionIsEvicted(t *testing.T) {
 	t.Parallel()
 	d := open(t, Quotas{PerAddress: 100, Total: 3})
 	var clients, servers []net.Conn
@@ -151,7 +151,7 @@ func TestTheOneThatIsIdleForLongestMakesRoom(t *testing.T) {
 }
 
 // Several goroutines concurrently open, close and mark in-memory connections. The counts must stay consistent.
-func TestPlacesAreCountedRight(t *testing.T) {
+func TestConnectionCountsStayConsistent(t *testing.T) {
 	t.Parallel()
 	const total = 20
 	l := NewListener(nil, Quotas{PerAddress: 7, Total: total}, NewMetrics("test", "@a@b@1", prometheus.NewRegistry()))
@@ -202,14 +202,14 @@ func TestPool(t *testing.T) {
 	p := NewPool(2, "test", "@a@b@1", reg)
 	NewPool(2, "other", "@a@b@1", reg)
 	NewMetrics("test", "@a@b@1", reg)
-	require.True(t, p.Take())
+	require.True(t, p.TryAcquire())
 	require.InDelta(t, 0.5, p.idle(), 0)
-	require.True(t, p.Take())
-	require.False(t, p.Take())
+	require.True(t, p.TryAcquire())
+	require.False(t, p.TryAcquire())
 	require.InDelta(t, 1, testutil.ToFloat64(p.rejected), 0)
 	require.InDelta(t, 0, p.idle(), 0)
-	p.Give()
-	require.True(t, p.Take())
+	p.Release()
+	require.True(t, p.TryAcquire())
 	found, err := testutil.GatherAndLint(reg)
 	require.NoError(t, err)
 	require.Empty(t, found)

@@ -11,7 +11,7 @@ type Pool struct {
 }
 
 // TryAcquire takes a slot, or returns false if none is free. After a success, the caller must call Release.
-func (p *Pool) Take() bool {
+func (p *Pool) TryAcquire() bool {
 	select {
 	case p.slots <- struct{}{}:
 		return true
@@ -22,7 +22,7 @@ func (p *Pool) Take() bool {
 }
 
 // Release frees a slot.
-func (p *Pool) Give() { <-p.slots }
+func (p *Pool) Release() { <-p.slots }
 
 // idle returns the fraction of slots that are free.
 func (p *Pool) idle() float64 { return 1 - float64(len(p.slots))/float64(cap(p.slots)) }

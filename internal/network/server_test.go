@@ -36,7 +36,7 @@ func dialed(t *testing.T, l net.Listener) net.Conn {
 	return c
 }
 
-func TestWhatIsInFlightHasTimeAtTheEnd(t *testing.T) {
+func TestShutdownDrainsHandlers(t *testing.T) {
 	t.Parallel()
 	started, stopped := make(chan struct{}), make(chan struct{})
 	l, end := serve(t, Quotas{PerAddress: 10, Total: 10}, limit, func(ctx, stop context.Context, c net.Conn) {
@@ -58,7 +58,7 @@ func TestWhatIsInFlightHasTimeAtTheEnd(t *testing.T) {
 	requireClosed(t, c)
 }
 
-func TestWhoDoesNotEndInTimeIsCut(t *testing.T) {
+func TestHandlersAreCanceledAfterDrainTimeout(t *testing.T) {
 	t.Parallel()
 	started := make(chan struct{})
 	l, end := serve(t, Quotas{PerAddress: 10, Total: 10}, time.Millisecond, func(ctx, _ context.Context, _ net.Conn) {
@@ -72,7 +72,7 @@ func TestWhoDoesNotEndInTimeIsCut(t *testing.T) {
 }
 
 // Connections on one listener count toward the quota of the other.
-func TestListenersBesideEachOtherShareTheirQuotas(t *testing.T) {
+func TestListenersShareQuotas(t *testing.T) {
 	t.Parallel()
 	l, end := serve(t, Quotas{PerAddress: 2, Total: 10}, time.Millisecond, func(ctx, _ context.Context, _ net.Conn) { <-ctx.Done() })
 	raw, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -112,7 +112,7 @@ func (s *failingListener) Accept() (net.Conn, error) {
 	return nil, s.fails
 }
 
-func TestAnAcceptThatFailsForAWhileIsTriedAgain(t *testing.T) {
+func TestTemporaryAcceptErrorsAreRetried(t *testing.T) {
 	t.Parallel()
 	raw, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWhoAsksTooMuchIsMuted(t *testing.T) {
+func TestPutBlocksOnFullWindow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var idleCalls []bool
@@ -40,7 +40,7 @@ func TestWhoAsksTooMuchIsMuted(t *testing.T) {
 	})
 }
 
-func TestTheEndOfAWindowWakesAll(t *testing.T) {
+func TestWindowCloseWakesAllWaiters(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWindow[int](1, func(bool) {})

@@ -22,7 +22,7 @@ func populated(b *testing.B, n int) *Purgatory[int] {
 	return p
 }
 
-func BenchmarkSignalThatNobodyWaitsFor(b *testing.B) {
+func BenchmarkSignalWithoutWatchers(b *testing.B) {
 	for name, n := range map[string]int{"empty": 0, "100000 others": 100_000} {
 		b.Run(name, func(b *testing.B) {
 			p := populated(b, n)
@@ -55,7 +55,7 @@ func BenchmarkOperation(b *testing.B) {
 
 // BenchmarkManyOperations measures 100,000 waiting operations: their heap size, the add and cancel rates, and the
 // median expiry delay when they all expire within one second.
-func BenchmarkCrowd(b *testing.B) {
+func BenchmarkManyOperations(b *testing.B) {
 	const n = 100_000
 	for b.Loop() {
 		before := used()

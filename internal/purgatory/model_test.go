@@ -71,7 +71,7 @@ func (s *model) sleep(d time.Duration) {
 	}
 }
 
-func TestPurgatoryDoesWhatTheSimpleOneDoes(t *testing.T) {
+func TestPurgatoryMatchesModel(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(30)
 	if testkit.Long() {

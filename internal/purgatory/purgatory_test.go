@@ -66,7 +66,7 @@ func (o *probe) ended() Outcome {
 	return ""
 }
 
-func TestWhatIsReadyCompletesAtOnce(t *testing.T) {
+func TestReadyOperationCompletesImmediately(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
 	var o probe
@@ -76,7 +76,7 @@ func TestWhatIsReadyCompletesAtOnce(t *testing.T) {
 	requireEmpty(t, p)
 }
 
-func TestAnEventOfAnyKeyCompletesAndLeavesNothingBehind(t *testing.T) {
+func TestAnyWatchedKeyCompletesAndRemovesOperation(t *testing.T) {
 	t.Parallel()
 	for _, key := range []int{1, 2, 3} {
 		p := newPurgatory()
@@ -92,7 +92,7 @@ func TestAnEventOfAnyKeyCompletesAndLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-func TestOperationsAreAskedInTheOrderInWhichTheyCame(t *testing.T) {
+func TestOperationsAreCheckedInArrivalOrder(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
 	var got []int
@@ -107,7 +107,7 @@ func TestOperationsAreAskedInTheOrderInWhichTheyCame(t *testing.T) {
 	requireEmpty(t, p)
 }
 
-func TestOperationsExpireAtTheirTime(t *testing.T) {
+func TestOperationsExpireAtTheirDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPurgatory()
@@ -141,7 +141,7 @@ func TestOperationsExpireWhileSignalsKeepComing(t *testing.T) {
 	requireEmpty(t, p)
 }
 
-func TestWhatCanCompleteInTheMomentOfItsTimeDoesNotExpire(t *testing.T) {
+func TestSignalJustBeforeDeadlineCompletes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPurgatory()
@@ -155,7 +155,7 @@ func TestWhatCanCompleteInTheMomentOfItsTimeDoesNotExpire(t *testing.T) {
 	})
 }
 
-func TestCloseLetsAllExpire(t *testing.T) {
+func TestCloseExpiresAllOperations(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
 	probes := make([]probe, 100)
@@ -225,7 +225,7 @@ func TestSignalWorksWithLocksThatReadyTakes(t *testing.T) {
 
 // The goroutine that is already checking the operation must check it again. Two goroutines must not check it
 // concurrently.
-func TestAnEventWhileAnOperationIsAskedIsNotLost(t *testing.T) {
+func TestSignalDuringCheckIsNotLost(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
 	var open atomic.Bool
@@ -249,7 +249,7 @@ func TestAnEventWhileAnOperationIsAskedIsNotLost(t *testing.T) {
 	p.Close()
 }
 
-func TestWhoAsksTellsTheEndThatCameMeanwhile(t *testing.T) {
+func TestCancelDuringCheckDefersDone(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
 	checks, ended := 0, Outcome("")

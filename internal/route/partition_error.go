@@ -3,13 +3,13 @@ package route
 import "strings"
 
 // ErrorClass determines how a partition handles an error: whether it waits, retries or halts.
-type FaultClass int8
+type ErrorClass int8
 
 // The error classes. The fetcher and the producer each map Kafka error codes to them.
 const (
 	// Moved means that another broker leads the partition. The partition waits for new metadata and repeats its
 	// takeover.
-	Moved FaultClass = iota + 1
+	Moved ErrorClass = iota + 1
 	// Ambiguous means that a batch may or may not have been appended. A takeover determines which.
 	Ambiguous
 	// Order means that the target broker rejected a sequence number or a producer epoch. A takeover determines why.
@@ -18,7 +18,7 @@ const (
 	Busy
 	// Rejected means that the partition's data is invalid or an ACL is missing. The partition halts, and is retried
 	// periodically and on request.
-	Refused
+	Rejected
 	// SourceChanged means that the source log no longer matches the position: it was truncated, has diverged, or its
 	// topic was recreated or deleted.
 	SourceChanged
@@ -29,16 +29,16 @@ const (
 )
 
 // PartitionError is a classified error of one partition.
-type Fault struct {
-	Class FaultClass
+type PartitionError struct {
+	Class ErrorClass
 	Code  string // the Kafka error name, or Causeway's own code; stable, so it can be a metric label
 	Err   error
-	// Extent has the log's offsets if the error reported them (OFFSET_OUT_OF_RANGE). Otherwise they are all NoOffset.
-	Extent Extent
+	// LogOffsets has the log's offsets if the error reported them (OFFSET_OUT_OF_RANGE). Otherwise they are all NoOffset.
+	LogOffsets LogOffsets
 }
 
 // Error returns the code and the cause. The code is not repeated if the cause starts with it.
-func (f *Fault) Error() string {
+func (f *PartitionError) Error() string {
 	if f.Err == nil {
 		return f.Code
 	}
@@ -50,11 +50,11 @@ func (f *Fault) Error() string {
 }
 
 // Unwrap returns the cause.
-func (f *Fault) Unwrap() error { return f.Err }
+func (f *PartitionError) Unwrap() error { return f.Err }
 
 // LogOffsets are the log start offset, the last stable offset and the end offset of a partition. End is exclusive. A
 // read_committed consumer reads only up to LastStable.
-type Extent struct {
+type LogOffsets struct {
 	Start, LastStable, End Offset
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFaultNamesItsCodeOnce(t *testing.T) {
+func TestPartitionErrorIncludesCodeOnce(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ name, code, cause, want string }{
 		{"cause with the code", "MESSAGE_TOO_LARGE", "MESSAGE_TOO_LARGE: it is too large.", "MESSAGE_TOO_LARGE: it is too large."},
@@ -17,8 +17,8 @@ func TestFaultNamesItsCodeOnce(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, row.want, (&Fault{Code: row.code, Err: errors.New(row.cause)}).Error()) //nolint:err113 // any cause
+			require.Equal(t, row.want, (&PartitionError{Code: row.code, Err: errors.New(row.cause)}).Error()) //nolint:err113 // any cause
 		})
 	}
-	require.Equal(t, "LINK", (&Fault{Code: "LINK"}).Error())
+	require.Equal(t, "LINK", (&PartitionError{Code: "LINK"}).Error())
 }

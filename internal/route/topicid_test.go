@@ -7,7 +7,7 @@ import (
 )
 
 // Regression test: a stored topic ID of the wrong length was read as another ID, so the topic appeared to be recreated.
-func TestTopicIDOfAnotherLengthIsRefused(t *testing.T) {
+func TestTopicIDOfWrongLengthIsRejected(t *testing.T) {
 	t.Parallel()
 	want := TopicID{1, 2, 3, 15: 16}
 	text, err := want.MarshalText()

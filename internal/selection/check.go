@@ -32,7 +32,7 @@ type Source struct {
 	// Topics are the names of its topics, sorted. Internal topics may be omitted.
 	Topics []string
 	// SkipReason returns why one of the topics is not mirrored, or "" if it is mirrored.
-	Refusal func(topic string) string
+	SkipReason func(topic string) string
 }
 
 // Reasons that callers distinguish.
@@ -123,7 +123,7 @@ func (c *checker) required(e Entry) {
 	case !c.exists(e.Text):
 		c.add(Problem{Entry: e, Reason: ReasonMissing, Blocking: true}, NameHint)
 	default:
-		if reason := c.Refusal(e.Text); reason != "" {
+		if reason := c.SkipReason(e.Text); reason != "" {
 			c.add(Problem{Entry: e, Reason: "is not mirrored: " + reason}, nil)
 		}
 	}
@@ -141,8 +141,8 @@ func (c *checker) include(e Entry) {
 		c.required(Entry{Key: e.Key, Text: name})
 	case len(found) == 0:
 		c.add(Problem{Entry: e, Reason: "matches no topic on the source"}, patternHint)
-	case !slices.ContainsFunc(found, func(topic string) bool { return c.Refusal(topic) == "" }):
-		reason := fmt.Sprintf("matches only topics that are not mirrored, such as %s: %s", found[0], c.Refusal(found[0]))
+	case !slices.ContainsFunc(found, func(topic string) bool { return c.SkipReason(topic) == "" }):
+		reason := fmt.Sprintf("matches only topics that are not mirrored, such as %s: %s", found[0], c.SkipReason(found[0]))
 		c.add(Problem{Entry: e, Reason: reason}, nil)
 	default:
 		c.glob(e, found)
@@ -178,7 +178,7 @@ func (c *checker) glob(e Entry, found []string) {
 func (c *checker) setting(e Entry) {
 	if !c.exists(e.Text) {
 		c.add(Problem{Entry: e, Reason: "has no effect: the source has no such topic"}, NameHint)
-	} else if reason := c.Refusal(e.Text); reason != "" {
+	} else if reason := c.SkipReason(e.Text); reason != "" {
 		c.add(Problem{Entry: e, Reason: "has no effect because the topic is not mirrored: " + reason}, nil)
 	}
 }

@@ -14,7 +14,7 @@ import (
 func testSource() Source {
 	return Source{
 		Topics: []string{"X_Y_A", "X_Y_B", "__connect-offsets", "log1", "orders", "orders-eu", "payments.eu", "secret"},
-		Refusal: func(topic string) string {
+		SkipReason: func(topic string) string {
 			return map[string]string{"secret": "excluded", "__connect-offsets": "reserved"}[topic]
 		},
 	}

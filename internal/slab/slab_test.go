@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestClassHoldsWhatItIsAskedFor(t *testing.T) {
+func TestClassIsTheSmallestThatFits(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 1<<28).Draw(t, "n")
@@ -41,7 +41,7 @@ func TestBufferReturnsAfterLastRelease(t *testing.T) {
 	require.Panics(t, func() { b.Return(1 << 20) })
 }
 
-func TestReserveKeepsOrderAndEnds(t *testing.T) {
+func TestReserveIsOrderedAndCancellable(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(100)
 	require.NoError(t, b.Reserve(t.Context(), 80))

@@ -34,7 +34,7 @@ type Deps struct {
 }
 
 // Manager runs the spilling of all partitions of one route on one worker.
-type Spool struct {
+type Manager struct {
 	cfg       Config
 	deps      Deps
 	store     *queue.Store
@@ -42,8 +42,8 @@ type Spool struct {
 	pollEvery time.Duration // time between two polls of all partitions
 
 	mu         sync.Mutex // guards the fields below and Partition.sched; nothing is called while it is held
-	partitions map[route.Partition]*Line
-	pending    []*Line
+	partitions map[route.Partition]*Partition
+	pending    []*Partition
 	full       bool // disk_full was emitted, and no write has succeeded since
 }
 
@@ -56,8 +56,8 @@ const pollInterval = 250 * time.Millisecond
 
 // Open opens the spill directory. It fails if another process is using it. Call Run once, and Close after Run has
 // returned.
-func Open(cfg Config, d Deps) (*Spool, error) {
-	s := &Spool{cfg: cfg, deps: d, wake: make(chan struct{}, workers), pollEvery: pollInterval, partitions: map[route.Partition]*Line{}}
+func Open(cfg Config, d Deps) (*Manager, error) {
+	s := &Manager{cfg: cfg, deps: d, wake: make(chan struct{}, workers), pollEvery: pollInterval, partitions: map[route.Partition]*Partition{}}
 	disk := cfg.Spill
 	if !disk.MemoryFirst {
 		disk.Limits.MemoryCapacity = 0
@@ -90,7 +90,7 @@ const memoryShare = 4
 const minSegments = 16
 
 // Run runs the I/O workers, the timer and the file syncs until ctx is done.
-func (s *Spool) Run(ctx context.Context) error {
+func (s *Manager) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.store.Run(ctx) })
 	for range workers {
@@ -101,7 +101,7 @@ func (s *Spool) Run(ctx context.Context) error {
 }
 
 // Close closes the remaining partitions and the directory. Spilled data stays on disk.
-func (s *Spool) Close() error {
+func (s *Manager) Close() error {
 	var errs []error
 	for _, l := range s.list() {
 		errs = append(errs, l.Close())
@@ -111,13 +111,15 @@ func (s *Spool) Close() error {
 
 // ClosedBytes returns the size of a partition's files while its queue is not open, such as before the partition starts
 // or after a disk error. It does no I/O.
-func (s *Spool) ClosedBytes(p route.Partition) int64 { return s.store.ClosedBytes(p) }
+func (s *Manager) ClosedBytes(p route.Partition) int64 { return s.store.ClosedBytes(p) }
 
 // SetAside moves the files of a partition to the set-aside directory. The Partition must be closed.
-func (s *Spool) SetAside(p route.Partition, reason string) error { return s.store.SetAside(p, reason) }
+func (s *Manager) SetAside(p route.Partition, reason string) error {
+	return s.store.SetAside(p, reason)
+}
 
 // poll periodically schedules a step for every partition.
-func (s *Spool) poll(ctx context.Context) {
+func (s *Manager) poll(ctx context.Context) {
 	backoff.Every(ctx, s.pollEvery, func() {
 		for _, l := range s.list() {
 			s.enqueue(l)
@@ -126,7 +128,7 @@ func (s *Spool) poll(ctx context.Context) {
 }
 
 // work runs the steps of pending partitions. Two workers never run the same partition at once.
-func (s *Spool) work(ctx context.Context) {
+func (s *Manager) work(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.mu.Lock()
 		if len(s.pending) == 0 {
@@ -163,7 +165,7 @@ const (
 )
 
 // enqueue schedules a step for a partition. It does not block or make callbacks.
-func (s *Spool) enqueue(l *Line) {
+func (s *Manager) enqueue(l *Partition) {
 	s.mu.Lock()
 	switch l.sched {
 	case idle:
@@ -180,10 +182,10 @@ func (s *Spool) enqueue(l *Line) {
 	}
 }
 
-func (s *Spool) list() []*Line {
+func (s *Manager) list() []*Partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*Line, 0, len(s.partitions))
+	all := make([]*Partition, 0, len(s.partitions))
 	for _, l := range s.partitions {
 		all = append(all, l)
 	}
@@ -191,7 +193,7 @@ func (s *Spool) list() []*Line {
 }
 
 // commitCheckpoint commits the checkpoint of a partition that is about to spill.
-func (s *Spool) commitCheckpoint(ctx context.Context, p route.Partition, at route.Offset) error {
+func (s *Manager) commitCheckpoint(ctx context.Context, p route.Partition, at route.Offset) error {
 	s.mu.Lock()
 	l := s.partitions[p]
 	s.mu.Unlock()
@@ -202,7 +204,7 @@ func (s *Spool) commitCheckpoint(ctx context.Context, p route.Partition, at rout
 }
 
 // setFull records whether the disk is full. It emits disk_full once, until a write succeeds again.
-func (s *Spool) setFull(full bool, why string) {
+func (s *Manager) setFull(full bool, why string) {
 	s.mu.Lock()
 	changed := s.full != full
 	s.full = full
@@ -220,7 +222,7 @@ func (s *Spool) setFull(full bool, why string) {
 const admitWait = 20 * time.Millisecond
 
 // admit reports whether there is enough memory to read this many bytes from disk. If not, a later step tries again.
-func (s *Spool) admit(ctx context.Context, bytes int64) bool {
+func (s *Manager) admit(ctx context.Context, bytes int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, admitWait)
 	defer cancel()
 	budget := s.deps.Pool.Budget()
@@ -232,7 +234,7 @@ func (s *Spool) admit(ctx context.Context, bytes int64) bool {
 }
 
 // notify converts a notice from a queue into an event.
-func (s *Spool) notify(n queue.Notice) {
+func (s *Manager) notify(n queue.Notice) {
 	var e events.Event
 	switch n.Kind {
 	case queue.Started:

@@ -28,7 +28,7 @@ func (r *rig) restart(withoutLane bool) {
 	r.stop()
 	r.open("log")
 	if withoutLane {
-		require.NoError(r.t, r.part.Begin(r.lane.Flow().Acked))
+		require.NoError(r.t, r.part.StartSpilling(r.lane.Flow().Acked))
 		r.until("not on disk", func() bool { return r.onDisk() == r.end })
 	}
 	r.join()

@@ -17,29 +17,29 @@ import (
 // Lane receives the fetched batches. *mirror.Lane implements it.
 type Lane interface {
 	Want() (at route.Position, generation uint32, maxBytes int32)
-	Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.Extent)
-	Extent(x route.Extent)
-	Fail(generation uint32, f *route.Fault)
+	Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets)
+	Extent(x route.LogOffsets)
+	Fail(generation uint32, f *route.PartitionError)
 	Flow() mirror.Flow
 	CommitThrough(ctx context.Context, at route.Offset) error
 }
 
 // RateLimiter applies the rate limits of a partition, with or without a lane. mirror.RateLimiter implements it.
-type Pace interface {
+type RateLimiter interface {
 	Due() bool
 	Charge(records, bytes int64)
 }
 
 // Partition passes the batches of one source partition from the fetcher to the lane, directly or through the disk. It
 // implements fetcher.Lane, and is safe for concurrent use.
-type Line struct {
+type Partition struct {
 	outflow // guarded by stepping
 	inflow  // guarded by mu
 
-	manager   *Spool
+	manager   *Manager
 	partition route.Partition
 	origin    string
-	limiter   Pace
+	limiter   RateLimiter
 	wake      func()     // notifies the fetcher that the result of Want has changed
 	sched     schedState // guarded by manager.mu
 
@@ -53,7 +53,7 @@ type Line struct {
 	spilling       bool
 	hole           route.Offset // the disk lacks the records before this offset, so the lane fetches them; 0 = no hole
 	holeGeneration uint32       // the lane generation to which hole applies; after a rewind, the lane reads from disk first
-	extent         route.Extent
+	extent         route.LogOffsets
 	disk           Spilled // as of the last step
 	closed         bool
 }
@@ -65,7 +65,7 @@ type Spilled struct {
 }
 
 // Spilled returns a recent snapshot of the partition's files. It does no I/O.
-func (l *Line) Spilled() Spilled {
+func (l *Partition) Spilled() Spilled {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.disk
@@ -114,9 +114,9 @@ const maxUnwritten = 4 << 20
 // NewPartition creates the spill state of a source partition. origin identifies the source log; files of a different
 // log are set aside. wake is called when the result of Want has changed, and must not block. It returns queue.ErrBusy
 // if the source partition already has a Partition that is not closed.
-func (s *Spool) Line(p route.Partition, origin string, pace Pace, wake func()) (*Line, error) {
-	l := &Line{manager: s, partition: p, origin: origin, limiter: pace, wake: wake}
-	l.extent = route.Extent{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+func (s *Manager) NewPartition(p route.Partition, origin string, pace RateLimiter, wake func()) (*Partition, error) {
+	l := &Partition{manager: s, partition: p, origin: origin, limiter: pace, wake: wake}
+	l.extent = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.partitions[p] != nil {
@@ -127,10 +127,10 @@ func (s *Spool) Line(p route.Partition, origin string, pace Pace, wake func()) (
 }
 
 // Origin returns the origin that was passed to NewPartition.
-func (l *Line) Origin() string { return l.origin }
+func (l *Partition) Origin() string { return l.origin }
 
 // StartSpilling starts fetching to disk from a committed offset, before the partition has a lane.
-func (l *Line) Begin(at route.Position) error {
+func (l *Partition) StartSpilling(at route.Position) error {
 	l.stepMu.Lock()
 	defer l.stepMu.Unlock()
 	l.from = at.Offset
@@ -139,7 +139,7 @@ func (l *Line) Begin(at route.Position) error {
 
 // Hold stops or resumes fetching to disk while the partition has no lane. Use it when the partition is paused, or is
 // halted for a reason other than an unavailable target. Once a lane is attached, the lane's Flow decides instead.
-func (l *Line) Hold(on bool) {
+func (l *Partition) Hold(on bool) {
 	l.mu.Lock()
 	changed := l.held != on
 	l.held = on
@@ -151,7 +151,7 @@ func (l *Line) Hold(on bool) {
 
 // Open prepares the partition for a lane that starts at the checkpoint at. The lane will first receive any spilled
 // batches from that offset on. Nothing is delivered before Attach.
-func (l *Line) Open(at route.Position) {
+func (l *Partition) Open(at route.Position) {
 	l.stepMu.Lock()
 	defer l.stepMu.Unlock()
 	l.from = at.Offset
@@ -179,7 +179,7 @@ func (l *Line) Open(at route.Position) {
 
 // Attach connects a lane, after Open was called with the lane's checkpoint. The lane may receive batches immediately,
 // so it must already be registered with the producer. Attach does no I/O.
-func (l *Line) Join(lane Lane) {
+func (l *Partition) Attach(lane Lane) {
 	l.mu.Lock()
 	if !l.closed {
 		l.lane = lane
@@ -192,10 +192,10 @@ func (l *Line) Join(lane Lane) {
 }
 
 // diskOnly reports whether all batches go through the disk, even while the target is healthy.
-func (l *Line) diskOnly() bool { return l.manager.cfg.Spill.Limits.MemoryCapacity == 0 }
+func (l *Partition) diskOnly() bool { return l.manager.cfg.Spill.Limits.MemoryCapacity == 0 }
 
 // spill opens the queue at a position and sends all further fetches to it. The caller holds stepMu.
-func (l *Line) spill(at route.Position) error {
+func (l *Partition) spill(at route.Position) error {
 	l.mu.Lock()
 	closed := l.closed
 	l.mu.Unlock()
@@ -223,7 +223,7 @@ func (l *Line) spill(at route.Position) error {
 }
 
 // lastEpoch returns the source's leader epoch of the last spilled item, or -1 if it is unknown.
-func (l *Line) lastEpoch() int32 {
+func (l *Partition) lastEpoch() int32 {
 	last, err := l.queue.Last()
 	if err != nil {
 		return -1
@@ -253,7 +253,7 @@ func epochOf(data []byte) int32 {
 }
 
 // Wake schedules a step because the result of the lane's Want has changed. It does not block or call the lane.
-func (l *Line) Wake() {
+func (l *Partition) Wake() {
 	l.wake()
 	l.manager.enqueue(l)
 }
@@ -262,7 +262,7 @@ func (l *Line) Wake() {
 const commitTimeout = 5 * time.Second
 
 // commitCheckpoint commits the lane's checkpoint. Without a lane, the spill already starts at a committed offset.
-func (l *Line) commitCheckpoint(ctx context.Context, at route.Offset) error {
+func (l *Partition) commitCheckpoint(ctx context.Context, at route.Offset) error {
 	l.mu.Lock()
 	lane := l.lane
 	l.mu.Unlock()
@@ -275,7 +275,7 @@ func (l *Line) commitCheckpoint(ctx context.Context, at route.Offset) error {
 }
 
 // Want implements fetcher.Lane. The generation encodes whether the fetch is for the lane or for the disk.
-func (l *Line) Want() (at route.Position, generation uint32, maxBytes int32) {
+func (l *Partition) Want() (at route.Position, generation uint32, maxBytes int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.withheld = false
@@ -310,7 +310,7 @@ func (l *Line) Want() (at route.Position, generation uint32, maxBytes int32) {
 // That includes a lane that is halted by a source error at the end of the spill. Such a lane must retry the source
 // itself. A response that arrived before the retry would not end the halt, and a fetch session sends no second response
 // for an idle partition (KIP-227).
-func (l *Line) heldLocked() bool {
+func (l *Partition) heldLocked() bool {
 	if l.lane == nil {
 		return l.held
 	}
@@ -323,14 +323,14 @@ func (l *Line) heldLocked() bool {
 }
 
 // spillAgainLocked returns to spilling, because the disk still has the offsets that the lane requests.
-func (l *Line) spillAgainLocked() {
+func (l *Partition) spillAgainLocked() {
 	l.spilling = true
 	l.generation++
 	l.manager.enqueue(l)
 }
 
 // Append implements fetcher.Lane. It drops batches that were fetched for an earlier mode or generation.
-func (l *Line) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.Extent) {
+func (l *Partition) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.extent = x
@@ -354,7 +354,7 @@ func (l *Line) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 }
 
 // inHoleLocked reports whether a fetch with this lane generation is for the current hole.
-func (l *Line) inHoleLocked(generation uint32) bool {
+func (l *Partition) inHoleLocked(generation uint32) bool {
 	return l.hole > 0 && generation == l.holeGeneration&(1<<(32-kinds)-1)
 }
 
@@ -377,7 +377,7 @@ func before(end route.Offset, batches []batch.Batch, next route.Position) ([]bat
 }
 
 // bufferLocked queues batches to be written to disk.
-func (l *Line) bufferLocked(s *slab.Slab, batches []batch.Batch, next route.Position) {
+func (l *Partition) bufferLocked(s *slab.Slab, batches []batch.Batch, next route.Position) {
 	p := put{first: l.next.Offset, next: next}
 	records, bytes := int64(0), l.bytes
 	for _, b := range batches {
@@ -403,7 +403,7 @@ func (l *Line) bufferLocked(s *slab.Slab, batches []batch.Batch, next route.Posi
 }
 
 // Extent implements fetcher.Lane.
-func (l *Line) Extent(x route.Extent) {
+func (l *Partition) Extent(x route.LogOffsets) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.extent = x
@@ -414,15 +414,15 @@ func (l *Line) Extent(x route.Extent) {
 
 // Fail implements fetcher.Lane. If the lane has not yet reached the offset of the error, the fetch is retried until it
 // has, and the lane then applies its policy. A gap is recorded on disk, and fetching continues after it.
-func (l *Line) Fail(generation uint32, f *route.Fault) {
+func (l *Partition) Fail(generation uint32, f *route.PartitionError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	kind, generation := generation&(1<<kinds-1), generation>>kinds
-	gap := f.Code == mirror.CodeOutOfRange && f.Extent.Start > l.next.Offset
+	gap := f.Code == mirror.CodeOutOfRange && f.LogOffsets.Start > l.next.Offset
 	changed := f.Class == route.SourceChanged && !gap
 	switch {
 	case kind == forDisk && gap:
-		end := route.Position{Offset: f.Extent.Start, LeaderEpoch: -1}
+		end := route.Position{Offset: f.LogOffsets.Start, LeaderEpoch: -1}
 		l.waiting = append(l.waiting, put{first: l.next.Offset, next: end, gap: true})
 		l.next, l.withheld = end, true
 		l.generation++
@@ -440,9 +440,9 @@ func (l *Line) Fail(generation uint32, f *route.Fault) {
 		l.postponeLocked(f)
 	case kind == forHole && !l.inHoleLocked(generation): // a stale fetch for offsets that are on disk
 		l.wake()
-	case kind == forHole && f.Extent.Start > l.hole:
+	case kind == forHole && f.LogOffsets.Start > l.hole:
 		g := *f
-		g.Extent.Start = l.hole // the disk has the later offsets
+		g.LogOffsets.Start = l.hole // the disk has the later offsets
 		l.lane.Fail(generation, &g)
 	default:
 		l.failLaneLocked(generation, f, kind == forLane && changed)
@@ -450,7 +450,7 @@ func (l *Line) Fail(generation uint32, f *route.Fault) {
 }
 
 // failLaneLocked passes an error to the lane. changed is true if the source log no longer matches the spilled batches.
-func (l *Line) failLaneLocked(generation uint32, f *route.Fault, changed bool) {
+func (l *Partition) failLaneLocked(generation uint32, f *route.PartitionError, changed bool) {
 	if changed {
 		l.changedAt = l.next.Offset
 	}
@@ -459,10 +459,10 @@ func (l *Line) failLaneLocked(generation uint32, f *route.Fault, changed bool) {
 
 // unsentLocked reports whether the disk has records that the target does not. The lane must not learn of a changed
 // source log before it has sent them, because it would restart on the new log and lose them.
-func (l *Line) unsentLocked() bool { return l.lane.Flow().Found < l.next.Offset }
+func (l *Partition) unsentLocked() bool { return l.lane.Flow().Found < l.next.Offset }
 
 // postponeLocked retries a failed fetch after Config.Retry.
-func (l *Line) postponeLocked(f *route.Fault) {
+func (l *Partition) postponeLocked(f *route.PartitionError) {
 	l.retryAt, l.withheld = time.Now().Add(l.manager.cfg.Retry), true
 	l.manager.deps.Log.Warn("failed to fetch the records after the spilled ones; retrying", "topic", l.partition.Topic,
 		"partition", l.partition.Partition, "offset", int64(l.next.Offset), "error", f)
@@ -470,7 +470,7 @@ func (l *Line) postponeLocked(f *route.Fault) {
 
 // Close closes the partition. The fetcher must have stopped using it. The files are deleted if a committed checkpoint
 // covers them, are set aside if the source log has changed, and are kept otherwise.
-func (l *Line) Close() error {
+func (l *Partition) Close() error {
 	l.stepMu.Lock()
 	defer l.stepMu.Unlock()
 	l.mu.Lock()
@@ -498,13 +498,13 @@ func (l *Line) Close() error {
 }
 
 // drop frees the batches that are not written yet. They are fetched again.
-func (l *Line) drop() {
+func (l *Partition) drop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dropLocked()
 }
 
-func (l *Line) dropLocked() {
+func (l *Partition) dropLocked() {
 	for _, p := range l.waiting {
 		if p.slab != nil {
 			p.slab.Release()

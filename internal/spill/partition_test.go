@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-func TestWhatTheSourceHasDeletedComesFromDisk(t *testing.T) {
+func TestRecordsDeletedByTheSourceComeFromDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
@@ -35,7 +35,7 @@ func TestWhatTheSourceHasDeletedComesFromDisk(t *testing.T) {
 }
 
 // A lane frees its batches during a target outage. Afterwards it must get them from disk, not from the source.
-func TestLaneThatIsReadAgainGetsFromDiskWhatIsThere(t *testing.T) {
+func TestRewoundLaneReadsFromDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
@@ -49,7 +49,7 @@ func TestLaneThatIsReadAgainGetsFromDiskWhatIsThere(t *testing.T) {
 	require.Empty(t, r.lane.errs)
 }
 
-func TestStartedAgainGoesOnFromDisk(t *testing.T) {
+func TestRestartResumesFromDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
@@ -63,16 +63,16 @@ func TestStartedAgainGoesOnFromDisk(t *testing.T) {
 }
 
 // If the target is unavailable at startup, the partition spills before it has a lane.
-func TestLineWithoutLaneReadsOn(t *testing.T) {
+func TestPartitionSpillsWithoutALane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
-	require.NoError(t, r.part.Begin(route.Position{LeaderEpoch: -1}))
+	require.NoError(t, r.part.StartSpilling(route.Position{LeaderEpoch: -1}))
 	r.grow(60)
 	r.until("not on disk", func() bool { return r.onDisk() == r.end })
 	r.start = r.end
 	r.stop()
 	r.open("log")
-	require.NoError(t, r.part.Begin(route.Position{LeaderEpoch: -1}))
+	require.NoError(t, r.part.StartSpilling(route.Position{LeaderEpoch: -1}))
 	r.grow(30)
 	r.until("not on disk", func() bool { return r.onDisk() == r.end })
 	r.start = r.end
@@ -82,10 +82,10 @@ func TestLineWithoutLaneReadsOn(t *testing.T) {
 }
 
 // Regression test: without a lane, a partition fetched to disk and ignored its rate limits.
-func TestLineWithoutLaneHeedsTheLimits(t *testing.T) {
+func TestRateLimitsApplyWithoutALane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
-	require.NoError(t, r.part.Begin(route.Position{LeaderEpoch: -1}))
+	require.NoError(t, r.part.StartSpilling(route.Position{LeaderEpoch: -1}))
 	r.grow(60)
 	r.lane.throttle(true)
 	require.False(t, r.fetch())
@@ -100,10 +100,10 @@ func TestLineWithoutLaneHeedsTheLimits(t *testing.T) {
 }
 
 // Regression test: a paused partition without a lane kept fetching to disk.
-func TestLineWithoutLaneIsHeld(t *testing.T) {
+func TestHoldStopsSpillingWithoutALane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
-	require.NoError(t, r.part.Begin(route.Position{LeaderEpoch: -1}))
+	require.NoError(t, r.part.StartSpilling(route.Position{LeaderEpoch: -1}))
 	r.grow(60)
 	r.until("nothing on disk", func() bool { return r.onDisk() > 0 })
 	r.part.Hold(true)
@@ -113,7 +113,7 @@ func TestLineWithoutLaneIsHeld(t *testing.T) {
 }
 
 // Regression test: a permanent disk failure was logged but emitted no event.
-func TestDiskThatFailsIsToldOnceUntilItIsMended(t *testing.T) {
+func TestDiskFailureIsReportedOnceUntilRecovery(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	blocker := filepath.Join(r.dir, partition.String())
@@ -128,18 +128,18 @@ func TestDiskThatFailsIsToldOnceUntilItIsMended(t *testing.T) {
 		first := r.part.lastFailure()
 		r.until("the disk was not retried", func() bool { return r.part.lastFailure().After(first) })
 		require.Len(t, r.eventsOf(events.SpillFailed), round+1)
-		require.Contains(t, r.part.Trouble(), "orders-3")
+		require.Contains(t, r.part.LastError(), "orders-3")
 		require.NoError(t, os.Remove(blocker))
 		r.drain()
 		r.until("the spill was not deleted after the commit", func() bool { return r.onDisk() == route.NoOffset })
-		r.until("the error was not cleared", func() bool { return r.part.Trouble() == "" })
+		r.until("the error was not cleared", func() bool { return r.part.LastError() == "" })
 	}
 	r.requireComplete(0)
 	require.Empty(t, r.lane.errs)
 }
 
 // lastFailure returns the time of the latest disk error.
-func (l *Line) lastFailure() time.Time {
+func (l *Partition) lastFailure() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lastErr.at
@@ -159,7 +159,7 @@ func TestSpillOfAnotherLogIsSetAside(t *testing.T) {
 	require.Len(t, r.eventsOf(events.SpillSetAside), 1)
 }
 
-func TestFullDiskHoldsTheSourceBack(t *testing.T) {
+func TestFullDiskStopsFetching(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.MaxBytes = 40 * batchBytes })
 	r.join()
@@ -175,7 +175,7 @@ func TestFullDiskHoldsTheSourceBack(t *testing.T) {
 
 // Regression test: batches that arrived while a write to a full disk was rolled back stayed queued. They were not
 // contiguous with the spill, and that was reported as a disk failure.
-func TestFullDiskIsNoneThatFails(t *testing.T) {
+func TestFullDiskIsNotADiskFailure(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.MaxBytes, cfg.Retry = 40*batchBytes, time.Millisecond })
 	r.join()
@@ -201,7 +201,7 @@ func (r *rig) corrupt() {
 	require.NoError(r.t, os.WriteFile(files[1], text, 0o600))
 }
 
-func TestDamageIsFetchedAgain(t *testing.T) {
+func TestCorruptBatchesAreFetchedAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
@@ -216,7 +216,7 @@ func TestDamageIsFetchedAgain(t *testing.T) {
 	require.Empty(t, r.lane.errs)
 }
 
-func TestDamageThatTheSourceHasNoMoreIsAGapOfItsRangeAlone(t *testing.T) {
+func TestCorruptRangeDeletedByTheSourceIsAnExactGap(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
@@ -227,7 +227,7 @@ func TestDamageThatTheSourceHasNoMoreIsAGapOfItsRangeAlone(t *testing.T) {
 	require.Len(t, damaged, 1)
 	first, last := *damaged[0].FirstOffset, *damaged[0].LastOffset
 	require.Len(t, r.lane.errs, 1)
-	require.Equal(t, last+1, r.lane.errs[0].Extent.Start)
+	require.Equal(t, last+1, r.lane.errs[0].LogOffsets.Start)
 	for at := route.Offset(0); at < r.end; at += perBatch {
 		require.Equal(t, at < first || at > last, r.lane.got[at], "%d", at)
 	}
@@ -235,7 +235,7 @@ func TestDamageThatTheSourceHasNoMoreIsAGapOfItsRangeAlone(t *testing.T) {
 
 // The source deletes records before they are spilled. The lane sees a gap when it reaches them, and then continues from
 // disk.
-func TestGapOnTheWayToDisk(t *testing.T) {
+func TestSourceDeletesRecordsBeforeTheyAreSpilled(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
@@ -246,7 +246,7 @@ func TestGapOnTheWayToDisk(t *testing.T) {
 	r.spill(50)
 	r.drain()
 	require.Len(t, r.lane.errs, 1)
-	require.Equal(t, gap+10*perBatch, r.lane.errs[0].Extent.Start)
+	require.Equal(t, gap+10*perBatch, r.lane.errs[0].LogOffsets.Start)
 	for at := route.Offset(0); at < r.end; at += perBatch {
 		require.Equal(t, at < gap || at >= gap+10*perBatch, r.lane.got[at], "%d", at)
 	}
@@ -254,7 +254,7 @@ func TestGapOnTheWayToDisk(t *testing.T) {
 
 // Regression test: a lane rewound while it was fetching a hole from the source. Before an I/O worker had noticed the
 // rewind, the lane received OFFSET_OUT_OF_RANGE for the earlier offsets, and skipped records that were on disk.
-func TestLaneThatIsReadAgainBeforeAHoleGetsFromDiskWhatIsThere(t *testing.T) {
+func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
@@ -270,7 +270,7 @@ func TestLaneThatIsReadAgainBeforeAHoleGetsFromDiskWhatIsThere(t *testing.T) {
 	r.lane.targetDown()  // nothing was acknowledged
 	r.lane.targetUp()
 	r.fetch()
-	r.part.Fail(stale, &route.Fault{Class: route.SourceChanged, Code: mirror.CodeOutOfRange, Extent: route.Extent{Start: r.start}})
+	r.part.Fail(stale, &route.PartitionError{Class: route.SourceChanged, Code: mirror.CodeOutOfRange, LogOffsets: route.LogOffsets{Start: r.start}})
 	r.part.stepMu.Unlock()
 	require.Empty(t, r.lane.errs)
 	r.drain()
@@ -281,14 +281,14 @@ func TestLaneThatIsReadAgainBeforeAHoleGetsFromDiskWhatIsThere(t *testing.T) {
 }
 
 // holeEnd returns the offset up to which the lane fetches from the source.
-func (l *Line) holeEnd() route.Offset {
+func (l *Partition) holeEnd() route.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.hole
 }
 
 // With a memory capacity of 0, all batches go through the disk.
-func TestNothingInMemoryIsDiskAlone(t *testing.T) {
+func TestZeroMemoryCapacitySpillsEverything(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
 	r.join()
@@ -309,7 +309,7 @@ func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
 		r := *first
 		r.lane = &fakeLane{t: t, got: map[route.Offset]bool{}, stopAndWait: true}
 		var err error
-		r.part, err = r.manager.Line(route.Partition{Topic: "many", Partition: i}, "log", r.lane, func() {})
+		r.part, err = r.manager.NewPartition(route.Partition{Topic: "many", Partition: i}, "log", r.lane, func() {})
 		require.NoError(t, err)
 		r.lane.wake = r.part.Wake
 		r.join()
@@ -333,7 +333,7 @@ func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
 
 // Regression test: corrupt items are subtracted from the queue's count when they are first found. If they were at the
 // end of the spill, a second read never reached them, and they were not fetched from the source.
-func TestDamageAtTheEndIsFetchedAlsoForALaneThatIsReadAgain(t *testing.T) {
+func TestCorruptTailIsRefetchedForARewoundLane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
@@ -355,7 +355,7 @@ func TestDamageAtTheEndIsFetchedAlsoForALaneThatIsReadAgain(t *testing.T) {
 
 // Regression test: a lane restarts when it learns that the source log has changed. Spilled batches that it had not sent
 // yet were then either set aside, although no other copy existed, or delivered again instead of the new log.
-func TestChangedSourceIsToldOnceWhatIsOnDiskIsAcknowledged(t *testing.T) {
+func TestChangedSourceIsReportedAfterTheSpillIsAcknowledged(t *testing.T) {
 	t.Parallel()
 	for name, capacity := range map[string]int{"direct again": 100, "disk alone": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -370,7 +370,7 @@ func TestChangedSourceIsToldOnceWhatIsOnDiskIsAcknowledged(t *testing.T) {
 			})
 			fail := func() {
 				_, generation, _ := r.part.Want()
-				r.part.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: "INCONSISTENT_TOPIC_ID"})
+				r.part.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: "INCONSISTENT_TOPIC_ID"})
 			}
 			fail()
 			require.Empty(t, r.lane.errs)
@@ -383,7 +383,7 @@ func TestChangedSourceIsToldOnceWhatIsOnDiskIsAcknowledged(t *testing.T) {
 
 // Regression test: the next lane resumed before the end of the spill, and received the old log again instead of the new
 // one.
-func TestDiskIsNotGivenAgainOnceTheSourceHasPartedFromIt(t *testing.T) {
+func TestSpillIsSetAsideAfterTheSourceDiverges(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
 	r.join()
@@ -394,7 +394,7 @@ func TestDiskIsNotGivenAgainOnceTheSourceHasPartedFromIt(t *testing.T) {
 	r.lane.found = r.end
 	r.lane.mu.Unlock()
 	_, generation, _ := r.part.Want()
-	r.part.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: "DIVERGING_EPOCH"})
+	r.part.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: "DIVERGING_EPOCH"})
 	require.Len(t, r.lane.errs, 1)
 	require.NoError(t, r.part.Close())
 	require.Zero(t, r.manager.ClosedBytes(partition))
@@ -402,7 +402,7 @@ func TestDiskIsNotGivenAgainOnceTheSourceHasPartedFromIt(t *testing.T) {
 }
 
 // Regression test: the response to a fetch for the disk arrived before the lane's retry, so it did not end the halt.
-func TestDiskDoesNotFetchPastALaneThatIsHaltedAtItsEnd(t *testing.T) {
+func TestNoSpillFetchWhileTheLaneIsHaltedAtTheSpillEnd(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
 	r.join()

@@ -57,7 +57,7 @@ type fakeLane struct {
 	charged     int64
 	throttled   bool                  // a rate limit blocks fetching
 	got         map[route.Offset]bool // base offsets of the received batches
-	errs        []*route.Fault
+	errs        []*route.PartitionError
 }
 
 func (l *fakeLane) Want() (at route.Position, generation uint32, maxBytes int32) {
@@ -69,7 +69,7 @@ func (l *fakeLane) Want() (at route.Position, generation uint32, maxBytes int32)
 	return l.at, l.generation, l.capacity
 }
 
-func (l *fakeLane) Append(generation uint32, _ *slab.Slab, batches []batch.Batch, next route.Position, _ route.Extent) {
+func (l *fakeLane) Append(generation uint32, _ *slab.Slab, batches []batch.Batch, next route.Position, _ route.LogOffsets) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if generation != l.generation {
@@ -92,16 +92,16 @@ func (l *fakeLane) Append(generation uint32, _ *slab.Slab, batches []batch.Batch
 	}
 }
 
-func (*fakeLane) Extent(route.Extent) {}
+func (*fakeLane) Extent(route.LogOffsets) {}
 
-func (l *fakeLane) Fail(generation uint32, f *route.Fault) {
+func (l *fakeLane) Fail(generation uint32, f *route.PartitionError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if generation != l.generation {
 		return
 	}
 	l.errs = append(l.errs, f)
-	l.at = route.Position{Offset: f.Extent.Start, LeaderEpoch: -1} // like a real lane that skips a gap
+	l.at = route.Position{Offset: f.LogOffsets.Start, LeaderEpoch: -1} // like a real lane that skips a gap
 	l.acked, l.stored = l.at, l.at.Offset
 	l.generation++
 }
@@ -182,8 +182,8 @@ type rig struct {
 	change  func(*Config)
 	events  *events.Log
 	pool    *slab.Pool
-	manager *Spool
-	part    *Line
+	manager *Manager
+	part    *Partition
 	lane    *fakeLane
 	start   route.Offset // the source's log start offset
 	end     route.Offset
@@ -221,7 +221,7 @@ func (r *rig) open(origin string) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.t.Context()))
 	done := make(chan error, 1)
 	go func() { done <- r.manager.Run(ctx) }() // stop cancels it and waits for it
-	r.part, err = r.manager.Line(partition, origin, r.lane, func() {})
+	r.part, err = r.manager.NewPartition(partition, origin, r.lane, func() {})
 	require.NoError(r.t, err)
 	r.lane.wake = r.part.Wake
 	r.lane.mu.Lock()
@@ -241,18 +241,18 @@ func (r *rig) open(origin string) {
 // join attaches the lane at its checkpoint.
 func (r *rig) join() {
 	r.part.Open(r.lane.Flow().Acked)
-	r.part.Join(r.lane)
+	r.part.Attach(r.lane)
 }
 
 // fetch performs one fetch, as a fetcher does. It reports whether the partition requested data.
 func (r *rig) fetch() bool {
 	at, generation, capacity := r.part.Want()
-	x := route.Extent{Start: r.start, LastStable: r.end, End: r.end}
+	x := route.LogOffsets{Start: r.start, LastStable: r.end, End: r.end}
 	switch {
 	case capacity == 0:
 		return false
 	case at.Offset < r.start:
-		r.part.Fail(generation, &route.Fault{Class: route.SourceChanged, Code: mirror.CodeOutOfRange, Extent: x})
+		r.part.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: mirror.CodeOutOfRange, LogOffsets: x})
 		return true
 	case at.Offset >= r.end:
 		r.part.Extent(x)

@@ -15,7 +15,7 @@ import (
 
 // step does the pending work of a partition: it starts or stops spilling, writes fetched batches, serves the lane, and
 // deletes files that are no longer needed.
-func (l *Line) step(ctx context.Context) {
+func (l *Partition) step(ctx context.Context) {
 	l.stepMu.Lock()
 	defer l.stepMu.Unlock()
 	l.mu.Lock()
@@ -68,7 +68,7 @@ const recoveredAfter = 10
 
 // failed closes the queue so that it is reopened later, because the contents of its files are unknown after an error.
 // Batches that were not written are fetched again. The event is emitted once, until the disk has recovered.
-func (l *Line) failed(err error) {
+func (l *Partition) failed(err error) {
 	_ = l.closeQueue()
 	now := time.Now()
 	l.mu.Lock()
@@ -83,7 +83,7 @@ func (l *Line) failed(err error) {
 }
 
 // clearOldError forgets an error that has not recurred for a while.
-func (l *Line) clearOldError() {
+func (l *Partition) clearOldError() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lastErr.reason != "" && time.Since(l.lastErr.at) > recoveredAfter*l.manager.cfg.Retry {
@@ -92,14 +92,14 @@ func (l *Line) clearOldError() {
 }
 
 // LastError returns why the partition cannot spill, or "" if it can.
-func (l *Line) Trouble() string {
+func (l *Partition) LastError() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lastErr.reason
 }
 
 // closeQueue closes the queue and keeps its files.
-func (l *Line) closeQueue() error {
+func (l *Partition) closeQueue() error {
 	l.drop()
 	l.closeTake()
 	if l.queue == nil {
@@ -110,7 +110,7 @@ func (l *Line) closeQueue() error {
 	return err
 }
 
-func (l *Line) closeTake() {
+func (l *Partition) closeTake() {
 	if l.take != nil {
 		l.take.Rollback()
 		l.take, l.handed = nil, nil
@@ -119,7 +119,7 @@ func (l *Line) closeTake() {
 
 // direct is the step of a partition in direct mode. It deletes a spill that is no longer needed, and starts spilling if
 // the lane has stalled.
-func (l *Line) direct(lane Lane) error {
+func (l *Partition) direct(lane Lane) error {
 	f := lane.Flow()
 	if l.take != nil {
 		if err := l.commitAcked(f.Acked.Offset); err != nil {
@@ -152,7 +152,7 @@ func (l *Line) direct(lane Lane) error {
 const maxPutBytes = 256 << 10
 
 // write writes the fetched batches to disk.
-func (l *Line) write(ctx context.Context) error {
+func (l *Partition) write(ctx context.Context) error {
 	if l.queue == nil {
 		return l.reopen()
 	}
@@ -191,7 +191,7 @@ func (l *Line) write(ctx context.Context) error {
 }
 
 // refetch schedules another fetch, after Config.Retry, of the batches that could not be written.
-func (l *Line) refetch() {
+func (l *Partition) refetch() {
 	at := route.Position{Offset: l.queue.Stats().Next, LeaderEpoch: l.lastEpoch()}
 	l.mu.Lock()
 	l.dropLocked() // these batches come after the ones that could not be written
@@ -203,7 +203,7 @@ func (l *Line) refetch() {
 }
 
 // reopen opens the queue after a failure.
-func (l *Line) reopen() error {
+func (l *Partition) reopen() error {
 	l.mu.Lock()
 	lane, waiting := l.lane, time.Now().Before(l.retryAt)
 	l.mu.Unlock()
@@ -218,7 +218,7 @@ func (l *Line) reopen() error {
 }
 
 // put writes one fetch response, in transactions of about maxPutBytes.
-func (l *Line) put(ctx context.Context, p *put) error {
+func (l *Partition) put(ctx context.Context, p *put) error {
 	if l.manager.cfg.Spill.MemoryFirst && p.slab != nil {
 		own := slab.Copy(p.slab, p.batches) // or the queue would keep the whole fetch response in memory
 		own.ChargeCapacity()
@@ -257,7 +257,7 @@ func (l *Line) put(ctx context.Context, p *put) error {
 const maxFeedBytes = 1 << 20
 
 // serve passes batches from disk to the lane until the lane is full or the disk has no more.
-func (l *Line) serve(ctx context.Context, lane Lane) error {
+func (l *Partition) serve(ctx context.Context, lane Lane) error {
 	for l.queue != nil {
 		at, generation, capacity := lane.Want()
 		if l.take == nil || l.served != generation {
@@ -288,7 +288,7 @@ func (l *Line) serve(ctx context.Context, lane Lane) error {
 }
 
 // retake restarts reading at the first unacknowledged item.
-func (l *Line) retake(generation uint32) error {
+func (l *Partition) retake(generation uint32) error {
 	l.closeTake()
 	l.mu.Lock()
 	l.hole = 0
@@ -302,7 +302,7 @@ func (l *Line) retake(generation uint32) error {
 }
 
 // commitAcked removes the items that the target has acknowledged from the queue.
-func (l *Line) commitAcked(acked route.Offset) error {
+func (l *Partition) commitAcked(acked route.Offset) error {
 	n := 0
 	for n < len(l.handed) && l.handed[n] <= acked {
 		n++
@@ -318,7 +318,7 @@ func (l *Line) commitAcked(acked route.Offset) error {
 //
 // It always finishes the frame that it has read. If partitions kept partial frames between steps, those frames could
 // use up the memory that all partitions need to continue.
-func (l *Line) feed(lane Lane, at route.Offset, generation uint32, capacity int) (more bool, err error) {
+func (l *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity int) (more bool, err error) {
 	var (
 		g    = drainedBatches{part: l, lane: lane, generation: generation}
 		size int
@@ -365,7 +365,7 @@ func (l *Line) feed(lane Lane, at route.Offset, generation uint32, capacity int)
 
 // drainedBatches are batches from one slab that are passed to the lane in one call.
 type drainedBatches struct {
-	part       *Line
+	part       *Partition
 	lane       Lane
 	generation uint32
 
@@ -402,7 +402,7 @@ func (g *drainedBatches) deliver() {
 }
 
 // sourceOffsets returns the latest known log offsets of the source.
-func (l *Line) sourceOffsets() route.Extent {
+func (l *Partition) sourceOffsets() route.LogOffsets {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.extent
@@ -410,7 +410,7 @@ func (l *Line) sourceOffsets() route.Extent {
 
 // markHole makes the lane fetch the offsets from at to next from the source. They are corrupt on disk, or were deleted
 // by the source before they were spilled.
-func (l *Line) markHole(next, at route.Offset) {
+func (l *Partition) markHole(next, at route.Offset) {
 	if next <= at {
 		return
 	}
@@ -421,7 +421,7 @@ func (l *Line) markHole(next, at route.Offset) {
 }
 
 // caughtUp returns to direct mode if the lane has received all spilled batches and its target is accepting records.
-func (l *Line) caughtUp(lane Lane) {
+func (l *Partition) caughtUp(lane Lane) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := lane.Flow()

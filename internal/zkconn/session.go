@@ -112,7 +112,7 @@ func (s *Session) Wait(ctx context.Context, report func(error)) error {
 			return fmt.Errorf("connect to ZooKeeper %s: %w", s.cfg.Address, s.explain(ctx.Err()))
 		case <-time.After(delay):
 			if report != nil {
-				report(s.Trouble())
+				report(s.ConnectionError())
 			}
 		}
 	}
@@ -152,11 +152,11 @@ func (s *Session) Err() error {
 func (s *Session) Connected() bool { return s.connected.Load() }
 
 // ConnectionError returns the error of the last connection attempt, or nil if it succeeded.
-func (s *Session) Trouble() error { return s.dialer.lastError() }
+func (s *Session) ConnectionError() error { return s.dialer.lastError() }
 
 // ConnectionCount returns the number of connections that the session has made. If two calls return the same number,
 // there was no reconnect between them.
-func (s *Session) Links() int64 { return s.connections.Load() }
+func (s *Session) ConnectionCount() int64 { return s.connections.Load() }
 
 // Silence returns the time since the start of the last request that got a response. The session cannot have expired
 // while this is shorter than Timeout, because the server restarted its timer when that request arrived.
@@ -199,7 +199,7 @@ func (s *Session) handleEvent(e zk.Event) {
 	}
 	switch e.State { //nolint:exhaustive // The other states are intermediate.
 	case zk.StateConnecting:
-		if err := s.Trouble(); err != nil && s.Err() == nil && time.Since(s.lastWarning) >= reportInterval {
+		if err := s.ConnectionError(); err != nil && s.Err() == nil && time.Since(s.lastWarning) >= reportInterval {
 			s.lastWarning = time.Now()
 			s.log.Warn("failed to connect to ZooKeeper; retrying", "zookeeper", s.cfg.Address, "error", err)
 		}
@@ -333,7 +333,7 @@ func (s *Session) do(ctx context.Context, op, path string, idempotent bool, call
 
 // explain adds the cause of the last failed connection attempt to err. The library only reports that it has no server.
 func (s *Session) explain(err error) error {
-	if cause := s.Trouble(); cause != nil {
+	if cause := s.ConnectionError(); cause != nil {
 		return fmt.Errorf("%w: %w", err, cause)
 	}
 	return err

@@ -52,7 +52,7 @@ func TestSessionReadsAndWritesBelowItsChroot(t *testing.T) {
 	require.Empty(t, s.watches)
 }
 
-func TestSessionTransactionNamesWhatFailed(t *testing.T) {
+func TestTransactionErrorIdentifiesFailedOperation(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	s, ctx, root := r.direct, t.Context(), r.root
@@ -72,7 +72,7 @@ func TestSessionTransactionNamesWhatFailed(t *testing.T) {
 	require.Equal(t, s.ID(), stat.Owner)
 }
 
-func TestSessionOutlivesShortCuts(t *testing.T) {
+func TestSessionSurvivesShortConnectionLoss(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	s := open(t, r.proxied())
@@ -100,7 +100,7 @@ func TestSessionOutlivesShortCuts(t *testing.T) {
 
 // After a reconnect, the library restores its watches relative to the zxid of the latest response. Responses to queued
 // requests used to advance that zxid first, so earlier changes were never reported.
-func TestNoChangeBetweenTwoConnectionsGoesUntold(t *testing.T) {
+func TestWatchesReportChangesMadeWhileDisconnected(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	cfg := r.proxied()
@@ -135,7 +135,7 @@ func TestNoChangeBetweenTwoConnectionsGoesUntold(t *testing.T) {
 }
 
 // A caller sets a new watch after every reconnect. The old watches must not accumulate in the library.
-func TestWatchesDoNotPileUpOverConnections(t *testing.T) {
+func TestWatchesDoNotAccumulateAcrossReconnects(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	s := open(t, r.proxied())
@@ -195,7 +195,7 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	require.False(t, found, "a write was sent in a new session")
 }
 
-func TestSessionSilenceIsNeverTooShort(t *testing.T) {
+func TestSilenceIsNeverUnderestimated(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	s := open(t, r.proxied())
@@ -209,7 +209,7 @@ func TestSessionSilenceIsNeverTooShort(t *testing.T) {
 		require.NoError(t, err)
 	}
 	r.proxy.SetDelay(0)
-	r.proxy.HoldAnswers()
+	r.proxy.HoldResponses()
 	held := time.Now()
 	eventually(t, func() error {
 		if s.Silence() < s.SilenceLimit() {
@@ -222,7 +222,7 @@ func TestSessionSilenceIsNeverTooShort(t *testing.T) {
 	require.NoError(t, r.proxy.Heal())
 }
 
-func TestSessionOpensWhenZooKeeperComes(t *testing.T) {
+func TestSessionConnectsOnceZooKeeperIsReachable(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	r.proxy.Refuse()
@@ -244,7 +244,7 @@ func TestSessionOpensWhenZooKeeperComes(t *testing.T) {
 	require.ErrorIs(t, s.Create(t.Context(), "/x", nil), ErrClosed)
 }
 
-func TestCloseEndsEphemeralsAtOnce(t *testing.T) {
+func TestCloseDeletesEphemeralNodesImmediately(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	s := open(t, r.cfg)
@@ -256,7 +256,7 @@ func TestCloseEndsEphemeralsAtOnce(t *testing.T) {
 	require.False(t, found)
 }
 
-func TestContextEndsWaiting(t *testing.T) {
+func TestRequestRespectsContextDeadline(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	s := open(t, r.proxied())

@@ -70,7 +70,7 @@ func TestRequestsAreAuthenticatedAfterReconnectAndExpiry(t *testing.T) {
 	require.NotEqual(t, session, conn.SessionID())
 }
 
-func TestOpenNodesAreReportedAndClosed(t *testing.T) {
+func TestOpenNodesAreReportedAndSecured(t *testing.T) {
 	t.Parallel()
 	z := kafkatest.SharedZooKeeper(t)
 	chroot := "/" + t.Name()

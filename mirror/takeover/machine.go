@@ -71,11 +71,11 @@ const (
 // Decision is the output of a transition. The zero value means that there is nothing to do.
 type Decision struct {
 	Action             Action
-	Err                *route.Fault // set for Halt and TargetLost
-	Reason             string       // if not empty, the lane's new last error
-	Refetch            bool         // before the action, discard the queue and fetch from the checkpoint again
-	ReloadCheckpoint   bool         // another owner may have stored a newer checkpoint
-	DuplicatesPossible bool         // the target cannot show whether it stored the batches that were in flight
+	Err                *route.PartitionError // set for Halt and TargetLost
+	Reason             string                // if not empty, the lane's new last error
+	Refetch            bool                  // before the action, discard the queue and fetch from the checkpoint again
+	ReloadCheckpoint   bool                  // another owner may have stored a newer checkpoint
+	DuplicatesPossible bool                  // the target cannot show whether it stored the batches that were in flight
 }
 
 // Machine is the takeover state of one lane. It is not safe for concurrent use.
@@ -111,9 +111,9 @@ type Machine struct {
 
 // errorState is everything that has gone wrong since the last acknowledgement, which resets it.
 type errorState struct {
-	failures int          // failed batches and queries; the backoff grows with it
-	err      *route.Fault // the latest of them; never nil in Failing
-	logReads int          // consecutive reads of the log that did not show the last batch
+	failures int                   // failed batches and queries; the backoff grows with it
+	err      *route.PartitionError // the latest of them; never nil in Failing
+	logReads int                   // consecutive reads of the log that did not show the last batch
 	rejected rejection
 
 	lossSince, lossSeen time.Time    // first and latest result that suggested data loss; lossSince is zero if none does
@@ -146,7 +146,7 @@ func (m *Machine) StoredFrom(sequence int32) int64 { return offsets.Ahead(sequen
 func (m *Machine) Failures() int { return m.errs.failures }
 
 // Err returns the latest failure since the last acknowledgement, or nil.
-func (m *Machine) Err() *route.Fault { return m.errs.err }
+func (m *Machine) Err() *route.PartitionError { return m.errs.err }
 
 // Routine reports whether the takeover is only a check after an idle period, and has found no problem so far.
 func (m *Machine) Routine() bool { return m.routine && m.errs.failures == 0 }
@@ -167,7 +167,7 @@ func (m *Machine) Retry() { m.state = Querying }
 
 func (m *Machine) enter(now time.Time, s State) { m.state, m.entered, m.routine = s, now, false }
 
-func (m *Machine) halt(now time.Time, err *route.Fault) Decision {
+func (m *Machine) halt(now time.Time, err *route.PartitionError) Decision {
 	m.Halt(now)
 	return Decision{Action: Halt, Err: err}
 }

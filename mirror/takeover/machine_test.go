@@ -36,7 +36,7 @@ func newRig(t *testing.T, change func(*Config, *offsets.Checkpoint)) *rig {
 }
 
 // respond waits for the backoff, starts a query and responds to it.
-func (r *rig) respond(result offsets.QueryResult, err *route.Fault) Decision {
+func (r *rig) respond(result offsets.QueryResult, err *route.PartitionError) Decision {
 	r.t.Helper()
 	q, due := r.NextQuery(r.now, &r.view.Checkpoint)
 	if !due.IsZero() {
@@ -57,15 +57,15 @@ func (r *rig) replicate(timestamp int64) {
 	require.Equal(r.t, Replicating, r.State())
 }
 
-func (r *rig) fail(class route.FaultClass, code string) Decision {
+func (r *rig) fail(class route.ErrorClass, code string) Decision {
 	r.t.Helper()
 	r.BatchFailed(r.now, failure(class, code), false)
 	require.Equal(r.t, Failing, r.State())
 	return r.Drained(r.now, r.view, false)
 }
 
-func failure(class route.FaultClass, code string) *route.Fault {
-	return &route.Fault{Class: class, Code: code}
+func failure(class route.ErrorClass, code string) *route.PartitionError {
+	return &route.PartitionError{Class: class, Code: code}
 }
 
 // state is a DescribeProducers result in which the target expects the sequence next.
@@ -82,7 +82,7 @@ func inLog(first, next int32) offsets.QueryResult {
 // expired is inLog for a broker that has no state for the producer ID.
 func expired(first, next int32) offsets.QueryResult {
 	result := inLog(first, next)
-	result.Forgotten = true
+	result.FromLogOnly = true
 	return result
 }
 
@@ -175,7 +175,7 @@ func TestLossIsReportedOnlyAfterTheWholeGracePeriod(t *testing.T) {
 
 func TestDeniedLogReadHaltsOnlyIfTheLogIsNeeded(t *testing.T) {
 	t.Parallel()
-	r, denied := newRig(t, nil), failure(route.Refused, "TOPIC_AUTHORIZATION_FAILED")
+	r, denied := newRig(t, nil), failure(route.Rejected, "TOPIC_AUTHORIZATION_FAILED")
 	r.ReadLog(r.now)
 	require.Equal(t, Wait, r.respond(offsets.QueryResult{}, denied).Action)
 	require.False(t, r.NeedsLog())
@@ -222,7 +222,7 @@ func TestFailedBatches(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		ownership        Ownership
-		class            route.FaultClass
+		class            route.ErrorClass
 		state            State
 		backoff          time.Duration
 		refetch, standby bool
@@ -232,7 +232,7 @@ func TestFailedBatches(t *testing.T) {
 		"not enough replicas":   {class: route.Busy, backoff: 200 * time.Millisecond, refetch: true},
 		"out of order":          {class: route.Order, refetch: true},
 		"overtaken as intended": {ownership: HotStandby, class: route.Order, backoff: StandbyInterval, standby: true},
-		"rejected":              {class: route.Refused, state: Halted},
+		"rejected":              {class: route.Rejected, state: Halted},
 		"corrupt":               {class: route.Corrupt, state: Halted},
 	} {
 		t.Run(name, func(t *testing.T) {

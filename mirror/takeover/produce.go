@@ -32,7 +32,7 @@ func (m *Machine) Acknowledged(now time.Time, timestamp int64) {
 func (m *Machine) OutcomeUnknown(now time.Time) { m.lateUntil = now.Add(m.cfg.LateWriteWindow) }
 
 // BatchFailed enters Failing. resent is true if the batch had records that the target is believed to have already.
-func (m *Machine) BatchFailed(now time.Time, err *route.Fault, resent bool) {
+func (m *Machine) BatchFailed(now time.Time, err *route.PartitionError, resent bool) {
 	if m.state == Confirming && err.Class == route.Order && resent {
 		// A broker recognizes a duplicate only by the first and last sequence of one of the producer's last five batches
 		// (KIP-98). The log shows the right boundaries, unless another owner has produced in the meantime.
@@ -55,7 +55,7 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 	m.errs.failures++
 	m.enter(now, Querying)
 	switch err.Class {
-	case route.Refused, route.Corrupt:
+	case route.Rejected, route.Corrupt:
 		if !skipping {
 			return m.halt(now, err)
 		}
@@ -142,7 +142,7 @@ type rejection struct {
 	verified  bool          // a later query read the log, and the broker reported no state for the producer ID
 }
 
-func (m *Machine) noteRejection(now time.Time, err *route.Fault) {
+func (m *Machine) noteRejection(now time.Time, err *route.PartitionError) {
 	r := &m.errs.rejected
 	if m.state != Confirming || err.Code != CodeUnknownProducer && err.Code != CodeOutOfOrder || m.expected == 0 {
 		*r = rejection{}
@@ -155,7 +155,7 @@ func (m *Machine) noteRejection(now time.Time, err *route.Fault) {
 }
 
 func (r *rejection) verify(result *offsets.QueryResult) {
-	r.verified = !r.since.IsZero() && result.Read && result.Forgotten
+	r.verified = !r.since.IsZero() && result.Read && result.FromLogOnly
 }
 
 // needsNewEpoch reports whether the broker will never accept the expected sequence.

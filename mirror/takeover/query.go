@@ -54,7 +54,7 @@ func (m *Machine) NeedsLog() bool { return m.readLog }
 
 // HandleResult processes the result of a query, or its error if err is not nil. It returns false, and ignores the
 // result, if the machine is no longer in Querying.
-func (m *Machine) HandleResult(now time.Time, v View, r offsets.QueryResult, err *route.Fault) (d Decision, ok bool) {
+func (m *Machine) HandleResult(now time.Time, v View, r offsets.QueryResult, err *route.PartitionError) (d Decision, ok bool) {
 	m.queryInFlight = false
 	switch {
 	case m.state != Querying:
@@ -68,7 +68,7 @@ func (m *Machine) HandleResult(now time.Time, v View, r offsets.QueryResult, err
 	return d, true
 }
 
-func (m *Machine) queryFailed(now time.Time, v *View, err *route.Fault) Decision {
+func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError) Decision {
 	if v.Large && now.Sub(m.entered) > m.cfg.HoldFor {
 		v.discard() // otherwise the lanes of one dead broker would hold the memory of all lanes
 	}
@@ -81,11 +81,11 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.Fault) Decision
 		t.failures++
 	}
 	switch {
-	case err.Class != route.Refused:
+	case err.Class != route.Rejected:
 	case !m.readLog:
 		return m.halt(now, err)
 	case m.logDenied:
-		return m.halt(now, &route.Fault{Class: err.Class, Code: err.Code, Err: fmt.Errorf(
+		return m.halt(now, &route.PartitionError{Class: err.Class, Code: err.Code, Err: fmt.Errorf(
 			"takeover must read the target's log, which requires the READ ACL on the topic: %w", err)})
 	default:
 		m.readLog, m.logDenied = false, true // the broker's producer state may be enough
@@ -154,7 +154,7 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	}
 	m.last = lastBatch{
 		result: *r, trimmed: r.Start > max(c.TargetOffset, 0), dropped: offsets.Run{From: r.Stored.From},
-		expired: r.Forgotten || r.After > 0 && m.MayExpire(now, r.Timestamp),
+		expired: r.FromLogOnly || r.After > 0 && m.MayExpire(now, r.Timestamp),
 	}
 	m.noResend = m.noResend || m.last.expired
 	if m.last.visible() {
@@ -179,7 +179,7 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 // the high watermark, so it shows that they are replicated. It also shows the boundaries of the last batch.
 func (m *Machine) beginReconcile(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
 	switch {
-	case r.Forgotten, !m.noResend && m.knownToAllReplicas(now, c): // Forgotten results come from the log
+	case r.FromLogOnly, !m.noResend && m.knownToAllReplicas(now, c): // Forgotten results come from the log
 	case !r.Read && !m.logDenied:
 		m.readLog = true
 		return Decision{}
@@ -215,7 +215,7 @@ func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offs
 func (m *Machine) suspectLoss(now time.Time, code, reason string) Decision {
 	t := &m.errs
 	t.failures++
-	t.err = &route.Fault{Class: route.Order, Code: code, Err: fmt.Errorf("%s (attempt %d)", reason, t.failures)}
+	t.err = &route.PartitionError{Class: route.Order, Code: code, Err: fmt.Errorf("%s (attempt %d)", reason, t.failures)}
 	if t.lossSince.IsZero() || now.Sub(t.lossSeen) > StaleViewTimeout/2 { // time without queries is no evidence
 		t.lossSince = now
 	}

@@ -117,7 +117,7 @@ func (m *Machine) awaitLastBatch(now time.Time, c *offsets.Checkpoint) Decision 
 	case m.last.trimmed && t.logReads >= MaxReadsIfTrimmed:
 		return Decision{}
 	case t.logReads >= MaxReads:
-		t.err = &route.Fault{Class: route.Order, Code: CodeLastBatch, Err: fmt.Errorf( //nolint:err113 // only displayed
+		t.err = &route.PartitionError{Class: route.Order, Code: CodeLastBatch, Err: fmt.Errorf( //nolint:err113 // only displayed
 			"the target broker has records of producer ID %d, epoch %d, that are not in the log of %s after offset %d: "+
 				"check that the target partition is fully replicated; if it is, run `causeway partitions reset --to target`",
 			c.ProducerID, c.ProducerEpoch, m.cfg.Target, c.TargetOffset)}

@@ -58,7 +58,7 @@ func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) erro
 	if err := errors.Join(errs...); err != nil || len(checkpoints) == 0 {
 		return err
 	}
-	var rejected []offsets.Refused
+	var rejected []offsets.Rejection
 	err := s.update(ctx, "save checkpoints", func(tx *bbolt.Tx) error {
 		for _, c := range checkpoints {
 			old, err := readCheckpoint(tx, c.Partition)
@@ -67,7 +67,7 @@ func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) erro
 			}
 			next, err := offsets.Advance(old, c)
 			if err != nil {
-				rejected = append(rejected, offsets.Refused{Checkpoint: c, Reason: err.Error()})
+				rejected = append(rejected, offsets.Rejection{Checkpoint: c, Reason: err.Error()})
 				continue
 			}
 			if err := writeJSON(tx, checkpointsBucket(), partitionKey(c.Partition), next); err != nil {
@@ -77,7 +77,7 @@ func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) erro
 		return nil
 	})
 	if err == nil && len(rejected) > 0 {
-		return &offsets.ConflictError{Refused: rejected}
+		return &offsets.ConflictError{Rejected: rejected}
 	}
 	return err
 }
@@ -96,7 +96,7 @@ func (s *Store) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets
 }
 
 // BeginAll applies all requests that do not conflict, in one transaction.
-func (s *Store) BeginAll(ctx context.Context, all []offsets.Beginning) error {
+func (s *Store) BeginAll(ctx context.Context, all []offsets.BeginRequest) error {
 	var errs []error
 	for _, b := range all {
 		errs = append(errs, b.Next.Validate())
@@ -104,12 +104,12 @@ func (s *Store) BeginAll(ctx context.Context, all []offsets.Beginning) error {
 	if err := errors.Join(errs...); err != nil || len(all) == 0 {
 		return err
 	}
-	var rejected []offsets.Refused
+	var rejected []offsets.Rejection
 	err := s.update(ctx, "write checkpoints", func(tx *bbolt.Tx) error {
 		for _, b := range all {
 			switch err := begin(tx, b.Old, b.Next); {
 			case errors.Is(err, offsets.ErrConflict):
-				rejected = append(rejected, offsets.Refused{Checkpoint: b.Next, Reason: err.Error()})
+				rejected = append(rejected, offsets.Rejection{Checkpoint: b.Next, Reason: err.Error()})
 			case err != nil:
 				return err
 			}
@@ -117,7 +117,7 @@ func (s *Store) BeginAll(ctx context.Context, all []offsets.Beginning) error {
 		return nil
 	})
 	if err == nil && len(rejected) > 0 {
-		return &offsets.ConflictError{Refused: rejected}
+		return &offsets.ConflictError{Rejected: rejected}
 	}
 	return err
 }

@@ -42,7 +42,7 @@ func TestFileModes(t *testing.T) {
 	require.Len(t, entries, 1, "the state is a single file")
 }
 
-func TestSecondProcessIsRefused(t *testing.T) {
+func TestSecondProcessIsRejected(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s, err := Open(dir)
@@ -61,7 +61,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-func TestClosedStoreAnswersWithAnError(t *testing.T) {
+func TestClosedStoreReturnsAnError(t *testing.T) {
 	t.Parallel()
 	s, err := Open(t.TempDir())
 	require.NoError(t, err)
@@ -72,7 +72,7 @@ func TestClosedStoreAnswersWithAnError(t *testing.T) {
 	require.ErrorAs(t, err, &storage)
 }
 
-func TestCopiedFolder(t *testing.T) {
+func TestCopiedDirectory(t *testing.T) {
 	t.Parallel()
 	dir, copied := t.TempDir(), t.TempDir()
 	fill(t, dir, 200)
@@ -140,7 +140,7 @@ func TestDamagedFile(t *testing.T) {
 	}
 }
 
-func TestChangedDigitIsFound(t *testing.T) {
+func TestChecksumDetectsChangedDigit(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	fill(t, dir, 3)
@@ -159,7 +159,7 @@ func TestChangedDigitIsFound(t *testing.T) {
 	require.ErrorContains(t, err, "checkpoint of topic-1")
 }
 
-func TestOtherVersionIsRefused(t *testing.T) {
+func TestUnsupportedVersionIsRejected(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	fill(t, dir, 1)

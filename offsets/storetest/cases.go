@@ -24,15 +24,15 @@ func testBeginAll(t *testing.T, open Open) {
 	require.NoError(t, s.Begin(t.Context(), nil, late))
 
 	conflicting := withEpoch(late, 9)
-	all := []offsets.Beginning{{Next: Checkpoint("a", 7, 1)}, {Next: conflicting}, {Old: &existing, Next: withEpoch(existing, 4)}, {Next: Checkpoint("b", 0, 1)}}
+	all := []offsets.BeginRequest{{Next: Checkpoint("a", 7, 1)}, {Next: conflicting}, {Old: &existing, Next: withEpoch(existing, 4)}, {Next: Checkpoint("b", 0, 1)}}
 	for i := range 300 {
-		all = append(all, offsets.Beginning{Next: Checkpoint("c", int32(i), 5)})
+		all = append(all, offsets.BeginRequest{Next: Checkpoint("c", int32(i), 5)})
 	}
 	for range 2 { // the second call simulates a retry after a lost response
 		var conflict *offsets.ConflictError
 		require.ErrorAs(t, s.BeginAll(t.Context(), all), &conflict)
-		require.Len(t, conflict.Refused, 1)
-		require.Equal(t, conflicting, conflict.Refused[0].Checkpoint)
+		require.Len(t, conflict.Rejected, 1)
+		require.Equal(t, conflicting, conflict.Rejected[0].Checkpoint)
 		requireStored(t, s, late)
 		for _, b := range all {
 			if b.Next != conflicting {
@@ -42,7 +42,7 @@ func testBeginAll(t *testing.T, open Open) {
 	}
 	bad := Checkpoint("d", 1, 10)
 	bad.Sequence = -1
-	err := s.BeginAll(t.Context(), []offsets.Beginning{{Next: Checkpoint("d", 0, 1)}, {Next: bad}})
+	err := s.BeginAll(t.Context(), []offsets.BeginRequest{{Next: Checkpoint("d", 0, 1)}, {Next: bad}})
 	require.ErrorContains(t, err, "sequence is -1")
 	require.NotErrorIs(t, err, offsets.ErrConflict)
 	require.Nil(t, load(t, s, route.Partition{Topic: "d"}))
@@ -60,9 +60,9 @@ func testSaveSome(t *testing.T, open Open) {
 
 	var conflict *offsets.ConflictError
 	require.ErrorAs(t, s.Save(t.Context(), []offsets.Checkpoint{a, b, unknown, c}), &conflict)
-	require.Len(t, conflict.Refused, 2)
-	require.Equal(t, b.Partition, conflict.Refused[0].Checkpoint.Partition)
-	require.Equal(t, unknown.Partition, conflict.Refused[1].Checkpoint.Partition)
+	require.Len(t, conflict.Rejected, 2)
+	require.Equal(t, b.Partition, conflict.Rejected[0].Checkpoint.Partition)
+	require.Equal(t, unknown.Partition, conflict.Rejected[1].Checkpoint.Partition)
 	require.ErrorContains(t, conflict, "b-1: stored source offset 10")
 	requireStored(t, s, a)
 	requireStored(t, s, Checkpoint("b", 1, 10))

@@ -144,8 +144,8 @@ func testSave(t *testing.T, open Open) {
 	late.SourceOffset = 19
 	var conflict *offsets.ConflictError
 	require.ErrorAs(t, s.Save(t.Context(), []offsets.Checkpoint{late}), &conflict)
-	require.Len(t, conflict.Refused, 1)
-	require.Equal(t, late.Partition, conflict.Refused[0].Checkpoint.Partition)
+	require.Len(t, conflict.Rejected, 1)
+	require.Equal(t, late.Partition, conflict.Rejected[0].Checkpoint.Partition)
 	requireStored(t, s, forward)
 
 	stale := forward

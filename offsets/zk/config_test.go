@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestValidateNamesAllFaults(t *testing.T) {
+func TestValidateReportsAllErrors(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Address: ",", Group: "a/b", SessionTimeout: time.Second}
 	_, err := Open(t.Context(), cfg, hclog.NewNullLogger())

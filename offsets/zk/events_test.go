@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-func TestEventsAfterAMarkAreThoseThatAreNew(t *testing.T) {
+func TestEventsAfterReturnsOnlyNewEvents(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s := open(t, config(t, chroot))

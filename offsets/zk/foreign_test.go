@@ -20,7 +20,7 @@ import (
 )
 
 // uReplicator's workers and operators read these znodes, so the format that this test checks must not change.
-func TestNodes(t *testing.T) {
+func TestZnodeFormat(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
@@ -46,12 +46,12 @@ func TestNodes(t *testing.T) {
 	require.JSONEq(t, `{"v":1,"source_topic_id":"BAAAAAAAAAAAAAAAAAAAAA","partitions":[0,3]}`, o.get(o.root+"/causeway/orders"))
 }
 
-func TestOnlyWhatChangedIsWritten(t *testing.T) {
+func TestOnlyChangedZnodesAreWritten(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	a, b := storetest.Checkpoint("t", 0, 10), storetest.Checkpoint("t", 1, 10)
-	require.NoError(t, s.BeginAll(t.Context(), []offsets.Beginning{{Next: a}, {Next: b}}))
+	require.NoError(t, s.BeginAll(t.Context(), []offsets.BeginRequest{{Next: a}, {Next: b}}))
 	a = advanced(a, 1)
 	b.Clean = true
 	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{a, b}))
@@ -70,8 +70,8 @@ func TestOneSaveMayHoldAPartitionTwice(t *testing.T) {
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	var conflict *offsets.ConflictError
 	require.ErrorAs(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 2), advanced(c, 1), advanced(c, 3)}), &conflict)
-	require.Len(t, conflict.Refused, 1)
-	require.Equal(t, advanced(c, 1), conflict.Refused[0].Checkpoint)
+	require.Len(t, conflict.Rejected, 1)
+	require.Equal(t, advanced(c, 1), conflict.Rejected[0].Checkpoint)
 	requireStored(t, s, advanced(c, 3))
 }
 
@@ -148,13 +148,13 @@ func requireNotSavedOver(t *testing.T, cfg Config, before offsets.Checkpoint) {
 	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{clean}), offsets.ErrConflict)
 }
 
-func TestWhatCannotBeReadIsNamed(t *testing.T) {
+func TestUnreadableZnodeErrorIncludesPathAndReason(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	good := storetest.Checkpoint("t", 1, 10)
 	begin := func() {
-		require.NoError(t, s.BeginAll(t.Context(), []offsets.Beginning{{Next: good}, {Next: storetest.Checkpoint("t", 0, 10)}}))
+		require.NoError(t, s.BeginAll(t.Context(), []offsets.BeginRequest{{Next: good}, {Next: storetest.Checkpoint("t", 0, 10)}}))
 	}
 	begin()
 	offsetPath, checkpointPath, topic := o.offsetPath("t", 0), o.checkpointPath("t", 0), o.root+"/causeway/t"
@@ -199,8 +199,8 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 		next := advanced(good, 1)
 		var conflict *offsets.ConflictError
 		require.ErrorAs(t, s.Save(t.Context(), []offsets.Checkpoint{storetest.Checkpoint("t", 0, 11), next}), &conflict, test.name)
-		require.Len(t, conflict.Refused, 1, test.name)
-		require.Contains(t, conflict.Refused[0].Reason, test.reason, test.name)
+		require.Len(t, conflict.Rejected, 1, test.name)
+		require.Contains(t, conflict.Rejected[0].Reason, test.reason, test.name)
 		good = next
 		require.ErrorIs(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 0, 11)), test.cause, test.name)
 		o.set(test.path, right[test.path])
@@ -220,12 +220,12 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 
 // Regression test: an ACL error on one partition was a StorageError. It stopped the worker, and then every other worker
 // that the partition was assigned to.
-func TestNodeWithAForeignACLHaltsItsPartitionAlone(t *testing.T) {
+func TestForeignACLAffectsOnlyItsPartition(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	closed, good := storetest.Checkpoint("t", 0, 10), storetest.Checkpoint("t", 1, 10)
-	require.NoError(t, s.BeginAll(t.Context(), []offsets.Beginning{{Next: closed}, {Next: good}}))
+	require.NoError(t, s.BeginAll(t.Context(), []offsets.BeginRequest{{Next: closed}, {Next: good}}))
 	for _, path := range []string{o.offsetPath("t", 0), o.checkpointPath("t", 0), o.root + "/causeway/t"} {
 		allow := func(acl []zookeeper.ACL) {
 			_, err := o.conn.SetACL(path, acl, -1)
@@ -238,9 +238,9 @@ func TestNodeWithAForeignACLHaltsItsPartitionAlone(t *testing.T) {
 			if path != o.root+"/causeway/t" { // Save does not access the topic's znode
 				var conflict *offsets.ConflictError
 				require.ErrorAs(t, err, &conflict, path)
-				require.Len(t, conflict.Refused, 1, path)
-				require.Contains(t, conflict.Refused[0].Reason, "NoAuth")
-				require.Equal(t, closed.Partition, conflict.Refused[0].Checkpoint.Partition)
+				require.Len(t, conflict.Rejected, 1, path)
+				require.Contains(t, conflict.Rejected[0].Reason, "NoAuth")
+				require.Equal(t, closed.Partition, conflict.Rejected[0].Checkpoint.Partition)
 				closed = advanced(closed, -1)
 			}
 			found, err := s.Load(t.Context(), []route.Partition{closed.Partition, good.Partition})
@@ -254,7 +254,7 @@ func TestNodeWithAForeignACLHaltsItsPartitionAlone(t *testing.T) {
 	}
 }
 
-func TestCheckpointThatIsGoneIsNoBeginning(t *testing.T) {
+func TestDeletedCheckpointIsReportedAsMissing(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
@@ -276,7 +276,7 @@ func TestCheckpointThatIsGoneIsNoBeginning(t *testing.T) {
 	require.NoError(t, s.Begin(t.Context(), &got, storetest.Checkpoint("t", 0, 10)))
 }
 
-func TestWhatZooKeeperRefusesStopsTheProcess(t *testing.T) {
+func TestDeniedRouteZnodeIsAStorageError(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
@@ -299,9 +299,9 @@ func TestTwoStoresTakeTurns(t *testing.T) {
 	for i := range 2 * maxPartitions {
 		all = append(all, storetest.Checkpoint("t", int32(i), 0))
 	}
-	var first []offsets.Beginning
+	var first []offsets.BeginRequest
 	for _, c := range all {
-		first = append(first, offsets.Beginning{Next: c})
+		first = append(first, offsets.BeginRequest{Next: c})
 	}
 	require.NoError(t, stores[0].BeginAll(t.Context(), first))
 	for turn := range 4 {
@@ -318,7 +318,7 @@ func TestTwoStoresTakeTurns(t *testing.T) {
 
 // With concurrent writers, a reader must never mistake a partly read checkpoint for a foreign one, and offsets must
 // never decrease.
-func TestTwoStoresNeverSeeHalfAWrite(t *testing.T) {
+func TestReaderNeverSeesAPartialWrite(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, newChroot())
 	writers := []*Store{open(t, cfg), open(t, cfg)}
@@ -377,7 +377,7 @@ func TestTwoStoresNeverSeeHalfAWrite(t *testing.T) {
 
 // Regression test: a reader got ErrMissing while another worker stored the first checkpoints of the same topic. It had
 // read the partition znodes before they were created, and the topic's znode afterwards.
-func TestACheckpointThatIsBegunMeanwhileIsNotMissing(t *testing.T) {
+func TestConcurrentlyCreatedCheckpointIsNotMissing(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, newChroot())
 	writer, reader := open(t, cfg), open(t, cfg)

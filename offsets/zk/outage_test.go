@@ -46,7 +46,7 @@ func eventually(t *testing.T, condition func() bool) {
 	require.Eventually(t, condition, 20*time.Second, 5*time.Millisecond)
 }
 
-func TestLinkIsCutAndComesBack(t *testing.T) {
+func TestStoreSurvivesConnectionLoss(t *testing.T) {
 	t.Parallel()
 	s, p := proxied(t, newChroot(), 20*time.Second)
 	c := storetest.Checkpoint("t", 0, 10)
@@ -61,25 +61,25 @@ func TestLinkIsCutAndComesBack(t *testing.T) {
 	require.Equal(t, id, s.session.ID(), "the session survives a reconnect")
 }
 
-func TestTroubleIsToldWhileItLasts(t *testing.T) {
+func TestLastErrorIsReportedDuringOutage(t *testing.T) {
 	t.Parallel()
 	s, p := proxied(t, newChroot(), 200*time.Millisecond)
 	parts := []route.Partition{{Topic: "t"}}
-	require.NoError(t, s.Trouble())
+	require.NoError(t, s.LastError())
 	p.Refuse()
 	eventually(t, func() bool { _, err := s.Load(t.Context(), parts); return err != nil })
-	requireUnavailable(t, s.Trouble())
+	requireUnavailable(t, s.LastError())
 	require.NoError(t, p.Heal())
 	eventually(t, func() bool { _, err := s.Load(t.Context(), parts); return err == nil })
-	require.NoError(t, s.Trouble())
+	require.NoError(t, s.LastError())
 	p.Refuse()
 	eventually(t, func() bool { _, err := s.Load(t.Context(), parts); return err != nil })
-	eventually(t, func() bool { return s.Trouble() == nil }) // the error expires when there are no more operations
+	eventually(t, func() bool { return s.LastError() == nil }) // the error expires when there are no more operations
 }
 
 // The proxy holds the response until the write is visible, and then closes the connection. The store must recognize the
 // write as its own.
-func TestOwnWriteWhoseAnswerWasLostIsNoRival(t *testing.T) {
+func TestLostResponseIsNotAConflict(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s, p := proxied(t, chroot, 20*time.Second)
@@ -87,7 +87,7 @@ func TestOwnWriteWhoseAnswerWasLostIsNoRival(t *testing.T) {
 	c := storetest.Checkpoint("t", 0, 10)
 	lost := func(write func() error, seen func() bool) {
 		t.Helper()
-		p.HoldAnswers()
+		p.HoldResponses()
 		result := make(chan error, 1)
 		go func() { result <- write() }() // the test waits for the result
 		eventually(t, seen)
@@ -107,7 +107,7 @@ func TestOwnWriteWhoseAnswerWasLostIsNoRival(t *testing.T) {
 }
 
 // A single writer loses its connection repeatedly. No other client writes, so it must never get a conflict.
-func TestLoneWriterMeetsNoRival(t *testing.T) {
+func TestSingleWriterNeverGetsAConflict(t *testing.T) {
 	t.Parallel()
 	s, p := proxied(t, newChroot(), time.Minute)
 	ctx, stop := context.WithCancel(t.Context())
@@ -145,7 +145,7 @@ func TestLoneWriterMeetsNoRival(t *testing.T) {
 	require.Equal(t, r, got)
 }
 
-func TestNoAnswerIsUnavailableAndNothingElse(t *testing.T) {
+func TestOutageIsReportedAsUnavailable(t *testing.T) {
 	t.Parallel()
 	const timeout = 300 * time.Millisecond
 	s, p := proxied(t, newChroot(), timeout)
@@ -184,7 +184,7 @@ func TestNoAnswerIsUnavailableAndNothingElse(t *testing.T) {
 	requireStored(t, s, advanced(c, 5))
 }
 
-func TestCallerGoesWhileNobodyAnswers(t *testing.T) {
+func TestCallerDeadlineDuringOutage(t *testing.T) {
 	t.Parallel()
 	s, p := proxied(t, newChroot(), time.Minute)
 	c := storetest.Checkpoint("t", 0, 10)
@@ -220,7 +220,7 @@ func TestSessionExpires(t *testing.T) {
 	require.NotEqual(t, id, s.session.ID())
 }
 
-func TestZooKeeperIsKilledAndComesBack(t *testing.T) {
+func TestStoreSurvivesZooKeeperRestart(t *testing.T) {
 	t.Parallel()
 	z := kafkatest.StartZooKeeper(t)
 	cfg := DefaultConfig()
@@ -237,7 +237,7 @@ func TestZooKeeperIsKilledAndComesBack(t *testing.T) {
 	requireStored(t, s, c)
 }
 
-func TestZooKeeperIsNotThereAtTheStart(t *testing.T) {
+func TestZooKeeperIsUnreachableAtStartup(t *testing.T) {
 	t.Parallel()
 	p, err := kafkatest.NewProxy(kafkatest.SharedZooKeeper(t).Addr())
 	require.NoError(t, err)
@@ -253,7 +253,7 @@ func TestZooKeeperIsNotThereAtTheStart(t *testing.T) {
 	eventually(t, func() bool { return s.SaveRoute(t.Context(), offsets.NoRoute()) == nil })
 }
 
-func TestCloseIsPromptWhateverTheServerDoes(t *testing.T) {
+func TestCloseDoesNotWaitForUnresponsiveServer(t *testing.T) {
 	t.Parallel()
 	p, err := kafkatest.NewProxy(kafkatest.SharedZooKeeper(t).Addr())
 	require.NoError(t, err)
@@ -278,7 +278,7 @@ func TestCloseIsPromptWhateverTheServerDoes(t *testing.T) {
 
 // The client switches to another server if one accepts a connection but never responds. The library tries servers in
 // random order, so the test uses several stores.
-func TestSilentServerIsLeftForAnother(t *testing.T) {
+func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	t.Parallel()
 	good := kafkatest.SharedZooKeeper(t).Addr()
 	var silent []string
@@ -314,7 +314,7 @@ func TestOpenNeedsNoServer(t *testing.T) {
 }
 
 // Regression test: events were read sequentially, which exceeded the operation timeout on a high-latency connection.
-func TestWhatIsStoredIsListedOverADistance(t *testing.T) {
+func TestEventsAreReadDespiteHighLatency(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s, p := proxied(t, chroot, DefaultConfig().Timeout)
@@ -334,8 +334,8 @@ func TestWhatIsStoredIsListedOverADistance(t *testing.T) {
 }
 
 // firstOf returns the first checkpoints for the given number of single-partition topics.
-func firstOf(topics int) []offsets.Beginning {
-	all := make([]offsets.Beginning, topics)
+func firstOf(topics int) []offsets.BeginRequest {
+	all := make([]offsets.BeginRequest, topics)
 	for i := range all {
 		all[i].Next = storetest.Checkpoint(fmt.Sprintf("topic-%d", i), 0, 1000)
 	}

@@ -13,15 +13,15 @@ import (
 )
 
 // many returns n first checkpoints, with 10 partitions per topic.
-func many(n int) []offsets.Beginning {
-	all := make([]offsets.Beginning, n)
+func many(n int) []offsets.BeginRequest {
+	all := make([]offsets.BeginRequest, n)
 	for i := range all {
 		all[i].Next = storetest.Checkpoint(fmt.Sprintf("topic-%d", i/10), int32(i%10), 1000)
 	}
 	return all
 }
 
-func forward(all []offsets.Beginning) (checkpoints []offsets.Checkpoint, parts []route.Partition) {
+func forward(all []offsets.BeginRequest) (checkpoints []offsets.Checkpoint, parts []route.Partition) {
 	for i := range all {
 		all[i].Next = advanced(all[i].Next, 1)
 		checkpoints, parts = append(checkpoints, all[i].Next), append(parts, all[i].Next.Partition)
@@ -62,7 +62,7 @@ func TestThousandsOfPartitionsTakeFewTransactions(t *testing.T) {
 }
 
 // transactions returns the zxids of the transactions that last wrote the offset znodes.
-func (o externalClient) transactions(all []offsets.Beginning) map[int64]bool {
+func (o externalClient) transactions(all []offsets.BeginRequest) map[int64]bool {
 	o.t.Helper()
 	seen := map[int64]bool{}
 	for _, b := range all {

@@ -42,17 +42,17 @@ func TestNoAuthIsNotAMissingCheckpoint(t *testing.T) {
 }
 
 // A denied save is reported as a conflict, which callers also get when another owner is ahead, and which they ignore.
-func TestDeniedSaveIsReportedAsTrouble(t *testing.T) {
+func TestDeniedSaveIsReportedByLastError(t *testing.T) {
 	t.Parallel()
 	cfg, stored := config(t, newChroot()), storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, openAs(t, cfg, "right", true).Begin(t.Context(), nil, stored))
 	s := openAs(t, cfg, "wrong", true)
 	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(stored, 1)}), offsets.ErrConflict)
 	requireStored(t, s, stored)
-	require.ErrorIs(t, s.Trouble(), zkconn.ErrDenied)
+	require.ErrorIs(t, s.LastError(), zkconn.ErrDenied)
 }
 
-func TestNodesAreClosedUnderAReadOnlyParent(t *testing.T) {
+func TestNodesAreSecuredUnderAReadOnlyParent(t *testing.T) {
 	t.Parallel()
 	s := openAs(t, config(t, newChroot()), "right", false)
 	conn, acl, consumers := newExternalClient(t, s.root).conn, zookeeper.DigestACL(zookeeper.PermAll, "mirror", "right"), s.root+"/consumers"

@@ -65,7 +65,7 @@ func (s *Store) Close() error {
 
 // LastError returns the error of the last operation if the store was unavailable, or a recent checkpoint write that an
 // ACL rejected. It returns nil if there is no such error or the error has expired.
-func (s *Store) Trouble() error { return cmp.Or(s.unavailable.get(), s.denied.get()) }
+func (s *Store) LastError() error { return cmp.Or(s.unavailable.get(), s.denied.get()) }
 
 // Load reads checkpoints. If the znodes of some partitions are unreadable, it returns the other checkpoints together
 // with a joined error that has a *NodeError for each of those partitions. A checkpoint is marked as foreign if another
@@ -117,7 +117,7 @@ func (s *Store) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets
 	if err := next.Validate(); err != nil {
 		return err
 	}
-	c := s.beginChange(offsets.Beginning{Old: old, Next: next})
+	c := s.beginChange(offsets.BeginRequest{Old: old, Next: next})
 	if err := s.apply(ctx, "write checkpoint", []*change{c}); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (s *Store) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets
 }
 
 // BeginAll applies all requests that do not conflict. It batches the partitions of a topic into few transactions.
-func (s *Store) BeginAll(ctx context.Context, all []offsets.Beginning) error {
+func (s *Store) BeginAll(ctx context.Context, all []offsets.BeginRequest) error {
 	var errs []error
 	changes := make([]*change, len(all))
 	for i, b := range all {
@@ -146,7 +146,7 @@ func (s *Store) BeginAll(ctx context.Context, all []offsets.Beginning) error {
 
 // beginChange returns the change for a Begin request. It evicts the partition from the cache, because only the
 // currently stored state shows whether the request conflicts or has already been applied.
-func (s *Store) beginChange(b offsets.Beginning) *change {
+func (s *Store) beginChange(b offsets.BeginRequest) *change {
 	s.cache.forget(b.Next.Partition)
 	return &change{next: b.Next, replacesMissing: b.ReplacesMissing, decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) {
 		return b.Next, offsets.Replace(now, b.Old, b.Next)
@@ -157,10 +157,10 @@ func conflictError(changes []*change) error {
 	var conflict offsets.ConflictError
 	for _, c := range changes {
 		if c.err != nil {
-			conflict.Refused = append(conflict.Refused, offsets.Refused{Checkpoint: c.next, Reason: c.err.Error()})
+			conflict.Rejected = append(conflict.Rejected, offsets.Rejection{Checkpoint: c.next, Reason: c.err.Error()})
 		}
 	}
-	if conflict.Refused == nil {
+	if conflict.Rejected == nil {
 		return nil
 	}
 	return &conflict

@@ -145,7 +145,7 @@ func TestStore(t *testing.T) {
 
 // Regression test: a mistyped chroot was created automatically and looked like an empty store, so all records were
 // mirrored again.
-func TestPathThatIsNotThereIsNoEmptyStore(t *testing.T) {
+func TestMissingChrootIsNotAnEmptyStore(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	cfg := config(t, chroot)

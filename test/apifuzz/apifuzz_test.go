@@ -112,13 +112,13 @@ func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 // otherMethods is a check that only a controller can pass, because only a controller serves every method of a path.
 const otherMethods = "allow_header_conformance"
 
-func TestAMirrorAnswersAsDescribed(t *testing.T) {
+func TestStandaloneMatchesOpenAPI(t *testing.T) {
 	l := newLab(t)
 	address := l.start(t, "causeway", fmt.Sprintf("offsets: {store: file, dir: %q}\n", filepath.Join(l.dir, "state")), "standalone")
 	l.fuzz(t, address, "--include-by", "/x-roles/0 == standalone", "--exclude-checks", otherMethods)
 }
 
-func TestAClusterAnswersAsDescribed(t *testing.T) {
+func TestClusterMatchesOpenAPI(t *testing.T) {
 	l := newLab(t)
 	coordination := fmt.Sprintf("coordination: {zookeeper: %q, cluster: fuzzed}\nworker: {id: mirror-1}\n", kafkatest.SharedZooKeeper(t).Addr())
 	worker := l.start(t, "worker", coordination)

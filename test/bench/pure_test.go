@@ -233,7 +233,7 @@ func TestLongestGap(t *testing.T) {
 	}
 }
 
-func TestLedgerShowsGoals(t *testing.T) {
+func TestMetricLogShowsGoals(t *testing.T) {
 	t.Parallel()
 	g := newMetricLog()
 	g.note(metric{"killed", "pause, s", 1, 9, "26"}, 7)
@@ -261,7 +261,7 @@ func TestNodesThatWereWritten(t *testing.T) {
 	require.Equal(t, 300*time.Millisecond, after.busy(), "writes after a pause belong to another commit")
 }
 
-func TestBusySecondsLeavesOutWhatWaits(t *testing.T) {
+func TestBusySecondsExcludesIdleTime(t *testing.T) {
 	t.Parallel()
 	stat := "cpu  100 20 30 9000 500 4 6 10 77 5\ncpu0 50 10 15 4500 250 2 3 5 38 2\n"
 	require.InDelta(t, 1.7, busySeconds(stat), 1e-9) // guest time is already included in user time

@@ -42,7 +42,7 @@ func (l *testEnv) requireNoTopics(ctx context.Context, t *testing.T, prefix stri
 }
 
 // This test runs one benchmark case with minimal load and without MirrorMaker, to check that the program still works.
-func TestRaceOnRealBroker(t *testing.T) {
+func TestBenchCaseOnRealBroker(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	l := smokeEnv(t)

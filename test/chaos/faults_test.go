@@ -201,7 +201,7 @@ func injectLinkFault(ctx context.Context, of *kafkatest.Proxy, a action) error {
 	case blackholed:
 		of.Blackhole()
 	default:
-		of.HoldAnswers()
+		of.HoldResponses()
 	}
 	await(ctx, a.duration)
 	of.SetDelay(0)
@@ -298,7 +298,7 @@ func (s *environment) recreateTopic(ctx context.Context) error {
 		return err
 	}
 	defer cl.Close()
-	err = s.source().RemakeUnder(ctx, cl, recreatedTopic, partitions, 5*recoveryTimeout) // needs a moment when all brokers are up, while other faults continue
+	err = s.source().RecreateTopicWithRetry(ctx, cl, recreatedTopic, partitions, 5*recoveryTimeout) // needs a moment when all brokers are up, while other faults continue
 	f.mu.Lock()
 	f.incarnation++
 	f.mu.Unlock()

@@ -75,7 +75,7 @@ func TestSeedReproducesTheSchedule(t *testing.T) {
 	require.Equal(t, rest, plan(7, 10*time.Minute, subjects[1:]))
 }
 
-func TestScheduleHasEachFaultAndOneAtATimeOfASubject(t *testing.T) {
+func TestScheduleCoversEachFaultWithoutOverlapPerSubject(t *testing.T) {
 	const duration = 10 * time.Minute
 	subjects := allSubjects(2, 3, 3)
 	seen, until := map[string]int{}, map[string]time.Duration{}

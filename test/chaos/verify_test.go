@@ -252,7 +252,7 @@ func (s *environment) read(t *testing.T, topic string) map[int32][]int {
 
 // TestVerificationDetectsEachError runs check on one partition with one or two incarnations of three records, for each
 // way in which the target can be wrong.
-func TestVerdictSeesEachFault(t *testing.T) {
+func TestVerificationDetectsEachError(t *testing.T) {
 	zero := int32(0)
 	of := func(first, last int64) []apiEvent {
 		return []apiEvent{{Topic: purged, Partition: &zero, FirstOffset: first, LastOffset: last}}

@@ -317,8 +317,8 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		"gateway.config.advertise: must":  `gateway: {enabled: true, config: {upstream: ["a:1"]}, service: {type: LoadBalancer}}`,
 		"gateway.tls.secret: must":        `gateway: {enabled: true, config: {upstream: ["a:1"], broker_names: "b{id}.a"}}`,
 		"gateway.port: must":              `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 8080}`,
-		"gateway.brokerPorts: must be": `gateway: {enabled: true, config: {upstream: ["a:1"]}, brokerPorts: {last: 9000}}`,
-		"excludes gateway.port":       `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 9119}`,
+		"gateway.brokerPorts: must be":    `gateway: {enabled: true, config: {upstream: ["a:1"]}, brokerPorts: {last: 9000}}`,
+		"excludes gateway.port":           `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 9119}`,
 		"gateway.clients: must":           `{mode: gateway, gateway: {config: {upstream: ["a:1"]}}, networkPolicy: {enabled: true}}`,
 	} {
 		values, err := chartutil.ReadValues([]byte(text))

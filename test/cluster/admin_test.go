@@ -202,7 +202,7 @@ func TestHaltedPartitionIsRetriedAtOnce(t *testing.T) {
 
 // TestLimitsAndPausesSurviveRestarts checks that a rate limit and a pause stay in effect after the worker is killed,
 // until they are removed.
-func TestLimitsAndPausesHoldOverRestarts(t *testing.T) {
+func TestLimitsAndPausesSurviveRestarts(t *testing.T) {
 	t.Parallel()
 	d := newSmallCluster(t, "limits-hold", 1<<20)
 	const limit, records = 100, 20_000

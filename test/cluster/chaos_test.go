@@ -63,7 +63,7 @@ func (c *chaos) upTo(d time.Duration) time.Duration { return time.Duration(c.ran
 // disconnect breaks a link in a random way and restores it after the given duration.
 func (c *chaos) disconnect(link *kafkatest.Proxy, duration time.Duration) {
 	c.t.Helper()
-	ways := []fault{{"connections refused", link.Refuse}, {"all packets dropped", link.Blackhole}, {"responses withheld", link.HoldAnswers}}
+	ways := []fault{{"connections refused", link.Refuse}, {"all packets dropped", link.Blackhole}, {"responses withheld", link.HoldResponses}}
 	way := ways[c.random.IntN(len(ways))]
 	c.t.Logf("%s for %v", way.name, duration)
 	way.inject()
@@ -143,7 +143,7 @@ func (c *chaos) injectFaults(duration time.Duration) {
 
 // TestControllersAndWorkersUnderRandomFaults runs two controllers and three workers under load. It stops and pauses
 // them, and cuts their links to ZooKeeper and to the brokers. Every record must be mirrored once and in order.
-func TestControllersAndWorkersComeAndGo(t *testing.T) {
+func TestControllersAndWorkersUnderRandomFaults(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel() // the test mostly waits and uses little CPU
 	duration := time.Duration(0)

@@ -15,7 +15,7 @@ const partitions = 4
 
 // TestC10WorkerHandovers hands partitions from one worker to another under load, for each way in which a worker can
 // lose them.
-func TestC10WorkersComeAndGo(t *testing.T) {
+func TestC10WorkerHandovers(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	topic := "come-and-go"
@@ -85,7 +85,7 @@ func TestC10WorkersComeAndGo(t *testing.T) {
 
 // TestZooKeeperOutages disconnects a worker from ZooKeeper under load, both briefly and for longer than its session
 // timeout.
-func TestZooKeeperComesAndGoes(t *testing.T) {
+func TestZooKeeperOutages(t *testing.T) {
 	t.Parallel()
 	l := newLabOn(t, kafkatest.StartZooKeeper(t))
 	topic := "zookeeper-comes"

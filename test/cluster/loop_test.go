@@ -18,7 +18,7 @@ import (
 
 // TestTwoWayClustersDropReturnedRecords mirrors one topic in both directions with two workers per route. Both sides
 // receive new records, and one worker is killed. Each side must end up with every record exactly once.
-func TestTwoWayClustersDropWhatComesBack(t *testing.T) {
+func TestTwoWayClustersDropReturnedRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	const topic, each = "both-ways", 1000

@@ -66,7 +66,7 @@ func (b *controllerProcess) owners(t *testing.T, topic string) map[int]string {
 
 // TestC12RepeatedMoves moves partitions between workers through the API under load. Every record must be mirrored
 // exactly once.
-func TestC12MovedAgainAndAgain(t *testing.T) {
+func TestC12RepeatedMoves(t *testing.T) {
 	t.Parallel()
 	l, b, workers := startCluster(t, 3)
 	const topic, parts = "moved", 12
@@ -143,7 +143,7 @@ func (l *lab) advance(t *testing.T, topic string, former []int64, within time.Du
 
 // TestC9AllPartitionsAdvanceAfterEachKill repeatedly kills one of three workers. Every partition must advance soon
 // after each kill.
-func TestC9AllPartitionsAdvanceAfterEachDeath(t *testing.T) {
+func TestC9AllPartitionsAdvanceAfterEachKill(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	l, b, workers := startCluster(t, 3)

@@ -14,7 +14,7 @@ import (
 
 // TestSecondSignalExitsImmediately sends SIGTERM while the target is unresponsive. The worker leaves the cluster, so
 // that other workers can take its partitions, and keeps draining. A second SIGTERM must terminate it immediately.
-func TestSecondSignalEndsAtOnce(t *testing.T) {
+func TestSecondSignalExitsImmediately(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	target := kafkatest.Shared(t, kafkatest.Kafka4)

@@ -45,7 +45,7 @@ func TestZooKeeperIsAwaitedAtTheStart(t *testing.T) {
 
 // TestWorkerWaitsForMissingChroot checks that a worker does not create a missing ZooKeeper chroot, because a mistyped
 // path would look like an empty cluster. A controller creates it with a warning, because the cluster may be new.
-func TestPathThatIsNotThereIsWaitedFor(t *testing.T) {
+func TestWorkerWaitsForMissingChroot(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	w := newWorker(t, "one", workerConfig(l, "one", l.servers+"/not-there"))
@@ -67,7 +67,7 @@ func TestPathThatIsNotThereIsWaitedFor(t *testing.T) {
 
 // TestMistypedOffsetsChrootMirrorsNothing is a regression test. A typo in offsets.zookeeper used to hide the
 // checkpoints, so all records were mirrored again.
-func TestSlipInThePathOfPositionsCopiesNothing(t *testing.T) {
+func TestMistypedOffsetsChrootMirrorsNothing(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	topic := "slip"
@@ -96,7 +96,7 @@ func TestSlipInThePathOfPositionsCopiesNothing(t *testing.T) {
 // TestDuplicateWorkerIDIsRejected starts a second worker with an ID that is in use. It must wait for one session
 // timeout, in case the ID belongs to its own previous process, and then exit with an error. The first worker must not
 // be affected.
-func TestSecondWorkerOfOneNameIsRefused(t *testing.T) {
+func TestDuplicateWorkerIDIsRejected(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	topic := "one-name"
@@ -141,7 +141,7 @@ func writeLegacyConfig(t *testing.T, l *lab, w *worker, mapping string) {
 // TestWorkerResumesFromUReplicatorOffsets starts a worker with uReplicator's flags and committed offsets. The worker
 // must mirror exactly the records from the committed offset onward. Then the test rewinds the offset in ZooKeeper, as
 // an operator would for uReplicator.
-func TestPositionsOfUReplicatorAreGoneOnFrom(t *testing.T) {
+func TestWorkerResumesFromUReplicatorOffsets(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	topic := "taken-over"

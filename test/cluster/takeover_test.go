@@ -98,7 +98,7 @@ func total(t *testing.T, kafka *kafkatest.Cluster, topic string) (sum int64) {
 // TestUReplicatorStateIsTakenOver starts a controller and three workers with uReplicator's flags, on ZooKeeper state in
 // uReplicator's format: assignments, offsets, and a blacklisted partition, topic and worker. Each partition must resume
 // at its committed offset, and the blacklists must stay in effect.
-func TestTreeOfUReplicatorIsTakenOver(t *testing.T) {
+func TestUReplicatorStateIsTakenOver(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3}) // not shared, because discovery would find other tests' topics

@@ -13,7 +13,7 @@ import (
 
 // TestWebUIControlsCluster clicks the buttons in the web UI of a real controller, and checks the effects on the workers
 // and brokers.
-func TestClusterIsSteeredFromThePage(t *testing.T) {
+func TestWebUIControlsCluster(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	chromium := testkit.Browser(t)

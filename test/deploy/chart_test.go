@@ -97,7 +97,7 @@ func (h host) run(t *testing.T, line []string) string {
 
 // The test runs the commands of the chart's pods in cluster mode and in standalone mode: first the `helm test` check,
 // then the mirror.
-func TestChartCopies(t *testing.T) {
+func TestChartCommandsMirrorRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	cluster, together := newRenderedChart(t, "default"), newLab(t, "charted")
@@ -120,7 +120,7 @@ func TestChartCopies(t *testing.T) {
 }
 
 // The test runs the command of the gateway pod, and produces and consumes through the gateway.
-func TestChartGatewayPassesClientsOn(t *testing.T) {
+func TestChartGatewayProxiesClients(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	const topic = "charted-gateway"
@@ -151,7 +151,7 @@ func TestChartGatewayPassesClientsOn(t *testing.T) {
 }
 
 // All pods share one configuration file, but only the workers have the spill directory that it names.
-func TestChartWorkerAloneNeedsTheVolume(t *testing.T) {
+func TestChartOnlyWorkersNeedTheSpillVolume(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	c, l, volume := newRenderedChart(t, "spill"), newLab(t, "charted-spill"), t.TempDir()
@@ -169,7 +169,7 @@ func TestChartWorkerAloneNeedsTheVolume(t *testing.T) {
 }
 
 // A pod that is not ready still serves the web UI, which is why the Service includes such pods.
-func TestChartPodThatIsNotReadyServesThePage(t *testing.T) {
+func TestChartUnreadyPodServesTheWebUI(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	c, l := newRenderedChart(t, "standalone"), newLab(t, "charted-unready")

@@ -57,7 +57,7 @@ func expressions(t *testing.T) map[string]string {
 }
 
 // The test substitutes Grafana's variables, and checks every query with promtool and against docs/metrics.md.
-func TestDashboardAsksForWhatIsServed(t *testing.T) {
+func TestDashboardQueriesUseDocumentedMetrics(t *testing.T) {
 	t.Parallel()
 	listed, all := metrics(t), expressions(t)
 	require.Greater(t, len(all), 40)

@@ -99,7 +99,7 @@ func (s series) has(name string) bool { return len(s[name]) > 0 || len(s[name+"_
 
 // The test scrapes the demo, and a worker and a controller that cannot reach any cluster. The series that the alerts
 // select must exist from startup, so that no alert depends on a series that never appears.
-func TestProgramsServeWhatIsListed(t *testing.T) {
+func TestProgramsServeDocumentedMetrics(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	needs(t, "promtool")
@@ -251,7 +251,7 @@ func feed(t *testing.T, bootstrap []string) {
 
 // A real Prometheus scrapes a failing mirror and evaluates the accelerated rules. The test then runs the runbook's
 // commands.
-func TestPrometheusRousesPeople(t *testing.T) {
+func TestAlertsFireInPrometheus(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	needs(t, "prometheus")

@@ -97,7 +97,7 @@ func programs(t *testing.T) []string {
 }
 
 // .dockerignore is an allow list. It must include every package that the programs import.
-func TestImageIsBuiltFromWhatProgramsAreMadeOf(t *testing.T) {
+func TestDockerignoreIncludesAllSources(t *testing.T) {
 	t.Parallel()
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", "./cmd/...")
 	list.Dir = inRoot(".")
@@ -145,7 +145,7 @@ func unit(t *testing.T, name string) []string {
 }
 
 // The test checks the units with systemd-analyze, if it is installed.
-func TestUnitsAreSoundAndClosed(t *testing.T) {
+func TestUnitsAreValidAndHardened(t *testing.T) {
 	t.Parallel()
 	units, err := filepath.Glob(inRoot("deploy/systemd/*.service"))
 	require.NoError(t, err)
@@ -205,7 +205,7 @@ func (l *lab) requireMirrored(t *testing.T) {
 
 // The test runs the commands of docker-compose.yaml, checks the metrics of the leader and of a worker, and runs the
 // runbook's commands.
-func TestComposedClusterCopies(t *testing.T) {
+func TestComposeClusterMirrorsRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	l := newLab(t, "orders")
@@ -247,7 +247,7 @@ func TestComposedClusterCopies(t *testing.T) {
 }
 
 // The test runs the commands of the systemd units: standalone mode, and a controller with a worker.
-func TestUnitsCopy(t *testing.T) {
+func TestUnitsMirrorRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	documented := regexp.MustCompile("(?s)```yaml causeway.yaml\n(.*?)```").FindAllStringSubmatch(read(t, "docs/deploy.md"), -1)

@@ -48,7 +48,7 @@ func TestRulesPassTheirTests(t *testing.T) {
 }
 
 // The example Prometheus configurations in docs/metrics.md and deploy/compose must be valid.
-func TestDocumentedScrapeConfigurationIsOne(t *testing.T) {
+func TestDocumentedScrapeConfigurationIsValid(t *testing.T) {
 	t.Parallel()
 	block := regexp.MustCompile("(?s)```yaml prometheus.yml\n(.*?)```").FindStringSubmatch(read(t, "docs/metrics.md"))
 	require.Len(t, block, 2)
@@ -60,7 +60,7 @@ func TestDocumentedScrapeConfigurationIsOne(t *testing.T) {
 	}
 }
 
-func TestRulesNameWhatIsServed(t *testing.T) {
+func TestRulesUseDocumentedMetrics(t *testing.T) {
 	t.Parallel()
 	listed := metrics(t)
 	for _, r := range alerts(t) {
@@ -77,7 +77,7 @@ func TestRulesNameWhatIsServed(t *testing.T) {
 }
 
 // Every alert must fire in a rule test and have a runbook section. The runbook must have no other sections.
-func TestEveryAlertIsTestedAndHasItsPage(t *testing.T) {
+func TestEveryAlertIsTestedAndInTheRunbook(t *testing.T) {
 	t.Parallel()
 	tests, book := read(t, "deploy/prometheus/alerts_test.yaml"), read(t, "docs/runbook.md")
 	pages := map[string]string{}

@@ -54,7 +54,7 @@ func everythingAtOnce(t *testing.T, dst *kafkatest.Cluster) {
 		case 3, 4:
 			b.Proxy().Cut()
 		case 5:
-			b.Proxy().HoldAnswers()
+			b.Proxy().HoldResponses()
 			randomDelay(t, 2*time.Second)
 			b.Proxy().Cut()
 			require.NoError(t, b.Proxy().Heal())

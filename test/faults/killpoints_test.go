@@ -25,7 +25,7 @@ func recordsOf(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
 // if all of the mirror's in-flight requests were already appended before the first check.
 func appendedWithoutResponse(t *testing.T, k *kafkatest.Cluster, topic string) bool {
 	t.Helper()
-	k.Broker(0).Proxy().HoldAnswers()
+	k.Broker(0).Proxy().HoldResponses()
 	held := recordsOf(t, k, topic)
 	for started := time.Now(); time.Since(started) < 2*time.Second; sleep(t, 20*time.Millisecond) {
 		if recordsOf(t, k, topic) > held {
@@ -37,7 +37,7 @@ func appendedWithoutResponse(t *testing.T, k *kafkatest.Cluster, topic string) b
 
 // TestKilledBetweenAppendAndResponse lets the target append batches whose responses never reach the mirror. Then the
 // mirror is either killed or loses its connections.
-func TestKilledBetweenAppendAndAnswer(t *testing.T) {
+func TestKilledBetweenAppendAndResponse(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, to = "unanswered", "unanswered.copy"
@@ -73,7 +73,7 @@ func TestKilledBetweenAppendAndAnswer(t *testing.T) {
 
 // TestKilledBetweenResponseAndCommit repeatedly kills the mirror after records are acknowledged but before a checkpoint
 // is stored. Each restart finds the initial checkpoint and a target that is far ahead of it.
-func TestKilledBetweenAnswerAndCommit(t *testing.T) {
+func TestKilledBetweenResponseAndCommit(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, to = "uncommitted", "uncommitted.copy"

@@ -63,7 +63,7 @@ func abort(t *testing.T, cl *kgo.Client, topic string) {
 
 // TestC29LagIsZeroWhenNoVisibleRecordsRemain covers logs that end with data that consumers do not see: a transaction
 // marker, an aborted transaction, or batches that the log cleaner has emptied.
-func TestC29LagIsZeroWhereNothingMoreIsToBeRead(t *testing.T) {
+func TestC29LagIsZeroWhenNoVisibleRecordsRemain(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const committed, aborted, emptied = "tail.committed", "tail.aborted", "tail.emptied"
@@ -151,7 +151,7 @@ func takeSnapshot(t *testing.T, k *kafkatest.Cluster, topic, to string) brokerSn
 // TestC31LagMatchesBrokerOffsets samples the reported lag at random times, while the mirror falls behind and while it
 // catches up. Each value must lie between the brokers' values from one poll interval earlier and from just after the
 // sample. Source and target offsets are equal in this test.
-func TestC31LagIsWhatAnIndependentReaderFinds(t *testing.T) {
+func TestC31LagMatchesBrokerOffsets(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

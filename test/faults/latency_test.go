@@ -14,7 +14,7 @@ import (
 // TestC27ThroughputWithHighLatency runs two mirrors on the same load of up to 50 MB/s. One mirror has a round-trip time
 // of 100 ms to one of its clusters and must keep up with the other. The comparison is relative, so it also holds on a
 // slow machine.
-func TestC27ThroughputOverADistance(t *testing.T) {
+func TestC27ThroughputWithHighLatency(t *testing.T) {
 	testkit.Integration(t)
 	testkit.Alone(t)
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

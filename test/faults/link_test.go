@@ -79,7 +79,7 @@ func stopWithUnresponsiveTarget(t *testing.T, k *kafkatest.Cluster) {
 	m.awaitMirroring(t, k, topic)
 	proxy := k.Broker(0).Proxy()
 	written := int64(0)
-	for round, disrupt := range []func(){proxy.HoldAnswers, proxy.Blackhole, proxy.Refuse} {
+	for round, disrupt := range []func(){proxy.HoldResponses, proxy.Blackhole, proxy.Refuse} {
 		f := startFeed(t, k.Bootstrap(), topic, 2000)
 		awaitGrowth(t, k, topic+".copy")
 		disrupt()

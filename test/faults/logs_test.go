@@ -40,7 +40,7 @@ func TestSourceDeletesBeyondTheCheckpoint(t *testing.T) {
 
 // The target topic is deleted and recreated while the mirror is idle. The broker returns no error, because a new log
 // accepts any sequence number, so the mirror must detect the change itself.
-func TestTargetMadeAnewWhileIdle(t *testing.T) {
+func TestTargetRecreatedWhileIdle(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "anew"
@@ -48,7 +48,7 @@ func TestTargetMadeAnewWhileIdle(t *testing.T) {
 	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
 	m.start(t)
 	m.awaitMirroring(t, k, topic)
-	k.Remake(t, topic+".copy", 1)
+	k.RecreateTopic(t, topic+".copy", 1)
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500})
 	require.Eventually(t, func() bool {
 		_, events := get(t, m.api(t)+"/api/v1/events")

@@ -17,7 +17,7 @@ import (
 // TestC18ReplicationLoopIsRejected runs two routes that mirror the same topic name in opposite directions. The second
 // route must halt that topic with a reason that names both routes, and keep mirroring its other topics. A renamed topic
 // is a loop only if the new name matches the topic pattern again.
-func TestC18TwoWayMirrorsOfOneName(t *testing.T) {
+func TestC18ReplicationLoopIsRejected(t *testing.T) {
 	t.Parallel()
 	a, b := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	const same, pair, grows = "ways.same", "ways.pair", "ways.grows"
@@ -78,7 +78,7 @@ func TestC18TwoWayMirrorsOfOneName(t *testing.T) {
 // TestC18ReplicationLoopDropsReturnedRecords produces to the same topic on both clusters and mirrors it in both
 // directions, while one route is repeatedly killed. Each cluster must end up with every record exactly once, in the
 // order of its producer.
-func TestC18TwoWayMirrorsOfOneNameDropWhatComesBack(t *testing.T) {
+func TestC18ReplicationLoopDropsReturnedRecords(t *testing.T) {
 	t.Parallel()
 	a, b := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, partitions, fromB = "both", 3, 500_000_000

@@ -91,7 +91,7 @@ func TestLostRecordsAreSentAgainByPolicy(t *testing.T) {
 	m.editCheckpoint(t, holed, ahead(11+21, 20)) // each transaction ends with a marker
 	m.editCheckpoint(t, purged, ahead(60, 60))
 	m.editCheckpoint(t, unclear, ahead(60, 70)) // as if ten mirrored records had since been removed from the source
-	k.Remake(t, recreated+".copy", 1)
+	k.RecreateTopic(t, recreated+".copy", 1)
 	var before kadm.Offsets
 	before.AddOffset(purged, 0, 120, -1)
 	_, err := kadm.NewClient(k.Client(t)).DeleteRecords(t.Context(), before)

@@ -65,7 +65,7 @@ func TestThreeOwnersAtOnce(t *testing.T) {
 }
 
 // TestC10PausedOwnerResumes lets a second process take over from a paused process, and then resumes the paused process.
-func TestC10PausedOwnerWakesUp(t *testing.T) {
+func TestC10PausedOwnerResumes(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic, to = "paused", "paused.copy"

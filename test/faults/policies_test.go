@@ -43,7 +43,7 @@ func (m *mirrorProcess) replayDeadLetters(t *testing.T, topic string) string {
 
 // TestC6C14ChangedSourceHaltsByPolicy checks that with the halt policy, a truncated or recreated source topic stays
 // halted until an operator resets it, even if the old offset is valid in the new log.
-func TestC6C14SourceThatChangedHaltsByPolicy(t *testing.T) {
+func TestC6C14ChangedSourceHaltsByPolicy(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const purged, recreated = "halting.purged", "halting.reborn"
@@ -62,7 +62,7 @@ func TestC6C14SourceThatChangedHaltsByPolicy(t *testing.T) {
 	before.AddOffset(purged, 0, 600, -1)
 	_, err := kadm.NewClient(k.Client(t)).DeleteRecords(t.Context(), before)
 	require.NoError(t, err)
-	k.Remake(t, recreated, 1)
+	k.RecreateTopic(t, recreated, 1)
 	load(t, k, recreated, 1000, 300)
 
 	m.start(t)
@@ -108,7 +108,7 @@ func records(t *testing.T, k *kafkatest.Cluster, topic string, n int) (all []*kg
 // TestC7RejectedRecordsByPolicy checks the policies for a record that the target rejects in the middle of a batch. With
 // skip, only that record is omitted and reported. With dead-letter, it is also written to the dead-letter topic. With
 // raise, the mirror raises the target's size limit.
-func TestC7RefusedRecordsByPolicy(t *testing.T) {
+func TestC7RejectedRecordsByPolicy(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const bulky, keyless, raised = "refused.bulky", "refused.keyless", "raised.bulky"

@@ -81,7 +81,7 @@ func (w *numberedProducer) mustWrite(t *testing.T, n int) {
 // TestFilterChangedAfterKill restarts the killed process with a different filter. The new filter forwards different
 // records, so the old sequence numbers no longer identify source offsets. The target must match the old filter up to
 // some record and the new filter after it, without duplicates or gaps.
-func TestFilterIsAnotherAfterAKill(t *testing.T) {
+func TestFilterChangedAfterKill(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, to = "sieved", "sieved.copy"
@@ -197,7 +197,7 @@ func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
 
 // TestKilledWithTargetWithoutDescribeProducers uses a target that does not support DescribeProducers (KIP-664), like
 // brokers before Kafka 2.8. The mirror must read the target log to find the records that it wrote after the checkpoint.
-func TestKilledWhereTheTargetDoesNotSayWhatItHas(t *testing.T) {
+func TestKilledWithTargetWithoutDescribeProducers(t *testing.T) {
 	t.Parallel()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
 	dst := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -189,7 +189,7 @@ func longestPause(t *testing.T, k *kafkatest.Cluster, topic string, do func()) (
 
 // TestMutualTLSAndACLChanges changes certificates and ACLs while records are being mirrored. The mirror must recover
 // from each change without a restart or an operator action.
-func TestGuardedClusters(t *testing.T) { //nolint:tparallel // its subtests share one mirror
+func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtests share one mirror
 	testkit.Integration(t)
 	t.Parallel()
 	kafkatest.Require(t)

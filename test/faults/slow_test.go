@@ -28,7 +28,7 @@ func limitProducer(t *testing.T, k *kafkatest.Cluster, client string, bytesPerSe
 
 // TestC13SlowTargetDoesNotBlockCheckpoints checks that checkpoints keep advancing while the target is throttled, so
 // that a kill loses no progress.
-func TestC13SlowTargetKeepsWhatItHas(t *testing.T) {
+func TestC13SlowTargetDoesNotBlockCheckpoints(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, to, client, records = "slowed", "slowed.copy", "slowed-mirror", 30_000

@@ -85,7 +85,7 @@ func (s *spillingMirror) awaitEmpty(t *testing.T, src *kafkatest.Cluster) {
 // TestTargetOutageLongerThanSourceRetention keeps the target down until the source has deleted its records. One mirror
 // runs throughout, and another is killed during the outage. Both must deliver every record once and in order. Long runs
 // produce 10 MB/s for three minutes.
-func TestOutageOfTheTargetOutlastsTheSource(t *testing.T) {
+func TestTargetOutageLongerThanSourceRetention(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)

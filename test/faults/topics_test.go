@@ -183,7 +183,7 @@ func TestC6PurgedBeforeTheyWereCopied(t *testing.T) {
 
 // TestC14RecreatedWhileStopped checks that a recreated topic is mirrored from its first record, even if the old
 // checkpoint's offset is valid in the new log.
-func TestC14RecreatedWhileAway(t *testing.T) {
+func TestC14RecreatedWhileStopped(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	topics := map[string]int{"reborn-shorter": 200, "reborn-longer": 800}
@@ -198,7 +198,7 @@ func TestC14RecreatedWhileAway(t *testing.T) {
 	}
 	m.stop(t)
 	for topic, n := range topics {
-		k.Remake(t, topic, 1)
+		k.RecreateTopic(t, topic, 1)
 		load(t, k, topic, 1000, n)
 	}
 	m.start(t)

@@ -13,7 +13,7 @@ import (
 
 // TestOpenTransactionIsMirroredAfterKillAndCommit checks that records after an open transaction are held back until it
 // commits, including across a kill of the mirror.
-func TestTransactionOpenOverAKillIsCopiedOnceItIsCommitted(t *testing.T) {
+func TestOpenTransactionIsMirroredAfterKillAndCommit(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic, to = "open", "open.copy"

@@ -161,7 +161,7 @@ func viaSarama(t *testing.T, at, topic string, lines []string) {
 
 // TestClientsWorkThroughTheGateway runs clients through a gateway to Kafka 3 and to Kafka 4, and restarts a broker in
 // each cluster during the test.
-func TestEverybodyWorksThroughTheGateway(t *testing.T) {
+func TestClientsWorkThroughTheGateway(t *testing.T) {
 	clusters, gateways := map[string]*kafkatest.Cluster{}, map[string]*gatewayProcess{}
 	for version, brokers := range map[string]int{kafkatest.Kafka3: 1, kafkatest.Kafka4: 3} {
 		clusters[version] = kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: brokers})

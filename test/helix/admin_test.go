@@ -46,7 +46,7 @@ func eachRelease(t *testing.T, test func(l *testEnv)) {
 }
 
 // HA1, HA3: Java reads and applies everything that the Go admin client writes.
-func TestJavaWorksInAClusterThatOursMadeAndRuns(t *testing.T) {
+func TestJavaWorksInClusterManagedByGoAdmin(t *testing.T) {
 	eachRelease(t, func(l *testEnv) {
 		ctx, ours := l.Context(), l.goAdmin()
 		require.NoError(l, ours.CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "false"}))
@@ -59,7 +59,7 @@ func TestJavaWorksInAClusterThatOursMadeAndRuns(t *testing.T) {
 		require.Equal(l, []string{a, "a", "1", "true", "[blacklisted]", "{}"}, l.admin.Do("instance", a))
 		require.Equal(l, []string{a, b}, l.admin.Do("instances"))
 
-		require.True(l, l.startJavaController().Leads())
+		require.True(l, l.startJavaController().IsLeader())
 		p := l.java.Participant(l.T, l.cluster, a) // joins without auto-join
 		l.java.Participant(l.T, l.cluster, b)
 
@@ -82,11 +82,11 @@ func TestJavaWorksInAClusterThatOursMadeAndRuns(t *testing.T) {
 		l.until(p, "begin 2 OFFLINE-ONLINE")
 		l.failAndReset(a, "2", p.Fail, p.Succeed, func() { require.NoError(l, ours.ResetPartitions(ctx, a, topicA, "2")) })
 		l.settled("0:a_1=ONLINE 1:a_1=ONLINE 2:a_1=ONLINE")
-		require.ErrorIs(l, ours.ResetPartitions(ctx, a, topicA, "2"), helix.ErrRefused, "HA6")
+		require.ErrorIs(l, ours.ResetPartitions(ctx, a, topicA, "2"), helix.ErrRejected, "HA6")
 
 		l.checkEnableDisable(ctx, ours)
 
-		require.ErrorIs(l, ours.DropInstance(ctx, a), helix.ErrRefused, "HA5")
+		require.ErrorIs(l, ours.DropInstance(ctx, a), helix.ErrRejected, "HA5")
 		require.NoError(l, ours.DropResource(ctx, topicA))
 		wait(l.T, false, func() bool { return l.tree.exists("EXTERNALVIEW", topicA) })
 		require.Empty(l, l.admin.Do("resources"))
@@ -122,7 +122,7 @@ func (l *testEnv) checkEnableDisable(ctx context.Context, ours *helix.Admin) {
 }
 
 // HA2: the Go admin client reads and modifies data written by the Java admin client.
-func TestOurAdminReadsAndKeepsWhatJavaWrites(t *testing.T) {
+func TestGoAdminReadsAndPreservesJavaRecords(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		ctx, ours := l.Context(), l.goAdmin()
 		require.NoError(l, ours.CheckCluster(ctx))

@@ -80,7 +80,7 @@ func ran(p *peers.Participant, partition string) []string {
 
 // HC1, HC22: the admin client has installed a different state model definition. The Go controller replaces it, as Java
 // controllers do.
-func TestOurControllerTakesOffice(t *testing.T) {
+func TestGoControllerBecomesLeader(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
 		leader, stat := l.tree.stat("CONTROLLER", "LEADER")
@@ -104,7 +104,7 @@ func TestOurControllerTakesOffice(t *testing.T) {
 }
 
 // HC2: the Java controller dies while a transition is in progress.
-func TestOurControllerSucceedsJavas(t *testing.T) {
+func TestGoControllerTakesOverFromJava(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
 		doomed.Controller(l.T, l.cluster, ctrl)
@@ -127,11 +127,11 @@ func TestOurControllerSucceedsJavas(t *testing.T) {
 }
 
 // HC3.
-func TestJavasControllerSucceedsOurs(t *testing.T) {
+func TestJavaControllerTakesOverFromGo(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		stop := l.startGoLeader()
 		heir := l.startJavaController()
-		require.False(l, heir.Leads())
+		require.False(l, heir.IsLeader())
 		p := l.java.Participant(l.T, l.cluster, a)
 		p.Hold("0", "OFFLINE", "ONLINE")
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
@@ -139,7 +139,7 @@ func TestJavasControllerSucceedsOurs(t *testing.T) {
 		l.view("1:a_1=ONLINE")
 		stop()
 		l.awaitLeader(ctrl)
-		wait(l.T, true, heir.Leads)
+		wait(l.T, true, heir.IsLeader)
 		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE 1:a_1=OFFLINE"))
 		l.view("1:a_1=OFFLINE")
 		p.Succeed("0", "OFFLINE", "ONLINE")
@@ -149,7 +149,7 @@ func TestJavasControllerSucceedsOurs(t *testing.T) {
 }
 
 // HC4, with participants of each release. The controller is responsible for the handover order.
-func TestOurControllerHandsOverInOrder(t *testing.T) {
+func TestGoControllerHandsOverInOrder(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
 		p, q := l.java.Participant(l.T, l.cluster, a), l.java.Participant(l.T, l.cluster, b)
@@ -169,7 +169,7 @@ func TestOurControllerHandsOverInOrder(t *testing.T) {
 }
 
 // HC5, HC6.
-func TestOurControllerCountsReplicas(t *testing.T) {
+func TestGoControllerCountsReplicas(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
 		l.java.Participant(l.T, l.cluster, a)
@@ -190,7 +190,7 @@ func TestOurControllerCountsReplicas(t *testing.T) {
 }
 
 // HC7, HC8, HC9.
-func TestOurControllerLeavesErrorsAlone(t *testing.T) {
+func TestGoControllerDoesNotResetErrorState(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		ctx, ours := l.Context(), l.goAdmin()
 		l.startGoLeader()
@@ -224,7 +224,7 @@ func TestOurControllerLeavesErrorsAlone(t *testing.T) {
 }
 
 // HC10, HC11, HC12: a participant dies during a transition and restarts.
-func TestJavasParticipantDiesUnderOurController(t *testing.T) {
+func TestGoControllerHandlesJavaParticipantCrash(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
 		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
@@ -251,7 +251,7 @@ func TestJavasParticipantDiesUnderOurController(t *testing.T) {
 }
 
 // HC13, HC14.
-func TestOurControllerPausesAndCleansUp(t *testing.T) {
+func TestGoControllerPausesAndCleansUp(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
 		p := l.java.Participant(l.T, l.cluster, a)
@@ -275,7 +275,7 @@ func TestOurControllerPausesAndCleansUp(t *testing.T) {
 }
 
 // HC15: transitions are batched, except those to DROPPED, which Java participants mishandle in a batch.
-func TestOurControllerSendsBatches(t *testing.T) {
+func TestGoControllerSendsBatches(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(200, 1000)
 		l.startGoLeader()
@@ -302,7 +302,7 @@ func TestOurControllerSendsBatches(t *testing.T) {
 }
 
 // HC16, HC17, HC23, HC24, and unusual data that a Java admin client may leave in ZooKeeper.
-func TestOurControllerTakesWhatItFinds(t *testing.T) {
+func TestGoControllerToleratesUnusualRecords(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
 		l.java.Participant(l.T, l.cluster, a)

@@ -12,7 +12,7 @@ import (
 // transition. It uses no Go role, so if it passes, failures of the other tests point to the Go implementation.
 func TestReleasesWorkTogether(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
-		require.True(l, l.startJavaController().Leads())
+		require.True(l, l.startJavaController().IsLeader())
 		p := peers.Shared(l.T, peers.Helix06).Participant(l.T, l.cluster, a)
 		q := peers.Shared(l.T, peers.Helix14).Participant(l.T, l.cluster, b)
 		require.Equal(l, l.tree.session(a), p.Session())

@@ -18,7 +18,7 @@ import (
 
 // This test moves partitions through every kind of participant and back, as in a rolling replacement of workers. It
 // runs under the controller of each release, and then under the Go controller, which takes over partway through.
-func TestAllKindsInOneCluster(t *testing.T) {
+func TestMixedParticipantsInOneCluster(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		const partitions, c = 6, "c_3"
 		old := l.startJavaController()
@@ -60,7 +60,7 @@ func TestAllKindsInOneCluster(t *testing.T) {
 }
 
 // HP27, with one message per transition.
-func TestOurParticipantTakesVeryManyPartitions(t *testing.T) {
+func TestGoParticipantHandlesManyPartitions(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(300, 5000)
 		l.startJavaController()
@@ -74,7 +74,7 @@ func TestOurParticipantTakesVeryManyPartitions(t *testing.T) {
 }
 
 // HP24: a live Java participant already uses the instance name.
-func TestOurParticipantTakesNoLiveName(t *testing.T) {
+func TestGoParticipantDoesNotTakeLiveInstanceName(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		p := l.java.Participant(l.T, l.cluster, a)
@@ -86,7 +86,7 @@ func TestOurParticipantTakesNoLiveName(t *testing.T) {
 		cfg.Config, cfg.Instance, cfg.TakeoverGrace = l.config(l.addr, time.Second), a, 100*time.Millisecond
 		w := newScript()
 		ours := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: w, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
-		var taken *helix.TakenError
+		var taken *helix.InstanceInUseError
 		require.ErrorAs(l, ours.Run(l.Context()), &taken)
 		require.Equal(l, session, taken.Session)
 		require.NotEmpty(l, taken.Process)
@@ -97,7 +97,7 @@ func TestOurParticipantTakesNoLiveName(t *testing.T) {
 	})
 }
 
-func TestOurSpectatorSeesWhatJavaSays(t *testing.T) {
+func TestGoSpectatorReadsJavaExternalView(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		p := l.java.Participant(l.T, l.cluster, a)

@@ -12,7 +12,7 @@ import (
 // cases test the Go controller with Java participants, and HA cases test the admin clients.
 
 // HP1.
-func TestOurParticipantJoinsByItself(t *testing.T) {
+func TestGoParticipantAutoJoins(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
@@ -42,7 +42,7 @@ func TestOurParticipantJoinsByItself(t *testing.T) {
 }
 
 // HP4, HP5, HP6.
-func TestOurParticipantIsTakenOfflineAndDropped(t *testing.T) {
+func TestGoParticipantIsTakenOfflineAndDropped(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		w := l.worker(a)
@@ -70,7 +70,7 @@ func TestOurParticipantIsTakenOfflineAndDropped(t *testing.T) {
 }
 
 // HP7, HP8, HP9.
-func TestOurParticipantFailsIsResetAndDropped(t *testing.T) {
+func TestGoParticipantFailsIsResetAndDropped(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		w := l.worker(a)
@@ -101,7 +101,7 @@ func TestOurParticipantFailsIsResetAndDropped(t *testing.T) {
 }
 
 // HP10, HP11, HP12, HP13.
-func TestOurParticipantIsDisabledAndEnabled(t *testing.T) {
+func TestGoParticipantIsDisabledAndEnabled(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		w := l.worker(a)
@@ -143,7 +143,7 @@ func TestOurParticipantIsDisabledAndEnabled(t *testing.T) {
 }
 
 // HP14: a partition moves to a Java participant and back to the Go participant.
-func TestAPartitionMovesBetweenOurParticipantAndJavas(t *testing.T) {
+func TestPartitionMovesBetweenGoAndJavaParticipants(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		w := l.worker(a)
@@ -172,7 +172,7 @@ func TestAPartitionMovesBetweenOurParticipantAndJavas(t *testing.T) {
 }
 
 // HP15.
-func TestTheIdealStateChangesBackWhileOursIsAtWork(t *testing.T) {
+func TestIdealStateRevertsDuringTransition(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		w := l.worker(a)
@@ -191,7 +191,7 @@ func TestTheIdealStateChangesBackWhileOursIsAtWork(t *testing.T) {
 }
 
 // HP16, HP17, HP18: the participant receives invalid messages while a Java controller is the leader.
-func TestOurParticipantPassesOverWhatMeansNothing(t *testing.T) {
+func TestGoParticipantIgnoresInvalidMessages(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		w := l.worker(a)
@@ -217,7 +217,7 @@ func TestOurParticipantPassesOverWhatMeansNothing(t *testing.T) {
 }
 
 // HP25, HP26.
-func TestOurParticipantTakesBatches(t *testing.T) {
+func TestGoParticipantHandlesBatches(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(200, 1000)
 		l.startJavaController()

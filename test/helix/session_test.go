@@ -27,7 +27,7 @@ func (l *testEnv) proxy() *kafkatest.Proxy {
 }
 
 // HP19.
-func TestOurParticipantReturnsAfterItsSession(t *testing.T) {
+func TestGoParticipantRejoinsAfterSessionExpiry(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		way := l.proxy()
@@ -52,7 +52,7 @@ func TestOurParticipantReturnsAfterItsSession(t *testing.T) {
 }
 
 // HP20.
-func TestOurParticipantReturnsWithinItsSession(t *testing.T) {
+func TestGoParticipantReconnectsWithinSession(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		way := l.proxy()
@@ -72,7 +72,7 @@ func TestOurParticipantReturnsWithinItsSession(t *testing.T) {
 }
 
 // HP21: the first process dies without closing its session, and the second starts immediately.
-func TestOurParticipantWaitsForItsFormerSelf(t *testing.T) {
+func TestGoParticipantWaitsForPreviousSession(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		way := l.proxy()
@@ -94,7 +94,7 @@ func TestOurParticipantWaitsForItsFormerSelf(t *testing.T) {
 }
 
 // HP22, HP23.
-func TestOurParticipantLeavesAndComesBackToOldMessages(t *testing.T) {
+func TestGoParticipantRejoinsWithStaleMessages(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		first := l.worker(a)
@@ -113,19 +113,19 @@ func TestOurParticipantLeavesAndComesBackToOldMessages(t *testing.T) {
 }
 
 // HP28.
-func TestTheJavaControllerOfOursDies(t *testing.T) {
+func TestGoParticipantSurvivesJavaControllerCrash(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(150, 1000)
 		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
-		require.True(l, doomed.Controller(l.T, l.cluster, "ctrl_9").Leads())
+		require.True(l, doomed.Controller(l.T, l.cluster, "ctrl_9").IsLeader())
 		heir := l.startJavaController()
-		require.False(l, heir.Leads())
+		require.False(l, heir.IsLeader())
 		w := l.worker(a)
 		w.hold("0", "OFFLINE", "ONLINE")
 		l.admin.AddResource(topicA, ideal(many(partitions, a, "ONLINE")))
 		w.until("begin 0 OFFLINE-ONLINE")
 		require.NoError(l, doomed.Kill())
-		wait(l.T, true, heir.Leads)
+		wait(l.T, true, heir.IsLeader)
 		w.succeed("0", "OFFLINE", "ONLINE")
 		l.settled(many(partitions, a, "ONLINE"))
 		for p := range partitions {
@@ -135,7 +135,7 @@ func TestTheJavaControllerOfOursDies(t *testing.T) {
 }
 
 // HP29: only newer Helix releases support canceling a transition.
-func TestJavaTakesBackWhatOursHasNotDone(t *testing.T) {
+func TestJavaControllerCancelsPendingTransition(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.admin.Do("setConfig", "STATE_TRANSITION_CANCELLATION_ENABLED=true")
 		l.startJavaController()

@@ -135,7 +135,7 @@ func (l *testEnv) worker(instance string) *worker {
 func (l *testEnv) workerVia(addr, instance string, session time.Duration) *worker {
 	l.Helper()
 	cfg := helix.DefaultParticipantConfig()
-	cfg.Config, cfg.Instance, cfg.RetryLeast = l.config(addr, session), instance, 0 // no automatic reset; the tests decide
+	cfg.Config, cfg.Instance, cfg.RetryMin = l.config(addr, session), instance, 0 // no automatic reset; the tests decide
 	require.NoError(l, cfg.Validate())
 	w := &worker{script: newScript(), l: l, done: make(chan error, 1)}
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: w.script, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})

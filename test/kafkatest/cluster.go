@@ -238,7 +238,7 @@ func (c *Cluster) Logs() string {
 
 func (c *Cluster) retriableStartFailure() bool {
 	for _, b := range c.brokers {
-		if b.Unlucky() {
+		if b.FailedTransiently() {
 			return true
 		}
 	}

@@ -69,7 +69,7 @@ func TestKillAndRestartKeepsData(t *testing.T) {
 	}
 }
 
-func TestPausedBrokerGoesOnWhereItStood(t *testing.T) {
+func TestPausedBrokerResumes(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	c := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3})
@@ -90,7 +90,7 @@ func TestPausedBrokerGoesOnWhereItStood(t *testing.T) {
 	consume(t, c, "t", 11)
 }
 
-func TestThreeBrokersOutliveOne(t *testing.T) {
+func TestClusterSurvivesLossOfOneBroker(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	if !testkit.Long() {

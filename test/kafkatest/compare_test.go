@@ -39,7 +39,7 @@ func copyTopic(t *testing.T, clusters [2]*kafkatest.Cluster, topic string, n int
 	require.NoError(t, out.Flush(ctx))
 }
 
-func TestCompareJudgesLoadedTopics(t *testing.T) {
+func TestCompareOnGeneratedTopics(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	src, dst := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)

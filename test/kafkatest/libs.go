@@ -117,7 +117,7 @@ func install(version, role string, archive classArchive) (kafkad.Install, error)
 	}
 	libs, err := Libs(version)
 	return kafkad.Install{
-		Java: java, Libs: libs, LogLevel: os.Getenv("CAUSEWAY_KAFKA_LOG"), Brief: (testing.Testing() || briefJVMs) && !testkit.Long(), Flags: archive.flags(role),
+		Java: java, Libs: libs, LogLevel: os.Getenv("CAUSEWAY_KAFKA_LOG"), ShortLived: (testing.Testing() || briefJVMs) && !testkit.Long(), Flags: archive.flags(role),
 	}, err
 }
 

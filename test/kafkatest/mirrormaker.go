@@ -55,7 +55,7 @@ func MirrorMaker(version, dir string, properties map[string]string, flags ...str
 	if err := os.WriteFile(file, kafkad.Render(properties), 0o600); err != nil {
 		return nil, fmt.Errorf("write properties: %w", err)
 	}
-	in := kafkad.Install{Java: java, Libs: libs, LogLevel: "INFO", Brief: true, Flags: flags}
+	in := kafkad.Install{Java: java, Libs: libs, LogLevel: "INFO", ShortLived: true, Flags: flags}
 	args, err := in.Command(dir, "512m", "org.apache.kafka.connect.mirror.MirrorMaker", file)
 	if err != nil {
 		return nil, err
@@ -63,9 +63,9 @@ func MirrorMaker(version, dir string, properties map[string]string, flags ...str
 	return NewProgram("mm2", dir, args...), nil
 }
 
-// Positions reads MirrorMaker 2's offsets topic. For each topic and partition it returns the source offset of the last
+// MirrorMakerOffsets reads MirrorMaker 2's offsets topic. For each topic and partition it returns the source offset of the last
 // record that MirrorMaker 2 has committed as copied.
-func Positions(t testing.TB, bootstrap []string, topic string) map[string]map[int32]int64 {
+func MirrorMakerOffsets(t testing.TB, bootstrap []string, topic string) map[string]map[int32]int64 {
 	t.Helper()
 	found := map[string]map[int32]int64{}
 	for _, partition := range Records(t, bootstrap, topic) {

@@ -79,9 +79,9 @@ func (p *Proxy) Cut() {
 // accepted, and data is buffered.
 func (p *Proxy) Blackhole() { p.hold(toServer, toClient) }
 
-// HoldAnswers blocks responses until Heal is called. Requests still reach the server, so they take effect without the
+// HoldResponses blocks responses until Heal is called. Requests still reach the server, so they take effect without the
 // client knowing.
-func (p *Proxy) HoldAnswers() { p.hold(toClient) }
+func (p *Proxy) HoldResponses() { p.hold(toClient) }
 
 func (p *Proxy) hold(directions ...int) {
 	p.mu.Lock()

@@ -116,7 +116,7 @@ func TestProxyBlackholeHoldsBytesUntilHealed(t *testing.T) {
 	require.NoError(t, ping(c, time.Minute))
 }
 
-func TestProxyHoldsAnswersAlone(t *testing.T) {
+func TestProxyBlocksOnlyResponses(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -129,7 +129,7 @@ func TestProxyHoldsAnswersAlone(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { _ = s.Close() }()
 
-	p.HoldAnswers()
+	p.HoldResponses()
 	require.NoError(t, c.SetDeadline(time.Now().Add(time.Minute)))
 	require.NoError(t, s.SetDeadline(time.Now().Add(time.Minute)))
 	_, err = c.Write([]byte("ask"))
@@ -165,7 +165,7 @@ func TestProxyRefusesUntilHealed(t *testing.T) {
 	require.NoError(t, ping(dial(t, p), time.Minute))
 }
 
-func TestClientsStayBehindTheProxy(t *testing.T) {
+func TestClientsKeepUsingTheProxy(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-func TestSecureListenerLetsTheUserThroughAndNobodyElse(t *testing.T) {
+func TestSecureListenerRequiresValidCredentials(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {

@@ -50,16 +50,16 @@ func (c *Cluster) CreateTopic(t testing.TB, topic string, partitions int, config
 	}
 }
 
-// Remake deletes and recreates a topic, and returns when every broker reports the new topic ID.
-func (c *Cluster) Remake(t testing.TB, topic string, partitions int) {
+// RecreateTopic deletes and recreates a topic, and returns when every broker reports the new topic ID.
+func (c *Cluster) RecreateTopic(t testing.TB, topic string, partitions int) {
 	t.Helper()
-	if err := c.RemakeUnder(t.Context(), c.Client(t), topic, partitions, kafkad.ReadyWithin); err != nil {
+	if err := c.RecreateTopicWithRetry(t.Context(), c.Client(t), topic, partitions, kafkad.ReadyWithin); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// RemakeUnder is like RecreateTopic but tolerates broker failures. It retries until the timeout (within) expires.
-func (c *Cluster) RemakeUnder(ctx context.Context, cl *kgo.Client, topic string, partitions int, within time.Duration) error {
+// RecreateTopicWithRetry is like RecreateTopic but tolerates broker failures. It retries until the timeout (within) expires.
+func (c *Cluster) RecreateTopicWithRetry(ctx context.Context, cl *kgo.Client, topic string, partitions int, within time.Duration) error {
 	adm := kadm.NewClient(cl)
 	var oldID kadm.TopicID
 	return kafkad.Poll(ctx, within, func(ctx context.Context) error {

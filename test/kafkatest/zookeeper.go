@@ -66,7 +66,7 @@ func openZooKeeper(ctx context.Context, root string, archive classArchive, setti
 			return z, nil
 		}
 		_ = z.close() // report the startup error instead
-		if !z.Unlucky() {
+		if !z.FailedTransiently() {
 			return nil, err
 		}
 	}

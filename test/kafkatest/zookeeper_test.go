@@ -60,7 +60,7 @@ func TestZooKeeperKeepsItsPortAndData(t *testing.T) {
 	require.Equal(t, "data", string(data))
 }
 
-func TestZooKeeperExpiresShortSessionsBehindItsProxy(t *testing.T) {
+func TestZooKeeperExpiresSessionWhenProxyBlocksTraffic(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	z := kafkatest.StartZooKeeper(t)
@@ -87,7 +87,7 @@ func TestZooKeeperExpiresShortSessionsBehindItsProxy(t *testing.T) {
 	awaitState(t, states, zk.StateHasSession)
 }
 
-func TestSharedZooKeeperIsOne(t *testing.T) {
+func TestSharedZooKeeperReturnsSameServer(t *testing.T) {
 	t.Parallel()
 	first, again := kafkatest.SharedZooKeeper(t), kafkatest.SharedZooKeeper(t)
 	require.Equal(t, first.Addr(), again.Addr())

@@ -108,7 +108,7 @@ func invisibleTail(t *testing.T, s *caseRun) {
 	stable, err := kadm.NewClient(s.source.Client(t)).ListCommittedOffsets(t.Context(), s.topic("committed"), s.topic("aborted"), s.topic("emptied"))
 	require.NoError(t, err)
 	if s.kind == mirrorMaker {
-		positions := kafkatest.Positions(t, s.target.Bootstrap(), "mm2-offsets."+s.alias+".internal")
+		positions := kafkatest.MirrorMakerOffsets(t, s.target.Bootstrap(), "mm2-offsets."+s.alias+".internal")
 		stable.Each(func(o kadm.ListedOffset) {
 			if at, stored := positions[o.Topic][o.Partition]; !stored || at+1 < o.Offset {
 				s.must(false, "committed offsets never reach the log end offset")

@@ -100,7 +100,7 @@ func TestCount(t *testing.T) {
 	require.Equal(t, tally{Loss: 1, Strange: 1}, countAll([][]string{{"a"}}, [][]string{nil, {"a"}}), "a record in the wrong partition counts as both lost and unexpected")
 }
 
-func TestTextsTellNullFromEmpty(t *testing.T) {
+func TestTextsDistinguishNullFromEmpty(t *testing.T) {
 	t.Parallel()
 	of := func(r kgo.Record, timestamps bool) string { return texts([][]*kgo.Record{{&r}}, timestamps)[0][0] }
 	require.NotEqual(t, of(kgo.Record{}, true), of(kgo.Record{Value: []byte{}}, true))

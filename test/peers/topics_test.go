@@ -60,7 +60,7 @@ func recreated(t *testing.T, s *caseRun) {
 	}
 	s.stop(t)
 	for topic, n := range fresh {
-		s.source.Remake(t, s.topic(topic), 1)
+		s.source.RecreateTopic(t, s.topic(topic), 1)
 		s.produce(t, topic, 1000, n)
 	}
 	s.start(t)

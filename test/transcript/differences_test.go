@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestADifferenceIsNeededOnlyIfTheAnswerIsWrongWithoutIt(t *testing.T) {
+func TestDifferenceIsUsedOnlyIfResponseNeedsIt(t *testing.T) {
 	call := Call{Section: "A", Method: "GET", Path: "/health", Status: 503, ContentType: "text/plain", Text: "Unhealthy"}
 	right := Response{Status: 503, ContentType: "text/plain", Body: "Unhealthy"}
 	better := Response{Status: 200, ContentType: "text/plain", Body: "OK"}
@@ -32,7 +32,7 @@ func TestADifferenceIsNeededOnlyIfTheAnswerIsWrongWithoutIt(t *testing.T) {
 	require.Equal(t, []int{1, 2, 3}, Unused(allowed))
 }
 
-func TestAnswersAreCompared(t *testing.T) {
+func TestResponseComparison(t *testing.T) {
 	call := Call{Status: 200, ContentType: "a", JSON: map[string]any{"list": []any{"x", "y"}, "n": 1.0}}
 	require.Empty(t, call.Differs(Response{Status: 200, ContentType: "a", Body: `{"n":1,"list":["x","y"]}`}, false))
 	for _, a := range []Response{
@@ -51,7 +51,7 @@ func TestAnswersAreCompared(t *testing.T) {
 	require.NotEmpty(t, text.Differs(Response{Status: 200, Allow: "PUT", Body: "serving [a, b]"}, false))
 }
 
-func TestADifferenceWithoutAReasonIsRefused(t *testing.T) {
+func TestDifferenceWithoutValidReasonIsRejected(t *testing.T) {
 	for _, line := range []string{"A\tGET\t/x\ttext\tOK\tbecause", "A\tGET\t/x\ttext\tOK", "A GET /x text OK UC1"} {
 		path := filepath.Join(t.TempDir(), "d.tsv")
 		require.NoError(t, os.WriteFile(path, []byte("# head\n\n"+line+"\n"), 0o600))

@@ -124,7 +124,7 @@ func replay(t *testing.T, base string, calls []Call, allowed []*Difference) {
 	}
 }
 
-func TestControllerAndWorkerAnswerAsUReplicators(t *testing.T) {
+func TestResponsesMatchUReplicator(t *testing.T) {
 	kafkatest.Require(t)
 	const cluster = "testMirrorMaker"
 	calls, err := Calls("testdata/calls.jsonl")

@@ -20,7 +20,7 @@ import (
 func TestMain(m *testing.M) { testkit.Main(m) }
 
 // TestWebUIInBrowser runs browser.mjs against several servers and reports each of its checks as a subtest.
-func TestThePageInABrowser(t *testing.T) {
+func TestWebUIInBrowser(t *testing.T) {
 	path := testkit.Browser(t)
 	modified, unhealthy, remote := newFakeCluster(8, 6, true), newFakeCluster(8, 6, true), newFakeCluster(1, 1, false)
 	sites := map[string]string{

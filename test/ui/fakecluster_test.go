@@ -124,7 +124,7 @@ func (c *fakeCluster) Retry(_ context.Context, p route.Partition) error {
 }
 
 // Reset emits an event that names the requested offset.
-func (c *fakeCluster) Reset(_ context.Context, p route.Partition, to control.Place) error {
+func (c *fakeCluster) Reset(_ context.Context, p route.Partition, to control.OffsetSpec) error {
 	return c.each(only(p), func(*api.Partition) {
 		c.log.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "offset reset by an operator: "+to.String()))
 	})
@@ -202,7 +202,7 @@ func newFakeCluster(topics, partitions int, unhealthy bool) *fakeCluster {
 		for n := range partitions {
 			p := api.Partition{
 				Topic: name, Partition: int32(n), TargetTopic: "sjc1." + name, TargetPartition: int32(n), Worker: c.workers[(t+n)%3].ID, State: api.StateMirroring,
-				Extent: api.Extent{SourceEnd: 1_000_000}, Acked: 999_990, LagRecords: 10, LagSeconds: .2, RecordsPerSecond: float64(100 + t%50), BytesPerSecond: float64(40_000 + 100*t), Path: "raw",
+				LogOffsets: api.LogOffsets{SourceEnd: 1_000_000}, Acked: 999_990, LagRecords: 10, LagSeconds: .2, RecordsPerSecond: float64(100 + t%50), BytesPerSecond: float64(40_000 + 100*t), Path: "raw",
 			}
 			switch {
 			case unhealthy && t == 1 && n == 2:
@@ -254,7 +254,7 @@ func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, acces
 	if role == "standalone" {
 		deps.Leadership = leader{c}
 	} else {
-		peers := api.NewPeers("")
+		peers := api.NewPeerTransport("")
 		t.Cleanup(peers.CloseIdleConnections)
 		deps.Peers = peers
 	}

@@ -78,7 +78,7 @@ func (r *rig) start() {
 	log := hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: t.Output()})
 	reg, id := prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", ID: r.source}
 	r.events = events.NewLog(id, "w1", 100, log, reg)
-	r.events.Keep(store, offsets.MaxEvents)
+	r.events.SetStore(store, offsets.MaxEvents)
 	c, err := connector.New(r.cfg, connector.Deps{
 		Log: log, Registerer: reg, Route: id, Worker: "w1", Store: store, Events: r.events, Handler: h,
 		Source: cluster.Config{Name: "src", Bootstrap: r.kafka.Bootstrap()},

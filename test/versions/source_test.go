@@ -73,7 +73,7 @@ func TestRecreatedSourceHaltsWithoutTrafficUntilReset(t *testing.T) {
 		r.awaitState(mirror.Halted)
 		require.Equal(r.t, values(0, 1), r.read(r.target))
 
-		earliest, err := control.ParsePlace("earliest")
+		earliest, err := control.ParseOffsetSpec("earliest")
 		require.NoError(r.t, err)
 		require.NoError(r.t, r.connector.Reset(r.t.Context(), r.partition(), connector.Reset{To: earliest}))
 		r.awaitCopied(30)

@@ -51,7 +51,7 @@ func TestTranslateRejectsChangedLogs(t *testing.T) {
 					return
 				}
 				require.Equal(t, route.NoOffset, got.TargetOffset)
-				require.NotEmpty(t, got.Why)
+				require.NotEmpty(t, got.Reason)
 			})
 		})
 	}

@@ -15,7 +15,7 @@ import (
 
 // TestClusterGuide follows docs/cluster.md with one controller and two workers. The second worker starts after the
 // inspection commands. Then the test runs the cluster commands in docs/cli.md.
-func TestAClusterIsStartedLookedAtAndChanged(t *testing.T) {
+func TestClusterGuide(t *testing.T) {
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	ports, err := kafkad.FreePorts(3)
 	require.NoError(t, err)

@@ -7,4 +7,4 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-func TestMain(m *testing.M) { kafkatest.MainIsolated(peers.Ending(m)) }
+func TestMain(m *testing.M) { kafkatest.MainIsolated(peers.WithCleanup(m)) }

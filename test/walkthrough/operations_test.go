@@ -14,7 +14,7 @@ import (
 // TestDisasterRecoveryDrill follows the drill in docs/operations.md. It mirrors in both directions between a real
 // cluster and an in-memory cluster, while the producers fail over and fail back. The killed mirror must resume from its
 // checkpoints.
-func TestADisasterIsPractised(t *testing.T) {
+func TestDisasterRecoveryDrill(t *testing.T) {
 	home := kafkatest.Shared(t, kafkatest.Kafka3)
 	away, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID("away"), kfake.SeedTopics(2, "invoices"))
 	require.NoError(t, err)

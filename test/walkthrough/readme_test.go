@@ -24,7 +24,7 @@ func (*site) onlyBlock(t *testing.T, name, tag string) block {
 
 // TestReadmeCommands runs the README's quick start against in-memory clusters, followed by the diagnostic commands in
 // docs/troubleshooting.md and docs/events.md. The README's cluster commands must also appear in docs/cluster.md.
-func TestANewcomerTypesTheReadme(t *testing.T) { // not parallel: it changes the environment
+func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environment
 	source, target, listen := inMemory(t, "a", "orders", "payments.eu"), inMemory(t, "b"), freeAddress(t)
 	t.Setenv("CAUSEWAY_API", "http://"+listen) // replaces the README's port 8080
 	s := newSite(t, "../README.md", "kafka-a:9092", source, "kafka-a:9093", source, "kafka-b:9092", target, "kafka-b:9093", target)

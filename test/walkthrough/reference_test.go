@@ -44,7 +44,7 @@ func freeAddress(t *testing.T) string {
 }
 
 // TestReferenceExamples runs the standalone mode examples in docs/cli.md and docs/api.md.
-func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the environment
+func TestReferenceExamples(t *testing.T) { // not parallel: it changes the environment
 	source, target, listen := inMemory(t, "a", "orders"), inMemory(t, "b"), freeAddress(t)
 	t.Setenv("CAUSEWAY_API", "http://"+listen)
 	s := newSite(t, "cli.md", "kafka-a:9092", source, "kafka-b:9092", target, "mirror-1:8080", listen, "127.0.0.1:8080", listen, ":8080", listen,
@@ -90,7 +90,7 @@ func TestTheReferenceIsTyped(t *testing.T) { // not parallel: it changes the env
 }
 
 // TestGatewayExamples starts the gateways in docs/gateway.md and sends a request to the broker through each.
-func TestTheGatewaysAreStarted(t *testing.T) {
+func TestGatewayExamples(t *testing.T) {
 	broker, plain, secure := inMemory(t, "behind", "orders"), freeAddress(t), freeAddress(t)
 	_, port, err := net.SplitHostPort(freeAddress(t))
 	require.NoError(t, err)

@@ -37,7 +37,7 @@ func (s *site) paste(t *testing.T, name, tag, source, target string) string {
 
 // TestTrialScript starts the demo and runs the trial script in docs/cli.md, which is for readers who have no Kafka
 // clusters.
-func TestTheTrialIsPasted(t *testing.T) {
+func TestTrialScript(t *testing.T) {
 	s := newSite(t, "cli.md", "127.0.0.1:8080", freeAddress(t), "127.0.0.1:8081", freeAddress(t))
 	demos := s.tagged(t, "demo", 1)[0]
 	demo := s.start(t, "demo", demos[0])
@@ -56,7 +56,7 @@ func TestTheTrialIsPasted(t *testing.T) {
 
 // TestClusterTrialScript runs the trial script in docs/cluster.md, which starts ZooKeeper, a controller and two
 // workers, and kills one worker.
-func TestTheTrialOfAClusterIsPasted(t *testing.T) {
+func TestClusterTrialScript(t *testing.T) {
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	libs, err := kafkatest.Libs(kafkatest.Kafka3)
 	require.NoError(t, err)

@@ -39,7 +39,7 @@ type response struct {
 
 // Error is an error response of the API.
 type Error struct {
-	api.Failure
+	api.ErrorResponse
 
 	Status int // the HTTP status code
 }
@@ -124,8 +124,8 @@ func (c *Client) exchange(ctx context.Context, req request, target *url.URL, tok
 // asError converts an error response into an *Error.
 func (a *response) asError(target *url.URL, token string) error {
 	failed := &Error{Status: a.status}
-	if json.Unmarshal(a.body, &failed.Failure) != nil || failed.Code == "" {
-		failed.Failure = api.Failure{Code: "unexpected", Message: "unexpected response from " + withoutUserinfo(target)}
+	if json.Unmarshal(a.body, &failed.ErrorResponse) != nil || failed.Code == "" {
+		failed.ErrorResponse = api.ErrorResponse{Code: "unexpected", Message: "unexpected response from " + withoutUserinfo(target)}
 		if line, _, _ := strings.Cut(strings.TrimSpace(string(a.body)), "\n"); a.mediaType == "text/plain" && line != "" {
 			failed.Message += ": " + fmt.Sprintf("%.200s", line)
 		}

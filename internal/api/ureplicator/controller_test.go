@@ -72,7 +72,7 @@ func TestRequestToADeposedLeaderIsUnavailable(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoResourceIsAnsweredWithoutALeader(t *testing.T) {
+func TestUnknownPathAndMethodAreRejectedWithoutLeader(t *testing.T) {
 	c := NewController(Config{}, func() (*controller.Term, error) { return nil, control.ErrNotLeader }, hclog.NewNullLogger())
 	for _, row := range []struct {
 		method, path string

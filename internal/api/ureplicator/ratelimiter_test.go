@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRateLimiterAnswersAsItAlwaysDid(t *testing.T) {
+func TestRateLimiterResponsesMatchUReplicator(t *testing.T) {
 	t.Parallel()
 	var set []float64
 	h := NewRateLimiter(func(rate float64) error {

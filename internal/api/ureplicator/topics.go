@@ -171,7 +171,7 @@ func (*Controller) deleteTopic(w http.ResponseWriter, req request) {
 func (c *Controller) getHealth(w http.ResponseWriter, req request) {
 	measured, _ := req.term.LagRun()
 	if measured.IsZero() { // the first measurement may not be due yet
-		measured = req.term.Began()
+		measured = req.term.StartTime()
 	}
 	if c.cfg.MaxLagAge == 0 || time.Since(measured) < c.cfg.MaxLagAge {
 		writeText(w, http.StatusOK, "OK\n")
@@ -247,7 +247,7 @@ func (*Controller) getOffset(w http.ResponseWriter, req request) {
 }
 
 func (*Controller) getNoProgress(w http.ResponseWriter, req request) {
-	stalled := req.term.Still()
+	stalled := req.term.Stalled()
 	if len(stalled) == 0 {
 		writeJSON(w, map[string]any{})
 		return
@@ -270,7 +270,7 @@ func (*Controller) getNoProgress(w http.ResponseWriter, req request) {
 
 func (*Controller) getBlacklist(w http.ResponseWriter, req request) {
 	list := []map[string]any{}
-	for _, p := range req.term.Off() {
+	for _, p := range req.term.Blacklisted() {
 		list = append(list, map[string]any{"topic": p.Topic, "partition": p.Partition})
 	}
 	writeJSON(w, map[string]any{"blacklist": list})
@@ -296,7 +296,7 @@ func (*Controller) postBlacklist(w http.ResponseWriter, req request) {
 			return
 		}
 	}
-	switch err = req.term.TakeOff(req.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off); {
+	switch err = req.term.Blacklist(req.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off); {
 	case err == nil:
 		writeText(w, http.StatusOK, "OK")
 	case errors.Is(err, control.ErrAlready):

@@ -22,7 +22,7 @@ const pollInterval = 5 * time.Second
 // Deps are the parts of a controller that depend on the coordination backend. The caller closes them.
 type Deps struct {
 	Coordinator coordination.Coordinator
-	Checkpoints controller.Positions // nil: lag is not measured
+	Checkpoints controller.Checkpoints // nil: lag is not measured
 	// Worker is the route's only worker, which runs in this process. If it is nil, workers are queried over HTTP.
 	Worker LocalWorker
 	// ResetError, if set, is the reason why every reset of a partition is rejected.
@@ -48,7 +48,7 @@ func New(p *process.Process, f *config.File, deps Deps) (*Controller, error) {
 }
 
 func newController(p *process.Process, s *settings, deps Deps) (*Controller, error) {
-	c := &Controller{coordinator: deps.Coordinator, peers: api.NewPeers(s.server.TLS.CAFile)}
+	c := &Controller{coordinator: deps.Coordinator, peers: api.NewPeerTransport(s.server.TLS.CAFile)}
 	p.OnClose(func() error { c.peers.CloseIdleConnections(); return nil })
 	cfg := s.controller
 	cfg.ResetError = deps.ResetError
@@ -62,7 +62,7 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 	}
 	inputs := controller.Deps{
 		Log: p.Log.Named("controller"), Registerer: p.Registry, Route: s.route, ID: p.ID(), Events: p.Events,
-		Coordinator: deps.Coordinator, Positions: c.workers.withAcked(deps.Checkpoints), Workload: c.workers, Pulse: c.workers,
+		Coordinator: deps.Coordinator, Checkpoints: c.workers.withAcked(deps.Checkpoints), Workload: c.workers, Liveness: c.workers,
 	}
 	connect := func(at endpoint, role string) controller.Kafka {
 		if !at.known() {
@@ -122,7 +122,7 @@ func (c *Controller) RunWith(ctx context.Context, worker func(context.Context) e
 	var leader sync.WaitGroup
 	leader.Go(func() {
 		if err := c.Controller.Run(leading); err != nil {
-			leadErr = fmt.Errorf("%w: %w", program.ErrFault, err)
+			leadErr = fmt.Errorf("%w: %w", program.ErrInternal, err)
 		}
 		cancel()
 	})

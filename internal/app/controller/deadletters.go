@@ -51,15 +51,15 @@ func (o *deadLetterStore) RetryDeadLetters(ctx context.Context, topic string) (a
 	}
 	defer func() { <-o.replaying }()
 	var r deadletter.Result
-	err := o.open(ctx, topic, func(queue *deadletter.Box) (err error) {
-		r, err = queue.PutBack(ctx, topic, result.DeadLetterTopic)
+	err := o.open(ctx, topic, func(queue *deadletter.Queue) (err error) {
+		r, err = queue.Replay(ctx, topic, result.DeadLetterTopic)
 		return err
 	})
-	result.PutBack, result.Refused, result.Foreign = r.PutBack, r.Refused, r.Foreign
-	if r.PutBack > 0 || r.Refused > 0 {
-		o.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", result.DeadLetterTopic, "replayed", r.PutBack, "rejected", r.Refused)
+	result.Replayed, result.Rejected, result.Foreign = r.Replayed, r.Rejected, r.Foreign
+	if r.Replayed > 0 || r.Rejected > 0 {
+		o.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", result.DeadLetterTopic, "replayed", r.Replayed, "rejected", r.Rejected)
 		if err != nil {
-			err = fmt.Errorf("after %d records were written and %d were rejected again: %w", r.PutBack, r.Refused, err)
+			err = fmt.Errorf("after %d records were written and %d were rejected again: %w", r.Replayed, r.Rejected, err)
 		}
 	}
 	return result, err
@@ -68,7 +68,7 @@ func (o *deadLetterStore) RetryDeadLetters(ctx context.Context, topic string) (a
 // DeadLetters implements api.DeadLetterStore.
 func (o *deadLetterStore) DeadLetters(ctx context.Context, topic string) ([]api.DeadLetter, error) {
 	var all []api.DeadLetter
-	err := o.open(ctx, topic, func(queue *deadletter.Box) error {
+	err := o.open(ctx, topic, func(queue *deadletter.Queue) error {
 		found, err := queue.List(ctx, topic, deadletter.Topic(o.pattern, topic))
 		for i := range found {
 			l := &found[i]
@@ -76,7 +76,7 @@ func (o *deadLetterStore) DeadLetters(ctx context.Context, topic string) ([]api.
 				DeadLetterTopic: l.At.Topic, DeadLetterPartition: l.At.Partition, DeadLetterOffset: int64(l.Offset),
 				Topic: l.From.Source.Topic, Partition: l.From.Source.Partition, Offset: int64(l.From.Offset),
 				TargetTopic: l.From.Target.Topic, TargetPartition: l.From.Target.Partition,
-				Reason: l.From.Reason, Time: l.Buried, Timestamp: l.Time, Bytes: l.Bytes,
+				Reason: l.From.Reason, Time: l.WrittenAt, Timestamp: l.Time, Bytes: l.Bytes,
 			})
 		}
 		return err
@@ -85,12 +85,12 @@ func (o *deadLetterStore) DeadLetters(ctx context.Context, topic string) ([]api.
 }
 
 // open connects to the target cluster, calls do with the route's dead-letter queue, and closes the connections.
-func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadletter.Box) error) error {
+func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadletter.Queue) error) error {
 	if err := o.mirrored(topic); err != nil {
 		return err
 	}
 	if !o.target.known() {
-		return fmt.Errorf("%w: the target cluster is not configured on the controller", control.ErrImpossible)
+		return fmt.Errorf("%w: the target cluster is not configured on the controller", control.ErrUnsupported)
 	}
 	cfg, err := o.target.config(ctx)
 	if err != nil {
@@ -103,11 +103,11 @@ func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadl
 	}
 	defer client.Close()
 	admin := cluster.NewAdmin(cfg, o.log)
-	err = do(deadletter.NewBox(o.route, client, admin, o.claimFunc(admin)))
+	err = do(deadletter.NewQueue(o.route, client, admin, o.claimFunc(admin)))
 	if closeErr := admin.Close(); closeErr != nil {
 		o.log.Debug("failed to close the admin client", "error", closeErr)
 	}
-	if errors.Is(err, deadletter.ErrNone) {
+	if errors.Is(err, deadletter.ErrNoTopic) {
 		return fmt.Errorf("%w: %w", control.ErrNotFound, err)
 	}
 	return err

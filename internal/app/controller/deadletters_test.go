@@ -13,7 +13,7 @@ import (
 )
 
 // If the reverse route does not know the producer ID of replayed records, it copies them back to their source.
-func TestLettersOfATwoWayRouteStayWhereTheirIDCannotBeClaimed(t *testing.T) {
+func TestDeadLettersAreNotReplayedIfTheProducerIDCannotBeClaimed(t *testing.T) {
 	t.Parallel()
 	k, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "orders.dead-letter"))
 	require.NoError(t, err)

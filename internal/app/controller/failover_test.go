@@ -178,7 +178,7 @@ func join(t *testing.T, zookeeper, cluster, name string) (leave func()) {
 	return leave
 }
 
-func TestAStandbyPassesCallsOnAndTakesOver(t *testing.T) {
+func TestStandbyForwardsRequestsAndTakesOver(t *testing.T) {
 	zookeeper := newChroot(t)
 	first := launch(t, zookeeper, "mirrors", "c1")
 	first.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
@@ -211,7 +211,7 @@ func TestAStandbyPassesCallsOnAndTakesOver(t *testing.T) {
 	require.Equal(t, program.OK, second.stop())
 }
 
-func TestWithoutALeaderThatCanBeReachedCallsAreAnswered503(t *testing.T) {
+func TestRequestsReturn503WithoutAReachableLeader(t *testing.T) {
 	zookeeper := newChroot(t)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
@@ -252,7 +252,7 @@ func TestZooKeeperThatIsDownIsWaitedFor(t *testing.T) {
 }
 
 // Regression test: a long-running controller reported the state "starting" when ZooKeeper went down.
-func TestAControllerThatHasKnownALeaderIsSuspendedAndDoesNotStart(t *testing.T) {
+func TestControllerIsSuspendedAfterLosingTheLeader(t *testing.T) {
 	t.Parallel()
 	v := &view{}
 	refused := errors.New("connection refused")

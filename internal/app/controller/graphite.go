@@ -16,12 +16,12 @@ type graphiteMetrics struct {
 }
 
 func newGraphiteMetrics(c *controller.Controller, now time.Time) *graphiteMetrics {
-	count := func(name string, read func(controller.Tally) int64) *graphite.Meter {
-		return graphite.NewMeter(name, now, func() float64 { return float64(read(c.Tally())) })
+	count := func(name string, read func(controller.Counters) int64) *graphite.Meter {
+		return graphite.NewMeter(name, now, func() float64 { return float64(read(c.Counters())) })
 	}
 	return &graphiteMetrics{controller: c, meters: []*graphite.Meter{
-		count("worker.rebalance.rate", func(t controller.Tally) int64 { return t.Rebalances }),
-		count("offsetMonitor.executed", func(t controller.Tally) int64 { return t.LagRuns }),
+		count("worker.rebalance.rate", func(t controller.Counters) int64 { return t.Rebalances }),
+		count("offsetMonitor.executed", func(t controller.Counters) int64 { return t.LagRuns }),
 	}}
 }
 
@@ -39,7 +39,7 @@ func (f *graphiteMetrics) read() []graphite.Sample {
 	for _, m := range f.meters {
 		all = append(all, m.Samples(now)...)
 	}
-	done := f.controller.Tally()
+	done := f.controller.Counters()
 	const found = "AutoTopicWhitelistManager."
 	all.add(found+"numOfAutoWhitelistingRuns", int(done.Discoveries))
 	all.add(found+"numWhitelistedTopics", int(done.Adopted))
@@ -98,13 +98,13 @@ func (*graphiteMetrics) workers(all *sampleList, t *controller.Term) {
 	all.add("worker.liveInstances", live)
 	all.add("worker.idleInstances", idle)
 	all.add("worker.blacklistedInstances", draining)
-	all.add("worker.blacklistedTopicPartitions", len(t.Off()))
+	all.add("worker.blacklistedTopicPartitions", len(t.Blacklisted()))
 }
 
 func (*graphiteMetrics) lag(all *sampleList, t *controller.Term) {
 	_, missed := t.LagRun()
 	all.add("OffsetMonitorFailureCount", missed)
-	all.add("NumNoProgressPartitions", len(t.Still()))
+	all.add("NumNoProgressPartitions", len(t.Stalled()))
 	for p, sample := range t.Lags() {
 		all.add("OffsetMonitorLag."+dotless(p.Topic)+"."+strconv.Itoa(int(p.Partition)), int(max(0, sample.Records)))
 	}

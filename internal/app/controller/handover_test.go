@@ -15,7 +15,7 @@ import (
 
 // A partition counts as started only when its new owner reports that partition. No worker is queried without a
 // handover.
-func TestNewOwnerIsAskedWhetherItHasBegun(t *testing.T) {
+func TestHandoverQueriesTheNewOwner(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int32
 	var state atomic.Value
@@ -44,7 +44,7 @@ func TestNewOwnerIsAskedWhetherItHasBegun(t *testing.T) {
 }
 
 // The partition moves away from a worker and back.
-func TestNewOwnerThatHadThePartitionBeforeIsAskedAgain(t *testing.T) {
+func TestHandoverQueriesAReturningOwnerAgain(t *testing.T) {
 	t.Parallel()
 	b := newHandovers(poolOf(t, addresses{}), hclog.NewNullLogger())
 	require.False(t, b.Started("orders", "0", "w1"))

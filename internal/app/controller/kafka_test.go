@@ -16,7 +16,7 @@ import (
 
 // Regression test: while one request waited for an unresponsive ZooKeeper, it blocked all other requests and the
 // shutdown.
-func TestNobodyWaitsForAnothersQuestionAboutBrokers(t *testing.T) {
+func TestBrokerLookupDoesNotBlockOtherCallers(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -119,13 +119,13 @@ func fromOptions(args []string) (settings, error) {
 // withExamples returns the properties of the file, with the settings of -example1 or -example2 as defaults.
 func withExamples(v *legacyflags.Values, file map[string]string) map[string]string {
 	example := map[string]string{}
-	if v.Given("example1") || v.Given("example2") {
+	if v.IsSet("example1") || v.IsSet("example2") {
 		example = map[string]string{
 			"controller.port": "9000", "controller.zk.str": "localhost:2181", "controller.helix.cluster.name": exampleCluster,
 			"controller.auto.rebalance.delay.in.seconds": "120",
 		}
 	}
-	if v.Given("example2") {
+	if v.IsSet("example2") {
 		maps.Copy(example, map[string]string{
 			"controller.enable.auto.whitelist": "true", "controller.enable.auto.topic.expansion": "true",
 			"controller.srckafka.zkStr": "localhost:2181/cluster1", "controller.destkafka.zkStr": "localhost:2181/cluster2",
@@ -168,12 +168,12 @@ func fromValues(v *legacyflags.Values) (settings, error) {
 	}
 	s.graphite = optionGraphite(v, s.hostname)
 	for _, name := range []string{"mode", "numOffsetThread", "blockingQueueSize", "enableJmxReport"} {
-		if v.Given(name) {
+		if v.IsSet(name) {
 			v.Warn("-%s has no effect", name)
 		}
 	}
 	for _, name := range []string{"deploymentName", "srcClusters", "destClusters"} {
-		if v.Given(name) {
+		if v.IsSet(name) {
 			v.Warn("-%s has no effect: it applies only to federated mode", name)
 		}
 	}
@@ -231,7 +231,7 @@ func optionTimes(v *legacyflags.Values, s *settings) error {
 	d.First = min(d.Interval, seconds(v.Int("initWaitTimeInSeconds")))
 	d.NeedTarget, d.Expand = true, v.Bool("enableAutoTopicExpansion")
 	if !v.Bool("enableAutoWhitelist") {
-		if v.Given("patternToExcludeTopics") {
+		if v.IsSet("patternToExcludeTopics") {
 			v.Warn("-patternToExcludeTopics has no effect without -enableAutoWhitelist true")
 		}
 		return nil
@@ -245,7 +245,7 @@ func optionTimes(v *legacyflags.Values, s *settings) error {
 		return legacyflags.Invalid("patternToExcludeTopics", text, "not a regular expression (RE2): "+err.Error())
 	}
 	d.Lists.Exclude = selection.Entries("-patternToExcludeTopics", text)
-	d.Refuse = func(topic string) string {
+	d.SkipReason = func(topic string) string {
 		if exclude.MatchString(topic) {
 			return "matches the exclude pattern " + text
 		}
@@ -293,7 +293,7 @@ func optionZooKeeperSecurity(v *legacyflags.Values, s *settings) error {
 	path := v.String("zookeeperSecurityConfig")
 	security, err := config.LoadZooKeeperSecurity(path)
 	if err != nil {
-		return config.Prefixed(err, fmt.Sprintf("-zookeeperSecurityConfig %q: ", path))
+		return config.PrefixEach(err, fmt.Sprintf("-zookeeperSecurityConfig %q: ", path))
 	}
 	f := config.File{Coordination: config.Coordination{
 		ZooKeeper: s.coordination.ZooKeeper, Cluster: string(s.coordination.Cluster), ZooKeeperSecurity: security.Coordination,
@@ -325,7 +325,7 @@ func optionBackup(v *legacyflags.Values, s *settings) error {
 	b.Name = v.String("env") + "-" + v.String("helixClusterName")
 	b.Dir = v.String("localBackupFilePath")
 	if !v.Bool("backUpToGit") {
-		if v.Given("backUpToGit") && !v.Given("localBackupFilePath") {
+		if v.IsSet("backUpToGit") && !v.IsSet("localBackupFilePath") {
 			return legacyflags.Invalid("localBackupFilePath", "", "is required with -backUpToGit false")
 		}
 		return nil

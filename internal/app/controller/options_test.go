@@ -88,7 +88,7 @@ func TestOldOptionsKeepTheirDefaults(t *testing.T) {
 	require.Equal(t, controller.Stuck{After: 20 * time.Minute, MaxMoves: 3}, c.Stuck)
 	require.Equal(t, 10*time.Minute, c.Discovery.Interval)
 	require.Equal(t, 2*time.Minute, c.Discovery.First)
-	require.Nil(t, c.Discovery.Refuse)
+	require.Nil(t, c.Discovery.SkipReason)
 	require.False(t, s.compat.UseSource)
 	require.Equal(t, defaultBackupDir, c.Backup.Dir)
 	require.Equal(t, "env-mirrors", c.Backup.Name)
@@ -97,7 +97,7 @@ func TestOldOptionsKeepTheirDefaults(t *testing.T) {
 	require.Empty(t, s.warnings)
 }
 
-func TestOldOptionsMeanWhatTheyMeant(t *testing.T) {
+func TestLegacyOptionsKeepTheirMeaning(t *testing.T) {
 	s, err := read(minimalArgs(
 		"-srcKafkaZkPath", "zk:2181/sjc", "--destKafkaZkPath", "zk:2181/dca/", "-groupId", "g", "-enableAutoWhitelist", "TRUE", "-enableAutoTopicExpansion", "true",
 		"-patternToExcludeTopics", "tmp.*", "-refreshTimeInSeconds", "60", "-maxWorkingInstances", "3", "-instanceId", "c7", "-backUpToGit", "perhaps", "-localBackupFilePath", "backups",
@@ -113,9 +113,9 @@ func TestOldOptionsMeanWhatTheyMeant(t *testing.T) {
 	require.Equal(t, time.Minute, d.First, "the initial delay does not exceed the discovery interval")
 	require.True(t, d.Expand)
 	require.True(t, d.NeedTarget)
-	require.Empty(t, d.Refuse("orders"))
-	require.NotEmpty(t, d.Refuse("tmp.orders"))
-	require.NotEmpty(t, d.Refuse("__consumer_offsets"))
+	require.Empty(t, d.SkipReason("orders"))
+	require.NotEmpty(t, d.SkipReason("tmp.orders"))
+	require.NotEmpty(t, d.SkipReason("__consumer_offsets"))
 	require.True(t, s.compat.UseSource)
 	require.Equal(t, "localhost:80", s.chaperone)
 	warnings := strings.Join(s.warnings, "\n")
@@ -125,7 +125,7 @@ func TestOldOptionsMeanWhatTheyMeant(t *testing.T) {
 	require.Equal(t, 5*time.Minute, s.controller.Lag.Interval)
 }
 
-func TestCapacityOfAWorkerIsThatOfItsRegion(t *testing.T) {
+func TestWorkerCapacityDependsOnTheRegion(t *testing.T) {
 	capacity := func(source, target string) float64 {
 		s, err := read(minimalArgs("-srcKafkaZkPath", source, "-destKafkaZkPath", target, "-maxWorkloadPerWorkerByteWithinRegion", "300", "-maxWorkloadPerWorkerByteCrossRegion", "100"))
 		require.NoError(t, err)
@@ -137,7 +137,7 @@ func TestCapacityOfAWorkerIsThatOfItsRegion(t *testing.T) {
 	require.InDelta(t, 100, capacity("", ""), 0)
 }
 
-func TestOptionsOfFederatedModeAreWarnedOf(t *testing.T) {
+func TestFederatedModeOptionsCauseAWarning(t *testing.T) {
 	s, err := read(minimalArgs("-deploymentName", "d", "-srcClusters", "a", "-destClusters", "b"))
 	require.NoError(t, err)
 	require.Len(t, s.warnings, 3)
@@ -147,7 +147,7 @@ func TestOptionsOfFederatedModeAreWarnedOf(t *testing.T) {
 }
 
 // Regression test: the source name was shown as the target topic until a worker had reported the partition.
-func TestTargetTopicIsNamedBeforeAWorkerTells(t *testing.T) {
+func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
 	file := func(topics string) settings {
 		path := filepath.Join(t.TempDir(), "causeway.yaml")
 		text := "route: {source: {name: sjc1, bootstrap: [a:9092]}, target: {name: dca1, bootstrap: [b:9092]}, topics: {" + topics + "}}\n" +
@@ -179,7 +179,7 @@ func TestTargetTopicIsNamedBeforeAWorkerTells(t *testing.T) {
 	require.EqualValues(t, 5, one.LagRecords)
 }
 
-func TestFiguresGoToGraphiteUnderTheOldNames(t *testing.T) {
+func TestGraphiteMetricsKeepUReplicatorNames(t *testing.T) {
 	s, err := read(minimalArgs("-graphiteHost", "g", "-graphitePort", "2003", "-env", "sjc1.main", "-hostname", "h1"))
 	require.NoError(t, err)
 	require.Equal(t, graphite.Config{Address: "g:2003", Prefix: "stats.sjc1.counter.kafka-mirror-maker-controller.main.h1", Interval: time.Minute}, s.graphite)
@@ -192,7 +192,7 @@ func TestFiguresGoToGraphiteUnderTheOldNames(t *testing.T) {
 	require.Empty(t, s.graphite.Address)
 }
 
-func TestAPropertiesFileHoldsWhereNoOptionIsGiven(t *testing.T) {
+func TestOptionsOverrideThePropertiesFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "controller.properties")
 	text := "controller.port=9001\ncontroller.zk.str=zk:2181\ncontroller.helix.cluster.name=fromFile\ncontroller.auto.rebalance.delay.in.seconds=7\n"
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
@@ -208,16 +208,16 @@ func TestTheExamplesNeedNoOtherOption(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, ":9000", s.server.Listen)
 	require.EqualValues(t, exampleCluster, s.coordination.Cluster)
-	require.Nil(t, s.controller.Discovery.Refuse)
+	require.Nil(t, s.controller.Discovery.SkipReason)
 	s, err = read([]string{"-example2", "-port", "9009"})
 	require.NoError(t, err)
 	require.Equal(t, ":9009", s.server.Listen)
-	require.NotNil(t, s.controller.Discovery.Refuse)
+	require.NotNil(t, s.controller.Discovery.SkipReason)
 	require.Equal(t, 10*time.Second, s.controller.Discovery.First)
 	require.Equal(t, "localhost:2181/cluster1", s.source.zookeeper)
 }
 
-func TestBrokersDoForAClusterWithoutZooKeeper(t *testing.T) {
+func TestBootstrapServersReplaceTheZooKeeperAddress(t *testing.T) {
 	s, err := read(minimalArgs("-srcBootstrapServers", "a:9092, b:9092", "-enableSrcKafkaValidation", "true", "-groupId", "g", "-consumerCommitZkPath", "zk:2181"))
 	require.NoError(t, err)
 	require.Equal(t, []string{"a:9092", "b:9092"}, s.source.cluster.Bootstrap)
@@ -229,7 +229,7 @@ func TestBrokersDoForAClusterWithoutZooKeeper(t *testing.T) {
 	require.Contains(t, strings.Join(s.warnings, "\n"), "-groupId g: lag is not measured")
 }
 
-func TestTheNativeFileIsUnderstood(t *testing.T) {
+func TestConfigurationFileIsParsed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "causeway.yaml")
 	text := `
 route:
@@ -249,15 +249,15 @@ server: {listen: "127.0.0.1:0"}
 		require.Equal(t, 3*time.Second, s.controller.Rebalance.Delay)
 		require.Equal(t, 1, s.controller.Rebalance.Standbys)
 		require.Equal(t, controller.Stuck{After: 5 * time.Minute, MaxMoves: 3}, s.controller.Stuck)
-		require.Empty(t, s.controller.Discovery.Refuse("orders.eu"))
-		require.NotEmpty(t, s.controller.Discovery.Refuse("orders.tmp"))
+		require.Empty(t, s.controller.Discovery.SkipReason("orders.eu"))
+		require.NotEmpty(t, s.controller.Discovery.SkipReason("orders.tmp"))
 		require.Equal(t, "causeway-sjc1-dca1", s.checkpoints.Group)
 		require.Equal(t, "zk:2181/x", s.checkpoints.Address)
 		require.True(t, s.committed)
 	}
 }
 
-func TestAPortThatIsTakenIsToldInOneLine(t *testing.T) {
+func TestListenErrorIsReportedInOneLine(t *testing.T) {
 	s, err := read(minimalArgs())
 	require.NoError(t, err)
 	s.server.Listen = "256.0.0.1:1"

@@ -37,7 +37,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // serve runs until ctx ends. ZooKeeper and Kafka may be down.
 func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	queue := lines.NewQueue()
-	defer queue.Serve()(program.LastWords)
+	defer queue.Serve()(program.LogFlushTimeout)
 	log := s.logger(queue.To(stderr))
 	for _, warning := range s.warnings {
 		log.Warn("legacy option ignored or overridden", "warning", warning)
@@ -47,7 +47,7 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	p.ReloadOnSIGHUP(s.file, s.reload)
 	c, err := assemble(ctx, p, &s)
 	if err != nil {
-		return errors.Join(config.Unflagged(err), p.Close())
+		return errors.Join(config.StripFlagNames(err), p.Close())
 	}
 	log.Info("serving", "api", p.Address(), "cluster", s.coordination.Cluster, "id", p.ID(), "version", program.Version())
 	check := routeChecker(c.coordinator, &s, log)
@@ -84,7 +84,7 @@ func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller
 	}
 	var started *handovers
 	if s.coordination.Overlap {
-		s.coordination.Begun = func(topic, partition, worker string) bool { return started.Started(topic, partition, worker) }
+		s.coordination.Started = func(topic, partition, worker string) bool { return started.Started(topic, partition, worker) }
 	}
 	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.route.String()}, p.Registry)
 	coordinator := zookeeper.NewCoordinator(s.coordination, p.Address(), p.Log.Named("helix"), labelled)

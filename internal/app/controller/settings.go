@@ -75,7 +75,7 @@ func fromFile(path string) (settings, error) {
 	f := config.Default()
 	fileErr := f.Load(path)
 	validationErr := errors.Join(f.ValidateRoute(), f.ValidateCoordination(), f.ValidateOffsets(config.StoreZooKeeper), f.ValidateController(), f.ValidateServer(), f.ValidateLog())
-	if err := config.Judged(path, fileErr, validationErr); err != nil {
+	if err := config.JoinFileErrors(path, fileErr, validationErr); err != nil {
 		return settings{log: f.Log}, err
 	}
 	h, handlerErr := f.Handler()
@@ -94,7 +94,7 @@ func fromFile(path string) (settings, error) {
 	s.coordination.Overlap = f.Controller.Rebalance.Handover == config.HandoverOverlap
 	s.checkpoints.Address, s.checkpoints.Group = f.OffsetsZooKeeper(), f.Group()
 	s.compat = ureplicator.Config{Cluster: f.Coordination.Cluster, WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
-	return s, config.Prefixed(errors.Join(config.Unflagged(handlerErr), s.secureZooKeeper(&f), s.validate()), path+": ")
+	return s, config.PrefixEach(errors.Join(config.StripFlagNames(handlerErr), s.secureZooKeeper(&f), s.validate()), path+": ")
 }
 
 // routeSettings returns the settings that do not depend on the coordination backend. h may be nil.
@@ -125,9 +125,9 @@ func routeSettings(f *config.File, h *handler.Handler) settings {
 // withSelection returns d with the topic patterns of a validated file.
 func withSelection(d controller.Discovery, f *config.File) controller.Discovery {
 	filter, _ := f.Filter() // ValidateRoute has reported the errors
-	d.Lists, d.Exclusion, d.Refuse = filter.Lists(), filter.Exclusion, nil
+	d.Lists, d.Exclusion, d.SkipReason = filter.Lists(), filter.Exclusion, nil
 	if len(f.Route.Topics.Include) > 0 {
-		d.Refuse = func(topic string) string { return filter.Refusal(topic, false) }
+		d.SkipReason = func(topic string) string { return filter.SkipReason(topic, false) }
 	}
 	return d
 }
@@ -150,9 +150,9 @@ const (
 
 // validate validates the configurations of the components.
 func (s *settings) validate() error {
-	errs := []error{config.Prefixed(s.coordination.Validate(), "coordination."), config.Prefixed(s.controller.Validate(), "controller.")}
+	errs := []error{config.PrefixEach(s.coordination.Validate(), "coordination."), config.PrefixEach(s.controller.Validate(), "controller.")}
 	if s.checkpoints.Address != "" {
-		errs = append(errs, config.Prefixed(s.checkpoints.Validate(), "offsets."))
+		errs = append(errs, config.PrefixEach(s.checkpoints.Validate(), "offsets."))
 	}
 	return errors.Join(errs...)
 }

@@ -17,7 +17,7 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 	t.Parallel()
 	healthy := serving(t, func(r *http.Request) (int, any) {
 		if r.URL.Query().Get("partition") == "0" { // it is still moving to this worker
-			return http.StatusNotFound, api.Failure{Message: "elsewhere"}
+			return http.StatusNotFound, api.ErrorResponse{Message: "elsewhere"}
 		}
 		return http.StatusOK, api.List[api.Translation]{Items: []api.Translation{{Topic: "orders", Partition: 1, TargetOffset: 7}}}
 	})
@@ -27,10 +27,10 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 			return http.StatusOK, api.Status{Route: api.Route{State: api.StateDegraded, Unreachable: "target"}}
 		}
 		requests.Add(1)
-		return http.StatusServiceUnavailable, api.Failure{Message: "timeout"}
+		return http.StatusServiceUnavailable, api.ErrorResponse{Message: "timeout"}
 	})
 	pool := poolOf(t, addresses{"w1": healthy.URL, "w2": cutOff.URL})
-	require.NoError(t, pool.Take(t.Context()))
+	require.NoError(t, pool.Poll(t.Context()))
 	clients, err := pool.clients(t.Context())
 	require.NoError(t, err)
 	topic := coordination.Topic{Name: "orders", Partitions: 6, Assigned: coordination.Assignment{}}

@@ -138,8 +138,8 @@ func (v *view) partitionStatus(s *coordination.State, topic coordination.Topic, 
 	if one, reported = last, last.Worker != "" && last.Worker == owner; !reported {
 		one = api.Partition{
 			Topic: p.Topic, Partition: p.Partition, TargetPartition: p.Partition, Worker: owner,
-			Extent:   api.Extent{SourceStart: route.NoOffset, SourceEnd: route.NoOffset, SourceLastStable: route.NoOffset},
-			Position: route.NoOffset, Acked: route.NoOffset, TargetEnd: route.NoOffset, Committed: route.NoOffset,
+			LogOffsets: api.LogOffsets{SourceStart: route.NoOffset, SourceEnd: route.NoOffset, SourceLastStable: route.NoOffset},
+			Position:   route.NoOffset, Acked: route.NoOffset, TargetEnd: route.NoOffset, Committed: route.NoOffset,
 			LagRecords: -1, LagBytes: -1,
 		}
 		one.State, one.Reason = assignedState(s, topic, p, owner)
@@ -163,7 +163,7 @@ func assignedState(s *coordination.State, topic coordination.Topic, p route.Part
 		return api.StateUnassigned, "no worker is available"
 	case !s.Workers[owner].Live:
 		return api.StateUnassigned, "its worker " + owner + " is down"
-	case topic.Off(p.Partition):
+	case topic.Blacklisted(p.Partition):
 		return api.StatePaused, "it is blacklisted"
 	case s.Paused(p.Topic):
 		return api.StatePaused, "its topic is paused"

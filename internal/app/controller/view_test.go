@@ -38,7 +38,7 @@ func TestSkippedTargetCheckIsNotASuccess(t *testing.T) {
 	cfg.Discovery.Interval = 0
 	c, err := controller.New(cfg, controller.Deps{
 		Log: log, Registerer: registry, ID: "c1", Coordinator: backend.Coordinator("c1", ""),
-		Events: events.NewLog(route.Route{}, "c1", 10, log, registry), Source: emptySource{}, Positions: checkpoints{},
+		Events: events.NewLog(route.Route{}, "c1", 10, log, registry), Source: emptySource{}, Checkpoints: checkpoints{},
 	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())

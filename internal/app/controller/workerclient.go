@@ -120,7 +120,7 @@ func (c httpClient) Partitions(ctx context.Context, topic string) ([]api.Partiti
 func (c httpClient) ConfirmTarget(ctx context.Context, topic string) error {
 	const timeout = workerTimeout * 4 / 5 // the worker must respond before the client gives up
 	query := url.Values{"topic": {topic}, "lag": {strconv.FormatInt(math.MaxInt64, 10)}, "timeout": {timeout.String()}}
-	err := c.get(ctx, workerTimeout, "/api/v1/wait?"+query.Encode(), &api.Waited{})
+	err := c.get(ctx, workerTimeout, "/api/v1/wait?"+query.Encode(), &api.WaitResponse{})
 	if failed, ok := errors.AsType[*statusError](err); ok {
 		if failed.status == http.StatusNotFound || failed.status == http.StatusRequestTimeout && failed.body.LagRecords >= 0 {
 			return nil // the worker does not run some partitions, such as paused ones; the controller has checked their states
@@ -168,7 +168,7 @@ func listAll[T any](ctx context.Context, c httpClient, path string, query url.Va
 // statusError is a response with a status other than 200.
 type statusError struct {
 	status int
-	body   api.Waited // a superset of api.Failure
+	body   api.WaitResponse // a superset of api.Failure
 }
 
 func (e *statusError) Error() string { return fmt.Sprintf("HTTP %d: %s", e.status, e.body.Message) }
@@ -186,7 +186,7 @@ func getJSON(ctx context.Context, client *http.Client, address string, into any)
 	defer func() { _ = resp.Body.Close() }()
 	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
 	if resp.StatusCode != http.StatusOK {
-		failed := &statusError{status: resp.StatusCode, body: api.Waited{LagRecords: -1}}
+		failed := &statusError{status: resp.StatusCode, body: api.WaitResponse{LagRecords: -1}}
 		_ = decoder.Decode(&failed.body) // the status alone is enough
 		return resp.Header, failed
 	}

@@ -226,7 +226,7 @@ func eachWorker(clients map[string]workerClient, query func(id string, c workerC
 }
 
 // Poll implements controller.Liveness.
-func (p *workerPool) Take(ctx context.Context) error {
+func (p *workerPool) Poll(ctx context.Context) error {
 	if err := p.poll(ctx); ctx.Err() != nil || len(p.Silent()) == 0 {
 		return err
 	}
@@ -307,7 +307,7 @@ func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool
 
 // withAcked returns the store with the acknowledged offsets of a local worker in place of the committed ones, so that
 // a wait does not last until the next commit. In a cluster it returns the store itself.
-func (p *workerPool) withAcked(store controller.Positions) controller.Positions {
+func (p *workerPool) withAcked(store controller.Checkpoints) controller.Checkpoints {
 	if p.local == nil {
 		return store
 	}
@@ -315,14 +315,14 @@ func (p *workerPool) withAcked(store controller.Positions) controller.Positions 
 }
 
 type ackedCheckpoints struct {
-	controller.Positions
+	controller.Checkpoints
 
 	pool *workerPool
 }
 
 // Load implements controller.Checkpoints.
 func (a ackedCheckpoints) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
-	stored, err := a.Positions.Load(ctx, parts)
+	stored, err := a.Checkpoints.Load(ctx, parts)
 	live := a.pool.current()
 	for p, c := range stored {
 		if one := live.partition(p, ""); one.Acked > max(c.SourceOffset, 0) && one.SourceTopicID == c.SourceTopicID.String() {

@@ -63,7 +63,7 @@ func (*fakeWorker) Excluded() []api.Excluded { return nil }
 
 // checkpoints is a store with fixed content.
 type checkpoints struct {
-	controller.Positions
+	controller.Checkpoints
 
 	stored map[route.Partition]offsets.Checkpoint
 }
@@ -91,7 +91,7 @@ func TestRouteHealthIsDerivedFromTheWorkers(t *testing.T) {
 			return serving(t, func(*http.Request) (int, any) { return http.StatusOK, api.Status{Route: r} }).URL
 		}
 		pool := poolOf(t, addresses{"w1": worker(row.w1), "w2": worker(row.w2)})
-		require.NoError(t, pool.Take(t.Context()))
+		require.NoError(t, pool.Poll(t.Context()))
 		reason, unreachable := pool.current().health()
 		require.Equal(t, []string{row.reason, row.unreachable}, []string{reason, unreachable}, name)
 		some, _ := pool.Degraded()
@@ -142,7 +142,7 @@ func serving(t *testing.T, handle func(r *http.Request) (int, any)) *httptest.Se
 	return s
 }
 
-func TestTheWorkersMeasureThemselves(t *testing.T) {
+func TestRatesComeFromWorkerReports(t *testing.T) {
 	pages := map[string]api.List[api.Partition]{
 		"":         {Items: []api.Partition{{Topic: "orders", Partition: 0, BytesPerSecond: 10, RecordsPerSecond: 1}}, Next: "orders/0"},
 		"orders/0": {Items: []api.Partition{{Topic: "orders", Partition: 1, BytesPerSecond: 20, RecordsPerSecond: 2}}},
@@ -176,7 +176,7 @@ func TestTheWorkersMeasureThemselves(t *testing.T) {
 }
 
 // Regression test: the last report of a killed worker was shown until its session expired.
-func TestAWorkerThatStopsAnsweringIsSilentAndNothingOfItIsKept(t *testing.T) {
+func TestUnresponsiveWorkerIsSilentAndItsReportIsDropped(t *testing.T) {
 	var down atomic.Bool
 	w1 := serving(t, func(*http.Request) (int, any) {
 		return http.StatusOK, api.List[api.Partition]{Items: []api.Partition{{Topic: "orders", Worker: "w1"}}}
@@ -189,13 +189,13 @@ func TestAWorkerThatStopsAnsweringIsSilentAndNothingOfItIsKept(t *testing.T) {
 	})
 	never := serving(t, func(*http.Request) (int, any) { return http.StatusInternalServerError, nil })
 	c := poolOf(t, addresses{"w1": w1.URL, "w2": w2.URL, "w3": never.URL})
-	require.NoError(t, c.Take(t.Context()))
+	require.NoError(t, c.Poll(t.Context()))
 	require.Len(t, partitionsSeen(c), 2)
 	require.Empty(t, c.Silent(), "a worker that has never responded is not reported as silent")
 	require.Equal(t, map[string][]route.Partition{"w2": {{Topic: "clicks"}}}, c.Spilled())
 
 	down.Store(true)
-	require.NoError(t, c.Take(t.Context()))
+	require.NoError(t, c.Poll(t.Context()))
 	require.Len(t, partitionsSeen(c), 1)
 	require.Len(t, c.Silent(), 1)
 	require.Contains(t, c.Silent(), "w2")
@@ -203,28 +203,28 @@ func TestAWorkerThatStopsAnsweringIsSilentAndNothingOfItIsKept(t *testing.T) {
 	require.Zero(t, c.current().silentFor("w2"), "one late response is not reported")
 	long := time.Now().Add(-20500 * time.Millisecond)
 	c.last.Load().byWorker["w2"].at = long
-	require.NoError(t, c.Take(t.Context()))
+	require.NoError(t, c.Poll(t.Context()))
 	require.Equal(t, long, c.Silent()["w2"], "the silence is measured from the last response")
 	require.Equal(t, 20*time.Second, c.current().silentFor("w2"))
 	require.Zero(t, c.current().silentFor("w1"))
 
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.Error(t, c.Take(ended))
+	require.Error(t, c.Poll(ended))
 	require.Len(t, c.Silent(), 1, "a canceled poll changes nothing")
 
 	c.clients = poolOf(t, addresses{"w2": w2.URL}).clients
-	require.NoError(t, c.Take(t.Context()))
+	require.NoError(t, c.Poll(t.Context()))
 	require.Empty(t, partitionsSeen(c), "stale reports are also dropped if no worker responds")
 	down.Store(false)
-	require.NoError(t, c.Take(t.Context()))
+	require.NoError(t, c.Poll(t.Context()))
 	require.Empty(t, c.Silent())
 	require.Len(t, partitionsSeen(c), 1)
 }
 
 // Regression test: a restarted worker responded on the port of its killed predecessor, so the predecessor's partitions
 // were shown as mirroring.
-func TestAWorkerDoesNotAnswerForItsFormerSelf(t *testing.T) {
+func TestRestartedWorkerIsNotMistakenForItsPredecessor(t *testing.T) {
 	var session atomic.Value
 	session.Store("session-w1")
 	worker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -233,21 +233,21 @@ func TestAWorkerDoesNotAnswerForItsFormerSelf(t *testing.T) {
 	}))
 	t.Cleanup(worker.Close)
 	c := poolOf(t, addresses{"w1": worker.URL})
-	require.NoError(t, c.Take(t.Context()))
+	require.NoError(t, c.Poll(t.Context()))
 	require.Empty(t, c.Silent())
 	for _, other := range []string{"none", "session-later"} {
 		session.Store(other)
-		require.NoError(t, c.Take(t.Context()))
+		require.NoError(t, c.Poll(t.Context()))
 		require.Contains(t, c.Silent(), "w1", other)
 		require.Empty(t, partitionsSeen(c), other)
 	}
 	session.Store("session-w1")
-	require.NoError(t, c.Take(t.Context()))
+	require.NoError(t, c.Poll(t.Context()))
 	require.Empty(t, c.Silent())
 }
 
 // Regression test: the partitions of a killed worker were shown as mirroring without lag until its session expired.
-func TestWhatASilentWorkerHasIsDegraded(t *testing.T) {
+func TestPartitionsOfASilentWorkerAreDegraded(t *testing.T) {
 	c := poolOf(t, addresses{})
 	v := &view{workers: c, mapped: noTargetName}
 	online := coordination.Assignment{0: {"w1": coordination.Online}}
@@ -298,7 +298,7 @@ func TestAPartitionThatMovesIsShownAsItsOwnerSeesIt(t *testing.T) {
 	}
 }
 
-func TestTheMeasuringServiceIsAskedAsEver(t *testing.T) {
+func TestChaperoneIsQueriedAsInUReplicator(t *testing.T) {
 	var requests []string
 	service := serving(t, func(r *http.Request) (int, any) {
 		requests = append(requests, r.URL.Path+" "+r.URL.Query().Get("tier"))

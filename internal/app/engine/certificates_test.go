@@ -41,7 +41,7 @@ func writeCertificate(t *testing.T, dir string, lasts time.Duration) cluster.TLS
 	return cluster.TLS{CertFile: write("c.pem", "CERTIFICATE", cert), KeyFile: write("k.pem", "PRIVATE KEY", private)}
 }
 
-func TestCertificateExpiryIsTold(t *testing.T) {
+func TestCertificateExpiryMetric(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	tls := writeCertificate(t, dir, time.Hour)
@@ -58,7 +58,7 @@ func TestCertificateExpiryIsTold(t *testing.T) {
 	require.InDelta(t, time.Hour.Seconds(), found[0].GetMetric()[0].GetGauge().GetValue(), 60)
 }
 
-func TestCertificateThatEndsSoonIsAnEventUntilItIsRenewed(t *testing.T) {
+func TestExpiringCertificateEmitsEventsUntilRenewed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRoomOfTheStateFolderIsTold(t *testing.T) {
+func TestStateDirectoryFreeSpaceMetric(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("free space is measured only on Linux")

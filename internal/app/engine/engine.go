@@ -35,7 +35,7 @@ type Deps struct {
 	Events     *events.Log
 	Handler    *handler.Handler
 	Admit      connector.AdmitFunc
-	Share      bool // other workers run the partitions that this one does not
+	Shared     bool // other workers run the partitions that this one does not
 }
 
 // Engine is the data path of a route on one worker. It adapts connector.Connector to the interfaces of the API.
@@ -54,7 +54,7 @@ func New(f *config.File, worker string, deps Deps) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Share = deps.Share
+	cfg.Share = deps.Shared
 	c, err := connector.New(cfg, connector.Deps{
 		Log: deps.Log, Registerer: deps.Registerer, Route: f.RouteName(), Worker: worker, Source: f.Route.Source, Target: f.Route.Target,
 		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit,
@@ -150,7 +150,7 @@ func ownership(f *config.File) func(topic string) takeover.Ownership {
 
 // Selection returns the topic patterns and the rename rule of the route.
 func Selection(f *config.File) loops.Selection {
-	return loops.Selection{Include: f.Route.Topics.Include, Exclude: f.Route.Topics.Exclude, Rename: f.Renamed()}
+	return loops.Selection{Include: f.Route.Topics.Include, Exclude: f.Route.Topics.Exclude, Rename: f.UniformRenamePattern()}
 }
 
 // Snapshot returns the connector's status in the API's format.
@@ -168,8 +168,8 @@ func (e *Engine) Snapshot() api.Snapshot {
 		s.Partitions[i] = api.Partition{
 			Topic: p.Source.Topic, Partition: p.Source.Partition, TargetTopic: p.Target.Topic, TargetPartition: p.Target.Partition,
 			Worker: e.worker, State: p.State, Reason: p.Reason,
-			Extent:   api.Extent{SourceStart: p.Extent.Start, SourceEnd: p.Extent.End, SourceLastStable: p.Extent.LastStable},
-			Position: p.Position, Acked: p.Acked, Committed: p.Committed, TargetEnd: p.TargetEnd,
+			LogOffsets: api.LogOffsets{SourceStart: p.LogOffsets.Start, SourceEnd: p.LogOffsets.End, SourceLastStable: p.LogOffsets.LastStable},
+			Position:   p.Position, Acked: p.Acked, Committed: p.Committed, TargetEnd: p.TargetEnd,
 			LagRecords: p.LagRecords, LagBytes: p.LagBytes, LagSeconds: p.LagSeconds, RecordsPerSecond: p.RecordsPerSecond, BytesPerSecond: p.BytesPerSecond,
 			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, Risk: p.Risk, HeldBackRecords: p.HeldBack,
 			SourceTopicID: p.SourceTopicID.String(),
@@ -180,7 +180,7 @@ func (e *Engine) Snapshot() api.Snapshot {
 
 // Excluded lists the topics that are not copied because they would form a replication loop.
 func (e *Engine) Excluded() []api.Excluded {
-	looping := e.Circling()
+	looping := e.LoopingTopics()
 	out := make([]api.Excluded, 0, len(looping))
 	for _, topic := range slices.Sorted(maps.Keys(looping)) {
 		out = append(out, api.Excluded{Topic: topic, Reason: looping[topic]})

@@ -30,7 +30,7 @@ func TestConnectorConfig(t *testing.T) {
 }
 
 // Regression test: the worker rejected a configuration at startup that had passed the validation of the file.
-func TestFileThatIsValidIsNotRefusedByTheConnector(t *testing.T) {
+func TestValidFileIsAcceptedByTheConnector(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(w *config.Worker){
 		"ack window":              func(w *config.Worker) { w.AckWindow = 10_000 },
@@ -56,7 +56,7 @@ func TestFileThatIsValidIsNotRefusedByTheConnector(t *testing.T) {
 	}
 }
 
-func TestWhoMayHaveAPartitionAtOnce(t *testing.T) {
+func TestOwnershipModeOfTopics(t *testing.T) {
 	t.Parallel()
 	f := config.Default()
 	of := ownership(&f)

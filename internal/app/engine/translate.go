@@ -15,7 +15,7 @@ import (
 // Translate implements api.Translator.
 func (e *Engine) Translate(ctx context.Context, p route.Partition, at route.Offset) (api.Translation, error) {
 	one, err := e.Connector.Translate(ctx, p, at)
-	if errors.Is(err, connector.ErrElsewhere) {
+	if errors.Is(err, connector.ErrNotAssigned) {
 		err = fmt.Errorf("%w: %w", control.ErrNotFound, err)
 	}
 	return translated(one), err
@@ -33,6 +33,6 @@ func (e *Engine) TranslateGroup(ctx context.Context, group string) (all []api.Tr
 func translated(t translate.Translation) api.Translation {
 	return api.Translation{
 		Topic: t.Source.Topic, Partition: t.Source.Partition, Offset: int64(t.Offset), TargetTopic: t.Target.Topic,
-		TargetPartition: t.Target.Partition, TargetOffset: int64(t.TargetOffset), Exact: t.Exact, Reason: t.Why,
+		TargetPartition: t.Target.Partition, TargetOffset: int64(t.TargetOffset), Exact: t.Exact, Reason: t.Reason,
 	}
 }

@@ -26,7 +26,7 @@ func (c *Config) quotas() (map[string]int, error) {
 		address, errAddress := netip.ParseAddr(host)
 		n, errNumber := strconv.Atoi(number)
 		if errAddress != nil || errNumber != nil || n < 0 {
-			errs = append(errs, config.Fault("--max-connections-of", text, "must be IP=N, where N is 0 or greater"))
+			errs = append(errs, config.InvalidValue("--max-connections-of", text, "must be IP=N, where N is 0 or greater"))
 			continue
 		}
 		quotas[address.String()] = n // the canonical form, as in a remote address
@@ -46,11 +46,11 @@ func (c *Config) portBounds() (b bounds, err error) {
 	bootstrapPort, _ := strconv.Atoi(text)
 	switch {
 	case c.Proxy.Names != "" && c.PortRange != "":
-		return b, config.Fault("--port-range", c.PortRange, "cannot be used with --broker-names, where all brokers share one port")
+		return b, config.InvalidValue("--port-range", c.PortRange, "cannot be used with --broker-names, where all brokers share one port")
 	case c.PortRange == "" && bootstrapPort == 0:
 		return b, nil
 	case c.PortRange == "" && c.Proxy.Names == "" && bootstrapPort >= lastPort:
-		return b, config.Fault("--listen", c.Listen, "leaves no higher ports for the brokers; set --port-range")
+		return b, config.InvalidValue("--listen", c.Listen, "leaves no higher ports for the brokers; set --port-range")
 	case c.PortRange == "":
 		return bounds{bootstrapPort + 1, min(bootstrapPort+defaultPorts, lastPort)}, nil
 	}
@@ -59,10 +59,10 @@ func (c *Config) portBounds() (b bounds, err error) {
 	high, errHigh := strconv.ParseUint(last, 10, 16)
 	b = bounds{int(low), int(high)}
 	if errLow != nil || errHigh != nil || b.first == 0 || b.last < b.first {
-		return b, config.Fault("--port-range", c.PortRange, "must be FIRST-LAST, where FIRST is not greater than LAST")
+		return b, config.InvalidValue("--port-range", c.PortRange, "must be FIRST-LAST, where FIRST is not greater than LAST")
 	}
 	if bootstrapPort >= b.first && bootstrapPort <= b.last {
-		return b, config.Fault("--port-range", c.PortRange, fmt.Sprintf("must not include the bootstrap port %d", bootstrapPort))
+		return b, config.InvalidValue("--port-range", c.PortRange, fmt.Sprintf("must not include the bootstrap port %d", bootstrapPort))
 	}
 	return b, nil
 }
@@ -81,7 +81,7 @@ func (c *Config) open(ctx context.Context, b bounds) (d listeners, err error) {
 	listen := func(flag, value, at string) net.Listener {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", at)
 		if err != nil {
-			errs = append(errs, config.Fault(flag, value, err.Error()))
+			errs = append(errs, config.InvalidValue(flag, value, err.Error()))
 			return nil
 		}
 		all = append(all, l)

@@ -22,7 +22,7 @@ func TestErrorsSurviveARestart(t *testing.T) {
 	defer func() { require.NoError(t, store.Close()) }()
 	process := func() (*events.Log, *History, func()) {
 		log := events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
-		log.Keep(store, 100)
+		log.SetStore(store, 100)
 		h := NewHistory(log, hclog.NewNullLogger())
 		require.NoError(t, h.Load(t.Context(), store))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -56,7 +56,7 @@ func TestErrorsSurviveARestart(t *testing.T) {
 }
 
 // A client that requests the events after the last ID it saw must not miss the events of the next process.
-func TestIDsGrowThoughTheClockWasSetBack(t *testing.T) {
+func TestEventIDsIncreaseAfterTheClockIsSetBack(t *testing.T) {
 	t.Parallel()
 	store, err := bolt.Open(t.TempDir())
 	require.NoError(t, err)

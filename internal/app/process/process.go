@@ -67,7 +67,7 @@ func (p *Process) ID() string { return p.cfg.ID }
 // Listen opens the port of the API. Without this call the process serves no HTTP.
 func (p *Process) Listen(ctx context.Context) (err error) {
 	if p.listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", p.cfg.Server.Listen); err != nil {
-		return config.Fault("server.listen (--listen)", p.cfg.Server.Listen, err.Error())
+		return config.InvalidValue("server.listen (--listen)", p.cfg.Server.Listen, err.Error())
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (p *Process) Address() string {
 
 // ListenURL is the base URL of the address that the API is bound to. Call Listen first.
 func (p *Process) ListenURL() string {
-	if p.cfg.Server.TLS.On() {
+	if p.cfg.Server.TLS.Enabled() {
 		return "https://" + p.listener.Addr().String()
 	}
 	return "http://" + p.listener.Addr().String()
@@ -133,7 +133,7 @@ func (p *Process) Run(ctx context.Context, run func(context.Context) error) erro
 				}
 			}
 			if err := p.server.Run(serving, p.listener); err != nil {
-				serveErr = fmt.Errorf("%w: %w", program.ErrFault, err)
+				serveErr = fmt.Errorf("%w: %w", program.ErrInternal, err)
 				cancel() // a mirror that cannot be monitored must not keep running unnoticed
 			}
 		})

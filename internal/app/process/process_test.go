@@ -32,7 +32,7 @@ func newProcess(t *testing.T, log hclog.Logger) (*Process, *config.File) {
 	return p, &f
 }
 
-func TestFailedAPIServerStopsTheProcessWithAFault(t *testing.T) {
+func TestFailedAPIServerStopsTheProcessWithAnInternalError(t *testing.T) {
 	t.Parallel()
 	p, _ := newProcess(t, hclog.NewNullLogger())
 	require.NoError(t, p.Listen(t.Context()))
@@ -40,7 +40,7 @@ func TestFailedAPIServerStopsTheProcessWithAFault(t *testing.T) {
 	closed := false
 	p.OnClose(func() error { closed = true; return nil })
 	err := p.Run(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return nil })
-	require.ErrorIs(t, err, program.ErrFault)
+	require.ErrorIs(t, err, program.ErrInternal)
 	require.True(t, closed)
 }
 

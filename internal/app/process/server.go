@@ -31,7 +31,7 @@ func APIConfig(s config.Server) api.Config {
 // hostname, or the name of this machine if hostname is empty.
 func advertisedAddress(at net.Addr, s config.Server, hostname string) string {
 	scheme := "http://"
-	if s.TLS.On() {
+	if s.TLS.Enabled() {
 		scheme = "https://"
 	}
 	host, port, err := net.SplitHostPort(at.String())

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-func TestConfigIsThatOfTheFile(t *testing.T) {
+func TestAPIConfigMatchesTheFile(t *testing.T) {
 	t.Parallel()
 	s := config.Default().Server
 	require.NoError(t, APIConfig(s).Validate())
@@ -24,7 +24,7 @@ func TestConfigIsThatOfTheFile(t *testing.T) {
 	require.Equal(t, []string{"c", "k", "t"}, []string{c.CertFile, c.KeyFile, c.TokenFile})
 }
 
-func TestAddressIsWhereOthersReachIt(t *testing.T) {
+func TestAdvertisedAddress(t *testing.T) {
 	t.Parallel()
 	own, err := os.Hostname()
 	require.NoError(t, err)

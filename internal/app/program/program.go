@@ -16,21 +16,21 @@ import (
 
 // Exit codes. See docs/cli.md.
 const (
-	OK      = 0
-	Failure = 1
-	Usage   = 2
-	Fault   = 70
+	OK            = 0
+	Failure       = 1
+	Usage         = 2
+	InternalError = 70
 )
 
 var (
 	// ErrUsage means that the command line is invalid.
 	ErrUsage = errors.New("try -help")
 	// ErrInternal means that the process failed because of an internal error, and not because of its input.
-	ErrFault = errors.New("internal error")
+	ErrInternal = errors.New("internal error")
 )
 
 // LogFlushTimeout is how long an exiting process waits for its remaining log output to be written.
-const LastWords = 2 * time.Second
+const LogFlushTimeout = 2 * time.Second
 
 // Program is a command that accepts uReplicator's options.
 type Program struct {
@@ -44,14 +44,14 @@ func (p Program) Run(args []string, stdout, stderr io.Writer, work func() error)
 	defer func() {
 		if panicked := recover(); panicked != nil {
 			fmt.Fprintf(stderr, "%s: internal error: %v\n%s", p.Name, panicked, debug.Stack())
-			code = Fault
+			code = InternalError
 		}
 	}()
-	if legacyflags.AsksVersion(args) {
+	if legacyflags.WantsVersion(args) {
 		fmt.Fprintln(stdout, p.Name, Version(), Revision(), runtime.Version())
 		return OK
 	}
-	if legacyflags.AsksUsage(args) {
+	if legacyflags.WantsUsage(args) {
 		fmt.Fprint(stdout, legacyflags.Usage(p.Name, p.Options()))
 		return OK
 	}
@@ -67,8 +67,8 @@ func (p Program) Report(err error, stderr io.Writer) int {
 	switch {
 	case errors.Is(err, ErrUsage):
 		return Usage
-	case errors.Is(err, ErrFault):
-		return Fault
+	case errors.Is(err, ErrInternal):
+		return InternalError
 	}
 	return Failure
 }
@@ -78,7 +78,7 @@ func (p Program) Report(err error, stderr io.Writer) int {
 // always exits.
 func PrintError(stderr io.Writer, name string, err error) {
 	queue := lines.NewQueue()
-	defer queue.Serve()(LastWords)
+	defer queue.Serve()(LogFlushTimeout)
 	for line := range strings.SplitSeq(redact.Text(err.Error()), "\n") {
 		if LogFormat(err) == "json" { // a new logger for each line, so that no line is rate-limited
 			lines.NewLogger(name, "error", "json", queue.To(stderr)).Error("exiting because of an error", "error", line)

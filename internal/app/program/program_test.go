@@ -25,8 +25,8 @@ func TestExitCodes(t *testing.T) {
 		"success":           {[]string{"-x"}, func() error { return nil }, OK, "", ""},
 		"failures":          {[]string{"-x"}, func() error { return errors.Join(errors.New("a"), errors.New("b")) }, Failure, "", "causeway-test: a\ncauseway-test: b\n"},
 		"misuse":            {[]string{"-x"}, func() error { return fmt.Errorf("-x: no: %w", ErrUsage) }, Usage, "", "causeway-test: -x: no: try -help\n"},
-		"an internal error": {[]string{"-x"}, func() error { return fmt.Errorf("%w: stuck", ErrFault) }, Fault, "", "causeway-test: internal error: stuck\n"},
-		"a panic":           {[]string{"-x"}, func() error { panic("BUG: oh") }, Fault, "", "causeway-test: internal error: BUG: oh\n"},
+		"an internal error": {[]string{"-x"}, func() error { return fmt.Errorf("%w: stuck", ErrInternal) }, InternalError, "", "causeway-test: internal error: stuck\n"},
+		"a panic":           {[]string{"-x"}, func() error { panic("BUG: oh") }, InternalError, "", "causeway-test: internal error: BUG: oh\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -68,7 +68,7 @@ func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log 
 	filter, _ := f.Filter() // ValidateRoute has reported the errors
 	c.TargetTopic = func(topic string) string {
 		// The mapping of a topic may be removed together with its selection. Admit checks the topics added by hand.
-		if h == nil || filter.Exclusion(topic) != "" || len(f.Route.Topics.Include) > 0 && filter.Refusal(topic, false) != "" {
+		if h == nil || filter.Exclusion(topic) != "" || len(f.Route.Topics.Include) > 0 && filter.SkipReason(topic, false) != "" {
 			return ""
 		}
 		return h.TargetName(topic)

@@ -45,7 +45,7 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Mirror, error) {
 	if err == nil {
 		p.OnClose(store.Close)
 	} else {
-		err = config.Fault(cfg.StateKey, f.Offsets.Dir, err.Error())
+		err = config.InvalidValue(cfg.StateKey, f.Offsets.Dir, err.Error())
 	}
 	if err = errors.Join(p.Listen(ctx), err, p.LoadHandler(f)); err == nil {
 		err = m.compose(ctx, cfg, store)
@@ -65,7 +65,7 @@ func (m *Mirror) compose(ctx context.Context, cfg Config, store *bolt.Store) err
 		return err
 	}
 	m.check = routecheck.New(backend, cfg.File, m.Handler, m.Log)
-	m.worker, err = worker.New(m.Process, cfg.File, worker.Deps{Store: store, Member: backend.Member(m.ID(), ""), Alone: true})
+	m.worker, err = worker.New(m.Process, cfg.File, worker.Deps{Store: store, Member: backend.Member(m.ID(), ""), Standalone: true})
 	if err != nil {
 		return err
 	}

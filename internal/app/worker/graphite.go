@@ -18,7 +18,7 @@ func newGraphiteMetrics(w *Worker, now time.Time) *graphiteMetrics {
 		return graphite.NewMeter(name, now, func() float64 { return float64(read()) })
 	}
 	return &graphiteMetrics{worker: w, meters: []*graphite.Meter{
-		count("commitFailure", func() int64 { return w.engine.Load().Unstored }),
+		count("commitFailure", func() int64 { return w.engine.Load().CommitFailures }),
 		count("addTopicPartitionFailure", func() int64 { return w.model.Failures().Online }),
 		count("deleteTopicPartitionFailure", func() int64 { return w.model.Failures().Offline }),
 	}}

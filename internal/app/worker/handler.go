@@ -140,7 +140,7 @@ func (h *clusterHandler) execute(ctx context.Context, commands coordination.Comm
 	saveFrom := func(ctx context.Context, from control.Epoch) error {
 		ctx, cancel := context.WithTimeout(ctx, saveFromTimeout)
 		defer cancel()
-		return commands.Note(ctx, c, from)
+		return commands.SaveFrom(ctx, c, from)
 	}
-	return h.data.Reset(ctx, c.Partition, connector.Reset{To: *c.To, From: c.From, Note: saveFrom})
+	return h.data.Reset(ctx, c.Partition, connector.Reset{To: *c.To, From: c.From, SaveFrom: saveFrom})
 }

@@ -48,7 +48,7 @@ func (r *recorder) Reset(ctx context.Context, p route.Partition, reset connector
 		return &recovery.RangeError{To: at, End: 100}
 	}
 	if reset.From == nil {
-		if err := reset.Note(ctx, from); err != nil {
+		if err := reset.SaveFrom(ctx, from); err != nil {
 			return err
 		}
 	}
@@ -107,12 +107,12 @@ func (st *fixture) commands(t *testing.T) (n int) {
 
 func to(t *testing.T, text string) control.Command {
 	t.Helper()
-	p, err := control.ParsePlace(text)
+	p, err := control.ParseOffsetSpec(text)
 	require.NoError(t, err)
 	return control.Command{To: &p}
 }
 
-func TestCommandsAreCarriedOutOnceByWhoRunsThePartition(t *testing.T) {
+func TestCommandsAreExecutedOnceByThePartitionOwner(t *testing.T) {
 	t.Parallel()
 	st := newFixture(t, "handler-commands")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
@@ -144,7 +144,7 @@ func TestCommandsAreCarriedOutOnceByWhoRunsThePartition(t *testing.T) {
 	require.Eventually(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5", "orders-2 retry"), soon, poll)
 }
 
-func TestSettingsAreKnownBeforeAPartitionBegins(t *testing.T) {
+func TestSettingsAreAppliedBeforeAPartitionStarts(t *testing.T) {
 	t.Parallel()
 	st := newFixture(t, "handler-settings")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())

@@ -31,7 +31,7 @@ func (w *Worker) watchMappingFile(p *process.Process, f *config.File) {
 				w.mappings.Update(p.Events, nil)
 			} else if found, err := admin.Topics(ctx); err == nil { // the data path reports an unreachable source
 				w.mappings.Update(p.Events, lists.Load().Check(selection.Source{
-					Topics: slices.Sorted(maps.Keys(found)), Refusal: func(string) string { return "" },
+					Topics: slices.Sorted(maps.Keys(found)), SkipReason: func(string) string { return "" },
 				}))
 			}
 		}

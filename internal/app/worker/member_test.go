@@ -169,7 +169,7 @@ const soon, poll = 20 * time.Second, 5 * time.Millisecond
 
 // Regression test: /readyz did not say why the worker could not join. The reason appeared only in the log, after ten
 // seconds.
-func TestAZooKeeperThatRefusesIsTheReasonAtOnce(t *testing.T) {
+func TestZooKeeperConnectionErrorIsReportedImmediately(t *testing.T) {
 	t.Parallel()
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
@@ -186,7 +186,7 @@ func TestAZooKeeperThatRefusesIsTheReasonAtOnce(t *testing.T) {
 	require.NoError(t, <-ended)
 }
 
-func TestMemberDoesWhatTheControllerSays(t *testing.T) {
+func TestMemberFollowsTheAssignment(t *testing.T) {
 	t.Parallel()
 	st := newFixture(t, "member-does")
 	require.Empty(t, st.member.Status().Session)

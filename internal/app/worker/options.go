@@ -58,7 +58,7 @@ func fromOptions(args []string) (settings, error) {
 	if err != nil {
 		return settings{}, fmt.Errorf("%w: %w", err, program.ErrUsage)
 	}
-	if v.Given("config") {
+	if v.IsSet("config") {
 		return settings{}, fmt.Errorf("-config cannot be combined with other options or arguments: %w", program.ErrUsage)
 	}
 	if v.Bool("federated_enabled") {
@@ -66,7 +66,7 @@ func fromOptions(args []string) (settings, error) {
 	}
 	s := settings{File: config.Default(), hostname: v.String("worker_hostname")}
 	for _, name := range withoutEffect() {
-		if v.Given(name) {
+		if v.IsSet(name) {
 			v.Warn("-%s has no effect", name)
 		}
 	}
@@ -88,7 +88,7 @@ func (s *settings) readZooKeeperSecurity(v *legacyflags.Values) error {
 	path := v.String("zookeeper_security_config")
 	f, err := config.LoadZooKeeperSecurity(path)
 	s.Coordination.ZooKeeperSecurity, s.Offsets.ZooKeeperSecurity = f.Coordination, f.Offsets
-	return config.Prefixed(err, fmt.Sprintf("-zookeeper_security_config %q: ", path))
+	return config.PrefixEach(err, fmt.Sprintf("-zookeeper_security_config %q: ", path))
 }
 
 // readServer reads the options of the HTTP server.

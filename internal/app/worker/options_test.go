@@ -49,7 +49,7 @@ func (f *files) args(more ...string) []string {
 
 func (f *files) read(more ...string) (settings, error) { return read(f.args(more...)) }
 
-func TestOldOptionsAreUnderstood(t *testing.T) {
+func TestLegacyOptionsAreParsed(t *testing.T) {
 	t.Parallel()
 	f := newFiles(t)
 	f.write("consumer.properties", `bootstrap.servers=src1:9092, src2:9092
@@ -84,7 +84,7 @@ fetch.message.max.bytes=1048576
 	require.Equal(t, []string{"-enable_filter has no effect"}, s.warnings)
 }
 
-func TestOldDefaultsHold(t *testing.T) {
+func TestLegacyDefaultsApply(t *testing.T) {
 	t.Parallel()
 	f := newFiles(t)
 	f.write("helix.properties", "zkServer=zk1\n")
@@ -119,7 +119,7 @@ func TestValuesThatWereReplacedSilentlyWarnOnce(t *testing.T) {
 	}
 }
 
-func TestWrongOptionsAreRefused(t *testing.T) {
+func TestInvalidOptionsAreRejected(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		change func(f *files)
@@ -178,7 +178,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-func TestAFileWithoutConfigIsNamed(t *testing.T) {
+func TestFileArgumentWithoutConfigFlagIsReported(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"causeway.yaml":                  `causeway-worker: unexpected argument "causeway.yaml"; use --config to pass a configuration file: try -help`,
@@ -202,7 +202,7 @@ worker: {id: w9}
 coordination: {zookeeper: "zk1:2181", cluster: mirrors, session_timeout: 6s}
 `
 
-func TestNativeFile(t *testing.T) {
+func TestConfigurationFile(t *testing.T) {
 	t.Parallel()
 	f := newFiles(t)
 	path := f.write("causeway.yaml", configText)
@@ -222,7 +222,7 @@ func TestNativeFile(t *testing.T) {
 }
 
 // Regression test: an unknown key or a malformed duration hid all other errors in the file.
-func TestWhatCannotBeReadHidesNoWrongValues(t *testing.T) {
+func TestParseErrorsDoNotHideValidationErrors(t *testing.T) {
 	t.Parallel()
 	path := newFiles(t).write("causeway.yaml", strings.Replace(configText, "worker: {id: w9}", "worker: {stream: 2, fetchers: 0, commit_interval: soon}", 1))
 	_, err := read([]string{"--config", path})

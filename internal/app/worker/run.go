@@ -41,7 +41,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		}
 		engine.LimitMemory(&s.File)
 		queue := lines.NewQueue()
-		defer queue.Serve()(program.LastWords)
+		defer queue.Serve()(program.LogFlushTimeout)
 		log := s.Logger("causeway", queue.To(stderr))
 		for _, warning := range s.warnings {
 			log.Warn("legacy option ignored or overridden", "warning", warning)
@@ -73,7 +73,7 @@ func setUp(ctx context.Context, s *settings, log hclog.Logger) (*process.Process
 		w, err = assemble(p, s, store, trees.Coordination.Security)
 	}
 	if err != nil {
-		return nil, nil, errors.Join(config.Unflagged(err), p.Close())
+		return nil, nil, errors.Join(config.StripFlagNames(err), p.Close())
 	}
 	return p, w, nil
 }
@@ -82,7 +82,7 @@ func openStore(ctx context.Context, p *process.Process, s *settings, security zk
 	if s.Offsets.Store == config.StoreFile {
 		store, err := bolt.Open(s.Offsets.Dir)
 		if err != nil {
-			return nil, config.Fault("offsets.dir", s.Offsets.Dir, err.Error())
+			return nil, config.InvalidValue("offsets.dir", s.Offsets.Dir, err.Error())
 		}
 		p.OnClose(store.Close)
 		return store, nil
@@ -92,7 +92,7 @@ func openStore(ctx context.Context, p *process.Process, s *settings, security zk
 	cfg.SessionTimeout = max(s.Coordination.SessionTimeout.Duration(), minStoreSession)
 	store, err := zk.Open(ctx, cfg, p.Log.Named("offsets"))
 	if err != nil {
-		return nil, config.Prefixed(err, "offsets.")
+		return nil, config.PrefixEach(err, "offsets.")
 	}
 	p.OnClose(store.Close)
 	return store, nil
@@ -104,7 +104,7 @@ func assemble(p *process.Process, s *settings, store Store, security zkconn.Secu
 	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = s.Coordination.ZooKeeper, helix.Cluster(s.Coordination.Cluster), s.id
 	cfg.SessionTimeout, cfg.Security = s.Coordination.SessionTimeout.Duration(), security
 	if err := cfg.Validate(); err != nil {
-		return nil, config.Prefixed(err, "coordination: ")
+		return nil, config.PrefixEach(err, "coordination: ")
 	}
 	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.RouteName().String()}, p.Registry)
 	member := zookeeper.NewMember(cfg, p.Address(), p.Log, labelled)

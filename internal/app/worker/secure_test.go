@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-func TestAWorkerServesOverTLSAndSaysSo(t *testing.T) {
+func TestWorkerServesTLSAndPublishesAnHTTPSAddress(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
 	s := unreachableSettings(t)
@@ -32,7 +32,7 @@ func TestAWorkerServesOverTLSAndSaysSo(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- p.Run(ctx, w.Run) }() // owned by the test, which reads ended
-	peers := api.NewPeers(ca.File)
+	peers := api.NewPeerTransport(ca.File)
 	defer peers.CloseIdleConnections()
 	code := func(method, path, token string) int {
 		r, err := http.NewRequestWithContext(t.Context(), method, p.Address()+path, http.NoBody)

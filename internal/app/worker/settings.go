@@ -42,5 +42,5 @@ func fromFile(path string) (settings, error) {
 		next, err := fromFile(path)
 		return &next.File, err
 	}
-	return s, config.Judged(path, fileErr, validationErr)
+	return s, config.JoinFileErrors(path, fileErr, validationErr)
 }

@@ -37,8 +37,8 @@ type Store interface {
 type Deps struct {
 	Store  Store
 	Member coordination.Member
-	// Alone is true if the route has no other worker, and its controller runs in this process.
-	Alone bool
+	// Standalone is true if the route has no other worker, and its controller runs in this process.
+	Standalone bool
 }
 
 // Worker runs the partitions that its controller assigns to it. It implements api.Mirror and api.Translator.
@@ -59,7 +59,7 @@ type Worker struct {
 func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
 	route := routecheck.New(deps.Member, f, p.Handler, p.Log)
 	e, err := engine.New(f, p.ID(), engine.Deps{
-		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Admit: route.Admit, Share: !deps.Alone,
+		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Admit: route.Admit, Shared: !deps.Standalone,
 	})
 	if err != nil {
 		return nil, err
@@ -79,13 +79,13 @@ func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
 		}
 	}
 	p.OnReload(e.Reconfigure)
-	p.Events.Keep(deps.Store, offsets.MaxEvents)
+	p.Events.SetStore(deps.Store, offsets.MaxEvents)
 	p.Go(func(ctx context.Context) {
 		if err := p.History.Persist(ctx); err != nil {
 			p.Log.Error("error events are no longer stored", "error", err)
 		}
 	})
-	if !deps.Alone {
+	if !deps.Standalone {
 		p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled) // for the controller
 		p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
 		w.watchMappingFile(p, f)
@@ -111,7 +111,7 @@ func (w *Worker) Run(ctx context.Context) error {
 // join is a member of the cluster until ctx ends, if the cluster mirrors this worker's route.
 func (w *Worker) join(ctx context.Context) error {
 	member := func(ctx context.Context) error { return w.deps.Member.Run(ctx, newHandler(w.model, w.engine, w.log)) }
-	if w.deps.Alone { // the process has checked the route before it started its controller
+	if w.deps.Standalone { // the process has checked the route before it started its controller
 		return member(ctx)
 	}
 	return w.route.Run(ctx, member)
@@ -135,14 +135,14 @@ func (w *Worker) participate(ctx context.Context, member func(context.Context) e
 	select {
 	case <-left:
 	case <-timeout:
-		return fmt.Errorf("%w: the worker did not release its partitions within %s", program.ErrFault, w.stopLimit)
+		return fmt.Errorf("%w: the worker did not release its partitions within %s", program.ErrInternal, w.stopLimit)
 	}
 	stopMirroring()
 	select {
 	case end := <-mirrored:
 		return errors.Join(err, w.mirrorError(end))
 	case <-timeout:
-		return errors.Join(err, fmt.Errorf("%w: mirror did not stop within %s", program.ErrFault, w.stopLimit))
+		return errors.Join(err, fmt.Errorf("%w: mirror did not stop within %s", program.ErrInternal, w.stopLimit))
 	}
 }
 
@@ -155,7 +155,7 @@ func (w *Worker) mirrorError(err error) error {
 		w.log.Warn("failed to store the final checkpoints; the next owner will recover the progress from the target", "error", err)
 		return nil
 	}
-	return fmt.Errorf("%w: mirror stopped: %w", program.ErrFault, err)
+	return fmt.Errorf("%w: mirror stopped: %w", program.ErrInternal, err)
 }
 
 // Snapshot is the state of the data path, combined with that of the membership and the store.
@@ -164,7 +164,7 @@ func (w *Worker) Snapshot() api.Snapshot {
 	s.Selection = w.mappings.Problems()
 	membership := w.deps.Member.Status()
 	_, suspended := w.model.Suspended()
-	remote, isRemote := w.deps.Store.(interface{ Trouble() error })
+	remote, isRemote := w.deps.Store.(interface{ LastError() error })
 	switch {
 	case w.draining.Load():
 		s.State, s.Reason = api.StateDraining, "shutting down"
@@ -176,7 +176,7 @@ func (w *Worker) Snapshot() api.Snapshot {
 	case membership.Session == "":
 		s.State, s.Reason = api.StateStarting, membership.Reason
 	case s.State == api.StateMirroring && isRemote:
-		if err := remote.Trouble(); err != nil { // partitions that wait for the store do not report a reason themselves
+		if err := remote.LastError(); err != nil { // partitions that wait for the store do not report a reason themselves
 			s.State, s.Reason = api.StateDegraded, "checkpoint store: "+err.Error()
 		}
 	}

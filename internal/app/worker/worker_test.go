@@ -31,7 +31,7 @@ func unreachableSettings(t *testing.T) settings {
 	return s
 }
 
-func TestWorkerThatReachesNobodyLivesAndEnds(t *testing.T) {
+func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 	t.Parallel()
 	s := unreachableSettings(t)
 	p, v, err := setUp(t.Context(), &s, hclog.NewNullLogger())
@@ -83,14 +83,14 @@ func TestPartitionsAndMirrorEndWithinOneShutdownTimeout(t *testing.T) {
 			<-time.After(limit - time.Second)
 			return nil
 		}, func() { close(stopped) }, nil)
-		require.ErrorIs(t, err, program.ErrFault)
+		require.ErrorIs(t, err, program.ErrInternal)
 		require.ErrorContains(t, err, "mirror did not stop")
 		require.Equal(t, limit, time.Since(began))
 		<-stopped
 	})
 }
 
-func TestWhatCannotBeHadIsToldAtOnce(t *testing.T) {
+func TestSetupErrorsAreReportedTogether(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -104,7 +104,7 @@ func TestWhatCannotBeHadIsToldAtOnce(t *testing.T) {
 	}
 }
 
-func TestFiguresHaveTheirOldNames(t *testing.T) {
+func TestGraphiteMetricsKeepUReplicatorNames(t *testing.T) {
 	t.Parallel()
 	s := unreachableSettings(t)
 	s.noHTTP = true
@@ -124,13 +124,13 @@ func TestFiguresHaveTheirOldNames(t *testing.T) {
 	}
 }
 
-func TestFailedDataPathIsAFaultOfTheProcess(t *testing.T) {
+func TestFailedDataPathIsAnInternalError(t *testing.T) {
 	t.Parallel()
 	w := &Worker{stopLimit: time.Minute, log: hclog.NewNullLogger()}
 	failure, mirrored := errors.New("disk full"), make(chan error, 1)
 	mirrored <- failure
 	err := w.participate(t.Context(), func(context.Context) error { return nil }, func() {}, mirrored)
-	require.ErrorIs(t, err, program.ErrFault)
+	require.ErrorIs(t, err, program.ErrInternal)
 	require.ErrorIs(t, err, failure)
 }
 

@@ -40,7 +40,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	p, r := &checker{file: cfg.File, transactionWait: cfg.TransactionWait}, &cfg.File.Route
 	var err error
 	if p.handler, err = handler.New(r.Topics.Config, r.Source.Name, r.Target.Name); err != nil {
-		return nil, config.TopicFaults(err)
+		return nil, config.TopicErrors(err)
 	}
 	if p.filter, err = cfg.File.Filter(); err != nil {
 		return nil, err

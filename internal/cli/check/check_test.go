@@ -120,7 +120,7 @@ func requireCounts(t *testing.T, r *Report, errs, warnings int) {
 	require.Equal(t, [2]int{errs, warnings}, [2]int{r.Count(Error), r.Count(Warning)}, "%v", r.Findings)
 }
 
-func TestCheckOfSoundClustersFindsNothing(t *testing.T) {
+func TestCheckPassesForHealthyClusters(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, nil, nil)
 	require.NoError(t, l.source.CreateTopic("orders", 4, nil))
@@ -139,7 +139,7 @@ func TestCheckOfSoundClustersFindsNothing(t *testing.T) {
 	require.NoDirExists(t, state)
 }
 
-func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
+func TestCheckReportsTopicProblems(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, nil, nil)
 	for _, topic := range []string{"grown", "large", "timed", "squeezed", "compacted", "few-replicas"} {
@@ -174,14 +174,14 @@ func TestCheckNamesWhatWouldStopTheMirror(t *testing.T) {
 }
 
 // A mirror in the opposite direction has left its loop marker on this route's source.
-func TestCheckNamesTopicsThatWouldGoInACircle(t *testing.T) {
+func TestCheckReportsReplicationLoops(t *testing.T) {
 	t.Parallel()
 	here, there := kfake.ClusterID("here"), kfake.ClusterID("there")
 	l := newFixture(t, []kfake.Opt{here, kfake.SeedTopics(1, "orders", "bills")}, []kfake.Opt{there, kfake.SeedTopics(1, "orders", "bills")})
 	now := time.Now().UnixMilli()
 	marker, _ := loops.Format([]loops.Hop{{Route: "@b@a@1", Cluster: "there", Topic: "orders", Since: now, Renewed: now}}, loops.MaxBytes)
 	admin := cluster.NewAdmin(cluster.Config{Name: "a", Bootstrap: l.source.ListenAddrs()}, hclog.NewNullLogger())
-	require.NoError(t, admin.SaveGroupNotes(t.Context(), loops.Group("@b@a@1"), map[string]string{"orders": marker}))
+	require.NoError(t, admin.SaveGroupMetadata(t.Context(), loops.Group("@b@a@1"), map[string]string{"orders": marker}))
 	require.NoError(t, admin.Close())
 	l.mu.Lock()
 	l.changes = nil
@@ -194,7 +194,7 @@ func TestCheckNamesTopicsThatWouldGoInACircle(t *testing.T) {
 }
 
 // Each topic lacks one of the ACLs that docs/security.md requires.
-func TestCheckNamesRightsThatLack(t *testing.T) {
+func TestCheckReportsMissingACLs(t *testing.T) {
 	t.Parallel()
 	on := func(topic string, ops ...kmsg.ACLOperation) (all []kfake.ACL) {
 		for _, op := range ops {
@@ -238,7 +238,7 @@ func TestCheckNamesRightsThatLack(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(r.Findings), "0ther")
 }
 
-func TestCheckTellsWhoCantBeReached(t *testing.T) {
+func TestCheckReportsUnreachableAddresses(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
 	zookeeper := fakeZooKeeper(t, "Mode: follower\n")
@@ -261,7 +261,7 @@ server: {read_only: true}
 }
 
 // The configuration file of a cluster does not have to list any topics.
-func TestCheckOfAClusterTakesTopicsThatWillBeAddedByHand(t *testing.T) {
+func TestCheckAcceptsClusterConfigWithoutTopics(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
 	zookeeper := fakeZooKeeper(t, "Mode: follower\n")
@@ -321,7 +321,7 @@ func fakeZooKeeper(t *testing.T, text string) net.Listener {
 	return l
 }
 
-func TestCheckTakesNotEveryOpenPortForAZooKeeper(t *testing.T) {
+func TestCheckValidatesZooKeeperResponse(t *testing.T) {
 	t.Parallel()
 	for responses, want := range map[string]Severity{
 		"Zookeeper version: 3.8.4\nMode: leader\n":                    OK,
@@ -336,7 +336,7 @@ func TestCheckTakesNotEveryOpenPortForAZooKeeper(t *testing.T) {
 	}
 }
 
-func TestCheckJudgesATopicAsItWouldBeCreated(t *testing.T) {
+func TestCheckUsesBrokerDefaultsForNewTopics(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.BrokerConfigs(map[string]string{
 		"message.max.bytes": "1000", "min.insync.replicas": "2", "default.replication.factor": "1", "log.message.timestamp.type": "LogAppendTime",
@@ -370,7 +370,7 @@ func TestCheckFindsRecordsFromTheFuture(t *testing.T) {
 	requireFinding(t, r, Warning, "target timestamp bound", "1h0m0s", "late")
 }
 
-func TestCheckWantsRoomForSpill(t *testing.T) {
+func TestCheckRequiresDiskSpaceForSpill(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, nil, nil)
 	dir := filepath.Join(t.TempDir(), "not", "yet")
@@ -384,7 +384,7 @@ func TestCheckWantsRoomForSpill(t *testing.T) {
 	require.NoDirExists(t, dir)
 }
 
-func TestCheckHoldsTheSocketBufferAgainstTheDistance(t *testing.T) {
+func TestCheckComparesSocketBufferWithRoundTripTime(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, nil, []kfake.Opt{kfake.BrokerConfigs(map[string]string{"socket.receive.buffer.bytes": "1"})})
 	r := l.check(t, l.file(t, "include: [orders]", "", ""))
@@ -414,7 +414,7 @@ func TestCheckSeesOneClusterUnderTwoAddresses(t *testing.T) {
 	requireFinding(t, l.check(t, file), Error, "route.topics.rename (--rename)", file.Route.Topics.Rename, "orders")
 }
 
-func TestCheckWarnsOfAFilledTargetWithoutPositions(t *testing.T) {
+func TestCheckWarnsOfNonEmptyTargetWithoutCheckpoints(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.SeedTopics(1, "orders")})
 	l.reads = []string{"Produce"} // sent by the test itself

@@ -56,7 +56,7 @@ func TestCheckValidatesTheReplicationFactor(t *testing.T) {
 }
 
 // A broker before Kafka 0.11 creates every topic that a Metadata request names.
-func TestCheckNamesNoTopicToABrokerThatWouldCreateIt(t *testing.T) {
+func TestCheckDoesNotTriggerTopicAutoCreation(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.MaxVersions(kversion.V0_10_2())})
 	l.target.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {

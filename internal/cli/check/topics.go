@@ -92,7 +92,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	from, fromErr := source.client.Metadata(ctx, pairs[0].Source)
 	to, toErr := target.client.Metadata(ctx, pairs[0].Target)
-	if fromErr != nil || toErr != nil || !wire.OneCluster(from, to) { // other checks report an unreachable cluster
+	if fromErr != nil || toErr != nil || !wire.SameCluster(from, to) { // other checks report an unreachable cluster
 		return
 	}
 	for _, t := range pairs {
@@ -141,9 +141,9 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	for _, t := range pairs {
 		topics[t.Source] = t.Target
 	}
-	cfg := loops.Config{Route: p.file.RouteName().String(), Takes: new(engine.Selection(p.file)), Drop: p.file.Route.Loops == config.LoopsDrop}
+	cfg := loops.Config{Route: p.file.RouteName().String(), Selection: new(engine.Selection(p.file)), Drop: p.file.Route.Loops == config.LoopsDrop}
 	watch := loops.NewWatch(cfg, source.admin, target.admin, hclog.NewNullLogger(), nil)
-	looping, err := watch.Preview(ctx, loops.Ends{Source: source.id, Target: target.id, Producer: -1}, topics)
+	looping, err := watch.Preview(ctx, loops.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
 	if err != nil {
 		p.add(result{Warning, "route.loops", p.file.Route.Loops, cause(err), "grant the missing ACLs (see docs/security.md); without them, replication loops are not detected"})
 		return
@@ -158,7 +158,7 @@ func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[
 	names, reasons := slices.Sorted(maps.Keys(topics)), map[string]string{}
 	var pairs []*topicPair
 	for _, name := range names {
-		if reasons[name] = p.filter.Refusal(name, topics[name].Internal); reasons[name] != "" {
+		if reasons[name] = p.filter.SkipReason(name, topics[name].Internal); reasons[name] != "" {
 			continue
 		}
 		t, err := p.handler.Topic(name)
@@ -176,7 +176,7 @@ func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[
 		pairs = slices.DeleteFunc(pairs, func(t *topicPair) bool { return reasons[t.Source] != "" })
 	}
 	skipReason := func(topic string) string { return reasons[topic] }
-	p.checkSelection(ctx, source, p.filter.Lists().Check(selection.Source{Topics: names, Refusal: skipReason}))
+	p.checkSelection(ctx, source, p.filter.Lists().Check(selection.Source{Topics: names, SkipReason: skipReason}))
 	return pairs
 }
 

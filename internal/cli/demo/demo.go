@@ -57,14 +57,14 @@ type clusters interface {
 func (c Config) Prepare() error {
 	var errs []error
 	if c.Rate < 1 {
-		errs = append(errs, config.Fault("--rate", strconv.Itoa(c.Rate), "must be at least 1"))
+		errs = append(errs, config.InvalidValue("--rate", strconv.Itoa(c.Rate), "must be at least 1"))
 	}
 	if c.Duration < 0 {
-		errs = append(errs, config.Fault("--for", c.Duration.String(), "must be 0s or more"))
+		errs = append(errs, config.InvalidValue("--for", c.Duration.String(), "must be 0s or more"))
 	}
 	if c.Dir != "" {
 		if err := os.MkdirAll(c.Dir, 0o750); err != nil {
-			errs = append(errs, config.Fault("--dir", c.Dir, err.Error()))
+			errs = append(errs, config.InvalidValue("--dir", c.Dir, err.Error()))
 		}
 	}
 	if c.Kafka {

@@ -47,14 +47,14 @@ func kafkaInstall() (in kafkad.Install, release string, err error) {
 	var errs []error
 	home := os.Getenv("JAVA_HOME")
 	if in.Java, err = kafkad.JDK(home, "java"); err == nil && home != "" && filepath.Dir(in.Java) != filepath.Join(home, "bin") {
-		errs = append(errs, config.Fault("--kafka: JAVA_HOME", home, "has no bin/java; set it to the directory of a Java runtime, or unset it to use "+in.Java))
+		errs = append(errs, config.InvalidValue("--kafka: JAVA_HOME", home, "has no bin/java; set it to the directory of a Java runtime, or unset it to use "+in.Java))
 	}
 	if err != nil {
 		errs = append(errs, errors.New("--kafka: java was not found in JAVA_HOME or PATH; install a Java runtime (17 or later for Kafka 4)"))
 	}
 	if home = os.Getenv("KAFKA_HOME"); home != "" {
 		if in.Libs, release, err = kafkad.Installed(home); err != nil {
-			errs = append(errs, config.Fault("--kafka: KAFKA_HOME", home, err.Error()+"; set it to the directory of a Kafka installation, or unset it and run `make kafka`"))
+			errs = append(errs, config.InvalidValue("--kafka: KAFKA_HOME", home, err.Error()+"; set it to the directory of a Kafka installation, or unset it and run `make kafka`"))
 		}
 		return in, release, errors.Join(errs...)
 	}
@@ -120,7 +120,7 @@ func startBroker(ctx context.Context, in kafkad.Install, dir string, id int) (*r
 		if err = b.Launch(); err != nil {
 			return nil, err
 		}
-		if err = b.Until(ctx, b.checkReady); err == nil || ctx.Err() != nil || try == kafkad.StartTries || !b.Unlucky() {
+		if err = b.Until(ctx, b.checkReady); err == nil || ctx.Err() != nil || try == kafkad.StartTries || !b.FailedTransiently() {
 			return b, err
 		}
 		if err = b.Kill(); err != nil {

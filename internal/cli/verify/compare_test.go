@@ -52,7 +52,7 @@ func TestVerifyFindsEveryDifference(t *testing.T) {
 }
 
 // Regression test: records in a target partition without a source partition were not detected.
-func TestVerifyLooksIntoPartitionsThatTheSourceDoesNotHave(t *testing.T) {
+func TestVerifyDetectsRecordsInExtraTargetPartitions(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t)
 	require.NoError(t, target.CreateTopic("orders", 4, nil))
@@ -63,7 +63,7 @@ func TestVerifyLooksIntoPartitionsThatTheSourceDoesNotHave(t *testing.T) {
 	require.Contains(t, mustRun(t, source, target, "orders", "").Difference, "orders-3")
 }
 
-func TestVerifyPassesOverWhatTheSourceHasDeleted(t *testing.T) {
+func TestVerifySkipsRecordsDeletedOnTheSource(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t, "orders")
 	fill(t, source, "orders", sampleRecords()...)
@@ -86,7 +86,7 @@ func TestVerifyCannotCompare(t *testing.T) {
 }
 
 // A topic that cannot be compared must neither pass as equal nor hide the result for the other topics.
-func TestVerifyComparesTheOthers(t *testing.T) {
+func TestVerifyContinuesAfterAnIncomparableTopic(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders", "a", "b", "lost"), embedded(t, "orders", "both")
 	fill(t, source, "orders", sampleRecords()...)
@@ -109,7 +109,7 @@ func TestVerifyComparesTheOthers(t *testing.T) {
 }
 
 // Regression test: if retention deleted records during a comparison, the error was only OFFSET_OUT_OF_RANGE.
-func TestVerifyThatRetentionOvertakesSaysWhatToDo(t *testing.T) {
+func TestVerifyExplainsOffsetOutOfRange(t *testing.T) {
 	t.Parallel()
 	c := embedded(t, "orders")
 	fill(t, c, "orders", sampleRecords()...)

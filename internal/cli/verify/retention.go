@@ -57,7 +57,7 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 	sourcesOf := map[string][]string{} // by target topic
 	for _, name := range slices.Sorted(maps.Keys(source.partitions)) {
 		t, err := v.handler.Topic(name)
-		if _, exists := target.partitions[t.Target]; err == nil && exists && v.topics.Refusal(name, false) == "" {
+		if _, exists := target.partitions[t.Target]; err == nil && exists && v.topics.SkipReason(name, false) == "" {
 			names, sourcesOf[t.Target] = append(names, name), append(sourcesOf[t.Target], name)
 		}
 	}

@@ -240,7 +240,7 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 	topics, sharing := map[string]handler.Topic{}, map[string][]string{}
 	found := Result{NotCompared: []string{}}
 	for _, name := range slices.Sorted(maps.Keys(source.partitions)) {
-		if v.topics.Refusal(name, false) != "" {
+		if v.topics.SkipReason(name, false) != "" {
 			continue
 		}
 		t, err := v.handler.Topic(name)
@@ -343,7 +343,7 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error 
 // that cannot be compared prevents the result "equal". Other problems are warnings.
 func (v *verification) checkSelection(ctx context.Context, source *side, found *Result) {
 	problems := v.topics.Lists().Check(selection.Source{
-		Topics: slices.Sorted(maps.Keys(source.partitions)), Refusal: func(topic string) string { return v.topics.Refusal(topic, false) },
+		Topics: slices.Sorted(maps.Keys(source.partitions)), SkipReason: func(topic string) string { return v.topics.SkipReason(topic, false) },
 	})
 	selection.ExplainHidden(ctx, problems, source.configs.HiddenTopics)
 	for _, problem := range problems {

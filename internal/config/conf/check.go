@@ -17,18 +17,18 @@ import (
 // still be decoded.
 type checker struct {
 	env      func(string) (string, bool)
-	expanded map[*yaml.Node]string        // the original text of each node that contained ${…}
-	unset    map[*yaml.Node][]*FaultError // the errors of each node that refers to an unset variable
-	inside   map[*yaml.Node]bool          // the aliases that are being followed, to detect cycles
-	errs     []*FaultError
+	expanded map[*yaml.Node]string         // the original text of each node that contained ${…}
+	unset    map[*yaml.Node][]*DecodeError // the errors of each node that refers to an unset variable
+	inside   map[*yaml.Node]bool           // the aliases that are being followed, to detect cycles
+	errs     []*DecodeError
 }
 
 func (c *checker) addError(n *yaml.Node, key, format string, args ...any) {
-	c.errs = append(c.errs, &FaultError{Line: n.Line, Key: key, Reason: fmt.Sprintf(format, args...)})
+	c.errs = append(c.errs, &DecodeError{Line: n.Line, Key: key, Reason: fmt.Sprintf(format, args...)})
 }
 
 // lastError returns the most recently added error.
-func (c *checker) lastError() *FaultError { return c.errs[len(c.errs)-1] }
+func (c *checker) lastError() *DecodeError { return c.errs[len(c.errs)-1] }
 
 // check validates a node against a type. It returns whether the node can be decoded after its invalid children are
 // removed.

@@ -14,7 +14,7 @@ import (
 )
 
 // DecodeError is one error in a configuration file.
-type FaultError struct {
+type DecodeError struct {
 	Line    int    // starts at 1
 	Key     string // such as route.source.bootstrap[0]
 	Reason  string
@@ -22,7 +22,7 @@ type FaultError struct {
 }
 
 // Error returns the line number, the key and the reason as one line.
-func (f *FaultError) Error() string {
+func (f *DecodeError) Error() string {
 	if f.Key == "" {
 		return fmt.Sprintf("line %d: %s", f.Line, f.Reason)
 	}
@@ -46,10 +46,10 @@ func Decode(data []byte, into any, env func(string) (string, bool)) error {
 	if err != nil || root == nil {
 		return err
 	}
-	c := &checker{env: env, expanded: map[*yaml.Node]string{}, unset: map[*yaml.Node][]*FaultError{}, inside: map[*yaml.Node]bool{}}
+	c := &checker{env: env, expanded: map[*yaml.Node]string{}, unset: map[*yaml.Node][]*DecodeError{}, inside: map[*yaml.Node]bool{}}
 	c.expand(root)
 	readable := c.check(root, target.Type().Elem(), "")
-	slices.SortStableFunc(c.errs, func(a, b *FaultError) int { return cmp.Compare(a.Line, b.Line) })
+	slices.SortStableFunc(c.errs, func(a, b *DecodeError) int { return cmp.Compare(a.Line, b.Line) })
 	errs := make([]error, 0, len(c.errs)+1)
 	for _, f := range c.errs {
 		errs = append(errs, f)
@@ -77,7 +77,7 @@ func parse(data []byte) (*yaml.Node, error) {
 		return nil, fmt.Errorf("parse configuration: %w", err)
 	}
 	if err := withoutValue(d.Decode(&second)); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("parse configuration: %w", cmp.Or(err, error(&FaultError{Line: second.Line, Reason: "the file must not contain a second document"})))
+		return nil, fmt.Errorf("parse configuration: %w", cmp.Or(err, error(&DecodeError{Line: second.Line, Reason: "the file must not contain a second document"})))
 	}
 	root := document.Content[0]
 	if root.Kind == yaml.ScalarNode && root.ShortTag() == "!!null" {

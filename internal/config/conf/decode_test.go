@@ -86,7 +86,7 @@ func TestEmptyFilesSetNothing(t *testing.T) {
 	}
 }
 
-func TestFaults(t *testing.T) {
+func TestDecodeErrors(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, text, want string }{
 		{"unknown key", "stream: 4", `line 1: stream: unknown key, did you mean "streams"?`},
@@ -137,7 +137,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-func TestAllFaultsAtOnce(t *testing.T) {
+func TestAllErrorsAreReportedAtOnce(t *testing.T) {
 	t.Parallel()
 	err := Decode([]byte("memroy: 1\nsource:\n  nam: x\n  bootstrap: {}\nstreams: a\ncommit_interval: b\nshare: ${NOPE}\n"), &settings{}, environment)
 	lines := strings.Split(err.Error(), "\n")
@@ -145,13 +145,13 @@ func TestAllFaultsAtOnce(t *testing.T) {
 	for i, line := range []string{"line 1: memroy", "line 3: source.nam", "line 4: source.bootstrap", "line 5: streams", "line 6: commit_interval", "line 7: share: environment"} {
 		require.True(t, strings.HasPrefix(lines[i], line), "%q", lines[i])
 	}
-	var decodeErr *FaultError
+	var decodeErr *DecodeError
 	require.ErrorAs(t, err, &decodeErr)
 	require.Equal(t, "memroy", decodeErr.Key)
 }
 
 // An unknown key must not prevent the caller from validating the other values.
-func TestWhatIsRightIsReadBesideFaults(t *testing.T) {
+func TestValidKeysAreDecodedDespiteErrors(t *testing.T) {
 	t.Parallel()
 	got := settings{Streams: 4, Interval: Duration(time.Second), Mapping: map[string]string{"kept": "k"}}
 	err := Decode([]byte(`

@@ -111,7 +111,7 @@ func (v *Values) Warn(format string, args ...any) {
 func (v *Values) Warnings() []string { return v.warnings }
 
 // IsSet reports whether the command line or the file sets an option.
-func (v *Values) Given(name string) bool {
+func (v *Values) IsSet(name string) bool {
 	_, ok := v.find(name)
 	return ok
 }
@@ -189,12 +189,12 @@ func (v *Values) replaced(name, value, want string) {
 }
 
 // WantsUsage reports whether the command line is empty or has a help option.
-func AsksUsage(args []string) bool {
+func WantsUsage(args []string) bool {
 	return len(args) == 0 || slices.ContainsFunc(args, func(arg string) bool { return arg == "-help" || arg == "--help" || arg == "-h" })
 }
 
 // WantsVersion reports whether the command line consists only of the version option.
-func AsksVersion(args []string) bool {
+func WantsVersion(args []string) bool {
 	return len(args) == 1 && (args[0] == "-version" || args[0] == "--version")
 }
 

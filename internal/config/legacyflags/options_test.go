@@ -24,7 +24,7 @@ func TestOneDashAndTwoMeanTheSame(t *testing.T) {
 
 // Existing start scripts may contain stray arguments and must keep working. A command line with only stray arguments is
 // an error.
-func TestWordsThatAreNoOptionAreTold(t *testing.T) {
+func TestStrayArgumentsCauseWarnings(t *testing.T) {
 	v, err := Parse([]string{"backUpToGit", "-port", "9000", "more"}, options, "help")
 	require.NoError(t, err)
 	require.Equal(t, 9000, v.Int("port"))
@@ -33,7 +33,7 @@ func TestWordsThatAreNoOptionAreTold(t *testing.T) {
 	require.EqualError(t, err, `unexpected argument "causeway.yaml"; use --config to pass a configuration file`)
 }
 
-func TestWrongLinesAreRefused(t *testing.T) {
+func TestInvalidCommandLinesAreRejected(t *testing.T) {
 	_, err := Parse([]string{"-prot", "1"}, options)
 	var unknown *UnknownError
 	require.ErrorAs(t, err, &unknown)
@@ -48,13 +48,13 @@ func TestWrongLinesAreRefused(t *testing.T) {
 	}
 	v, err := Parse([]string{"-help"}, options, "help")
 	require.NoError(t, err)
-	require.True(t, v.Given("help"))
+	require.True(t, v.IsSet("help"))
 	v, err = Parse([]string{"-delay", "-1"}, options)
 	require.NoError(t, err)
 	require.Equal(t, -1, v.Int("delay"))
 }
 
-func TestTheLineWinsOverTheFileAndTheFileOverTheDefault(t *testing.T) {
+func TestOptionPrecedence(t *testing.T) {
 	v, err := Parse([]string{"-delay", "5"}, options)
 	require.NoError(t, err)
 	v.SetFile(map[string]string{"controller.delay": "7", "controller.port": " 9001 ", "kafka.cluster.servers.a": "a:1"})
@@ -62,11 +62,11 @@ func TestTheLineWinsOverTheFileAndTheFileOverTheDefault(t *testing.T) {
 	require.Equal(t, 9001, v.Int("port"))
 	require.InDelta(t, 0.5, v.Float("ratio"), 0)
 	require.True(t, v.Bool("enabled"))
-	require.True(t, v.Given("port"))
-	require.False(t, v.Given("ratio"))
+	require.True(t, v.IsSet("port"))
+	require.False(t, v.IsSet("ratio"))
 }
 
-func TestWhatWasReplacedSilentlyIsToldOnce(t *testing.T) {
+func TestInvalidValueUsesDefaultAndWarnsOnce(t *testing.T) {
 	v, err := Parse([]string{"-delay", "soon", "-enabled", "yes", "-ratio", "half"}, options)
 	require.NoError(t, err)
 	require.Equal(t, 120, v.Int("delay"))

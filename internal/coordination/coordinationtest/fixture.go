@@ -200,7 +200,7 @@ func awaitPending(t *testing.T, commands coordination.Commands, description stri
 
 func resetTo(t *testing.T, position string) control.Command {
 	t.Helper()
-	to, err := control.ParsePlace(position)
+	to, err := control.ParseOffsetSpec(position)
 	require.NoError(t, err)
 	return control.Command{To: &to}
 }

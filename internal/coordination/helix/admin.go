@@ -132,7 +132,7 @@ func (s *Session) checkSetUp(ctx context.Context, subject string, paths []string
 	if err != nil {
 		return err
 	}
-	missing := &MissingError{What: subject}
+	missing := &MissingError{Subject: subject}
 	for i, path := range paths {
 		if !exists[i] {
 			missing.Paths = append(missing.Paths, path)
@@ -141,7 +141,7 @@ func (s *Session) checkSetUp(ctx context.Context, subject string, paths []string
 	if missing.Paths == nil {
 		return nil
 	}
-	missing.Whole = len(missing.Paths) == len(paths)
+	missing.AllMissing = len(missing.Paths) == len(paths)
 	if s.Chroot() != "" {
 		found, _, err := s.Exists(ctx, "/", nil)
 		if err != nil {
@@ -165,7 +165,7 @@ func (a *Admin) DropCluster(ctx context.Context) error {
 		return err
 	}
 	if len(live) > 0 || hasLeader {
-		return fmt.Errorf("drop cluster %s: %w: the cluster is in use (live instances: %d, live controller: %t)", a.cluster, ErrRefused, len(live), hasLeader)
+		return fmt.Errorf("drop cluster %s: %w: the cluster is in use (live instances: %d, live controller: %t)", a.cluster, ErrRejected, len(live), hasLeader)
 	}
 	return a.session.DeleteTree(ctx, a.cluster.Root())
 }

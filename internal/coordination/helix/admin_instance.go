@@ -115,7 +115,7 @@ func (a *Admin) DropInstance(ctx context.Context, name string) error {
 		return err
 	}
 	if live {
-		return fmt.Errorf("drop instance %s: %w: the instance is live; stop it first", name, ErrRefused)
+		return fmt.Errorf("drop instance %s: %w: the instance is live; stop it first", name, ErrRejected)
 	}
 	if err := a.remove(ctx, a.cluster.configParticipant(name)); err != nil {
 		return err

@@ -150,7 +150,7 @@ func (a *Admin) liveSession(ctx context.Context, instance string) (string, error
 // resource does not exist.
 func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, partitions ...string) error {
 	reject := func(partition, reason string) error {
-		return fmt.Errorf("reset partition %s of %s on %s: %w: %s", partition, resource, instance, ErrRefused, reason)
+		return fmt.Errorf("reset partition %s of %s on %s: %w: %s", partition, resource, instance, ErrRejected, reason)
 	}
 	session, err := a.liveSession(ctx, instance)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestClusterHasWhatPeersRequire(t *testing.T) {
+func TestCreateClusterCreatesRequiredZnodes(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	ctx, c := t.Context(), r.cfg.Cluster
@@ -42,7 +42,7 @@ func TestClusterHasWhatPeersRequire(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotFound)
 
 	m := r.join("a_1")
-	require.ErrorIs(t, r.admin.DropCluster(ctx), ErrRefused)
+	require.ErrorIs(t, r.admin.DropCluster(ctx), ErrRejected)
 	require.NoError(t, m.stop())
 	require.NoError(t, r.admin.DropCluster(ctx))
 	require.ErrorIs(t, r.admin.CheckCluster(ctx), ErrNotSetUp)
@@ -81,7 +81,7 @@ func TestInstancesAreAddedChangedAndDropped(t *testing.T) {
 	require.ErrorIs(t, a.EnableInstance(ctx, "unknown", true), ErrNotFound)
 
 	m := r.join("host1_9001")
-	require.ErrorIs(t, a.DropInstance(ctx, "host1_9001"), ErrRefused)
+	require.ErrorIs(t, a.DropInstance(ctx, "host1_9001"), ErrRejected)
 	require.NoError(t, m.stop())
 	require.NoError(t, a.DropInstance(ctx, "host1_9001"))
 	names, err := a.Instances(ctx)
@@ -174,7 +174,7 @@ func TestGuardedWritesFailAfterTheNextElection(t *testing.T) {
 	require.Equal(t, []string{"topic"}, resources)
 }
 
-func TestAdministrationGoesOnOverCutConnections(t *testing.T) {
+func TestAdminRetriesAfterConnectionLoss(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	a := NewAdmin(r.open(r.proxied()), r.cfg.Cluster)

@@ -52,13 +52,13 @@ func (c *Controller) Leader() string {
 
 // ConnectionError returns the reason why the latest session cannot reach ZooKeeper, or the ACL error that ended the
 // last session. It returns nil if the last connection attempt succeeded.
-func (c *Controller) Trouble() error {
+func (c *Controller) ConnectionError() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open == nil || c.denied != nil {
 		return c.denied
 	}
-	return c.open.Trouble()
+	return c.open.ConnectionError()
 }
 
 func (c *Controller) setLeader(name string) {

@@ -26,7 +26,7 @@ type ControllerConfig struct {
 	Overlap bool
 	// Started reports whether an instance that has a partition ONLINE has started working on it, so that the old owner
 	// can go OFFLINE. It is polled and must not block. If it is nil, ONLINE counts as started.
-	Begun func(resource, partition, instance string) bool
+	Started func(resource, partition, instance string) bool
 }
 
 // DefaultControllerConfig returns the default settings. The caller must set ZooKeeper, Cluster and Name.

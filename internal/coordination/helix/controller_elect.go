@@ -134,7 +134,7 @@ func (c *Controller) guard(ctx context.Context, s *Session) (Guard, bool, error)
 		return Guard{}, false, err
 	}
 	if record.Simple[keySessionID] != s.ID() {
-		return Guard{}, false, fmt.Errorf("%w: the epoch znode was written by session %q", ErrRefused, record.Simple[keySessionID])
+		return Guard{}, false, fmt.Errorf("%w: the epoch znode was written by session %q", ErrRejected, record.Simple[keySessionID])
 	}
 	return Guard{Path: c.cfg.Cluster.epochPath(), Version: stat.Version}, true, nil
 }

@@ -130,7 +130,7 @@ func newOwnerTracker() *ownerTracker { return &ownerTracker{owners: map[Partitio
 func (r *fixture) startParticipant(s *ownerTracker, name string, act func(context.Context, Transition) error, change ...func(*ParticipantConfig)) (leave func()) {
 	r.t.Helper()
 	cfg := DefaultParticipantConfig()
-	cfg.Config, cfg.Instance, cfg.RetryLeast = r.cfg, name, 0
+	cfg.Config, cfg.Instance, cfg.RetryMin = r.cfg, name, 0
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -316,7 +316,7 @@ func (l *testController) count(t *testing.T, name string) float64 {
 	return 0
 }
 
-func TestControllerMetricsAreClean(t *testing.T) {
+func TestControllerMetricsPassLint(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	newControllerMetrics(reg)

@@ -39,7 +39,7 @@ func newTerm(c *Controller, s *Session, guard Guard) *Term {
 	t.watcher.malformed = c.metrics.malformed.Inc
 	t.watcher.reads = func(n int) { c.metrics.reads.Add(float64(n)) }
 	t.dispatch = dispatcher{t: t, deferred: map[string]map[string]bool{}, stale: map[string]time.Time{}}
-	t.dispatch.handovers = handovers{started: c.cfg.Begun, since: map[string]map[string]time.Time{}}
+	t.dispatch.handovers = handovers{started: c.cfg.Started, since: map[string]map[string]time.Time{}}
 	t.views = viewWriter{t: t, written: map[string]*Record{}, due: map[string]struct{}{}}
 	return t
 }
@@ -102,7 +102,7 @@ type Resource struct {
 	// States maps partition → instance → state. It contains only live instances.
 	States map[string]map[string]State
 	// InFlight is the number of transition messages for the resource that are still in the queues of instances.
-	Underway int
+	InFlight int
 }
 
 // Resources returns the sorted names of the resources that have an ideal state or have partitions on a live instance.
@@ -133,7 +133,7 @@ func (t *Term) Resource(name string) (Resource, bool) {
 		}
 	}
 	for _, ids := range t.snap.pending[name] {
-		r.Underway += len(ids)
+		r.InFlight += len(ids)
 	}
 	return r, true
 }

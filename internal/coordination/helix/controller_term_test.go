@@ -37,7 +37,7 @@ func liveRecord(name, session string) *Record {
 
 // When a message is deleted, the cached current state may be older than the deletion. Using the cached state would give
 // a second owner to a partition that has just gone ONLINE.
-func TestAMessageThatWentHasItsStateReadAgain(t *testing.T) {
+func TestCurrentStateIsReadAgainAfterMessageDeletion(t *testing.T) {
 	t.Parallel()
 	term := offlineTerm()
 	require.Equal(t, []znodeRef{{"/C/LIVEINSTANCES/a", false}}, term.apply([]readResult{listed("/C/LIVEINSTANCES", "a")}))
@@ -50,7 +50,7 @@ func TestAMessageThatWentHasItsStateReadAgain(t *testing.T) {
 }
 
 // Current states that belong to an instance's previous session are ignored.
-func TestSessionThatIsOver(t *testing.T) {
+func TestStatesOfPreviousSessionAreIgnored(t *testing.T) {
 	t.Parallel()
 	term := offlineTerm()
 	states := func(session string) *Record {
@@ -70,7 +70,7 @@ func TestSessionThatIsOver(t *testing.T) {
 }
 
 // With arbitrary znode contents, the controller does not panic and sends only complete messages.
-func TestAnythingMayBeRead(t *testing.T) {
+func TestControllerToleratesArbitraryZnodeContent(t *testing.T) {
 	t.Parallel()
 	words := rapid.SampledFrom([]string{
 		"", "a", "b", "topic", "0", "1", "ONLINE", "offline", "ERROR", "DROPPED", "NOPE", "true", "-1", "99999999999999999999", OnlineOffline,

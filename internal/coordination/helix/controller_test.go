@@ -16,7 +16,7 @@ import (
 
 // A new leader writes LEADER, the history and the state model in the format that Java Helix expects. It overwrites an
 // existing state model.
-func TestControllerBegins(t *testing.T) {
+func TestNewLeaderWritesHelixZnodes(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	old := stateModelRecord()
@@ -44,7 +44,7 @@ func TestControllerBegins(t *testing.T) {
 }
 
 // The new owner receives its message only after the old owner is OFFLINE and the old owner's message is deleted.
-func TestHandOver(t *testing.T) {
+func TestHandoverWaitsForOldOwner(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	a, b := r.fakeInstance("a_1"), r.fakeInstance("b_1")
@@ -84,7 +84,7 @@ func TestHandOver(t *testing.T) {
 
 // Partitions move repeatedly between slow participants. No partition ever has two owners, and each one ends up on its
 // assigned instance.
-func TestMovesUnderOurParticipants(t *testing.T) {
+func TestRepeatedMovesNeverHaveTwoOwners(t *testing.T) {
 	t.Parallel()
 	r, s := newFixture(t), newOwnerTracker()
 	names := []string{"a_1", "b_1", "c_1"}
@@ -127,7 +127,7 @@ func TestMovesUnderOurParticipants(t *testing.T) {
 }
 
 // A partition stays in ERROR until it is reset, unassigned or dropped. Disabling it does not change its state.
-func TestErrors(t *testing.T) {
+func TestPartitionStaysInErrorUntilReset(t *testing.T) {
 	t.Parallel()
 	r, s := newFixture(t), newOwnerTracker()
 	failing := make(chan struct{})
@@ -176,7 +176,7 @@ func TestErrors(t *testing.T) {
 
 // An instance that leaves is removed from the external view and receives no messages. Messages for its old session are
 // ignored in its new session.
-func TestInstanceGoesAndComesBack(t *testing.T) {
+func TestInstanceLeavesAndRejoins(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	a := r.fakeInstance("a_1")
@@ -200,7 +200,7 @@ func TestInstanceGoesAndComesBack(t *testing.T) {
 	require.Equal(t, a.session.ID(), instances[0].Session)
 	resource, ok := term.Resource("topic")
 	require.True(t, ok)
-	require.Equal(t, 2, resource.Underway)
+	require.Equal(t, 2, resource.InFlight)
 	require.Equal(t, []string{"topic"}, term.Resources())
 }
 
@@ -262,7 +262,7 @@ func TestPause(t *testing.T) {
 }
 
 // Regression test: if a view was due when the pause started, the controller was in a busy loop until the pause ended.
-func TestPausedLeaderRests(t *testing.T) {
+func TestPausedLeaderDoesNotBusyLoop(t *testing.T) {
 	t.Parallel()
 	term := &Term{c: &Controller{cfg: DefaultControllerConfig()}, snap: newSnapshot()}
 	term.views = viewWriter{t: term, due: map[string]struct{}{"topic": {}}}
@@ -480,7 +480,7 @@ func TestFailover(t *testing.T) {
 
 // The leader stops while hundreds of transitions are in flight. The next leader completes them, and no transition runs
 // twice.
-func TestFailoverInTheMiddle(t *testing.T) {
+func TestFailoverWithTransitionsInFlight(t *testing.T) {
 	t.Parallel()
 	r, s := newFixture(t), newOwnerTracker()
 	gate := make(chan struct{}, 1000)
@@ -565,7 +565,7 @@ func TestDeposedLeaderWritesNothing(t *testing.T) {
 }
 
 // If the connection is restored in time, the leader keeps its session and its term.
-func TestShortSilenceKeepsLeadership(t *testing.T) {
+func TestShortConnectionLossKeepsLeadership(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	first := r.controller("ctrl1", func(c *ControllerConfig) { c.Config = r.proxied(); c.SessionTimeout = 20 * time.Second })
@@ -577,7 +577,7 @@ func TestShortSilenceKeepsLeadership(t *testing.T) {
 	require.NoError(t, term.Session().Err())
 }
 
-func TestLeaderWhoseTermHasEndedInSilenceNamesNobody(t *testing.T) {
+func TestDisconnectedLeaderReportsNoLeader(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	l := r.controller("ctrl1", func(c *ControllerConfig) { c.Config = r.proxied() })
@@ -623,7 +623,7 @@ func TestStandbyWatchesTheLeaderOnce(t *testing.T) {
 }
 
 // After an operator deletes LEADER, the new epoch fences the writes of the previous term, even in the same session.
-func TestEpochFencesALeaderThatLives(t *testing.T) {
+func TestEpochFencesARunningLeader(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	l := r.controller("ctrl1")
@@ -639,7 +639,7 @@ func TestEpochFencesALeaderThatLives(t *testing.T) {
 func (a *Admin) guardOf() Guard { return *a.guard }
 
 // A controller whose Lead function fails gives up leadership, so that another controller can take over.
-func TestLeadThatFails(t *testing.T) {
+func TestLeadErrorGivesUpLeadership(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	cfg := DefaultControllerConfig()
@@ -695,7 +695,7 @@ func TestSessionSync(t *testing.T) {
 }
 
 // A live instance without a config still receives its partitions.
-func TestNoConfigurationOfAnInstance(t *testing.T) {
+func TestInstanceWithoutConfigGetsPartitions(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	a := r.fakeInstance("a_1")
@@ -705,7 +705,7 @@ func TestNoConfigurationOfAnInstance(t *testing.T) {
 	a.awaitQueue(1)
 }
 
-func TestControllerConfigNamesAllFaults(t *testing.T) {
+func TestControllerConfigReportsAllErrors(t *testing.T) {
 	t.Parallel()
 	err := ControllerConfig{Debounce: -1, ViewInterval: time.Hour, MaxOutstanding: 1 << 20}.Validate()
 	for _, key := range []string{"zookeeper", "cluster", "session_timeout", "controller", "debounce", "view_interval", "max_outstanding", "stale_after"} {

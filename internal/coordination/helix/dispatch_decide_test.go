@@ -176,7 +176,7 @@ func TestDecideWithOverlap(t *testing.T) {
 	require.Equal(t, []string{"a 0 ONLINE>OFFLINE", "b 0 OFFLINE>ONLINE"}, w.decided(true))
 }
 
-func TestBatchesNeedAVersionThatKnowsThem(t *testing.T) {
+func TestBatchSupportDependsOnHelixVersion(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[string]bool{
 		"0.6.8": true, "0.6.1": true, "helix-0.6.8": true, "1.4.3": true, "2.0.2-SNAPSHOT": true, "0.6.0": false, "0.5.28": false, "": false, "0.6": false,
@@ -210,7 +210,7 @@ func TestView(t *testing.T) {
 	require.Same(t, v, newSnapshotBuilder().ideal("0:a=ONLINE", "REBALANCE_MODE=FULL_AUTO").view("t", v), "the view of an unsupported resource is unchanged")
 }
 
-func TestHopelessMessages(t *testing.T) {
+func TestStaleMessageDetection(t *testing.T) {
 	t.Parallel()
 	w := newSnapshotBuilder("a").has("a", "0=ONLINE 1=OFFLINE").sent("a", "s-a", Offline, Online, "0").sent("a", "s-a", Offline, Online, "0", "1").
 		sent("a", "old", Offline, Online, "1").sent("a", "s-a", Offline, Online, "2").sent("b", "s-b", Online, Offline, "0")
@@ -222,7 +222,7 @@ func TestHopelessMessages(t *testing.T) {
 	require.False(t, w.isStale("b", w.queues["b"]["m0"]), "the queue of an instance that is not live is ignored")
 }
 
-func TestOnlyWhatIsConcernedIsLookedAt(t *testing.T) {
+func TestOnlyAffectedResourcesAreMarkedDirty(t *testing.T) {
 	t.Parallel()
 	w := newSnapshotBuilder("a", "b")
 	for i := range 100 {
@@ -248,7 +248,7 @@ func TestOnlyWhatIsConcernedIsLookedAt(t *testing.T) {
 // This test simulates a cluster. Ideal states change, and participants process their queues in random order, report,
 // crash and restart. The snapshot sees their changes at different times. A partition must never be ONLINE on two
 // instances, and the cluster must converge to the ideal state once the changes stop.
-func TestHandOverNeverHasTwoOwners(t *testing.T) {
+func TestHandoverNeverHasTwoOwners(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		p := newSimulation(rapid.IntRange(2, 4).Draw(t, "instances"), rapid.IntRange(1, 4).Draw(t, "partitions"))

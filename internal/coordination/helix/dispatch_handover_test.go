@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOldOwnerStaysUntilTheNewOneHasBegun(t *testing.T) {
+func TestOldOwnerWaitsUntilNewOwnerHasStarted(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1_700_000_000, 0)
 	started := false
@@ -28,7 +28,7 @@ func TestOldOwnerStaysUntilTheNewOneHasBegun(t *testing.T) {
 }
 
 // The old owner waits at most handoverTimeout, and does not wait if no instance can take the partition.
-func TestOldOwnerDoesNotStayForEver(t *testing.T) {
+func TestOldOwnerWaitIsBounded(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1_700_000_000, 0)
 	for _, row := range []struct {

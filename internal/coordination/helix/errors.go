@@ -16,7 +16,7 @@ var (
 	// ErrDeposed means that a guarded write failed because another controller has been elected.
 	ErrDeposed = errors.New("no longer the leader")
 	// ErrRejected means that a precondition of the operation is not met. Nothing was changed.
-	ErrRefused = errors.New("operation rejected")
+	ErrRejected = errors.New("operation rejected")
 	// ErrNotSetUp means that znodes that Helix requires for the cluster or instance do not exist.
 	ErrNotSetUp = errors.New("not set up")
 )
@@ -29,31 +29,31 @@ func isUnreadable(err error) bool {
 
 // MissingError lists required znodes that do not exist. It matches ErrNotSetUp.
 type MissingError struct {
-	What  string // for example "cluster mirrors" or "instance worker-1"
-	Paths []string
-	Whole bool   // none of the required znodes exists
-	Root  string // the session's chroot, set only if it does not exist either
+	Subject    string // for example "cluster mirrors" or "instance worker-1"
+	Paths      []string
+	AllMissing bool   // none of the required znodes exists
+	Root       string // the session's chroot, set only if it does not exist either
 }
 
 func (e *MissingError) Error() string {
 	if e.Root != "" {
-		return fmt.Sprintf("%s is not set up: ZooKeeper path %s does not exist", e.What, e.Root)
+		return fmt.Sprintf("%s is not set up: ZooKeeper path %s does not exist", e.Subject, e.Root)
 	}
-	return fmt.Sprintf("%s is not set up: missing %s", e.What, strings.Join(e.Paths, ", "))
+	return fmt.Sprintf("%s is not set up: missing %s", e.Subject, strings.Join(e.Paths, ", "))
 }
 
 // Is reports whether target is ErrNotSetUp.
 func (*MissingError) Is(target error) bool { return target == ErrNotSetUp }
 
 // InstanceInUseError means that another live process is using the instance name.
-type TakenError struct {
+type InstanceInUseError struct {
 	Instance string
 	Session  string        // session ID of the other process
 	Process  string        // <pid>@<host> as reported by the other process; may be empty
 	Waited   time.Duration // how long this process waited for the live instance znode to expire
 }
 
-func (e *TakenError) Error() string {
+func (e *InstanceInUseError) Error() string {
 	return fmt.Sprintf("instance %s is still in use by another process (%s, session %s) after waiting %s: give each worker its own id",
 		e.Instance, e.Process, e.Session, e.Waited)
 }

@@ -23,7 +23,7 @@ func foreignTransition(target, session, resource string) *Message {
 
 // Regression test: the participant executed such a transition, failed to write the result, and then left and rejoined
 // the cluster in a loop.
-func TestMessageWhoseResourceIsNoZnodeNameThrowsNobodyOut(t *testing.T) {
+func TestInvalidResourceNameDoesNotEndParticipantSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -41,7 +41,7 @@ func TestMessageWhoseResourceIsNoZnodeNameThrowsNobodyOut(t *testing.T) {
 
 // Regression test: when such a message was deleted, the controller tried to read the resource's current state, and the
 // error ended its term.
-func TestMessageWhoseResourceIsNoZnodeNameEndsNoTerm(t *testing.T) {
+func TestInvalidResourceNameDoesNotEndTerm(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	p := r.fakeInstance("p_1")
@@ -89,7 +89,7 @@ func TestStaleMessageWithAChildIsRemoved(t *testing.T) {
 	})
 }
 
-func TestWhatHasForeignChildrenCanBeRemoved(t *testing.T) {
+func TestZnodesWithUnexpectedChildrenCanBeDeleted(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	ctx, s := t.Context(), r.session()
@@ -112,7 +112,7 @@ func TestWhatHasForeignChildrenCanBeRemoved(t *testing.T) {
 
 // Copying a tree to another ZooKeeper turns ephemeral znodes into persistent ones. Those used to block elections and
 // joins, and made dead instances appear live forever.
-func TestNodesOfNoSessionHoldNobodyUp(t *testing.T) {
+func TestPersistentLeaderAndLiveInstanceZnodesDoNotBlock(t *testing.T) {
 	t.Parallel()
 	r, s := newFixture(t), newOwnerTracker()
 	c := r.cfg.Cluster

@@ -62,14 +62,14 @@ type ParticipantConfig struct {
 	// RetryMin is how long a partition stays in ERROR after its first failure. The participant then moves it to
 	// OFFLINE, so that the controller can bring it ONLINE again. The delay doubles with each consecutive failure, up to
 	// RetryMax. If RetryMin is 0, the partition stays in ERROR until it is reset externally, as with Java participants.
-	RetryLeast, RetryMost time.Duration
+	RetryMin, RetryMax time.Duration
 }
 
 // DefaultParticipantConfig returns the default settings. The caller must set ZooKeeper, Cluster and Instance.
 func DefaultParticipantConfig() ParticipantConfig {
 	return ParticipantConfig{
 		Config: DefaultConfig(), Concurrency: 1000, CommitDelay: 10 * time.Millisecond, TakeoverGrace: 5 * time.Second,
-		RetryLeast: time.Second, RetryMost: time.Minute,
+		RetryMin: time.Second, RetryMax: time.Minute,
 	}
 }
 
@@ -85,21 +85,21 @@ func (c ParticipantConfig) Validate() error {
 	if c.TakeoverGrace < 0 {
 		errs = append(errs, fmt.Errorf("takeover_grace: %s: must not be negative", c.TakeoverGrace))
 	}
-	if c.RetryLeast != 0 && c.RetryLeast < time.Millisecond {
-		errs = append(errs, fmt.Errorf("retry_least: %s: must be at least 1ms, or 0s to disable retries", c.RetryLeast))
+	if c.RetryMin != 0 && c.RetryMin < time.Millisecond {
+		errs = append(errs, fmt.Errorf("retry_least: %s: must be at least 1ms, or 0s to disable retries", c.RetryMin))
 	}
-	if c.RetryLeast != 0 && c.RetryMost < c.RetryLeast {
-		errs = append(errs, fmt.Errorf("retry_most: %s: must be at least retry_least, which is %s", c.RetryMost, c.RetryLeast))
+	if c.RetryMin != 0 && c.RetryMax < c.RetryMin {
+		errs = append(errs, fmt.Errorf("retry_most: %s: must be at least retry_least, which is %s", c.RetryMax, c.RetryMin))
 	}
 	return errors.Join(errs...)
 }
 
 // retryBackoff returns how long a partition stays in ERROR, given its number of previous consecutive failures.
 func (c ParticipantConfig) retryBackoff(before int) time.Duration {
-	retry := c.RetryLeast
+	retry := c.RetryMin
 	for range before {
-		if retry >= c.RetryMost/2 {
-			return c.RetryMost
+		if retry >= c.RetryMax/2 {
+			return c.RetryMax
 		}
 		retry *= 2
 	}
@@ -164,7 +164,7 @@ func (p *Participant) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // cancellation is a normal shutdown
 		}
-		var taken *TakenError
+		var taken *InstanceInUseError
 		if errors.As(err, &taken) || !joined && !wasMember && errors.Is(err, ErrNotSetUp) {
 			return err
 		}

@@ -124,7 +124,7 @@ func (r *fixture) prepare(name string, change ...func(*ParticipantConfig, *Parti
 	m := &member{fixture: r, name: name, model: newModel(r.t), done: make(chan struct{})}
 	cfg := DefaultParticipantConfig()
 	cfg.Config, cfg.Instance, cfg.TakeoverGrace = r.proxied(), name, 500*time.Millisecond
-	cfg.SessionTimeout, cfg.RetryLeast = 6*time.Second, 0
+	cfg.SessionTimeout, cfg.RetryMin = 6*time.Second, 0
 	deps := ParticipantDeps{Handler: m.model, Log: testLog(r.t), Registerer: prometheus.NewRegistry()}
 	for _, c := range change {
 		c(&cfg, &deps)

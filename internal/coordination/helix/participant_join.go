@@ -163,7 +163,7 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 	timeout := t.session.Timeout() + t.p.cfg.TakeoverGrace
 	tick := time.NewTicker(max(t.session.Timeout()/nameChecks, time.Millisecond))
 	defer tick.Stop()
-	connections := t.session.Links()
+	connections := t.session.ConnectionCount()
 	for timedOut, last := false, startedAt; ; {
 		changed := make(chan struct{}, 1)
 		data, stat, err := t.readLiveInstance(ctx, func(Event) { trySignal(changed) })
@@ -174,7 +174,7 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 			return err
 		}
 		if timedOut { // the timeout has passed and the znode still exists
-			taken := &TakenError{Instance: t.instance, Session: stat.Owner, Waited: time.Since(startedAt).Round(time.Millisecond)}
+			taken := &InstanceInUseError{Instance: t.instance, Session: stat.Owner, Waited: time.Since(startedAt).Round(time.Millisecond)}
 			if record, err := DecodeRecord(data); err == nil {
 				taken.Process = record.Simple[keyLiveInstance]
 			}
@@ -190,8 +190,8 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 				// Restart the wait if ZooKeeper stopped responding, this process was paused, or the client reconnected.
 				// In those cases the elapsed time does not prove that the other session should have expired. In
 				// particular, a restarted ZooKeeper server restarts the timeout of every session.
-				if t.session.Silence() > t.session.SilenceLimit() || now.Sub(last) > t.session.SilenceLimit() || t.session.Links() != connections {
-					startedAt, connections = now, t.session.Links()
+				if t.session.Silence() > t.session.SilenceLimit() || now.Sub(last) > t.session.SilenceLimit() || t.session.ConnectionCount() != connections {
+					startedAt, connections = now, t.session.ConnectionCount()
 				}
 				last = now
 				timedOut = now.Sub(startedAt) >= timeout

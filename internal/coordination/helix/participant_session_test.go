@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-func TestShortSilenceChangesNothing(t *testing.T) {
+func TestShortConnectionLossKeepsSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -29,13 +29,13 @@ func TestShortSilenceChangesNothing(t *testing.T) {
 	require.Zero(t, m.model.resetCount())
 }
 
-func TestSilenceSuspendsBeforeTheSessionCanEndAndAnAnswerResumes(t *testing.T) {
+func TestSuspendsBeforeSessionExpiryAndResumesOnResponse(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
 	m.transition("topic", Offline, Online, "0")
 	session := m.p.Session()
-	r.proxy.HoldAnswers() // requests still reach the server, so the session stays alive without the client knowing
+	r.proxy.HoldResponses() // requests still reach the server, so the session stays alive without the client knowing
 	eventually(t, func() error {
 		if suspended, _ := m.model.suspensions(); suspended == 0 {
 			return errors.New("not suspended")
@@ -56,7 +56,7 @@ func TestSilenceSuspendsBeforeTheSessionCanEndAndAnAnswerResumes(t *testing.T) {
 	require.Equal(t, all(1, Offline), m.reported("topic"))
 }
 
-func TestExpiredSessionResetsAndJoinsAnew(t *testing.T) {
+func TestExpiredSessionResetsAndRejoins(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.SessionTimeout = 2 * time.Second })
@@ -129,7 +129,7 @@ func TestStopInterruptsResetsAndLeaves(t *testing.T) {
 	require.Empty(t, live)
 }
 
-func TestRestartWaitsForItsFormerSelfAndCarriesOver(t *testing.T) {
+func TestRestartWaitsForPreviousSessionAndCarriesOverStates(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	c := r.cfg.Cluster
@@ -187,7 +187,7 @@ func TestRestartWaitsForItsFormerSelfAndCarriesOver(t *testing.T) {
 	require.Equal(t, []Transition{{Partition{"other", "0"}, Offline, Dropped}}, m.model.transitions())
 }
 
-func TestSecondProcessOfOneNameIsRefusedAndStealsNothing(t *testing.T) {
+func TestDuplicateInstanceNameIsRejected(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	first := r.join("a_1")
@@ -195,7 +195,7 @@ func TestSecondProcessOfOneNameIsRefusedAndStealsNothing(t *testing.T) {
 	second := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.SessionTimeout = time.Second })
 	startedAt := time.Now()
 	err := second.p.Run(t.Context())
-	var taken *TakenError
+	var taken *InstanceInUseError
 	require.ErrorAs(t, err, &taken)
 	require.Equal(t, first.p.Session().ID(), taken.Session)
 	require.Equal(t, processName(), taken.Process)
@@ -208,7 +208,7 @@ func TestSecondProcessOfOneNameIsRefusedAndStealsNothing(t *testing.T) {
 
 // A restarted ZooKeeper server restarts the timeout of every session, so the znode of a previous run can outlive one
 // session timeout. The participant used to conclude that another process had its name, and exited.
-func TestWaitForItsNameBeginsAgainWithEveryConnection(t *testing.T) {
+func TestWaitForInstanceNameRestartsAfterReconnect(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	first := r.open(r.cfg)
@@ -262,7 +262,7 @@ func TestTooManyStatesForATransactionAreCarriedOverAfterTheLiveNode(t *testing.T
 	require.Equal(t, all(1, Online), m.reported("topic-2999"))
 }
 
-func TestRemovedLiveNodeIsMadeAgainInAnotherSession(t *testing.T) {
+func TestDeletedLiveInstanceZnodeCausesRejoin(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -274,7 +274,7 @@ func TestRemovedLiveNodeIsMadeAgainInAnotherSession(t *testing.T) {
 	require.Equal(t, all(1, Offline), m.reported("topic"))
 }
 
-func TestLostAnswersAndRemovedNodesDoNotStopReports(t *testing.T) {
+func TestLostResponsesAndDeletedZnodesDoNotStopReports(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -300,7 +300,7 @@ func TestLostAnswersAndRemovedNodesDoNotStopReports(t *testing.T) {
 	require.Len(t, m.model.transitions(), 6)
 }
 
-func TestLostCurrentStateIsWrittenAgainWhenTheControllerGoesWrong(t *testing.T) {
+func TestMismatchedMessageRewritesLostCurrentState(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -314,7 +314,7 @@ func TestLostCurrentStateIsWrittenAgainWhenTheControllerGoesWrong(t *testing.T) 
 	require.Len(t, m.model.transitions(), 2)
 }
 
-func TestJoinedLivesWithTheSession(t *testing.T) {
+func TestJoinedCallbackEndsWithTheSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	joined, ended := make(chan *Session, 1), make(chan struct{})

@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-func TestJoinCreatesWhatPeersExpect(t *testing.T) {
+func TestJoinCreatesHelixZnodes(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("host1_9001")
@@ -50,7 +50,7 @@ func TestJoinCreatesWhatPeersExpect(t *testing.T) {
 	require.NotEqual(t, "-1", history.Simple[keyLastOffline])
 }
 
-func TestJoinRefusedWithoutAutoJoinOrCluster(t *testing.T) {
+func TestJoinFailsWithoutAutoJoinOrCluster(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	require.NoError(t, r.admin.SetConfig(t.Context(), ClusterScope(), nil, keyAutoJoin))
@@ -75,7 +75,7 @@ func TestJoinRefusedWithoutAutoJoinOrCluster(t *testing.T) {
 
 // Regression test: a participant that started before its cluster existed created a new session for every attempt, one
 // or two per second.
-func TestAClusterThatIsNotSetUpIsWaitedForInOneSession(t *testing.T) {
+func TestWaitingForClusterSetupUsesOneSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	cfg := r.cfg
@@ -91,7 +91,7 @@ func TestAClusterThatIsNotSetUpIsWaitedForInOneSession(t *testing.T) {
 	for range 3 {
 		var missing *MissingError
 		require.ErrorAs(t, <-errs, &missing)
-		require.True(t, missing.Whole)
+		require.True(t, missing.AllMissing)
 	}
 	require.NoError(t, NewAdmin(r.session(), cfg.Cluster).CreateCluster(t.Context(), map[string]string{keyAutoJoin: "true"}))
 	require.Eventually(t, func() bool { return m.p.Session() != nil }, 30*time.Second, 10*time.Millisecond)
@@ -102,7 +102,7 @@ func TestAClusterThatIsNotSetUpIsWaitedForInOneSession(t *testing.T) {
 
 // A participant does not create a missing chroot, because the path may be a typo. An Admin creates it and logs a
 // warning.
-func TestPathThatIsNotThereIsMadeByAdministratorsAlone(t *testing.T) {
+func TestOnlyAdminCreatesMissingChroot(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	root := "/no-" + string(r.cfg.Cluster)
@@ -171,7 +171,7 @@ func TestFailedTransitionIsErrorUntilResetOrDropped(t *testing.T) {
 	m.transition("topic", Offline, Online, numbers(3)...)
 	require.Equal(t, map[string]State{"0": Error, "1": Online, "2": Online}, m.reported("topic"))
 
-	require.ErrorIs(t, r.admin.ResetPartitions(t.Context(), "a_1", "topic", "0", "1"), ErrRefused)
+	require.ErrorIs(t, r.admin.ResetPartitions(t.Context(), "a_1", "topic", "0", "1"), ErrRejected)
 	require.Empty(t, m.queue(), "no partition is reset if one is rejected")
 	fails = false
 	require.NoError(t, r.admin.ResetPartitions(t.Context(), "a_1", "topic", "0"))
@@ -187,11 +187,11 @@ func TestFailedTransitionIsErrorUntilResetOrDropped(t *testing.T) {
 	require.Equal(t, map[string]State{"1": Online, "2": Online}, m.reported("topic"))
 }
 
-func TestErrorIsLeftWithoutAHuman(t *testing.T) {
+func TestErrorStateIsRetriedAutomatically(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	const minBackoff = 50 * time.Millisecond
-	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.RetryLeast, c.RetryMost = minBackoff, 4*minBackoff })
+	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.RetryMin, c.RetryMax = minBackoff, 4*minBackoff })
 	var mu sync.Mutex
 	var failed time.Time
 	var waited []time.Duration
@@ -234,20 +234,20 @@ func TestErrorIsLeftWithoutAHuman(t *testing.T) {
 	}
 }
 
-func TestPauseInErrorGrowsToItsBound(t *testing.T) {
+func TestRetryBackoffGrowsToMaximum(t *testing.T) {
 	t.Parallel()
 	c, last := DefaultParticipantConfig(), time.Duration(0)
-	require.Equal(t, c.RetryLeast, c.retryBackoff(0))
+	require.Equal(t, c.RetryMin, c.retryBackoff(0))
 	for n := range 100 {
 		require.GreaterOrEqual(t, c.retryBackoff(n), last)
 		last = c.retryBackoff(n)
 	}
-	require.Equal(t, c.RetryMost, last)
+	require.Equal(t, c.RetryMax, last)
 }
 
 // Regression test: the participant could not delete a message that had a child znode, so it left the cluster, reset all
 // partitions and rejoined in a loop. A message with an ACL that denied reading had the same effect.
-func TestForeignZnodesInTheQueueThrowNobodyOut(t *testing.T) {
+func TestForeignZnodesInQueueDoNotEndSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -274,7 +274,7 @@ func TestForeignZnodesInTheQueueThrowNobodyOut(t *testing.T) {
 	require.Zero(t, m.model.resetCount())
 }
 
-func TestMessagesThatDoNotFitAreDeletedWithoutATrace(t *testing.T) {
+func TestInapplicableMessagesAreDiscarded(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -295,7 +295,7 @@ func TestMessagesThatDoNotFitAreDeletedWithoutATrace(t *testing.T) {
 	require.Equal(t, 1, m.model.resetCount())
 }
 
-func TestMalformedMessagesStayAndHurtNobody(t *testing.T) {
+func TestMalformedMessagesAreSkipped(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -347,7 +347,7 @@ func TestIncompleteMessagesAreDeleted(t *testing.T) {
 	require.Empty(t, m.reported("topic"))
 }
 
-func TestPartitionsOfAThousandAreReportedInFewWrites(t *testing.T) {
+func TestThousandPartitionsAreReportedInFewWrites(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -375,7 +375,7 @@ func TestPartitionsOfAThousandAreReportedInFewWrites(t *testing.T) {
 	require.LessOrEqual(t, testutil.ToFloat64(m.p.metrics.commits)-before, 60.0)
 }
 
-func TestReportBeyondAZnodesSizeIsCompressed(t *testing.T) {
+func TestOversizedCurrentStateIsCompressed(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.join("a_1")
@@ -450,7 +450,7 @@ func TestSecondMessageForABusyPartitionIsDeleted(t *testing.T) {
 	require.Len(t, m.model.transitions(), 2)
 }
 
-func TestCancellationTakesBackWhatHasNotBegun(t *testing.T) {
+func TestCancellationAffectsOnlyUnstartedTransitions(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.Concurrency = 1 })
@@ -510,7 +510,7 @@ func TestTimeoutOfAMessageEndsItsTransition(t *testing.T) {
 	require.Equal(t, all(1, Error), m.reported("topic"))
 }
 
-func TestMetricsAreClean(t *testing.T) {
+func TestParticipantMetricsPassLint(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	m := newParticipantMetrics(reg)

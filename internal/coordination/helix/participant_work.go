@@ -138,7 +138,7 @@ func (t *participantSession) trackFailureLocked(p Partition, c *stateChange) {
 	case Online, Dropped:
 		delete(t.failures, p)
 	case Error:
-		if t.p.cfg.RetryLeast == 0 {
+		if t.p.cfg.RetryMin == 0 {
 			return
 		}
 		f := t.failures[p]

@@ -27,7 +27,7 @@ func golden(t *testing.T, name string) *Record {
 	return r
 }
 
-func TestRecordsOfJavaPeersAreReadAndWrittenAgainAsTheyWere(t *testing.T) {
+func TestJavaRecordsRoundTrip(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.json")
 	require.NoError(t, err)
@@ -43,7 +43,7 @@ func TestRecordsOfJavaPeersAreReadAndWrittenAgainAsTheyWere(t *testing.T) {
 	}
 }
 
-func TestOurRecordsAreThoseOfJavaPeers(t *testing.T) {
+func TestRecordsMatchJavaHelix(t *testing.T) {
 	t.Parallel()
 	is := NewIdealState("topicA", 2, 1)
 	is.Assign("0", "host1_9001", Online)
@@ -81,7 +81,7 @@ func TestEncodeNeverWritesNull(t *testing.T) {
 	require.ErrorIs(t, err, ErrMalformed)
 }
 
-func TestDecodeTakesWhatSomePeerTakes(t *testing.T) {
+func TestDecodeIsAsLenientAsJavaHelix(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, data string
@@ -122,7 +122,7 @@ func TestDecodeTakesWhatSomePeerTakes(t *testing.T) {
 	}
 }
 
-func TestLargeRecordsAreCompressedOrRefused(t *testing.T) {
+func TestLargeRecordsAreCompressedOrRejected(t *testing.T) {
 	t.Parallel()
 	r := NewRecord("large")
 	for i := range 20_000 {
@@ -152,7 +152,7 @@ func TestLargeRecordsAreCompressedOrRefused(t *testing.T) {
 	require.ErrorIs(t, err, ErrTooLarge)
 }
 
-func TestRecordsSurviveTheWire(t *testing.T) {
+func TestRecordRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		word := rapid.String()
@@ -221,7 +221,7 @@ func TestValidateReportsAllErrors(t *testing.T) {
 	t.Parallel()
 	cfg := ParticipantConfig{
 		Config: Config{ZooKeeper: "zk", Cluster: "a/b"}, Instance: "", CommitDelay: time.Hour, TakeoverGrace: -1,
-		RetryLeast: -1, RetryMost: -2,
+		RetryMin: -1, RetryMax: -2,
 	}
 	const badName = "must be a valid znode name (not empty, . or .., and without / or control characters)"
 	require.EqualError(t, cfg.Validate(), strings.Join([]string{

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSubtreeFollowsWhatComesChangesAndGoes(t *testing.T) {
+func TestSubtreeTracksCreatesUpdatesAndDeletes(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	root := r.cfg.Cluster.Property("app", "commands")
@@ -79,7 +79,7 @@ func TestCommandIsRemovedUnlessItWasReplaced(t *testing.T) {
 	require.False(t, exists, "the empty parent is deleted too")
 }
 
-func TestPropertiesAreWrittenByTheLeaderAlone(t *testing.T) {
+func TestOnlyTheLeaderCanWriteProperties(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	guard := r.cfg.Cluster.Property("app", "epoch")

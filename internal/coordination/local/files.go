@@ -159,7 +159,7 @@ func encode(d *data) (map[string][]byte, error) {
 	}
 	for name, topic := range d.Topics { // the assignment is not stored, so its pauses are stored as settings
 		for n := range topic.Assigned {
-			if own := settings.Topics[name]; topic.Off(n) {
+			if own := settings.Topics[name]; topic.Blacklisted(n) {
 				own.Pause(n, true)
 				settings.Topics[name] = own
 			}

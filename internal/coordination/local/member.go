@@ -181,7 +181,7 @@ func (m *member) Pending(context.Context) ([]coordination.Command, error) {
 	return slices.Collect(maps.Values(d.commands)), nil
 }
 
-func (m *member) Note(_ context.Context, c *coordination.Command, from control.Epoch) error {
+func (m *member) SaveFrom(_ context.Context, c *coordination.Command, from control.Epoch) error {
 	return m.updateCommand(*c, func(d *data) {
 		noted := *c
 		noted.From = &from

@@ -235,7 +235,7 @@ func (c *cluster) refresh() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &coordination.State{
-		Topics: make(map[string]coordination.Topic, len(resources)), Torn: map[string]bool{}, Workers: make(map[string]coordination.Worker, len(instances)),
+		Topics: make(map[string]coordination.Topic, len(resources)), Unreadable: map[string]bool{}, Workers: make(map[string]coordination.Worker, len(instances)),
 		Views: make(map[string]coordination.Assignment, len(resources)), Maintenance: c.term.Maintenance(),
 	}
 	for _, i := range instances {
@@ -248,7 +248,7 @@ func (c *cluster) refresh() {
 		}
 		s.Views[r.Name] = c.viewLocked(r)
 	}
-	maps.DeleteFunc(c.unreadable, func(name string, _ int32) bool { return !s.Torn[name] })
+	maps.DeleteFunc(c.unreadable, func(name string, _ int32) bool { return !s.Unreadable[name] })
 	c.seen = seen
 	now := time.Now()
 	for name, own := range c.wrote {
@@ -313,7 +313,7 @@ func (c *cluster) classifyLocked(s *coordination.State, seen map[string]seenTopi
 
 // markUnreadableLocked marks a topic's ideal state as unreadable, and logs a warning once.
 func (c *cluster) markUnreadableLocked(s *coordination.State, topic string) {
-	s.Torn[topic] = true
+	s.Unreadable[topic] = true
 	if c.firstWarningLocked(topic) {
 		c.log.Warn("cannot read the ideal state of a topic; the topic is not managed until the record is repaired or the topic is removed", "topic", topic)
 	}
@@ -487,7 +487,7 @@ func (c *cluster) reread(ctx context.Context, rejected *helix.IdealState) {
 		c.unreadable[topic] = rejected.Version
 		delete(c.wrote, topic)
 		next := *c.state
-		next.Topics, next.Torn = maps.Clone(next.Topics), maps.Clone(next.Torn)
+		next.Topics, next.Unreadable = maps.Clone(next.Topics), maps.Clone(next.Unreadable)
 		delete(next.Topics, topic)
 		c.markUnreadableLocked(&next, topic)
 		c.publishLocked(&next)
@@ -606,7 +606,7 @@ func (c *cluster) Reset(ctx context.Context, worker, topic string, partitions ..
 		names = append(names, partitionName(p))
 	}
 	err := c.term.Admin().ResetPartitions(ctx, worker, topic, names...)
-	if errors.Is(err, helix.ErrRefused) {
+	if errors.Is(err, helix.ErrRejected) {
 		return fmt.Errorf("%w: %w", coordination.ErrNotFailed, err)
 	}
 	return translate(err)

@@ -93,7 +93,7 @@ func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) 
 	return pending, nil
 }
 
-func (c *commands) Note(ctx context.Context, command *coordination.Command, from control.Epoch) error {
+func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, from control.Epoch) error {
 	at := c.path(commandsNode, command.Partition)
 	record, _, err := c.session.GetRecord(ctx, at, nil) // keeps the fields that a newer release has added
 	if err != nil {

@@ -108,7 +108,7 @@ func online(t *testing.T, term *controller.Term, partitions int) {
 	require.Eventually(t, func() bool { return term.Validate().Online == partitions }, limit, 20*time.Millisecond, "%d partitions online", partitions)
 }
 
-func TestWhatUReplicatorLeftIsTakenOver(t *testing.T) {
+func TestExistingUReplicatorClusterIsAdopted(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	ctx := t.Context()
@@ -132,14 +132,14 @@ func TestWhatUReplicatorLeftIsTakenOver(t *testing.T) {
 		topic, view, err := term.Topic("orders")
 		return err == nil && topic.Owner(2) == "w_1" && view[0]["w_1"] == coordination.Online && view[2]["w_1"] == coordination.Online
 	}, limit, 20*time.Millisecond, "a partition without a worker gets one")
-	require.Equal(t, []route.Partition{part("orders", 1)}, term.Off())
+	require.Equal(t, []route.Partition{part("orders", 1)}, term.Blacklisted())
 	require.Equal(t, map[string]bool{"gone": true}, term.State().Excluded)
 	require.NoError(t, term.Add(ctx, "payments", 2))
 	online(t, term, 4)
 }
 
 // Regression test: unreadable cluster settings prevented every controller from becoming the leader.
-func TestTornSettingsKeepNobodyFromLeading(t *testing.T) {
+func TestMalformedSettingsDoNotPreventLeadership(t *testing.T) {
 	for name, text := range map[string]string{"cut": `{"id":"mirrors","simpleF`, "empty": ""} {
 		t.Run(name, func(t *testing.T) {
 			r := newFixture(t)
@@ -157,7 +157,7 @@ func TestTornSettingsKeepNobodyFromLeading(t *testing.T) {
 }
 
 // Regression test: an unreadable ideal state was overwritten and lost its blacklist, or it made every rebalance fail.
-func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
+func TestUnreadableIdealStateIsKeptAndBlocksNoOtherTopic(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	ctx := t.Context()
@@ -184,7 +184,7 @@ func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 	_, err = term.Rebalance(ctx)
 	require.NoError(t, err)
 	require.Equal(t, "w_2", term.State().Topics["good"].Owner(0))
-	require.Equal(t, map[string]bool{"before": true, "later": true}, term.State().Torn)
+	require.Equal(t, map[string]bool{"before": true, "later": true}, term.State().Unreadable)
 	for _, name := range []string{"before", "later"} {
 		text, _, err := r.session.Get(ctx, r.cluster.Root()+"/IDEALSTATES/"+name, nil)
 		require.NoError(t, err)
@@ -199,7 +199,7 @@ func TestATornIdealStateIsLeftAloneAndHoldsUpNobody(t *testing.T) {
 	require.NoError(t, term.Delete(ctx, "before"))
 	require.Eventually(t, func() bool {
 		s := term.State()
-		return len(s.Torn) == 0 && s.Topics["later"].Partitions == 3
+		return len(s.Unreadable) == 0 && s.Topics["later"].Partitions == 3
 	}, limit, 10*time.Millisecond)
 	require.NoError(t, term.Add(ctx, "before", 2))
 }
@@ -216,7 +216,7 @@ func TestAnIdealStateOfTwoBillionPartitionsIsBounded(t *testing.T) {
 }
 
 // Regression test: every update of a malformed record failed until the record was repaired manually.
-func TestWishesReplaceRecordsThatCannotBeRead(t *testing.T) {
+func TestAdminWritesReplaceUnreadableRecords(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	ctx := t.Context()
@@ -237,7 +237,7 @@ func TestWishesReplaceRecordsThatCannotBeRead(t *testing.T) {
 }
 
 // Regression test: a former leader could still exclude topics.
-func TestADeposedControllerExcludesNothing(t *testing.T) {
+func TestFormerLeaderCannotExcludeTopics(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	ctx := t.Context()
@@ -258,7 +258,7 @@ func TestADeposedControllerExcludesNothing(t *testing.T) {
 
 // Regression test: while one caller waited for ZooKeeper, all other callers were blocked and ignored their own
 // timeouts.
-func TestWhoLeadsIsAnsweredInTimeWithoutZooKeeper(t *testing.T) {
+func TestLeaderLookupHonorsItsTimeoutWithoutZooKeeper(t *testing.T) {
 	cfg := helix.DefaultControllerConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Name = "127.0.0.1:1", "mirrors", "c1"
 	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
@@ -354,7 +354,7 @@ func TestPinsOutliveATerm(t *testing.T) {
 }
 
 // Regression test: the pins of a deleted topic applied to a new topic with the same name.
-func TestPinsGoWithTheirTopic(t *testing.T) {
+func TestPinsAreDeletedWithTheirTopic(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	term := r.start(t)
@@ -371,7 +371,7 @@ func TestPinsGoWithTheirTopic(t *testing.T) {
 	require.Equal(t, []string{"payments"}, topics)
 }
 
-func TestManyTopicsComeOnlineAndOneMoreDisturbsNone(t *testing.T) {
+func TestAddingATopicDoesNotDisturbManyRunningTopics(t *testing.T) {
 	topics, partitions, bound := 100, int32(10), limit
 	if testkit.Long() {
 		topics, bound = 1000, 4*limit // generous, for a busy machine; test/bench measures the performance
@@ -405,7 +405,7 @@ func TestManyTopicsComeOnlineAndOneMoreDisturbsNone(t *testing.T) {
 }
 
 // Regression test: settings that were deleted and recreated, for example by a restore, were no longer watched.
-func TestSettingsThatAreMadeAnewAreSeen(t *testing.T) {
+func TestRecreatedSettingsAreWatched(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	ctx, term, settings := t.Context(), r.start(t), r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors"
@@ -421,7 +421,7 @@ func TestSettingsThatAreMadeAnewAreSeen(t *testing.T) {
 }
 
 // Only the leader writes settings and commands. They are stored where the workers read them, and they survive the term.
-func TestWishesStandInTheTree(t *testing.T) {
+func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	ctx := t.Context()
@@ -465,7 +465,7 @@ func TestWishesStandInTheTree(t *testing.T) {
 	require.ErrorIs(t, r.backend.cluster.Load().Command(ctx, part("late", 0), control.Command{}), control.ErrNotLeader)
 }
 
-func TestRecordOfATopicWithoutStandbysStaysAsItIs(t *testing.T) {
+func TestRecordOfATopicWithoutStandbysIsUnchanged(t *testing.T) {
 	t.Parallel()
 	r := helix.NewIdealState("hot", 1, 1).Record
 	before := r.Clone()
@@ -490,9 +490,9 @@ func hot(owner, standby string) coordination.Topic {
 
 func part(topic string, p int32) route.Partition { return route.Partition{Topic: topic, Partition: p} }
 
-func offsetSpec(t *testing.T, text string) control.Place {
+func offsetSpec(t *testing.T, text string) control.OffsetSpec {
 	t.Helper()
-	p, err := control.ParsePlace(text)
+	p, err := control.ParseOffsetSpec(text)
 	require.NoError(t, err)
 	return p
 }

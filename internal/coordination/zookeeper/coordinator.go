@@ -223,7 +223,7 @@ func (h *Coordinator) Leader(ctx context.Context) (coordination.Leader, error) {
 	id := c.Leader()
 	switch id {
 	case "":
-		return coordination.Leader{}, c.Trouble()
+		return coordination.Leader{}, c.ConnectionError()
 	case h.cfg.Name:
 		return coordination.Leader{ID: id, Address: h.address}, nil
 	}

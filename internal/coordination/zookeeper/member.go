@@ -56,7 +56,7 @@ func (m *Member) Run(ctx context.Context, h coordination.Handler) error {
 func (m *Member) Status() coordination.Membership {
 	if s := m.participant.Session(); s != nil {
 		status := coordination.Membership{Session: s.ID()}
-		if err := s.Trouble(); err != nil {
+		if err := s.ConnectionError(); err != nil {
 			status.Reason = err.Error()
 		}
 		return status
@@ -88,8 +88,8 @@ func (m *Member) waiting(err error) {
 func (m *Member) notSetUp(err error) {
 	reason := err.Error()
 	var missing *helix.MissingError
-	if errors.As(err, &missing) && missing.Whole && missing.What == "cluster "+string(m.cfg.Cluster) {
-		reason = fmt.Sprintf("%s is not set up in zookeeper %s: no controller has started yet", missing.What, m.cfg.ZooKeeper)
+	if errors.As(err, &missing) && missing.AllMissing && missing.Subject == "cluster "+string(m.cfg.Cluster) {
+		reason = fmt.Sprintf("%s is not set up in zookeeper %s: no controller has started yet", missing.Subject, m.cfg.ZooKeeper)
 		if missing.Root != "" {
 			reason = missing.Error() + ": no controller has started yet, or the path is wrong"
 		}

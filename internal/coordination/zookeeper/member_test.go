@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func TestForeignResourceIsNoTopic(t *testing.T) {
+func TestForeignResourceIsNotATopic(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"", "x", "-1", "99999999999", "@a@b@1"} {
 		_, err := partitionOf(helix.Partition{Resource: "t", Name: name})
@@ -34,7 +34,7 @@ func (noCommands) ServeCommands(context.Context, coordination.Commands) error { 
 
 // Regression test: a topic that was paused while a worker was disconnected was copied briefly after the worker
 // rejoined.
-func TestSettingsOfASessionThatIsOverLetNoPartitionBegin(t *testing.T) {
+func TestPartitionsDoNotStartWithSettingsOfAnEarlierSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	cfg := helix.DefaultParticipantConfig()

@@ -36,7 +36,7 @@ func TestNext(t *testing.T) {
 	}
 }
 
-func TestNextRefuses(t *testing.T) {
+func TestNextRejectsInvalidPrefix(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name   string

@@ -65,7 +65,7 @@ func TestLegacyOffsets(t *testing.T) {
 	}
 }
 
-func TestLegacyRefuses(t *testing.T) {
+func TestInvalidLegacyEntriesAreRejected(t *testing.T) {
 	t.Parallel()
 	plain := entry(1, 0, 0, nil, []byte("value"))
 	for _, row := range []struct {

@@ -102,7 +102,7 @@ func TestPatchProperty(t *testing.T) {
 }
 
 // Patch must not turn a corrupted batch into one with a valid CRC.
-func TestPatchKeepsDamage(t *testing.T) {
+func TestPatchPreservesCorruption(t *testing.T) {
 	t.Parallel()
 	b := dense(10, Lz4, 3, 50).encode(t)
 	b[len(b)-3] ^= 1
@@ -127,7 +127,7 @@ func TestPatchHorizon(t *testing.T) {
 	require.Equal(t, want, refRead(t, b, 0))
 }
 
-func TestPatchAllocates(t *testing.T) {
+func TestPatchDoesNotAllocate(t *testing.T) {
 	b := vector(t, vectorOld, 100_000)
 	records := []byte(b)
 	require.Zero(t, testing.AllocsPerRun(100, func() {

@@ -247,7 +247,7 @@ func TestRewriteMerge(t *testing.T) {
 }
 
 // Control batches and empty batches produce no records, but Next covers their offsets.
-func TestRewriteLeavesOut(t *testing.T) {
+func TestRewriteSkipsControlAndEmptyBatches(t *testing.T) {
 	t.Parallel()
 	control, data := dense(103, None, 1, 10), dense(100, None, 3, 10)
 	control.header.Attributes = controlBit | transactionalBit
@@ -315,7 +315,7 @@ func TestScan(t *testing.T) {
 }
 
 // The Reader must reject records that are inconsistent with the header.
-func TestReaderRefuses(t *testing.T) {
+func TestReaderRejectsInvalidRecords(t *testing.T) {
 	t.Parallel()
 	record := func(timestamp, offset int64, body string) []byte {
 		return append(appendHead(nil, timestamp, offset, len(body)), body...)
@@ -374,7 +374,7 @@ func requireCovers(t testing.TB, want []Record, next route.Offset, pieces []Piec
 	require.Len(t, want, n)
 }
 
-func TestHeadersThatAreAppendedReachNoOtherRecord(t *testing.T) {
+func TestAppendedHeadersDoNotLeakIntoOtherRecords(t *testing.T) {
 	t.Parallel()
 	d := dense(0, Lz4, 60, 10)
 	for i := range d.records {

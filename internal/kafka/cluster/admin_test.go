@@ -69,7 +69,7 @@ func TestAdminTopics(t *testing.T) {
 	require.EqualValues(t, 5, topics["payments"].Partitions)
 }
 
-func TestAdminGroupNotes(t *testing.T) {
+func TestAdminGroupMetadata(t *testing.T) {
 	t.Parallel()
 	_, admin := newCluster(t, nil)
 	checkGroupMetadata(t, admin, "orders")
@@ -86,25 +86,25 @@ func checkGroupMetadata(t *testing.T, admin *Admin, topic string) {
 	longest := strings.Repeat("x", 4096) // the default of offset.metadata.max.bytes
 	for _, value := range []string{longest, "another", ""} {
 		require.Eventually(t, func() bool { // a new broker must create __consumer_offsets first
-			err := admin.SaveGroupNotes(ctx, group, map[string]string{topic: value})
+			err := admin.SaveGroupMetadata(ctx, group, map[string]string{topic: value})
 			return err == nil || Classify(err) != Unreachable
 		}, 30*time.Second, 100*time.Millisecond)
-		metadata, err := admin.GroupNotes(ctx, group)
+		metadata, err := admin.GroupMetadata(ctx, group)
 		require.NoError(t, err)
 		require.Equal(t, value, metadata[topic])
 		groups, err = admin.Groups(ctx, group)
 		require.NoError(t, err)
 		require.Equal(t, []string{group}, groups)
 	}
-	err = admin.SaveGroupNotes(ctx, group, map[string]string{topic: "kept", "nosuch": "no"})
+	err = admin.SaveGroupMetadata(ctx, group, map[string]string{topic: "kept", "nosuch": "no"})
 	require.Equal(t, NotFound, Classify(err), "%v", err)
-	metadata, err := admin.GroupNotes(ctx, group)
+	metadata, err := admin.GroupMetadata(ctx, group)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{topic: "kept"}, metadata, "a failed topic does not prevent the commit of other topics")
 }
 
 // Brokers omit groups that the principal may not describe. That must not be reported as an empty list.
-func TestGroupsThatMayNotBeSeenAreNoEmptyList(t *testing.T) {
+func TestGroupsReportsMissingDescribeACL(t *testing.T) {
 	t.Parallel()
 	fake, admin := newCluster(t, nil)
 	fake.ControlKey(int16(kmsg.DescribeGroups), func(r kmsg.Request) (kmsg.Response, error, bool) {
@@ -123,7 +123,7 @@ func TestGroupsThatMayNotBeSeenAreNoEmptyList(t *testing.T) {
 	require.Equal(t, Authorization, Classify(err), "%v", err)
 }
 
-func TestNotesAreCommittedInPortions(t *testing.T) {
+func TestLargeCommitsAreSplit(t *testing.T) {
 	t.Parallel()
 	metadata := map[string]string{}
 	for i := range 300 {
@@ -143,7 +143,7 @@ func TestNotesAreCommittedInPortions(t *testing.T) {
 	require.Less(t, len(splitCommits(metadata)), 10)
 }
 
-func TestAdminTriesWithoutDoing(t *testing.T) {
+func TestAdminValidateOnly(t *testing.T) {
 	t.Parallel()
 	_, admin := newCluster(t, nil)
 	ctx := t.Context()
@@ -229,7 +229,7 @@ func TestManyTopicsAreCreatedWithFewRequests(t *testing.T) {
 
 // Brokers return INVALID_PARTITIONS both when the topic already has enough partitions and when they reject the count.
 // Only the first case is a success.
-func TestAdminRefusedPartitions(t *testing.T) {
+func TestAdminInvalidPartitions(t *testing.T) {
 	t.Parallel()
 	fake, admin := newCluster(t, nil)
 	fake.ControlKey(int16(kmsg.CreatePartitions), func(request kmsg.Request) (kmsg.Response, error, bool) {
@@ -387,7 +387,7 @@ func TestAdminHonoursContext(t *testing.T) {
 }
 
 // While one call hangs, queued calls return when their own contexts expire.
-func TestAdminTurnsHonourContext(t *testing.T) {
+func TestAdminQueuedCallsHonourContext(t *testing.T) {
 	t.Parallel()
 	admin := newAdmin(t, Config{Name: "sjc1", Bootstrap: []string{silent(t)}})
 	hanging, stop := context.WithCancel(t.Context())

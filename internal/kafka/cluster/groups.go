@@ -28,7 +28,7 @@ func (a *Admin) Groups(ctx context.Context, prefix string) ([]string, error) {
 
 // GroupMetadata returns the metadata string of the group's committed offset for partition 0 of each topic, by topic.
 // Topics without metadata are omitted.
-func (a *Admin) GroupNotes(ctx context.Context, group string) (map[string]string, error) {
+func (a *Admin) GroupMetadata(ctx context.Context, group string) (map[string]string, error) {
 	return do(ctx, a, "read offsets of group "+group, func(s *session) (map[string]string, error) {
 		metadata := map[string]string{}
 		response, err := s.admin.ListConsumerGroupOffsets(group, nil)
@@ -69,7 +69,7 @@ func (a *Admin) GroupOffsets(ctx context.Context, group string) (map[route.Parti
 
 // SaveGroupMetadata commits offset 0 for partition 0 of each topic, with the given metadata string. The topics must
 // exist, and the group must have no members. If some topics fail, the others are still committed.
-func (a *Admin) SaveGroupNotes(ctx context.Context, group string, metadata map[string]string) error {
+func (a *Admin) SaveGroupMetadata(ctx context.Context, group string, metadata map[string]string) error {
 	_, err := do(ctx, a, "commit offsets of group "+group, func(s *session) (struct{}, error) {
 		var errs []error
 		for _, topics := range splitCommits(metadata) {

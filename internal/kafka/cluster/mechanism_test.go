@@ -133,7 +133,7 @@ func TestTokenEndpoint(t *testing.T) {
 }
 
 // Regression test: a canceled connection attempt used to wait until another attempt's token request had finished.
-func TestNobodyWaitsForAnothersTokenLongerThanHeMay(t *testing.T) {
+func TestWaitingForTokenHonoursContext(t *testing.T) {
 	t.Parallel()
 	requested, respond := make(chan struct{}), make(chan struct{})
 	e := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

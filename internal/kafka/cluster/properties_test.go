@@ -35,7 +35,7 @@ func sslWith(more ...string) map[string]string {
 }
 
 // The table covers every supported key.
-func TestFromPropertiesUnderstands(t *testing.T) {
+func TestFromPropertiesSupportedKeys(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
 	me := ca.issue(t, "me")
@@ -93,7 +93,7 @@ func TestFromPropertiesUnderstands(t *testing.T) {
 func trimmed(text string) string { return text[:len(text)-1] }
 
 // The table covers every error. Each message must name the key and must not contain a secret.
-func TestFromPropertiesRefuses(t *testing.T) {
+func TestFromPropertiesErrors(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
 	me, other := ca.issue(t, "me"), ca.issue(t, "other")
@@ -195,7 +195,7 @@ func TestFromPropertiesRefuses(t *testing.T) {
 	}
 }
 
-func TestFromPropertiesLeavesItsArgumentAlone(t *testing.T) {
+func TestFromPropertiesDoesNotModifyInput(t *testing.T) {
 	t.Parallel()
 	give := saslWith("PLAIN", plainModule+`username="u" password="p";`)
 	before := maps.Clone(give)
@@ -227,7 +227,7 @@ func FuzzParseJAAS(f *testing.F) {
 }
 
 // Unsupported Kerberos is reported together with the other errors, so that the operator can fix the file in one pass.
-func TestKerberosIsToldBesideOtherFaults(t *testing.T) {
+func TestKerberosIsReportedWithOtherErrors(t *testing.T) {
 	t.Parallel()
 	const krb5 = "com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true;"
 	for _, p := range []map[string]string{

@@ -47,7 +47,7 @@ func TestSecretsAreMasked(t *testing.T) {
 }
 
 // The documented YAML form decodes with strict field checking.
-func TestNativeForm(t *testing.T) {
+func TestYAMLForm(t *testing.T) {
 	t.Parallel()
 	const text = `{name: sjc1, bootstrap: [kafka-a:9092], tls: {ca_file: /ca, cert_file: /c, key_file: /k, server_name: n}, sasl: {mechanism: SCRAM-SHA-512, username: u, password: p, token_file: /t}}`
 	decoder := yaml.NewDecoder(bytes.NewBufferString(text))

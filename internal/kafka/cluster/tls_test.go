@@ -130,7 +130,7 @@ func TestMutualTLS(t *testing.T) {
 }
 
 // An untrusted peer is rejected with an authentication error.
-func TestTLSRefusals(t *testing.T) {
+func TestTLSRejectsUntrustedPeers(t *testing.T) {
 	t.Parallel()
 	ca, foreign := newAuthority(t, "ca"), newAuthority(t, "foreign")
 	caFile, foreignFile := write(t, "ca.pem", pemOf(ca.cert)), write(t, "foreign.pem", pemOf(foreign.cert))

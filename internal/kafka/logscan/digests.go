@@ -11,7 +11,7 @@ import (
 // DigestsAfter returns, in order, the digests of the target records that were written after a checkpoint with its
 // producer ID and epoch. n is the number of records that are known to have been written. whole is false if some of the
 // records have been removed from the log.
-func (l Log) Beyond(ctx context.Context, at offsets.Checkpoint, n int64) (digests []uint64, whole bool, err error) {
+func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, n int64) (digests []uint64, whole bool, err error) {
 	whole = l.Start <= at.TargetOffset
 	all, err := l.walk(ctx, at.TargetOffset, l.End, func(b batch.Batch) (bool, error) {
 		if !producedBy(at.ProducerID, b) || b.ProducerEpoch() != at.ProducerEpoch {
@@ -36,7 +36,7 @@ func (l Log) Beyond(ctx context.Context, at offsets.Checkpoint, n int64) (digest
 // This identifies the records that a filter kept. A filter depends only on a record's key, value and headers, so it
 // keeps either all or none of a set of equal records. The argument needs a complete log, because a later record may
 // equal a deleted one. found is therefore false if records have been removed from the scanned range.
-func (l Log) Follow(ctx context.Context, from route.Position, digests []uint64, maxGap int64) (after route.Position, found bool, err error) {
+func (l Log) MatchDigests(ctx context.Context, from route.Position, digests []uint64, maxGap int64) (after route.Position, found bool, err error) {
 	after = from
 	if len(digests) == 0 {
 		return after, true, nil

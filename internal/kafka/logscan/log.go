@@ -111,12 +111,12 @@ type scanner struct {
 
 // fetch fetches once from offset at, visits the batches and returns the next offset.
 func (r *scanner) fetch(ctx context.Context, at route.Offset) (route.Offset, error) {
-	a, s, err := r.conn.FetchOne(ctx, wire.One{Partition: r.log.partition, At: at, ReadCommitted: r.log.committed, Pool: r.pool, Bytes: fetchBytes})
+	a, s, err := r.conn.FetchOne(ctx, wire.SingleFetch{Partition: r.log.partition, At: at, ReadCommitted: r.log.committed, Pool: r.pool, Bytes: fetchBytes})
 	if err != nil {
 		return at, err
 	}
 	defer s.Release()
-	r.aborted.Begin(a.AbortedTransactions, r.log.committed)
+	r.aborted.Reset(a.AbortedTransactions, r.log.committed)
 	return r.scan(a.RecordBatches, at)
 }
 

@@ -94,7 +94,7 @@ func TestRecordsAreCountedBack(t *testing.T) {
 		"middle of a batch":                 {nil, 57, 30, Back{First: 27, Before: digestOf(26)}},
 		"start of a batch":                  {nil, 100, 70, Back{First: 30, Before: digestOf(29)}},
 		"all":                               {nil, 100, 100, Back{First: 0}},
-		"more than the log contains":        {nil, 100, 103, Back{First: 0, Lacks: 3}},
+		"more than the log contains":        {nil, 100, 103, Back{First: 0, Missing: 3}},
 		"some are dropped":                  {odd, 60, 10, Back{First: 41, Before: digestOf(39)}},
 		"the last record is dropped":        {odd, 59, 1, Back{First: 57, Before: digestOf(55)}},
 		"no forwarded record precedes them": {odd, 60, 30, Back{First: 0}},
@@ -166,7 +166,7 @@ func TestRecordsOfAProducerAreFound(t *testing.T) {
 
 // The records that a previous filter kept can be matched only while the source log is complete, because a later record
 // may equal a deleted one.
-func TestWhatAnotherFilterLeftIsFollowed(t *testing.T) {
+func TestMatchDigestsNeedsCompleteLog(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
 	cl := b.writer()
@@ -176,14 +176,14 @@ func TestWhatAnotherFilterLeftIsFollowed(t *testing.T) {
 	const maxGap = 1 << 20
 	left := []uint64{digestOf(1), digestOf(3)}
 	from := route.Position{}
-	after, found, err := b.open().Follow(t.Context(), from, left, maxGap)
+	after, found, err := b.open().MatchDigests(t.Context(), from, left, maxGap)
 	require.NoError(t, err)
 	require.True(t, found)
 	require.Equal(t, route.Offset(4), after.Offset)
-	_, found, err = b.open().Follow(t.Context(), from, append(left, digestOf(50)), maxGap)
+	_, found, err = b.open().MatchDigests(t.Context(), from, append(left, digestOf(50)), maxGap)
 	require.NoError(t, err)
 	require.False(t, found)
-	_, found, err = b.open().Follow(t.Context(), from, []uint64{digestOf(50)}, 1)
+	_, found, err = b.open().MatchDigests(t.Context(), from, []uint64{digestOf(50)}, 1)
 	require.NoError(t, err)
 	require.False(t, found)
 
@@ -192,13 +192,13 @@ func TestWhatAnotherFilterLeftIsFollowed(t *testing.T) {
 	_, err = kadm.NewClient(cl).DeleteRecords(t.Context(), upTo)
 	require.NoError(t, err)
 	require.Equal(t, route.Offset(2), b.open().Start)
-	_, found, err = b.open().Follow(t.Context(), from, left, maxGap)
+	_, found, err = b.open().MatchDigests(t.Context(), from, left, maxGap)
 	require.NoError(t, err)
 	require.False(t, found, "a deleted record was matched with its later duplicate")
 }
 
 // Compaction leaves gaps between batches. A response that merely ends early has no gap.
-func TestHolesInALogAreSeen(t *testing.T) {
+func TestLogGapsAreDetected(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
 	cl := b.writer()
@@ -209,7 +209,7 @@ func TestHolesInALogAreSeen(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	pool := slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes)
-	a, s, err := conn.FetchOne(t.Context(), wire.One{Partition: part, Pool: pool, Bytes: fetchBytes})
+	a, s, err := conn.FetchOne(t.Context(), wire.SingleFetch{Partition: part, Pool: pool, Bytes: fetchBytes})
 	require.NoError(t, err)
 	defer s.Release()
 	first, rest, err := batch.Next(a.RecordBatches)
@@ -233,7 +233,7 @@ func TestHolesInALogAreSeen(t *testing.T) {
 }
 
 // DigestsAfter reads to the end of the log, even past the number of known records.
-func TestWhatIsBeyondACheckpointIsRead(t *testing.T) {
+func TestDigestsAfterReadsToLogEnd(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
 	cl := b.writer()
@@ -244,7 +244,7 @@ func TestWhatIsBeyondACheckpointIsRead(t *testing.T) {
 	b.write(cl, 10, 20) // at offset 30
 	at := offsets.Checkpoint{ProducerID: id, ProducerEpoch: epoch, Sequence: 5, TargetOffset: 5}
 	for n, known := range []int64{0, 15} {
-		digests, whole, err := b.open().Beyond(t.Context(), at, known)
+		digests, whole, err := b.open().DigestsAfter(t.Context(), at, known)
 		require.NoError(t, err)
 		require.True(t, whole, n)
 		require.Len(t, digests, 15)

@@ -91,9 +91,9 @@ func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Off
 
 // Back is the result of [Source.Back].
 type Back struct {
-	First  route.Offset // offset of the first of the n records; end if n is 0
-	Before uint64       // digest of the forwarded record before First; 0 if there is none
-	Lacks  int64        // how many of the n records are no longer in the log; if positive, First is the log start offset
+	First   route.Offset // offset of the first of the n records; end if n is 0
+	Before  uint64       // digest of the forwarded record before First; 0 if there is none
+	Missing int64        // how many of the n records are no longer in the log; if positive, First is the log start offset
 }
 
 // Back finds the start of the last n forwarded records before offset end.
@@ -104,7 +104,7 @@ func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, err
 	have, from := int64(0), end
 	for have <= n {
 		if from <= s.Start {
-			return Back{First: s.Start, Lacks: n - have}, nil
+			return Back{First: s.Start, Missing: n - have}, nil
 		}
 		to := from
 		from = max(s.Start, end-max(route.Offset(n+1), 2*(end-to)))

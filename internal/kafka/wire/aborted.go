@@ -18,7 +18,7 @@ type Aborted struct {
 
 // Reset starts a new partition response. It sorts list, the response's aborted transactions, in place. If on is false,
 // batches of aborted transactions are kept.
-func (a *Aborted) Begin(list []kmsg.FetchResponseTopicPartitionAbortedTransaction, on bool) {
+func (a *Aborted) Reset(list []kmsg.FetchResponseTopicPartitionAbortedTransaction, on bool) {
 	a.on, a.list, a.active = on, list, a.active[:0]
 	slices.SortFunc(list, func(x, y kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(x.FirstOffset, y.FirstOffset)

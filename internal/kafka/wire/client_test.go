@@ -122,7 +122,7 @@ func TestQueries(t *testing.T) {
 	require.NoError(t, described[p0].Err)
 	require.Equal(t, []ActiveProducer{{ID: id, Epoch: 7, LastSequence: 4, LastTimestamp: 99}}, described[p0].Active)
 
-	ends, err := c.OffsetsForLeaderEpoch(t.Context(), leaders[p0], []EpochAsk{{Partition: p0, CurrentLeaderEpoch: -1, LeaderEpoch: m.Topics["a"].Partitions[0].LeaderEpoch}})
+	ends, err := c.OffsetsForLeaderEpoch(t.Context(), leaders[p0], []EpochQuery{{Partition: p0, CurrentLeaderEpoch: -1, LeaderEpoch: m.Topics["a"].Partitions[0].LeaderEpoch}})
 	require.NoError(t, err)
 	require.NoError(t, ends[p0].Err)
 	require.Equal(t, route.Offset(5), ends[p0].End)
@@ -137,7 +137,7 @@ func idempotent(b []byte, id int64, epoch int16, sequence int32) []byte {
 	return withCRC(patched.AppendTo(nil))
 }
 
-func TestProducerIDIsAskedForAgainWhileTheBrokerLoads(t *testing.T) {
+func TestInitProducerIDRetriesWhileCoordinatorLoads(t *testing.T) {
 	t.Parallel()
 	kc := newCluster(t, kfake.NumBrokers(1))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
@@ -149,7 +149,7 @@ func TestProducerIDIsAskedForAgainWhileTheBrokerLoads(t *testing.T) {
 	require.ErrorIs(t, err, kerr.CoordinatorLoadInProgress)
 }
 
-func TestWriteTellsWhatIsRefused(t *testing.T) {
+func TestWriteClassifiesRejections(t *testing.T) {
 	t.Parallel()
 	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
@@ -159,7 +159,7 @@ func TestWriteTellsWhatIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, route.Offset(5), ends[p].Offset)
 	for code, want := range map[*kerr.Error]error{
-		kerr.MessageTooLarge: ErrTooLarge, kerr.InvalidTimestamp: ErrRefused, kerr.TopicAuthorizationFailed: ErrRefused, kerr.NotEnoughReplicas: nil,
+		kerr.MessageTooLarge: ErrTooLarge, kerr.InvalidTimestamp: ErrRejected, kerr.TopicAuthorizationFailed: ErrRejected, kerr.NotEnoughReplicas: nil,
 	} {
 		kc.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: code, Count: 1})
 		err := c.Write(t.Context(), 0, p, someBatch(1, 10))
@@ -167,7 +167,7 @@ func TestWriteTellsWhatIsRefused(t *testing.T) {
 		if want != nil {
 			require.ErrorIs(t, err, want)
 		} else {
-			require.NotErrorIs(t, err, ErrRefused)
+			require.NotErrorIs(t, err, ErrRejected)
 		}
 	}
 }
@@ -187,7 +187,7 @@ func TestListOffsetsFailsPerPartition(t *testing.T) {
 }
 
 // A partition that is missing from the response must not look like a partition without producer state.
-func TestDescribeProducersFailsWhereTheAnswerSaysNothing(t *testing.T) {
+func TestDescribeProducersFailsForMissingPartition(t *testing.T) {
 	t.Parallel()
 	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
@@ -211,7 +211,7 @@ func TestUnsupportedRequests(t *testing.T) {
 	require.NoError(t, err)
 	_, err = c.DescribeProducers(t.Context(), 0, []route.Partition{{Topic: "a"}})
 	require.ErrorIs(t, err, ErrUnsupported)
-	_, err = c.OffsetsForLeaderEpoch(t.Context(), 0, []EpochAsk{{Partition: route.Partition{Topic: "a"}}})
+	_, err = c.OffsetsForLeaderEpoch(t.Context(), 0, []EpochQuery{{Partition: route.Partition{Topic: "a"}}})
 	require.ErrorIs(t, err, ErrUnsupported)
 }
 
@@ -235,7 +235,7 @@ func silentAddr(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func TestMetadataPassesOverTheDead(t *testing.T) {
+func TestMetadataSkipsUnreachableAddresses(t *testing.T) {
 	t.Parallel()
 	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: append([]string{silentAddr(t), "127.0.0.1:1"}, kc.ListenAddrs()...)}, quick())
@@ -282,7 +282,7 @@ func TestKnownBrokersServeWhenBootstrapIsGone(t *testing.T) {
 }
 
 // A broker's address is reassigned to a broker of another cluster.
-func TestStrangersAreRefused(t *testing.T) {
+func TestBrokerOfAnotherClusterIsRejected(t *testing.T) {
 	t.Parallel()
 	otherCluster := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.ClusterID("stranger"))
 	original := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.ClusterID("ours"))
@@ -301,7 +301,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	require.Equal(t, original.ListenAddrs()[0], m.Brokers[0].Addr)
 }
 
-func TestDeadBrokerIsNotStormed(t *testing.T) {
+func TestRedialBacksOff(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -345,7 +345,7 @@ func TestRequestSharesOneConnectionAndRedials(t *testing.T) {
 	require.NotSame(t, first, c.controls[kc.ListenAddrs()[0]].live())
 }
 
-func TestClosedClientRefuses(t *testing.T) {
+func TestClosedClientRejectsRequests(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, cluster.Config{Bootstrap: []string{silentAddr(t)}}, DefaultConfig())
 	got := make(chan error, 1)
@@ -369,7 +369,7 @@ func TestClosedClientRefuses(t *testing.T) {
 	require.ErrorIs(t, err, ErrClosed)
 }
 
-func TestPatienceGrowsWithSilenceAndEndsWithAnAnswer(t *testing.T) {
+func TestProbeTimeoutAdapts(t *testing.T) {
 	t.Parallel()
 	cfg := quick()
 	cfg.ProbeTimeout, cfg.RequestTimeout = 20*time.Millisecond, 30*time.Second

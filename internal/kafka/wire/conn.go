@@ -144,7 +144,7 @@ func (c *Conn) OldestWait() time.Duration {
 }
 
 // InFlight returns the number and total size of the requests that are waiting for a response.
-func (c *Conn) Unanswered() (requests int, bytes int64) {
+func (c *Conn) InFlight() (requests int, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.waiting.requests, c.waiting.bytes
@@ -170,12 +170,12 @@ func (c *Conn) Err() error {
 // Close closes the connection, fails all in-flight requests and waits for their callbacks to return. Calling it from a
 // callback deadlocks; use Abort there.
 func (c *Conn) Close() {
-	c.Cut()
+	c.Abort()
 	<-c.done
 }
 
 // Abort closes the connection without waiting for the callbacks.
-func (c *Conn) Cut() { c.fail("connection closed", ErrClosed) }
+func (c *Conn) Abort() { c.fail("connection closed", ErrClosed) }
 
 // fail records the first failure and closes the socket, which unblocks the reader and any writer. The reader then fails
 // the in-flight requests.

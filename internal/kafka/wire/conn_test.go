@@ -42,7 +42,7 @@ func (o *outcomes) count() int {
 	return len(o.ids)
 }
 
-func TestAnswersThatEndTheConnection(t *testing.T) {
+func TestInvalidResponseClosesConnection(t *testing.T) {
 	t.Parallel()
 	good := kmsg.NewPtrMetadataResponse()
 	good.Version = 13
@@ -80,7 +80,7 @@ func TestAnswersThatEndTheConnection(t *testing.T) {
 	}
 }
 
-func TestLateAnswerEndsTheConnection(t *testing.T) {
+func TestResponseTimeoutClosesConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		c, p := piped(t, cfg)
@@ -94,7 +94,7 @@ func TestLateAnswerEndsTheConnection(t *testing.T) {
 	})
 }
 
-func TestDeadlineRunsFromBeingTheOldest(t *testing.T) {
+func TestTimeoutStartsAtHeadOfQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		c, p := piped(t, cfg)
@@ -112,7 +112,7 @@ func TestDeadlineRunsFromBeingTheOldest(t *testing.T) {
 		}
 		for i, f := range received {
 			time.Sleep(cfg.RequestTimeout - 1)
-			n, _ := c.Unanswered()
+			n, _ := c.InFlight()
 			require.Equal(t, requests-i, n)
 			require.Equal(t, cfg.RequestTimeout-1, c.OldestWait())
 			require.NoError(t, p.reply(f, nil))
@@ -120,7 +120,7 @@ func TestDeadlineRunsFromBeingTheOldest(t *testing.T) {
 		}
 		calls.Wait()
 		require.NoError(t, errors.Join(errs[:]...))
-		n, bytes := c.Unanswered()
+		n, bytes := c.InFlight()
 		require.Zero(t, n)
 		require.Zero(t, bytes)
 	})
@@ -137,7 +137,7 @@ func TestProducePeerThatNeverReads(t *testing.T) {
 	})
 }
 
-func TestCutLinkFailsAllInOrder(t *testing.T) {
+func TestDisconnectFailsRequestsInOrder(t *testing.T) {
 	t.Parallel()
 	c, p := connected(t, DefaultConfig())
 	var got outcomes
@@ -161,12 +161,12 @@ func TestCutLinkFailsAllInOrder(t *testing.T) {
 		var link *LinkError
 		require.ErrorAs(t, err, &link)
 	}
-	n, bytes := c.Unanswered()
+	n, bytes := c.InFlight()
 	require.Zero(t, n)
 	require.Zero(t, bytes)
 }
 
-func TestIdleLinkThatEndsIsNoticed(t *testing.T) {
+func TestIdleDisconnectIsDetected(t *testing.T) {
 	t.Parallel()
 	c, p := connected(t, DefaultConfig())
 	require.NoError(t, p.Close())
@@ -174,7 +174,7 @@ func TestIdleLinkThatEndsIsNoticed(t *testing.T) {
 	require.ErrorIs(t, c.Err(), io.ErrUnexpectedEOF)
 }
 
-func TestCloseTellsEveryone(t *testing.T) {
+func TestCloseFailsInFlightRequests(t *testing.T) {
 	t.Parallel()
 	c, _ := connected(t, DefaultConfig())
 	var got outcomes
@@ -239,7 +239,7 @@ func TestDoneWaitsForTheWrite(t *testing.T) {
 }
 
 // However the connection fails, each queued request completes exactly once and in order.
-func TestRandomCuts(t *testing.T) {
+func TestDisconnectAtAnyPoint(t *testing.T) {
 	t.Parallel()
 	for round := range 20 {
 		c, p := connected(t, DefaultConfig())
@@ -291,7 +291,7 @@ func TestThrottleDelaysTheNextSend(t *testing.T) {
 }
 
 // A broker does not read while it throttles. Requests in flight during that time must not count as overdue.
-func TestThrottleIsNoWaitForAnAnswer(t *testing.T) {
+func TestOldestWaitExcludesThrottleTime(t *testing.T) {
 	t.Parallel()
 	c, p := connected(t, DefaultConfig())
 	var calls sync.WaitGroup
@@ -314,7 +314,7 @@ func TestThrottleIsNoWaitForAnAnswer(t *testing.T) {
 	require.Positive(t, c.OldestWait(), "the second request is still in flight")
 }
 
-func TestThrottleEndsWithItsCaller(t *testing.T) {
+func TestThrottleWaitIsCancelable(t *testing.T) {
 	t.Parallel()
 	c, p := connected(t, DefaultConfig())
 	go p.serve(func(r kmsg.Response) {
@@ -336,7 +336,7 @@ func TestThrottleEndsWithItsCaller(t *testing.T) {
 	require.ErrorIs(t, <-failed, ErrClosed)
 }
 
-func TestCallThatIsGivenUpLeavesTheConnectionUsable(t *testing.T) {
+func TestCanceledCallLeavesConnectionUsable(t *testing.T) {
 	t.Parallel()
 	c, p := connected(t, DefaultConfig())
 	ctx, cancel := context.WithCancel(t.Context())
@@ -355,7 +355,7 @@ func TestCallThatIsGivenUpLeavesTheConnectionUsable(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestProduceRefuses(t *testing.T) {
+func TestProduceRejectsInvalidRequests(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string

@@ -20,7 +20,7 @@ var (
 	// ErrTooLarge means that a batch exceeds a size limit of the topic.
 	ErrTooLarge = errors.New("the batch exceeds the topic's size limit")
 	// ErrRejected means that the broker rejected a batch with a non-retriable error.
-	ErrRefused = errors.New("the broker rejected the batch")
+	ErrRejected = errors.New("the broker rejected the batch")
 )
 
 // opConnect is the LinkError.Op of every failure to open a connection.

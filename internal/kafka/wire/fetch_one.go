@@ -17,7 +17,7 @@ var errWrongPartition = errors.New("the Fetch response does not contain exactly 
 const singleFetchWaitMillis = 1000
 
 // SingleFetch describes a fetch of one partition without a fetch session.
-type One struct {
+type SingleFetch struct {
 	Partition     route.Partition
 	At            route.Offset
 	ReadCommitted bool
@@ -27,7 +27,7 @@ type One struct {
 
 // FetchOne fetches from one partition. The batches are slices of the returned slab, which the caller must release. A
 // top-level or partition error code is returned as an error that matches the kerr value.
-func (c *Conn) FetchOne(ctx context.Context, o One) (*kmsg.FetchResponseTopicPartition, *slab.Slab, error) {
+func (c *Conn) FetchOne(ctx context.Context, o SingleFetch) (*kmsg.FetchResponseTopicPartition, *slab.Slab, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = singleFetchWaitMillis, 1, o.Bytes, -1
 	if o.ReadCommitted {

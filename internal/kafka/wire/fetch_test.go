@@ -57,7 +57,7 @@ func TestFetchNamesTopicsOfTheRequest(t *testing.T) {
 	require.Empty(t, resp.Topics[0].Topic, "a topic of the session that was not in the request")
 }
 
-func TestReservationIsTakenOver(t *testing.T) {
+func TestFailedFetchReturnsReservation(t *testing.T) {
 	t.Parallel()
 	const reserved = 100_000
 	for _, row := range []struct {
@@ -172,7 +172,7 @@ func TestReservationIsTakenOver(t *testing.T) {
 
 // A large response on a slow connection must not time out while data is arriving. Otherwise it would be refetched
 // forever.
-func TestSlowLargeAnswerIsNotLate(t *testing.T) {
+func TestSlowLargeResponseDoesNotTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		c, p := piped(t, cfg)
@@ -202,7 +202,7 @@ func TestSlowLargeAnswerIsNotLate(t *testing.T) {
 	})
 }
 
-func TestLargeAnswersOfOtherKinds(t *testing.T) {
+func TestLargeMetadataResponse(t *testing.T) {
 	t.Parallel()
 	c, p := connected(t, DefaultConfig())
 	go p.serve(func(r kmsg.Response) {

@@ -27,7 +27,7 @@ func (*script) SetReadDeadline(time.Time) error  { return nil }
 func (*script) SetWriteDeadline(time.Time) error { return nil }
 
 // FuzzResponses sends arbitrary bytes as the response to each request type that the mirror uses.
-func FuzzAnswers(f *testing.F) {
+func FuzzResponses(f *testing.F) {
 	kinds := []int16{keyProduce, keyFetch, 2, 3, keyAPIVersions, 22, 23, 36, 61}
 	for i, key := range kinds {
 		for _, version := range []int16{0, kmsg.RequestForKey(key).MaxVersion()} {

@@ -78,7 +78,7 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 				completed.of(n)(r, err)
 			}))
 		sequence += 3
-		for requests, _ := conn.Unanswered(); requests > 10; requests, _ = conn.Unanswered() {
+		for requests, _ := conn.InFlight(); requests > 10; requests, _ = conn.InFlight() {
 			<-time.After(time.Millisecond)
 		}
 	}
@@ -101,7 +101,7 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	require.NoError(t, described[p].Err)
 	require.Len(t, described[p].Active, 1)
 	require.Equal(t, ActiveProducer{ID: id, Epoch: epoch, LastSequence: sequence - 1, LastTimestamp: described[p].Active[0].LastTimestamp}, described[p].Active[0])
-	epochs, err := c.OffsetsForLeaderEpoch(t.Context(), leader, []EpochAsk{{Partition: p, CurrentLeaderEpoch: -1, LeaderEpoch: m.Topics[topic].Partitions[1].LeaderEpoch}})
+	epochs, err := c.OffsetsForLeaderEpoch(t.Context(), leader, []EpochQuery{{Partition: p, CurrentLeaderEpoch: -1, LeaderEpoch: m.Topics[topic].Partitions[1].LeaderEpoch}})
 	require.NoError(t, err)
 	require.Equal(t, EpochEnd{LeaderEpoch: m.Topics[topic].Partitions[1].LeaderEpoch, End: route.Offset(sequence)}, epochs[p])
 	for _, id := range []route.TopicID{m.Topics[topic].ID, {}} {

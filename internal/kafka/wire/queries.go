@@ -92,7 +92,7 @@ func (c *Client) listOffsets(ctx context.Context, broker int32, parts []route.Pa
 
 // OffsetsForLeaderEpoch returns the end offsets of leader epochs, which callers use to detect log truncation (KIP-320).
 // It returns ErrUnsupported for brokers before Kafka 2.0, whose response does not include the epoch.
-func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, queries []EpochAsk) (map[route.Partition]EpochEnd, error) {
+func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, queries []EpochQuery) (map[route.Partition]EpochEnd, error) {
 	const firstVersionWithEpoch = 1
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
@@ -211,7 +211,7 @@ func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, rec
 	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
 		return fmt.Errorf("write to %s: %w: %w", p, ErrTooLarge, err)
 	case !kerr.IsRetriable(err):
-		return fmt.Errorf("write to %s: %w: %w", p, ErrRefused, err)
+		return fmt.Errorf("write to %s: %w: %w", p, ErrRejected, err)
 	}
 	return fmt.Errorf("write to %s: %w", p, err)
 }

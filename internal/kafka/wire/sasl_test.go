@@ -51,7 +51,7 @@ func TestMechanisms(t *testing.T) {
 	}
 }
 
-func TestRefusedCredentialsAreTyped(t *testing.T) {
+func TestRejectedCredentialsReturnAuthError(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name      string
@@ -132,7 +132,7 @@ func TestSessionIsRenewedUnderLoad(t *testing.T) {
 	var completed outcomes
 	sent := 0
 	for ; !enough(); sent++ {
-		for n, _ := conn.Unanswered(); n > 20; n, _ = conn.Unanswered() {
+		for n, _ := conn.InFlight(); n > 20; n, _ = conn.InFlight() {
 			runtime.Gosched()
 		}
 		require.NoError(t, conn.Produce(&Produce{Acks: -1, Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: batch}}}, completed.of(sent)))
@@ -147,7 +147,7 @@ func TestSessionIsRenewedUnderLoad(t *testing.T) {
 	}
 }
 
-func TestRefusedRenewalEndsTheConnection(t *testing.T) {
+func TestFailedReauthenticationClosesConnection(t *testing.T) {
 	t.Parallel()
 	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", "secret"),
 		kfake.BrokerConfigs(map[string]string{"connections.max.reauth.ms": "50"}))

@@ -16,7 +16,7 @@ type Metadata struct {
 
 // SameCluster reports whether source and target have the same cluster ID and at least one broker in common. The ID
 // alone is not enough, because clusters that were created from the same image can share it.
-func OneCluster(source, target *Metadata) bool {
+func SameCluster(source, target *Metadata) bool {
 	if source.ClusterID == "" || source.ClusterID != target.ClusterID {
 		return false
 	}
@@ -66,7 +66,7 @@ type ListedOffset struct {
 
 // EpochQuery requests the end offset of LeaderEpoch. CurrentLeaderEpoch is the current epoch according to the client,
 // or -1 if unknown.
-type EpochAsk struct {
+type EpochQuery struct {
 	Partition          route.Partition
 	CurrentLeaderEpoch int32
 	LeaderEpoch        int32

@@ -63,7 +63,7 @@ func TestBrokersOfAClusterBelowAChroot(t *testing.T) {
 	require.Len(t, brokers, 2)
 }
 
-func TestZooKeeperThatIsNotThereEndsWithTheContext(t *testing.T) {
+func TestUnreachableZooKeeperRespectsContextDeadline(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	_, err := Brokers(ctx, "127.0.0.1:1", zkconn.Security{})

@@ -170,7 +170,7 @@ func (panics) FailNow()                          { panic("FailNow") }
 
 // The test starts child processes concurrently. Between fork and exec, each has copies of all open files, including the
 // lock.
-func TestFolderIsFreeAtOnceAfterClose(t *testing.T) {
+func TestCloseUnlocksTheDirectoryImmediately(t *testing.T) {
 	t.Parallel()
 	var starting sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())

@@ -113,7 +113,7 @@ func TestAnyFlippedBitIsFound(t *testing.T) {
 }
 
 // The test truncates the last file at every length, as a kill during a write would.
-func TestFileThatEndsAnywhereIsGoneOnWith(t *testing.T) {
+func TestFileTruncatedAtAnyLengthIsRecovered(t *testing.T) {
 	t.Parallel()
 	files, next := written(t, 14)
 	all := names(files)
@@ -140,7 +140,7 @@ func TestFileThatEndsAnywhereIsGoneOnWith(t *testing.T) {
 	}
 }
 
-func TestZerosAtTheEndAreDamage(t *testing.T) {
+func TestTrailingZerosAreCorruption(t *testing.T) {
 	t.Parallel()
 	files, next := written(t, 14)
 	all := names(files)
@@ -153,7 +153,7 @@ func TestZerosAtTheEndAreDamage(t *testing.T) {
 	require.Equal(t, next, end)
 }
 
-func TestMissingFileIsToldWithItsRange(t *testing.T) {
+func TestMissingFileIsReportedWithItsRange(t *testing.T) {
 	t.Parallel()
 	files, next := written(t, 14)
 	all := names(files)
@@ -169,7 +169,7 @@ func TestMissingFileIsToldWithItsRange(t *testing.T) {
 }
 
 // The test corrupts the files of an open queue. The corruption is reported and counted once, however often it is read.
-func TestDamageWhileInUse(t *testing.T) {
+func TestCorruptionWhileInUse(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name   string
@@ -239,7 +239,7 @@ func flip(path string, at int64) error {
 	return os.WriteFile(path, b, 0o600) // in place, so that open file descriptors see the change
 }
 
-func TestWhatDoesNotFitIsSetAside(t *testing.T) {
+func TestUnusableFilesAreSetAside(t *testing.T) {
 	t.Parallel()
 	files, next := written(t, 14)
 	all := names(files)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFullDiskIsNoMoreRoomAndNoLoss(t *testing.T) {
+func TestFullDiskReturnsErrFullAndLosesNothing(t *testing.T) {
 	t.Parallel()
 	cfg := small(t.TempDir())
 	r := newRig(t, cfg, 0)
@@ -82,7 +82,7 @@ func TestDiskThatFailsIsNotWrittenToAgain(t *testing.T) {
 	}
 }
 
-func TestErrorOfTheDiskIsNotTakenForDamage(t *testing.T) {
+func TestIOErrorIsNotTreatedAsCorruption(t *testing.T) {
 	t.Parallel()
 	files, _ := written(t, 14)
 	cfg := writeFiles(t, files)

@@ -20,7 +20,7 @@ type reference struct {
 }
 
 // The test runs random operations, including crashes, and compares the taken items with the source.
-func TestQueueEqualsAPlainOne(t *testing.T) {
+func TestQueueMatchesTheReferenceModel(t *testing.T) {
 	t.Parallel()
 	above, runs := t.TempDir(), 0
 	rapid.Check(t, func(t *rapid.T) {

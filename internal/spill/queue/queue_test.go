@@ -45,7 +45,7 @@ func TestPutWaitsForMemoryAndThenGoesToDisk(t *testing.T) {
 	})
 }
 
-func TestPutGoesOnWhenMemoryIsFreed(t *testing.T) {
+func TestPutContinuesWhenMemoryIsFreed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := small(t.TempDir())
@@ -69,7 +69,7 @@ func TestPutGoesOnWhenMemoryIsFreed(t *testing.T) {
 	})
 }
 
-func TestNothingGoesToMemoryBehindWhatIsOnDiskAlone(t *testing.T) {
+func TestOverflowContinuesWhileItemsAreOnlyOnDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, small(t.TempDir()), 0)
 	next := r.fill(0, 8)
@@ -178,7 +178,7 @@ func TestCapacities(t *testing.T) {
 	}
 }
 
-func TestWhatCanNeverFitIsRefusedAtOnce(t *testing.T) {
+func TestOversizedTransactionIsRejectedImmediately(t *testing.T) {
 	t.Parallel()
 	cfg := small(t.TempDir())
 	cfg.Limits.OverflowCapacity, cfg.Limits.OverflowTimeout = 0, forever
@@ -215,7 +215,7 @@ func TestReconfigureLosesNothing(t *testing.T) {
 	require.Equal(t, next, at)
 }
 
-func TestValidateTellsAllFaults(t *testing.T) {
+func TestValidateReportsAllErrors(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, small("d").Validate())
 	err := Config{Limits: Limits{
@@ -323,7 +323,7 @@ func TestCancelledPutCanBeTriedAgain(t *testing.T) {
 	require.Zero(t, r.queue.Stats().PutRollbacks)
 }
 
-func TestPositionsMustAdjoin(t *testing.T) {
+func TestOffsetsMustBeContiguous(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, small(t.TempDir()), 5)
 	for _, items := range [][]Item{
@@ -362,7 +362,7 @@ func TestOverflowWaitsForTheCheckpoint(t *testing.T) {
 	require.Equal(t, next, at)
 }
 
-func TestTrimRemovesWhatLiesBefore(t *testing.T) {
+func TestTrimDeletesOnlyCommittedSegments(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, small(t.TempDir()), 0)
 	next := r.fill(0, 40)
@@ -397,7 +397,7 @@ func TestTrimRemovesWhatLiesBefore(t *testing.T) {
 	r.fill(next, 10)
 }
 
-func TestRunSyncsByGroup(t *testing.T) {
+func TestRunSyncsPeriodically(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, small(t.TempDir()), 0)
@@ -424,7 +424,7 @@ func TestRunSyncsByGroup(t *testing.T) {
 	})
 }
 
-func TestFolderIsOfOneProcess(t *testing.T) {
+func TestDirectoryIsExclusiveToOneProcess(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, small(t.TempDir()), 0)
 	_, err := Open(r.cfg, Deps{})
@@ -446,7 +446,7 @@ func TestFolderIsOfOneProcess(t *testing.T) {
 	require.Empty(t, found)
 }
 
-func TestFiguresLeaveWithTheStore(t *testing.T) {
+func TestCloseUnregistersMetrics(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewPedanticRegistry()
 	s, err := Open(small(t.TempDir()), Deps{Registerer: reg, Route: "r"})
@@ -471,7 +471,7 @@ func TestFiguresLeaveWithTheStore(t *testing.T) {
 	require.Empty(t, families)
 }
 
-func TestWhatIsDroppedStaysTakenAndIsReadAgain(t *testing.T) {
+func TestDroppedItemsStayTakenAndCanBeReadAgain(t *testing.T) {
 	t.Parallel()
 	cfg := small(t.TempDir())
 	cfg.Limits.MemoryCapacity = 0

@@ -17,7 +17,7 @@ import (
 
 // Several goroutines put, take, commit, sync, trim and reconfigure concurrently, and released buffers are overwritten.
 // All items must arrive in order, and all memory must be freed.
-func TestEverythingAtOnce(t *testing.T) {
+func TestConcurrentOperations(t *testing.T) {
 	t.Parallel()
 	const items = 3000
 	budget := slab.NewBudget(1 << 30)

@@ -140,7 +140,7 @@ func (p *Peer) Close() error {
 }
 
 // Call sends a request (see java/Peer.java) and waits for the response.
-func (p *Peer) Ask(ctx context.Context, verb string, args ...string) ([]string, error) {
+func (p *Peer) Call(ctx context.Context, verb string, args ...string) ([]string, error) {
 	reply := make(chan response, 1)
 	p.mu.Lock()
 	p.requests++
@@ -164,7 +164,7 @@ func (p *Peer) Ask(ctx context.Context, verb string, args ...string) ([]string, 
 // must sends a request and fails the test on error.
 func (p *Peer) must(t testing.TB, verb string, args ...string) []string {
 	t.Helper()
-	fields, err := p.Ask(t.Context(), verb, args...)
+	fields, err := p.Call(t.Context(), verb, args...)
 	if err != nil {
 		t.Fatal(err)
 	}

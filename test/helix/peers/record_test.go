@@ -8,7 +8,7 @@ import (
 
 // Code that needs Java processes is tested in the parent directory.
 
-func TestRecordsGoThereAndBack(t *testing.T) {
+func TestRecordRoundTrip(t *testing.T) {
 	t.Parallel()
 	r := Record{
 		Simple: map[string]string{"REPLICAS": "1", "RULE": "k=v,k=v", "EMPTY": ""},
@@ -23,7 +23,7 @@ func TestRecordsGoThereAndBack(t *testing.T) {
 	require.Equal(t, r, parseRecord(fields))
 }
 
-func TestNoFieldsAreNoRecord(t *testing.T) {
+func TestEmptyFieldsMeanMissingRecord(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, Record{}, parseRecord(nil))
 }

@@ -36,7 +36,7 @@ func (c *Controller) Stop() {
 }
 
 // IsLeader reports whether the controller considers itself the leader.
-func (c *Controller) Leads() bool {
+func (c *Controller) IsLeader() bool {
 	c.t.Helper()
 	return c.peer.must(c.t, "controller.leads", c.id...)[0] == "true"
 }
@@ -111,7 +111,7 @@ func stop(t testing.TB, p *Peer, verb string, id []string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), readyWithin)
 	defer cancel()
-	if _, err := p.Ask(ctx, verb, id...); err != nil && p.Running() {
+	if _, err := p.Call(ctx, verb, id...); err != nil && p.Running() {
 		t.Error(err)
 	}
 }
@@ -137,7 +137,7 @@ func (a Admin) Do(verb string, args ...string) []string {
 
 // Try is like Do, but returns the error.
 func (a Admin) Try(verb string, args ...string) ([]string, error) {
-	return a.peer.Ask(a.t.Context(), "admin."+verb, append([]string{a.cluster}, args...)...)
+	return a.peer.Call(a.t.Context(), "admin."+verb, append([]string{a.cluster}, args...)...)
 }
 
 // AddCluster creates the cluster with the OnlineOffline state model and the given configuration.

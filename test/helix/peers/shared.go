@@ -77,7 +77,7 @@ func (r *registry) close() error {
 
 // WithCleanup wraps m so that the shared processes stop before their ZooKeeper does. Use it in TestMain:
 // kafkatest.Main(peers.WithCleanup(m)).
-func Ending(m testkit.Runner) testkit.Runner { return ending{m} }
+func WithCleanup(m testkit.Runner) testkit.Runner { return ending{m} }
 
 type ending struct{ m testkit.Runner }
 
