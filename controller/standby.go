@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // standbyCluster wraps a Cluster and adds hot standbys. Each partition of a topic with two replicas has an owner, which
@@ -61,7 +60,6 @@ func partitionCounts(s *coordination.State) map[string]int {
 // withStandbys returns the topic with a standby for each online partition, as far as workers are available. If on is
 // false, it removes the standbys instead. busy holds the partition count of each worker, and withStandbys updates it.
 func withStandbys(s *coordination.State, topic coordination.Topic, on bool, busy map[string]int) coordination.Topic {
-	before := s.Topics[topic.Name]
 	topic = topic.Clone()
 	first := map[int32]string{}
 	for p := range topic.Assigned {
@@ -69,7 +67,7 @@ func withStandbys(s *coordination.State, topic coordination.Topic, on bool, busy
 		state := topic.Assigned[p][owner]
 		second := ""
 		if on && state == coordination.Online {
-			second = standbyFor(s, topic, before, route.Partition{Topic: topic.Name, Partition: p}, owner, busy)
+			second = standbyFor(s, topic, p, owner, busy)
 		}
 		topic.Assigned[p] = map[string]string{owner: state}
 		if second != "" {
@@ -84,10 +82,11 @@ func withStandbys(s *coordination.State, topic coordination.Topic, on bool, busy
 
 // standbyFor chooses the standby of a partition, or returns "" if no worker is available. It prefers the current
 // standby, then the previous owner, and then the worker with the fewest partitions.
-func standbyFor(s *coordination.State, topic, before coordination.Topic, p route.Partition, owner string, busy map[string]int) string {
+func standbyFor(s *coordination.State, topic coordination.Topic, p int32, owner string, busy map[string]int) string {
+	before := s.Topics[topic.Name]
 	can := func(id string) bool { return id != owner && s.Workers[id].Usable() }
-	had := before.Owner(p.Partition)
-	for _, workers := range []map[string]string{topic.Assigned[p.Partition], before.Assigned[p.Partition]} {
+	had := before.Owner(p)
+	for _, workers := range []map[string]string{topic.Assigned[p], before.Assigned[p]} {
 		for _, id := range slices.Sorted(maps.Keys(workers)) {
 			if id != had && can(id) {
 				return id

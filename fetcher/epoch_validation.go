@@ -77,8 +77,8 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 			d.m.recordFailure(errName(checkErr))
 		case end.End >= 0 && end.End < d.at.Offset:
 			e := &DivergedError{end.LeaderEpoch, end.End}
-			fault := &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: e, LogOffsets: noExtent}
-			if d.m.fail(nil, d.validation.generation, fault) != outdated {
+			failure := &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: e, LogOffsets: noLogOffsets}
+			if d.m.fail(nil, d.validation.generation, failure) != outdated {
 				continue
 			}
 		default: // no divergence, or the leader does not know the epoch and cannot check

@@ -101,11 +101,11 @@ func TestTransientErrorsAreRetried(t *testing.T) {
 			r.produce("a", 0, 0, 5)
 			r.produce("a", 1, 0, 5)
 			a.requireValues(t, values(0, 5))
-			fault := kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Err: row.err, TopLevel: row.topLevel, Count: row.count}
+			failure := kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Err: row.err, TopLevel: row.topLevel, Count: row.count}
 			if !row.topLevel {
-				fault.Topic, fault.Partitions = "a", []int32{0}
+				failure.Topic, failure.Partitions = "a", []int32{0}
 			}
-			h := kc.Fault(fault)
+			h := kc.Fault(failure)
 			eventually(t, func() bool { return h.Hits() >= row.count }, "the injected error is returned")
 			r.produce("a", 0, 5, 20)
 			r.produce("a", 1, 5, 20)

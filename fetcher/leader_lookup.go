@@ -73,7 +73,7 @@ func (r *router) applyMetadata(ctx context.Context, m *member, now time.Time) {
 	case gone:
 		r.handleMissing(m, v.err, now)
 	case forbidden:
-		if owned || m.failUnowned(&route.PartitionError{Class: route.Rejected, Code: errName(v.err), Err: v.err, LogOffsets: noExtent}) {
+		if owned || m.failUnowned(&route.PartitionError{Class: route.Rejected, Code: errName(v.err), Err: v.err, LogOffsets: noLogOffsets}) {
 			r.stopWaiting(m)
 		}
 	}
@@ -155,7 +155,7 @@ func (r *router) handleMissing(m *member, err error, now time.Time) {
 		r.retryLookup(m, err, now)
 		return
 	}
-	if m.failUnowned(&route.PartitionError{Class: route.SourceChanged, Code: errName(err), Err: err, LogOffsets: noExtent}) {
+	if m.failUnowned(&route.PartitionError{Class: route.SourceChanged, Code: errName(err), Err: err, LogOffsets: noLogOffsets}) {
 		r.stopWaiting(m)
 	}
 }

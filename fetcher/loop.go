@@ -203,7 +203,7 @@ func (l *loop) adopt(m *member) {
 	}
 	s.m = m
 	s.cooling = false
-	s.extent, s.corruptAt = noExtent, route.NoOffset
+	s.extent, s.corruptAt = noLogOffsets, route.NoOffset
 	s.lastData = time.Now()
 	l.markDirty(s)
 }

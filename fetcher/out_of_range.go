@@ -40,8 +40,8 @@ func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 		x, known := ends.of(r.m.p)
 		if err == nil && known && (r.at.Offset < x.Start || r.at.Offset > x.End) {
 			cause := kerr.OffsetOutOfRange
-			fault := r.resolve(x, &route.PartitionError{Class: route.SourceChanged, Code: cause.Message, Err: cause, LogOffsets: x})
-			if fault != nil && r.m.fail(nil, r.generation, fault) != outdated {
+			failure := r.resolve(x, &route.PartitionError{Class: route.SourceChanged, Code: cause.Message, Err: cause, LogOffsets: x})
+			if failure != nil && r.m.fail(nil, r.generation, failure) != outdated {
 				continue
 			}
 		} else {
@@ -69,7 +69,7 @@ func (e *logEnds) of(p route.Partition) (x route.LogOffsets, ok bool) {
 	}{{e.starts, &x.Start}, {e.stables, &x.LastStable}, {e.ends, &x.End}} {
 		l, present := end.listed[p]
 		if !present || l.Err != nil {
-			return noExtent, false
+			return noLogOffsets, false
 		}
 		*end.to = l.Offset
 	}

@@ -102,7 +102,7 @@ type entry struct {
 	id       route.TopicID
 }
 
-// noExtent means that no log offset is known.
+// noLogOffsets means that no log offset is known.
 //
 //nolint:gochecknoglobals // Go has no struct constants
-var noExtent = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+var noLogOffsets = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}

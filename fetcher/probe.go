@@ -17,7 +17,7 @@ import (
 var errRecreated = errors.New("the source topic was probably recreated: it no longer contains the fetched batches (the broker has no topic IDs)")
 
 func recreatedError() *route.PartitionError {
-	return &route.PartitionError{Class: route.SourceChanged, Code: route.CodeTopicRecreated, Err: errRecreated, LogOffsets: noExtent}
+	return &route.PartitionError{Class: route.SourceChanged, Code: route.CodeTopicRecreated, Err: errRecreated, LogOffsets: noLogOffsets}
 }
 
 // planProbe replaces the position in w if the next fetch of the slot must be a probe.

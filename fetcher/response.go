@@ -153,7 +153,7 @@ func (l *loop) handlePartitionError(s *slot, code int16) {
 	case actionRefetch:
 		l.handleCorruption(s, s.sent.at.Offset, name, err)
 	case actionReport:
-		l.report(s, &route.PartitionError{Class: class, Code: name, Err: err, LogOffsets: noExtent})
+		l.report(s, &route.PartitionError{Class: class, Code: name, Err: err, LogOffsets: noLogOffsets})
 	case actionCheckRange:
 		if s.m.park(l) {
 			l.ranges = append(l.ranges, outOfRange{m: s.m, broker: l.pair.broker, at: s.sent.at, generation: s.generation, probe: s.probe})

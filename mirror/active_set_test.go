@@ -34,7 +34,7 @@ func TestIdleLaneLeavesTheActiveSet(t *testing.T) {
 
 	_, generation, _ := r.lane.Want()
 	require.True(t, idle())
-	r.lane.Fail(generation, fault(route.SourceChanged, codeNoTopic))
+	r.lane.Fail(generation, partitionError(route.SourceChanged, codeNoTopic))
 	require.False(t, idle(), "the lane must be retried")
 	r.lane.Retry()
 	require.False(t, idle(), "the lane stays active until the source responds")
@@ -84,7 +84,7 @@ func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 			q, _ = r.lane.NextQuery()
 		}
 		require.NotEqual(t, offsets.NoQuery, q.Kind)
-		r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"))
+		r.lane.HandleQueryResult(offsets.QueryResult{}, partitionError(route.Unreachable, "UNREACHABLE"))
 	}
 	state, _ := r.lane.State()
 	require.Equal(t, Degraded, state)

@@ -86,7 +86,7 @@ func newCluster(rng *rand.Rand, now func() time.Time) *cluster {
 	return c
 }
 
-func fault(class route.ErrorClass, code string) *route.PartitionError {
+func partitionError(class route.ErrorClass, code string) *route.PartitionError {
 	return &route.PartitionError{Class: class, Code: code}
 }
 
@@ -112,11 +112,11 @@ func (r *replica) known(id int64, now time.Time) (batches []*stored) {
 // produce handles a Produce request as a broker does.
 func (c *cluster) produce(r *replica, q *request) {
 	if !r.leads {
-		c.respond(q, route.NoOffset, fault(route.Moved, "NOT_LEADER_OR_FOLLOWER"))
+		c.respond(q, route.NoOffset, partitionError(route.Moved, "NOT_LEADER_OR_FOLLOWER"))
 		return
 	}
 	if c.rejects != nil && slices.ContainsFunc(q.numbers, c.rejects) { // records are validated before the sequence is checked
-		c.respond(q, route.NoOffset, fault(route.Rejected, "INVALID_TIMESTAMP"))
+		c.respond(q, route.NoOffset, partitionError(route.Rejected, "INVALID_TIMESTAMP"))
 		return
 	}
 	known := r.known(q.id, c.now())
@@ -124,7 +124,7 @@ func (c *cluster) produce(r *replica, q *request) {
 		newest := known[0]
 		switch {
 		case q.epoch < newest.epoch:
-			c.respond(q, route.NoOffset, fault(route.Order, "INVALID_PRODUCER_EPOCH"))
+			c.respond(q, route.NoOffset, partitionError(route.Order, "INVALID_PRODUCER_EPOCH"))
 			return
 		case q.epoch > newest.epoch && q.seq != 0, q.epoch == newest.epoch && q.seq != offsets.Plus(newest.last(), 1):
 			for _, s := range known {
@@ -133,7 +133,7 @@ func (c *cluster) produce(r *replica, q *request) {
 					return
 				}
 			}
-			c.respond(q, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
+			c.respond(q, route.NoOffset, partitionError(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
 			return
 		}
 	}
@@ -253,7 +253,7 @@ func (c *cluster) demote(r *replica) {
 	waiting := r.awaiting
 	r.awaiting = nil
 	for _, q := range waiting {
-		c.respond(q, route.NoOffset, fault(route.Moved, "NOT_LEADER_OR_FOLLOWER"))
+		c.respond(q, route.NoOffset, partitionError(route.Moved, "NOT_LEADER_OR_FOLLOWER"))
 	}
 }
 
@@ -294,7 +294,7 @@ func (c *cluster) timeout(r *replica) {
 	waiting := r.awaiting
 	r.awaiting = nil
 	for _, q := range waiting {
-		c.respond(q, route.NoOffset, fault(route.Ambiguous, "REQUEST_TIMED_OUT"))
+		c.respond(q, route.NoOffset, partitionError(route.Ambiguous, "REQUEST_TIMED_OUT"))
 	}
 }
 
@@ -308,7 +308,7 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 		return h, nil
 	}
 	if !r.leads {
-		return h, fault(route.Moved, "NOT_LEADER_OR_FOLLOWER")
+		return h, partitionError(route.Moved, "NOT_LEADER_OR_FOLLOWER")
 	}
 	h.Start, h.ReadFrom, h.Read, h.FromLogOnly = c.start, max(q.From, c.start), true, !h.Known
 	var previous *stored

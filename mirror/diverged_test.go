@@ -45,7 +45,7 @@ func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 				r.feed(105, row.source...)
 				if row.noRead {
 					_, _ = r.lane.NextQuery()
-					r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
+					r.lane.HandleQueryResult(offsets.QueryResult{}, partitionError(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
 				}
 				r.respond(row.result)
 				if _, _, capacity := r.lane.Want(); capacity > 0 {

@@ -98,7 +98,7 @@ func (w *world) failIfDeleted(o *owner) bool {
 	if capacity == 0 || at.Offset >= w.logStart() {
 		return false
 	}
-	f := fault(route.SourceChanged, CodeOutOfRange)
+	f := partitionError(route.SourceChanged, CodeOutOfRange)
 	end := w.source[w.visible-1].next
 	f.LogOffsets = route.LogOffsets{Start: w.logStart(), LastStable: end, End: end}
 	o.lane.Fail(generation, f)

@@ -47,7 +47,7 @@ func TestLeaderEpochIsUnknownAfterAGap(t *testing.T) {
 	from.LeaderEpoch = 3
 	r := newRig(t, from, 1, Plan{})
 	r.respond(fresh)
-	gone := fault(route.SourceChanged, CodeOutOfRange)
+	gone := partitionError(route.SourceChanged, CodeOutOfRange)
 	gone.LogOffsets = route.LogOffsets{Start: 50, LastStable: 60, End: 60}
 	r.lane.Fail(0, gone)
 	r.restartAfterGap(10, 50)
@@ -60,11 +60,11 @@ func TestDivergenceAtTheFirstFetchIsReported(t *testing.T) {
 	from := firstAt(10)
 	from.LeaderEpoch = 3
 	r := newRig(t, from, 1, Plan{})
-	r.lane.Fail(0, fault(route.SourceChanged, codeDiverged))
+	r.lane.Fail(0, partitionError(route.SourceChanged, codeDiverged))
 	require.Equal(t, 1, r.countEvents(events.SourceDiverged))
 	require.Equal(t, Halted, r.lane.Status().State)
 	r.lane.Retry()
 	require.Equal(t, route.Position{Offset: 10, LeaderEpoch: 3}, r.at(), "without the epoch, the lane would continue in the diverged log")
-	r.lane.Fail(0, fault(route.SourceChanged, codeDiverged))
+	r.lane.Fail(0, partitionError(route.SourceChanged, codeDiverged))
 	require.Equal(t, Halted, r.lane.Status().State)
 }

@@ -33,10 +33,10 @@ func (noRandom) Uint64() uint64 { return math.MaxUint64 }
 
 // transition is an event that can happen next.
 type transition struct {
-	name  string
-	index int
-	fault bool
-	do    func()
+	name           string
+	index          int
+	partitionError bool
+	do             func()
 }
 
 // smallWorld is the state of a space after some transitions.
@@ -100,12 +100,14 @@ func (s *smallWorld) moves() (all []transition) {
 		all = append(all, transition{"followers catch up in epoch", c.epoch, false, c.stabilize})
 	}
 	all = append(all, transition{"election ends epoch", c.epoch, true, c.elect})
-	return slices.DeleteFunc(all, func(m transition) bool { return m.fault && s.faults == s.space.faults })
+	return slices.DeleteFunc(all, func(m transition) bool { return m.partitionError && s.faults == s.space.faults })
 }
 
 func (s *smallWorld) movesOf(i int) (all []transition) {
 	o := s.owners[i]
-	add := func(what string, fault bool, do func()) { all = append(all, transition{what, i, fault, do}) }
+	add := func(what string, partitionError bool, do func()) {
+		all = append(all, transition{what, i, partitionError, do})
+	}
 	switch h, asked := s.results[o]; {
 	case asked:
 		add("query result reaches owner", false, func() { delete(s.results, o); o.respondToQuery(h, nil, s.target.leader) })
@@ -141,7 +143,7 @@ func (s *smallWorld) query(o *owner, at *replica) {
 
 func (s *smallWorld) play(m transition) {
 	s.history = append(s.history, m)
-	if m.fault {
+	if m.partitionError {
 		s.faults++
 	}
 	m.do()
@@ -155,7 +157,7 @@ func (s *smallWorld) verify(next []transition) {
 	if len(got) > len(s.want) || !slices.Equal(got, s.want[:len(got)]) {
 		broken("the target has %v, and the source has %v", got, s.want)
 	}
-	over := !slices.ContainsFunc(next, func(m transition) bool { return !m.fault })
+	over := !slices.ContainsFunc(next, func(m transition) bool { return !m.partitionError })
 	for _, o := range s.owners {
 		at := o.lane.pos.checkpoint
 		if s.check(at); over && int(at.SourceOffset) < s.space.batches {

@@ -49,7 +49,7 @@ func TestFlowReportsWhenTheTargetStalled(t *testing.T) {
 func TestFlowIgnoresAnOldFailureOfAnIdleLane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
-	r.lane.HandleQueryResult(fresh, fault(route.Unreachable, "CODE"))
+	r.lane.HandleQueryResult(fresh, partitionError(route.Unreachable, "CODE"))
 	require.NotZero(t, r.lane.Flow().Stalled)
 	r.respond(fresh)
 	require.NotZero(t, r.lane.Flow().Stalled, "a successful query does not end the stall")

@@ -109,7 +109,7 @@ func TestSourceErrorHaltsOnlyFetching(t *testing.T) {
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	_, generation, _ := r.lane.Want()
-	r.lane.Fail(generation, fault(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
+	r.lane.Fail(generation, partitionError(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
 	_, _, capacity := r.lane.Want()
 	require.Zero(t, capacity)
 	require.Equal(t, Halted, r.lane.Status().State)
@@ -125,7 +125,7 @@ func TestTruncationResumesAtTheLogStartOffset(t *testing.T) {
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.confirmFirst()
 	_, generation, _ := r.lane.Want()
-	f := fault(route.SourceChanged, CodeOutOfRange)
+	f := partitionError(route.SourceChanged, CodeOutOfRange)
 	f.LogOffsets = route.LogOffsets{Start: 50, LastStable: 60, End: 60}
 	r.lane.Fail(generation, f)
 	r.handle()
@@ -458,7 +458,7 @@ func TestLaneWithUnreachableTargetFreesItsMemory(t *testing.T) {
 	r.feed(1, batchSpec{base: 0, numbers: []int{0}, pad: 2 * minFetch})
 	for range 3 {
 		require.Equal(t, offsets.QueryState, queryKind(r))
-		r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"))
+		r.lane.HandleQueryResult(offsets.QueryResult{}, partitionError(route.Unreachable, "UNREACHABLE"))
 		r.after(3 * time.Second)
 	}
 	require.Zero(t, r.pool.Budget().Used())

@@ -24,7 +24,7 @@ func TestLongLogReadDoesNotCountTowardsTheReadLimit(t *testing.T) {
 	for range 2 * takeover.MaxReadsIfTrimmed {
 		r.after(time.Second)
 		require.Equal(t, offsets.QueryLog, queryKind(r))
-		r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Busy, takeover.CodeLogLong))
+		r.lane.HandleQueryResult(offsets.QueryResult{}, partitionError(route.Busy, takeover.CodeLogLong))
 	}
 	require.Contains(t, r.lane.Status().LastError, takeover.CodeLogLong)
 	unseen := lastSequence(4)

@@ -296,7 +296,7 @@ func (w *world) respondToQuery(o *owner) {
 		}
 	}
 	if !w.faultFree && w.rng.IntN(10) == 0 {
-		o.respondToQuery(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"), to)
+		o.respondToQuery(offsets.QueryResult{}, partitionError(route.Unreachable, "UNREACHABLE"), to)
 		return
 	}
 	h, f := w.target.query(from, *o.query)
@@ -385,7 +385,7 @@ func rejectPending(o *owner) {
 		return
 	}
 	for _, q := range o.conn.pending {
-		o.conn.responses = append(o.conn.responses, response{q.all, route.NoOffset, fault(route.Busy, "NOT_ENOUGH_REPLICAS")})
+		o.conn.responses = append(o.conn.responses, response{q.all, route.NoOffset, partitionError(route.Busy, "NOT_ENOUGH_REPLICAS")})
 	}
 	o.conn.pending = nil
 }

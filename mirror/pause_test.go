@@ -89,7 +89,7 @@ func TestNewerEpochRequestsACheckpointReload(t *testing.T) {
 	require.False(t, reload)
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
-	r.lane.HandleResponse(true, route.NoOffset, fault(route.Order, "INVALID_PRODUCER_EPOCH"))
+	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Order, "INVALID_PRODUCER_EPOCH"))
 	newer := lastSequence(0)
 	newer.Epoch = 1
 	r.respond(newer)

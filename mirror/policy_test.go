@@ -11,18 +11,18 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// divergingEpoch is a fetch error in which a leader epoch of the source ends before the lane's position.
-type divergingEpoch struct {
+// fakeDivergenceError is a fetch error in which a leader epoch of the source ends before the lane's position.
+type fakeDivergenceError struct {
 	epoch int32
 	end   route.Offset
 }
 
-func (divergingEpoch) Error() string { return "another log" }
+func (fakeDivergenceError) Error() string { return "another log" }
 
-func (p divergingEpoch) DivergingEpoch() (int32, route.Offset) { return p.epoch, p.end }
+func (p fakeDivergenceError) DivergingEpoch() (int32, route.Offset) { return p.epoch, p.end }
 
 func diverges(err error) *route.PartitionError {
-	f := fault(route.SourceChanged, codeDiverged)
+	f := partitionError(route.SourceChanged, codeDiverged)
 	f.Err = err
 	return f
 }
@@ -42,7 +42,7 @@ func (r *rig) requireHalted(why string) {
 }
 
 func truncatedTo(to route.Offset) *route.PartitionError {
-	f := fault(route.SourceChanged, CodeOutOfRange)
+	f := partitionError(route.SourceChanged, CodeOutOfRange)
 	f.LogOffsets = route.LogOffsets{Start: to, LastStable: to + 10, End: to + 10}
 	return f
 }
@@ -95,14 +95,14 @@ func TestSkippedRangeShowsInTheState(t *testing.T) {
 func TestDivergedSourceByPolicy(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
-		policy Policy
-		fault  *route.PartitionError
-		cause  Cause
-		at     route.Offset
-		why    string
+		policy         Policy
+		partitionError *route.PartitionError
+		cause          Cause
+		at             route.Offset
+		why            string
 	}{
-		"halt":                      {Halt, diverges(divergingEpoch{0, 1}), 0, 0, "another log"},
-		"continue":                  {Continue, diverges(divergingEpoch{0, 1}), Diverged, 1, "another log"},
+		"halt":                      {Halt, diverges(fakeDivergenceError{0, 1}), 0, 0, "another log"},
+		"continue":                  {Continue, diverges(fakeDivergenceError{0, 1}), Diverged, 1, "another log"},
 		"continue, no offset known": {Continue, diverges(errDisk), 0, 0, "causeway partitions reset"},
 		"recopy":                    {Recopy, diverges(errDisk), CopyAgain, 0, "disk on fire"},
 	} {
@@ -110,7 +110,7 @@ func TestDivergedSourceByPolicy(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, firstAt(0), 1, Plan{On: Policies{Diverged: row.policy}})
 			r.confirmFirst()
-			r.lane.Fail(0, row.fault)
+			r.lane.Fail(0, row.partitionError)
 			r.requireHalted(row.why)
 			a := r.requireBump(row.cause)
 			require.Equal(t, row.at, a.At)
@@ -152,16 +152,16 @@ func TestLaneResumesAtTheDivergingOffset(t *testing.T) {
 	read := []batchSpec{{base: 10, numbers: []int{10, 11}, epoch: 3}, {base: 12, numbers: []int{12, 13}, epoch: 5}, {base: 14, numbers: []int{14}, epoch: 7}}
 	for name, row := range map[string]struct {
 		begun int32
-		says  divergingEpoch
+		says  fakeDivergenceError
 		at    route.Offset // 0 if it cannot be determined
 	}{
-		"in the epoch that was read last":           {3, divergingEpoch{7, 14}, 14},
-		"after the end of an earlier epoch":         {3, divergingEpoch{5, 20}, 14},
-		"within an earlier epoch":                   {3, divergingEpoch{5, 13}, 13},
-		"two epochs are gone":                       {3, divergingEpoch{3, 20}, 12},
-		"all epochs that were read are gone":        {3, divergingEpoch{2, 11}, 0},
-		"the start of the first epoch is unknown":   {-1, divergingEpoch{2, 11}, 0},
-		"only the start of the next epoch is known": {-1, divergingEpoch{3, 20}, 12},
+		"in the epoch that was read last":           {3, fakeDivergenceError{7, 14}, 14},
+		"after the end of an earlier epoch":         {3, fakeDivergenceError{5, 20}, 14},
+		"within an earlier epoch":                   {3, fakeDivergenceError{5, 13}, 13},
+		"two epochs are gone":                       {3, fakeDivergenceError{3, 20}, 12},
+		"all epochs that were read are gone":        {3, fakeDivergenceError{2, 11}, 0},
+		"the start of the first epoch is unknown":   {-1, fakeDivergenceError{2, 11}, 0},
+		"only the start of the next epoch is known": {-1, fakeDivergenceError{3, 20}, 12},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -28,7 +28,7 @@ func logEndsWith(sequence int32, after route.Offset) offsets.QueryResult {
 }
 
 func (r *rig) reject(code string) {
-	r.lane.HandleResponse(true, route.NoOffset, fault(route.Order, code))
+	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Order, code))
 }
 
 // The previous owner stored record 2 and was killed. The new epoch must not store it again.

@@ -15,7 +15,7 @@ import (
 const badTime = "INVALID_TIMESTAMP"
 
 func (r *rig) rejectRecord(code string) {
-	r.lane.HandleResponse(true, route.NoOffset, fault(route.Rejected, code))
+	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Rejected, code))
 }
 
 var four = batchSpec{base: 0, numbers: []int{0, 1, 2, 3}}

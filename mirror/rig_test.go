@@ -178,7 +178,7 @@ func (r *rig) take(all bool, seq int32, numbers ...int) batch.Batch {
 func (r *rig) ok(all bool, base route.Offset) { r.lane.HandleResponse(all, base, nil) }
 
 func (r *rig) fail(class route.ErrorClass) {
-	r.lane.HandleResponse(true, route.NoOffset, fault(class, "CODE"))
+	r.lane.HandleResponse(true, route.NoOffset, partitionError(class, "CODE"))
 }
 
 func (r *rig) commit() offsets.Checkpoint {

@@ -44,7 +44,7 @@ func TestRecordsAfterCompactedOnesAreNotCountedAsStored(t *testing.T) {
 			r.feed(108, left...)
 			if row.noRead {
 				_, _ = r.lane.NextQuery()
-				r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
+				r.lane.HandleQueryResult(offsets.QueryResult{}, partitionError(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
 			}
 			r.respond(row.result)
 			recount := r.lane.PendingEpochBump().Cause == Uncounted

@@ -66,7 +66,7 @@ func TestNewOwnerSendsAlongsideThePreviousOne(t *testing.T) {
 	r.respond(lastSequence(119))
 	b, all := r.lane.Take()
 	require.Equal(t, int32(120), b.BaseSequence())
-	r.lane.HandleResponse(all, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
+	r.lane.HandleResponse(all, route.NoOffset, partitionError(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
 	r.targetAdvances(189)
 	r.feed(200, batchSpec{base: 130, numbers: numbers(130, 70)})
 	r.targetAdvances(194)
@@ -94,7 +94,7 @@ func TestOvertakenOwnerBecomesAStandby(t *testing.T) {
 	r.ok(all, 0)
 	r.feed(120, batchSpec{base: 110, numbers: numbers(110, 10)})
 	r.lane.Take()
-	r.lane.HandleResponse(true, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
+	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
 	before := r.at()
 	r.targetAdvances(39)
 	r.feed(150, batchSpec{base: 120, numbers: numbers(120, 30)})
@@ -155,7 +155,7 @@ func TestOvertakenOwnerHasNothingLeftToStore(t *testing.T) {
 	r.lane.handleCommitResult(c, true, nil)
 	r.feed(120, batchSpec{base: 110, numbers: numbers(110, 10)})
 	r.lane.Take()
-	r.lane.HandleResponse(true, route.NoOffset, fault(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
+	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Order, "OUT_OF_ORDER_SEQUENCE_NUMBER"))
 	r.targetAdvances(139)
 	stored := c
 	stored.SourceOffset, stored.Sequence, stored.TargetOffset = 120, 120, 120
@@ -312,7 +312,7 @@ func TestUnreachableTargetCausesNoRepeatedFetches(t *testing.T) {
 			}
 			r.nextQuery()
 			r.after(5 * time.Millisecond)
-			r.lane.HandleQueryResult(offsets.QueryResult{}, fault(route.Unreachable, "UNREACHABLE"))
+			r.lane.HandleQueryResult(offsets.QueryResult{}, partitionError(route.Unreachable, "UNREACHABLE"))
 		}
 		require.Less(t, r.lane.in.held, int64(minFetch), "ownership %d: the lane holds too much memory", ownership)
 	}

@@ -80,25 +80,35 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 	return nil
 }
 
+// writeDeadLetter writes the rejected record to the topic, unless an earlier attempt with the same key has written it.
+func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump, topic, key, reason string) error {
+	if topic == d.target.Topic {
+		return halt.Errorf("dead_letter.topic: %s is the target topic; choose another name", topic)
+	}
+	h := d.history()
+	if h.deadLetter == key {
+		return nil
+	}
+	letter, err := deadletter.Make(restart.Record, deadletter.Origin{
+		Cluster: d.cfg.SourceCluster, Source: d.source, Offset: restart.At, Target: d.target, Reason: reason,
+	})
+	if err == nil {
+		err = d.deps.Topics.WriteDeadLetter(ctx, d.pair, topic, d.source, letter)
+	}
+	if err != nil {
+		return fmt.Errorf("write the record at offset %d to dead-letter topic %s: %w", restart.At, topic, err)
+	}
+	h.deadLetter = key
+	return nil
+}
+
 // skipRecord moves d.next past a record that the target rejects. The dead letter and the event are stored first.
 func (d *decision) skipRecord(ctx context.Context, restart mirror.EpochBump) error {
 	key, reason := fmt.Sprintf("record %d in %s", restart.At, d.epochKey()), restart.Kind+": "+restart.Reason
 	if restart.Record != nil {
 		topic := deadletter.Topic(d.cfg.DeadLetter, d.source.Topic)
-		if topic == d.target.Topic {
-			return halt.Errorf("dead_letter.topic: %s is the target topic; choose another name", topic)
-		}
-		if h := d.history(); h.deadLetter != key {
-			letter, err := deadletter.Make(restart.Record, deadletter.Origin{
-				Cluster: d.cfg.SourceCluster, Source: d.source, Offset: restart.At, Target: d.target, Reason: reason,
-			})
-			if err == nil {
-				err = d.deps.Topics.WriteDeadLetter(ctx, d.pair, topic, d.source, letter)
-			}
-			if err != nil {
-				return fmt.Errorf("write the record at offset %d to dead-letter topic %s: %w", restart.At, topic, err)
-			}
-			h.deadLetter = key
+		if err := d.writeDeadLetter(ctx, restart, topic, key, reason); err != nil {
+			return err
 		}
 		reason += "; the record was written to dead-letter topic " + topic
 	}

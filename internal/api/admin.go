@@ -68,11 +68,13 @@ func Lead(c *controller.Controller) Leadership { return leadership{c} }
 
 type leadership struct{ controller *controller.Controller }
 
+// Admin implements Leadership.
 func (l leadership) Admin() (Admin, bool) {
 	term, err := l.controller.Term()
 	return term, err == nil
 }
 
+// Leader implements Leadership.
 func (l leadership) Leader(ctx context.Context) (id, address string) {
 	leader, _ := l.controller.Leader(ctx) // Mirror.Snapshot reports the error
 	return leader.ID, leader.Address

@@ -61,7 +61,7 @@ func (r *Route) Merge(own Route) (differences []Difference) {
 	return differences
 }
 
-// MappingKey, followed by a source topic, is the config key of that topic's target.
+// MappingKey is the prefix of the config key that names a topic's target. The source topic follows it.
 const MappingKey = "route.topics.mapping."
 
 // Difference is a config key whose value in a process differs from the record.

@@ -104,7 +104,7 @@ func (c Config) Validate() error {
 		{"max-connections-per-address", int64(c.Connections.PerAddress)},
 		{"max-in-flight", int64(c.MaxInFlight)},
 		{"max-request", int64(c.MaxRequest)},
-		{"max-answers", c.MaxResponseBytes},
+		{"max-response-bytes", c.MaxResponseBytes},
 	} {
 		reject(row.n <= 0, row.key, strconv.FormatInt(row.n, 10), "must be greater than 0")
 	}

@@ -61,7 +61,7 @@ func (r *repeats) summarize() {
 	r.mu.Unlock()
 	for k, n := range counts {
 		if n > maxRepeats {
-			r.log.Log(k.level, "suppressed repeated log lines", "logger", k.name, "line", k.message, "left_out", n-maxRepeats)
+			r.log.Log(k.level, "suppressed repeated log lines", "logger", k.name, "line", k.message, "suppressed", n-maxRepeats)
 		}
 	}
 }

@@ -59,16 +59,16 @@ func BenchmarkManyOperations(b *testing.B) {
 	const n = 100_000
 	for b.Loop() {
 		before := used()
-		begun := time.Now()
+		started := time.Now()
 		p := populated(b, n)
-		added := time.Since(begun)
+		added := time.Since(started)
 		b.ReportMetric(float64(used()-before)/1e6, "MB")
 		b.ReportMetric(n/added.Seconds(), "added/s")
-		begun = time.Now()
+		started = time.Now()
 		for i := range n {
 			p.Cancel(-1 - i)
 		}
-		b.ReportMetric(n/time.Since(begun).Seconds(), "ended/s")
+		b.ReportMetric(n/time.Since(started).Seconds(), "ended/s")
 		b.ReportMetric(lateness(n).Seconds()*1e3, "late-ms")
 	}
 }

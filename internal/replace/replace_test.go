@@ -18,9 +18,9 @@ func TestAFileIsReplacedWholeOrNotAtAll(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "new", string(text))
 
-	folder := filepath.Join(dir, "folder")
-	require.NoError(t, os.MkdirAll(filepath.Join(folder, "full"), 0o750))
-	require.Error(t, File(folder, []byte("x")))
+	occupied := filepath.Join(dir, "occupied")
+	require.NoError(t, os.MkdirAll(filepath.Join(occupied, "full"), 0o750))
+	require.Error(t, File(occupied, []byte("x")))
 	require.Error(t, File(filepath.Join(dir, "none", "x"), nil))
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)

@@ -2,7 +2,6 @@ package zkconn
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -160,7 +159,7 @@ func TestTLSMismatchNamesTheServerAndTheKey(t *testing.T) {
 	} {
 		_, err := HelixTree(tc.server, secured(tc.tls), "closed").Inspect(t.Context(), 1)
 		t.Log(name, err)
-		require.True(t, errors.Is(err, errUnreachable), "%s: %v", name, err)
+		require.ErrorIs(t, err, errUnreachable, name)
 		require.ErrorContains(t, err, tc.server, name)
 		require.ErrorContains(t, err, "coordination.tls", name)
 	}

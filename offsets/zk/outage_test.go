@@ -332,12 +332,3 @@ func TestEventsAreReadDespiteHighLatency(t *testing.T) {
 	require.JSONEq(t, `{"id":0}`, string(found[0]), "in order")
 	require.JSONEq(t, `{"id":199}`, string(found[many-1]))
 }
-
-// firstOf returns the first checkpoints for the given number of single-partition topics.
-func firstOf(topics int) []offsets.BeginRequest {
-	all := make([]offsets.BeginRequest, topics)
-	for i := range all {
-		all[i].Next = storetest.Checkpoint(fmt.Sprintf("topic-%d", i), 0, 1000)
-	}
-	return all
-}

@@ -25,9 +25,13 @@ func TestChartShowsMeasuredResults(t *testing.T) {
 	require.Equal(t, chart, read(path), "the chart is stale; run: go test ./test/bench -run Chart -update")
 }
 
+// chartCase is one row of the chart: a case in a part of the benchmark, and its labels.
+type chartCase struct{ part, name, label, detail string }
+
 // measured returns one cell of the results table that the benchmark wrote for a part.
-func measured(t *testing.T, document, part, name, mirror, column string) string {
+func measured(t *testing.T, document string, c chartCase, mirror, column string) string {
 	t.Helper()
+	part, name := c.part, c.name
 	_, text, _ := strings.Cut(document, "<!-- bench "+part+": generated, begin -->")
 	text, _, _ = strings.Cut(text, "<!--")
 	var header []string
@@ -62,7 +66,7 @@ func drawChart(t *testing.T, document string) string {
 		longestBar, barHeight = 160, 18
 		dark, muted           = "#1f2328", "#59636e"
 	)
-	cases := []struct{ part, name, label, detail string }{
+	cases := []chartCase{
 		{"volume", "8, lz4, 64 KB", "64 KB batches", "8 partitions, 1 replica"},
 		{"volume", "8, lz4, 16 KB", "16 KB batches", "8 partitions, 1 replica"},
 		{"replicas", "3 replicas", "16 KB batches", "1 partition, 3 replicas"},
@@ -112,12 +116,12 @@ func drawChart(t *testing.T, document string) string {
 		var largest float64
 		for _, c := range cases {
 			for _, m := range mirrors {
-				largest = max(largest, number(measured(t, document, c.part, c.name, m.name, p.column)))
+				largest = max(largest, number(measured(t, document, c, m.name, p.column)))
 			}
 		}
 		for j, c := range cases {
 			for k, m := range mirrors {
-				cell := measured(t, document, c.part, c.name, m.name, p.column)
+				cell := measured(t, document, c, m.name, p.column)
 				y, length := top+j*caseHeight+k*(barHeight+3), max(1, int(number(cell)/largest*longestBar))
 				bar(x, y, length, barHeight, m.color)
 				text(x+length+6, y+14, 13, "normal", dark, cell)

@@ -68,6 +68,7 @@ func SharedZooKeeper(t testing.TB) *ZooKeeper {
 // Name returns a name for a topic, group or Helix cluster that no other test uses. It consists of the test's name, the
 // process ID and the suffix, and contains only lower-case letters, digits and hyphens besides the suffix.
 func Name(t testing.TB, suffix string) string {
+	t.Helper()
 	name := regexp.MustCompile(`[^a-z0-9]+`).ReplaceAllString(strings.ToLower(strings.TrimPrefix(t.Name(), "Test")), "-")
 	return fmt.Sprintf("%s-%d-%s", name, os.Getpid(), suffix)
 }

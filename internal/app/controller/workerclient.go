@@ -47,14 +47,17 @@ type LocalWorker interface {
 // localClient calls a LocalWorker directly.
 type localClient struct{ LocalWorker }
 
+// Report implements workerClient.
 func (c localClient) Report(context.Context) (api.Snapshot, []api.Excluded, error) {
 	return c.Snapshot(), c.Excluded(), nil
 }
 
+// Partitions implements workerClient.
 func (c localClient) Partitions(_ context.Context, topic string) ([]api.Partition, error) {
 	return slices.DeleteFunc(c.Snapshot().Partitions, func(p api.Partition) bool { return topic != "" && p.Topic != topic }), nil
 }
 
+// ConfirmTarget implements workerClient.
 func (c localClient) ConfirmTarget(ctx context.Context, topic string) error {
 	if parts, _ := c.Partitions(ctx, topic); len(parts) == 0 {
 		return nil // all are paused; the controller has checked their states itself
@@ -95,6 +98,7 @@ type httpClient struct {
 // errSuccessor means that the worker was killed, its session has not expired yet, and a new process has its address.
 var errSuccessor = errors.New("another process responds at the worker's address")
 
+// Report implements workerClient.
 func (c httpClient) Report(ctx context.Context) (api.Snapshot, []api.Excluded, error) {
 	parts, err := c.Partitions(ctx, "")
 	if err != nil {
@@ -112,6 +116,7 @@ func (c httpClient) Report(ctx context.Context) (api.Snapshot, []api.Excluded, e
 	return s, excluded, nil
 }
 
+// Partitions implements workerClient.
 func (c httpClient) Partitions(ctx context.Context, topic string) ([]api.Partition, error) {
 	return listAll[api.Partition](ctx, c, "/api/v1/partitions", url.Values{"topic": {topic}})
 }
@@ -129,8 +134,9 @@ func (c httpClient) ConfirmTarget(ctx context.Context, topic string) error {
 	return err
 }
 
+// Translate implements workerClient.
 func (c httpClient) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
-	query := url.Values{"topic": {p.Topic}, "partition": {fmt.Sprint(p.Partition)}, "offset": {fmt.Sprint(int64(offset))}}
+	query := url.Values{"topic": {p.Topic}, "partition": {strconv.Itoa(int(p.Partition))}, "offset": {strconv.FormatInt(int64(offset), 10)}}
 	var list struct{ Items [1]api.Translation }
 	err := c.get(ctx, translateTimeout, "/api/v1/offsets/translate?"+query.Encode(), &list)
 	if err == nil && list.Items[0].Topic != p.Topic {

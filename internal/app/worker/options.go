@@ -38,10 +38,10 @@ func options() []legacyflags.Option {
 		{Name: "enable_jmx_report", Default: "true", Usage: "has no effect"},
 		{Name: "offset_commit_interval_ms", Default: "60000", Usage: "has no effect: set offset.commit.interval.ms in the producer properties instead"},
 		{Name: "enable_filter", Default: "false", Usage: "has no effect"},
-		{Name: "secure_feature_enabled", Default: "false", Usage: "has no effect (federated mode only)"},
-		{Name: "secure_clusters_set", Usage: "has no effect (federated mode only)"},
-		{Name: "secure_config", Default: "secure.properties", Usage: "has no effect (federated mode only)"},
-		{Name: "cluster_config", Usage: "has no effect (federated mode only)"},
+		{Name: "secure_feature_enabled", Default: "false", Usage: "ignored; uReplicator uses it only in federated mode"},
+		{Name: "secure_clusters_set", Usage: "ignored; uReplicator uses it only in federated mode"},
+		{Name: "secure_config", Default: "secure.properties", Usage: "ignored; uReplicator uses it only in federated mode"},
+		{Name: "cluster_config", Usage: "ignored; uReplicator uses it only in federated mode"},
 	}
 }
 

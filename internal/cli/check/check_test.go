@@ -104,7 +104,7 @@ func (l *fixture) check(t *testing.T, file *config.File) *Report {
 }
 
 // requireFinding requires a finding with these fields. A warning or error must also have a reason and a fix.
-func requireFinding(t *testing.T, r *Report, severity Severity, key, value string, topics ...string) *Finding {
+func requireFinding(t *testing.T, r *Report, severity Severity, key, value string, topics ...string) *Finding { //nolint:revive // one argument for each field of a finding
 	t.Helper()
 	i := slices.IndexFunc(r.Findings, func(f *Finding) bool {
 		return f.Severity == severity && f.Key == key && f.Value == value && slices.Equal(f.Topics, topics)

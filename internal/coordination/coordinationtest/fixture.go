@@ -90,19 +90,19 @@ func (c *candidate) awaitView(t *testing.T, topic, worker, state string) {
 	c.await(t, func(s *coordination.State) bool { return s.Views[topic][0][worker] == state })
 }
 
-// assign gives partition 0 of a topic to a worker.
-func (c *candidate) assign(t *testing.T, name, worker, state string) {
+// assign gives partition 0 of topic orders to a worker.
+func (c *candidate) assign(t *testing.T, worker, state string) {
 	t.Helper()
-	topic := c.State().Topics[name].Clone()
+	topic := c.State().Topics["orders"].Clone()
 	topic.Assigned[0] = map[string]string{worker: state}
 	require.NoError(t, c.Write(t.Context(), []coordination.Topic{topic}))
 }
 
-// topicOn returns a topic whose partitions are all assigned to one worker.
-func topicOn(worker, name string, partitions int32) coordination.Topic {
+// newTopic returns a topic whose partitions are all assigned to worker w1.
+func newTopic(name string, partitions int32) coordination.Topic {
 	topic := coordination.Topic{Name: name, Partitions: partitions, Assigned: coordination.Assignment{}, Origin: coordination.OriginManual}
 	for p := range partitions {
-		topic.Assigned[p] = map[string]string{worker: coordination.Online}
+		topic.Assigned[p] = map[string]string{"w1": coordination.Online}
 	}
 	return topic
 }
@@ -132,6 +132,7 @@ func join(t *testing.T, b Backend, id string, before func(context.Context, *work
 	return w
 }
 
+// Transition implements coordination.Handler.
 func (w *worker) Transition(ctx context.Context, p route.Partition, _, to string) error {
 	if w.before != nil {
 		if err := w.before(ctx, w, to); err != nil {
@@ -144,6 +145,7 @@ func (w *worker) Transition(ctx context.Context, p route.Partition, _, to string
 	return nil
 }
 
+// Reset implements coordination.Handler.
 func (w *worker) Reset(_ context.Context, partitions []route.Partition) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -152,15 +154,20 @@ func (w *worker) Reset(_ context.Context, partitions []route.Partition) {
 	}
 }
 
+// Suspend implements coordination.Handler.
 func (*worker) Suspend() {}
-func (*worker) Resume()  {}
 
+// Resume implements coordination.Handler.
+func (*worker) Resume() {}
+
+// Configure implements coordination.Handler.
 func (w *worker) Configure(settings map[string]control.Topic) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.settings = settings
 }
 
+// ServeCommands implements coordination.Handler.
 func (w *worker) ServeCommands(ctx context.Context, commands coordination.Commands) error {
 	w.commands <- commands
 	<-ctx.Done()

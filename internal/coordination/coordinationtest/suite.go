@@ -33,6 +33,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() Backend)) {
 }
 
 func election(t *testing.T, b Backend) {
+	t.Helper()
 	first, second := lead(t, b), campaign(t, b, "c2")
 	awaitLeader := func(id string) {
 		require.Eventually(t, func() bool {
@@ -41,36 +42,38 @@ func election(t *testing.T, b Backend) {
 		}, timeout, poll)
 	}
 	awaitLeader("c1")
-	require.NoError(t, first.Create(t.Context(), topicOn("w1", "orders", 1)))
+	require.NoError(t, first.Create(t.Context(), newTopic("orders", 1)))
 	require.Empty(t, second.elected, "two leaders")
 	first.stop()
 	second.Cluster = receive(t, second.elected)
 	awaitLeader("c2")
 	require.Equal(t, "w1", second.State().Topics["orders"].Owner(0))
-	require.ErrorIs(t, first.Create(t.Context(), topicOn("w1", "late", 1)), control.ErrNotLeader)
+	require.ErrorIs(t, first.Create(t.Context(), newTopic("late", 1)), control.ErrNotLeader)
 	require.ErrorIs(t, first.Configure(t.Context(), "orders", pause), control.ErrNotLeader)
 	require.ErrorIs(t, first.Command(t.Context(), orders(0), control.Command{}), control.ErrNotLeader)
 }
 
 func topics(t *testing.T, b Backend) {
+	t.Helper()
 	c, ctx := lead(t, b), t.Context()
 	empty, changed := c.State(), c.Changed()
-	require.NoError(t, c.Create(ctx, topicOn("w1", "orders", 2), topicOn("w1", "clicks", 1)))
+	require.NoError(t, c.Create(ctx, newTopic("orders", 2), newTopic("clicks", 1)))
 	receive(t, changed)
 	require.Empty(t, empty.Topics, "a snapshot was changed")
 	require.Equal(t, []string{"clicks", "orders"}, c.State().TopicNames())
-	require.ErrorIs(t, c.Create(ctx, topicOn("w1", "orders", 2)), control.ErrExists)
+	require.ErrorIs(t, c.Create(ctx, newTopic("orders", 2)), control.ErrExists)
 
 	stale := c.State().Topics["orders"]
-	c.assign(t, "orders", "w2", coordination.Offline)
+	c.assign(t, "w2", coordination.Offline)
 	require.ErrorIs(t, c.Write(ctx, []coordination.Topic{stale}), control.ErrConflict)
-	require.ErrorIs(t, c.Write(ctx, []coordination.Topic{topicOn("w1", "unknown", 1)}), control.ErrConflict)
+	require.ErrorIs(t, c.Write(ctx, []coordination.Topic{newTopic("unknown", 1)}), control.ErrConflict)
 	topic := c.State().Topics["orders"]
 	require.Equal(t, coordination.Assignment{0: {"w2": coordination.Offline}, 1: {"w1": coordination.Online}}, topic.Assigned)
 	require.Equal(t, coordination.OriginManual, topic.Origin)
 }
 
 func adminState(t *testing.T, b Backend) {
+	t.Helper()
 	c, ctx := lead(t, b), t.Context()
 	join(t, b, "w1", nil)
 	c.await(t, func(s *coordination.State) bool { return s.Workers["w1"].Usable() })
@@ -91,6 +94,7 @@ func adminState(t *testing.T, b Backend) {
 }
 
 func membership(t *testing.T, b Backend) {
+	t.Helper()
 	c := lead(t, b)
 	w1, w2 := join(t, b, "w1", nil), join(t, b, "w2", nil)
 	require.NotEqual(t, w1.member.Status().Session, w2.member.Status().Session)
@@ -102,7 +106,7 @@ func membership(t *testing.T, b Backend) {
 		return endpoints
 	}
 	require.Equal(t, coordination.Endpoint{Address: "http://w1", Session: w1.member.Status().Session}, awaitEndpoints(2)["w1"])
-	require.NoError(t, c.Create(t.Context(), topicOn("w1", "orders", 3)))
+	require.NoError(t, c.Create(t.Context(), newTopic("orders", 3)))
 	require.Eventually(t, func() bool { return w1.count(coordination.Online) == 3 }, timeout, poll)
 
 	w1.stop()
@@ -120,6 +124,7 @@ func membership(t *testing.T, b Backend) {
 }
 
 func transitions(t *testing.T, b Backend) {
+	t.Helper()
 	const partitions = 50
 	c, all := lead(t, b), make(chan struct{})
 	var started atomic.Int32
@@ -133,17 +138,18 @@ func transitions(t *testing.T, b Backend) {
 		}
 		return nil
 	})
-	require.NoError(t, c.Create(t.Context(), topicOn("w1", "orders", partitions)))
+	require.NoError(t, c.Create(t.Context(), newTopic("orders", partitions)))
 	require.Eventually(t, func() bool { return w.count(coordination.Online) == partitions }, timeout, poll)
 	c.awaitView(t, "orders", "w1", coordination.Online)
 	for _, state := range []string{coordination.Offline, coordination.Online} {
-		c.assign(t, "orders", "w1", state)
+		c.assign(t, "w1", state)
 		c.awaitView(t, "orders", "w1", state)
 	}
 	require.EqualValues(t, partitions+2, started.Load(), "other partitions were disturbed")
 }
 
 func handover(t *testing.T, b Backend) {
+	t.Helper()
 	c := lead(t, b)
 	old := join(t, b, "w1", func(ctx context.Context, _ *worker, to string) error {
 		if to == coordination.Offline { // a slow drain
@@ -158,15 +164,16 @@ func handover(t *testing.T, b Backend) {
 		overlapped.Store(old.count(coordination.Online) > 0)
 		return nil
 	})
-	require.NoError(t, c.Create(t.Context(), topicOn("w1", "orders", 1)))
+	require.NoError(t, c.Create(t.Context(), newTopic("orders", 1)))
 	c.awaitView(t, "orders", "w1", coordination.Online)
-	c.assign(t, "orders", "w2", coordination.Online)
+	c.assign(t, "w2", coordination.Online)
 	c.awaitView(t, "orders", "w2", coordination.Online)
 	require.False(t, overlapped.Load())
 	require.Eventually(t, func() bool { return old.count(coordination.Dropped) == 1 }, timeout, poll)
 }
 
 func failedTransition(t *testing.T, b Backend) {
+	t.Helper()
 	c := lead(t, b)
 	var repaired atomic.Bool
 	join(t, b, "w1", func(_ context.Context, _ *worker, to string) error {
@@ -175,7 +182,7 @@ func failedTransition(t *testing.T, b Backend) {
 		}
 		return nil
 	})
-	require.NoError(t, c.Create(t.Context(), topicOn("w1", "orders", 1)))
+	require.NoError(t, c.Create(t.Context(), newTopic("orders", 1)))
 	c.awaitView(t, "orders", "w1", coordination.Failed)
 	repaired.Store(true)
 	if err := c.Reset(t.Context(), "w1", "orders", 0); err != nil {
@@ -186,8 +193,9 @@ func failedTransition(t *testing.T, b Backend) {
 }
 
 func settings(t *testing.T, b Backend) {
+	t.Helper()
 	c, ctx := lead(t, b), t.Context()
-	require.NoError(t, c.Create(ctx, topicOn("w1", "orders", 1)))
+	require.NoError(t, c.Create(ctx, newTopic("orders", 1)))
 	require.NoError(t, c.Configure(ctx, "orders", pause))
 	require.True(t, c.State().Paused("orders"))
 	var startedPaused atomic.Bool
@@ -203,6 +211,7 @@ func settings(t *testing.T, b Backend) {
 }
 
 func commands(t *testing.T, b Backend) {
+	t.Helper()
 	c, ctx := lead(t, b), t.Context()
 	require.NoError(t, c.Command(ctx, orders(1), control.Command{})) // before any worker has joined
 	queue := receive(t, join(t, b, "w1", nil).commands)
@@ -228,6 +237,7 @@ func commands(t *testing.T, b Backend) {
 }
 
 func rejection(t *testing.T, b Backend) {
+	t.Helper()
 	c, ctx, command := lead(t, b), t.Context(), resetTo(t, "5")
 	queue := receive(t, join(t, b, "w1", nil).commands)
 	for _, reason := range []string{"out of range", ""} { // the old rejection does not apply to the same command again
@@ -249,10 +259,11 @@ func rejection(t *testing.T, b Backend) {
 }
 
 func drop(t *testing.T, b Backend) {
+	t.Helper()
 	c, ctx := lead(t, b), t.Context()
 	w := join(t, b, "w1", nil)
 	for _, name := range []string{"orders", "clicks"} {
-		require.NoError(t, c.Create(ctx, topicOn("w1", name, 1)))
+		require.NoError(t, c.Create(ctx, newTopic(name, 1)))
 		require.NoError(t, c.Configure(ctx, name, pause))
 		c.awaitView(t, name, "w1", coordination.Online)
 	}
@@ -271,7 +282,7 @@ func drop(t *testing.T, b Backend) {
 	require.NoError(t, err)
 	require.Empty(t, pending)
 	require.Equal(t, map[string]string{"clicks": "b"}, getRoute(t, w.member).Topics)
-	require.NoError(t, c.Create(ctx, topicOn("w1", "orders", 1)))
+	require.NoError(t, c.Create(ctx, newTopic("orders", 1)))
 	require.Eventually(t, func() bool { return w.count(coordination.Online) == 2 }, timeout, poll)
 }
 
@@ -295,6 +306,7 @@ func someRoute() coordination.Route {
 
 // routeRecord uses a controller and a worker that have not joined.
 func routeRecord(t *testing.T, b Backend) {
+	t.Helper()
 	controller, member := b.Coordinator("c1", ""), b.Member("w1", "")
 	require.Zero(t, getRoute(t, controller))
 	setRoute(t, member, someRoute())
@@ -308,11 +320,12 @@ func routeRecord(t *testing.T, b Backend) {
 }
 
 func restart(t *testing.T, open func() Backend) {
+	t.Helper()
 	b, ctx, from := open(), t.Context(), control.Epoch{ProducerID: 7}
 	c := lead(t, b)
 	w := join(t, b, "w1", nil)
-	require.NoError(t, c.Create(ctx, topicOn("w1", "orders", 2)))
-	c.assign(t, "orders", "w1", coordination.Offline)
+	require.NoError(t, c.Create(ctx, newTopic("orders", 2)))
+	c.assign(t, "w1", coordination.Offline)
 	require.NoError(t, c.Configure(ctx, "orders", pause))
 	require.NoError(t, c.Exclude(ctx, "removed", true))
 	require.NoError(t, c.Command(ctx, orders(1), resetTo(t, "5")))

@@ -2,7 +2,7 @@ package helix
 
 import "github.com/causeway-mirror/causeway/internal/zkconn"
 
-// The types that appear in the methods of a Session.
+// Stat and the other types below appear in the methods of a Session.
 type (
 	Stat       = zkconn.Stat
 	Event      = zkconn.Event

@@ -150,6 +150,7 @@ type coordinator struct {
 	self coordination.Leader
 }
 
+// Campaign implements coordination.Coordinator.
 func (c *coordinator) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
 	b := c.Backend
 	select {
@@ -171,12 +172,14 @@ func (b *Backend) setLeader(leader coordination.Leader) {
 	b.leader = leader
 }
 
+// Leader implements coordination.Coordinator.
 func (c *coordinator) Leader(context.Context) (coordination.Leader, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.leader, nil
 }
 
+// Workers implements coordination.Coordinator.
 func (c *coordinator) Workers(context.Context) (map[string]coordination.Endpoint, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -52,6 +52,7 @@ func (b *Backend) Member(id, address string) coordination.Member {
 	return m
 }
 
+// Status implements coordination.Member.
 func (m *member) Status() coordination.Membership {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -61,6 +62,7 @@ func (m *member) Status() coordination.Membership {
 	return coordination.Membership{Session: m.endpoint.Session}
 }
 
+// Run implements coordination.Member.
 func (m *member) Run(ctx context.Context, h coordination.Handler) error {
 	if m.Status().Session == "" {
 		return fmt.Errorf("worker ID %q is already in use", m.id)
@@ -174,13 +176,16 @@ func (m *member) apply(ctx context.Context, h coordination.Handler, t transition
 	m.scheduleReportLocked()
 }
 
+// Changed implements coordination.Commands.
 func (m *member) Changed() <-chan struct{} { return m.wake }
 
+// Pending implements coordination.Commands.
 func (m *member) Pending(context.Context) ([]coordination.Command, error) {
 	d, _ := m.snapshot()
 	return slices.Collect(maps.Values(d.commands)), nil
 }
 
+// SaveFrom implements coordination.Commands.
 func (m *member) SaveFrom(_ context.Context, c *coordination.Command, from control.Epoch) error {
 	return m.updateCommand(*c, func(d *data) {
 		noted := *c
@@ -189,6 +194,7 @@ func (m *member) SaveFrom(_ context.Context, c *coordination.Command, from contr
 	})
 }
 
+// Complete implements coordination.Commands.
 func (m *member) Complete(_ context.Context, c coordination.Command, reason string) error {
 	return m.updateCommand(c, func(d *data) {
 		delete(d.commands, c.Partition)

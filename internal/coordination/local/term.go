@@ -27,16 +27,19 @@ func (t *term) update(change func(d *data) error) error {
 	})
 }
 
+// State implements coordination.Cluster.
 func (t *term) State() *coordination.State {
 	d, _ := t.backend.snapshot()
 	return &d.State
 }
 
+// Changed implements coordination.Cluster.
 func (t *term) Changed() <-chan struct{} {
 	_, changed := t.backend.snapshot()
 	return changed
 }
 
+// Create implements coordination.Cluster.
 func (t *term) Create(_ context.Context, topics ...coordination.Topic) error {
 	return t.update(func(d *data) error {
 		for _, topic := range topics {
@@ -63,6 +66,7 @@ func (t *term) Write(_ context.Context, topics []coordination.Topic) error {
 	})
 }
 
+// Drop implements coordination.Cluster.
 func (t *term) Drop(_ context.Context, topic string) error {
 	return t.update(func(d *data) error {
 		delete(d.Topics, topic)
@@ -74,6 +78,7 @@ func (t *term) Drop(_ context.Context, topic string) error {
 	})
 }
 
+// Drain implements coordination.Cluster.
 func (t *term) Drain(_ context.Context, worker string, on bool) error {
 	return t.update(func(d *data) error {
 		w, ok := d.Workers[worker]
@@ -86,6 +91,7 @@ func (t *term) Drain(_ context.Context, worker string, on bool) error {
 	})
 }
 
+// SetBalancing implements coordination.Cluster.
 func (t *term) SetBalancing(_ context.Context, on bool) error {
 	return t.update(func(d *data) error {
 		d.Balancing = on
@@ -93,6 +99,7 @@ func (t *term) SetBalancing(_ context.Context, on bool) error {
 	})
 }
 
+// Exclude implements coordination.Cluster.
 func (t *term) Exclude(_ context.Context, topic string, on bool) error {
 	return t.update(func(d *data) error {
 		setOrDelete(d.Excluded, topic, on)
@@ -100,6 +107,7 @@ func (t *term) Exclude(_ context.Context, topic string, on bool) error {
 	})
 }
 
+// Pin implements coordination.Cluster.
 func (t *term) Pin(_ context.Context, p route.Partition, worker string) error {
 	return t.update(func(d *data) error {
 		setOrDelete(d.Pins, p, worker)
@@ -107,6 +115,7 @@ func (t *term) Pin(_ context.Context, p route.Partition, worker string) error {
 	})
 }
 
+// Configure implements coordination.Cluster.
 func (t *term) Configure(_ context.Context, topic string, change func(*control.Topic)) error {
 	return t.update(func(d *data) error {
 		settings := d.Settings[topic].Clone()
@@ -119,6 +128,7 @@ func (t *term) Configure(_ context.Context, topic string, change func(*control.T
 	})
 }
 
+// Command implements coordination.Cluster.
 func (t *term) Command(_ context.Context, p route.Partition, c control.Command) error {
 	return t.update(func(d *data) error {
 		delete(d.rejections, p)
@@ -130,6 +140,7 @@ func (t *term) Command(_ context.Context, p route.Partition, c control.Command) 
 	})
 }
 
+// AwaitCommand implements coordination.Cluster.
 func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c control.Command) (string, error) {
 	for {
 		d, changed := t.backend.snapshot()
@@ -147,6 +158,7 @@ func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c control.Co
 	}
 }
 
+// Reset implements coordination.Cluster.
 func (t *term) Reset(_ context.Context, worker, topic string, partitions ...int32) error {
 	return t.update(func(*data) error {
 		m, resets := t.backend.members[worker], map[route.Partition]bool{}

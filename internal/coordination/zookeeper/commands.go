@@ -75,6 +75,7 @@ func (c *commands) path(node string, p route.Partition) string {
 	return c.member.cfg.Cluster.Property(partitionKey(node, p)...)
 }
 
+// Pending implements coordination.Commands.
 func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) {
 	if err := c.Refresh(ctx); err != nil {
 		return nil, err
@@ -93,6 +94,7 @@ func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) 
 	return pending, nil
 }
 
+// SaveFrom implements coordination.Commands.
 func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, from control.Epoch) error {
 	at := c.path(commandsNode, command.Partition)
 	record, _, err := c.session.GetRecord(ctx, at, nil) // keeps the fields that a newer release has added
@@ -111,6 +113,7 @@ func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, 
 	return translate(err)
 }
 
+// Complete implements coordination.Commands.
 func (c *commands) Complete(ctx context.Context, command coordination.Command, rejection string) error {
 	if rejection != "" { // before the removal, which is what AwaitCommand waits for
 		at := c.path(rejectionsNode, command.Partition)

@@ -202,6 +202,7 @@ func (m *Member) logUnreadable(path string, version int32, err error) {
 // transitions adapts the member's handler to helix.Handler.
 type transitions struct{ member *Member }
 
+// Transition implements helix.Handler.
 func (t transitions) Transition(ctx context.Context, step helix.Transition) error {
 	p, err := partitionOf(step.Partition)
 	if err == nil && step.To == helix.Online {
@@ -213,6 +214,7 @@ func (t transitions) Transition(ctx context.Context, step helix.Transition) erro
 	return t.member.handler.Transition(ctx, p, string(step.From), string(step.To))
 }
 
+// Reset implements helix.Handler.
 func (t transitions) Reset(ctx context.Context, partitions []helix.Partition) {
 	parts := make([]route.Partition, 0, len(partitions))
 	for _, one := range partitions {
@@ -223,8 +225,11 @@ func (t transitions) Reset(ctx context.Context, partitions []helix.Partition) {
 	t.member.handler.Reset(ctx, parts)
 }
 
+// Suspend implements helix.Handler.
 func (t transitions) Suspend() { t.member.handler.Suspend() }
-func (t transitions) Resume()  { t.member.handler.Resume() }
+
+// Resume implements helix.Handler.
+func (t transitions) Resume() { t.member.handler.Resume() }
 
 // partitionOf converts a partition of a Helix resource to a partition of a topic.
 func partitionOf(p helix.Partition) (route.Partition, error) {

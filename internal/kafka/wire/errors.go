@@ -109,7 +109,7 @@ func (e *requestError) Unwrap() error { return e.err }
 // timeoutError replaces the message of an expired deadline with one that says what to check.
 type timeoutError struct{ err error }
 
-func (e *timeoutError) Error() string {
+func (*timeoutError) Error() string {
 	return "timed out (check that the broker is running, its load and the network)"
 }
 

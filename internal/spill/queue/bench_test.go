@@ -57,7 +57,7 @@ func benchmark(b *testing.B, cold bool) {
 	plain, again := plainFile(b, filepath.Join(b.TempDir(), "plain"), block)
 	b.ReportAllocs()
 	b.ResetTimer()
-	begun := time.Now()
+	started := time.Now()
 	const items = 16
 	for n := range b.N {
 		p := q.Put()
@@ -68,11 +68,11 @@ func benchmark(b *testing.B, cold bool) {
 		require.NoError(b, p.Commit(b.Context()))
 	}
 	require.NoError(b, q.log.sync())
-	written := time.Since(begun)
+	written := time.Since(started)
 	if cold {
 		dropPageCache(b, filepath.Join(cfg.Dir, orders.String()))
 	}
-	begun = time.Now()
+	started = time.Now()
 	take, err := q.Take()
 	require.NoError(b, err)
 	for n := 0; ; n++ {
@@ -87,7 +87,7 @@ func benchmark(b *testing.B, cold bool) {
 		}
 	}
 	require.NoError(b, take.End())
-	read := time.Since(begun)
+	read := time.Since(started)
 	speed := func(d time.Duration) float64 { return float64(b.N) * benchBytes / 1e6 / d.Seconds() }
 	b.ReportMetric(speed(written), "write-MB/s")
 	b.ReportMetric(speed(read), "drain-MB/s")
@@ -109,7 +109,7 @@ func dropPageCache(b *testing.B, dir string) {
 // plainFile writes a block b.N times, syncs the file, and reads it back from disk. It returns both durations.
 func plainFile(b *testing.B, path string, block []byte) (written, read time.Duration) {
 	b.Helper()
-	begun := time.Now()
+	started := time.Now()
 	f, err := os.Create(path)
 	require.NoError(b, err)
 	for range b.N {
@@ -117,9 +117,9 @@ func plainFile(b *testing.B, path string, block []byte) (written, read time.Dura
 		require.NoError(b, err)
 	}
 	require.NoError(b, f.Sync())
-	written = time.Since(begun)
+	written = time.Since(started)
 	dropPageCache(b, filepath.Dir(path))
-	begun = time.Now()
+	started = time.Now()
 	_, err = f.Seek(0, io.SeekStart)
 	require.NoError(b, err)
 	again := make([]byte, len(block))
@@ -127,7 +127,7 @@ func plainFile(b *testing.B, path string, block []byte) (written, read time.Dura
 		_, err := io.ReadFull(f, again)
 		require.NoError(b, err)
 	}
-	read = time.Since(begun)
+	read = time.Since(started)
 	require.NoError(b, errors.Join(f.Close(), os.Remove(path)))
 	return written, read
 }

@@ -251,10 +251,10 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 		return fmt.Errorf("spill %s: %w", q.partition, err)
 	}
 	q.mu.Lock()
-	begun := !q.started
+	started := !q.started
 	q.overflowing, q.started = true, true
 	q.mu.Unlock()
-	if begun {
+	if started {
 		q.notify(Started, first, route.NoOffset, "", "")
 	}
 	return nil

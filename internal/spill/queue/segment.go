@@ -77,11 +77,11 @@ var (
 func readHeader(f io.ReaderAt, size int64, origin string, base route.Offset) (int64, error) {
 	want := encodeHeader(origin, base)
 	if size < int64(len(want)) {
-		begun := make([]byte, size)
-		if _, err := f.ReadAt(begun, 0); err != nil {
+		started := make([]byte, size)
+		if _, err := f.ReadAt(started, 0); err != nil {
 			return 0, err
 		}
-		if bytes.HasPrefix(want, begun) {
+		if bytes.HasPrefix(want, started) {
 			return 0, errTruncated
 		}
 		return 0, errHeader

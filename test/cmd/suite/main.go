@@ -72,7 +72,7 @@ func prepare(ctx context.Context, programs string) ([]string, error) {
 	}
 	env := append(os.Environ(), testkit.ProgramsVariable+"="+programs)
 	kafkatest.UseBriefJVMs()
-	servers, err := kafkatest.StartShared()
+	servers, err := kafkatest.StartShared() //nolint:contextcheck // the servers run until StopShared
 	if err == nil {
 		return append(env, servers), nil
 	}
