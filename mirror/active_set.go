@@ -1,11 +1,12 @@
 package mirror
 
-// A worker may have ten thousand lanes, most of them idle for hours. Polling each of them several times per second
-// would use more CPU than the rest of the worker. Periodic work, such as commits, retries and listing end offsets,
-// therefore visits only the active set. A lane joins the set whenever its state may change, and leaves it when it has
-// no pending work.
+// A worker may have ten thousand partitions, most of them idle for hours. Polling each of them several times per second
+// would use more CPU than the rest of the worker. Periodic work, such as commits, retries and listing end offsets, is
+// therefore done only for the lanes in the active set. A lane is added to that set whenever its state may change, and
+// is removed when it has no pending work.
 
-// lock locks the lane and marks it as active. Use it instead of l.mu.Lock for changes that can create periodic work.
+// lock locks the lane and adds it to the active set. Use it instead of l.mu.Lock for any change that may need periodic
+// work afterwards, such as a commit or a retry.
 func (l *Lane) lock() {
 	l.mu.Lock()
 	l.activateLocked()
@@ -40,8 +41,8 @@ func (l *Lane) idleLocked() bool {
 	return l.takeover.Producing()
 }
 
-// ActiveLanes returns the lanes that may have pending work, in no particular order. No other lane has a pending epoch
-// bump, a rejected batch, a reload request or an exhausted source.
+// ActiveLanes returns the lanes that may have pending work, in no particular order. Callers need to check only these
+// lanes with PendingEpochBump, RejectedForSize, TakeReloadRequest and SourceExhausted.
 func (m *Mirror) ActiveLanes() []*Lane {
 	var all []*Lane
 	for _, s := range m.streams {

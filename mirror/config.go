@@ -10,17 +10,19 @@ import (
 type Config struct {
 	// MaxBatchBytes is the size above which batches are split even if the target topic accepts them; 0 = unlimited.
 	MaxBatchBytes int
-	// Streams is the number of streams. Partitions are assigned to them by a hash.
+	// Streams is the number of goroutines that prepare batches for sending. Partitions are assigned to them by a hash.
 	Streams int
-	// LaneBytes is the maximum number of bytes that one lane buffers, however long its round trips are.
+	// LaneBytes is the maximum number of bytes that are buffered for one partition, regardless of network latency.
 	LaneBytes int64
 	// LaneBatches is the maximum number of batches that one lane buffers; 0 = only LaneBytes applies.
 	LaneBatches int
-	// AckWindow is N if only every Nth batch is sent with acks=all and the others with acks=1; 1 = always acks=all.
+	// AckWindow is how often acks=all is used: every Nth batch is sent with acks=all, and the others with acks=1. The
+	// value 1 means that every batch uses acks=all.
 	AckWindow int
 	// CommitInterval is the time between two commits of changed checkpoints.
 	CommitInterval time.Duration
-	// HoldFor is how long a lane keeps its batches while its target is unavailable. It then frees them for other lanes.
+	// HoldFor is how long a partition's batches stay in memory while its target is unavailable. After that they are
+	// freed, so that other partitions can use the memory.
 	HoldFor time.Duration
 	// RetryInterval is the time between two automatic retries of a halted partition.
 	RetryInterval time.Duration

@@ -3,12 +3,13 @@ package mirror
 import "github.com/causeway-mirror/causeway/internal/route"
 
 // A lane normally learns the source's end offset from its fetch responses. If the lane does not fetch, its reported lag
-// would stay constant while the real lag grows. The connector therefore lists the end offset for such a lane. A listed
-// offset is used only for reporting. It does not prove that the partition can be fetched, so it neither ends a halt nor
-// shows that a new owner is ready.
+// would stay constant while the real lag grows. The connector therefore gets the end offset of such a partition with
+// ListOffsets. That offset is used only to report lag. It does not prove that the partition can be fetched, so it does
+// not clear the halted state, and does not show that a new owner of the partition is ready.
 
-// NeedsEndOffset reports whether the lane is not getting the source's end offset from fetches. The caller should then
-// list the offset and pass it to SetListedEnd. Only active, paused and suspended lanes need to be checked.
+// NeedsEndOffset reports whether fetch responses are not keeping the source's end offset up to date. The caller should
+// then get the offset with ListOffsets and pass it to SetListedEnd. Only lanes that are in the active set, paused or
+// suspended need to be checked.
 func (l *Lane) NeedsEndOffset() bool {
 	now := l.stream.now()
 	l.mu.Lock()
@@ -16,12 +17,13 @@ func (l *Lane) NeedsEndOffset() bool {
 	return !l.pos.stopped && (l.in.withheld || l.capacityLocked(now) == 0 || l.in.retried || l.listedEndUnconfirmedLocked())
 }
 
-// listedEndUnconfirmedLocked reports whether no fetch has seen the listed end offset yet. Until one has, the offset is
-// listed again. Otherwise a truncated source log would show lag forever.
+// listedEndUnconfirmedLocked reports whether the end offset from ListOffsets is higher than the one in the latest fetch
+// response. While it is higher, ListOffsets is repeated. Otherwise lag would be reported forever after a truncation of
+// the source log.
 func (l *Lane) listedEndUnconfirmedLocked() bool { return l.pos.listed > l.endLocked() }
 
-// SetListedEnd stores the source's listed end offset: the last stable offset, or the high watermark with
-// read_uncommitted. id is the ID of the topic for which the offset was listed.
+// SetListedEnd stores the source's end offset from a ListOffsets response: the last stable offset, or the high
+// watermark with read_uncommitted. id is the ID of the topic to which the offset belongs.
 func (l *Lane) SetListedEnd(id route.TopicID, end route.Offset) {
 	now := l.stream.now()
 	l.mu.Lock()

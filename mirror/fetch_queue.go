@@ -16,37 +16,37 @@ import (
 // typical batch would waste round trips.
 const minFetch = 64 << 10
 
-// fetchQueue is the source side of a lane: its fetch position, and the fetched batches that the stream has not handled.
+// fetchQueue holds a partition's fetch position, and the fetched batches that have not been prepared for sending yet.
 type fetchQueue struct {
 	splitBytes int // larger batches are split because they do not fit into a request; 0 = unlimited
 
 	position                route.Offset // next source offset to fetch
 	epoch                   int32        // the source's leader epoch of the record before position; -1 if unknown
-	handled                 route.Offset // position after the last entry that the stream has handled
-	handledEpoch            int32        // the source's leader epoch of the record before handled
+	handled                 route.Offset // source offset after the last entry that was prepared for sending
+	handledEpoch            int32        // the source's leader epoch of the last record that was prepared for sending
 	generation              uint32       // incremented when the position is reset; responses for an older generation are dropped
 	entries                 []entry
 	held                    int64 // bytes in the fetch queue and the send queue
 	withheld                bool  // Want returned 0 bytes, so the fetcher must be woken when the lane has capacity again
 	err                     *route.PartitionError
-	retried                 bool // a retry has cleared the error, and the source has not responded since
+	retried                 bool // a retry has cleared the fetch error, and the source has not responded since
 	extent                  route.LogOffsets
-	requestedAt             time.Time     // when Want last allowed a fetch
+	requestedAt             time.Time     // when Want last returned a fetch size above 0
 	gap                     route.Offset  // the source has deleted the records from position up to this offset; 0 = no gap
-	reportedGap             span          // the gap that was reported last
-	awaitCommit             route.Offset  // end of a skipped gap; fetching waits until the checkpoint there is committed; 0 = none
-	lookupSince             time.Time     // when the loop filter began to look up unknown producer IDs; zero if it is not doing so
+	reportedGap             span          // the range of deleted source offsets in the latest source_truncated event
+	awaitCommit             route.Offset  // fetching waits until this offset, which follows deleted records, is committed; 0 = no wait
+	lookupSince             time.Time     // when the pending lookup of producer IDs for loop detection began; zero if there is none
 	rejected                rejectedRange // the batch or record that the target has rejected
 	epochs                  leaderEpochs
-	stalledSince, idleSince time.Time // since when Flow has seen the lane stalled by its target, and since when idle
+	stalledSince, idleSince time.Time // when the target began to block fetching, and when the partition became idle
 }
 
-// span is a range of source offsets from from up to, not including, to.
+// span is the half-open range of source offsets [from, to).
 type span struct{ from, to route.Offset }
 
-// Want returns the next fetch of the lane: the position with its leader epoch, the generation to pass to Append or
-// Fail, and the maximum size in bytes. A size of 0 means that the lane accepts no data now; Wakers.Source is called
-// when that changes. The fetcher calls Want immediately before each fetch.
+// Want returns the parameters of the partition's next fetch: the offset with its leader epoch, the generation number to
+// pass to Append or Fail, and the maximum size in bytes. A size of 0 means that the partition must not be fetched now;
+// Wakers.Source is called when that changes. The fetcher calls Want immediately before each fetch.
 func (l *Lane) Want() (at route.Position, generation uint32, maxBytes int32) {
 	now := l.stream.now()
 	l.mu.Lock()
@@ -61,8 +61,9 @@ func (l *Lane) Want() (at route.Position, generation uint32, maxBytes int32) {
 	return route.Position{Offset: l.in.position, LeaderEpoch: l.in.epoch}, l.in.generation, int32(capacity)
 }
 
-// capacityLocked returns how many bytes the lane accepts now. A lane whose target is failing accepts none, because the
-// lanes of one dead broker would otherwise use up the worker's memory. A healthy standby keeps fetching.
+// capacityLocked returns how many bytes may be fetched for the partition now. It returns 0 while requests to the target
+// are failing, because the partitions of one dead broker would otherwise use up the worker's memory. A standby keeps
+// fetching as long as it is only waiting for the partition's other owner.
 func (l *Lane) capacityLocked(now time.Time) int64 {
 	switch {
 	case l.heldLocked(), l.closing, l.in.err != nil, l.takeover.State() == takeover.Halted, l.in.gap > 0, l.in.awaitCommit > 0, !l.in.lookupSince.IsZero(), l.in.rejected.blocks(l.in.position):
@@ -83,7 +84,7 @@ func (l *Lane) capacityLocked(now time.Time) int64 {
 	}
 	limit = min(limit, most)
 	if l.takeover.State() == takeover.Confirming && l.takeover.Stuck(now) {
-		limit = minFetch // one batch is enough for a retry
+		limit = minFetch // one batch is enough to retry the Produce request
 	}
 	capacity := limit - l.in.held
 	if l.in.held > 0 && capacity < max(limit/4, min(limit/2, worthFetching)) {
@@ -100,9 +101,10 @@ func (l *Lane) wakeFetcherLocked(now time.Time) {
 	}
 }
 
-// Append adds fetched batches in offset order. next is the position after everything that the fetcher has read,
-// including filtered ranges such as aborted transactions. The batches point into s. The lane retains s once for each
-// batch that it keeps, and the caller keeps its own reference. A call with an old generation is ignored.
+// Append adds fetched batches to the queue in offset order. next is the position after everything that the fetcher has
+// read, including filtered ranges such as aborted transactions. The batches point into the buffer s. The lane adds a
+// reference to s for each batch that it keeps, and the caller keeps its own reference. The call is ignored if the fetch
+// position was reset after Want returned generation.
 func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets) {
 	now := l.stream.now()
 	l.lock()
@@ -167,9 +169,10 @@ func (l *Lane) isLoopedLocked(b batch.Batch) bool {
 	return returned
 }
 
-// awaitLoopFilterLocked reports whether some batches have producer IDs that the loop filter must look up first. If so,
-// the lane discards its unhandled batches and fetches them again after the lookup. The new generation shows the caller,
-// such as package spill, that the lane has not accepted the batches.
+// awaitLoopFilterLocked reports whether some batches have producer IDs that must first be looked up to detect a
+// replication loop. If so, the lane discards the batches that are not prepared for sending yet, and fetches them again
+// after the lookup. It also increments the fetch generation, from which a caller such as package spill can see that the
+// batches were not accepted.
 func (l *Lane) awaitLoopFilterLocked(now time.Time, batches []batch.Batch) bool {
 	if l.plan.LoopFilter == nil {
 		return false
@@ -195,7 +198,7 @@ func (l *Lane) awaitLoopFilterLocked(now time.Time, batches []batch.Batch) bool 
 	return true
 }
 
-// loopFilterReady resumes fetching after the loop filter's lookup.
+// loopFilterReady resumes fetching after the producer IDs have been looked up for replication loop detection.
 func (l *Lane) loopFilterReady() {
 	l.lock()
 	defer l.mu.Unlock()
@@ -203,7 +206,7 @@ func (l *Lane) loopFilterReady() {
 	l.wake.Source()
 }
 
-// scheduleLocked adds the lane to its stream's pending list if it has unhandled batches.
+// scheduleLocked adds the lane to its stream's work queue if fetched batches are waiting to be prepared for sending.
 func (l *Lane) scheduleLocked() {
 	if !l.queued && len(l.in.entries) > 0 {
 		l.queued = true
@@ -220,8 +223,8 @@ func (l *Lane) Extent(x route.LogOffsets) {
 	l.sourceRespondedLocked(now)
 }
 
-// sourceRespondedLocked processes any successful fetch response. It updates the lag, and ends a halt that a source
-// error caused.
+// sourceRespondedLocked processes any successful fetch response. It updates the lag. If the partition was halted by a
+// source error, it reports the recovery.
 func (l *Lane) sourceRespondedLocked(now time.Time) {
 	l.updateLagLocked(now)
 	l.in.retried = false
@@ -231,7 +234,7 @@ func (l *Lane) sourceRespondedLocked(now time.Time) {
 	l.clearErrorLocked()
 }
 
-// clearErrorLocked reports the end of a halt if the lane is replicating again or has nothing to send.
+// clearErrorLocked reports that a halted partition has recovered, if it is replicating again or has nothing to send.
 func (l *Lane) clearErrorLocked() {
 	if l.pos.halted && (l.takeover.State() == takeover.Replicating || l.caughtUpLocked()) {
 		l.reportRecoveryLocked()
@@ -239,7 +242,7 @@ func (l *Lane) clearErrorLocked() {
 }
 
 // Fail reports a source error that the fetcher cannot resolve by retrying. The lane stops fetching, but still sends the
-// batches that it has. A call with an old generation is ignored.
+// batches that it has. The call is ignored if the fetch position was reset after Want returned generation.
 func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
 	l.lock()
 	defer l.mu.Unlock()
@@ -272,7 +275,7 @@ func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
 // ReasonDeleted is the status reason of a partition in the state Stopped.
 const ReasonDeleted = "the source topic or partition no longer exists"
 
-// sourceDeletedLocked emits topic_deleted once and applies the deleted policy.
+// sourceDeletedLocked emits the topic_deleted event once and applies the route.on.deleted policy.
 func (l *Lane) sourceDeletedLocked(f *route.PartitionError) {
 	severity, reported := events.Error, l.pos.halted
 	if l.plan.On.Deleted == Stop {
@@ -288,7 +291,7 @@ func (l *Lane) sourceDeletedLocked(f *route.PartitionError) {
 	l.reportHaltLocked(f)
 }
 
-// reportDivergedLocked emits source_diverged for an offset, once per halt.
+// reportDivergedLocked emits the source_diverged event for an offset, unless the partition is already halted.
 func (l *Lane) reportDivergedLocked(at route.Offset, f *route.PartitionError) {
 	if !l.pos.halted {
 		l.emit(events.Of(l.plan.Source, events.SourceDiverged, events.Error, "the source log has diverged: it no longer has records that were already read").Range(at, at).Because(f.Error()))
@@ -302,7 +305,7 @@ func unknownExtent() route.LogOffsets {
 // codeNoTopic is Kafka's error code for a missing topic or partition. The fetcher reports it only if it persists.
 const codeNoTopic = "UNKNOWN_TOPIC_OR_PARTITION"
 
-// reportHaltLocked stores the error and emits partition_halted, once per halt.
+// reportHaltLocked stores the error and emits the partition_halted event, unless the partition is already halted.
 func (l *Lane) reportHaltLocked(f *route.PartitionError) {
 	l.pos.lastError = f.Error()
 	if l.pos.halted {
@@ -313,8 +316,8 @@ func (l *Lane) reportHaltLocked(f *route.PartitionError) {
 	l.emit(events.Of(l.plan.Source, events.PartitionHalted, events.Error, "partition halted").Range(at, at).Because(f.Error()))
 }
 
-// reportRecoveryLocked emits partition_recovered, once per halt. After a source error, it does nothing until a fetch
-// has succeeded.
+// reportRecoveryLocked emits the partition_recovered event if the partition was halted. After a source error, it does
+// nothing until a fetch has succeeded.
 func (l *Lane) reportRecoveryLocked() {
 	if l.in.err != nil || l.in.retried {
 		return

@@ -13,8 +13,9 @@ import (
 type Flow struct {
 	// Acked is the checkpoint. The target has acknowledged all earlier records.
 	Acked route.Position
-	// Found is the source offset up to which the target reports that it has the records. It can be past Acked during a
-	// takeover, because nothing is acknowledged until the lane has read as far as the target's last record.
+	// Found is the source offset up to which the target reports that it has the records. It can be higher than Acked
+	// after a restart or a failure, because the checkpoint does not advance until the source has been read up to the
+	// target's last record.
 	Found route.Offset
 	// Stored is the source offset of the committed checkpoint, from which a restart would resume.
 	Stored route.Offset
@@ -22,16 +23,18 @@ type Flow struct {
 	Held bool
 	// Faulted is true if a source error keeps the lane from fetching until its next retry.
 	Faulted bool
-	// Stalled is the time since which the lane has accepted no data because of its target. It is zero if the lane
-	// accepts data, or has stopped for another reason.
+	// Stalled is the time at which fetching stopped because the target is slow or failing. It is zero if the partition
+	// is being fetched, or if fetching has stopped for another reason.
 	Stalled time.Time
 	Free    int // unused percentage of the lane's memory limit
 }
 
-// idleResetAfter is how long a lane must have had nothing to send before Flow ignores an earlier failure.
+// idleResetAfter is the idle time after which a partition is no longer reported as stalled, even if its last request to
+// the target failed.
 const idleResetAfter = time.Second
 
-// Flow returns the lane's current Flow. Call it periodically, because Stalled is measured from these calls.
+// Flow returns the partition's current progress and backpressure. Call it periodically, because the start of a stall is
+// detected only during these calls.
 func (l *Lane) Flow() Flow {
 	now := l.stream.now()
 	l.mu.Lock()
@@ -54,7 +57,7 @@ func (l *Lane) Flow() Flow {
 	due, _ := l.rateAllowsLocked(now)
 	switch {
 	case f.Held, !due, l.in.err != nil, l.takeover.State() == takeover.Halted, l.in.gap > 0, l.in.awaitCommit > 0, l.in.rejected.blocks(l.in.position):
-		l.in.stalledSince = time.Time{} // the target is not the reason why the lane has stopped
+		l.in.stalledSince = time.Time{} // fetching has stopped for a reason other than the target
 	case capacity > 0 && (l.takeover.Failures() == 0 || !l.in.idleSince.IsZero() && now.Sub(l.in.idleSince) > idleResetAfter):
 		l.in.stalledSince = time.Time{}
 	case capacity == 0 && l.in.stalledSince.IsZero():
@@ -64,8 +67,9 @@ func (l *Lane) Flow() Flow {
 	return f
 }
 
-// CommitThrough commits the lane's checkpoint now. at is an acknowledged source offset. It returns an error if the
-// commit fails, or if the committed offset is still below at because another owner's checkpoint took precedence.
+// CommitThrough commits the partition's checkpoint now. The argument at is a source offset up to which the target has
+// acknowledged the records. CommitThrough returns an error if the commit fails, or if the committed offset is still
+// below at because another worker's checkpoint took precedence.
 func (l *Lane) CommitThrough(ctx context.Context, at route.Offset) error {
 	if err := l.stream.commitLane(ctx, l); err != nil {
 		return err
@@ -76,7 +80,7 @@ func (l *Lane) CommitThrough(ctx context.Context, at route.Offset) error {
 	return nil
 }
 
-// RateLimiter applies the rate limits of one partition, even while the partition has no lane.
+// RateLimiter applies the rate limits of one partition, even while the partition is only being fetched to disk.
 type RateLimiter struct {
 	partition route.Partition
 	limits    *limits
@@ -98,8 +102,9 @@ func (p RateLimiter) Due() bool {
 	return due
 }
 
-// Charge counts records and bytes that were fetched without the lane against the rate limits. Negative values are a
-// refund for data that was already counted and that the lane is about to count again.
+// Charge counts records and bytes against the rate limits. It is for data that bypasses the lane, such as data that is
+// spilled to disk. Negative values undo an earlier charge, so that the data is not counted twice when the lane receives
+// it.
 func (p RateLimiter) Charge(records, bytes int64) {
 	for _, limit := range p.limits.of(p.partition) {
 		limit.charge(records, bytes)

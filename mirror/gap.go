@@ -9,11 +9,11 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// A gap is a range of offsets that the source deleted before the lane read it. Its records are lost, and the sequence
-// numbers after it become ambiguous: an owner that read the records counts them, but a later owner cannot. Within one
-// producer epoch, the two owners would use the same sequence for different records. A gap is therefore a barrier. The
-// lane first waits until all earlier records are acknowledged. The connector then restarts the partition after the gap,
-// in a new epoch (ADR 13).
+// A gap is a range of offsets that the source deleted before this worker fetched it. Its records are lost, and the
+// sequence numbers after it become ambiguous: a worker that fetched the records in time counts them, but a later worker
+// cannot. Within one producer epoch, the two workers would use the same sequence for different records. The lane
+// therefore stops at a gap, and waits until all earlier records are acknowledged. The connector then restarts the
+// partition after the gap, in a new producer epoch (ADR 13).
 
 // CodeOutOfRange is Kafka's error code for a fetch offset outside the log.
 const CodeOutOfRange = "OFFSET_OUT_OF_RANGE"
@@ -21,7 +21,8 @@ const CodeOutOfRange = "OFFSET_OUT_OF_RANGE"
 // codeDiverged is the fetcher's error code for a source log that has diverged from the records already read (KIP-320).
 const codeDiverged = "DIVERGING_EPOCH"
 
-// truncatedLocked stops fetching at a gap, reports the deleted offsets, and applies the truncated policy.
+// truncatedLocked handles records that the source deleted before they were fetched. It stops fetching, reports the
+// deleted offsets, and applies the route.on.truncated policy.
 func (l *Lane) truncatedLocked(x route.LogOffsets) {
 	first, last := l.in.position, x.Start-1
 	l.in.extent = x
@@ -31,7 +32,7 @@ func (l *Lane) truncatedLocked(x route.LogOffsets) {
 		return
 	}
 	l.in.gap = x.Start
-	// A refetch can find the same gap again. Report it again only if it now covers more offsets.
+	// A repeated fetch can find the same deleted range. Report the range again only if it has grown.
 	if in := &l.in; x.Start > in.reportedGap.to || first < in.reportedGap.from {
 		in.reportedGap.from, in.reportedGap.to = first, x.Start
 		l.emit(events.Of(src, events.SourceTruncated, events.Error, "the source deleted records before they were copied").Range(first, last))
@@ -39,8 +40,8 @@ func (l *Lane) truncatedLocked(x route.LogOffsets) {
 	l.skipGapLocked()
 }
 
-// haltAtGapLocked halts the partition at a gap until an operator resets the offset. Records that were fetched before
-// the gap are still sent.
+// haltAtGapLocked halts the partition at a range of deleted source records, until an operator resets the offset.
+// Records that were fetched before that range are still sent.
 func (l *Lane) haltAtGapLocked(x route.LogOffsets) {
 	first, last := l.in.position, x.Start-1
 	f := &route.PartitionError{Class: route.SourceChanged, Code: CodeOutOfRange, LogOffsets: x, Err: fmt.Errorf( //nolint:err113 // only displayed
@@ -53,10 +54,10 @@ func (l *Lane) haltAtGapLocked(x route.LogOffsets) {
 	l.reportHaltLocked(f)
 }
 
-// skipGapLocked continues after a gap, once it is known which of the earlier records the target has.
+// skipGapLocked skips a range of deleted source records, once it is known which of the earlier records the target has.
 //
-// If the target has records after the checkpoint, its log must show that they are replicated. No confirming batch can
-// prove that, because the source no longer has the records to send.
+// If the target has records after the checkpoint, a read of the target's log must show that they are replicated. They
+// cannot be verified by resending a batch with acks=all, because the source no longer has the records.
 func (l *Lane) skipGapLocked() {
 	o, c := &l.out, &l.pos.checkpoint
 	if l.in.gap == 0 || l.pos.bump.Cause != 0 || l.in.handled != l.in.position || o.inFlight.len() > 0 {
@@ -88,17 +89,17 @@ func (l *Lane) skipGapLocked() {
 	l.bumpEpochLocked(gap)
 }
 
-// gapNote returns the status reason of a partition that has skipped a gap.
+// gapNote returns the status reason of a partition that has skipped deleted source records.
 func gapNote(from, to route.Offset) string {
 	return fmt.Sprintf("offsets %d to %d were skipped: %s", from, to-1, events.SourceTruncated)
 }
 
-// reportGapLocked emits the events for a skipped gap. stored is the number of records that the target has from the
-// start of the gap on.
+// reportGapLocked emits the events for a range of deleted source records that is skipped. stored is the number of
+// records that the target has from the start of that range on.
 //
-// Call it only when all records before the gap are on the target. Of several events that end at the same offset, the
-// last one counts. Records that this owner has fetched but not stored are lost too if another owner skips the gap
-// first.
+// Call it only when all records before the range are on the target. If several events report ranges that end at the
+// same offset, the latest event is the valid one. If another worker skips the range first, the records that this worker
+// has fetched but not yet produced are lost too.
 func (l *Lane) reportGapLocked(stored int64) {
 	l.emit(events.Of(l.plan.Source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
 		Range(l.in.position, l.in.gap-1).Because(string(events.SourceTruncated)))
@@ -109,12 +110,13 @@ func (l *Lane) reportGapLocked(stored int64) {
 	}
 }
 
-// countOverGapLocked continues after a gap when the target has all records of the gap and some later ones. The source
-// still has the later ones, and a new epoch would copy them again. So the takeover continues in the same epoch, and
-// counts one sequence for each offset of the gap, as the owner that read the records did.
+// countOverGapLocked skips a range of deleted source records when the target has all of those records and some later
+// ones. The source still has the later records, and a new producer epoch would copy them again. The lane therefore
+// stays in the same epoch, and counts one sequence number for each deleted offset, as the worker that copied the
+// records did.
 //
-// If some offsets had no forwarded record (transaction markers, compaction, a filter), the lane underestimates how many
-// records the target has. That can cause duplicates, but no loss.
+// If some of the deleted offsets were never copied (transaction markers, compacted or filtered records), the lane
+// underestimates how many of the later records the target has. That can cause duplicates, but no loss.
 func (l *Lane) countOverGapLocked(lost int64) {
 	o, c := &l.out, &l.pos.checkpoint
 	l.reportGapLocked(lost)
@@ -129,11 +131,12 @@ func (l *Lane) countOverGapLocked(lost int64) {
 }
 
 // checkEpochStartLocked emits an event if other records were stored on the target between an epoch bump and the first
-// batch of the new epoch. They come from another producer, or from an owner in the old epoch that had already fetched
-// the deleted records and the records after them.
+// batch of the new producer epoch. Such records come from another producer, or from a worker that still used the old
+// epoch and had fetched the source records before they were deleted.
 //
-// The check applies to two kinds of epoch, which every owner can recognize from the checkpoint. After a gap, the leader
-// epoch is unknown. After an earlier epoch that left unacknowledged records, AckedAt is zero.
+// The check applies in two cases, which every worker can recognize from the checkpoint. If the epoch began after
+// deleted source records, the checkpoint's leader epoch is unknown. If the previous epoch left unacknowledged records,
+// AckedAt is zero.
 func (l *Lane) checkEpochStartLocked(e *entry, base route.Offset) {
 	c := &l.pos.checkpoint
 	if l.plan.Shared || l.plan.LoopFilter != nil || c.Opened || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {

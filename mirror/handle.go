@@ -12,7 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// preparer is the working state with which a stream prepares the batches of one lane. It is reused for every lane.
+// preparer holds the scratch buffers and settings that are used to prepare a partition's batches for sending. A stream
+// reuses one preparer for all its partitions.
 type preparer struct {
 	in, out  []entry
 	batches  []batch.Batch
@@ -23,9 +24,9 @@ type preparer struct {
 	maxBytes int // larger batches are split; 0 = unlimited
 	rejected rejectedRange
 	stats    *rewriteStats
-	from     route.Offset // position before the first entry of in
+	from     route.Offset // source offset at which the input batches start
 	producer batch.Producer
-	queued   int64 // memory of the lane's ready batches in bytes, including those in out
+	queued   int64 // bytes used by the partition's prepared batches, including the output so far
 }
 
 // handle prepares the lane's fetched batches and appends them to its send queue. It does the expensive work without the
@@ -113,7 +114,8 @@ func (l *Lane) corruptLocked(f *route.PartitionError) {
 	l.reportHaltLocked(f)
 }
 
-// rereadLocked discards the fetched batches that the stream has not handled yet, so that they are fetched again.
+// rereadLocked discards the fetched batches that have not been prepared for sending yet, so that they are fetched
+// again.
 func (l *Lane) rereadLocked() {
 	for i := range l.in.entries {
 		l.releaseLocked(&l.in.entries[i])
@@ -123,15 +125,16 @@ func (l *Lane) rereadLocked() {
 	l.in.generation++
 }
 
-// run converts the entries of h.in to entries of h.out, which have their producer ID, epoch and sequence. It stops at
-// the first batch that cannot be decoded. It returns the entries that it has postponed.
+// run prepares the batches in h.in for sending: it sets their producer ID, epoch and sequence, and appends them to
+// h.out. It stops at the first batch that cannot be decoded. It returns the entries that must wait until memory is
+// free.
 func (h *preparer) run(merge int) ([]entry, *route.PartitionError) {
 	h.out = h.out[:0]
 	for i := 0; i < len(h.in); {
 		n := h.group(i, merge)
 		err := h.step(h.in[i : i+n])
 		if errors.Is(err, errPostponed) {
-			for len(h.in[i].batch) == 0 { // released by a rewrite of several batches that ended early
+			for len(h.in[i].batch) == 0 { // skip the batches that a partly finished merge has already consumed
 				i++
 			}
 			return h.in[i:], nil
@@ -163,11 +166,11 @@ func (h *preparer) group(i, merge int) int {
 	return n
 }
 
-// step forwards one entry raw or rewrites it; several entries are always rewritten into a merged batch. The first
-// matching case applies, and an empty case means rewrite.
+// step forwards one batch unchanged or re-encodes it. Several batches are always re-encoded into one merged batch. In
+// the switch below, a case with an empty body means that the batch is re-encoded.
 //
 // These checks are needed for correctness. For example, some brokers assign wrong offsets to a batch from which
-// compaction has removed records, so such a batch must not be forwarded raw.
+// compaction has removed records, so such a batch must not be forwarded unchanged.
 func (h *preparer) step(es []entry) error {
 	e := &es[0]
 	b := e.batch
@@ -204,13 +207,13 @@ func (h *preparer) step(es []entry) error {
 	return h.rewrite(es, o)
 }
 
-// rewriteStats tracks whether a lane's handler changes nearly every batch. If it does, scanning a batch for changes
-// before the rewrite would only decode it twice.
+// rewriteStats tracks whether a partition's filter or transform changes nearly every batch. If it does, the batches are
+// re-encoded without first being scanned for changes, which avoids decoding them twice.
 type rewriteStats struct{ changed, passed int }
 
 const (
 	skipScanAfter = 8  // the scan is skipped after this many consecutive changed batches
-	rescanEvery   = 64 // every 64th batch is still scanned
+	rescanEvery   = 64 // while scans for changes are skipped, every 64th batch is still scanned
 )
 
 // skipScan reports whether the next batch should be rewritten without a scan.
@@ -245,7 +248,8 @@ func (h *preparer) ready(e entry) {
 	h.out = append(h.out, e)
 }
 
-// skip adds an entry without records for the offsets from first to the end of last.
+// skip queues a placeholder for source offsets that have no records to send. The range starts at offset first and ends
+// where the entry last ends.
 func (h *preparer) skip(first route.Offset, last *entry) {
 	if n := len(h.out); n > 0 && h.out[n-1].records == 0 {
 		h.out[n-1].next, h.out[n-1].epoch = last.next, last.epoch
@@ -270,13 +274,13 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	if len(pieces) == 0 {
 		h.skip(es[0].first, last)
 	}
-	done := last.next // the source offset up to which the input is handled
+	done := last.next // the source offset up to which the input has been re-encoded
 	if len(pieces) > 0 {
 		done = min(done, pieces[len(pieces)-1].Next)
 	}
 	for i, p := range pieces {
 		for es[from].next < p.Next && from < len(es)-1 {
-			from++ // the piece's last record comes from a later source batch
+			from++ // the last record of this output batch comes from a later source batch
 		}
 		e := entry{batch: p.Batch, first: p.First, next: p.Next, epoch: es[from].epoch, fetched: fetched, charged: int64(p.Size())}
 		if i == len(pieces)-1 && done == last.next {

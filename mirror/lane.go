@@ -26,9 +26,11 @@ type Plan struct {
 	// IDExpiration is the target's producer.id.expiration.ms. After half of that time without a write, the lane queries
 	// the target before it sends. 0 = unknown.
 	IDExpiration time.Duration
-	// RecheckAfter is the idle time after which the lane checks the target before it sends the next batch. 0 = never.
+	// RecheckAfter is the idle time after which the lane checks that the target has not lost records, before it sends
+	// the next batch. 0 = never.
 	RecheckAfter time.Duration
-	// SourceMarks returns the marks of the source log for the checkpoint. It must not block. nil keeps the stored marks.
+	// SourceMarks returns the data that is stored in the checkpoint to detect later that the source topic was
+	// recreated. It must not block. If it is nil, the checkpoint keeps its current SourceMarks.
 	SourceMarks func() route.LogMarks
 	// Shared is true if other source partitions may be copied to the same target partition.
 	Shared bool
@@ -37,21 +39,22 @@ type Plan struct {
 	LoopFilter LoopFilter
 	// On holds the error policies.
 	On Policies
-	// Skipped is the previous lane's epoch bump, if it skipped records immediately before the checkpoint (RecordSkipped
-	// or RecordsDeleted). It is used for the status reason and the metrics.
+	// Skipped describes the epoch bump that caused this restart of the partition, if records were skipped immediately
+	// before the checkpoint (RecordSkipped or RecordsDeleted). It is used for the status reason and the metrics.
 	Skipped EpochBump
 	// Merge is the size in bytes up to which small batches are merged while the lane is lagging; 0 = never.
 	Merge int
-	// Ownership says whether another worker may own the partition at the same time on purpose.
+	// Ownership specifies whether a second worker is expected to copy the partition at the same time.
 	Ownership takeover.Ownership
-	// Replicated is true if the target has more than one replica. Replication latency then limits the batches per
-	// second.
+	// Replicated is true if the target partition has more than one replica. The wait for replication then limits how
+	// many batches can be produced per second.
 	Replicated bool
 }
 
 // LoopFilter identifies batches that another route has copied, by their producer IDs. Its methods must not block.
 type LoopFilter interface {
-	// Copies reports whether the producer ID belongs to such a route. known is false if the ID must be looked up first.
+	// Copies reports whether the producer ID belongs to a route whose records must not be copied back. known is false
+	// if the ID must be looked up first.
 	Copies(id int64) (copies, known bool)
 	// Ask starts a lookup of the producer IDs. done is called when the lookup has finished, but never from within Ask.
 	Ask(ids []int64, done func())
@@ -64,12 +67,12 @@ type Wakers struct {
 	Sink   func() // the result of Next or NextQuery has changed
 }
 
-// Lane holds the batches of one partition between the source and the target. It has four cursors: appended ≥ ready ≥
-// sent ≥ acked. The batches from ready to appended are in the fetch queue. The batches from acked to ready are in the
-// send queue.
+// Lane buffers the batches of one partition between the source and the target. A batch passes through four stages:
+// fetched, prepared for sending, sent and acknowledged. Batches that are not prepared yet are in the fetch queue.
+// Prepared batches stay in the send queue until they are acknowledged.
 //
-// Lane is safe for concurrent use. The callbacks that it makes while it holds its mutex, such as the wakers, must not
-// block or call the lane.
+// Lane is safe for concurrent use. The callbacks that it makes while it holds its mutex, such as Wakers, must not block
+// or call the lane.
 type Lane struct {
 	plan     Plan
 	stream   *Stream
@@ -85,8 +88,8 @@ type Lane struct {
 	meter    meter
 	counts   *counts
 	limiters []*limiter // the rate limits that apply to the lane
-	queued   bool       // the lane is in the stream's pending list
-	// active is true while the lane is in the stream's active set.
+	queued   bool       // the lane is waiting in its stream's work queue
+	// active is true while the lane is in its stream's set of lanes that need periodic work, such as commits.
 	active bool
 	// backlog is true while the lane is counted in Stream.backlogs.
 	backlog bool
@@ -99,20 +102,21 @@ type Lane struct {
 	removed bool // the lane was removed; its memory is freed after the last response
 }
 
-// progress holds the checkpoint at the acked cursor, its commit state, and which events have been emitted.
+// progress holds a partition's checkpoint, whether that checkpoint is committed, and which events have been emitted.
 type progress struct {
 	checkpoint       offsets.Checkpoint
 	dirty            bool
 	committed        route.Offset
-	uncommittedSince time.Time    // since when the checkpoint differs from the committed one; zero if it does not
-	behindSince      time.Time    // since when the source's end offset is past the checkpoint
+	uncommittedSince time.Time    // when the checkpoint first differed from the committed one; zero if they are equal
+	behindSince      time.Time    // when the partition began to lag behind the source's end offset
 	listed           route.Offset // the source's end offset from SetListedEnd; NoOffset if unknown
-	halted           bool         // a halt was reported, so the recovery must be reported too
-	shifted          bool         // the checkpoint's target offset does not come from this lane's last acknowledgement
+	halted           bool         // partition_halted was emitted, and partition_recovered has not been emitted since
+	shifted          bool         // the checkpoint's target offset may be stale, so it cannot be used to detect other producers
 	stopped          bool         // topic_deleted was emitted, and no fetch has succeeded since
 	foreign          bool         // foreign_writer was emitted
 	changed          bool         // target_changed was emitted, and nothing has been acknowledged since
-	// reload is set if the target or the store suggests that another owner has a newer checkpoint.
+	// reload is set if a response from the target or the checkpoint store suggests that another worker has stored a
+	// newer checkpoint.
 	reload    bool
 	warned    bool // duplicates_possible was emitted because the target deleted records after the checkpoint
 	lastError string
@@ -193,12 +197,13 @@ func (l *Lane) close() <-chan struct{} {
 		l.closing, l.drained = true, make(chan struct{})
 		l.pos.dirty = true // the final commit stores the Clean flag
 		l.checkDrainedLocked()
-		l.wake.Sink() // an acknowledgement window may still have to be closed
+		l.wake.Sink() // the last batch may still have to be resent with acks=all
 	}
 	return l.drained
 }
 
-// checkDrainedLocked closes l.drained once a closing lane has no batch in flight and no open acknowledgement window.
+// checkDrainedLocked closes l.drained once a closing lane has no batch in flight, and no batch that was sent with
+// acks=1 still needs an acks=all response.
 func (l *Lane) checkDrainedLocked() {
 	o := &l.out
 	if l.closing && o.inFlight.len() == 0 && (l.takeover.State() != takeover.Replicating || o.window.batches == 0 || o.sent == o.queue.head) {
@@ -223,8 +228,8 @@ func (l *Lane) discard() {
 	l.resetLocked()
 }
 
-// takeCheckpoint returns the checkpoint if it has changed since the last call. Otherwise the lane may leave the active
-// set.
+// takeCheckpoint returns the checkpoint if it has changed since the last call. If it has not changed and the lane is
+// idle, the lane is removed from the set of lanes that need periodic work.
 func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -247,8 +252,8 @@ func (l *Lane) cleanLocked() bool {
 	return l.inSyncLocked() && l.out.inFlight.len() == 0 && l.out.sent == l.out.queue.head
 }
 
-// InSyncWithTarget reports whether a takeover has found where the target ends, so that the only records after the
-// checkpoint are those that this lane has sent since.
+// InSyncWithTarget reports whether the lane knows the target's last sequence number. If so, the only records on the
+// target after the checkpoint are those that this lane has sent.
 func (l *Lane) InSyncWithTarget() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -260,7 +265,8 @@ func (l *Lane) inSyncLocked() bool {
 	return m.State() == takeover.Replicating || m.State() == takeover.Confirming && m.StoredFrom(l.pos.checkpoint.Sequence) == 0
 }
 
-// handleCommitResult processes the result of committing c. overtaken is true if the store rejected c as a conflict.
+// handleCommitResult processes the result of committing checkpoint c. overtaken is true if the checkpoint store
+// rejected c because it conflicts with the stored checkpoint.
 func (l *Lane) handleCommitResult(c offsets.Checkpoint, overtaken bool, err error) {
 	l.lock()
 	defer l.mu.Unlock()
@@ -268,7 +274,7 @@ func (l *Lane) handleCommitResult(c offsets.Checkpoint, overtaken bool, err erro
 		l.pos.dirty = true
 		return
 	}
-	if overtaken { // the store has another owner's checkpoint, possibly of another epoch, or none at all
+	if overtaken { // the stored checkpoint was written by another worker, or was deleted
 		l.pos.reload = true
 	} else {
 		l.pos.committed, l.pos.uncommittedSince = max(l.pos.committed, c.SourceOffset), time.Time{}

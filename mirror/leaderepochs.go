@@ -28,9 +28,9 @@ func (es *leaderEpochs) add(epoch int32, start route.Offset) {
 	}
 }
 
-// divergence returns the first offset at which the source's log may differ from the records that the lane has read, or
-// false if that is unknown. epoch and end are the source's diverging epoch and its end offset (KIP-320). That epoch may
-// have ended earlier in the records that the lane has read.
+// divergence returns the first offset at which the source's log may differ from the records that were already fetched,
+// or false if that offset is unknown. epoch and end are the diverging epoch and its end offset from the fetch response
+// (KIP-320). The result is lower than end if a later leader epoch began before end in the fetched records.
 func (es *leaderEpochs) divergence(epoch int32, end route.Offset) (route.Offset, bool) {
 	for _, e := range *es {
 		if e.epoch > epoch {

@@ -7,27 +7,24 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// A broker processes the requests of one connection one at a time, including the wait for replication. A connection to
-// a replicated topic therefore completes a few hundred to two thousand requests per second, however small they are.
-// Without replication it completes a few thousand, and the cost per request still dominates for very small batches.
-//
-// Many lanes can fill a request together, but one or two lanes with small batches cannot, and they fall behind. Such a
-// lane merges its batches by rewriting them. It forwards raw batches again as soon as it has caught up.
+// Many partitions can fill a Produce request together, but one or two partitions with small batches cannot, and they
+// fall behind. The batches of such a partition are re-encoded into larger batches. As soon as the partition has caught
+// up, its batches are forwarded unchanged again.
 const (
-	mergeLanes     = 4    // if more lanes have a backlog, they fill the requests without merging
-	mergeBacklog   = 64   // queued or in-flight batches that count as a backlog; fewer are normal pipelining
-	mergeAhead     = 4    // number of merged batches that a merging lane may buffer
+	mergeLanes     = 4    // if more partitions than this have a backlog, they fill the requests without merging
+	mergeBacklog   = 64   // a partition has a backlog from this many queued or in-flight batches on
+	mergeAhead     = 4    // number of merged batches that may be buffered for one partition
 	mergeBatchRate = 2500 // batches per second below which replication latency is the bottleneck, not bandwidth
 	mergeBatchSize = 128 << 10
-	mergeTinyRate  = 10000 // the same threshold without replication, for batches smaller than mergeTinySize
+	mergeTinyRate  = 10000 // without replication, batches smaller than mergeTinySize are merged below this many batches/s
 	mergeTinySize  = 16 << 10
-	// mergeMinLatency is the acknowledgement latency from which batches are merged even without replication. With lower
-	// latency they stay raw, which needs a third of the CPU time.
+	// mergeMinLatency is the acknowledgement latency above which batches are merged even for an unreplicated topic.
+	// With lower latency they are forwarded unchanged, which needs a third of the CPU time of merging.
 	mergeMinLatency = 20 * time.Millisecond
 )
 
-// requestBound reports whether a lane with a backlog is limited by its number of batches rather than by their bytes.
-// first is one of the waiting batches.
+// requestBound reports whether a lagging partition's throughput is limited by the number of batches per second rather
+// than by bandwidth. first is one of the queued batches.
 func (m *meter) requestBound(replicated bool, first batch.Batch) bool {
 	if m.batchRate == 0 {
 		return false

@@ -7,12 +7,12 @@ import (
 
 const (
 	minLaneBytes  = 2 << 20
-	worthFetching = 1 << 20 // free bytes that always justify a fetch, however large the lane's limit is
+	worthFetching = 1 << 20 // a fetch is always allowed if this many bytes of the partition's buffer are free
 	meterWindow   = 100 * time.Millisecond
 	// minAckAge is how long the minimum acknowledgement latency stays valid. It is long enough to outlast a busy
 	// period, and short enough to notice that the network latency has grown.
 	minAckAge = 10 * time.Second
-	// meanOver is the time constant of the reported throughput.
+	// meanOver is the time constant of the exponential moving average that is reported as the throughput.
 	meanOver = 2 * time.Second
 )
 
@@ -68,7 +68,8 @@ func (m *meter) meanAt(now time.Time) float64 {
 	return mean
 }
 
-// limit returns how many bytes the lane may buffer, between minLaneBytes and most.
+// limit returns how many bytes may be buffered for the partition. The result is at least minLaneBytes, and is otherwise
+// capped by the argument most.
 func (m *meter) limit(now time.Time, most int64) int64 {
 	m.roll(now)
 	need := int64(m.rate * (3*m.fetch + 2*m.minAck).Seconds())

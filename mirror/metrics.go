@@ -27,7 +27,7 @@ type metrics struct {
 // counts caches the counters of one topic. A lookup by label for each batch would cost more than forwarding the batch.
 type counts struct {
 	records, bytes, raw, rewritten prometheus.Counter
-	truncated                      prometheus.Counter // skipped because the source deleted them
+	truncated                      prometheus.Counter // records that were skipped because the source had deleted them
 	returned                       prometheus.Counter
 	avoided                        prometheus.Counter // shared by all topics
 	latency                        prometheus.Histogram
@@ -66,8 +66,9 @@ func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane, w
 	}
 }
 
-// register calls add with the counters of a topic. add must add the lane to its stream. It runs under the lock, so that
-// a concurrent forget cannot delete the counters in between.
+// register calls the function add with the counters of a topic, and add must register the lane with its stream. The
+// lock is held during the call, so that a concurrent call to forget cannot delete the counters before the lane is
+// registered.
 func (m *metrics) register(topic string, add func(*counts)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -123,7 +124,7 @@ func (c *counts) stored(records int64) {
 // gauges are computed at scrape time, so that a removed partition leaves no stale series.
 type gauges struct {
 	lanes                                            func() []*Lane
-	waiting                                          func() map[State]int // partitions without a lane; may be nil
+	waiting                                          func() map[State]int // counts the partitions that have not started yet, by state; may be nil
 	lag, lagBytes, lagSeconds, partitions, commitAge *prometheus.Desc
 }
 

@@ -10,7 +10,8 @@ import (
 // errSuspended is the status reason of a suspended lane.
 var errSuspended = errors.New("no contact with the coordinator; the partition may have been assigned to another worker")
 
-// errHeld fails the batches in flight when a lane resumes, which starts a takeover.
+// errHeld is the error for batches that are still in flight when a paused or suspended partition resumes. It makes the
+// lane query the target's last sequence again before it sends.
 var errHeld = errors.New("the partition was paused or suspended, and another worker may have produced in the meantime")
 
 // Suspend stops the lane's fetches, sends and queries until Resume. Responses to batches in flight are still processed.
@@ -68,7 +69,7 @@ func (l *Lane) resumeLocked() {
 		} else {
 			l.restartTakeoverLocked()
 		}
-	case takeover.Querying, takeover.Failing, takeover.Halted: // a takeover follows anyway
+	case takeover.Querying, takeover.Failing, takeover.Halted: // in these states the target is queried before the next batch anyway
 	}
 	l.in.withheld = false
 	l.wake.Source()

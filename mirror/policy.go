@@ -14,7 +14,7 @@ import (
 // Policy is the action that a partition takes on one kind of error.
 type Policy string
 
-// The policies. Policies describes where they apply.
+// The possible actions. The Policies struct describes which actions apply to each kind of error.
 const (
 	Halt     Policy = "halt"     // wait until an operator fixes the cause or resets the offset
 	Continue Policy = "continue" // continue with the records that the source has
@@ -85,7 +85,7 @@ func (p *Policies) byKey() map[string]*Policy {
 	}
 }
 
-// DefaultPolicies returns the defaults, with which no record is lost without an event.
+// DefaultPolicies returns the default error policies. With these, an event is emitted for every loss of records.
 func DefaultPolicies() Policies { return PoliciesOf(nil) }
 
 // PoliciesOf converts the route.on settings to Policies, with defaults for missing keys. It does not validate the
@@ -115,10 +115,10 @@ func (p Policies) Validate() error {
 // Cause is the reason why a partition cannot continue from its checkpoint in the same producer epoch.
 type Cause int8
 
-// The causes. The zero value means that there is none.
+// The causes of an epoch bump. The zero value means that no bump is needed.
 const (
 	Recreated      Cause = iota + 1 // the source topic was recreated
-	Uncounted                       // the target's records after the checkpoint cannot be counted; resume at the checkpoint
+	Uncounted                       // it is unknown which records the target has after the checkpoint; resume at the checkpoint
 	Diverged                        // the source log has diverged; resume at the offset where it diverges
 	CopyAgain                       // copy the source log again from its log start offset
 	RecordSkipped                   // the target rejects a record and has acknowledged all earlier ones; resume after the record
@@ -126,9 +126,11 @@ const (
 	Lost                            // the target has lost acknowledged records; resume at the checkpoint without them
 	Resent                          // the target has lost acknowledged records; resume at the first lost record
 
-	// ProducerIDForgotten: the target accepts only sequence 0, and has nothing after the checkpoint at source offset At.
+	// ProducerIDForgotten means that the target broker has lost its state for the producer ID and accepts only sequence
+	// 0. The target has no records after the checkpoint, whose source offset is EpochBump.At.
 	ProducerIDForgotten
-	// RecreatedWithoutID is Recreated for a source without topic IDs, where only the fetcher can detect it.
+	// RecreatedWithoutID means that the source topic was recreated on a cluster without topic IDs. Only the fetcher can
+	// detect this.
 	RecreatedWithoutID
 )
 
@@ -139,7 +141,7 @@ type EpochBump struct {
 	// first deleted record for RecordsDeleted.
 	At          route.Offset
 	To          route.Offset // RecordsDeleted: the source's log start offset
-	End         route.Offset // RecordsDeleted: the target offset after this route's last record; 0 = as in the checkpoint
+	End         route.Offset // RecordsDeleted: the target offset after the last copied record; 0 = use the checkpoint's
 	LostOffsets int64        // RecordsDeleted: how many of the deleted offsets are not on the target
 	Kind        string       // RecordSkipped: "oversized" or "refused"
 	// Record is a batch with only the rejected record, if it must be written to the dead-letter topic.
@@ -165,7 +167,7 @@ func (a EpochBump) note() string {
 	return ""
 }
 
-// bumpEpochLocked requests a restart in a new producer epoch. Only the first request counts.
+// bumpEpochLocked requests a restart in a new producer epoch. It does nothing if a restart was already requested.
 func (l *Lane) bumpEpochLocked(a EpochBump) {
 	if c := &l.pos.checkpoint; l.pos.bump.Cause == 0 {
 		a.ProducerID, a.ProducerEpoch = c.ProducerID, c.ProducerEpoch
@@ -180,7 +182,7 @@ type divergenceError interface {
 	DivergingEpoch() (epoch int32, end route.Offset)
 }
 
-// applyDivergedPolicyLocked applies the diverged policy to the fetch error f, and returns the error to report.
+// applyDivergedPolicyLocked applies the route.on.diverged policy to the fetch error f, and returns the error to report.
 func (l *Lane) applyDivergedPolicyLocked(f *route.PartitionError) *route.PartitionError {
 	switch l.plan.On.Diverged {
 	case Recopy:
@@ -205,13 +207,13 @@ func (l *Lane) applyDivergedPolicyLocked(f *route.PartitionError) *route.Partiti
 	return f
 }
 
-// haltDivergedLocked applies the diverged policy when the target has records after the checkpoint that the source has
-// lost. The lane halts until the connector restarts it or an operator intervenes.
+// haltDivergedLocked applies the route.on.diverged policy when the target has records after the checkpoint that the
+// source has lost. The partition halts until the connector restarts it or an operator intervenes.
 func (l *Lane) haltDivergedLocked(f *route.PartitionError) {
 	switch l.plan.On.Diverged {
 	case Recopy:
 		l.bumpEpochLocked(EpochBump{Cause: CopyAgain, Reason: f.Error()})
-	case Continue: // it is unknown which of those records the source still has, so copy again from the checkpoint
+	case Continue: // it is unknown which of the copied records the source still has, so copy again from the checkpoint
 		l.bumpEpochLocked(EpochBump{Cause: Uncounted, Reason: f.Error()})
 	case Halt, Skip, DeadLetter, Raise, Stop, Resend: // only Halt is valid for this kind of error
 	}

@@ -19,7 +19,7 @@ type entry struct {
 	next    route.Offset // source offset after the entry
 	seq     int32        // base sequence; set when the stream prepares the entry
 	records int32
-	epoch   int32 // the source's leader epoch of the record before next; -1 if unknown
+	epoch   int32 // the source's leader epoch of the entry's last record; -1 if unknown
 	raw     bool
 	single  bool      // the batch has one record, and first is its exact source offset
 	fetched time.Time // when the fetch response arrived
@@ -29,7 +29,7 @@ type entry struct {
 // end returns the sequence after the entry's last record.
 func (e *entry) end() int32 { return offsets.Plus(e.seq, e.records) }
 
-// sequenced returns the entry's batch with its sequences.
+// sequenced returns the entry's batch with its range of sequence numbers.
 func (e *entry) sequenced() takeover.Batch {
 	return takeover.Batch{Data: e.batch, First: e.seq, End: e.end()}
 }
@@ -61,7 +61,8 @@ func detach(es []entry) {
 	}
 }
 
-// move copies entries that share the slab from into a new slab of their own.
+// move copies the batches of entries that share one buffer into a new buffer, and releases their references to the old
+// buffer.
 func move(es []entry, from *slab.Slab) {
 	parts := make([]batch.Batch, len(es))
 	for i := range es {

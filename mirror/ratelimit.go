@@ -58,7 +58,7 @@ func setLimit[K comparable](all map[K]*limiter, key K, scope string, l Limits, n
 	all[key].set(l, now)
 }
 
-// updateAny recomputes l.any.
+// updateAny recomputes the flag that says whether any rate limit is set.
 func (l *limits) updateAny() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,12 +10,14 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// This file contains the lane's queue operations for the state takeover.Reconciling.
+// This file contains the code that skips the queued source records that the target already has, after a restart or a
+// failure (state takeover.Reconciling).
 
 // noEntry is a queue index that means "none".
 const noEntry = math.MaxUint64
 
-// findTargetEndLocked returns the newest entry that the target has completely, and the first entry that it does not.
+// findTargetEndLocked returns two queue indexes: the newest batch whose records are all on the target, and the first
+// batch with a record that the target lacks.
 func (l *Lane) findTargetEndLocked() (last, next uint64) {
 	q := &l.out.queue
 	last = noEntry
@@ -30,7 +32,8 @@ func (l *Lane) findTargetEndLocked() (last, next uint64) {
 	return last, noEntry
 }
 
-// reconcileLocked looks for the confirming batch. It runs again whenever the queue grows.
+// reconcileLocked searches the queue for the batch to send first after a restart or a failure. The acks=all response to
+// that batch verifies the target's last sequence. The search is repeated whenever the queue grows.
 func (l *Lane) reconcileLocked() {
 	m, q := &l.takeover, &l.out.queue
 	last, next := l.findTargetEndLocked()
@@ -62,7 +65,7 @@ func (l *Lane) reconcileLocked() {
 	}
 }
 
-// confirmLocked makes entry i the confirming batch.
+// confirmLocked selects entry i as the batch that is sent alone with acks=all to verify the target's last sequence.
 func (l *Lane) confirmLocked(i uint64) {
 	d := l.takeover.BeginConfirm(l.stream.now())
 	if l.applyLocked(d); d.Action == takeover.Confirm {
@@ -70,8 +73,9 @@ func (l *Lane) confirmLocked(i uint64) {
 	}
 }
 
-// dropStoredLocked frees the entries before entry last, except those that are needed to resend the target's last batch.
-// The checkpoint does not move, so the lane can fetch them again if the query result turns out to be wrong.
+// dropStoredLocked frees the queued batches before index last, which the target already has. It keeps those that are
+// needed to resend the target's last batch. The checkpoint does not move, so the batches can be fetched again if the
+// sequence that the target reported turns out to be wrong.
 func (l *Lane) dropStoredLocked(last uint64) {
 	q, start := &l.out.queue, l.takeover.LastBatchStart()
 	for q.head < last && (start < 0 || offsets.Ahead(q.at(q.head).end(), start) >= 0) {
@@ -83,9 +87,10 @@ func (l *Lane) dropStoredLocked(last uint64) {
 	}
 }
 
-// acceptLogLocked moves the checkpoint past entry last without an acknowledgement. The broker has forgotten the producer
-// ID, so it would store a resent batch again, and the next source record may never come. Records below the high
-// watermark are as replicated as those that are acknowledged with acks=all. The next batch confirms.
+// acceptLogLocked moves the checkpoint past the entry at index last, based on a read of the target's log instead of an
+// acknowledgement. No acknowledgement can be obtained: the broker has forgotten the producer ID, so it would store a
+// resent batch again, and the next source record may never come. This is safe because records below the high watermark
+// are as replicated as records that are acknowledged with acks=all. The next batch is still sent alone with acks=all.
 func (l *Lane) acceptLogLocked(last uint64) {
 	q, c := &l.out.queue, &l.pos.checkpoint
 	e, end := q.at(last), l.takeover.LastBatchEnd()
@@ -104,7 +109,8 @@ func (l *Lane) acceptLogLocked(last uint64) {
 	l.wakeFetcherLocked(l.stream.now())
 }
 
-// rebuildLastLocked confirms with the target's last batch as an earlier owner sent it, which ends with entry last.
+// rebuildLastLocked rebuilds the target's last batch with the boundaries that an earlier worker used, so that the
+// broker recognizes it as a duplicate when it is resent. That batch ends with the entry at index last.
 func (l *Lane) rebuildLastLocked(last uint64) {
 	q, start := &l.out.queue, l.takeover.LastBatchStart()
 	first := last
@@ -112,17 +118,18 @@ func (l *Lane) rebuildLastLocked(last uint64) {
 		first--
 	}
 	if offsets.Ahead(q.at(first).seq, start) < 0 || !l.rebuildLocked(first, last, start, q.at(last).end()) {
-		return // if the batch begins before the checkpoint, only the next source record can confirm
+		return // if the batch begins before the checkpoint, it cannot be resent; wait for a new source record
 	}
-	for i := first; i < last; i++ { // records that have moved to entry last must not be counted twice
+	for i := first; i < last; i++ { // records that were moved into the rebuilt batch must not be counted twice
 		e := q.at(i)
 		e.records = max(0, min(e.records, int32(offsets.Ahead(e.seq, start))))
 	}
 	l.confirmLocked(last)
 }
 
-// rebuildLocked replaces the batch of entry last with a new batch. The new batch has those records of the entries first
-// to last whose sequences are in [from, to). If the records cannot be decoded, it halts the lane and returns false.
+// rebuildLocked replaces the batch at queue index last with a new batch. The new batch contains the records with
+// sequence numbers in [from, to), taken from the entries at the indexes first to last. If the records cannot be
+// decoded, rebuildLocked halts the partition and returns false.
 func (l *Lane) rebuildLocked(first, last uint64, from, to int32) bool {
 	q := &l.out.queue
 	var in []batch.Batch
@@ -159,11 +166,13 @@ func (l *Lane) rebuildLocked(first, last uint64, from, to int32) bool {
 	return true
 }
 
-// verifyCountLocked reports whether the records that were counted as stored are the ones that the target has. If it
-// returns false, it has already started the alternative. last and next are from findTargetEndLocked.
+// verifyCountLocked reports whether the source records that are about to be skipped are the same records that the
+// target has after the checkpoint. If it returns false, it has already started the next action, such as a read of the
+// target's log or an epoch bump. The arguments are the results of findTargetEndLocked.
 //
-// Counting is right only if the source still has the same records. Compaction may have removed some between a crash and
-// the restart, or an unclean election may have truncated the log. New records would then count as stored, and be lost.
+// Skipping records by their number is correct only if the source still has the same records. Compaction may have
+// removed some between a crash and the restart, or an unclean election may have truncated the log. New records would
+// then be skipped in their place, and be lost.
 func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	m, q, c := &l.takeover, &l.out.queue, &l.pos.checkpoint
 	if last != noEntry && !q.at(last).sent.IsZero() {
@@ -177,10 +186,12 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	e := q.at(last)
 	dense := int64(e.next-c.SourceOffset) == offsets.Ahead(c.Sequence, e.end())
 	if dense && e.epoch == c.LeaderEpoch && c.Opened {
-		return true // every offset is a record, so none was removed; the leader epoch is the same, so none was replaced
+		return true // no offset is missing and the leader epoch is unchanged, so no record was removed or replaced
 	}
-	// Offsets are missing, as in a compacted or transactional topic or with a filter, or another leader wrote them, or no
-	// acknowledgement has shown yet that the target's epoch began at this checkpoint. The records must be compared.
+	// The source records must be compared with the target's records, for one of three reasons. Some offsets are
+	// missing, as in a compacted, transactional or filtered topic. Or the records have a different leader epoch than
+	// the checkpoint. Or no batch of this producer epoch has been acknowledged, so it is not certain that the epoch
+	// began at this checkpoint.
 	if !l.requireLogLocked() {
 		return false
 	}
@@ -207,21 +218,23 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	return false
 }
 
-// requireLogLocked reports whether the target's log has shown its last batch, or never will. If not, it is read again.
+// requireLogLocked returns true if a read of the target's log has found the producer's last batch, or if no read can
+// ever find it. Otherwise it schedules another read or halts the partition, and returns false.
 func (l *Lane) requireLogLocked() bool {
 	d := l.takeover.RequireLog(l.stream.now(), &l.pos.checkpoint)
 	l.applyLocked(d)
 	return d.Action == takeover.Wait
 }
 
-// sourceDivergedLocked applies the diverged policy, because the target has records that the source has lost.
+// sourceDivergedLocked applies the route.on.diverged policy, because the target has records that the source has lost.
 func (l *Lane) sourceDivergedLocked(at route.Offset, err error) {
 	f := &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: err}
 	l.reportDivergedLocked(at, f)
 	l.haltDivergedLocked(f)
 }
 
-// recountLocked corrects the checkpoint's sequence if the target's last record is in the queue up to entry last.
+// recountLocked searches the queue, up to index last, for the source record that equals the target's last record, and
+// corrects the checkpoint's sequence to match. If there is no unique match, it requests a new producer epoch.
 func (l *Lane) recountLocked(last uint64) {
 	shift, ok := l.takeover.Recount(l.stream.now(), l.out.batches(l.out.queue.head, last))
 	if !ok {
@@ -241,9 +254,9 @@ func (l *Lane) abandonCountLocked(reason string) {
 	l.resetLocked()
 }
 
-// shortfallLocked returns how many more records the target has than the source, once the lane has read the source to its
-// known end; otherwise 0. Compaction or an unclean election causes this. The lane cannot just keep reading, because it
-// would count that many new records as stored.
+// shortfallLocked returns how many more records the target has after the checkpoint than the source has. It returns 0
+// until the source has been read to its known end offset. Compaction or an unclean election on the source causes such a
+// difference. The lane cannot just keep reading, because it would skip that many new records as already copied.
 func (l *Lane) shortfallLocked() int64 {
 	in, end := &l.in, l.endLocked()
 	if l.takeover.State() != takeover.Reconciling || in.err != nil || in.gap > 0 || in.handled != in.position || end < 0 || in.position < end {

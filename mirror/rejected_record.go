@@ -99,11 +99,11 @@ func (l *Lane) skipRejectedLocked() {
 	switch {
 	case a.err == nil || o.inFlight.len() > 0 || l.pos.bump.Cause != 0:
 	case !a.single:
-		if a.endsBefore(c.SourceOffset) { // the target has accepted every record of the batch
+		if a.endsBefore(c.SourceOffset) { // the target has accepted every record of the rejected batch when sent one by one
 			*a = rejectedRange{}
 		}
 	case l.in.handled < a.first:
-	case l.takeover.State() == takeover.Reconciling && l.takeover.StoredFrom(o.ready) > 0: // the target accepted it from another owner
+	case l.takeover.State() == takeover.Reconciling && l.takeover.StoredFrom(o.ready) > 0: // the target has accepted the rejected record from another worker
 		*a = rejectedRange{}
 		l.resetLocked()
 	case c.SourceOffset == a.first && o.queue.len() == 0 && l.inSyncLocked():

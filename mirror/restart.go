@@ -47,8 +47,8 @@ func (l *Lane) TakeReloadRequest() (c offsets.Checkpoint, reload bool) {
 	return l.pos.checkpoint, reload
 }
 
-// Forget removes a lane that could not be drained from its stream. Responses may still arrive, but their progress is
-// not committed. The next owner finds those records in its takeover.
+// Forget unregisters a lane that could not be drained. Responses to its batches may still arrive, but they are not
+// committed. The partition's next owner finds those records when it queries the target.
 func (m *Mirror) Forget(l *Lane) {
 	s := l.stream
 	s.mu.Lock()

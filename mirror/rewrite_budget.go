@@ -9,16 +9,18 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// The output of a rewrite can be hundreds of times larger than its input: the target may need another codec, a transform may add headers, and a
-// split batch loses the repetitions between its records. The fetcher has reserved memory for the input only. A lane therefore stops rewriting,
-// in the middle of a batch if necessary, while too much output waits for the target. It continues at a later tick of its stream.
+// A re-encoded batch can be hundreds of times larger than its input: the target may need another codec, a transform may
+// add headers, and a split batch compresses less well. The fetcher has reserved memory for the input only. A lane
+// therefore stops re-encoding, in the middle of a batch if necessary, while too much of its output is unacknowledged.
+// The stream's periodic timer resumes the work later.
 
 const (
-	laneOutputDivisor = 4 // one lane's ready batches may use this fraction of the buffer budget
-	overdraftDivisor  = 8 // rewritten batches may exceed the buffer budget by this fraction
+	laneOutputDivisor = 4 // one partition's prepared batches may use 1/N of the memory budget
+	overdraftDivisor  = 8 // re-encoded batches may exceed the memory budget by 1/N
 )
 
-// outputBudget counts the rewritten batches of all lanes. They are also charged to the buffer budget, so that the fetchers wait for them.
+// outputBudget tracks the memory of the re-encoded batches of all partitions. That memory is also charged to the
+// worker's memory budget, so fetching pauses while those batches fill it.
 type outputBudget struct {
 	buffers, rewritten *slab.Budget
 	streams            int64
@@ -28,22 +30,23 @@ func newOutputBudget(buffers *slab.Budget, streams int) outputBudget {
 	return outputBudget{buffers: buffers, rewritten: buffers.Part(buffers.Max() / overdraftDivisor), streams: int64(streams)}
 }
 
-// allowance returns how many bytes the next rewrite may produce for a lane whose ready batches use laneBytes. Zero means that the lane must wait.
+// allowance returns how many bytes of output may be re-encoded next for a partition whose prepared batches use
+// laneBytes. Zero means that the partition must wait.
 //
-// A lane waits only for ready batches, which the target acknowledges without further memory. It never waits for fetched input, because only
-// rewriting frees that input.
+// To avoid a deadlock, a partition waits only for the memory of prepared batches, which is freed when the target
+// acknowledges them. It never waits for the memory of fetched input, because only re-encoding frees that input.
 func (o outputBudget) allowance(laneBytes int64) int {
 	overdraft := o.rewritten.Max()
 	if laneBytes >= o.buffers.Max()/laneOutputDivisor || o.rewritten.Used() > overdraft && o.buffers.Used() > o.buffers.Max()+overdraft {
 		return 0
 	}
-	return int(max(overdraft/o.streams, 1)) // all streams may have passed the check at the same time
+	return int(max(overdraft/o.streams, 1)) // divided, because all streams may be re-encoding at the same time
 }
 
-// errPostponed ends a run of the stream's loop before the lane's input is used up.
+// errPostponed means that re-encoding stopped for lack of memory before all fetched batches were processed.
 var errPostponed = errors.New("rewrite postponed until the target has acknowledged earlier output")
 
-// postponeLocked returns entries that were not handled to the front of the fetch queue.
+// postponeLocked puts batches that could not be prepared yet back at the front of the fetch queue.
 func (l *Lane) postponeLocked(rest []entry) {
 	if len(rest) == 0 {
 		return
@@ -54,7 +57,7 @@ func (l *Lane) postponeLocked(rest []entry) {
 	l.stream.postponed.Store(true)
 }
 
-// resumeRewrite hands postponed entries to the stream's loop again.
+// resumeRewrite schedules the batches whose re-encoding was postponed for lack of memory.
 func (l *Lane) resumeRewrite() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,12 +11,13 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// sendQueue is the target side of a lane. Every batch in it is ready: it has its producer ID, epoch and sequence.
+// sendQueue holds a partition's batches from the time they have their producer ID, epoch and sequence until the target
+// acknowledges them.
 type sendQueue struct {
 	queue    ring[entry]
 	ready    int32        // the sequence of the next entry to be queued
 	sent     uint64       // index of the next entry to send; never before the queue's head
-	confirm  uint64       // index of the confirming batch, in takeover.Confirming
+	confirm  uint64       // index of the batch that is sent alone with acks=all in state takeover.Confirming
 	inFlight ring[uint64] // indexes of the entries that await a response, oldest first
 	window   ackWindow
 
@@ -54,8 +55,8 @@ func (l *Lane) popLocked() {
 	l.out.sent = max(l.out.sent, q.head)
 }
 
-// Next returns the size in bytes of the batch that Take would return, 0 if there is none, and a negative number if the
-// lane needs a query first (see NextQuery).
+// Next returns the size in bytes of the batch that Take would return, or 0 if there is none. It returns a negative
+// number if the target must first be queried for its last sequence (see NextQuery).
 func (l *Lane) Next() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,8 +102,9 @@ func (l *Lane) SentAll() {
 	l.out.window = ackWindow{}
 }
 
-// windowBytesLocked returns the size limit of an acknowledgement window. No memory is freed before a window ends, so a
-// lane with little memory must end it early, or it would be full and stall for windowQuiet.
+// windowBytesLocked returns how many bytes may be sent with acks=1 before a batch must use acks=all. Memory is freed
+// only by an acks=all response, so a partition with a small buffer must use acks=all more often. Otherwise its buffer
+// would fill up, and it would stall for the duration windowQuiet.
 func (l *Lane) windowBytesLocked(now time.Time) int64 {
 	return min(maxWindowBytes, l.meter.limit(now, l.stream.cfg.LaneBytes)/4)
 }
@@ -115,7 +117,7 @@ func (l *Lane) nextLocked() (uint64, bool) {
 	q := &o.queue
 	switch {
 	case l.closing && state == takeover.Replicating:
-		return l.windowEndLocked() // so that the next owner starts from a clean checkpoint
+		return l.windowEndLocked() // get an acks=all response, so that the final checkpoint covers every batch that was sent
 	case l.closing, l.heldLocked():
 	case state == takeover.Confirming:
 		for o.confirm < q.tail && q.at(o.confirm).records == 0 {
@@ -134,8 +136,8 @@ func (l *Lane) nextLocked() (uint64, bool) {
 	return 0, false
 }
 
-// windowEndLocked returns the last batch that was sent, if the lane has run out of batches inside an acknowledgement
-// window. Sent again with acks=all, it closes the window.
+// windowEndLocked returns the index of the last batch that was sent, if that batch used acks=1 and there is nothing
+// more to send. The batch is then resent with acks=all, so that the checkpoint can advance.
 func (l *Lane) windowEndLocked() (uint64, bool) {
 	o := &l.out
 	if o.window.batches == 0 || o.sent == o.queue.head || o.inFlight.len() > 0 {
@@ -154,21 +156,23 @@ func (l *Lane) windowEndLocked() (uint64, bool) {
 	if !l.maySendLocked(i) {
 		return 0, false
 	}
-	o.sent = i + 1 // the empty ranges after it are skipped again later
+	o.sent = i + 1 // later entries have no records, and nextLocked skips them again
 	return i, true
 }
 
-// windowQuiet is how long a lane must have had nothing to send before it closes its window.
+// windowQuiet is the idle time after which a partition's last batch is resent with acks=all, if it was sent with
+// acks=1.
 const windowQuiet = 20 * time.Millisecond
 
-// maySendLocked reports whether entry i may be sent without a new takeover. No batch may be in flight.
+// maySendLocked reports whether entry i may be sent without first querying the target for its last sequence. Call it
+// only while no batch is in flight.
 func (l *Lane) maySendLocked(i uint64) bool {
 	e := l.out.queue.at(i)
 	if l.takeover.CheckBeforeSend(l.stream.now(), e.batch.MaxTimestamp(), e.fetched, l.out.incomplete) {
 		return true
 	}
 	l.rewindLocked(l.out.incomplete)
-	l.activateLocked() // Next does not mark the lane as active
+	l.activateLocked() // this is reached from Next, which does not add the lane to the active set
 	l.checkDrainedLocked()
 	return false
 }
@@ -181,8 +185,8 @@ func (l *Lane) rewindLocked(refetch bool) {
 	}
 }
 
-// HandleResponse processes the response to the oldest batch in flight. all is the acks setting with which it was sent, and base
-// is the target offset of its first record. If the batch failed, err is set.
+// HandleResponse processes the response to the oldest batch in flight. The argument all is true if the batch was sent
+// with acks=all, and base is the target offset of its first record. If the batch failed, err is set.
 func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.PartitionError) {
 	now := l.stream.now()
 	l.lock()
@@ -196,12 +200,12 @@ func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.PartitionE
 		m.OutcomeUnknown(now)
 	}
 	switch {
-	case m.State() == takeover.Failing: // the takeover finds out what happened after the first failure
+	case m.State() == takeover.Failing: // ignore responses after the first failure; the next query shows what the target has stored
 	case err != nil:
 		err = l.explainRejectionLocked(i, l.splitLocked(i, err))
 		l.noteRejectedLocked(i, err)
 		l.failedLocked(err)
-	case !all: // only the leader has the batch, which proves nothing
+	case !all: // an acks=1 response does not show that the batch is replicated
 	case i >= o.queue.head && base >= 0 && base < l.pos.checkpoint.TargetOffset: // the topic was recreated
 		l.failedLocked(l.targetChangedLocked(base))
 	default:
@@ -296,7 +300,7 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	o, c := &l.out, &l.pos.checkpoint
 	q := &o.queue
 	if i < q.head {
-		return // it closed a window whose last batch had been acknowledged already
+		return // the batch was resent with acks=all, but had already been acknowledged
 	}
 	e := q.at(i)
 	l.checkEpochStartLocked(e, base)
@@ -336,8 +340,9 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	l.wakeFetcherLocked(now)
 }
 
-// trimLocked moves the checkpoint over leading ranges that have no records to forward. It does nothing while the target
-// may have records after the checkpoint: compaction may have emptied the range since, and counting starts at its offset.
+// trimLocked advances the checkpoint over offset ranges at the head of the queue that have no records to send. It does
+// nothing while the target may have records after the checkpoint. Those records may come from such a range, which
+// compaction has emptied since, so they must be counted from the start of the range.
 func (l *Lane) trimLocked() {
 	q := &l.out.queue
 	if l.out.incomplete || !l.inSyncLocked() {
@@ -352,7 +357,7 @@ func (l *Lane) trimLocked() {
 	l.out.confirm = max(l.out.confirm, q.head)
 }
 
-// failedLocked stops sending until the next takeover has ended.
+// failedLocked stops sending after a failed batch, until the target has been queried for its last sequence again.
 func (l *Lane) failedLocked(err *route.PartitionError) {
 	o := &l.out
 	resent := o.confirm < o.sent && l.takeover.StoredFrom(o.queue.at(o.confirm).seq) > 0

@@ -13,11 +13,12 @@ type requestTooLargeError interface {
 	MaxBatchBytes() int
 }
 
-// splitLocked handles the failure of entry i if the batch was too large for a request. If the batch can be split, the
-// lane lowers its batch size and the returned error is retriable. Otherwise the returned error halts the partition.
+// splitLocked handles the failure of entry i if the batch was too large for a Produce request. If the batch can be
+// split, the lane lowers its batch size and the returned error is retriable. Otherwise the returned error halts the
+// partition.
 //
-// The lane reads from its checkpoint again, so the batch boundaries change. The sequence of each record stays the same,
-// and takeover already handles other boundaries because merging changes them too.
+// The lane fetches from its checkpoint again, so the batch boundaries change. That is safe, because each record keeps
+// its sequence number, and the takeover already handles changed boundaries for merged batches.
 func (l *Lane) splitLocked(i uint64, f *route.PartitionError) *route.PartitionError {
 	tooLarge, ok := errors.AsType[requestTooLargeError](f.Err)
 	q := &l.out.queue
@@ -30,7 +31,7 @@ func (l *Lane) splitLocked(i uint64, f *route.PartitionError) *route.PartitionEr
 		return &result
 	}
 	result.Class = route.Busy
-	if l.out.inFlight.len() == 0 { // otherwise the retry fails in the same way and splits the batch
+	if l.out.inFlight.len() == 0 { // with other batches in flight, the batch is split when its retry fails
 		l.in.splitBytes = limit
 		l.resetLocked()
 	}

@@ -37,7 +37,7 @@ type Status struct {
 	LagRecords     int64            // -1 until the source's end is known
 	LagBytes       int64            // estimated from the mean record size; -1 until that is known
 	LagSeconds     float64
-	Uncommitted    time.Duration // how long an acknowledged offset has been waiting for its commit
+	Uncommitted    time.Duration // how long the checkpoint has had changes that are not committed
 	BytesPerSecond float64
 	Records, Bytes int64 // acknowledged since the lane started
 	Raw            bool  // the last batch was forwarded raw
@@ -115,9 +115,9 @@ func (l *Lane) State() (State, string) {
 	return l.stateLocked()
 }
 
-// Failing reports whether the lane's last request to the target failed or timed out, or the loop filter cannot read the
-// loop markers on the source. A lane that is reconciling, reading the target's log or checking a suspected loss is not
-// failing.
+// Failing reports whether the lane's last request to the target failed or timed out, or the metadata for replication
+// loop detection cannot be read from the source. It returns false while the lane is skipping records that the target
+// already has, reading the target's log, or checking a suspected data loss.
 func (l *Lane) Failing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -183,11 +183,12 @@ func (l *Lane) stateLocked() (State, string) {
 
 const reasonStandby = "standby: another worker is producing, and this worker takes over when it stops"
 
-// loopLookupTimeout is how long a lookup of the loop filter may take before the partition is reported as degraded.
+// loopLookupTimeout is how long a producer ID lookup for replication loop detection may take before the partition is
+// reported as degraded.
 const loopLookupTimeout = 10 * time.Second
 
-// caughtUpLocked reports whether the takeover has finished querying, the source's end offset is known, and there is
-// nothing to send. An empty queue alone is not enough, because a failing lane frees its batches between retries.
+// caughtUpLocked reports whether the target's last sequence is known, the source's end offset is known, and there is
+// nothing to send. An empty queue alone is not enough, because a failing partition frees its batches between retries.
 func (l *Lane) caughtUpLocked() bool {
 	o := &l.out
 	end := l.endLocked()

@@ -39,7 +39,7 @@ type Deps struct {
 	// Moved is called when the checkpoint of a partition has advanced. The lane's lock is held, so it must not block or
 	// call the lane. It may be nil.
 	Moved  func(source route.Partition)
-	Worker string // written into checkpoints
+	Worker string // the worker's ID, which is stored in each checkpoint
 	Now    func() time.Time
 	Jitter func(most time.Duration) time.Duration // returns a random duration below most; nil = math/rand
 }
@@ -114,8 +114,8 @@ func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 func (*Mirror) Close(l *Lane) { l.close() }
 
 // Drain closes a lane, waits until no batch is in flight or ctx is done, and commits the checkpoint. If ctx is done,
-// the commit uses late instead. A caller that drains many lanes should pass the same late to all of them. It returns an
-// error if batches were still in flight or the commit failed.
+// the commit uses the fallback context late instead. A caller that drains many lanes should pass the same fallback
+// context for all of them. Drain returns an error if batches were still in flight or the commit failed.
 func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
 	drained := l.close()
 	select {
@@ -127,7 +127,7 @@ func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
 	}
 	var timeoutErr error
 	select {
-	case <-drained: // both may have been ready
+	case <-drained: // select picks at random if the lane drained just as ctx ended
 	default:
 		timeoutErr = errors.New("drain: timed out waiting for the responses to batches in flight")
 	}
@@ -182,13 +182,13 @@ type Stream struct {
 	deps     Deps
 	now      func() time.Time
 	metrics  *metrics
-	preparer preparer // used only by loop
+	preparer preparer // used only by the goroutine that prepares batches
 	wake     chan struct{}
 	// backlogs counts the lanes of the whole route that fetch faster than they can send.
 	backlogs *atomic.Int32
 	limits   *limits     // shared by all streams
 	urgent   atomic.Bool // a lane is blocked until its checkpoint is committed
-	// postponed is set when a lane has stopped rewriting until memory is free.
+	// postponed is set when a partition has stopped re-encoding batches until memory is free.
 	postponed atomic.Bool
 
 	mu      sync.Mutex // guards lanes, active and pending; nothing is called while it is held
@@ -204,7 +204,7 @@ type Stream struct {
 
 func (s *Stream) budget() *slab.Budget { return s.preparer.output.rewritten }
 
-// notify adds a lane to the pending list and wakes the stream. The caller holds the lane's lock.
+// notify adds a lane to the stream's work queue and wakes the stream's goroutine. The caller holds the lane's lock.
 func (s *Stream) notify(l *Lane) {
 	s.mu.Lock()
 	s.pending = append(s.pending, l)
@@ -245,8 +245,8 @@ func (s *Stream) loop(ctx context.Context) {
 	}
 }
 
-// tickInterval is how often a stream runs its periodic work, such as closing idle acknowledgement windows and retrying
-// halted lanes.
+// tickInterval is how often a stream runs its periodic work, such as retrying halted partitions and resending an idle
+// partition's last batch with acks=all.
 const tickInterval = 50 * time.Millisecond
 
 func (s *Stream) commitLoop(ctx context.Context) error {
@@ -306,8 +306,8 @@ func (s *Stream) list() []*Lane {
 	return all
 }
 
-// closeWindow wakes the producer if an acknowledgement window is open. If the lane has run out of batches, the producer
-// then resends the last one with acks=all.
+// closeWindow wakes the producer if the partition's last batch was sent with acks=1. If there is nothing more to send,
+// the producer then resends that batch with acks=all.
 func (l *Lane) closeWindow() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -349,7 +349,7 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 	if len(checkpoints) == 0 {
 		return nil
 	}
-	err := s.deps.Events.Flush(ctx) // events first, so that a skipped offset is never committed without its event
+	err := s.deps.Events.Flush(ctx) // store events first, so that a skipped offset is never committed without its event
 	if err == nil {
 		err = s.deps.Saver.Save(ctx, checkpoints)
 	}

@@ -27,8 +27,8 @@ func (l *Lane) viewLocked() takeover.View {
 	}
 }
 
-// NextQuery returns the query that the producer must send to the target now. If the lane is backing off, it returns no
-// query and the time at which to call again.
+// NextQuery returns the query for the target's last sequence that the producer must send now. If the lane is backing
+// off, it returns no query and the time at which to call again.
 func (l *Lane) NextQuery() (q offsets.Query, due time.Time) {
 	now := l.stream.now()
 	l.mu.Lock()
@@ -97,7 +97,7 @@ func (l *Lane) applyLocked(d takeover.Decision) {
 	}
 }
 
-// haltLocked stops sending until Retry. Other lanes get the lane's memory, and the records are fetched again later.
+// haltLocked stops sending until Retry is called. It frees the queued batches, which are fetched again later.
 func (l *Lane) haltLocked(err *route.PartitionError) {
 	l.takeover.Halt(l.stream.now())
 	l.reportHaltLocked(err)
@@ -107,8 +107,9 @@ func (l *Lane) haltLocked(err *route.PartitionError) {
 
 const messageTargetLost = "the target has lost records that it had acknowledged"
 
-// targetLostLocked reports the loss once, not at each retry, and applies the target_lost policy. The policy does not
-// apply to a fenced lane, because a new epoch would fence the other owner in turn.
+// targetLostLocked reports data loss on the target once, not at each retry, and applies the route.on.target_lost
+// policy. The policy does not apply if another worker has fenced this producer epoch, because a new epoch would then
+// fence that worker.
 func (l *Lane) targetLostLocked(d takeover.Decision) {
 	message, cause := messageTargetLost, l.plan.On.targetLostCause()
 	if d.Err.Code == takeover.CodeFenced {
@@ -142,11 +143,11 @@ func (l *Lane) restartTakeoverLocked() {
 	l.rewindLocked(l.out.incomplete)
 }
 
-// RecheckTarget starts a takeover because the target may have lost records. The takeover decides whether it has, and
-// applies the target_lost policy. A lane that is already in a takeover, or that waits for a response, ignores the call.
+// RecheckTarget starts a takeover to check whether the target has lost records. If it has, the route.on.target_lost
+// policy applies. The call is ignored if a takeover is already running or a batch is in flight.
 //
-// A Produce request names its topic by name, and a broker that does not know a producer ID accepts any sequence from
-// it. A recreated target topic therefore causes no error, and an idle lane cannot notice it by itself.
+// A Produce request identifies its topic by name, and a broker that does not know a producer ID accepts any sequence
+// from it. A recreated target topic therefore causes no error, and an idle lane cannot detect it by itself.
 func (l *Lane) RecheckTarget() {
 	l.lock()
 	defer l.mu.Unlock()
@@ -159,8 +160,8 @@ func (l *Lane) RecheckTarget() {
 // codeTargetChanged is the error code for a batch that was acknowledged below the checkpoint's target offset.
 const codeTargetChanged = "TARGET_CHANGED"
 
-// targetChangedLocked reports that a batch was stored at base, below the checkpoint's target offset, and applies the
-// target_lost policy.
+// targetChangedLocked reports that the target stored a batch at an offset below the checkpoint's target offset, which
+// means that it has lost records. It applies the route.on.target_lost policy.
 func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	c := &l.pos.checkpoint
 	err := fmt.Errorf( //nolint:err113 // only displayed
@@ -186,8 +187,9 @@ func (l *Lane) targetSuspectLocked() bool {
 	return err.Code == codeTargetChanged
 }
 
-// Follow moves the checkpoint of a standby to one that the other owner has stored, so that a refetch starts there. That
-// is safe because a stored checkpoint was acknowledged with acks=all. Any other lane ignores the call.
+// Follow advances a standby's checkpoint to the checkpoint that the active worker has stored, so that the standby would
+// fetch from there if it had to start over. That is safe because the records before a stored checkpoint were
+// acknowledged with acks=all. The call is ignored if the lane is not a standby.
 func (l *Lane) Follow(stored offsets.Checkpoint) {
 	l.lock()
 	defer l.mu.Unlock()
@@ -211,7 +213,8 @@ func (l *Lane) Follow(stored offsets.Checkpoint) {
 	l.wakeFetcherLocked(l.stream.now())
 }
 
-// continues reports whether later is a newer checkpoint of the same copy as c.
+// continues reports whether the checkpoint later is ahead of c, and has the same producer ID, epoch, topic IDs and
+// configuration fingerprint.
 func continues(c, later *offsets.Checkpoint) bool {
 	return offsets.Ahead(c.Sequence, later.Sequence) > 0 && later.SourceOffset > c.SourceOffset &&
 		!later.Foreign && later.Opened && later.ProducerID == c.ProducerID && later.ProducerEpoch == c.ProducerEpoch &&

@@ -18,9 +18,9 @@ func (l *Lane) expectedOffsetLocked(e *entry) route.Offset {
 	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq))
 }
 
-// checkForeignWriterLocked detects another producer: entry i was stored at base, and that offset is higher than
-// expected. It emits the event once per lane. It does not check the first batch of an epoch, because the extra records
-// may be this route's own from an earlier epoch.
+// checkForeignWriterLocked detects another producer on the target partition: the batch at queue index i was stored at a
+// higher offset than expected. It emits the foreign_writer event once per lane. It does not check the first batch of a
+// producer epoch, because this route may have written the extra records itself in an earlier epoch.
 func (l *Lane) checkForeignWriterLocked(i uint64, base route.Offset) *route.PartitionError {
 	o, c := &l.out, &l.pos.checkpoint
 	if i < o.queue.head || l.plan.Shared || l.plan.LoopFilter != nil || l.pos.shifted || !c.Opened || c.TargetOffset < 0 {

@@ -8,7 +8,7 @@ import (
 // Budget limits the total size of buffers. A caller reserves memory before it uses it, and waits if none is free. It is
 // safe for concurrent use.
 type Budget struct {
-	whole   *Budget // set for a Part
+	whole   *Budget // the parent budget, if this budget was created by Part
 	mu      sync.Mutex
 	max     int64
 	used    int64
@@ -23,7 +23,8 @@ type waiter struct {
 // NewBudget returns a budget of maxBytes.
 func NewBudget(maxBytes int64) *Budget { return &Budget{max: maxBytes} }
 
-// Part returns a budget that counts one use of b. Force and Return on the part also apply to b. Reserve must not be called on a part.
+// Part returns a child budget that tracks a subset of the memory of b. Force and Return on the child also apply to b.
+// Reserve must not be called on the child.
 func (b *Budget) Part(maxBytes int64) *Budget { return &Budget{whole: b, max: maxBytes} }
 
 // Max returns the size of the budget in bytes.
@@ -70,8 +71,8 @@ func (b *Budget) Reserve(ctx context.Context, n int64) error {
 	return ctx.Err()
 }
 
-// Force reserves n bytes even if they are not free. For example, a broker sends a batch whole even if it is larger than
-// the fetch size.
+// Force reserves n bytes even if that exceeds the budget. This is needed, for example, when a broker returns a batch
+// that is larger than the requested fetch size.
 func (b *Budget) Force(n int64) {
 	if b.whole != nil {
 		b.whole.Force(n)

@@ -50,8 +50,9 @@ func Copy[B ~[]byte](s *Slab, parts []B) *Slab {
 	return c
 }
 
-// ChargeCapacity charges the unused end of the buffer to the budget too. The smallest buffer has 4 KiB, so many small
-// slabs that are kept for long would otherwise exceed the budget. The caller must hold the only reference.
+// ChargeCapacity charges the buffer's full capacity to the memory budget, not only the requested length. The smallest
+// buffer has 4 KiB, so many small, long-lived slabs would otherwise use more memory than the budget allows. The caller
+// must hold the only reference.
 func (s *Slab) ChargeCapacity() {
 	s.pool.budget.Force(int64(len(s.full)) - s.reserved)
 	s.reserved = int64(len(s.full))
@@ -93,9 +94,9 @@ func (p *Pool) Poison() *Pool {
 // Budget returns the budget to which the pool's slabs are charged.
 func (p *Pool) Budget() *Budget { return p.budget }
 
-// Get returns a slab of n bytes with one reference. The slab takes over reserved bytes that the caller has already
-// reserved from the budget. If n is smaller, the surplus is returned. If n is larger, the difference is charged with
-// Force.
+// Get returns a slab of n bytes with one reference. The argument reserved is the number of bytes that the caller has
+// already reserved from the memory budget for this slab. If n is smaller, the surplus is returned to the budget. If n
+// is larger, the difference is charged with Force.
 func (p *Pool) Get(n int, reserved int64) *Slab {
 	switch diff := int64(n) - reserved; {
 	case diff > 0:

@@ -7,25 +7,27 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Comparison is the result of comparing the source records that the lane has counted with the target's records.
+// Comparison is the result of comparing the source records that are about to be skipped as already copied with the
+// target's records.
 type Comparison int8
 
-// The results.
+// The possible results of Machine.Compare.
 const (
-	Match             Comparison = iota // the counted records are the ones that the target has
-	LastRecordDiffers                   // the last counted record is not the target's last record
-	Unverifiable                        // the target's log does not show enough to decide; this never counts as a match
-	CompareAgain                        // some records were dropped before the log was read, so they must be refetched
+	Match             Comparison = iota // the source records to skip are the same as the target's records
+	LastRecordDiffers                   // the last source record to skip differs from the target's last record
+	Unverifiable                        // the target's log does not show enough to decide; this is never treated as a match
+	CompareAgain                        // some source records were freed before the target's log was read, so they must be fetched again
 )
 
-// Compare compares the records from the checkpoint's sequence on with the target's log. queued ends with the batch that
-// holds the last counted record. The error is that of decoding a batch.
+// Compare checks that the source records to skip, starting at the checkpoint's sequence, are the records in the
+// target's log. The last batch in queued contains the last record to skip. Compare returns an error if a batch cannot
+// be decoded.
 //
-// The last record alone is enough if its timestamp identifies it. Otherwise it is not: after compaction has removed
-// the stored records from the source, a newer record with the same key and value can be at the counted position, and
-// all new records before it would be skipped. Every counted record must then equal the target's record (ADR 19).
+// If the last record's timestamp identifies it, comparing that record is enough. Otherwise every record must be
+// compared (ADR 19): after compaction has removed the copied records from the source, a newer record with the same key
+// and value can be at the same position in the sequence, and all new records before it would be skipped.
 func (m *Machine) Compare(from int32, queued []Batch) (Comparison, error) {
-	if m.last.result.LastRecord.Digest == 0 { // deleted by retention or compaction on the target, or not readable
+	if m.last.result.LastRecord.Digest == 0 { // the target's last record was deleted by retention or compaction, or cannot be read
 		return Unverifiable, nil
 	}
 	same := false
@@ -55,7 +57,8 @@ func (m *Machine) Compare(from int32, queued []Batch) (Comparison, error) {
 	return Match, nil
 }
 
-// Dropped keeps what Compare and Recount need of a stored batch that the lane is about to drop.
+// Dropped is called before the lane frees a batch that the target already has. It saves the information about the batch
+// that Compare and Recount need later.
 func (m *Machine) Dropped(b Batch) {
 	switch {
 	case m.last.result.LastRecord.Digest == 0:
@@ -66,9 +69,9 @@ func (m *Machine) Dropped(b Batch) {
 	}
 }
 
-// Recount handles a source that has lost some of the stored records, usually to compaction. If exactly one source record
-// is the target's last record, all later ones are new. The lane then adds shift to the checkpoint's sequence and
-// refetches, and Reconciling starts again.
+// Recount handles a source that has lost some of the records that were already copied, usually to compaction. If
+// exactly one source record equals the target's last record, all later source records are new. The lane must then add
+// shift to the checkpoint's sequence, and fetch from the checkpoint again.
 func (m *Machine) Recount(now time.Time, queued []Batch) (shift int32, ok bool) {
 	for _, b := range queued {
 		m.search(b)
@@ -99,7 +102,7 @@ func (m *Machine) addStored(run *offsets.Run, b Batch) error {
 }
 
 func (m *Machine) search(b Batch) {
-	_ = b.each(func(sequence int32, rec *batch.Record) { // Compare reports a batch that cannot be decoded
+	_ = b.each(func(sequence int32, rec *batch.Record) { // the error is ignored here because Compare reports undecodable batches
 		if m.looksLikeLast(rec) {
 			m.last.matches++
 			m.last.matchEnd = offsets.Plus(sequence, 1)

@@ -7,15 +7,15 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// State is the step of the takeover that a lane is in.
+// State is a state of the state machine that decides when a partition may produce.
 type State int8
 
 // The states. A lane produces only in Confirming and Replicating.
 const (
 	Querying    State = iota // the target's last sequence is unknown; a query is due, in flight or backing off
 	Reconciling              // the target has records after the checkpoint; the lane skips the matching source records
-	Confirming               // one batch may be in flight, alone and with acks=all
-	Replicating              // the sequence is confirmed; batches are pipelined
+	Confirming               // one batch is sent alone with acks=all to verify the target's last sequence
+	Replicating              // the target has acknowledged the first batch, so batches are pipelined
 	Failing                  // a batch failed; the lane waits for the responses to the other batches in flight
 	Halted                   // the lane waits for its retry timer or for an operator
 )
@@ -42,13 +42,14 @@ type View struct {
 	Head, Next     int32 // the queue holds the sequences from Head up to, not including, Next
 	Incomplete     bool  // records after the checkpoint were dropped from the queue; only the source has them
 	Rebuilt        bool  // a queued batch was rebuilt with another owner's boundaries; implies Incomplete
-	Large          bool  // the lane holds enough memory that other lanes would benefit from it
+	Large          bool  // the queue is large enough that freeing it would help other partitions
 	SourceEndKnown bool  // the source has responded at least once
 
 	discarded bool
 }
 
-// discard requests Decision.Refetch, and changes the view to what the queue will be afterwards.
+// discard records that the lane must discard its queue and fetch again (Decision.Refetch), and updates the view to show
+// an empty queue.
 func (v *View) discard() {
 	v.Head, v.Next, v.Incomplete, v.discarded = v.Checkpoint.Sequence, v.Checkpoint.Sequence, false, true
 }
@@ -56,23 +57,23 @@ func (v *View) discard() {
 // Action is what the lane must do after a transition.
 type Action int8
 
-// The actions.
+// The actions that a lane can be asked to take.
 const (
-	Wait       Action = iota // nothing; in Querying, NextQuery returns the time of the next query
-	Query                    // refetch if the queue is incomplete, then wake the producer for another query
+	Wait       Action = iota // do nothing; in state Querying, NextQuery returns the time of the next query
+	Query                    // query the target again; first refetch if records after the checkpoint were freed
 	Reconcile                // search the queue for the target's last record and call Machine.Reconcile
-	Confirm                  // send the confirming batch
-	Follow                   // another owner is producing: drop the batches that the target has
+	Confirm                  // send one batch alone with acks=all to verify the target's last sequence
+	Follow                   // another worker is producing: free the queued batches that the target already has
 	NewEpoch                 // the broker will never accept the sequence: restart the partition in a new producer epoch
 	Halt                     // report Err and free the lane's memory
-	TargetLost               // as Halt, but first report Reason as data loss and apply the target_lost policy
+	TargetLost               // report Reason as data loss, apply the route.on.target_lost policy, and halt
 )
 
 // Decision is the output of a transition. The zero value means that there is nothing to do.
 type Decision struct {
 	Action             Action
 	Err                *route.PartitionError // set for Halt and TargetLost
-	Reason             string                // if not empty, the lane's new last error
+	Reason             string                // if not empty, replaces the last error in the partition's status
 	Refetch            bool                  // before the action, discard the queue and fetch from the checkpoint again
 	ReloadCheckpoint   bool                  // another owner may have stored a newer checkpoint
 	DuplicatesPossible bool                  // the target cannot show whether it stored the batches that were in flight
@@ -83,42 +84,43 @@ type Machine struct {
 	cfg Config
 
 	state   State
-	entered time.Time // when state was entered; Retry keeps it
-	routine bool      // the lane is in Querying only because it was idle; false in every other state
+	entered time.Time // when the current state was entered; Retry does not update it
+	routine bool      // the target is being queried only because the partition was idle, not because of an error
 
 	queryInFlight bool      // between NextQuery and HandleResult; there is never more than one query
 	queryStarted  time.Time // when the latest query began
-	queryAt       time.Time // no query begins earlier
+	queryAt       time.Time // the earliest time at which the next query may begin
 	readLog       bool      // the next query must read the log, because DescribeProducers is not enough
 	logDenied     bool      // a read of the log failed for lack of an ACL; never reset
 
-	// expected is the sequence after the target's last record. It is unconfirmed in Reconciling and Confirming, and out of
-	// date in every other state.
+	// expected is the sequence after the target's last record, according to the latest query. In Reconciling and
+	// Confirming, no acks=all response has verified it yet. In every other state it is out of date.
 	expected int32
-	last     lastBatch // replaced by every result that reports a sequence
-	// noResend is set if the lane's own copy of the last stored batch cannot confirm expected, because the broker would
-	// reject its boundaries or store it again. It is reset when expected changes and in Replicating.
+	last     lastBatch // the target's last batch, from the latest query that returned a sequence
+	// noResend is set if the target's last batch must not be resent from this lane's queue to verify the sequence. The
+	// broker would reject the batch because its boundaries differ, or would store it again. The flag is cleared when
+	// the target's last sequence changes, and in state Replicating.
 	noResend bool
 
 	contact   time.Time // when the latest successful query began, or the latest batch was acknowledged
-	timestamp int64     // of the target's last batch in ms, from which the broker expires the ID; 0 or -1 = unknown
-	lateUntil time.Time // until then, a batch from a closed connection or an earlier owner may still be appended
+	timestamp int64     // timestamp in ms of the target's last batch, which decides when the producer ID expires; 0 or -1 = unknown
+	lateUntil time.Time // until this time, the target may still append a batch from a closed connection or an earlier owner
 
 	errs     errorState
-	failedAt time.Time // when a batch last failed while errs.failures was 0
+	failedAt time.Time // when the first batch of the current series of failures failed
 	standby  standby
 }
 
-// errorState is everything that has gone wrong since the last acknowledgement, which resets it.
+// errorState records the failures since the last acknowledged batch. Each acknowledgement resets it.
 type errorState struct {
-	failures int                   // failed batches and queries; the backoff grows with it
-	err      *route.PartitionError // the latest of them; never nil in Failing
-	logReads int                   // consecutive reads of the log that did not show the last batch
+	failures int                   // number of failed batches and queries, which determines the backoff
+	err      *route.PartitionError // the latest failure; never nil in state Failing
+	logReads int                   // consecutive reads of the target's log that did not find the producer's last batch
 	rejected rejection
 
-	lossSince, lossSeen time.Time    // first and latest result that suggested data loss; lossSince is zero if none does
-	shortSince          time.Time    // since when the source has fewer records than the target; zero if it has not
-	shortAt             route.Offset // the source's end at shortSince
+	lossSince, lossSeen time.Time    // times of the first and the latest sign of data loss; lossSince is zero if there is none
+	shortSince          time.Time    // when the source was first seen to have fewer records than the target; otherwise zero
+	shortAt             route.Offset // the source's end offset at the time shortSince
 }
 
 // New returns a machine in Querying for a lane that starts at checkpoint c.
@@ -139,7 +141,8 @@ func (m *Machine) State() State { return m.state }
 // Producing reports whether the state allows the lane to send.
 func (m *Machine) Producing() bool { return m.state == Confirming || m.state == Replicating }
 
-// StoredFrom returns how many records the target has from sequence on. It is negative if the target ends earlier.
+// StoredFrom returns how many records the target has, starting at the given sequence number. It is negative if the
+// target's records end before that sequence.
 func (m *Machine) StoredFrom(sequence int32) int64 { return offsets.Ahead(sequence, m.expected) }
 
 // Failures counts the failed batches and queries since the last acknowledgement.
@@ -151,7 +154,7 @@ func (m *Machine) Err() *route.PartitionError { return m.errs.err }
 // Routine reports whether the takeover is only a check after an idle period, and has found no problem so far.
 func (m *Machine) Routine() bool { return m.routine && m.errs.failures == 0 }
 
-// Stuck reports whether the target has accepted nothing for so long that other lanes should get the lane's memory.
+// Stuck reports whether requests to the target have been failing for so long that the partition should free its memory.
 func (m *Machine) Stuck(now time.Time) bool {
 	return m.errs.failures > 0 && now.Sub(m.failedAt) > m.cfg.HoldFor
 }
@@ -162,7 +165,7 @@ func (m *Machine) Restart(now time.Time) { m.enter(now, Querying) }
 // Halt stops the lane until Retry.
 func (m *Machine) Halt(now time.Time) { m.enter(now, Halted) }
 
-// Retry leaves Halted for Querying.
+// Retry moves a halted partition to the state Querying.
 func (m *Machine) Retry() { m.state = Querying }
 
 func (m *Machine) enter(now time.Time, s State) { m.state, m.entered, m.routine = s, now, false }
@@ -172,8 +175,9 @@ func (m *Machine) halt(now time.Time, err *route.PartitionError) Decision {
 	return Decision{Action: Halt, Err: err}
 }
 
-// backOff schedules the next query: immediately for the first free failures, then after a growing delay. The delay is
-// random, because two owners of one partition would otherwise keep invalidating each other's sequences.
+// backOff schedules the next query. The argument free is the number of failures that are retried immediately; later
+// failures wait for a growing delay. The delay is random, because two workers that copy the same partition would
+// otherwise keep making each other's query results out of date.
 func (m *Machine) backOff(now time.Time, free int, base time.Duration) {
 	m.queryAt = now
 	if n := m.errs.failures - free; n > 0 {

@@ -7,7 +7,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// BeginConfirm enters Confirming, unless the broker is known to reject the sequence (see rejection).
+// BeginConfirm enters the state Confirming, in which one batch is sent alone with acks=all. If the broker is known to
+// reject the batch's sequence, BeginConfirm requests a new producer epoch instead.
 func (m *Machine) BeginConfirm(now time.Time) Decision {
 	if m.needsNewEpoch() {
 		m.enter(now, Querying)
@@ -43,8 +44,9 @@ func (m *Machine) BatchFailed(now time.Time, err *route.PartitionError, resent b
 	m.errs.err = err
 }
 
-// Drained leaves Failing when no batch is in flight any more. skipping is true if the broker rejected a record that
-// the lane skips by policy; the lane then refetches and sends the batch in pieces instead of halting.
+// Drained leaves the state Failing when no batch is in flight any more. skipping is true if the broker rejected a
+// record and the error policy is to skip such records. The lane then fetches the batch again and sends its records one
+// by one, instead of halting.
 func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 	err := m.errs.err
 	if m.errs.failures == 0 {
@@ -74,25 +76,29 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 	return d
 }
 
-// ExpiryCheckAfter is how long a lane with old timestamps may be idle before it queries again. Brokers look for expired
-// producer IDs periodically, by default every ten minutes, and no other owner takes over within a shorter pause.
+// ExpiryCheckAfter is how long a partition that copies records with old timestamps may be idle before it must query the
+// target's last sequence again. Shorter pauses need no query: brokers remove expired producer IDs only periodically, by
+// default every ten minutes, and no other worker takes over the partition that quickly.
 const ExpiryCheckAfter = 30 * time.Second
 
-// CheckBeforeSend reports whether a batch may be sent while none is in flight. If not, the machine has entered Querying.
-// timestamp is the batch's maximum in ms, fetched is when it was fetched, and incomplete is as in View.
+// CheckBeforeSend reports whether a batch may be sent without a new query. It is called while no batch is in flight. If
+// it returns false, the machine has entered Querying. timestamp is the batch's maximum timestamp in ms, fetched is when
+// the batch was fetched, and incomplete has the meaning of View.Incomplete.
 //
 // A broker that does not know a producer ID accepts any sequence, including a duplicate (KIP-360). That happens without
-// an error when the ID has expired or the topic was recreated, so the lane must query first whenever either is possible.
+// an error when the ID has expired or the topic was recreated, so the lane must query the target first whenever either
+// is possible.
 func (m *Machine) CheckBeforeSend(now time.Time, timestamp int64, fetched time.Time, incomplete bool) bool {
 	idle := m.cfg.RecheckAfter
 	switch {
 	case m.contact.Before(m.lateUntil) && m.MayExpire(now, timestamp):
-		m.queryAt = m.lateUntil // the ID could expire between a late copy of this batch and this one
+		m.queryAt = m.lateUntil // a delayed copy of this batch may be stored first, and the producer ID may then expire
 		m.Restart(now)
 	case m.silentSince(now, m.contact), m.MayExpire(now, m.timestamp) && elapsed(now, m.contact) > ExpiryCheckAfter:
 		m.Restart(now)
 	case idle > 0 && !incomplete && fetched.Sub(m.contact) > idle && fetched.Sub(m.entered) > idle:
-		// The idle period ends at the fetch, so a batch causes at most one takeover, however long it waits afterwards.
+		// The idle time is measured up to the fetch of the batch, not up to now. A batch therefore causes at most one
+		// check of the target, however long it waits in the queue.
 		m.Restart(now)
 		m.routine = true
 	default:
@@ -113,31 +119,34 @@ func (m *Machine) knownToAllReplicas(now time.Time, c *offsets.Checkpoint) bool 
 	return c.Opened && !m.silentSince(now, c.AckedAt) && !m.MayExpire(now, m.timestamp)
 }
 
-// silentSince reports whether the producer ID may have expired since then. A time in the future proves nothing.
+// silentSince reports whether enough time has passed since the given time for the producer ID to have expired. A time
+// in the future cannot be trusted, so the result is then also true.
 func (m *Machine) silentSince(now, then time.Time) bool {
 	past := elapsed(now, then)
 	return m.cfg.IDExpiration > 0 && (past > m.cfg.IDExpiration/2 || past < -time.Minute)
 }
 
-// elapsed takes the longer of monotonic time, which stops while the host is suspended, and wall time, which can step back.
+// elapsed returns the time between two instants by the monotonic clock or the wall clock, whichever is longer. The
+// monotonic clock stops while the host is suspended, and the wall clock can be set back.
 func elapsed(now, then time.Time) time.Duration {
 	return max(now.Sub(then), now.Round(0).Sub(then.Round(0)))
 }
 
-// rejection is a series of confirming batches that the broker rejected at the same sequence. The zero value is none.
+// rejection tracks repeated rejections of the first batch after a takeover, all at the same sequence. The zero value
+// means that there are none.
 //
 // Before KIP-360, a broker that has forgotten a producer ID accepts only sequence 0. It rejects every other batch with
-// UNKNOWN_PRODUCER_ID, or with OUT_OF_ORDER_SEQUENCE_NUMBER in Kafka 0.11, and no retry can succeed. The lane then needs
-// a new producer epoch. The broker cannot deduplicate across epochs, so the epoch must start exactly after the last
-// stored record. The order of steps guarantees that:
+// UNKNOWN_PRODUCER_ID, or with OUT_OF_ORDER_SEQUENCE_NUMBER in Kafka 0.11, and no retry can succeed. The lane then
+// needs a new producer epoch. The broker cannot deduplicate across epochs, so the epoch must start exactly after the
+// last stored record. These steps guarantee that:
 //
-//  1. The broker rejects the confirming batch, which continues the sequence that takeover found.
-//  2. The next takeover reads the target's log and finds the same sequence again.
-//  3. The checkpoint moves to the last record that the log shows, and the lane requests the new epoch.
+//  1. The broker rejects the batch that follows the target's last sequence.
+//  2. The lane reads the target's log and finds the same last sequence again.
+//  3. The checkpoint moves to the last record in that log, and the lane requests the new epoch.
 type rejection struct {
 	sequence  int32
 	since     time.Time
-	lasted    time.Duration // from the first to the latest rejection
+	lasted    time.Duration // time between the first and the latest rejected batch
 	unknownID bool          // the latest error was UNKNOWN_PRODUCER_ID
 	verified  bool          // a later query read the log, and the broker reported no state for the producer ID
 }
@@ -158,10 +167,11 @@ func (r *rejection) verify(result *offsets.QueryResult) {
 	r.verified = !r.since.IsZero() && result.Read && result.FromLogOnly
 }
 
-// needsNewEpoch reports whether the broker will never accept the expected sequence.
+// needsNewEpoch reports whether the broker will never accept the next sequence in the current producer epoch.
 //
-// OUT_OF_ORDER_SEQUENCE_NUMBER is ambiguous. The leader may also hold a batch that is not replicated yet, which a read
-// of the log does not show. That error counts only after it has lasted longer than a follower can lag.
+// OUT_OF_ORDER_SEQUENCE_NUMBER does not prove that. The leader may also have a batch that is not replicated yet, which
+// a read of the log does not show. That error is treated as permanent only after it has lasted longer than a follower
+// can lag.
 func (m *Machine) needsNewEpoch() bool {
 	r := &m.errs.rejected
 	return r.verified && r.sequence == m.expected && (r.unknownID || r.lasted >= m.cfg.DataLossGracePeriod/2)

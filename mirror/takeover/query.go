@@ -16,12 +16,12 @@ const (
 	CodeUnknownProducer = "UNKNOWN_PRODUCER_ID"
 	CodeOutOfOrder      = "OUT_OF_ORDER_SEQUENCE_NUMBER"
 	CodeTargetLost      = "TARGET_LOST"        // the target lacks records that it acknowledged
-	CodeLastBatch       = "LAST_BATCH_MISSING" // the broker's producer state names a batch that its log does not show
-	CodeLogLong         = "LOG_LONG"           // the producer needs another query to finish reading the log
+	CodeLastBatch       = "LAST_BATCH_MISSING" // the last batch that DescribeProducers reports was not found in the target's log
+	CodeLogLong         = "LOG_LONG"           // the target's log is too long to read in one query, so another query is needed
 )
 
-// StaleViewTimeout is how long a broker may report less than was replicated. Lagging followers do so, and so does a
-// former leader that has not yet learned of the election.
+// StaleViewTimeout is how long a broker may report an end offset or sequence that is lower than the replicated one. A
+// lagging follower can do that, and so can a former leader that has not yet learned of the election.
 const StaleViewTimeout = time.Minute
 
 // WantsQuery reports whether NextQuery would return a query, now or after the backoff.
@@ -41,7 +41,7 @@ func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Que
 		From: c.TargetOffset, Sequence: c.Sequence,
 	}
 	if c.Opened && c.TargetOffset > 0 {
-		q.From-- // the last acknowledged record shows whether this is still the log that acknowledged it
+		q.From-- // also read the last acknowledged record, to check that the target's log still has it
 	}
 	if m.readLog {
 		q.Kind = offsets.QueryLog
@@ -77,7 +77,7 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 	}
 	t := &m.errs
 	t.err, t.lossSince = err, time.Time{}
-	if err.Code != CodeLogLong || t.failures == 0 { // a long read makes progress, so its backoff does not grow
+	if err.Code != CodeLogLong || t.failures == 0 { // reading a long log takes several queries, which must not increase the backoff
 		t.failures++
 	}
 	switch {
@@ -88,7 +88,7 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 		return m.halt(now, &route.PartitionError{Class: err.Class, Code: err.Code, Err: fmt.Errorf(
 			"takeover must read the target's log, which requires the READ ACL on the topic: %w", err)})
 	default:
-		m.readLog, m.logDenied = false, true // the broker's producer state may be enough
+		m.readLog, m.logDenied = false, true // the log cannot be read, but DescribeProducers may be enough
 	}
 	m.backOff(now, 0, 20*time.Millisecond)
 	return Decision{Reason: err.Error()}
@@ -103,7 +103,7 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 	}
 	sameEpoch := r.Known && r.Epoch == c.ProducerEpoch
 	if v.Incomplete && !sameEpoch {
-		v.discard() // the dropped records count as stored only while the target reports them
+		v.discard() // records were freed because the target had them, but it no longer reports them
 	}
 	switch {
 	case r.TopicID != c.TargetTopicID && !r.TopicID.IsZero() && !c.TargetTopicID.IsZero():
@@ -114,7 +114,7 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 			"the target stored a batch before offset %d, which it had acknowledged earlier", c.TargetOffset))
 	case sameEpoch:
 		return m.sequenceFound(now, v, r)
-	case r.Known && r.Epoch > c.ProducerEpoch: // not final: an unreplicated epoch bump is lost with its leader
+	case r.Known && r.Epoch > c.ProducerEpoch: // this may be temporary: an unreplicated epoch bump is lost if the leader fails
 		d := m.suspectLoss(now, CodeFenced, fmt.Sprintf("another owner began producer epoch %d, and the checkpoint has %d; "+
 			"if the checkpoint is from a backup, run `causeway partitions reset --to target`", r.Epoch, c.ProducerEpoch))
 		d.ReloadCheckpoint = true
@@ -129,8 +129,9 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 	return Decision{}
 }
 
-// storedBeforeCheckpoint reports whether the target's last batch follows the checkpoint by its sequence, but precedes it
-// by its offset. The batch was then written to a recreated topic, and the process stopped before it saw the response.
+// storedBeforeCheckpoint reports whether the target's last batch has a sequence after the checkpoint, but an offset
+// before the checkpoint's target offset. This happens if the batch was written to a recreated topic, and the worker
+// stopped before it saw the response.
 func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.QueryResult) bool {
 	if !c.Opened || r.First < 0 || r.After <= 0 || offsets.Ahead(c.Sequence, r.First) < 0 {
 		return false
@@ -148,7 +149,7 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	m.errs.lossSince = time.Time{}
 	if next != m.expected {
 		if m.errs.logReads > 0 && m.cfg.Ownership != Exclusive && !m.IsStandby() {
-			m.becomeStandby(now) // the other owner is producing, so the log will not end at the last batch until it stops
+			m.becomeStandby(now) // another worker is producing, so the target's last batch keeps changing while the log is read
 		}
 		m.expected, m.noResend, m.errs.logReads = next, false, 0
 	}
@@ -161,7 +162,7 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 		m.errs.logReads = 0
 	}
 	if v.Incomplete && m.StoredFrom(v.Head) < 0 {
-		v.discard() // the target has lost records that the lane dropped
+		v.discard() // the target has lost records that were already freed from the queue, so fetch them again
 	}
 	if m.IsStandby() && m.keepsFollowing(now, v) {
 		return m.follow(now)
@@ -172,14 +173,15 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	return m.beginReconcile(now, c, r)
 }
 
-// beginReconcile enters Reconciling, unless the target's log must be read first.
+// beginReconcile enters the state Reconciling, unless the target's log must be read first.
 //
 // A leader that does not know the producer ID accepts any sequence. If only the current leader has the ID's batches and
-// then fails, its successor would accept the confirming batch, and the skipped records would be lost. A log read ends at
-// the high watermark, so it shows that they are replicated. It also shows the boundaries of the last batch.
+// then fails, the new leader would accept the next batch, and the skipped records would be lost. A read of the log ends
+// at the high watermark, so it proves that those batches are replicated. It also shows the boundaries of the last
+// batch.
 func (m *Machine) beginReconcile(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
 	switch {
-	case r.FromLogOnly, !m.noResend && m.knownToAllReplicas(now, c): // Forgotten results come from the log
+	case r.FromLogOnly, !m.noResend && m.knownToAllReplicas(now, c): // the result already comes from the log, or no read of the log is needed
 	case !r.Read && !m.logDenied:
 		m.readLog = true
 		return Decision{}
@@ -206,17 +208,18 @@ func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offs
 	}
 	m.expected = c.Sequence
 	d := m.BeginConfirm(now)
-	d.DuplicatesPossible = c.Opened && r.Start > c.TargetOffset && c.TargetOffset >= 0 // retention deleted the evidence
+	d.DuplicatesPossible = c.Opened && r.Start > c.TargetOffset && c.TargetOffset >= 0 // retention has deleted the target records that would show what was stored
 	return d
 }
 
-// suspectLoss handles a result that contradicts the checkpoint. A single result may be stale (see StaleViewTimeout), and
-// acting on it would duplicate records. The machine queries again until the results have agreed for the grace period.
+// suspectLoss handles a query result in which the target lacks records that the checkpoint shows as acknowledged. A
+// single result may be stale (see StaleViewTimeout), and acting on it would duplicate records. The query is therefore
+// repeated, and data loss is reported only if every result shows it for the whole grace period.
 func (m *Machine) suspectLoss(now time.Time, code, reason string) Decision {
 	t := &m.errs
 	t.failures++
 	t.err = &route.PartitionError{Class: route.Order, Code: code, Err: fmt.Errorf("%s (attempt %d)", reason, t.failures)}
-	if t.lossSince.IsZero() || now.Sub(t.lossSeen) > StaleViewTimeout/2 { // time without queries is no evidence
+	if t.lossSince.IsZero() || now.Sub(t.lossSeen) > StaleViewTimeout/2 { // restart the grace period after a long time without queries
 		t.lossSince = now
 	}
 	t.lossSeen = now

@@ -9,19 +9,21 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// lastBatch is what the latest query showed of the target's last batch, and the comparison of source records with it.
+// lastBatch holds the latest query result about the target's last batch, and the progress of comparing source records
+// with the target's records.
 type lastBatch struct {
 	result  offsets.QueryResult
 	trimmed bool // the target's log start offset is past the checkpoint
-	expired bool // the broker has forgotten the producer ID or may do so at any time, so it would store a duplicate
+	expired bool // the producer ID has expired or may expire at any time, so a resent batch could be stored twice
 
-	dropped     offsets.Run // hash of the source records that the lane has dropped since the query
-	undecodable bool        // a dropped batch could not be decoded, so dropped is incomplete
-	matches     int         // source records that look like the target's last record
-	matchEnd    int32       // the sequence after the latest of them
+	dropped     offsets.Run // hash of the source records that were skipped and freed since the query
+	undecodable bool        // a freed batch could not be decoded, so the hash lacks its records
+	matches     int         // number of source records that equal the target's last record
+	matchEnd    int32       // the sequence after the latest matching source record
 }
 
-// visible reports whether the log showed the batch. It is then below the high watermark, and so replicated.
+// visible reports whether a read of the target's log found the last batch. The batch is then below the high watermark,
+// and so is replicated.
 func (b *lastBatch) visible() bool { return b.result.Read && b.result.First >= 0 }
 
 // LastBatchStart returns the base sequence with which the target's last batch can be resent, or -1 if there is none.
@@ -32,10 +34,10 @@ func (m *Machine) LastBatchStart() int32 {
 	return m.last.result.First
 }
 
-// LastBatchEnd returns the target offset after the last batch, or 0 if the log did not show it.
+// LastBatchEnd returns the offset after the target's last batch, or 0 if that batch was not found in the log.
 func (m *Machine) LastBatchEnd() route.Offset { return m.last.result.After }
 
-// CanResend reports whether the lane's own copy of the target's last batch may serve as the confirming batch.
+// CanResend reports whether the target's last batch may be resent from this lane's queue to verify the sequence.
 func (m *Machine) CanResend() bool { return !m.noResend }
 
 // Batch is a queued batch with at least one record.
@@ -44,20 +46,22 @@ type Batch struct {
 	First, End int32 // its sequences are from First up to, not including, End
 }
 
-// Step is how the lane continues in Reconciling.
+// Step is the lane's next action while it skips the source records that the target already has.
 type Step int8
 
-// The steps. "Last" is the newest queued batch that the target has completely.
+// The possible results of Machine.Reconcile. Below, "the last batch" is the newest queued batch whose records are all
+// on the target.
 const (
-	KeepReading Step = iota // drop the batches before the last one, and wait for more source records
-	SendNext                // confirm with the first batch that the target lacks, without the records that it has
-	ResendLast              // confirm with the last batch, which the broker acknowledges as a duplicate
-	RebuildLast             // as ResendLast, but from LastBatchStart: an earlier owner split or merged differently
+	KeepReading Step = iota // free the batches that the target already has, and wait for more source records
+	SendNext                // send the first batch that the target lacks, leaving out any records that it already has
+	ResendLast              // resend the target's last batch, which the broker acknowledges as a duplicate
+	RebuildLast             // rebuild the target's last batch with the boundaries that an earlier worker used, and resend it
 	AcceptLog               // a resent batch would be stored twice: move the checkpoint to LastBatchEnd instead
 )
 
-// Reconcile chooses the next step. last is nil if the target has no queued batch completely. hasNext is true if the
-// queue has a batch that the target lacks at least in part. The lane calls BeginConfirm after every step but KeepReading.
+// Reconcile chooses the lane's next action. The argument last is the newest queued batch whose records are all on the
+// target, or nil. hasNext is true if the queue has a record that the target lacks. The lane calls BeginConfirm after
+// every result except KeepReading.
 func (m *Machine) Reconcile(last *Batch, hasNext bool) Step {
 	atEnd := last != nil && last.End == m.expected
 	replicated := m.last.expired && m.LastBatchEnd() > 0
@@ -72,13 +76,14 @@ func (m *Machine) Reconcile(last *Batch, hasNext bool) Step {
 	case m.LastBatchStart() >= 0:
 		return RebuildLast
 	case !replicated:
-		return KeepReading // only the next source record can confirm
+		return KeepReading // nothing can be resent safely, so wait for a new source record
 	}
 	m.errs.failures = 0
 	return AcceptLog
 }
 
-// RequireLog returns Wait if the log has shown the target's last batch or never will. Otherwise it leaves Reconciling.
+// RequireLog returns Wait if a read of the target's log has found the last batch, or if no read can ever find it.
+// Otherwise it schedules another read or halts the partition.
 func (m *Machine) RequireLog(now time.Time, c *offsets.Checkpoint) Decision {
 	switch {
 	case m.logDenied, m.last.visible():
@@ -97,19 +102,22 @@ func (m *Machine) ReadLog(now time.Time) Decision {
 }
 
 const (
-	// MaxReadsIfTrimmed limits the reads of a log from which retention may have deleted the last batch.
+	// MaxReadsIfTrimmed limits how often the target's log is searched for the producer's last batch, if retention may
+	// have deleted that batch.
 	MaxReadsIfTrimmed = 20
-	// MaxReads limits the reads of any other log. With the backoff they take more than a minute, which is longer than a
-	// stalled follower stays in the ISR by default (replica.lag.time.max.ms).
+	// MaxReads limits how often the target's log is searched for the producer's last batch, if retention cannot have
+	// deleted that batch. With the backoff, the reads take more than a minute, which is longer than a stalled follower
+	// stays in the ISR by default (replica.lag.time.max.ms).
 	MaxReads = 60
 )
 
-// awaitLastBatch handles a log that does not show the last batch in the broker's producer state. Usually that batch is
-// not replicated yet, and the log is read again. It returns Wait if retention has probably deleted the batch.
+// awaitLastBatch handles a batch that DescribeProducers reports as the last one, but that was not found in the target's
+// log. Usually that batch is not replicated yet, and the log is read again. It returns Wait if retention has probably
+// deleted the batch.
 //
-// If nothing after the checkpoint was deleted and the batch still does not appear, the lane halts. Either replication
-// is stalled, or the batch is before the checkpoint's target offset because the checkpoint reuses a producer epoch. In
-// the second case, counting the target's sequences would skip records that were never copied.
+// If nothing after the checkpoint was deleted and the batch still does not appear, the partition halts. Either
+// replication is stalled, or the batch is before the checkpoint's target offset because the checkpoint reuses a
+// producer epoch. In the second case, relying on the target's last sequence would skip records that were never copied.
 func (m *Machine) awaitLastBatch(now time.Time, c *offsets.Checkpoint) Decision {
 	t := &m.errs
 	t.logReads++
@@ -137,8 +145,8 @@ func (m *Machine) SourceExhausted(now time.Time, end route.Offset) {
 	}
 }
 
-// SourceEndListed processes a ListOffsets result after SourceExhausted. It reports whether the source has ended there for
-// long enough to be believed: a new leader's high watermark can lag.
+// SourceEndListed processes a ListOffsets result after SourceExhausted. It reports whether the source's end offset has
+// been unchanged for long enough to be trusted. The wait is needed because a new leader's high watermark can lag.
 func (m *Machine) SourceEndListed(now time.Time, unchanged bool) bool {
 	if !unchanged {
 		m.errs.shortSince = now

@@ -7,51 +7,55 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Ownership says whether another worker may own the partition at the same time on purpose (ADR 16).
+// Ownership specifies whether a second worker is expected to copy the partition at the same time (ADR 16).
 //
-// Two owners send the same sequences, so the broker acknowledges the slower one's batches as duplicates. An owner that
-// lags by more than five batches gets OUT_OF_ORDER_SEQUENCE_NUMBER and becomes a standby: it stays in Querying, keeps
-// fetching, and drops what the target has. It confirms when the target's sequence stops changing.
+// Both workers send the same sequences, so the broker acknowledges the slower worker's batches as duplicates. A worker
+// that lags by more than five batches gets OUT_OF_ORDER_SEQUENCE_NUMBER and becomes a standby. A standby keeps
+// fetching, polls the target's last sequence, and frees the batches that the target has. It starts to produce when that
+// sequence stops changing.
 type Ownership int
 
 // The kinds of ownership.
 const (
 	Exclusive  Ownership = iota // no other owner is expected
 	Handover                    // the previous owner stops once this one has started
-	HotStandby                  // another owner runs for as long as this one
+	HotStandby                  // a second worker copies the partition permanently
 )
 
 const (
-	// StandbyInterval is the time between the queries of a standby.
+	// StandbyInterval is how often a standby queries the target for its last sequence.
 	StandbyInterval = 10 * time.Millisecond
-	// CaughtUpFor is how long a standby still counts as caught up. It keeps falling behind for a moment.
+	// CaughtUpFor is how long a standby is still reported as caught up after it last was. Without this delay the status
+	// would flap, because each new batch puts the standby briefly behind.
 	CaughtUpFor = 5 * time.Second
-	// reloadInterval is how often a standby loads the other owner's checkpoint, from which it would have to refetch.
+	// reloadInterval is how often a standby loads the active worker's checkpoint, so that it has a recent offset from
+	// which to fetch again if necessary.
 	reloadInterval = 5 * time.Second
 )
 
-// role is how a lane behaves towards the other owner.
+// role says whether a lane is producing or is a standby for another worker that copies the same partition.
 type role int8
 
 const (
-	active    role = iota // no other owner was seen ahead of this lane; always so in Replicating
-	following             // the other owner is ahead, and this lane sends nothing until the target stops moving
-	joining               // this lane has caught up during a handover, and confirms while the other owner still produces
+	active    role = iota // no other worker is known to be ahead, so this worker produces
+	following             // another worker is ahead; send nothing until the target's last sequence stops changing
+	joining               // this worker has caught up in a handover, and starts to produce before the previous one stops
 )
 
 type standby struct {
 	role     role
-	joined   bool      // the lane has had its one attempt at joining; never reset
-	sequence int32     // the expected sequence in the latest result
-	since    time.Time // when sequence was first seen; zero before the first result
-	caughtUp time.Time // when the queue last reached the sequence of the previous result; zero = never
+	joined   bool      // this worker has made its single attempt to produce alongside the previous owner; never reset
+	sequence int32     // the sequence after the target's last record, from the latest query
+	since    time.Time // when the target first reported that sequence; zero before the first query result
+	caughtUp time.Time // when the standby had last fetched all records that the previous query found on the target; zero = never
 	reloaded time.Time // when ReloadCheckpoint was last requested
 }
 
 // IsStandby reports whether another owner was ahead of this lane, and no batch of this lane was acknowledged since.
 func (m *Machine) IsStandby() bool { return m.standby.role != active }
 
-// HealthyStandby reports whether the other owner is the only reason why the lane does not produce.
+// HealthyStandby reports whether the lane is a standby that has no errors, and waits only because another worker is
+// producing.
 func (m *Machine) HealthyStandby() bool {
 	return m.IsStandby() && (m.errs.err == nil || m.errs.err.Class == route.Order)
 }
@@ -66,8 +70,9 @@ func (m *Machine) CaughtUp(now time.Time) bool {
 // BatchSent records that the lane has handed a batch to the producer.
 func (m *Machine) BatchSent() { m.standby.joined = m.standby.joined || m.standby.role == joining }
 
-// StopJoining returns a joining lane to Querying, and reports whether the lane was joining. The lane calls it when
-// records do not match, which cannot be judged while the other owner is still producing.
+// StopJoining cancels the attempt to produce alongside the previous owner during a handover, and reports whether such
+// an attempt was in progress. The lane calls it when source and target records do not match, because the comparison is
+// unreliable while another worker is still producing.
 func (m *Machine) StopJoining(now time.Time) bool {
 	if m.standby.role != joining {
 		return false
@@ -82,8 +87,8 @@ func (m *Machine) becomeStandby(now time.Time) {
 	m.queryAt = now.Add(StandbyInterval)
 }
 
-// keepsFollowing records the target's sequence and reports whether the standby must still leave producing to the other
-// owner. If so, it schedules the next query.
+// keepsFollowing records the target's last sequence, and reports whether the standby must keep waiting because the
+// other worker is still producing. If so, it schedules the next query.
 func (m *Machine) keepsFollowing(now time.Time, v *View) bool {
 	s, delay := &m.standby, StandbyInterval/2
 	if v.SourceEndKnown && !s.since.IsZero() && offsets.Ahead(s.sequence, v.Next) >= 0 {
@@ -93,15 +98,16 @@ func (m *Machine) keepsFollowing(now time.Time, v *View) bool {
 		s.sequence, s.since, delay = m.expected, now, StandbyInterval
 	}
 	s.role = following
-	// The other owner's batches take as long to reach the broker as the query did. If the ID may expire between two
-	// owners' copies of a batch, the broker would store both, so a slow owner must not be mistaken for a stopped one.
+	// The other worker is considered stopped once the target's sequence is unchanged for long enough. That time
+	// includes the query's round trip, because the other worker's batches have a similar latency. It is longer if the
+	// producer ID may expire, because the broker could then store a batch from both a slow worker and this one.
 	quiet, mayExpire := StandbyInterval+2*now.Sub(m.queryStarted), m.MayExpire(now, m.timestamp)
 	if mayExpire {
 		quiet = max(quiet, m.cfg.LateWriteWindow)
 	}
 	if m.queryStarted.Sub(s.since) >= quiet {
 		if first := m.LastBatchStart(); v.Incomplete && m.noResend && first >= 0 && offsets.Ahead(first, v.Head) > 0 {
-			v.discard() // RebuildLast needs records that were dropped
+			v.discard() // resending the target's last batch needs records that were already freed, so fetch them again
 		}
 		return false
 	}
