@@ -23,7 +23,7 @@ const Version = 2
 const versionWithoutMarks = 1
 
 // Checkpoint is the stored mirroring progress of one source partition. The target has acknowledged, with acks=all, all
-// records that were forwarded from before SourceOffset.
+// forwarded records whose source offset is less than SourceOffset.
 type Checkpoint struct {
 	// Partition is the source topic-partition.
 	Partition route.Partition
@@ -39,7 +39,8 @@ type Checkpoint struct {
 	ProducerEpoch int16
 	// SourceTopicID distinguishes a recreated source topic from a truncated one (KIP-516). It is zero if unknown.
 	SourceTopicID route.TopicID
-	// SourceMarks identify the source log when SourceTopicID is unknown. They are zero if there are none.
+	// SourceMarks are used to detect a recreated source topic when SourceTopicID is unknown. They are zero if none have
+	// been recorded.
 	SourceMarks route.LogMarks
 	// TargetTopicID is used to detect a recreated target topic. It is zero if unknown.
 	TargetTopicID route.TopicID
@@ -53,11 +54,12 @@ type Checkpoint struct {
 	// Opened is true once the target has acknowledged a batch with this producer ID and epoch with acks=all. Only then
 	// is it safe to pipeline produce requests.
 	Opened bool
-	// Clean is true if the writer stopped with no records in flight at or after SourceOffset. [Advance] lets only the
-	// last writer change it from false to true.
+	// Clean is true if the worker that wrote the checkpoint stopped with no records in flight at or after SourceOffset.
+	// [Advance] lets only the worker that wrote the previous checkpoint change Clean from false to true.
 	Clean bool
 	// AckedAt is the time of the target's last acks=all acknowledgement for this producer ID. It is zero if there has
-	// been none, or if the epoch started after records that were found on the target but were never acknowledged.
+	// been no acknowledgement. It is also zero if the producer epoch was started after a takeover found unacknowledged
+	// records on the target.
 	AckedAt time.Time
 	// Foreign is true if SourceOffset was written by another program, such as uReplicator or an operator's ZooKeeper
 	// client. Only ProducerID, ProducerEpoch and the topic IDs are kept from the previous checkpoint (-1 and zero if
@@ -86,7 +88,7 @@ type stored struct {
 	AckedAt       *time.Time     `json:"acked_at"`
 }
 
-// storedMarks is the field that version 2 adds.
+// storedMarks holds Checkpoint.SourceMarks, the field that was added in version 2 of the stored format.
 type storedMarks struct {
 	SourceMarks *route.LogMarks `json:"source_marks,omitempty"`
 }
@@ -183,8 +185,8 @@ func (c Checkpoint) Equal(d Checkpoint) bool {
 	return c == d
 }
 
-// decodeStrict decodes one JSON object. Its "v" field must be a known version, and its keys must be exactly the fields
-// of into, which is a pointer to a struct of pointers.
+// decodeStrict decodes one JSON object into a struct whose fields are all pointers. The object's "v" field must be a
+// known version, and its keys must match the fields of the struct exactly.
 func decodeStrict(text []byte, into any, known ...int) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
@@ -213,7 +215,8 @@ func checkVersion(text []byte, known []int) error {
 	return nil
 }
 
-// missing returns an error that lists the nil fields of a struct of pointers. Those were absent or null in the JSON.
+// missing returns an error that lists the nil fields of a struct of pointers. A nil field was absent or null in the
+// JSON.
 func missing(from any) error {
 	v := reflect.ValueOf(from).Elem()
 	var errs []error

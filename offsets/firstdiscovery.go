@@ -12,8 +12,9 @@ type RouteStore interface {
 	SaveRoute(ctx context.Context, r Route) error
 }
 
-// SaveFirstDiscovery stores the partition counts of the topics that route.start applies to, unless a first discovery is
-// already stored. r is the route as last read. Call it before any of the topics is mirrored.
+// SaveFirstDiscovery stores the topics that were found when the route first listed the source topics, with their
+// partition counts. The route.start setting applies only to those partitions. SaveFirstDiscovery does nothing if such a
+// list is already stored. r is the route state as last read. Call it before any of the topics is mirrored.
 func SaveFirstDiscovery(ctx context.Context, s RouteStore, r Route, first map[string]int32) error {
 	return updateRoute(ctx, s, r, func(r *Route) bool {
 		if r.Discovered {
@@ -24,7 +25,8 @@ func SaveFirstDiscovery(ctx context.Context, s RouteStore, r Route, first map[st
 	})
 }
 
-// AddFirstTopic makes route.start apply to one more topic after the first discovery. r is the route as last read.
+// AddFirstTopic adds a topic to the stored list of topics to which the route.start setting applies. r is the route
+// state as last read.
 func AddFirstTopic(ctx context.Context, s RouteStore, r Route, topic string, partitions int32) error {
 	return updateRoute(ctx, s, r, func(r *Route) bool {
 		if _, listed := r.FirstTopics[topic]; listed {
@@ -37,7 +39,8 @@ func AddFirstTopic(ctx context.Context, s RouteStore, r Route, topic string, par
 	})
 }
 
-// updateRoute saves the route if change returns true. Workers write the same record, so a conflict is retried.
+// updateRoute calls change and saves the route state if change returns true. Workers also write the route state, so
+// updateRoute retries after a conflict.
 func updateRoute(ctx context.Context, s RouteStore, r Route, change func(*Route) bool) error {
 	for change(&r) {
 		err := s.SaveRoute(ctx, r)

@@ -12,8 +12,9 @@ import (
 // RouteVersion is the version of the stored Route format that this code writes. Version 1 can still be read.
 const RouteVersion = 2
 
-// routeVersionLooping is written instead of RouteVersion while Looping is not empty. Older releases reject unknown
-// fields, so they can read the state of every route that has no loop.
+// routeVersionLooping is the format version that is written while the route has topics in a replication loop
+// (Route.Looping). Older releases reject that field. All other routes are written with RouteVersion, so older releases
+// can still read them.
 const routeVersionLooping = 3
 
 // Route is the stored state of a route that is not specific to one partition.
@@ -28,7 +29,8 @@ type Route struct {
 	// are discovered later are mirrored from their log start offset.
 	Discovered  bool
 	FirstTopics map[string]int32
-	// Looping lists, in sorted order, the source topics that loop detection rejected at its last check.
+	// Looping lists, in sorted order, the source topics that are not mirrored because the last check found that they
+	// would form a replication loop.
 	Looping []string
 	// Version counts the writes, and is 0 if nothing has been stored. SaveRoute rejects a Route whose Version differs
 	// from the stored one, and otherwise increments it.
@@ -38,8 +40,8 @@ type Route struct {
 // NoRoute returns the value that a store returns before the first SaveRoute.
 func NoRoute() Route { return Route{ProducerID: -1} }
 
-// InFirstDiscovery reports whether the first discovery found the partition. It also returns true if the first discovery
-// has not happened yet.
+// InFirstDiscovery reports whether the partition existed when the route first listed the source topics. It also returns
+// true if the route has not listed them yet.
 func (r Route) InFirstDiscovery(p route.Partition) bool {
 	return !r.Discovered || p.Partition < r.FirstTopics[p.Topic]
 }
@@ -59,8 +61,9 @@ type storedRoute struct {
 // firstTopics maps topic names to partition counts.
 type firstTopics map[string]int32
 
-// UnmarshalJSON also accepts the version 1 format, which is a list of names without partition counts. None of those
-// partitions counts as part of the first discovery, which may mirror extra records but never skips any.
+// UnmarshalJSON also accepts the version 1 format, which is a list of topic names without partition counts. The
+// partitions of those topics are treated as if they had been discovered later, so route.start does not apply to them.
+// That may mirror extra records, but never skips any.
 func (f *firstTopics) UnmarshalJSON(text []byte) error {
 	var names []string
 	if json.Unmarshal(text, &names) != nil {
@@ -92,7 +95,7 @@ func (r Route) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON decodes the versioned format as strictly as [Checkpoint.UnmarshalJSON].
 func (r *Route) UnmarshalJSON(text []byte) error {
-	s := storedRoute{Looping: new([]string)} // optional
+	s := storedRoute{Looping: new([]string)} // the looping field is optional
 	if err := decodeStrict(text, &s, 1, RouteVersion, routeVersionLooping); err != nil {
 		return fmt.Errorf("decode route: %w", err)
 	}

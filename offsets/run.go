@@ -1,18 +1,19 @@
 package offsets
 
-// Run is a digest of consecutive records of one producer epoch. It allows source and target records to be compared
-// without keeping them in memory. Two runs with the same From and Sum have the same records at the same sequence
-// numbers.
+// Run is a hash of a range of consecutive records of one producer epoch. It allows source and target records to be
+// compared without keeping them in memory. Two Run values with the same From and Sum describe the same records at the
+// same sequence numbers.
 type Run struct {
-	// From is the sequence of the first record of the run.
+	// From is the sequence number of the first record in the range.
 	From int32
 	// Records is the number of records that were added.
 	Records int64
-	// Sum is a hash of the digest and the sequence of each record. It does not include timestamps.
+	// Sum is a hash over each record's content digest and sequence number. It does not include timestamps.
 	Sum uint64
 }
 
-// Add includes the record with the given sequence and digest. A record before From is ignored.
+// Add adds a record, given by its sequence number and content digest, to the hash. A record whose sequence number
+// precedes From is ignored.
 func (r *Run) Add(sequence int32, digest uint64) {
 	if Ahead(r.From, sequence) < 0 {
 		return

@@ -7,8 +7,8 @@ import "github.com/causeway-mirror/causeway/internal/route"
 // Plus returns the sequence number n records after seq.
 func Plus(seq, n int32) int32 { return int32((int64(seq) + int64(n)) & 0x7fffffff) }
 
-// Ahead returns the number of records from sequence from to sequence to. It is negative if to comes first. The result
-// is correct for distances below 2³⁰.
+// Ahead returns the distance, in records, from the first sequence number to the second. The result is negative if the
+// second number precedes the first. It is correct for distances below 2³⁰.
 func Ahead(from, to int32) int64 {
 	d := (int64(to) - int64(from)) & 0x7fffffff
 	if d >= 1<<30 {
@@ -27,13 +27,13 @@ const (
 	QueryLog                    // like QueryState, and also scan the log from Query.From to its end
 )
 
-// Query is a takeover's request for the target's state of one producer ID.
+// Query asks the target for the state of one producer ID. A worker sends it when it takes over a partition.
 type Query struct {
 	Kind          QueryKind
 	ProducerID    int64
 	ProducerEpoch int16
 	From          route.Offset // first target offset to scan, for QueryLog
-	Sequence      int32        // the checkpoint's sequence; QueryResult.Stored starts here
+	Sequence      int32        // the checkpoint's sequence number; QueryResult.Stored covers the records from here on
 }
 
 // RecordMark identifies a record without holding its content.
@@ -48,22 +48,24 @@ type QueryResult struct {
 	Known     bool  // the producer ID was found; Epoch, Last and Timestamp are valid
 	Epoch     int16 // producer epoch
 	Last      int32 // sequence number of the producer's last record
-	Timestamp int64 // of the producer's last batch, in Unix milliseconds; -1 if unknown
+	Timestamp int64 // timestamp of the producer's last batch, in Unix milliseconds; -1 if unknown
 	// FromLogOnly is true if the producer was found only by scanning the log, because the broker's producer state has
 	// expired or cannot be queried. The broker may then fail to deduplicate a batch that is sent again.
 	FromLogOnly bool
-	// First is the base sequence of the batch that ends at Last. It is -1 unless the log scan found that batch.
+	// First is the base sequence of the producer's last batch. It is -1 unless that batch was found by scanning the
+	// log.
 	First int32
-	// LastRecord identifies the record with sequence Last, so that it can be compared with the source record that has
-	// the same sequence. It is zero unless First is known and the record could be decoded.
+	// LastRecord identifies the producer's last record on the target, so that it can be compared with the source record
+	// that has the same sequence number. It is zero unless the log scan found that record and could decode it.
 	LastRecord RecordMark
-	// After is the target offset after the record with sequence Last. It is valid only if First is known.
+	// After is the target offset that follows the producer's last record. It is valid only if the log scan found that
+	// record (First is not -1).
 	After route.Offset
-	// Stored is a digest of the records of Epoch in the log, from the query's Sequence to Last. It is valid only if
-	// First is known.
+	// Stored is a hash of the records that the target log holds for this producer epoch, from the query's sequence
+	// number to the producer's last record. It is valid only if the log scan found the last record (First is not -1).
 	Stored Run
 	// TimestampsVary is true if the scanned batches have different timestamps, so that a timestamp helps to identify a
-	// record. It is valid only if First is known.
+	// record. It is valid only if the log scan found the producer's last record (First is not -1).
 	TimestampsVary bool
 
 	Start, End route.Offset // target log start offset and high watermark; NoOffset if not requested

@@ -20,11 +20,12 @@ type Store interface {
 	// checkpoints, and still stores the others. A partition whose first checkpoint was not stored with Begin is
 	// rejected.
 	Save(ctx context.Context, checkpoints []Checkpoint) error
-	// Begin stores the first checkpoint of a partition (old is nil), an epoch bump or a reset. It is a compare-and-set:
-	// it returns ErrConflict if the stored checkpoint is no longer old. See [Replace].
+	// Begin stores the first checkpoint of a partition (old is nil), or the checkpoint after a producer epoch bump or
+	// an offset reset. It is a compare-and-set: it returns ErrConflict if the stored checkpoint no longer equals old.
+	// See [Replace].
 	Begin(ctx context.Context, old *Checkpoint, next Checkpoint) error
-	// BeginAll is Begin for many partitions, with few round trips. It returns a *ConflictError that lists the requests
-	// whose Old differs from the stored checkpoint, and still stores the others.
+	// BeginAll does the same as Begin for many partitions, in few round trips. It returns a *ConflictError that lists
+	// the requests whose expected checkpoint (Old) differs from the stored checkpoint, and still stores the others.
 	BeginAll(ctx context.Context, all []BeginRequest) error
 	// Route reads the route state. It returns NoRoute before the first SaveRoute.
 	Route(ctx context.Context) (Route, error)
@@ -114,14 +115,14 @@ func (e *VersionError) Error() string {
 	return fmt.Sprintf("unsupported format version %d (the latest that this Causeway release supports is %d)", e.Got, e.Known)
 }
 
-// Advance returns the checkpoint to store when next is saved over old (nil if nothing is stored), or the reason why
-// next is rejected.
+// Advance decides whether the checkpoint next may be saved over the stored checkpoint old, which is nil if nothing is
+// stored. It returns the checkpoint to store, or the reason for the rejection.
 //
-// During a handover, two owners of a partition may both save checkpoints. These rules keep the result correct:
+// While a partition moves between workers, both workers may save checkpoints. These rules keep the result correct:
 //   - The producer ID and epoch must not change, and the source offset must not decrease.
-//   - Opened stays true once it is set.
+//   - The Opened flag stays true once it is set.
 //   - AckedAt keeps the later of the two times.
-//   - Clean changes from false to true only if both checkpoints have the same writer.
+//   - The Clean flag changes from false to true only if the same worker wrote both checkpoints.
 func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 	switch {
 	case old == nil:
@@ -135,7 +136,7 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 		return Checkpoint{}, fmt.Errorf("stored source offset %d (writer %q) is greater than the new offset %d", old.SourceOffset, old.Writer, next.SourceOffset)
 	}
 	next.Opened = next.Opened || old.Opened
-	// Only the last writer knows whether it has records in flight.
+	// Only the worker that wrote the previous checkpoint knows whether it still has records in flight.
 	next.Clean = next.Clean && (old.Clean || old.Writer == next.Writer)
 	if next.AckedAt.Before(old.AckedAt) {
 		next.AckedAt = old.AckedAt
@@ -143,9 +144,9 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 	return next, nil
 }
 
-// Replace returns nil if Begin may store next, and ErrConflict otherwise. now is the stored checkpoint and old is the
-// one that the caller expects. The write is allowed if they are equal. It is also allowed if now already equals next,
-// which happens when the caller retries a write whose response was lost.
+// Replace returns nil if Begin may store the new checkpoint (next), and ErrConflict otherwise. The write is allowed if
+// the stored checkpoint (now) equals the checkpoint that the caller expects (old). It is also allowed if the stored
+// checkpoint already equals the new checkpoint, which happens when the caller retries a write whose response was lost.
 func Replace(now, old *Checkpoint, next Checkpoint) error {
 	switch {
 	case now != nil && now.Equal(next):
@@ -158,9 +159,9 @@ func Replace(now, old *Checkpoint, next Checkpoint) error {
 	return nil
 }
 
-// ReplaceRoute returns the route to store when next is saved over now, or ErrConflict. If now already has the content
-// of next and the following version, the caller is retrying a write whose response was lost, and ReplaceRoute returns
-// now.
+// ReplaceRoute decides whether the new route state (next) may replace the stored state (now). It returns the state to
+// store, or ErrConflict. If the stored state already has the new content and its version is higher by one, the caller
+// is retrying a write whose response was lost. ReplaceRoute then returns the stored state.
 func ReplaceRoute(now, next Route) (Route, error) {
 	if now.Version == next.Version+1 && now.sameContent(next) {
 		return now, nil

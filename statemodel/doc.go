@@ -12,9 +12,10 @@
 //   - DROPPED removes a partition from this worker. Its checkpoint is kept, so mirroring can resume later.
 //   - ERROR results only from a violated invariant. The transition to OFFLINE clears it and stops the partition. The
 //     caller issues that transition automatically, with backoff.
-//   - When all partitions stop, one that cannot be drained delays the others only briefly. See [Model.Reset].
-//   - A worker is suspended while its coordinator is not responding. It resumes only after the caller has confirmed
-//     that the worker still owns its partitions.
+//   - When all partitions are stopped together, a partition that cannot be drained delays the others only briefly. See
+//     [Model.Reset].
+//   - A worker suspends mirroring while its coordinator is not responding. It resumes only after the caller has
+//     verified that the partitions are still assigned to the worker.
 //
 // The goroutines of Reset exit before it returns. The package must not import helix, connector or any Kafka package;
 // the command wires them together.

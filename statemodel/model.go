@@ -27,13 +27,14 @@ const (
 // Partitions starts and stops partitions. connector.Connector implements it. Calls for different partitions are
 // concurrent, but calls for the same partition never overlap.
 type Partitions interface {
-	// Online claims a partition and starts it. It blocks only on the checkpoint store. It is idempotent.
+	// Online records this worker as the owner of a partition and starts the partition. It waits only for the checkpoint
+	// store, not for Kafka. It is idempotent.
 	Online(ctx context.Context, p route.Partition) error
 	// Offline stops a partition, drains it within its own timeout and commits its checkpoint. It returns when the
 	// partition is no longer running on this worker. It is idempotent.
 	Offline(ctx context.Context, p route.Partition) error
-	// Suspend stops all partitions from mirroring until Resume is called, including partitions that start in between.
-	// Neither method blocks.
+	// Suspend pauses the mirroring of all partitions until Resume is called, including partitions that are started
+	// during the pause. Neither Suspend nor Resume blocks.
 	Suspend()
 	Resume()
 }
@@ -106,7 +107,7 @@ func (m *Model) Transition(ctx context.Context, p route.Partition, from, to Stat
 		return nil
 	case to == Online:
 		err = m.deps.Partitions.Online(ctx, p)
-	default: // always stop the partition, because it may still be running in ERROR
+	default: // stop the partition even if it is in ERROR, because it may still be running
 		err = m.deps.Partitions.Offline(ctx, p)
 	}
 	if err != nil && ctx.Err() != nil {

@@ -174,7 +174,7 @@ func TestResetStopsPartitionsConcurrently(t *testing.T) {
 	}
 	r.takeCalls()
 	var together sync.WaitGroup
-	together.Add(len(parts)) // blocks unless all transitions run concurrently
+	together.Add(len(parts)) // the test deadlocks unless all transitions run concurrently
 	r.hold = func(context.Context) error { together.Done(); together.Wait(); return errBroken }
 	m.Reset(t.Context(), parts)
 	require.Len(t, r.takeCalls(), len(parts))

@@ -18,14 +18,14 @@ func (m *Model) Suspend() {
 	if !first {
 		return
 	}
-	m.deps.Partitions.Suspend() // suspend first; the event is less urgent
+	m.deps.Partitions.Suspend() // suspend the partitions before publishing the event, which is less urgent
 	m.deps.Events.Emit(events.Event{
 		Type: events.LeaseLost, Severity: events.Warning,
 		Message: "the coordinator is not responding; partitions are suspended until their ownership is confirmed",
 	})
 }
 
-// Resume undoes Suspend. The caller must have confirmed that this worker owns its partitions.
+// Resume undoes Suspend. The caller must have verified that the partitions are still assigned to this worker.
 func (m *Model) Resume() {
 	m.mu.Lock()
 	since := m.suspended

@@ -19,14 +19,15 @@ type endpoint struct {
 	broker   int32
 	address  string           // the broker's real address, as host:port
 	lastSeen time.Time        // when a response last listed the broker
-	pipes    map[*pipe]string // the pipes that use this endpoint, and the address that each one dialed
+	pipes    map[*pipe]string // the connections that use this endpoint, and the broker address of each
 }
 
-// directory maps gateway endpoints to brokers. It learns the addresses from responses, before they reach the client.
+// directory maps the gateway's ports or host names to brokers. It records the broker addresses that it finds in
+// responses, before those responses reach the client.
 type directory struct {
 	host  string  // the advertised host
 	names string  // the broker host name pattern; empty if each broker has its own port
-	front int32   // the bootstrap port, which brokers share if names is set
+	front int32   // the bootstrap port; all brokers share it if they are selected by host name
 	ports []int32 // the broker ports
 
 	log     hclog.Logger
@@ -44,9 +45,9 @@ func newDirectory(cfg Config, front int32, ports []int32, log hclog.Logger, m *m
 	}
 }
 
-// translate records a broker's address and returns the gateway address that represents it. It closes any pipe of that
-// endpoint that is connected to a different address, because its client would keep sending requests to the wrong
-// broker.
+// translate records a broker's address and returns the gateway address that represents the broker. It closes any
+// connection to that gateway address that is forwarded to a different broker address, because the client would keep
+// sending requests to the wrong broker.
 func (d *directory) translate(id int32, host string, port int32) (publicHost string, publicPort int32) {
 	at := net.JoinHostPort(host, strconv.Itoa(int(port)))
 	d.mu.Lock()
@@ -89,8 +90,8 @@ func (d *directory) indexLocked(id int32) (int32, bool) {
 	}
 	n := int32(len(d.ports))
 	found, ok := int32(0), false
-	// Take the first free port, starting at the preferred one. Otherwise reuse the port of the broker that has been
-	// absent the longest.
+	// Use the first free port, starting at the broker ID modulo the number of ports. If no port is free, reuse the port
+	// of the broker that has been absent from responses the longest.
 	for i := range n {
 		index := (id%n + i) % n
 		s := d.endpoints[index]
@@ -150,8 +151,8 @@ func (d *directory) brokerForName(name string) (id int32, ok bool) {
 	return int32(n), err == nil && n >= 0
 }
 
-// register adds a pipe to an endpoint and returns the addresses to dial: the broker's address, or the bootstrap
-// addresses if the broker is not known yet.
+// register records that a client connection uses an endpoint, and returns the addresses to dial: the broker's address,
+// or the bootstrap addresses if the broker is not known yet.
 func (d *directory) register(p *pipe, index int32, bootstrap []string) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -164,8 +165,8 @@ func (d *directory) register(p *pipe, index int32, bootstrap []string) []string 
 	return []string{s.address}
 }
 
-// confirm records the address that a pipe has connected to. It returns false if the endpoint now maps to a different
-// address.
+// confirm records the broker address to which a client connection is forwarded. It returns false if the gateway port or
+// host name that the client used now maps to a different broker address.
 func (d *directory) confirm(p *pipe, index int32, at string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -174,7 +175,7 @@ func (d *directory) confirm(p *pipe, index int32, at string) bool {
 	return !s.known || s.address == at
 }
 
-// unregister removes a pipe from an endpoint.
+// unregister records that a client connection no longer uses an endpoint.
 func (d *directory) unregister(p *pipe, index int32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -26,7 +26,7 @@ func TestABrokerKeepsItsPort(t *testing.T) {
 			return port
 		}
 		require.Equal(t, int32(9002), port(1))
-		require.Equal(t, int32(9003), port(1001), "a free preferred port is used") // 1001 % 3 = 2
+		require.Equal(t, int32(9003), port(1001), "a free preferred port is used") // 1001 % 3 = 2, so the search starts at the third port
 		require.Equal(t, int32(9001), port(4), "the preferred port and the next one are taken")
 		require.Equal(t, int32(9002), port(1))
 		require.Equal(t, int32(9000), port(7), "no port is free, so the bootstrap port is used")

@@ -29,7 +29,7 @@ type Gateway struct {
 	metrics      *metrics
 	connections  *network.Metrics
 	allowed      map[int16]versionRange
-	bufferBudget *semaphore.Weighted // bytes of buffered responses
+	bufferBudget *semaphore.Weighted // limits the total size of buffered responses, in bytes
 	dir          *directory          // set by Run
 }
 
@@ -117,7 +117,8 @@ func (g *Gateway) serve(ctx, stop context.Context, w origin) {
 	p.logClose(p.run(ctx))
 }
 
-// brokerLimits does not limit the response size, because the client's request determines it.
+// brokerLimits returns the limits for a broker connection. The response size is not limited, because the client's
+// request determines it.
 func (g *Gateway) brokerLimits() network.Limits {
 	return network.Limits{Frame: math.MaxInt32, ReadTimeout: g.cfg.IdleTimeout, WriteTimeout: g.cfg.IdleTimeout}
 }

@@ -104,7 +104,7 @@ func fake(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
 	return c
 }
 
-// produce sends records with the keys from to to-1, spread over all partitions.
+// produce sends one record for each key in the range [from, to), spread over all partitions.
 func produce(t *testing.T, cl *kgo.Client, from, to int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
@@ -197,7 +197,7 @@ func TestSNISelectsTheBroker(t *testing.T) {
 	produce(t, cl, 0, 100)
 	consume(t, cl, 100)
 	for id := range 3 {
-		_, err := cl.Broker(id).Request(t.Context(), kmsg.NewPtrMetadataRequest()) // a broker might lead no partition
+		_, err := cl.Broker(id).Request(t.Context(), kmsg.NewPtrMetadataRequest()) // contact the broker explicitly, because it may lead no partition
 		require.NoError(t, err)
 		_, ok := received.Load(fmt.Sprintf("b%d.kafka.test", id))
 		require.True(t, ok, id)
@@ -260,7 +260,8 @@ func TestApiVersionsListsOnlyAllowedVersions(t *testing.T) {
 	}
 	require.Equal(t, int16(15), highest[keyFetch])
 	require.NotContains(t, highest, int16(kmsg.Vote))
-	// A client with a newer ApiVersions version gets UNSUPPORTED_VERSION and the supported versions, so it can retry.
+	// A client that sends an ApiVersions request with a version that is too new gets UNSUPPORTED_VERSION and the
+	// supported versions, so that it can retry.
 	newer := &kmsg.ApiVersionsRequest{Version: 9}
 	frame := kmsg.NewRequestFormatter().AppendRequest(nil, newer, 8)
 	_, err = conn.Write(append(frame[:len(frame):len(frame)], frame...))

@@ -36,7 +36,7 @@ type pipe struct {
 	mu     sync.Mutex // guards the fields below
 	broker net.Conn   // nil until the broker is connected
 	ended  bool
-	err    error // the first error
+	err    error // the first error on either connection
 }
 
 // abort closes both connections and wakes all waiting goroutines.
@@ -90,7 +90,7 @@ func (p *pipe) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	broker, leave, err := p.dial(ctx) // only after the client has sent a valid Kafka request header
+	broker, leave, err := p.dial(ctx) // connect only after the client has sent a valid Kafka request header
 	if err != nil {
 		return err
 	}
@@ -170,12 +170,12 @@ func (p *pipe) dial(ctx context.Context) (broker *network.Frames, leave func(), 
 	return nil, nil, err
 }
 
-// attach stores the broker connection, or closes it if the pipe was aborted in the meantime.
+// attach stores the broker connection, or closes it if the client connection was aborted in the meantime.
 func (p *pipe) attach(conn net.Conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ended {
-		_ = conn.Close() // unused
+		_ = conn.Close()
 		return net.ErrClosed
 	}
 	p.broker = conn
@@ -258,8 +258,8 @@ func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) err
 	}
 }
 
-// forwardRewritten buffers a response, rewrites its broker addresses and sends it to the client. All pipes share the
-// buffer budget, so the client must read the response within FrameTimeout.
+// forwardRewritten buffers a response, rewrites its broker addresses and sends it to the client. All connections share
+// one memory limit for buffered responses, so the client must read the response within FrameTimeout.
 func (p *pipe) forwardRewritten(ctx context.Context, broker *network.Frames, a pendingRequest, head []byte, left int) error {
 	g := p.gateway
 	size := int64(len(head) + left)

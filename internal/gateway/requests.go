@@ -51,15 +51,15 @@ func (a pendingRequest) frame() []byte {
 	return binary.BigEndian.AppendUint16(f, math.MaxUint16) // null client ID
 }
 
-// produceHead is how many bytes of a Produce request are read to find acks, which follows the client ID and the
-// transactional ID.
+// produceHead is how many bytes of a Produce request are read to find the acks field, which follows the client ID and
+// the transactional ID.
 const produceHead = 8 << 10
 
 // expectsResponse reports whether a Produce request gets a response, which is the case unless acks is 0. b starts at
 // the length of the client ID, and may be only a prefix of the request.
 func (a pendingRequest) expectsResponse(b []byte) (bool, error) {
 	r := kbin.Reader{Src: b}
-	r.UnsafeNullableString() // the client ID is never compact
+	r.UnsafeNullableString() // the client ID never uses the compact string encoding
 	if req := (kmsg.ProduceRequest{Version: a.version}); req.IsFlexible() {
 		kmsg.SkipTags(&r)
 		r.UnsafeCompactNullableString() // the transactional ID

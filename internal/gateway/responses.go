@@ -19,7 +19,8 @@ type pendingRequest struct {
 func (a pendingRequest) needsRewrite() bool {
 	switch a.key {
 	case keyProduce:
-		// Version 10 added broker addresses (KIP-951). They are a tagged field, which version 9 could also carry.
+		// Produce version 10 added broker addresses to the response (KIP-951). They are in a tagged field, which a
+		// version 9 response could also contain.
 		return a.version >= 9
 	case keyMetadata, keyFindCoordinator, keyAPIVersions, keyDescribeCluster, keyShareFetch, keyShareAck:
 		return true
@@ -34,8 +35,8 @@ type translate func(id int32, host string, port int32) (publicHost string, publi
 // headSize is the size of the start of a response frame: the length and the correlation ID, 4 bytes each.
 const headSize = 8
 
-// rewrite returns the frame to send to the client. Both frames include the length prefix. If nothing needs to change,
-// it returns frame itself.
+// rewrite returns the response frame to send to the client. The argument and the result both include the length prefix.
+// If nothing needs to change, rewrite returns its argument.
 func (a pendingRequest) rewrite(frame []byte, t translate, allowed map[int16]versionRange) ([]byte, error) {
 	resp := kmsg.ResponseForKey(a.key)
 	resp.SetVersion(a.version)
@@ -65,7 +66,7 @@ func (a pendingRequest) rewrite(frame []byte, t translate, allowed map[int16]ver
 	return out, nil
 }
 
-// body returns the part of a response frame after the header. The ApiVersions response header is never flexible
+// body returns the part of a response frame after the header. The ApiVersions response header never has tagged fields
 // (KIP-511).
 func (a pendingRequest) body(frame []byte, resp kmsg.Response) ([]byte, error) {
 	body := frame[headSize:]

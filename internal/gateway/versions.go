@@ -31,12 +31,12 @@ func allowedVersions() map[int16]versionRange {
 			all[key] = versionRange{0, req.MaxVersion()}
 		}
 	}
-	// From version 16, a Fetch response can contain broker addresses after the records (KIP-951), so it would have to
-	// be buffered. Clients lose little with version 15, which also reports the new leader's ID. With this limit,
-	// records can always be streamed.
+	// From version 16, a Fetch response can contain broker addresses after the records (KIP-951), so the response would
+	// have to be buffered. Limiting Fetch to version 15 lets the gateway always stream records. Clients are barely
+	// affected, because version 15 also reports the new leader's ID.
 	limit(all, keyFetch, 0, 15)
 	limit(all, keyDescribeQuorum, 0, 1) // version 2 lists the controllers' addresses
-	limit(all, keySASLHandshake, 1, 1)  // after version 0, SASL tokens are not wrapped in Kafka requests
+	limit(all, keySASLHandshake, 1, 1)  // with SaslHandshake v0, SASL tokens are sent without Kafka request headers
 	return all
 }
 

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Errors that Await returns between two frames.
+// Errors that Await returns if no frame has started to arrive.
 var (
 	ErrStopped = errors.New("reading was stopped")           // Stop was called
 	ErrNoFrame = errors.New("timed out waiting for a frame") // no frame started within the limit
@@ -43,11 +43,11 @@ type Frames struct {
 	conn   net.Conn
 	limits Limits
 
-	mu      sync.Mutex // guards stopped, and the read deadline between frames
+	mu      sync.Mutex // guards the stopped field, and changes to the read deadline between frames
 	stopped bool
 }
 
-// NewFrames wraps conn and takes over its deadlines.
+// NewFrames wraps conn. The caller must not set deadlines on conn afterwards.
 func NewFrames(conn net.Conn, limits Limits) *Frames { return &Frames{conn: conn, limits: limits} }
 
 // Stop makes current and future calls of Await return ErrStopped. A partly received frame can still be read.
@@ -137,7 +137,7 @@ func (f *Frames) readFull(b []byte) error {
 // Write writes all of b within WriteTimeout.
 func (f *Frames) Write(b []byte) (int, error) { return f.write(b, f.limits.WriteTimeout) }
 
-// Send writes a frame, including its length prefix. It fails if the write takes longer than within.
+// Send writes a frame, including its length prefix. It fails if the write takes longer than the given duration.
 func (f *Frames) Send(frame []byte, within time.Duration) error {
 	if _, err := f.write(frame, within); err != nil {
 		return fmt.Errorf("write a frame: %w", err)
@@ -161,8 +161,8 @@ const chunk = 64 << 10
 // chunks holds the buffers for Forward. All connections share it, because a buffer is borrowed for only one frame.
 var chunks = sync.Pool{New: func() any { return new([chunk]byte) }} //nolint:gochecknoglobals // see above
 
-// Forward streams a frame to another connection: first prefix, which was already read, then the remaining left bytes as
-// they arrive. prefix must not exceed 64 KiB.
+// Forward streams a frame to another connection. It writes prefix, which was already read, and then copies the rest of
+// the frame as it arrives. left is the size of that rest in bytes. prefix must not exceed 64 KiB.
 func (f *Frames) Forward(to *Frames, prefix []byte, left int) error {
 	buffer := chunks.Get().(*[chunk]byte) //nolint:errcheck,forcetypeassert // nothing else is in the pool
 	defer chunks.Put(buffer)
@@ -187,8 +187,8 @@ func (f *Frames) Forward(to *Frames, prefix []byte, left int) error {
 	}
 }
 
-// ReadFrame reads the remaining left bytes of a frame, and returns a new slice with prefix followed by those bytes. The
-// buffer grows as data arrives, so a peer cannot force a large allocation by declaring a large size.
+// ReadFrame reads the rest of a frame, whose size in bytes is left, and returns a new slice with prefix followed by
+// those bytes. The buffer grows as data arrives, so a peer cannot force a large allocation by declaring a large size.
 func (f *Frames) ReadFrame(prefix []byte, left int) ([]byte, error) {
 	size := len(prefix) + left
 	frame := append(make([]byte, 0, min(size, max(chunk, len(prefix)))), prefix...)

@@ -113,7 +113,7 @@ func (p *connTracker) admit(c *conn) (evicted *conn, admitted bool) {
 	return evicted, true
 }
 
-// release returns a connection's quota, unless it was already released or evicted.
+// release stops counting a connection toward the quotas, unless it was already released or evicted.
 func (p *connTracker) release(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -135,14 +135,14 @@ func (p *connTracker) releaseLocked(c *conn) {
 	}
 }
 
-// conn counts toward the quotas until it is closed or evicted.
+// conn is an accepted connection. It counts toward the quotas until it is closed or evicted.
 type conn struct {
 	net.Conn
 
 	tracker  *connTracker
 	address  string
-	idle     *list.Element // its element in the idle list; nil while it is busy
-	released bool          // it no longer counts toward the quotas
+	idle     *list.Element // the connection's element in the idle list; nil while the connection is busy
+	released bool          // the connection no longer counts toward the quotas
 }
 
 // Close closes the connection and releases its quota.

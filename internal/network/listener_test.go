@@ -138,7 +138,7 @@ func TestLongestIdleConnectionIsEvicted(t *testing.T) {
 	requireClosed(t, clients[1])
 	d.SetIdle(servers[3], false)
 	d.SetIdle(servers[4], false)
-	d.SetIdle(servers[2], true) // already evicted
+	d.SetIdle(servers[2], true) // no effect, because this connection was already evicted
 	requireClosed(t, d.dial("127.0.0.1"))
 	for _, i := range []int{0, 3, 4} {
 		requireOpen(t, clients[i], servers[i])
@@ -146,11 +146,12 @@ func TestLongestIdleConnectionIsEvicted(t *testing.T) {
 	require.InDelta(t, 2, testutil.ToFloat64(d.metrics.evicted), 0)
 	require.InDelta(t, 1, testutil.ToFloat64(d.metrics.rejected), 0)
 	require.InDelta(t, 3, testutil.ToFloat64(d.metrics.connections), 0)
-	_ = servers[1].Close() // already evicted
+	_ = servers[1].Close() // this connection was already evicted
 	require.InDelta(t, 3, testutil.ToFloat64(d.metrics.connections), 0)
 }
 
-// Several goroutines concurrently open, close and mark in-memory connections. The counts must stay consistent.
+// Several goroutines concurrently open and close in-memory connections and mark them as idle or busy. The connection
+// counts must stay consistent.
 func TestConnectionCountsStayConsistent(t *testing.T) {
 	t.Parallel()
 	const total = 20

@@ -29,7 +29,8 @@ func NewMetrics(name, route string, reg prometheus.Registerer) *Metrics {
 	}
 }
 
-// NewPool returns a pool with the given number of slots. name is the value of the pool label in its metrics.
+// NewPool returns a pool that allows the given number of concurrent requests. name is the value of the pool label in
+// its metrics.
 func NewPool(slots int, name, route string, reg prometheus.Registerer) *Pool {
 	labels := prometheus.Labels{"route": route, "pool": name}
 	auto := promauto.With(reg)

@@ -6,11 +6,12 @@ import (
 
 // Pool limits how many requests of one kind are handled concurrently.
 type Pool struct {
-	slots    chan struct{} // holds one token per slot in use
+	slots    chan struct{} // semaphore with one element per request that is being handled
 	rejected prometheus.Counter
 }
 
-// TryAcquire takes a slot, or returns false if none is free. After a success, the caller must call Release.
+// TryAcquire admits one request, or returns false if the concurrency limit is reached. After a success, the caller must
+// call Release.
 func (p *Pool) TryAcquire() bool {
 	select {
 	case p.slots <- struct{}{}:
@@ -21,8 +22,8 @@ func (p *Pool) TryAcquire() bool {
 	}
 }
 
-// Release frees a slot.
+// Release records that a request admitted by TryAcquire has finished.
 func (p *Pool) Release() { <-p.slots }
 
-// idle returns the fraction of slots that are free.
+// idle returns the fraction of the pool's capacity that is unused.
 func (p *Pool) idle() float64 { return 1 - float64(len(p.slots))/float64(cap(p.slots)) }

@@ -44,7 +44,7 @@ func TestShutdownDrainsHandlers(t *testing.T) {
 		<-stop.Done()
 		close(stopped)
 		if ctx.Err() == nil {
-			_, _ = c.Write([]byte{1}) // the client reads it
+			_, _ = c.Write([]byte{1})
 		}
 	})
 	c := dialed(t, l)

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// Window holds the in-flight requests of a connection, in request order. Put blocks while the window is full. That
-// stops the reading goroutine and applies backpressure to the client, like a muted channel in a Kafka broker.
+// Window is a bounded queue of the in-flight requests of a connection, in request order. Put blocks while the queue is
+// full. That stops the reading goroutine and applies backpressure to the client, like a muted channel in a Kafka
+// broker.
 type Window[T any] struct {
 	capacity int
 	onIdle   func(idle bool)
@@ -14,19 +15,20 @@ type Window[T any] struct {
 	mu         sync.Mutex // guards the fields below
 	changed    *sync.Cond
 	items      []T
-	emptySince time.Time // when the window last became empty
+	emptySince time.Time // when the last in-flight request was completed
 	closed     bool
 }
 
-// NewWindow returns a window for up to capacity requests. onIdle is called when the window becomes non-empty (false) or
-// empty (true). It is called with the window's lock held, so the calls are ordered.
+// NewWindow returns a queue for up to capacity in-flight requests. onIdle is called with false when the queue becomes
+// non-empty, and with true when it becomes empty. onIdle is called with the queue's lock held, so the calls are
+// ordered.
 func NewWindow[T any](capacity int, onIdle func(idle bool)) *Window[T] {
 	w := &Window[T]{capacity: capacity, onIdle: onIdle, emptySince: time.Now()}
 	w.changed = sync.NewCond(&w.mu)
 	return w
 }
 
-// Put appends a request, and blocks while the window is full. It returns false if the window is closed.
+// Put appends a request, and blocks while the maximum number of requests is in flight. It returns false after Close.
 func (w *Window[T]) Put(item T) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -52,7 +54,7 @@ func (w *Window[T]) First() (item T, ok bool) {
 	return w.items[0], true
 }
 
-// Pop removes the oldest request after its response was sent. The window must not be empty.
+// Pop removes the oldest request after its response was sent. At least one request must be in flight.
 func (w *Window[T]) Pop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -63,7 +65,7 @@ func (w *Window[T]) Pop() {
 	w.changed.Broadcast()
 }
 
-// Idle returns how long the window has been empty, or 0 if a request is in flight.
+// Idle returns how long the connection has had no request in flight, or 0 if a request is in flight.
 func (w *Window[T]) Idle() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,7 +75,7 @@ func (w *Window[T]) Idle() time.Duration {
 	return time.Since(w.emptySince)
 }
 
-// AwaitEmpty blocks until the window is empty or closed.
+// AwaitEmpty blocks until no request is in flight or Close is called.
 func (w *Window[T]) AwaitEmpty() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -161,22 +161,22 @@ func TestEachOperationEndsExactlyOnce(t *testing.T) {
 	}
 	p := newPurgatory()
 	probes := make([][]probe, adders)
-	var added [adders]atomic.Int64 // how many probes of each adder may be made ready
+	var added [adders]atomic.Int64 // per adding goroutine: how many of its operations may be made ready
 	var wg, cancellers sync.WaitGroup
 	for a := range adders {
 		probes[a] = make([]probe, each)
 		wg.Go(func() {
 			random := rand.New(rand.NewPCG(uint64(a), 1))
 			for i := range each {
-				limit := time.Duration(0) // even operations have no timeout
+				limit := time.Duration(0) // operations with an even index have no timeout
 				if i%2 == 1 {
 					limit = time.Duration(1 + random.IntN(int(5*time.Millisecond)))
 				}
-				added[a].Store(int64(i + 1)) // the probe may become ready before, during or after the add
+				added[a].Store(int64(i + 1)) // the operation may become ready before, while or after it is added
 				p.TryCompleteElseWatch(probes[a][i].operation(limit), keys+i%2, random.IntN(keys))
 			}
 		})
-		wg.Go(func() { // makes each probe ready, then calls CheckAndComplete or Signal
+		wg.Go(func() { // makes each operation ready, then calls CheckAndComplete or Signal
 			for i := 0; i < each; {
 				if int64(i) >= added[a].Load() {
 					runtime.Gosched()
@@ -193,7 +193,7 @@ func TestEachOperationEndsExactlyOnce(t *testing.T) {
 		})
 	}
 	stop := make(chan struct{})
-	cancellers.Go(func() { // cancels operations with a timeout; only they watch this key
+	cancellers.Go(func() { // cancels the operations that have a timeout; no other operation watches this key
 		for {
 			select {
 			case <-stop:

@@ -34,7 +34,7 @@ type Operation struct {
 type Purgatory[K comparable] struct {
 	metrics    *metrics
 	wake       chan struct{}  // wakes the background goroutine
-	background sync.WaitGroup // the background goroutine, if running is true
+	background sync.WaitGroup // tracks the background goroutine while it is running
 	pending    atomic.Int64   // the number of waiting operations; changed with mu held
 
 	mu         sync.Mutex // guards the fields below and all entries; no callback runs while it is held
@@ -61,7 +61,7 @@ type entry[K comparable] struct {
 	waiting  bool
 	checking bool    // a goroutine is calling Ready; it also calls Done if the operation ends meanwhile
 	recheck  bool    // a signal arrived during the current Ready call
-	outcome  Outcome // the outcome, if it was decided while checking was true
+	outcome  Outcome // set if the operation ended while another goroutine was calling Ready
 }
 
 // TryCompleteElseWatch completes the operation immediately if it is ready. Otherwise the operation waits for a signal
@@ -86,7 +86,8 @@ func (p *Purgatory[K]) add(op Operation, keys []K) (e *entry[K], completed bool)
 	}
 	p.addLocked(e, keys)
 	p.mu.Unlock()
-	// Check again, because a signal between the first check and the registration found no watcher.
+	// Check the operation again. A signal that arrived after the first check, but before the operation was added to the
+	// watch lists, would otherwise be missed.
 	return e, p.attempt(e)
 }
 
@@ -271,7 +272,7 @@ func (p *Purgatory[K]) watching(key K) (found []*entry[K]) {
 	if l == nil {
 		return nil
 	}
-	l.fired = false // the caller's check covers all signals so far
+	l.fired = false // the caller is about to check these operations, which handles all earlier signals
 	found = make([]*entry[K], 0, l.len)
 	for w := l.first; w != nil; w = w.next {
 		found = append(found, w.entry)

@@ -223,8 +223,8 @@ func TestSignalWorksWithLocksThatReadyTakes(t *testing.T) {
 	requireEmpty(t, p)
 }
 
-// The goroutine that is already checking the operation must check it again. Two goroutines must not check it
-// concurrently.
+// If a signal arrives while a goroutine is checking an operation, that goroutine must check the operation again. Two
+// goroutines must not check the same operation concurrently.
 func TestSignalDuringCheckIsNotLost(t *testing.T) {
 	t.Parallel()
 	p := newPurgatory()
@@ -235,7 +235,7 @@ func TestSignalDuringCheckIsNotLost(t *testing.T) {
 			checks++
 			ready := open.Load()
 			if checks == 3 {
-				open.Store(true) // after this call has read the old value
+				open.Store(true) // become ready only after this call has read the old value
 				require.Zero(t, p.CheckAndComplete(1))
 			}
 			return ready
@@ -318,7 +318,8 @@ func heapInUse() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// The limit includes the closures. The test measures the heap of the whole process, so it is not parallel.
+// The 60 MB limit includes the operations' callback closures. The test measures the heap of the whole process, so it
+// does not run in parallel with other tests.
 func TestAHundredThousandOperationsFitInto60MB(t *testing.T) {
 	const n, maxBytes = 100_000, 60 << 20
 	p := newPurgatory()

@@ -68,7 +68,7 @@ func (p *Purgatory[K]) run() {
 			wait = time.Until(next.due)
 		}
 		p.mu.Unlock()
-		for _, key := range fired { // signals first, so that a ready operation does not expire
+		for _, key := range fired { // handle signals before timeouts, so that a ready operation does not expire
 			p.CheckAndComplete(key)
 		}
 		switch {

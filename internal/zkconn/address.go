@@ -11,7 +11,8 @@ import (
 
 const defaultPort = "2181"
 
-// SplitAddress splits "host:port,host:port/chroot". Every server gets a port. The chroot is empty or starts with a slash.
+// SplitAddress splits "host:port,host:port/chroot" into servers and chroot. It adds the default port to a server that
+// has no port. The chroot is empty or starts with a slash.
 func SplitAddress(address string) (servers []string, chroot string) {
 	list, chroot, _ := strings.Cut(address, "/")
 	for server := range strings.SplitSeq(list, ",") {
@@ -38,8 +39,8 @@ func ValidateAddress(address string) error {
 	return nil
 }
 
-// SameEnsemble reports whether every server in address is also listed in trusted. Only then may the credentials for
-// trusted be sent to address. Chroots are ignored.
+// SameEnsemble reports whether every server in the first connection string is also listed in the trusted connection
+// string. Only then may the credentials of the trusted ensemble be sent to those servers. Chroots are ignored.
 func SameEnsemble(address, trusted string) bool {
 	servers, _ := SplitAddress(strings.ToLower(address))
 	known, _ := SplitAddress(strings.ToLower(trusted))

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// auditLimit limits the load that a starting process puts on ZooKeeper. In a tree that was created without
-	// authentication, the top nodes are unprotected too, so a breadth-first walk finds one early.
+	// auditLimit is the maximum number of znodes per tree whose ACL is checked at startup, to limit the load on
+	// ZooKeeper. If a tree was created without authentication, its top znodes are unprotected too, so a breadth-first
+	// search finds an unprotected znode early.
 	auditLimit = 2000
 
 	auditRetryMin = time.Second

@@ -23,7 +23,7 @@ const (
 	minTLSTimeout = 3 * time.Second
 	// minHandshakeTimeout is the shortest wait for the connect response, unless the session timeout is very short.
 	minHandshakeTimeout = 500 * time.Millisecond
-	// handshakeShare is the divisor of the read timeout that gives the timeout for the connect response.
+	// handshakeShare sets the timeout for the connect response, which is the read timeout divided by this number.
 	handshakeShare = 3
 )
 
@@ -89,7 +89,7 @@ type dialer struct {
 	watches  func() []watchKey
 
 	mu    sync.Mutex
-	grant grant    // guarded by mu; before the first grant it holds the requested timeout
+	grant grant    // guarded by mu; holds the requested timeout until a server accepts the session
 	conn  net.Conn // guarded by mu; the newest connection
 	err   error    // guarded by mu; the result of the last connection attempt
 }
@@ -140,7 +140,7 @@ func (d *dialer) lastError() error {
 func (d *dialer) setError(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.ctx.Err() == nil { // After the session has ended, keep the error that describes the server.
+	if d.ctx.Err() == nil { // After the session has ended, keep the earlier error, which explains why the server was unreachable.
 		d.err = err
 	}
 }
@@ -153,7 +153,7 @@ type serverConn struct {
 	dialer *dialer
 	server string
 	opened time.Time
-	reader io.Reader // the result of the handshake, then the connection; nil before the handshake
+	reader io.Reader // returns the frames from the handshake, then reads the connection; nil before the handshake
 }
 
 // Read implements net.Conn.
@@ -169,9 +169,10 @@ func (c *serverConn) Read(p []byte) (int, error) {
 	return c.reader.Read(p)
 }
 
-// SetReadDeadline shortens the library's deadline. The library waits for two thirds of the session timeout, which leaves
-// no time to reach another server before work is suspended. It waits ten times longer for the connect response, although
-// a server that is starting accepts connections and never responds to them.
+// SetReadDeadline shortens the read deadline that the client library sets. The library waits for two thirds of the
+// session timeout, which leaves no time to reach another server before mirroring is suspended. For the connect
+// response, the library waits ten times longer. That is too long, because a server that is starting accepts connections
+// and never responds on them.
 func (c *serverConn) SetReadDeadline(deadline time.Time) error {
 	timeout := c.dialer.lastGrant().timeout / 2
 	if c.reader == nil {
@@ -191,14 +192,16 @@ const (
 	sessionIDOffset = timeoutOffset + 4
 	errorCodeOffset = lengthSize + 4 + 8
 	minFrameSize    = 16
-	maxFrameSize    = 1024 // during the handshake; a TLS alert or an HTTP response decodes as a much larger length
+	// maxFrameSize applies during the handshake. A TLS alert or an HTTP response decodes as a much larger length.
+	maxFrameSize = 1024
 
 	authXid = -4
 	opAuth  = 100
 )
 
-// handshake reads the connect response and authenticates. It returns the frames that the library reads first: the connect
-// response, and an event for every watch. The library's own way to restore watches can miss changes (see DESIGN.md).
+// handshake reads the connect response and authenticates. It returns the frames that the client library reads first:
+// the connect response, and a synthetic event that fires each watch. The events are needed because the library can miss
+// changes when it restores watches after a reconnect (see DESIGN.md).
 func (c *serverConn) handshake() ([]byte, error) {
 	security := c.dialer.security
 	response, err := readFrame(c.Conn)
@@ -247,8 +250,8 @@ func appendWatchEvent(b []byte, key watchKey) []byte {
 
 // authenticate sends an AuthPacket and waits for the response.
 //
-// The library's own AddAuth is not used. It is queued with other requests, so they can overtake it, and the library
-// forgets the credentials if the first connection is lost before the response.
+// The client library's AddAuth is not used, for two reasons. Other queued requests can be sent before the AddAuth
+// request. The library also discards the credentials if the first connection is lost before the response arrives.
 func authenticate(conn net.Conn, digest *Digest) error {
 	xid := int32(authXid)
 	request := make([]byte, lengthSize)

@@ -36,7 +36,7 @@ var (
 // OpError is a failed request.
 type OpError struct {
 	Op   string // such as "get" or "create"
-	Path string // for a transaction, the path of the failed operation, or else of the first one
+	Path string // for a transaction: the path of the failed operation or, if that is unknown, of the first operation
 	Err  error
 }
 

@@ -29,7 +29,7 @@ type Stat struct {
 	Version      int32
 	ChildVersion int32
 	Children     int32
-	Owner        string // the Session.ID of an ephemeral znode; empty for a persistent one
+	Owner        string // the ID of the session that owns an ephemeral znode; empty for a persistent znode
 }
 
 func newStat(s *zk.Stat) Stat {
@@ -40,7 +40,8 @@ func newStat(s *zk.Stat) Stat {
 	return stat
 }
 
-// Get reads a znode. notify, if not nil, is called when the znode changes or is deleted. ErrNotFound sets no watch.
+// Get reads a znode. notify, if not nil, is called when the znode changes or is deleted. If the znode does not exist,
+// Get returns ErrNotFound and sets no watch.
 func (s *Session) Get(ctx context.Context, path string, notify Notify) ([]byte, Stat, error) {
 	var data []byte
 	var stat *zk.Stat
@@ -77,7 +78,7 @@ func (s *Session) Exists(ctx context.Context, path string, notify Notify) (bool,
 }
 
 // Children returns the sorted names of a znode's children. notify, if not nil, is called when the list changes or the
-// znode is deleted. ErrNotFound sets no watch.
+// znode is deleted. If the znode does not exist, Children returns ErrNotFound and sets no watch.
 func (s *Session) Children(ctx context.Context, path string, notify Notify) ([]string, error) {
 	var names []string
 	err := s.watched(ctx, "list", watchKey{path, true}, notify, func() (err error) {
@@ -221,7 +222,7 @@ func (s *Session) existsIfDenied(ctx context.Context, fullPath string, err error
 		found, _, err = s.conn.Exists(fullPath)
 		return err
 	})
-	// Recent servers deny an exists request for a znode that exists and may not be read.
+	// Recent ZooKeeper versions reject an exists request if the znode exists and the client has no read permission.
 	if lookupErr == nil && found || errors.Is(lookupErr, ErrDenied) {
 		return ErrExists
 	}
@@ -271,7 +272,8 @@ func (s *Session) DeleteIfExists(ctx context.Context, path string) error {
 	return err
 }
 
-// Each calls do concurrently for 0 to n-1, so that the requests share round trips. It stops at the first error.
+// Each calls do concurrently for each index from 0 to n-1, so that the ZooKeeper requests are pipelined. It stops at
+// the first error.
 func (*Session) Each(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxInFlight)

@@ -15,15 +15,16 @@ const (
 )
 
 // Security describes how to connect to one ensemble. The zero value uses plaintext, does not authenticate and creates
-// open nodes, as uReplicator does.
+// znodes that any client can modify, as uReplicator does.
 type Security struct {
-	// Digest is the identity of every connection and the owner of every new node. It is nil without authentication.
+	// Digest holds the credentials with which every connection authenticates. The ACL of every new znode grants this
+	// user all permissions. Digest is nil without authentication.
 	Digest *Digest
 	// WorldReadable lets any client read new nodes. It has no effect without Digest.
 	WorldReadable bool
 	// TLS is called for every new connection, so rotated certificates take effect. It is nil for plaintext.
 	TLS func() (*tls.Config, error)
-	// AuthKey and TLSKey are the config keys that errors name, such as "coordination.auth".
+	// AuthKey and TLSKey are the configuration keys to mention in error messages, such as "coordination.auth".
 	AuthKey, TLSKey string
 }
 

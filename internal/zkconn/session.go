@@ -17,9 +17,10 @@ import (
 const (
 	// DefaultSessionTimeout applies if Config.SessionTimeout is 0.
 	DefaultSessionTimeout = 30 * time.Second
-	// heartbeatsPerTimeout keeps Silence short. The library also pings, but it does not report the responses.
+	// heartbeatsPerTimeout is how many heartbeat requests are sent per session timeout, to detect whether the server is
+	// responding. The client library also sends pings, but it does not report their responses.
 	heartbeatsPerTimeout = 6
-	// firstReport is how long Wait waits before its first report.
+	// firstReport is how long Wait blocks before it first reports that the ensemble is unreachable.
 	firstReport = time.Second
 	// reportInterval is the time between two reports that the ensemble is unreachable.
 	reportInterval = 10 * time.Second
@@ -34,22 +35,24 @@ type Config struct {
 	SessionTimeout time.Duration
 	// AbsolutePaths means that the caller's paths already include the chroot.
 	AbsolutePaths bool
-	// Renew continues in a new session after an expiry. It is only safe without ephemeral nodes and watches.
+	// Renew makes the client start a new session after the session expires. That is safe only if the caller uses
+	// neither ephemeral nodes nor watches.
 	Renew bool
 
 	failFast bool // a request fails when no server is reachable, instead of waiting
 }
 
-// Session is a ZooKeeper session. It reconnects as often as necessary. When it expires it ends, and every request fails
-// with ErrExpired, unless Config.Renew is set. It is safe for concurrent use, and concurrent requests are pipelined.
+// Session is a ZooKeeper session. It reconnects as often as necessary. After the session expires, every request fails
+// with ErrExpired, unless Config.Renew is set. A Session is safe for concurrent use, and concurrent requests are
+// pipelined.
 //
-// A request waits for a connection until its context ends. A read is retried after a lost connection. A write fails with
-// ErrLost instead, because only the caller knows whether it is safe to repeat.
+// A request waits for a connection until its context ends. A read is retried after a lost connection. A write fails
+// with ErrLost instead, because only the caller knows whether it is safe to repeat.
 type Session struct {
 	cfg     Config
 	log     hclog.Logger
 	chroot  string
-	acl     []zk.ACL // of new nodes
+	acl     []zk.ACL // the ACL of new znodes
 	conn    *zk.Conn
 	dialer  *dialer
 	started time.Time
@@ -173,13 +176,14 @@ func (s *Session) SilenceLimit() time.Duration { return s.Timeout() * 2 / 3 }
 func (s *Session) Close() {
 	s.end(ErrClosed)
 	s.conn.Close()
-	s.dialer.closeConn() // The library would wait for an unresponsive server.
+	s.dialer.closeConn() // Otherwise the library would wait for an unresponsive server.
 	s.goroutines.Wait()
 }
 
 // end ends the session. Only the first call has an effect.
 func (s *Session) end(cause error) {
-	s.dialer.stop() // This comes first, or the library would start a new session and send the queued requests in it.
+	// Stop the dialer first. Otherwise the library would start a new session and send the queued requests in it.
+	s.dialer.stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {
@@ -226,7 +230,9 @@ func (s *Session) handleGrant(g grant) {
 	}
 	s.mu.Unlock()
 	if previous != 0 && previous != g.session && !s.cfg.Renew {
-		s.end(ErrExpired) // The stopped dialer should prevent this. No write may be sent in a different session.
+		// Stopping the dialer should already prevent a new session. End anyway, because no write may be sent in a
+		// different session.
+		s.end(ErrExpired)
 		return
 	}
 	s.recordResponse(g.requested)
@@ -240,7 +246,8 @@ func (s *Session) handleGrant(g grant) {
 	}
 }
 
-// heartbeat sends small requests until the session ends, so that Silence stays short while the server responds.
+// heartbeat sends small requests until the session ends, so that an idle session is not mistaken for an unresponsive
+// server.
 func (s *Session) heartbeat(ctx context.Context) {
 	select {
 	case <-s.established:
@@ -248,7 +255,8 @@ func (s *Session) heartbeat(ctx context.Context) {
 		return
 	}
 	interval := s.Timeout() / heartbeatsPerTimeout
-	// The interval counts from the start of a request. A request that waited for a reconnect is followed by the next at once.
+	// The heartbeat interval is measured from the start of the previous request. If that request had to wait for a
+	// reconnect, the next request is therefore sent immediately.
 	for start := time.Now(); ; {
 		select {
 		case <-s.done:
@@ -256,14 +264,14 @@ func (s *Session) heartbeat(ctx context.Context) {
 		case <-time.After(interval - time.Since(start)):
 		}
 		start = time.Now()
-		_ = s.once(ctx, func() error { // A failure shows up as an increase of Silence.
+		_ = s.once(ctx, func() error { // The error can be ignored: Silence keeps growing if there is no response.
 			_, _, err := s.conn.Exists(s.full("/"))
 			return err
 		})
 	}
 }
 
-// recordResponse records that the request that started at start got a response.
+// recordResponse records the start time of a request that got a response.
 func (s *Session) recordResponse(start time.Time) {
 	at := int64(start.Sub(s.started))
 	for {
@@ -282,7 +290,8 @@ func (s *Session) full(path string) string {
 	return s.chroot + path
 }
 
-// once sends one request. The library has no contexts, so the request may still be applied after ctx ends.
+// once sends one request. The client library does not support cancellation, so the request may still be applied after
+// ctx ends.
 func (s *Session) once(ctx context.Context, call func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -331,7 +340,8 @@ func (s *Session) do(ctx context.Context, op, path string, idempotent bool, call
 	}
 }
 
-// explain adds the cause of the last failed connection attempt to err. The library only reports that it has no server.
+// explain adds the cause of the last failed connection attempt to err. The client library reports only that no server
+// is reachable, and not why.
 func (s *Session) explain(err error) error {
 	if cause := s.ConnectionError(); cause != nil {
 		return fmt.Errorf("%w: %w", err, cause)

@@ -160,7 +160,8 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	cfg := r.proxied()
-	cfg.Address += strings.Repeat(","+cfg.Address, 7) // with many servers, the library does not exhaust its list and drop queued requests
+	// List the server many times. The library drops its queued requests once it has tried every server in the list.
+	cfg.Address += strings.Repeat(","+cfg.Address, 7)
 	s := open(t, cfg)
 	require.Equal(t, 2*time.Second, s.Timeout())
 	ctx, root := t.Context(), r.root
@@ -176,7 +177,7 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 		return nil
 	})
 	late := make(chan error, 40)
-	for range cap(late) { // more than the library's queue holds; they wait for a connection
+	for range cap(late) { // send more requests than the library can queue; all of them wait for a connection
 		go func() { late <- s.Create(ctx, root+"/late", nil) }()
 	}
 	await(t, "the deletion of the ephemeral node", gone)
@@ -307,7 +308,7 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
-// proxied connects through the proxy, with a session timeout that a test can wait for.
+// proxied returns a config that connects through the proxy and has a short session timeout.
 func (f *fixture) proxied() Config {
 	return Config{Address: f.proxy.Addr(), SessionTimeout: 2 * time.Second}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// DeletesPerTransaction is the size above which transactions of deletes were measured to be no faster.
+// DeletesPerTransaction limits the deletions in one transaction. Larger transactions were no faster in benchmarks.
 const DeletesPerTransaction = 250
 
 // Op is one operation of a transaction.
@@ -46,7 +46,7 @@ func SetOp(node string, data []byte, version int32) Op {
 // DeleteOp removes a znode.
 func DeleteOp(node string, version int32) Op { return Op{kind: opDelete, Path: node, version: version} }
 
-// CheckOp makes the transaction fail unless the znode has the version.
+// CheckOp makes the transaction fail unless the znode has the given version.
 func CheckOp(node string, version int32) Op { return Op{kind: opCheck, Path: node, version: version} }
 
 // IsDelete reports whether the operation removes a znode.
@@ -170,7 +170,7 @@ func (s *Session) DeleteTreeOps(ctx context.Context, roots ...string) ([]Op, err
 	return ops, nil
 }
 
-// DeleteTreeAtVersion removes a znode and its descendants in one transaction, if the znode has the version.
+// DeleteTreeAtVersion removes a znode and its descendants in one transaction, if the znode has the given version.
 func (s *Session) DeleteTreeAtVersion(ctx context.Context, node string, version int32) error {
 	ops, err := s.DeleteTreeOps(ctx, node)
 	if err != nil || len(ops) == 0 {
@@ -180,8 +180,8 @@ func (s *Session) DeleteTreeAtVersion(ctx context.Context, node string, version 
 	return s.Multi(ctx, ops...)
 }
 
-// DeleteUnchanged removes a znode and its descendants if the znode still has the version, and otherwise returns
-// ErrBadVersion. It also removes the parent if that is then empty. A missing znode is not an error.
+// DeleteUnchanged removes a znode and its descendants if the znode still has the given version, and otherwise returns
+// ErrBadVersion. It also removes the parent if the parent is then empty. A missing znode is not an error.
 func (s *Session) DeleteUnchanged(ctx context.Context, node string, version int32) error {
 	err := s.Delete(ctx, node, version)
 	if errors.Is(err, ErrNotEmpty) {

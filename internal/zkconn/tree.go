@@ -18,15 +18,18 @@ import (
 // AllNodes is the limit that makes Inspect visit every node.
 const AllNodes = math.MaxInt
 
-// Tree is a node that belongs to a route, with all its descendants: the Helix cluster or the consumer group.
+// Tree is a znode that belongs to a route, with all its descendants. The znode is the root of either the route's Helix
+// cluster or its consumer group.
 //
 // Ancestors such as the chroot and /consumers count as part of the tree if they contain nothing else. An ancestor that
-// is shared with Kafka or with another route is never reported or changed. Neither is the root.
+// is shared with Kafka or with another route is never reported or changed. The ZooKeeper root is never reported or
+// changed either.
 type Tree struct {
 	Address  string // the servers and the chroot
 	Security Security
 	Path     string // includes the chroot
-	// Sibling is the path of the route's other tree, if that has the same ensemble and credentials.
+	// Sibling is the path of the route's other tree (Helix cluster or consumer group), if both trees use the same
+	// ensemble and credentials.
 	Sibling string
 }
 
@@ -42,7 +45,7 @@ func OffsetsTree(address string, security Security, group string) Tree {
 	return Tree{Address: address, Security: security, Path: chroot + "/consumers/" + group}
 }
 
-// Link makes two trees siblings if they have the same ensemble and credentials.
+// Link stores each tree's path in the other tree's Sibling field, if both use the same ensemble and credentials.
 func Link(a, b *Tree) {
 	x, y := a.Security.Digest, b.Security.Digest
 	if x != nil && y != nil && *x == *y && SameEnsemble(b.Address, a.Address) {
@@ -50,17 +53,19 @@ func Link(a, b *Tree) {
 	}
 }
 
-// Report is the result of a walk over a tree.
+// Report is the result of checking or updating the ACLs of a tree of znodes.
 type Report struct {
 	Nodes int // how many nodes were visited
-	// Open lists, in order, the nodes that give anonymous clients more permissions than a new node would.
+	// Open lists, in sorted order, the znodes whose ACL gives anonymous clients more permissions than the configured
+	// ACL.
 	Open []string
 	// Changed is the number of nodes whose ACL Secure replaced.
 	Changed int
 }
 
-// Inspect checks that the credentials can write to the tree, and lists its open nodes. It changes nothing. It walks
-// breadth-first and stops after limit nodes. The error matches ErrDenied if access to a node is denied.
+// Inspect checks that the credentials can write to the tree, and lists the znodes that give anonymous clients too many
+// permissions. It changes nothing. It visits the znodes breadth-first and stops after limit znodes. The error matches
+// ErrDenied if access to a znode is denied.
 func (t Tree) Inspect(ctx context.Context, limit int) (Report, error) {
 	w, err := t.newWalker(ctx)
 	if err != nil {
@@ -73,8 +78,8 @@ func (t Tree) Inspect(ctx context.Context, limit int) (Report, error) {
 	return w.report, err
 }
 
-// Secure gives every node of the tree the ACL of a new node. It keeps ACL entries for other users. oldPassword is the
-// user's previous password after a password change, and otherwise empty. An interrupted call can be repeated.
+// Secure applies the configured ACL to every znode of the tree. It keeps ACL entries for other users. oldPassword is
+// the user's previous password after a password change, and otherwise empty. An interrupted call can be repeated.
 func (t Tree) Secure(ctx context.Context, oldPassword string) (Report, error) {
 	if t.Security.Digest == nil {
 		return Report{}, fmt.Errorf("%s is not set", t.Security.authKey())
@@ -95,12 +100,12 @@ func (t Tree) Secure(ctx context.Context, oldPassword string) (Report, error) {
 	return w.report, err
 }
 
-// walker is one walk over a tree.
+// walker holds the state of one traversal of a tree of znodes.
 type walker struct {
 	Tree
 
 	session *Session
-	update  bool // replace ACLs
+	update  bool // replace the ACLs instead of only checking them
 
 	mu     sync.Mutex
 	report Report // guarded by mu
@@ -112,7 +117,7 @@ func (t Tree) newWalker(ctx context.Context) (*walker, error) {
 	return &walker{Tree: t, session: session}, err
 }
 
-// ignoreDeleted drops the error for a node that was deleted during the walk.
+// ignoreDeleted drops the error for a znode that was deleted while the tree was being traversed.
 func ignoreDeleted(err error) error {
 	if errors.Is(err, ErrNotFound) {
 		return nil
@@ -120,8 +125,9 @@ func ignoreDeleted(err error) error {
 	return err
 }
 
-// probe checks that the client may create a node in the tree or, if the tree does not exist yet, in its closest
-// ancestor. The transaction always fails, because a new node has version 0. The error shows which step failed.
+// probe checks that the client may create a znode in the tree or, if the tree does not exist yet, in its closest
+// ancestor. It sends a transaction that creates a znode and then requires that znode to have version 1. A new znode has
+// version 0, so the transaction always fails and changes nothing. The error shows whether the creation was allowed.
 func (w *walker) probe(ctx context.Context) error {
 	for parent := w.Path; ; parent = path.Dir(parent) {
 		node := path.Join(parent, "causeway-access-check")
@@ -134,8 +140,9 @@ func (w *walker) probe(ctx context.Context) error {
 	}
 }
 
-// walk visits parents before it lists their children. When Secure has closed a parent, an anonymous client can no
-// longer add a child that the walk would miss. A node that denies access is an error, but the other nodes are still visited.
+// walk traverses the tree, and processes each znode before it lists that znode's children. Once Secure has restricted a
+// parent's ACL, an anonymous client can no longer add a child that the traversal would miss. If access to a znode is
+// denied, walk still visits the other znodes and then returns the error.
 func (w *walker) walk(ctx context.Context, limit int) error {
 	var denied error
 	for ancestor := path.Dir(w.Path); ancestor != "/"; ancestor = path.Dir(ancestor) {
@@ -143,7 +150,7 @@ func (w *walker) walk(ctx context.Context, limit int) error {
 		if err == nil && exclusive {
 			err = w.visit(ctx, ancestor)
 		}
-		if err != nil && !errors.Is(err, ErrDenied) { // An ancestor that denies access belongs to an administrator.
+		if err != nil && !errors.Is(err, ErrDenied) { // Skip an ancestor that denies access; an administrator manages it.
 			return err
 		}
 	}
@@ -179,7 +186,7 @@ func (w *walker) children(ctx context.Context, node string) ([]string, error) {
 	return names, ignoreDeleted(err)
 }
 
-// exclusive reports whether a node contains nothing but the route's trees.
+// exclusive reports whether a znode contains nothing except this route's Helix cluster and consumer group.
 func (w *walker) exclusive(ctx context.Context, node string) (bool, error) {
 	if node == w.Path || node == w.Sibling {
 		return true, nil
@@ -196,7 +203,7 @@ func (w *walker) exclusive(ctx context.Context, node string) (bool, error) {
 	return err == nil, err
 }
 
-// visit reads the ACL of one node, and replaces it if the walk updates ACLs.
+// visit reads the ACL of one znode, and replaces it if w.update is set.
 func (w *walker) visit(ctx context.Context, node string) error {
 	var acl []zk.ACL
 	err := w.session.do(ctx, "read the ACL of", node, true, func() (err error) {
@@ -235,8 +242,8 @@ func (w *walker) visit(ctx context.Context, node string) error {
 	return nil
 }
 
-// secured returns the ACL of a new node, followed by the entries of acl that are for other users. It keeps nothing of
-// an ACL that anonymous clients could edit, because an attacker may have added an entry.
+// secured returns the configured ACL, followed by the entries of acl that are for other users. If anonymous clients
+// were allowed to edit acl, none of its entries are kept, because an attacker may have added an entry.
 func (w *walker) secured(acl []zk.ACL) []zk.ACL {
 	next := w.Security.ACL()
 	if anonymousPermissions(acl)&zk.PermAdmin != 0 {

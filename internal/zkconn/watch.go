@@ -24,9 +24,10 @@ type Event struct {
 	Path string
 }
 
-// Notify is called at most once per watch. It runs on the library's goroutine and must not block. A call means that the
-// znode may have changed, and it comes before any response that shows the change. To see the next change, read the znode
-// again with a watch. Every watch fires after a reconnect. No watch fires when the session ends; see Session.Done.
+// Notify is called at most once per watch. It runs on the client library's goroutine and must not block. A call means
+// that the znode may have changed. The call happens before any response that shows the change is delivered. To see the
+// next change, read the znode again with a watch. Every watch fires after a reconnect. No watch fires when the session
+// ends; see Session.Done.
 type Notify func(Event)
 
 // watchKey identifies a watch on a znode or on its list of children.
@@ -37,8 +38,8 @@ type watchKey struct {
 
 type watch struct{ notify Notify }
 
-// arm registers a watch before its request is sent, so an event in between causes an extra call and is not lost. Call
-// disarm if the server did not set the watch.
+// arm registers a watch before its request is sent. An event that arrives before the response is therefore not lost; at
+// worst, it causes an extra notification. Call disarm if the server did not set the watch.
 func (s *Session) arm(key watchKey, notify Notify) (disarm func()) {
 	w := &watch{notify}
 	s.mu.Lock()

@@ -46,7 +46,7 @@ func TestRequestsAreAuthenticatedAfterReconnectAndExpiry(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
 	conn := connect(t, proxy.Addr(), security, 2*time.Second)
-	// A request is always queued, so it is the first one on each new connection.
+	// The write is retried continuously, so it is the first request on each new connection.
 	write := func() {
 		for end := time.Now().Add(deadline); ; {
 			_, err := conn.Set(node, nil, -1)

@@ -20,7 +20,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/storetest"
 )
 
-// partitionsPerSave is the number of partitions in each save of the child. After a kill, all must have the same offset.
+// partitionsPerSave is the number of partitions that the child process writes in each save. After the child is killed,
+// all those partitions must have the same offset.
 const partitionsPerSave = 40
 
 func child(mode, dir string) error {
@@ -83,7 +84,8 @@ func startChild(t *testing.T, mode, dir string) (*exec.Cmd, *bufio.Scanner) {
 	return cmd, bufio.NewScanner(out)
 }
 
-// readSome reads a random number of lines from the child, at least one, and returns the last offset.
+// readSome reads a random number of output lines from the child process, at least one, and returns the offset in the
+// last line.
 func readSome(t *testing.T, lines *bufio.Scanner) route.Offset {
 	t.Helper()
 	last := route.NoOffset
@@ -96,7 +98,7 @@ func readSome(t *testing.T, lines *bufio.Scanner) route.Offset {
 	return last
 }
 
-// storedOffset returns the offset that all partitions must have in common.
+// storedOffset checks that all partitions have the same stored offset, and returns that offset.
 func storedOffset(t *testing.T, dir string) route.Offset {
 	t.Helper()
 	s, err := Open(dir)

@@ -137,9 +137,9 @@ func putNumber(meta *bbolt.Bucket, key []byte, n int) error {
 	return put(meta, key, []byte(strconv.Itoa(n)))
 }
 
-// incrementCount counts the first checkpoint of a partition. Checkpoints are never deleted, so a mismatch with the
-// count indicates corruption. Without the count, partitions whose checkpoints were lost with a damaged page would
-// appear to have never been mirrored.
+// incrementCount increments the stored number of checkpoints. It is called for the first checkpoint of a partition.
+// Checkpoints are never deleted, so finding a different number of checkpoints indicates corruption. Without the count,
+// partitions whose checkpoints were lost with a damaged page would appear to have never been mirrored.
 func incrementCount(tx *bbolt.Tx) error {
 	meta := tx.Bucket(metaBucket())
 	n, err := number(meta, countKey())
@@ -159,7 +159,7 @@ func checkAll(tx *bbolt.Tx) error {
 			return err
 		}
 		c, err := readCheckpoint(tx, p)
-		if err == nil && c == nil { // a corrupt branch page misdirects the lookup
+		if err == nil && c == nil { // a corrupt B+tree branch page can hide an existing key
 			err = fmt.Errorf("checkpoint of %s: %w: the entry exists but a lookup by its key fails", p, offsets.ErrCorrupt)
 		}
 		return err

@@ -49,7 +49,7 @@ func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Pa
 	return found, nil
 }
 
-// Save stores all checkpoints that offsets.Advance accepts, in one transaction.
+// Save stores, in one transaction, all checkpoints that pass the checks of offsets.Advance.
 func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
 	var errs []error
 	for _, c := range checkpoints {
@@ -82,7 +82,7 @@ func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) erro
 	return err
 }
 
-// Begin replaces old with next, or returns offsets.ErrConflict.
+// Begin replaces the stored checkpoint with next if it still equals old, and otherwise returns offsets.ErrConflict.
 func (s *Store) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets.Checkpoint) error {
 	if err := next.Validate(); err != nil {
 		return err
@@ -148,7 +148,8 @@ func (s *Store) Route(ctx context.Context) (offsets.Route, error) {
 	return r, err
 }
 
-// SaveRoute stores the route's state with the next version, or returns offsets.ErrConflict.
+// SaveRoute stores the route's state and increments its version. It returns offsets.ErrConflict if another writer
+// changed the state first.
 func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
 	return s.update(ctx, "save route", func(tx *bbolt.Tx) error {
 		now, err := readRoute(tx)

@@ -15,7 +15,8 @@ import (
 // of earlier ones. The suite closes the store.
 type Open func() offsets.Store
 
-// Run runs the suite. fresh must return an Open for a new, empty location.
+// Run runs the conformance tests. Each call of fresh must return a function that opens a store at a new, empty
+// location.
 func Run(t *testing.T, fresh func(t *testing.T) Open) {
 	t.Helper()
 	tests := map[string]func(*testing.T, Open){
@@ -161,8 +162,8 @@ func testSave(t *testing.T, open Open) {
 	requireStored(t, s, stale)
 }
 
-// testClean checks that only the last writer can mark a checkpoint as clean. Other writers cannot know whether it has
-// records in flight.
+// testClean checks that only the worker that wrote the previous checkpoint can mark the checkpoint as a clean shutdown.
+// Other workers cannot know whether that worker has records in flight.
 func testClean(t *testing.T, open Open) {
 	t.Helper()
 	s := opened(t, open)

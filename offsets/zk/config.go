@@ -18,7 +18,7 @@ type Config struct {
 	// Address is the ZooKeeper connection string: "host:port,host:port/chroot". The chroot must already exist. The
 	// default port is 2181.
 	Address string
-	// Security holds the credentials and TLS settings, and decides the ACL of new nodes.
+	// Security holds the credentials and TLS settings. It also determines the ACL of new znodes.
 	Security zkconn.Security
 	// Group is the consumer group under which uReplicator stores the route's offsets.
 	Group string

@@ -5,8 +5,8 @@
 // # Guarantees
 //
 //   - Both znodes are written in one transaction, and only if their versions have not changed.
-//   - If another program writes the offset znode, that offset takes precedence and Load marks the checkpoint as
-//     foreign. The same applies to a uReplicator offset that has no checkpoint.
+//   - If another program writes the offset znode, that offset takes precedence and Load sets Checkpoint.Foreign. The
+//     same applies to a uReplicator offset that has no checkpoint.
 //   - A deleted checkpoint is an error. The partition is never treated as new.
 //   - If ZooKeeper is unreachable or the chroot does not exist, operations fail with offsets.ErrUnavailable within a
 //     bounded time. The store never appears empty for those reasons, and it never creates the chroot.

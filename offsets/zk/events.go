@@ -38,8 +38,8 @@ func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 	})
 }
 
-// trim deletes events beyond offsets.MaxEvents, on a best-effort basis. Readers ignore any that remain, and the first
-// trim of the next process deletes them.
+// trim deletes the oldest events when there are more than offsets.MaxEvents. If a deletion fails, readers ignore the
+// excess events, and the next process deletes them the first time it calls trim.
 func (s *Store) trim(ctx context.Context, newest string) {
 	n, err := strconv.Atoi(newest[strings.LastIndexByte(newest, '-')+1:])
 	if err != nil || n < offsets.MaxEvents {

@@ -107,7 +107,7 @@ func TestForeignOffsetWins(t *testing.T) {
 	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	c := storetest.Checkpoint("orders", 3, 1200)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
-	o.set(o.offsetPath("orders", 3), "1200") // writing the same value does not make the offset foreign
+	o.set(o.offsetPath("orders", 3), "1200") // rewriting the same offset does not count as an external change
 	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 1)}))
 
 	for _, offset := range []int{700, 2500} {
@@ -133,8 +133,8 @@ func TestForeignOffsetWins(t *testing.T) {
 	}
 }
 
-// requireNotSavedOver checks that a store with a stale cache cannot overwrite a foreign offset, even with a save that
-// leaves the offset unchanged.
+// requireNotSavedOver checks that a store with a stale cache cannot overwrite an offset that another program wrote,
+// even if the saved checkpoint has the same offset as before.
 func requireNotSavedOver(t *testing.T, cfg Config, before offsets.Checkpoint) {
 	t.Helper()
 	s := open(t, cfg)
@@ -218,8 +218,8 @@ func TestUnreadableZnodeErrorIncludesPathAndReason(t *testing.T) {
 	require.ErrorIs(t, s.SaveRoute(t.Context(), offsets.NoRoute()), offsets.ErrCorrupt)
 }
 
-// Regression test: an ACL error on one partition was a StorageError. It stopped the worker, and then every other worker
-// that the partition was assigned to.
+// Regression test: an ACL error on one partition was returned as a StorageError. That error stopped the worker, and
+// then stopped each worker to which the partition was reassigned.
 func TestForeignACLAffectsOnlyItsPartition(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
@@ -281,7 +281,7 @@ func TestDeniedRouteZnodeIsAStorageError(t *testing.T) {
 	chroot := newChroot()
 	s, o := open(t, config(t, chroot)), newExternalClient(t, chroot)
 	require.NoError(t, s.SaveRoute(t.Context(), offsets.Route{SourceCluster: "x", ProducerID: 1}))
-	_, err := o.conn.SetACL(o.root+"/causeway", zookeeper.WorldACL(zookeeper.PermAdmin), -1) // the route's znode affects all partitions
+	_, err := o.conn.SetACL(o.root+"/causeway", zookeeper.WorldACL(zookeeper.PermAdmin), -1) // an ACL on the route's znode affects all partitions
 	require.NoError(t, err)
 	_, err = s.Route(t.Context())
 	require.ErrorIs(t, err, fs.ErrPermission)
@@ -290,7 +290,8 @@ func TestDeniedRouteZnodeIsAStorageError(t *testing.T) {
 	require.NotErrorIs(t, err, offsets.ErrUnavailable)
 }
 
-// Each store caches its own writes and must detect that the other store has written since.
+// Two stores write alternately. Each store caches its own writes and must detect that the other store has changed the
+// znodes in the meantime.
 func TestTwoStoresTakeTurns(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, newChroot())
@@ -316,8 +317,8 @@ func TestTwoStoresTakeTurns(t *testing.T) {
 	}
 }
 
-// With concurrent writers, a reader must never mistake a partly read checkpoint for a foreign one, and offsets must
-// never decrease.
+// With concurrent writers, a reader can read a partition's two znodes from different writes. The reader must never
+// mistake that for an offset that another program wrote, and the offsets that it reads must never decrease.
 func TestReaderNeverSeesAPartialWrite(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, newChroot())
@@ -348,7 +349,7 @@ func TestReaderNeverSeesAPartialWrite(t *testing.T) {
 			}
 		})
 	}
-	go func() { // the test waits for done
+	go func() { // the test waits for this goroutine by receiving from done
 		wg.Wait()
 		close(done)
 	}()

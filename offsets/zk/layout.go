@@ -49,7 +49,7 @@ type layout struct{ group string }
 
 func (l layout) offsets() string           { return l.group + "/offsets" }
 func (l layout) offsetsOf(t string) string { return l.offsets() + "/" + t }
-func (l layout) causeway() string          { return l.group + "/causeway" } // contains the route state
+func (l layout) causeway() string          { return l.group + "/causeway" } // this znode holds the route state
 func (l layout) topic(t string) string     { return l.causeway() + "/" + t }
 func (l layout) events() string            { return l.group + "/causeway-events" }
 func (l layout) offsetPath(p route.Partition) string {
@@ -121,7 +121,7 @@ func parseTopic(path string, text []byte) (topicRecord, error) {
 	return r, nil
 }
 
-// with returns a copy of the record with the given topic ID and the partitions added.
+// with returns a copy of the record in which the topic ID is replaced and the given partitions are added.
 func (r topicRecord) with(id route.TopicID, partitions []int32) topicRecord {
 	all := slices.Concat(r.Partitions, partitions)
 	slices.Sort(all)

@@ -74,11 +74,11 @@ func TestLastErrorIsReportedDuringOutage(t *testing.T) {
 	require.NoError(t, s.LastError())
 	p.Refuse()
 	eventually(t, func() bool { _, err := s.Load(t.Context(), parts); return err != nil })
-	eventually(t, func() bool { return s.LastError() == nil }) // the error expires when there are no more operations
+	eventually(t, func() bool { return s.LastError() == nil }) // LastError stops reporting an old error after a while
 }
 
-// The proxy holds the response until the write is visible, and then closes the connection. The store must recognize the
-// write as its own.
+// The proxy withholds ZooKeeper's response until the write has been applied, and then closes the connection. The store
+// must recognize the write as its own.
 func TestLostResponseIsNotAConflict(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
@@ -318,14 +318,14 @@ func TestEventsAreReadDespiteHighLatency(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	s, p := proxied(t, chroot, DefaultConfig().Timeout)
-	const many = 200 // round trips of 100 ms each: twice the timeout
+	const many = 200 // reading them one by one, at 100 ms each, would take twice the timeout
 	require.NoError(t, s.SaveEvent(t.Context(), []byte(`{"id":0}`)))
 	o := newExternalClient(t, chroot)
 	for i := 1; i < many; i++ {
 		_, err := o.conn.Create(s.paths.events()+"/"+eventPrefix, fmt.Appendf(nil, `{"id":%d}`, i), zookeeper.FlagSequence, zookeeper.WorldACL(zookeeper.PermAll))
 		require.NoError(t, err)
 	}
-	p.SetDelay(50 * time.Millisecond) // one way
+	p.SetDelay(50 * time.Millisecond) // delay in each direction
 	found, _, err := s.EventsAfter(t.Context(), "")
 	require.NoError(t, err)
 	require.Len(t, found, many)

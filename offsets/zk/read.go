@@ -27,7 +27,7 @@ type entry struct {
 	checkpoint                       *offsets.Checkpoint // nil if nothing is stored
 	offset                           route.Offset        // value of the offset znode
 	offsetVersion, checkpointVersion int32
-	cached                           bool  // came from the cache, so it may be stale
+	cached                           bool  // the entry came from the cache, so it may be stale
 	err                              error // a *NodeError if the stored state cannot be read
 }
 
@@ -46,7 +46,7 @@ func (s *Store) sync(ctx context.Context) error {
 		return err
 	}
 	switch found, _, err := s.session.Exists(ctx, s.root, nil); {
-	case found, errors.Is(err, zkconn.ErrDenied): // A server denies the request only if the node exists.
+	case found, errors.Is(err, zkconn.ErrDenied): // ZooKeeper denies an exists request only if the znode exists.
 		s.rootMissing.Store(false)
 		return nil
 	case err != nil:
@@ -114,8 +114,8 @@ func (s *Store) readPartition(ctx context.Context, p route.Partition) (entry, er
 	}
 }
 
-// denied converts an ACL error into an error entry, so that it affects only one partition. It returns any other error
-// unchanged.
+// denied converts an ACL error into an entry that holds the error, so that only the affected partition fails. It
+// returns any other error unchanged.
 func denied(path string, err error) (entry, error) {
 	if !errors.Is(err, zkconn.ErrDenied) {
 		return entry{}, err
@@ -123,8 +123,8 @@ func denied(path string, err error) (entry, error) {
 	return entry{err: &NodeError{Path: path, Err: fmt.Errorf("%w: %w", offsets.ErrCorrupt, err)}}, nil
 }
 
-// parseEntry builds an entry from the offset znode and the checkpoint znode. If their offsets differ, the offset znode
-// takes precedence and the checkpoint is marked as foreign.
+// parseEntry builds an entry from the offset znode and the checkpoint znode. If their offsets differ, another program
+// has written the offset znode. That offset then takes precedence, and Checkpoint.Foreign is set.
 func (s *Store) parseEntry(p route.Partition, offsetNode, checkpointNode node) entry {
 	e := entry{offsetVersion: offsetNode.version, checkpointVersion: checkpointNode.version}
 	if offsetNode.version == absent && checkpointNode.version == absent {

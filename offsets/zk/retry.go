@@ -50,7 +50,7 @@ func (r *recentError) get() error {
 	return r.err
 }
 
-// retry calls attempt and records the result for LastError, unless the caller canceled the operation.
+// retry runs an operation with retries, and records the result for LastError unless the caller canceled the operation.
 func (s *Store) retry(ctx context.Context, op string, try func(context.Context) error) error {
 	err := s.attempt(ctx, op, try)
 	switch {
@@ -63,8 +63,9 @@ func (s *Store) retry(ctx context.Context, op string, try func(context.Context) 
 	return err
 }
 
-// attempt calls try until it succeeds, fails with an error that is not retriable, or Config.Timeout has passed. An
-// abandoned write may have been applied, so the error is ErrUnavailable and does not match the context's error.
+// attempt calls try until it succeeds, fails with an error that is not retriable, or Config.Timeout has passed. A write
+// that was interrupted may still have been applied. The error is then ErrUnavailable and not the context's error, which
+// would tell the caller that nothing was written.
 func (s *Store) attempt(ctx context.Context, op string, try func(context.Context) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -86,7 +87,7 @@ func (s *Store) attempt(ctx context.Context, op string, try func(context.Context
 	}
 }
 
-// read is retry for operations that change nothing. It returns the context's error if the context has ended.
+// read runs a read-only operation with retries. It returns the context's error if the context has ended.
 func (s *Store) read(ctx context.Context, op string, try func(context.Context) error) error {
 	err := s.retry(ctx, op, try)
 	if ctx.Err() != nil && errors.Is(err, offsets.ErrUnavailable) {

@@ -18,7 +18,8 @@ func (s *Store) Route(ctx context.Context) (offsets.Route, error) {
 	return r, err
 }
 
-// SaveRoute stores the route's state with the next version, or returns offsets.ErrConflict.
+// SaveRoute stores the route's state and increments its version. It returns offsets.ErrConflict if another writer
+// changed the state first.
 func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
 	return s.retry(ctx, "save route", func(ctx context.Context) error {
 		for range maxRounds {
@@ -31,7 +32,7 @@ func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
 	})
 }
 
-// saveRoute makes one attempt. It returns false if another writer changed the znode first.
+// saveRoute makes one attempt to store the route's state. It returns false if another writer changed the znode first.
 func (s *Store) saveRoute(ctx context.Context, r offsets.Route) (bool, error) {
 	now, version, err := s.readRoute(ctx)
 	if err != nil {

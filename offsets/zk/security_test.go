@@ -41,7 +41,8 @@ func TestNoAuthIsNotAMissingCheckpoint(t *testing.T) {
 	}
 }
 
-// A denied save is reported as a conflict, which callers also get when another owner is ahead, and which they ignore.
+// Save reports a write that an ACL rejected as a conflict. Callers ignore conflicts, because a conflict normally means
+// that another worker has stored a later checkpoint. LastError must therefore report the ACL error.
 func TestDeniedSaveIsReportedByLastError(t *testing.T) {
 	t.Parallel()
 	cfg, stored := config(t, newChroot()), storetest.Checkpoint("t", 0, 10)

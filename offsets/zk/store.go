@@ -26,13 +26,14 @@ type Store struct {
 	paths   layout
 	cache   cache
 	parents parents
-	trimmed sync.Once // first deletion of old events
+	trimmed sync.Once // makes only the first call of trim list all events
 
 	rootMissing atomic.Bool // the missing chroot has been logged
 
 	unavailable recentError // the error of the last operation, if that was ErrUnavailable
-	// denied is the last checkpoint write that an ACL rejected. Save reports it as a conflict, and callers ignore conflicts
-	// because they normally mean that another owner is ahead. Successful operations on other nodes do not clear it.
+	// denied holds the error of the last checkpoint write that an ACL rejected. Save reports such a write as a
+	// conflict. Callers ignore conflicts, because a conflict normally means that another worker has stored a later
+	// checkpoint. Successful operations on other znodes do not clear this error.
 	denied recentError
 }
 
@@ -46,7 +47,8 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	// The store has no ephemeral nodes and no watches, so it can continue in a new session. Its errors name absolute paths.
+	// The store has no ephemeral nodes and no watches, so it can continue in a new session after an expiry. It uses
+	// paths that include the chroot, so that its errors show the full path.
 	session, err := zkconn.Connect(ctx, zkconn.Config{
 		Address: cfg.Address, Security: cfg.Security, SessionTimeout: cfg.SessionTimeout, Renew: true, AbsolutePaths: true,
 	}, log)
@@ -68,8 +70,8 @@ func (s *Store) Close() error {
 func (s *Store) LastError() error { return cmp.Or(s.unavailable.get(), s.denied.get()) }
 
 // Load reads checkpoints. If the znodes of some partitions are unreadable, it returns the other checkpoints together
-// with a joined error that has a *NodeError for each of those partitions. A checkpoint is marked as foreign if another
-// program wrote its offset znode.
+// with a joined error that has a *NodeError for each of those partitions. Checkpoint.Foreign is set if another program
+// wrote the partition's offset znode.
 func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	found := make(map[route.Partition]offsets.Checkpoint, len(parts))
 	var errs []error
@@ -112,7 +114,7 @@ func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) erro
 	return conflictError(changes)
 }
 
-// Begin replaces old with next, or returns offsets.ErrConflict.
+// Begin replaces the stored checkpoint with next if it still equals old, and otherwise returns offsets.ErrConflict.
 func (s *Store) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets.Checkpoint) error {
 	if err := next.Validate(); err != nil {
 		return err
@@ -144,8 +146,8 @@ func (s *Store) BeginAll(ctx context.Context, all []offsets.BeginRequest) error 
 	return conflictError(changes)
 }
 
-// beginChange returns the change for a Begin request. It evicts the partition from the cache, because only the
-// currently stored state shows whether the request conflicts or has already been applied.
+// beginChange converts a Begin request into a pending checkpoint update. It evicts the partition from the cache,
+// because only the currently stored state shows whether the request conflicts or has already been applied.
 func (s *Store) beginChange(b offsets.BeginRequest) *change {
 	s.cache.forget(b.Next.Partition)
 	return &change{next: b.Next, replacesMissing: b.ReplacesMissing, decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) {

@@ -19,7 +19,8 @@ const (
 	// The size limits of one transaction. ZooKeeper rejects requests of about 1 MiB or more.
 	maxPartitions = 100
 	maxBytes      = 256 << 10
-	// maxRounds is the number of immediate attempts after version conflicts, before the store backs off.
+	// maxRounds is how many times a write is attempted without delay after version conflicts, before the store backs
+	// off.
 	maxRounds = 4
 	// maxInFlight is the maximum number of concurrent transactions.
 	maxInFlight = 32
@@ -29,22 +30,23 @@ const (
 type change struct {
 	next   offsets.Checkpoint
 	decide func(now *offsets.Checkpoint) (offsets.Checkpoint, error) // returns the checkpoint to store, or an error
-	done   bool                                                      // stored, or rejected with err
+	done   bool                                                      // the checkpoint was stored, or was rejected with err
 	err    error
 
 	replacesMissing bool // see offsets.BeginRequest
 }
 
-// write is an accepted change: the stored entry and the checkpoint that replaces it.
+// write is a checkpoint update that has passed validation. It holds the stored state and the checkpoint that replaces
+// it.
 type write struct {
 	change *change
 	now    entry
 	next   offsets.Checkpoint
-	text   []byte // next as JSON
+	text   []byte // the new checkpoint as JSON
 }
 
-// apply executes changes. If it returns nil, every change is done: either stored, or rejected with its own error. If it
-// returns an error, the changes that are not done may or may not have been stored.
+// apply stores the requested checkpoints. If it returns nil, each checkpoint was either stored or rejected with its own
+// error. If it returns an error, the checkpoints that are not marked as done may or may not have been stored.
 func (s *Store) apply(ctx context.Context, op string, changes []*change) error {
 	return s.retry(ctx, op, func(ctx context.Context) error {
 		for range maxRounds {
@@ -64,8 +66,8 @@ func (s *Store) apply(ctx context.Context, op string, changes []*change) error {
 	})
 }
 
-// pending returns the first unfinished change of each partition. A second change for the same partition waits for the
-// next round, because it depends on the result of the first.
+// pending returns the first unfinished checkpoint update of each partition. A second update for the same partition is
+// sent later, because it depends on the result of the first.
 func pending(changes []*change) []*change {
 	var todo []*change
 	seen := map[route.Partition]bool{}
@@ -78,8 +80,9 @@ func pending(changes []*change) []*change {
 	return todo
 }
 
-// decide checks each change against the stored state and returns the required writes. A cached entry is sufficient for
-// a write, because the write is conditional. A change is rejected only on the basis of a fresh read.
+// decide validates each checkpoint update against the stored state and returns the required writes. A write may be
+// based on cached state, because the write checks the znode versions. An update is rejected only after the state has
+// been read again from ZooKeeper.
 func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 	entries, err := s.current(ctx, todo)
 	if err != nil {
@@ -94,7 +97,7 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 		}
 		switch {
 		case err != nil && now.cached:
-			s.cache.forget(c.next.Partition) // read it again in the next round
+			s.cache.forget(c.next.Partition) // the next attempt reads this partition from ZooKeeper
 		case err != nil:
 			c.done, c.err = true, err
 		case now.checkpoint != nil && now.checkpoint.Equal(next):
@@ -133,7 +136,8 @@ func (s *Store) current(ctx context.Context, todo []*change) (map[route.Partitio
 }
 
 // write sends transactions concurrently. Transactions that update the same topic znode are sent sequentially. The
-// changes of a successful transaction are marked as done, and the others are decided again in the next round.
+// checkpoint updates of a successful transaction are marked as done. The other updates are validated again in the next
+// attempt.
 func (s *Store) write(ctx context.Context, writes []write) error {
 	var plain []write
 	topics := map[string][]write{}
@@ -205,8 +209,9 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 	return nil
 }
 
-// transact stores a batch of writes and the extra operations in one transaction. A version conflict is not an error. It
-// evicts the whole batch from the cache, because when one entry is stale the others usually are too.
+// transact stores a batch of checkpoints and the extra operations in one transaction. After a version conflict,
+// transact returns no error and evicts the whole batch from the cache, because when one entry is stale the others
+// usually are too.
 func (s *Store) transact(ctx context.Context, extra []zkconn.Op, batch []write) error {
 	ops := slices.Clone(extra) // these come first, because they may create the parent znode
 	for _, w := range batch {
@@ -230,9 +235,9 @@ func (s *Store) transact(ctx context.Context, extra []zkconn.Op, batch []write) 
 	return nil
 }
 
-// transactDenied handles a transaction that an ACL rejected. It retries the writes of a batch individually, so that
-// only the affected partitions fail. If the batch has a single write or also updates the topic's znode, it rejects the
-// writes.
+// transactDenied handles a transaction that an ACL rejected. It retries the writes of the batch individually, so that
+// only the affected partitions fail. If the batch has a single write or also updates the topic's znode, all its writes
+// fail without a retry.
 func (s *Store) transactDenied(ctx context.Context, extra []zkconn.Op, batch []write, cause error) error {
 	if extra == nil && len(batch) > 1 {
 		for i := range batch {
@@ -272,7 +277,7 @@ func replace(version int32, path string, data []byte) zkconn.Op {
 	return zkconn.SetOp(path, data, version)
 }
 
-// markStored marks the changes of a successful transaction as done and caches their new state.
+// markStored marks the checkpoint updates of a successful transaction as done and caches their new state.
 func (s *Store) markStored(batch []write) {
 	entries := make(map[route.Partition]entry, len(batch))
 	for _, w := range batch {

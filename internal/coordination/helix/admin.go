@@ -18,8 +18,9 @@ type Admin struct {
 	guard   *Guard
 }
 
-// Guard fences the writes of a leader: a write succeeds only if the znode at Path still has this Version. Every
-// election changes the version, so a former leader cannot write even if it has not noticed the election.
+// Guard is the version check that fences the writes of the leading controller: a write succeeds only if the znode at
+// Path still has this Version. Every election changes the version, so a former leader cannot write even if it has not
+// noticed the election.
 type Guard struct {
 	Path    string
 	Version int32
@@ -28,13 +29,13 @@ type Guard struct {
 // NewAdmin returns an Admin that uses session s.
 func NewAdmin(s *Session, cluster Cluster) *Admin { return &Admin{session: s, cluster: cluster} }
 
-// Guarded returns an Admin whose writes fail with ErrDeposed once the version of the guard's znode has changed.
+// Guarded returns an Admin whose writes fail with ErrDeposed once the znode at g.Path no longer has g.Version.
 func (a *Admin) Guarded(g Guard) *Admin {
 	return &Admin{session: a.session, cluster: a.cluster, guard: &g}
 }
 
-// transact runs the operations and the guard's version check in one transaction. MultiError.Index is an index into ops;
-// it does not count the version check.
+// transact runs the operations in one transaction, together with the version check that fences a former leader.
+// MultiError.Index is an index into ops; it does not count the version check.
 func (a *Admin) transact(ctx context.Context, ops ...Op) error {
 	if a.guard == nil {
 		return a.session.Multi(ctx, ops...)
@@ -52,7 +53,8 @@ func (a *Admin) transact(ctx context.Context, ops ...Op) error {
 }
 
 // create creates a persistent znode and its missing ancestors. If a response is lost and the retry finds a znode with
-// the same data, create assumes that its first attempt succeeded. Otherwise an existing znode is ErrExists.
+// the same data, create assumes that its first attempt succeeded. In all other cases, create returns ErrExists if the
+// znode exists.
 func (a *Admin) create(ctx context.Context, path string, data []byte) error {
 	for lost := false; ; {
 		err := a.transact(ctx, zkconn.CreateOp(path, data))
@@ -76,7 +78,7 @@ func (a *Admin) create(ctx context.Context, path string, data []byte) error {
 	}
 }
 
-// update is Session.Update with the guard's version check.
+// update works like Session.Update, but adds the version check that fences a former leader.
 func (a *Admin) update(ctx context.Context, u updateTarget, change func(*Record) error) error {
 	return a.session.update(ctx, u, a.transact, change)
 }
@@ -101,7 +103,7 @@ func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) err
 	for _, path := range nodes {
 		data := map[string][]byte{a.cluster.configCluster(): empty, a.cluster.controllerHistory(): historyData}[path]
 		err := a.create(ctx, path, data)
-		if path == a.cluster.Root() { // Below the root, ErrDenied means that the credentials are wrong.
+		if path == a.cluster.Root() { // For the other znodes, ErrDenied means that the credentials are wrong.
 			err = a.session.ExistsIfDenied(ctx, path, err)
 		}
 		if err != nil && !errors.Is(err, ErrExists) {

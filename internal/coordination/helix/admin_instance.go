@@ -21,8 +21,8 @@ type Instance struct {
 }
 
 // newInstance returns the config that a participant registers when it joins. Host and port are parsed from the name if
-// possible. The port is never empty, because uReplicator's Java processes use it to look up the host and fail on an
-// empty value.
+// possible. The port is never empty, because uReplicator's Java processes read the port when they look up an instance's
+// host, and fail if it is empty.
 func newInstance(name string) Instance {
 	in := Instance{Name: name, Host: name, Port: "0", Enabled: true}
 	if at := strings.LastIndexByte(name, '_'); at > 0 && at < len(name)-1 {
@@ -63,8 +63,8 @@ func splitList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// disable adds partitions to the disabled list of a resource, or removes them if off is false. Like Java Helix, it
-// keeps the entry when the list becomes empty.
+// disable adds partitions to a resource's list of disabled partitions, or removes them if off is false. Like Java
+// Helix, it keeps the resource's entry when the list becomes empty.
 func disable(r *Record, resource string, partitions []string, off bool) {
 	if r.Map[keyDisabledPartition] == nil {
 		r.Map[keyDisabledPartition] = map[string]string{}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// UpdateProperty updates a record in the property store. It works like Session.Update, with the guard's version check.
-// The record ID is the name of the znode.
+// UpdateProperty updates a record in the Helix property store. It works like Session.Update, but adds the version check
+// that fences a former leader. The record ID is the name of the znode.
 func (a *Admin) UpdateProperty(ctx context.Context, change func(*Record) error, parts ...string) error {
 	at := a.cluster.Property(parts...)
 	if err := a.update(ctx, updateTarget{path: at, id: parts[len(parts)-1]}, change); err != nil {
@@ -15,8 +15,8 @@ func (a *Admin) UpdateProperty(ctx context.Context, change func(*Record) error, 
 	return nil
 }
 
-// RemoveProperty deletes a znode of the property store and its descendants, with the guard's version check. A znode
-// that does not exist is not an error.
+// RemoveProperty deletes a znode of the Helix property store and its descendants. The deletion includes the version
+// check that fences a former leader. A znode that does not exist is not an error.
 func (a *Admin) RemoveProperty(ctx context.Context, parts ...string) error {
 	at := a.cluster.Property(parts...)
 	if err := a.remove(ctx, at); err != nil {

@@ -187,7 +187,7 @@ func TestAdminRetriesAfterConnectionLoss(t *testing.T) {
 				return
 			default:
 				r.proxy.Cut()
-				_, _ = r.session().Children(t.Context(), r.cfg.Cluster.Root(), nil) // wait for one round trip
+				_, _ = r.session().Children(t.Context(), r.cfg.Cluster.Root(), nil)
 				_ = n
 			}
 		}

@@ -13,7 +13,7 @@ type Config struct {
 	// ZooKeeper is the connection string, with an optional chroot: "zk1:2181,zk2:2181/chroot".
 	ZooKeeper string
 	Cluster   Cluster
-	// Security holds the credentials and TLS settings, and decides the ACL of new nodes.
+	// Security holds the credentials and TLS settings. It also determines the ACL of new znodes.
 	Security zkconn.Security
 	// SessionTimeout is the requested session timeout. ZooKeeper may negotiate a different value.
 	SessionTimeout time.Duration

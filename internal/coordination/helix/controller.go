@@ -18,10 +18,10 @@ import (
 type ControllerDeps struct {
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
-	// Lead is called once per term, after the cluster state has been loaded. It must return promptly when its context
-	// is canceled. That happens when leadership is lost, when ZooKeeper has not responded for too long, or when the
-	// context of Run is canceled. If Lead returns earlier, the controller logs the error and gives up leadership so
-	// that another process can take it.
+	// Lead is called each time this controller becomes the leader, after the cluster state has been loaded. It must
+	// return promptly when its context is canceled. That happens when leadership is lost, when ZooKeeper has not
+	// responded for too long, or when the context of Run is canceled. If Lead returns earlier, the controller logs the
+	// error and gives up leadership so that another process can become the leader.
 	Lead func(ctx context.Context, t *Term) error
 }
 
@@ -34,8 +34,8 @@ type Controller struct {
 
 	mu     sync.Mutex
 	leader string   // guarded by mu; last known leader
-	open   *Session // guarded by mu; latest session, nil before the first
-	denied error    // guarded by mu; set if an ACL ended the last session
+	open   *Session // guarded by mu; the latest ZooKeeper session, or nil if none was opened yet
+	denied error    // guarded by mu; the ACL error that ended the last session, if any
 }
 
 // NewController returns a Controller, which is idle until Run is called. cfg must be valid.
@@ -70,7 +70,7 @@ func (c *Controller) setLeader(name string) {
 	c.leader = name
 }
 
-// recordDenied stores the error that ended a session for ConnectionError, if an ACL caused it.
+// recordDenied stores the error that ended a session if it is an ACL error, so that ConnectionError can return it.
 func (c *Controller) recordDenied(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,13 +146,14 @@ func (c *Controller) runSession(ctx context.Context, retry *backoff.Backoff) err
 	}
 }
 
-// errSilent ends a term when ZooKeeper has not responded for so long that the session has expired or soon will.
+// errSilent makes the leader give up leadership when ZooKeeper has not responded for so long that the session has
+// expired or soon will.
 var errSilent = errors.New("no response from ZooKeeper; the session may have expired")
 
-// errNotLeader ends a term when the LEADER znode was deleted or belongs to another session.
+// errNotLeader makes the leader give up leadership when the LEADER znode was deleted or belongs to another session.
 var errNotLeader = errors.New("the LEADER znode is not owned by this session")
 
-// term runs one term of leadership and returns the reason why it ended.
+// term acts as the leader until leadership ends, and returns the reason why it ended.
 func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var children sync.WaitGroup
@@ -183,7 +184,8 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	return err
 }
 
-// silenceChecks is the number of times that watchSilence checks the session per SilenceLimit.
+// silenceChecks is how many times, within one SilenceLimit interval, watchSilence checks whether ZooKeeper is still
+// responding.
 const silenceChecks = 20
 
 // watchSilence returns errSilent when ZooKeeper has not responded for SilenceLimit, so that the leader stops before its

@@ -27,8 +27,8 @@ const (
 // epochPath returns the path of the epoch znode, which is written in every election.
 func (c Cluster) epochPath() string { return c.Property(epochDir, epochNode) }
 
-// elect blocks until this session owns the LEADER znode. It polls in addition to watching, and keeps at most one watch
-// on LEADER.
+// elect blocks until this session owns the LEADER znode. It both watches and polls that znode, and never has more than
+// one watch on it.
 func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 	changed, watched := make(chan struct{}, 1), false
 	for {
@@ -45,7 +45,7 @@ func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 			return Guard{}, err
 		}
 		wait := pollInterval
-		if err != nil { // another candidate was faster, or the response was lost
+		if err != nil { // another controller won the election, or the response was lost
 			wait = campaignRetryDelay
 		} else {
 			watched = true
@@ -82,7 +82,7 @@ func (c *Controller) campaign(ctx context.Context, s *Session, notify Notify) (G
 	case err == nil:
 		c.setLeader(leader.ID)
 		return Guard{}, false, nil
-	case unreadable: // another session owns LEADER, even though its name is unreadable
+	case unreadable: // another session owns LEADER, although the leader's name cannot be read
 		c.setLeader("")
 		return Guard{}, false, nil
 	case !errors.Is(err, ErrNotFound):
@@ -126,8 +126,8 @@ func (c *Controller) electionRecords(s *Session, epoch int64) (set, create []byt
 	return set, create, err
 }
 
-// guard returns the Guard of an election that this session has already won, for example in a transaction whose response
-// was lost.
+// guard returns the version check that fences former leaders, for an election that this session has already won. It is
+// needed, for example, if the response to the election transaction was lost.
 func (c *Controller) guard(ctx context.Context, s *Session) (Guard, bool, error) {
 	record, stat, err := s.GetRecord(ctx, c.cfg.Cluster.epochPath(), nil)
 	if err != nil {
@@ -139,8 +139,8 @@ func (c *Controller) guard(ctx context.Context, s *Session) (Guard, bool, error)
 	return Guard{Path: c.cfg.Cluster.epochPath(), Version: stat.Version}, true, nil
 }
 
-// readEpoch returns the epoch and the version of its znode, and creates the znode if necessary. An unreadable epoch
-// restarts at 0. That is safe because fencing uses only the znode version.
+// readEpoch returns the controller epoch and the version of its znode, and creates the znode if necessary. If the
+// stored epoch is unreadable, counting restarts at 0. That is safe because fencing uses only the znode version.
 func (c *Controller) readEpoch(ctx context.Context, s *Session) (epoch int64, version int32, err error) {
 	at := c.cfg.Cluster.epochPath()
 	record, stat, err := s.GetRecord(ctx, at, nil)

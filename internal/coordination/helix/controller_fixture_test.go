@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// testController is a running controller and a channel of its terms.
+// testController is a running controller and a channel that receives a Term each time it becomes the leader.
 type testController struct {
 	*Controller
 	reg   *prometheus.Registry
@@ -53,7 +53,7 @@ func (r *fixture) controller(name string, change ...func(*ControllerConfig)) *te
 	return l
 }
 
-// term waits for the next term.
+// term waits until the controller next becomes the leader, and returns the new Term.
 func (l *testController) term(t *testing.T) *Term {
 	t.Helper()
 	select {
@@ -153,7 +153,8 @@ func (r *fixture) startParticipant(s *ownerTracker, name string, act func(contex
 	return leave
 }
 
-// fakeInstance is a live instance without a participant. The test reads its messages and writes its states.
+// fakeInstance is a Helix instance that appears live but runs no participant. The test itself reads the instance's
+// messages and writes its current states.
 type fakeInstance struct {
 	r       *fixture
 	name    string
@@ -262,7 +263,7 @@ func (r *fixture) view(resource string) map[string]map[string]string {
 	return record.Map
 }
 
-// awaitView waits until the external view shows exactly that partition i is ONLINE on owners[i].
+// awaitView waits until the external view shows each partition i as ONLINE on owners[i], and shows nothing else.
 func (r *fixture) awaitView(resource string, owners ...string) {
 	r.t.Helper()
 	want := map[string]map[string]string{}

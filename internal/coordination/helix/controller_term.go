@@ -26,7 +26,7 @@ type Term struct {
 	views    viewWriter
 
 	mu   sync.RWMutex
-	snap *snapshot // guarded by mu; modified only by the goroutine of run
+	snap *snapshot // guarded by mu; modified only by the goroutine that executes Term.run
 }
 
 func newTerm(c *Controller, s *Session, guard Guard) *Term {
@@ -50,7 +50,7 @@ func (t *Term) Epoch() int32 { return t.guard.Version }
 // Admin returns an Admin whose writes fail with ErrDeposed once another leader has been elected.
 func (t *Term) Admin() *Admin { return t.admin }
 
-// Guard returns the version check that fences the writes of this term.
+// Guard returns the version check that makes this leader's writes fail after the next election.
 func (t *Term) Guard() Guard { return t.guard }
 
 // Session returns the leader's session. The caller must not close it.
@@ -60,7 +60,7 @@ func (t *Term) Session() *Session { return t.session }
 // from it.
 func (t *Term) Changed() <-chan struct{} { return t.changed }
 
-// LiveInstance is an instance that is live, has a config, or both.
+// LiveInstance describes a Helix instance that has a ZooKeeper session, a stored config, or both.
 type LiveInstance struct {
 	Instance
 	Session string // empty if the instance is not live
@@ -155,12 +155,13 @@ func (t *Term) Maintenance() bool {
 
 func (t *Term) cluster() Cluster { return t.c.cfg.Cluster }
 
-// readOnce reports whether a znode needs no watch: only the leader writes external views, and messages never change.
+// readOnce reports whether a znode can be read without a watch. That is true for external views, which only the leader
+// writes, and for messages, which never change.
 func (t *Term) readOnce(p znodeRef) bool {
 	return strings.HasPrefix(p.path, t.cluster().externalViews()) || !p.dir && strings.Contains(p.path, "/MESSAGES/")
 }
 
-// prepare makes the initial writes of the term and loads the whole cluster state.
+// prepare makes the writes that a newly elected leader must make, and loads the whole cluster state.
 func (t *Term) prepare(ctx context.Context) error {
 	if err := t.install(ctx); err != nil {
 		return err
@@ -173,7 +174,8 @@ func (t *Term) prepare(ctx context.Context) error {
 	return t.watcher.refresh(ctx, t.apply)
 }
 
-// run keeps the snapshot up to date and acts on changes until ctx is canceled or a non-retriable error occurs.
+// run keeps the in-memory copy of the cluster state up to date and acts on changes, until ctx is canceled or a
+// non-retriable error occurs.
 func (t *Term) run(ctx context.Context) error {
 	tick := time.NewTicker(t.c.cfg.StaleAfter / staleChecks)
 	defer tick.Stop()
@@ -223,10 +225,10 @@ func (t *Term) debounce(ctx context.Context) {
 	}
 }
 
-// act sends the transitions and writes the external views of the dirty resources.
+// act sends transition messages and writes external views for the resources that have changed.
 func (t *Term) act(ctx context.Context) error {
 	if t.snap.paused {
-		return nil // resources stay dirty until the cluster is resumed
+		return nil // changed resources are processed after the cluster is resumed
 	}
 	t.dispatch.markDeferredDirty()
 	t.dispatch.markHandoversDirty()
@@ -241,7 +243,7 @@ func (t *Term) act(ctx context.Context) error {
 	return t.views.write(ctx)
 }
 
-// apply updates the snapshot with read results and returns the znodes that must be read next.
+// apply updates the cached cluster state with the znodes that were read, and returns the znodes to read next.
 func (t *Term) apply(results []readResult) []znodeRef {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -256,7 +258,7 @@ func (t *Term) apply(results []readResult) []znodeRef {
 	return more
 }
 
-// applyResult dispatches a read result by its path, which has the form /<cluster>/<directory>/….
+// applyResult passes a znode that was read to the handler for its path, which has the form /<cluster>/<directory>/….
 func (t *Term) applyResult(r readResult) []znodeRef {
 	parts := strings.Split(strings.TrimPrefix(r.path, t.cluster().Root()+"/"), "/")
 	at := func(i int) string {
@@ -314,8 +316,8 @@ func (t *Term) applyLiveInstance(r readResult, name string) []znodeRef {
 	return t.setLive(name, n)
 }
 
-// setLive records the session of an instance, or with nil that the instance is not live. It stops tracking the
-// directories of the previous session and returns those of the new session, which must be read.
+// setLive records the session of an instance. A nil n means that the instance is not live. setLive stops tracking the
+// directories of the previous session and returns the directories of the new session, which must be read.
 func (t *Term) setLive(name string, n *liveNode) []znodeRef {
 	c := t.cluster()
 	before := t.snap.live[name]
@@ -371,7 +373,8 @@ func (t *Term) applyIdealState(r readResult, name string) []znodeRef {
 	return nil
 }
 
-// applyView loads the existing external views at the start of the term. After that, only this leader writes them.
+// applyView loads an existing external view when this controller becomes the leader. After that, only this controller
+// writes external views.
 func (t *Term) applyView(r readResult, name string) []znodeRef {
 	if r.dir {
 		return t.children(r, func(string) {})

@@ -19,7 +19,7 @@ func offlineTerm() *Term {
 	return newTerm(c, nil, Guard{})
 }
 
-// found returns the result of reading a record. The znode is owned by the session named in the record.
+// found simulates a successful read of a record. The znode is owned by the session named in the record.
 func found(path string, r *Record) readResult {
 	return readResult{znodeRef: znodeRef{path: path}, exists: true, record: r, stat: Stat{Owner: r.Simple[keySessionID]}}
 }

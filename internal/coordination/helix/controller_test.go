@@ -112,7 +112,7 @@ func TestRepeatedMovesNeverHaveTwoOwners(t *testing.T) {
 			owners[i] = names[(i+round*(i%2)+1)%3]
 		}
 		r.assign("topic", owners...)
-		if round%2 == 0 { // in the other rounds, the next assignment starts before this one completes
+		if round%2 == 0 { // in odd iterations, reassign again before the partitions have moved
 			r.awaitView("topic", owners...)
 		}
 	}
@@ -261,7 +261,8 @@ func TestPause(t *testing.T) {
 	})
 }
 
-// Regression test: if a view was due when the pause started, the controller was in a busy loop until the pause ended.
+// Regression test: if an external view was waiting to be written when the cluster was paused, the controller ran in a
+// busy loop until the cluster was resumed.
 func TestPausedLeaderDoesNotBusyLoop(t *testing.T) {
 	t.Parallel()
 	term := &Term{c: &Controller{cfg: DefaultControllerConfig()}, snap: newSnapshot()}
@@ -271,8 +272,8 @@ func TestPausedLeaderDoesNotBusyLoop(t *testing.T) {
 	require.Equal(t, neverDue, term.idleTimeout())
 }
 
-// A thousand partitions need only a few batch messages. Drops are sent individually, because Java participants handle
-// only the first drop of a batch.
+// A thousand partitions need only a few batch messages. Transitions to DROPPED are sent individually, because Java
+// participants drop only the first partition of a batch.
 func TestBatchMessages(t *testing.T) {
 	t.Parallel()
 	r, s := newFixture(t), newOwnerTracker()
@@ -450,7 +451,7 @@ func TestStaleMessagesAreRemoved(t *testing.T) {
 	require.Equal(t, 1.0, l.count(t, "causeway_helix_stale_messages_total"))
 }
 
-// A standby takes over as soon as the leader stops, and does not send in-flight messages again.
+// A standby controller becomes the leader as soon as the leader stops, and does not send in-flight messages again.
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -521,7 +522,8 @@ func TestControllerWaitsForItsCluster(t *testing.T) {
 	r := newFixture(t)
 	require.NoError(t, r.session().DeleteTree(t.Context(), r.cfg.Cluster.Root()))
 	l := r.controller("ctrl1")
-	r.cfg.Cluster += "-unrelated" // creating another cluster gives the controller time for an attempt
+	// Create an unrelated cluster only to pass time, so that the controller tries to become the leader.
+	r.cfg.Cluster += "-unrelated"
 	require.NoError(t, NewAdmin(r.session(), r.cfg.Cluster).CreateCluster(t.Context(), nil))
 	require.Empty(t, l.terms)
 	require.NoError(t, r.admin.CreateCluster(t.Context(), nil))
@@ -564,7 +566,7 @@ func TestDeposedLeaderWritesNothing(t *testing.T) {
 	}
 }
 
-// If the connection is restored in time, the leader keeps its session and its term.
+// If the connection is restored before the timeout, the leader keeps its session and remains the leader.
 func TestShortConnectionLossKeepsLeadership(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -606,7 +608,7 @@ func TestStandbyWatchesTheLeaderOnce(t *testing.T) {
 	cfg.Config, cfg.Name = r.cfg, "ctrl2"
 	c, s := NewController(cfg, ControllerDeps{Log: testLog(t), Registerer: prometheus.NewRegistry()}), r.open(r.cfg)
 	elected := make(chan error, 1)
-	go func() { // owned by the test, which waits for elected
+	go func() { // the test waits for this goroutine by receiving from elected
 		_, err := c.elect(t.Context(), s)
 		elected <- err
 	}()
@@ -622,7 +624,8 @@ func TestStandbyWatchesTheLeaderOnce(t *testing.T) {
 	require.NoError(t, <-elected, "the standby is elected after the leader stops")
 }
 
-// After an operator deletes LEADER, the new epoch fences the writes of the previous term, even in the same session.
+// After an operator deletes the LEADER znode, the next election increments the controller epoch. Writes with the old
+// epoch then fail, even if they come from the same ZooKeeper session.
 func TestEpochFencesARunningLeader(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -675,7 +678,8 @@ func TestCompressedIdealState(t *testing.T) {
 	require.True(t, strings.HasPrefix(string(data), "\x1f\x8b"))
 }
 
-// The controller processes and deletes a participant's session sync request.
+// When a participant asks the controller to read the live instances again, the controller does so and deletes the
+// request message.
 func TestSessionSync(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

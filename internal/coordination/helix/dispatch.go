@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// messagesPerTransaction is the size beyond which larger transactions were measured to be no faster.
+	// messagesPerTransaction limits the messages in one transaction. Larger transactions were no faster in benchmarks.
 	messagesPerTransaction = 100
 	// partitionsPerBatch limits a batch message so that it fits in a znode.
 	partitionsPerBatch = 2000
-	// staleChecks is the number of checks for stale messages per StaleAfter.
+	// staleChecks is how many times the controller looks for stale messages within one StaleAfter interval.
 	staleChecks = 4
 )
 
@@ -25,12 +25,12 @@ type dispatcher struct {
 	t *Term
 	// deferred maps an instance to the resources that are waiting for free space in its queue.
 	deferred  map[string]map[string]bool
-	stale     map[string]time.Time // message path → when it was first found stale
+	stale     map[string]time.Time // message path → when the message was first found to be stale
 	handovers handovers
-	done      []string // paths of processed messages to the controller
+	done      []string // paths of the messages in the controller's own queue that it has processed
 }
 
-// send computes the transitions of the given resources and sends as many as the queues allow.
+// send computes the transitions of the given resources and sends as many as fit in the instances' message queues.
 func (d *dispatcher) send(ctx context.Context, resources []string) error {
 	if err := d.acknowledge(ctx); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (t transition) canBatchWith(o transition) bool {
 		t.factory == o.factory
 }
 
-// postpone defers the message's resource until the queue of the target instance is shorter.
+// postpone records that the message's resource must be evaluated again when the receiving instance's queue is shorter.
 func (d *dispatcher) postpone(m *Message) {
 	if d.deferred[m.Target] == nil {
 		d.deferred[m.Target] = map[string]bool{}
@@ -91,7 +91,8 @@ func (d *dispatcher) postpone(m *Message) {
 	d.deferred[m.Target][m.Resource] = true
 }
 
-// markHandoversDirty marks the resources dirty in which an old owner is waiting for the new owner to start.
+// markHandoversDirty schedules a new evaluation of each resource in which a partition's old owner is waiting for the
+// new owner to start.
 func (d *dispatcher) markHandoversDirty() {
 	d.t.mu.Lock()
 	defer d.t.mu.Unlock()
@@ -100,8 +101,9 @@ func (d *dispatcher) markHandoversDirty() {
 	}
 }
 
-// markDeferredDirty marks deferred resources dirty once the instance's queue is half empty. Without that threshold,
-// every deleted message would cause all deferred resources to be evaluated again.
+// markDeferredDirty schedules a new evaluation of the resources that are waiting for space in an instance's queue, once
+// that queue is half empty. Without that threshold, every deleted message would cause all waiting resources to be
+// evaluated again.
 func (d *dispatcher) markDeferredDirty() {
 	d.t.mu.Lock()
 	defer d.t.mu.Unlock()
@@ -116,8 +118,8 @@ func (d *dispatcher) markDeferredDirty() {
 	}
 }
 
-// write creates the messages in batched transactions. It adds them to the snapshot immediately, so that the next
-// decision counts them as in flight without waiting for a watch event.
+// write creates the messages in batched transactions. It adds them to the cached cluster state immediately, so that the
+// controller counts them as in flight without waiting for a watch event.
 func (d *dispatcher) write(ctx context.Context, messages []*Message) error {
 	ops := make([]Op, 0, len(messages))
 	encodable := messages[:0]
@@ -168,7 +170,7 @@ func (d *dispatcher) writeChunk(ctx context.Context, messages []*Message, ops []
 		return nil, nil
 	}
 	var sent []*Message
-	for i := range ops { // one operation failed the transaction, so retry each one separately
+	for i := range ops { // one operation made the transaction fail, so retry each operation separately
 		written, err := d.writeChunk(ctx, messages[i:i+1], ops[i:i+1])
 		if err != nil {
 			return sent, err
@@ -178,8 +180,8 @@ func (d *dispatcher) writeChunk(ctx context.Context, messages []*Message, ops []
 	return sent, nil
 }
 
-// recordSent adds sent messages to the snapshot. For messages with an unknown outcome, it schedules a read of the queue
-// before the next decision.
+// recordSent adds sent messages to the cached cluster state. If it is unknown whether a message was written, recordSent
+// schedules a read of that queue before the controller computes further transitions.
 func (d *dispatcher) recordSent(sent, unknown []*Message) {
 	c := d.t.cluster()
 	d.t.mu.Lock()
@@ -215,7 +217,7 @@ func (d *dispatcher) remove(ctx context.Context, path string) error {
 }
 
 // sweep deletes messages that have been stale for StaleAfter. Participants normally delete the messages that they
-// reject. If a participant fails to do so, the message would block its partition from moving forever.
+// reject. If a participant fails to do so, the message would permanently prevent its partition from moving.
 func (d *dispatcher) sweep(ctx context.Context) error {
 	now := time.Now()
 	before := maps.Clone(d.stale)

@@ -31,7 +31,8 @@ func comparePartitions(a, b string) int {
 	return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 }
 
-// nextState returns the next state on the path between two states of the OnlineOffline model, or "" if there is none.
+// nextState returns the next state that a partition must enter to get from one state of the OnlineOffline model to
+// another, or "" if there is no such state.
 func nextState(from, to State) State {
 	switch {
 	case from == Online && (to == Offline || to == Dropped), from == Error && to == Offline:
@@ -110,7 +111,7 @@ func (s *snapshot) busy(resource string) map[string]inFlightMessages {
 }
 
 // decidePartition compares the ideal and current states of a partition and returns the transitions to send. Unless
-// overlap is true, it holds back transitions that would exceed the replica limit.
+// overlap is true, it omits transitions that would put the partition ONLINE on more instances than allowed.
 func (s *snapshot) decidePartition(resource, partition string, busy inFlightMessages, overlap bool) []transition {
 	ideal := s.ideals[resource]
 	instances := map[string]bool{}
@@ -157,7 +158,8 @@ func (s *snapshot) setMessageOptions(t *transition) {
 		t.factory, t.batch = ideal.factory, ideal.batch
 		t.timeout = millis(ideal.record.Simple[string(t.from)+"-"+string(t.to)+"_TIMEOUT"])
 	}
-	// Drops are not batched: Java participants remove only one partition of a batch from their current state.
+	// Transitions to DROPPED are not batched, because Java participants remove only one partition of a batch from their
+	// current state.
 	t.batch = t.batch && s.live[t.instance].batches && t.to != Dropped
 }
 
@@ -188,8 +190,8 @@ func (s *snapshot) desired(resource, partition, instance string) State {
 }
 
 // limitReplicas filters the transitions of one partition so that it is not ONLINE on more instances than REPLICAS
-// allows. An in-flight transition counts for both its from-state and its to-state. A new owner therefore goes ONLINE
-// only after the old owner is OFFLINE and the message for that transition has been deleted.
+// allows. While a transition is in flight, the partition counts as being in both the old and the new state. A new owner
+// therefore goes ONLINE only after the old owner is OFFLINE and the message for that transition has been deleted.
 func (s *snapshot) limitReplicas(wanted []transition, partition string, busy inFlightMessages) []transition {
 	if len(wanted) == 0 {
 		return nil
@@ -234,8 +236,8 @@ func (s *snapshot) limitReplicas(wanted []transition, partition string, busy inF
 	return accepted
 }
 
-// view computes the external view of a resource, or nil if it should have none. before is the stored view. Its simple
-// fields are kept if the ideal state has been deleted.
+// view computes the external view of a resource, or returns nil if the resource should have no view. before is the
+// currently stored view. If the ideal state has been deleted, the new view keeps the simple fields of the stored view.
 func (s *snapshot) view(resource string, before *Record) *Record {
 	ideal, holders := s.ideals[resource], s.reported[resource]
 	switch {

@@ -24,7 +24,7 @@ func newSnapshotBuilder(live ...string) snapshotBuilder {
 	return w
 }
 
-// ideal assigns partitions: "0:a=ONLINE 1:b=ONLINE,c=ONLINE".
+// ideal sets the ideal state from text such as "0:a=ONLINE 1:b=ONLINE,c=ONLINE".
 func (w snapshotBuilder) ideal(text string, fields ...string) snapshotBuilder {
 	is := NewIdealState("t", 2, 1)
 	for _, field := range fields {
@@ -46,7 +46,7 @@ func (w snapshotBuilder) ideal(text string, fields ...string) snapshotBuilder {
 	return w
 }
 
-// has sets the current states of an instance: "0=ONLINE 1=ERROR".
+// has sets the current states of an instance from text such as "0=ONLINE 1=ERROR".
 func (w snapshotBuilder) has(instance, text string) snapshotBuilder {
 	h := &reportedStates{states: map[string]State{}, factory: DefaultFactory}
 	for word := range strings.FieldsSeq(text) {
@@ -169,7 +169,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// With overlap, the new owner does not wait for the old owner.
+// If overlap is enabled, a partition's new owner goes ONLINE without waiting for the old owner to go OFFLINE.
 func TestDecideWithOverlap(t *testing.T) {
 	t.Parallel()
 	w := newSnapshotBuilder("a", "b").ideal("0:b=ONLINE").has("a", "0=ONLINE")
@@ -245,9 +245,9 @@ func TestOnlyAffectedResourcesAreMarkedDirty(t *testing.T) {
 	require.Empty(t, w.pending)
 }
 
-// This test simulates a cluster. Ideal states change, and participants process their queues in random order, report,
-// crash and restart. The snapshot sees their changes at different times. A partition must never be ONLINE on two
-// instances, and the cluster must converge to the ideal state once the changes stop.
+// This test simulates a cluster. Ideal states change, and participants process their queues in random order, report
+// their states, crash and restart. The controller learns of these changes after varying delays. A partition must never
+// be ONLINE on two instances, and the cluster must converge to the ideal state once the changes stop.
 func TestHandoverNeverHasTwoOwners(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -380,7 +380,7 @@ func (p *simulation) work(name string, index int) {
 	}
 }
 
-// observe updates the snapshot for one member, or for the whole cluster if only is nil.
+// observe updates the controller's copy of the state of one participant, or of the whole cluster if only is nil.
 func (p *simulation) observe(only *string) {
 	for name, m := range p.members {
 		if only != nil && *only != name {

@@ -8,8 +8,8 @@ import (
 const (
 	// handoverPollInterval is how often the controller checks whether a new owner has started.
 	handoverPollInterval = 50 * time.Millisecond
-	// handoverTimeout is how long an old owner stays ONLINE for a new owner that does not start. The wait is limited
-	// because the problem that blocks the new owner may be blocking the old owner too.
+	// handoverTimeout is the longest time that a partition's old owner stays ONLINE while waiting for the new owner to
+	// start. The wait is limited because the problem that blocks the new owner may be blocking the old owner too.
 	handoverTimeout = 30 * time.Second
 )
 
@@ -21,7 +21,8 @@ type handovers struct {
 	since   map[string]map[string]time.Time                 // resource → partition → start of the wait
 }
 
-// filter returns the transitions of a resource that can be sent now, and holds back those that wait for a new owner.
+// filter returns the transitions of a resource that can be sent now. It omits an old owner's transition to OFFLINE
+// while the new owner has not started.
 func (r *handovers) filter(s *snapshot, resource string, all []transition, now time.Time) []transition {
 	waiting := map[string]time.Time{}
 	due := make([]transition, 0, len(all))

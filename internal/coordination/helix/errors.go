@@ -13,7 +13,7 @@ var (
 	ErrMalformed = errors.New("malformed record")
 	// ErrEmpty means that a znode that should contain a record has no data.
 	ErrEmpty = errors.New("empty record")
-	// ErrDeposed means that a guarded write failed because another controller has been elected.
+	// ErrDeposed means that a leader's write failed because another controller has since been elected.
 	ErrDeposed = errors.New("no longer the leader")
 	// ErrRejected means that a precondition of the operation is not met. Nothing was changed.
 	ErrRejected = errors.New("operation rejected")
@@ -32,7 +32,7 @@ type MissingError struct {
 	Subject    string // for example "cluster mirrors" or "instance worker-1"
 	Paths      []string
 	AllMissing bool   // none of the required znodes exists
-	Root       string // the session's chroot, set only if it does not exist either
+	Root       string // the session's chroot; set only if the chroot is missing too
 }
 
 func (e *MissingError) Error() string {

@@ -41,7 +41,7 @@ func newFixture(t *testing.T) *fixture {
 	return r
 }
 
-// proxied returns a config that connects through the proxy, with a session timeout that a test can wait for.
+// proxied returns a config that connects through the proxy and has a short session timeout.
 func (r *fixture) proxied() Config {
 	cfg := r.cfg
 	cfg.ZooKeeper, cfg.SessionTimeout = r.proxy.Addr(), 2*time.Second

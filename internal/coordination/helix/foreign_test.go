@@ -21,8 +21,8 @@ func foreignTransition(target, session, resource string) *Message {
 	}, "0")
 }
 
-// Regression test: the participant executed such a transition, failed to write the result, and then left and rejoined
-// the cluster in a loop.
+// Regression test: the participant executed a transition with an invalid resource name, failed to write the result, and
+// then left and rejoined the cluster in a loop.
 func TestInvalidResourceNameDoesNotEndParticipantSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -39,8 +39,8 @@ func TestInvalidResourceNameDoesNotEndParticipantSession(t *testing.T) {
 	require.Same(t, session, m.p.Session())
 }
 
-// Regression test: when such a message was deleted, the controller tried to read the resource's current state, and the
-// error ended its term.
+// Regression test: when a message with an invalid resource name was deleted, the controller tried to read that
+// resource's current state. The resulting error made the controller give up leadership.
 func TestInvalidResourceNameDoesNotEndTerm(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -110,8 +110,8 @@ func TestZnodesWithUnexpectedChildrenCanBeDeleted(t *testing.T) {
 	}
 }
 
-// Copying a tree to another ZooKeeper turns ephemeral znodes into persistent ones. Those used to block elections and
-// joins, and made dead instances appear live forever.
+// Copying a tree to another ZooKeeper turns ephemeral znodes into persistent znodes. Such znodes used to block
+// elections and joins, and made dead instances appear live forever.
 func TestPersistentLeaderAndLiveInstanceZnodesDoNotBlock(t *testing.T) {
 	t.Parallel()
 	r, s := newFixture(t), newOwnerTracker()

@@ -6,8 +6,8 @@ import (
 )
 
 type participantMetrics struct {
-	transitions *prometheus.CounterVec // by from, to, result
-	messages    *prometheus.CounterVec // by verdict
+	transitions *prometheus.CounterVec // labels: from, to, result
+	messages    *prometheus.CounterVec // label: verdict
 	commits     prometheus.Counter
 	joins       prometheus.Counter
 	suspended   prometheus.Gauge

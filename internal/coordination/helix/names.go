@@ -10,7 +10,7 @@ const (
 	Offline State = "OFFLINE" // the initial state
 	Online  State = "ONLINE"
 	Dropped State = "DROPPED" // never stored; the partition's entry is deleted instead
-	Error   State = "ERROR"   // ends when the partition is reset or dropped
+	Error   State = "ERROR"   // the partition stays in this state until it is reset or dropped
 )
 
 // The only state model and factory that Causeway supports.
@@ -19,9 +19,9 @@ const (
 	DefaultFactory = "DEFAULT"
 )
 
-// PublishedVersion is the Helix version that Causeway advertises. Java Helix up to 0.9 compares every component of a
-// version, even after a greater one, so it considers 1.x and 2.x incompatible. All versions accept 0.6.8, including for
-// batch messages.
+// PublishedVersion is the Helix version that Causeway advertises. Java Helix up to 0.9 requires every component of a
+// version number to be at least the minimum, so it wrongly considers 1.x and 2.x incompatible. All Helix versions
+// accept 0.6.8 and send batch messages to participants with that version.
 const PublishedVersion = "0.6.8"
 
 // Field names in Helix records.
@@ -30,11 +30,13 @@ const (
 	keyLiveInstance = "LIVE_INSTANCE" // <pid>@<host>, informational
 	keyHelixVersion = "HELIX_VERSION"
 
-	keyEnabled           = "HELIX_ENABLED" // absent = enabled
-	keyHost              = "HELIX_HOST"
-	keyPort              = "HELIX_PORT"
-	keyTagList           = "TAG_LIST"                 // list
-	keyDisabledPartition = "HELIX_DISABLED_PARTITION" // map: resource → comma-separated partitions; in old records, a list for all resources
+	keyEnabled = "HELIX_ENABLED" // enabled if the field is absent
+	keyHost    = "HELIX_HOST"
+	keyPort    = "HELIX_PORT"
+	keyTagList = "TAG_LIST" // stored as a list field
+	// keyDisabledPartition is a map field from resource to comma-separated partitions. In old records, it is a list
+	// field that applies to all resources.
+	keyDisabledPartition = "HELIX_DISABLED_PARTITION"
 	keyAutoJoin          = "allowParticipantAutoJoin"
 	keyCompress          = "enableCompression"
 
@@ -56,7 +58,7 @@ const (
 	keyStartTime        = "START_TIME" // Unix time in milliseconds, like all timestamps in records
 	keyEndTime          = "END_TIME"
 	keyTriggeredBy      = "TRIGGERED_BY"
-	keyHistory          = "HISTORY" // list
+	keyHistory          = "HISTORY" // stored as a list field
 	keyLastOffline      = "LAST_OFFLINE_TIME"
 	keyInitialState     = "INITIAL_STATE"
 	keyStatePriority    = "STATE_PRIORITY_LIST"
@@ -69,8 +71,8 @@ const (
 	keyMsgType       = "MSG_TYPE"
 	keyMsgState      = "MSG_STATE"
 	keyCreated       = "CREATE_TIMESTAMP"
-	keyExpiryPeriod  = "EXPIRY_PERIOD" // ms
-	keyTimeout       = "TIMEOUT"       // ms; no timeout if absent or less than 1
+	keyExpiryPeriod  = "EXPIRY_PERIOD" // in milliseconds
+	keyTimeout       = "TIMEOUT"       // in milliseconds; no timeout if absent or less than 1
 	keyFrom          = "FROM_STATE"
 	keyTo            = "TO_STATE"
 	keyResource      = "RESOURCE_NAME"

@@ -41,8 +41,8 @@ type Handler interface {
 	// Suspend is called when ZooKeeper has not responded for so long that the session may soon expire and the
 	// partitions may be assigned to another instance. It must not block.
 	Suspend()
-	// Resume undoes Suspend. It is called when the session is confirmed to be alive and still owns the live instance
-	// znode, or when a new session has joined after a Reset. It must not block.
+	// Resume undoes Suspend. It is called when ZooKeeper responds again and the session still owns the live instance
+	// znode, or when the participant has rejoined with a new session after a Reset. It must not block.
 	Resume()
 }
 
@@ -143,7 +143,7 @@ func NewParticipant(cfg ParticipantConfig, deps ParticipantDeps) *Participant {
 // Session returns the session with which the instance has joined the cluster, or nil if it is not a member right now.
 func (p *Participant) Session() *Session { return p.session.Load() }
 
-// Backoff between join attempts. setUpLimit is the maximum backoff while waiting for the cluster to be set up.
+// Backoff between attempts to join the cluster. setUpLimit is the maximum backoff while the cluster is not set up yet.
 const (
 	rejoinBase  = 100 * time.Millisecond
 	rejoinLimit = 10 * time.Second

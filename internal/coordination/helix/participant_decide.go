@@ -10,8 +10,8 @@ const (
 	leave verdict = iota
 	// discard deletes the message without executing it.
 	discard
-	// stale deletes a message that is addressed to another session. If the message is newer than this session, the
-	// participant also asks the controller to read the live instances again.
+	// stale deletes a message that is addressed to another session. If the message was created after this session
+	// started, the participant also asks the controller to read the live instances again.
 	stale
 	// cancel cancels a transition that has not started.
 	cancel
@@ -31,13 +31,14 @@ type participantState struct {
 	busy              func(Partition) bool  // reports whether the partition has an unfinished transition
 }
 
-// decision is a verdict and its reason. valid and invalid are set only if the verdict is run.
+// decision is the action to take for a message, and the reason. valid and invalid are set only if the action is to run
+// the message's transitions.
 type decision struct {
 	verdict      verdict
 	reason       string
 	valid        []Partition // partitions to move to the message's to-state
 	invalid      []Partition // partitions whose transition is not in the state model; they go to ERROR
-	resendStates bool        // the sender has an outdated state, so report the current states again
+	resendStates bool        // the sender assumed an outdated state, so write the current states again
 }
 
 // isValidTransition reports whether the OnlineOffline model, including ERROR and DROPPED, allows a transition.
@@ -100,13 +101,13 @@ func (b participantState) decideTransition(m *Message) decision {
 			d.invalid = append(d.invalid, p)
 		}
 	}
-	if len(d.valid)+len(d.invalid) > 0 { // running a transition also rewrites all current states of the resource
+	if len(d.valid)+len(d.invalid) > 0 { // the current states are written after the transition anyway
 		d.verdict, d.reason, d.resendStates = run, "", false
 	}
 	return d
 }
 
-// expected reports whether the reason occurs in normal operation and therefore needs no warning.
+// expected reports whether the reason for this decision occurs in normal operation, so that no warning is logged.
 func (d decision) expected() bool {
 	switch d.reason {
 	case "", "no operation", "addressed to another session", "from-state does not match the current state",

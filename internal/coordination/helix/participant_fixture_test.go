@@ -159,7 +159,7 @@ func (r *fixture) join(name string, change ...func(*ParticipantConfig, *Particip
 	return m
 }
 
-// awaitMember waits until the instance has joined with a session other than former.
+// awaitMember waits until the instance has joined the cluster with a session ID that differs from the argument.
 func (m *member) awaitMember(former string) {
 	m.t.Helper()
 	eventually(m.t, func() error {

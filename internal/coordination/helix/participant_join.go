@@ -16,8 +16,9 @@ import (
 // historyLength is the number of joins kept in an instance's history, the same as in newer Java participants.
 const historyLength = 20
 
-// join makes the instance a member of the cluster. It creates the instance's znodes, waits until its name is free,
-// carries over the current states of earlier sessions and creates the live instance znode.
+// join makes the instance a member of the cluster. It creates the instance's znodes, waits until no other session uses
+// the instance name, copies the partitions of earlier sessions into this session as OFFLINE, and creates the live
+// instance znode.
 func (t *participantSession) join(ctx context.Context) error {
 	if err := NewAdmin(t.session, t.cluster).CheckCluster(ctx); err != nil {
 		return err
@@ -101,9 +102,10 @@ func (t *participantSession) register(ctx context.Context) error {
 	}
 }
 
-// registerAtomically tries to register in one transaction. needsFallback is true if that cannot work, because the
-// states are too large or one of their znodes cannot be created. Both results are false if another process took the
-// name first, or if the response was lost and the transaction was not applied.
+// registerAtomically tries to create the live instance znode and the current states in one transaction. needsFallback
+// is true if that cannot work, because the states are too large or one of their znodes cannot be created. Both results
+// are false if another process took the instance name first, or if the response was lost and the transaction was not
+// applied.
 func (t *participantSession) registerAtomically(ctx context.Context, liveOp Op, ops []Op) (registered, needsFallback bool, err error) {
 	all := append(slices.Clone(ops), liveOp)
 	if len(zkconn.Chunks(all, len(all))) > 1 {
@@ -226,7 +228,7 @@ func needsReread(err error) bool {
 	return errors.Is(err, ErrBadVersion) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrNotEmpty) || errors.Is(err, ErrLost)
 }
 
-// nameChecks is the number of times per session timeout that awaitName checks its deadline.
+// nameChecks is how many times, within one session timeout, awaitName checks whether its deadline has passed.
 const nameChecks = 20
 
 // carryOver returns the operations that create this session's current states. They list every partition of the earlier
@@ -306,7 +308,8 @@ func (t *participantSession) deleteOldSessions(ctx context.Context) {
 	}
 }
 
-// recordHistory adds a join or a departure to the instance's history, which is only informational.
+// recordHistory records in the instance's history that it joined or left the cluster. The history is only
+// informational.
 func (t *participantSession) recordHistory(ctx context.Context, now time.Time, online bool) error {
 	at := strconv.FormatInt(now.UnixMilli(), 10)
 	return t.session.Update(ctx, t.cluster.history(t.instance), t.instance, func(r *Record) error {
@@ -329,7 +332,8 @@ func javaDate(t time.Time) string {
 	return t.Format("2006-01-02T15:04:05:") + fmt.Sprintf("%03d", t.Nanosecond()/int(time.Millisecond))
 }
 
-// leave records the departure in the history. The live instance znode is deleted when the session closes.
+// leave records in the instance's history that it left the cluster. The live instance znode is deleted when the session
+// closes.
 func (t *participantSession) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()

@@ -19,7 +19,7 @@ type report struct {
 	stored bool // the znode is believed to exist
 }
 
-// report returns the report of a resource and creates it if necessary.
+// report returns the in-memory current state record of a resource, and creates it if necessary.
 func (t *participantSession) report(resource string) *report {
 	r := t.reports[resource]
 	if r == nil {
@@ -60,7 +60,8 @@ func (t *participantSession) reportLoop(ctx context.Context) error {
 	}
 }
 
-// reportOps merges message results into the reports and returns the ZooKeeper operations, grouped by resource.
+// reportOps applies the results of processed messages to the in-memory current states. It returns the ZooKeeper
+// operations that store those results, grouped by resource.
 func (t *participantSession) reportOps(finished []messageResult) []Op {
 	byResource, order := map[string][]messageResult{}, []string{}
 	for _, o := range finished {
@@ -88,7 +89,7 @@ func (t *participantSession) reportOps(finished []messageResult) []Op {
 			ops = append(ops, states...)
 		}
 		for _, o := range byResource[resource] {
-			if o.message.ID != "" { // transitions started by retry have no message znode
+			if o.message.ID != "" { // an automatic retry from ERROR has no message znode to delete
 				ops = append(ops, zkconn.DeleteOp(t.cluster.message(t.instance, o.message.ID), AnyVersion))
 			}
 		}
@@ -96,7 +97,7 @@ func (t *participantSession) reportOps(finished []messageResult) []Op {
 	return ops
 }
 
-// merge applies a message result to the report of its resource.
+// merge applies the result of a processed message to the in-memory current state of its resource.
 func (t *participantSession) merge(resource string, o messageResult) {
 	r := t.report(resource).record
 	if o.message.Batch {
@@ -118,11 +119,11 @@ func (t *participantSession) merge(resource string, o messageResult) {
 	}
 }
 
-// stateOps returns the operations that make a resource's current state znode match its report. The znode is deleted
-// when the report has no partitions.
+// stateOps returns the operations that write a resource's in-memory current state to its znode. The znode is deleted if
+// the resource has no partitions left on this instance.
 func (t *participantSession) stateOps(resource string) ([]Op, error) {
 	if t.reports[resource] == nil {
-		return nil, nil // a rewrite was requested, but the resource has no partitions on this instance
+		return nil, nil // nothing to write, because the resource has no partitions on this instance
 	}
 	r := t.report(resource)
 	if len(r.record.Map) == 0 {

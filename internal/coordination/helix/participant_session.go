@@ -20,8 +20,8 @@ var errNameLost = errors.New("the live instance znode was deleted or replaced by
 const (
 	// rescanInterval is how often the message queue is polled, in case a watch event is lost.
 	rescanInterval = 30 * time.Second
-	// checksPerLimit is the number of times per SilenceLimit that a suspended participant checks whether ZooKeeper is
-	// responding again.
+	// checksPerLimit is how many times, within one SilenceLimit interval, a suspended participant checks whether
+	// ZooKeeper is responding again.
 	checksPerLimit = 50
 )
 
@@ -37,10 +37,10 @@ type participantSession struct {
 	startedAt   time.Time
 	oldSessions []string           // earlier sessions found by join
 	reports     map[string]*report // by resource; used by join, then only by reportLoop
-	synced      time.Time          // time of the last session sync request; used only by messageLoop
+	synced      time.Time          // when requestSync last notified the controller; used only by messageLoop
 
 	slots chan struct{}  // semaphore that limits the running transitions
-	ready chan struct{}  // signaled when a result is added to finished
+	ready chan struct{}  // signaled when a result is appended to the finished field
 	fails chan struct{}  // signaled when a partition enters ERROR
 	work  sync.WaitGroup // transition goroutines
 
@@ -92,7 +92,7 @@ func (t *participantSession) run(ctx context.Context) error {
 	return err
 }
 
-// partitionsToReset returns the partitions that may not be OFFLINE in the handler.
+// partitionsToReset returns the partitions that the handler may still be running, and that must therefore be reset.
 func (t *participantSession) partitionsToReset() []Partition {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -102,7 +102,7 @@ func (t *participantSession) partitionsToReset() []Partition {
 			toReset = append(toReset, p)
 		}
 	}
-	for p := range t.jobs { // interrupted
+	for p := range t.jobs { // partitions whose transition was interrupted
 		toReset = append(toReset, p)
 	}
 	slices.SortFunc(toReset, Partition.compare)
@@ -234,7 +234,7 @@ func (t *participantSession) scan(ctx context.Context, notify Notify) error {
 	return t.process(ctx, found)
 }
 
-// newMessages returns the names that were not in the previous listing, and stores the current listing.
+// newMessages returns the message names that were not in the previous listing of the queue, and stores the new listing.
 func (t *participantSession) newMessages(names []string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -248,8 +248,8 @@ func (t *participantSession) newMessages(names []string) []string {
 	return fresh
 }
 
-// process handles new messages. It applies cancellations first, so that they also affect transitions that were read in
-// the same scan.
+// process handles new messages. It applies cancellation messages first, so that they also cancel transitions that were
+// read from the queue at the same time.
 func (t *participantSession) process(ctx context.Context, messages []*Message) error {
 	now, newer := time.Now(), false
 	var rest, cancels []*Message
@@ -311,9 +311,10 @@ func (t *participantSession) participantStateLocked(now time.Time) participantSt
 	}
 }
 
-// cancelLocked cancels matching transitions that have not started, whether they are already queued as jobs or are in
-// messages. Both the cancellation and the canceled message are deleted. A running transition is not interrupted,
-// because it may be partly done. cancelLocked returns the remaining messages.
+// cancelLocked handles the cancellation message m. It cancels matching transitions that have not started, whether they
+// are already waiting to run or are in the messages argument. Both the cancellation and the canceled message are
+// deleted. A running transition is not interrupted, because it may be partly done. cancelLocked returns the remaining
+// messages.
 func (t *participantSession) cancelLocked(m *Message, messages []*Message) []*Message {
 	t.finishLocked(messageResult{message: m})
 	same := func(o *Message) bool { return o.From == m.From && o.To == m.To && o.Resource == m.Resource }
@@ -331,7 +332,7 @@ func (t *participantSession) cancelLocked(m *Message, messages []*Message) []*Me
 	})
 }
 
-// minSyncInterval is the minimum time between two session sync requests.
+// minSyncInterval is the minimum time between two requests that ask the controller to read the live instances again.
 const minSyncInterval = 2 * time.Second
 
 // requestSync notifies the controller that it is sending messages to an expired session.

@@ -35,7 +35,7 @@ func TestSuspendsBeforeSessionExpiryAndResumesOnResponse(t *testing.T) {
 	m := r.join("a_1")
 	m.transition("topic", Offline, Online, "0")
 	session := m.p.Session()
-	r.proxy.HoldResponses() // requests still reach the server, so the session stays alive without the client knowing
+	r.proxy.HoldResponses() // the session stays alive on the server, but the client receives no responses
 	eventually(t, func() error {
 		if suspended, _ := m.model.suspensions(); suspended == 0 {
 			return errors.New("not suspended")
@@ -133,8 +133,8 @@ func TestRestartWaitsForPreviousSessionAndCarriesOverStates(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	c := r.cfg.Cluster
-	// A killed process leaves its live instance znode (until the session expires), the current states of several
-	// sessions, and messages.
+	// A killed process leaves three things in ZooKeeper: its live instance znode (until the session expires), the
+	// current states of several sessions, and queued messages.
 	dead := r.open(func() Config { cfg := r.proxied(); cfg.SessionTimeout = 3 * time.Second; return cfg }())
 	require.NoError(t, r.admin.AddInstance(t.Context(), newInstance("a_1")))
 	live := NewRecord("a_1")

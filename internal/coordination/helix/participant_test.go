@@ -73,8 +73,8 @@ func TestJoinFailsWithoutAutoJoinOrCluster(t *testing.T) {
 	require.Equal(t, []string{path}, missing.Paths)
 }
 
-// Regression test: a participant that started before its cluster existed created a new session for every attempt, one
-// or two per second.
+// Regression test: a participant that started before its cluster existed created a new ZooKeeper session for every join
+// attempt, once or twice per second.
 func TestWaitingForClusterSetupUsesOneSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -87,7 +87,7 @@ func TestWaitingForClusterSetupUsesOneSession(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- m.p.Run(ctx) }() // owned by the test, which waits below
+	go func() { ended <- m.p.Run(ctx) }() // the test waits for this goroutine below
 	for range 3 {
 		var missing *MissingError
 		require.ErrorAs(t, <-errs, &missing)
@@ -280,9 +280,9 @@ func TestInapplicableMessagesAreDiscarded(t *testing.T) {
 	m := r.join("a_1")
 	m.transition("topic", Offline, Online, "0")
 	done := len(m.model.transitions())
-	m.send("topic", Offline, Online, "0")  // duplicate
+	m.send("topic", Offline, Online, "0")  // a duplicate of an earlier message
 	m.send("topic", Online, Offline, "7")  // unknown partition
-	m.send("topic", Offline, Dropped, "0") // the partition is ONLINE
+	m.send("topic", Offline, Dropped, "0") // wrong from-state: the partition is ONLINE
 	noOp := &Message{ID: newMessageID(), Type: msgNoOp, Status: msgNew, Target: "a_1", TargetSession: m.p.Session().ID(), Created: time.Now()}
 	user := &Message{ID: newMessageID(), Type: "USER_DEFINE_MSG", Status: msgNew, Target: "a_1", TargetSession: m.p.Session().ID(), Created: time.Now()}
 	m.post(noOp, user)
@@ -408,7 +408,7 @@ func TestBatchIsReportedWithItsFailures(t *testing.T) {
 	}
 	m.run()
 	m.awaitMember("")
-	m.transition("topic", Offline, Online, "2") // already ONLINE when the batch arrives
+	m.transition("topic", Offline, Online, "2") // this partition is already ONLINE when the batch message arrives
 	m.send("topic", Offline, Online, "0", "1", "2", "3", "0")
 	m.idle()
 	require.Equal(t, map[string]State{"0": Online, "1": Error, "2": Online, "3": Online}, m.reported("topic"))
@@ -465,9 +465,9 @@ func TestCancellationAffectsOnlyUnstartedTransitions(t *testing.T) {
 	}
 	m.run()
 	m.awaitMember("")
-	m.send("topic", Offline, Online, "0") // starts running
+	m.send("topic", Offline, Online, "0") // this transition starts immediately
 	await(t, "the first transition", started)
-	m.send("topic", Offline, Online, "1") // waits for a free slot
+	m.send("topic", Offline, Online, "1") // this transition waits because of the concurrency limit
 	cancelOf := func(partition string) *Message {
 		c := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "topic", From: Offline, To: Online, Created: time.Now()}, partition)
 		c.Type = msgCancellation
@@ -480,9 +480,10 @@ func TestCancellationAffectsOnlyUnstartedTransitions(t *testing.T) {
 		return nil
 	})
 	together := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "topic", From: Offline, To: Online, Created: time.Now()}, "2")
-	m.post(cancelOf("0"), cancelOf("1"), cancelOf("2"), together) // cancel a running, a waiting and a simultaneous transition
+	// Cancel a running transition, a waiting transition, and a transition that arrives together with its cancellation.
+	m.post(cancelOf("0"), cancelOf("1"), cancelOf("2"), together)
 	eventually(t, func() error {
-		if queue := m.queue(); len(queue) != 2 { // the running and the waiting message
+		if queue := m.queue(); len(queue) != 2 { // the messages of the running and the waiting transition remain
 			return fmt.Errorf("queue %v", queue)
 		}
 		return nil

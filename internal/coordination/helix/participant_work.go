@@ -53,8 +53,8 @@ func (t *participantSession) startJobsLocked(ctx context.Context, m *Message, d 
 	}
 }
 
-// runJob runs a job as soon as a slot is free. A job that is interrupted by ctx stays in t.jobs, so that its partition
-// is passed to Handler.Reset.
+// runJob runs the transition of one partition as soon as the concurrency limit allows. If ctx is canceled, the job
+// stays in t.jobs, so that its partition is later passed to Handler.Reset.
 func (t *participantSession) runJob(ctx context.Context, j *job) {
 	select {
 	case t.slots <- struct{}{}:

@@ -72,7 +72,8 @@ func (c Cluster) instanceDirs(i string) []string {
 	return dirs
 }
 
-// requiredInstanceDirs is the number of leading instanceDirs that must exist for an instance to count as set up.
+// requiredInstanceDirs is how many of the paths from instanceDirs, counted from the first, must exist for an instance
+// to be considered set up.
 const requiredInstanceDirs = 4
 
 // checkName returns an error if name is not a valid znode name.

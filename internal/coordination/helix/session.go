@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// Session is a ZooKeeper session that also reads and updates Helix records. It ends when it expires, so a write can
-// never be sent in a later session.
+// Session is a ZooKeeper session that also reads and updates Helix records. An expired session is not replaced, so a
+// write can never be sent in a later session.
 type Session struct{ *zkconn.Session }
 
 // Open starts a session and waits until it is established or ctx ends. The caller must call Close.
@@ -53,7 +53,7 @@ type updateTarget struct {
 	mustExist bool // return ErrNotFound instead of creating a missing record
 }
 
-// update is Update with the caller's write function.
+// update works like Update, but sends the writes through the function that the caller provides.
 func (s *Session) update(ctx context.Context, u updateTarget, write func(context.Context, ...Op) error, change func(*Record) error) error {
 	for {
 		record, stat, err := s.GetRecord(ctx, u.path, nil)

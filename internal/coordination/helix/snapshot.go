@@ -10,7 +10,7 @@ import (
 // snapshot is the controller's in-memory copy of the cluster state. It is updated one znode at a time and does no I/O.
 // Stored records are never modified, so they can be shared with callers.
 //
-// Every update adds the affected resources to dirty. The controller evaluates only those resources again.
+// Every update adds the affected resources to the dirty set. The controller evaluates only those resources again.
 type snapshot struct {
 	live    map[string]*liveNode
 	configs map[string]*instanceNode
@@ -45,8 +45,8 @@ func newLive(r *Record, stat Stat) *liveNode {
 	return &liveNode{session: stat.Owner, batches: atLeast(r.Simple[keyHelixVersion], 0, 6, 1)}
 }
 
-// atLeast reports whether a version such as 0.6.8 or helix-0.6.8 is at least the wanted version. It returns true on
-// reaching a component that is not a number.
+// atLeast reports whether a version such as 0.6.8 or helix-0.6.8 is at least the wanted version. It returns true if the
+// comparison reaches a version component that is not a number.
 func atLeast(version string, wanted ...int) bool {
 	version = version[strings.LastIndexByte(version, '-')+1:]
 	if version == "" {
@@ -91,8 +91,8 @@ func setOf(names []string) map[string]bool {
 	return set
 }
 
-// blocks reports whether the instance or the partition is disabled, so that the partition must stay OFFLINE. An
-// instance without a config blocks nothing.
+// blocks reports whether the instance or the partition is disabled, so that the partition must stay OFFLINE. It returns
+// false for an instance without a config.
 func (p *instanceNode) blocks(resource, partition string) bool {
 	return p != nil && (!p.Enabled || p.disabledEverywhere[partition] || p.disabled[resource][partition])
 }
@@ -106,7 +106,7 @@ type idealNode struct {
 	replicas     int // maximum number of ONLINE replicas; negative means no limit
 	anyLive      bool
 	batch        bool
-	viewDisabled bool // has no external view
+	viewDisabled bool // the resource must have no external view
 	factory      string
 }
 
@@ -160,7 +160,8 @@ func (s *snapshot) markAllDirty() {
 	}
 }
 
-// markInstanceDirty marks the resources dirty that are assigned to the instance or have partitions on it.
+// markInstanceDirty schedules a new evaluation of each resource that is assigned to the instance or has partitions on
+// it.
 func (s *snapshot) markInstanceDirty(instance string) {
 	for resource, ideal := range s.ideals {
 		for _, replicas := range ideal.record.Map {

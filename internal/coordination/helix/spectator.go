@@ -109,7 +109,8 @@ func (s *Spectator) Live() []LiveInstance {
 	return all
 }
 
-// instanceLocked returns the config of an instance, or one derived from its name if it has none. The caller holds mu.
+// instanceLocked returns the config of an instance. If the instance has no config, the result is derived from its name.
+// The caller holds mu.
 func (s *Spectator) instanceLocked(name string) Instance {
 	if config, ok := s.configs[name]; ok {
 		return config

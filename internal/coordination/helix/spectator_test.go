@@ -12,8 +12,8 @@ import (
 
 func newRegistry() *prometheus.Registry { return prometheus.NewRegistry() }
 
-// The spectator reports which instances serve a partition. A changed view costs one read, regardless of the number of
-// views.
+// The spectator reports which instances serve a partition. When one external view changes, the spectator makes only one
+// ZooKeeper read, regardless of the number of views.
 func TestSpectator(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

@@ -40,7 +40,7 @@ func TestSubtreeTracksCreatesUpdatesAndDeletes(t *testing.T) {
 			append([]string{"app", "commands"}, parts...)...))
 	}
 	seen(map[string]string{})
-	for range 2 { // the second round recreates the deleted directories
+	for range 2 { // the second iteration recreates the deleted directories
 		write("a", "t", "0")
 		seen(map[string]string{"t/0": "a"})
 		write("b", "t", "0")

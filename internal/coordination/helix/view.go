@@ -95,7 +95,7 @@ func (w *viewWriter) op(change viewChange, exists bool) Op {
 
 func (w *viewWriter) writeChunk(ctx context.Context, changes []viewChange, ops []Op) error {
 	err := w.t.admin.transact(ctx, ops...)
-	if isOpError(err) { // another client created, deleted or protected one of the views
+	if isOpError(err) { // another client created or deleted one of the views, or changed its ACL
 		for _, change := range changes {
 			if err = w.writeOne(ctx, change); err != nil {
 				break

@@ -39,7 +39,7 @@ type watcher struct {
 	woken   chan struct{}
 	// known holds the last known children of each tracked directory.
 	known map[znodeRef]map[string]bool
-	// unwatched reports whether a znode is read without a watch, that is, only when it is marked explicitly.
+	// unwatched reports whether a znode is read without a watch. Such a znode is read only when it is passed to mark.
 	unwatched func(znodeRef) bool
 	// awaited reports whether a missing record should be watched until it is created. Other records are discovered
 	// through the watch on their directory.
@@ -84,9 +84,9 @@ func (f *watcher) take() []znodeRef {
 	return refs
 }
 
-// refresh reads the marked znodes and passes the results of each round to apply, which returns further znodes to read.
-// It repeats until nothing is left. apply should call diffChildren for directory results. After an error, some znodes
-// remain unread and the watcher must not be used again.
+// refresh reads the znodes that are scheduled for reading and passes the results to apply, which returns further znodes
+// to read. It repeats until no znodes are left. apply should call diffChildren for directory listings. After an error,
+// some znodes remain unread and the watcher must not be used again.
 func (f *watcher) refresh(ctx context.Context, apply func([]readResult) []znodeRef) error {
 	for refs := f.take(); len(refs) > 0; {
 		results := make([]readResult, len(refs))
@@ -153,7 +153,7 @@ func (f *watcher) read(ctx context.Context, p znodeRef) (readResult, error) {
 		if exists, _, err := f.session.Exists(ctx, p.path, notify); err != nil || !exists {
 			return readResult{znodeRef: p}, err
 		}
-		notify = nil // Exists has set the watch; a second one would duplicate the event
+		notify = nil // Exists has already set a watch; a second watch would duplicate the event
 	}
 	r := readResult{znodeRef: p, exists: true}
 	var err error
